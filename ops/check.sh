@@ -16,11 +16,11 @@ esac
 ops/setup.sh --checks
 . ops/env.sh
 if $fix; then
-    cargo clippy --fix --allow-dirty --allow-staged --release --locked --workspace --all-targets
+    cargo clippy --fix --allow-dirty --allow-staged --locked --workspace --all-targets
     cargo fmt --all
 fi
 cargo fmt --all --check
-cargo clippy --release --locked --workspace --all-targets -- -D warnings
+cargo clippy --locked --workspace --all-targets -- -D warnings
 # Advisories come from a database on the network, so CI can't ask for them: run `cargo deny check advisories` by hand.
 # cargo-deny reads all of Cargo.lock, also what only other systems need, and what a build therefore left out.
 cargo fetch --locked

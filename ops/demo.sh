@@ -9,7 +9,7 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 "$here/setup.sh"
 if [ "$(id -u)" = 0 ]; then
-    exec "$here/../target/release/holdfast-demo" "$@"
+    exec "$here/../target/debug/holdfast-demo" "$@"
 else
-    exec sudo "$here/../target/release/holdfast-demo" "$@"
+    exec sudo "$here/../target/debug/holdfast-demo" "$@"
 fi

@@ -1,24 +1,34 @@
 #!/usr/bin/env bash
 # Builds the Debian packages of the hub and of the site agent: target/holdfast-hub_*.deb and target/holdfast-site_*.deb
+#
+#   ops/package.sh [--for-tests]    with --for-tests, from the unoptimised programs, into target/debug
 set -euo pipefail
 cd "$(dirname "$0")/.."
-ops/setup.sh
+case ${1:-} in
+    "") profile=release programs=target/release output=target compression=() ;;
+    --for-tests) profile=dev programs=target/debug output=target/debug compression=(--fast --compress-type gzip) ;;
+    *)
+        echo "usage: ops/package.sh [--for-tests]" >&2
+        exit 2
+        ;;
+esac
 ops/setup.sh --packages
 . ops/env.sh
+cargo build --locked --profile $profile --workspace --bin site-agent --bin dc-hub --bin holdfast
 
 made=target/package
-rm -rf "$made" target/holdfast-hub_*.deb target/holdfast-site_*.deb
+rm -rf "$made" $output/holdfast-hub_*.deb $output/holdfast-site_*.deb
 mkdir -p "$made"
-target/release/holdfast manual-pages "$made/man"
-target/release/holdfast completion bash > "$made/holdfast.bash"
-target/release/holdfast completion zsh > "$made/_holdfast"
+$programs/holdfast manual-pages "$made/man"
+$programs/holdfast completion bash > "$made/holdfast.bash"
+$programs/holdfast completion zsh > "$made/_holdfast"
 
 package() { # CRATE PACKAGE CONFIGURATION SIGNAL
     mkdir "$made/$2"
     for script in ops/debian/*; do
         sed "s/@UNIT@/$1/; s/@CONFIG@/$3/; s/@SIGNAL@/$4/" "$script" > "$made/$2/${script##*/}"
     done
-    cargo deb --quiet --no-build --package "$1" --output target/
+    cargo deb --quiet --no-build --profile $profile --compress-system "${compression[@]}" --package "$1" --output $output/
 }
 package dc-hub holdfast-hub hub.toml TERM
 package site-agent holdfast-site site.toml USR2

@@ -7,7 +7,7 @@
 #   ops/setup.sh --tests   what the tests need: players, a name server, the test runner
 #   ops/setup.sh --checks  what ops/check.sh needs: cargo-deny
 #   ops/setup.sh --packages  what ops/package.sh needs: cargo-deb
-#   ops/setup.sh --bench   all programs, also benchmarks, simulator and torture, and what Holdfast is measured beside
+#   ops/setup.sh --bench   all programs optimised, also benchmarks, simulator and torture, and what Holdfast is measured beside
 set -euo pipefail
 exec >&2
 cd "$(dirname "$0")/.."
@@ -35,12 +35,12 @@ case ${1:-} in
         ;;
     --checks) tools+=(cargo-deny@0.20.2) ;;
     --packages)
-        packages+=(dpkg-dev)
+        packages+=(dpkg-dev xz-utils)
         tools+=(cargo-deb@3.8.0)
         ;;
     --bench)
         packages+=("${peers[@]}")
-        build=(--workspace)
+        build=(--release --workspace)
         ;;
     "") build=("${programs[@]}") ;;
     *)
@@ -79,7 +79,7 @@ command -v cargo >/dev/null || { echo "cargo is missing: install Rust 1.95 or la
 for tool in "${tools[@]}"; do
     command -v "${tool%@*}" >/dev/null || {
         echo "compiling $tool into $HOLDFAST_TOOLS, some minutes"
-        cargo install --quiet --locked --root "$HOLDFAST_TOOLS" "$tool"
+        CARGO_PROFILE_DEV_DEBUG=false cargo install --debug --quiet --locked --root "$HOLDFAST_TOOLS" "$tool"
     }
 done
 # Single sign-on is tested with a real provider.
@@ -95,5 +95,5 @@ if [ "${1:-}" = --tests ] && ! cmp -s tests/openid/package-lock.json "$openid/pa
 fi
 if [ ${#build[@]} -gt 0 ]; then
     echo "building Holdfast; the first time takes about ten minutes on two cores"
-    cargo build --release --locked "${build[@]}"
+    cargo build --locked "${build[@]}"
 fi

@@ -13,6 +13,6 @@ case ${1:-} in
         ;;
 esac
 ops/setup.sh --tests
-ops/package.sh
+ops/package.sh --for-tests
 . ops/env.sh
-exec cargo nextest run --release --locked --workspace "${arguments[@]}"
+exec cargo nextest run --locked --workspace "${arguments[@]}"

@@ -9,15 +9,15 @@ use testbed::rig::wait_until;
 
 const RESTARTS: Duration = Duration::from_secs(30);
 
-/// The file of a package, which `ops/package.sh` must have built.
+/// The file of a package, which `ops/package.sh --for-tests` must have built.
 fn package(name: &str) -> anyhow::Result<PathBuf> {
-    let target = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target");
-    let files = std::fs::read_dir(&target).context("read target/")?.flatten().map(|file| file.path());
+    let target = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/debug");
+    let files = std::fs::read_dir(&target).context("read target/debug")?.flatten().map(|file| file.path());
     let is_it = |file: &PathBuf| {
         let file = file.file_name().unwrap_or_default().to_string_lossy();
         file.starts_with(&format!("{name}_")) && file.ends_with(".deb")
     };
-    files.into_iter().find(is_it).with_context(|| format!("no package {name}: run ops/package.sh first"))
+    files.into_iter().find(is_it).with_context(|| format!("no package {name}: run ops/package.sh --for-tests"))
 }
 
 fn install(machine: &Machine, name: &str) -> anyhow::Result<()> {

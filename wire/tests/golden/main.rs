@@ -2,7 +2,7 @@
 //!
 //! What is checked: the bytes in the file decode to the messages below, the messages encode to those bytes, and
 //! the chain of the ledger in it has those heads. A change of the protocol that shows here breaks archives and
-//! peers in the field. To write the file anew: `HOLDFAST_BLESS=1 cargo test --release -p holdfast-wire --test golden`.
+//! peers in the field. To write the file anew: `HOLDFAST_BLESS=1 cargo test -p holdfast-wire --test golden`.
 
 #![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
 
