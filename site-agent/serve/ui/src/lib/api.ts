@@ -1,0 +1,56 @@
+import createClient from 'openapi-fetch';
+import { t } from '../texts';
+import type { components, paths } from './schema';
+
+export type Schemas = components['schemas'];
+
+export const API = '/api/v1';
+export const api = createClient<paths>({ baseUrl: API });
+
+/** `message` is a sentence for the user. `status` is 0 if there was no answer. */
+export class ApiError extends Error {
+  constructor(
+    readonly status: number,
+    message: string,
+  ) {
+    super(message);
+  }
+
+  static from(error: unknown): ApiError {
+    return error instanceof ApiError ? error : new ApiError(0, error instanceof Error ? error.message : String(error));
+  }
+}
+
+/** The API's messages are fragments, like those of a log. One that begins with a name keeps its case. */
+export function sentence(text: string): string {
+  const capitalized = /^[a-z']+[ ,]/.test(text) ? text[0].toUpperCase() + text.slice(1) : text;
+  return /(^|[.!?])$/.test(capitalized) ? capitalized : `${capitalized}.`;
+}
+
+/** The body of a successful answer. Throws an `ApiError` otherwise. */
+export async function ok<T>(request: Promise<{ data?: T; error?: unknown; response: Response }>): Promise<T> {
+  const { data, error, response } = await request.catch(() => {
+    throw new ApiError(0, t.common.noAnswer);
+  });
+  if (response.ok) return data as T;
+  const detail = (error as { detail?: string } | undefined)?.detail;
+  throw new ApiError(response.status, detail ? sentence(detail) : t.common.httpStatus(response.status));
+}
+
+/** Follows `next` until a list is complete. */
+export async function allPages<P extends { next?: string | null }>(
+  load: (cursor?: string) => Promise<P>,
+): Promise<P[]> {
+  const pages = [await load()];
+  for (let next = pages[0].next; next; next = pages.at(-1)?.next) pages.push(await load(next));
+  return pages;
+}
+
+export async function listCameras(site?: string): Promise<Schemas['Camera'][]> {
+  const pages = await allPages((cursor) => ok(api.GET('/cameras', { params: { query: { site, cursor } } })));
+  return pages.flatMap((page) => page.cameras);
+}
+
+export function cameraUrl(site: string, camera: string, rest: string): string {
+  return `${API}/sites/${encodeURIComponent(site)}/cameras/${encodeURIComponent(camera)}/${rest}`;
+}

@@ -1,0 +1,79 @@
+import { allPages, api, API, ApiError, ok, type Schemas } from './api';
+import { LOCAL_ZONE } from './time';
+
+export type Site = Schemas['SiteSummary'];
+
+/** For figures such as delay and backlog, which change without an event. */
+const REFRESH_MS = 10_000;
+/** Events come in bursts. */
+const GATHER_MS = 100;
+
+/** All sites that the user may see, the worst first, kept up to date. */
+class Fleet {
+  sites = $state.raw<Site[]>();
+  error = $state.raw<ApiError>();
+  readonly #byId = $derived(new Map(this.sites?.map((site) => [site.site, site])));
+  #events?: EventSource;
+  #loading = false;
+  #outdated = false;
+
+  get(site: string): Site | undefined {
+    return this.#byId.get(site);
+  }
+
+  name(site: string): string {
+    return this.get(site)?.labels.name || site;
+  }
+
+  zone(_site?: string | null): string {
+    return LOCAL_ZONE;
+  }
+
+  /** Follows the server until the returned function is called. */
+  follow(): () => void {
+    // Browsers open only six HTTP/1.1 connections to a server, so hidden tabs give theirs up.
+    const sync = () => (document.hidden ? this.#events?.close() : this.#resume());
+    const timer = setInterval(sync, REFRESH_MS);
+    document.addEventListener('visibilitychange', sync);
+    sync();
+    return () => {
+      clearInterval(timer);
+      document.removeEventListener('visibilitychange', sync);
+      this.#events?.close();
+      this.sites = undefined;
+    };
+  }
+
+  readonly reload = async () => {
+    this.#outdated = true;
+    if (this.#loading) return;
+    this.#loading = true;
+    while (this.#outdated) {
+      this.#outdated = false;
+      await this.#load();
+      await new Promise((resolve) => setTimeout(resolve, GATHER_MS));
+    }
+    this.#loading = false;
+  };
+
+  #resume() {
+    void this.reload();
+    if (this.#events && this.#events.readyState !== EventSource.CLOSED) return;
+    this.#events = new EventSource(`${API}/changes`);
+    for (const name of ['ready', 'reset', 'site']) this.#events.addEventListener(name, this.reload);
+  }
+
+  async #load() {
+    try {
+      const pages = await allPages((cursor) => ok(api.GET('/sites', { params: { query: { strip: true, cursor } } })));
+      // A site whose state changes between two pages may be on both.
+      const unique = new Map(pages.flatMap((page) => page.sites).map((site) => [site.site, site]));
+      this.sites = [...unique.values()];
+      this.error = undefined;
+    } catch (error) {
+      this.error = ApiError.from(error);
+    }
+  }
+}
+
+export const fleet = new Fleet();

@@ -1,0 +1,93 @@
+// Instants and lengths are in microseconds, as in the API. Zones are IANA names.
+
+import { t } from '../texts';
+
+export const SECOND = 1_000_000;
+export const MINUTE = 60 * SECOND;
+export const HOUR = 60 * MINUTE;
+export const DAY = 24 * HOUR;
+export const LOCAL_ZONE = Intl.DateTimeFormat().resolvedOptions().timeZone;
+
+const offsetFormats = new Map<string, Intl.DateTimeFormat>();
+const dayFormat = new Intl.DateTimeFormat(t.locale, { timeZone: 'UTC', day: 'numeric', month: 'short' });
+const dateFormat = new Intl.DateTimeFormat(t.locale, { timeZone: 'UTC', dateStyle: 'medium' });
+
+function offsetFormat(timeZone: string): Intl.DateTimeFormat {
+  try {
+    return new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' });
+  } catch {
+    // A site may name a zone that this browser doesn't know. The offset shown stays true.
+    return offsetFormat('UTC');
+  }
+}
+
+/** `UTC+01:00` */
+export function formatOffset(us: number, zone: string): string {
+  const format = offsetFormats.get(zone) ?? offsetFormat(zone);
+  offsetFormats.set(zone, format);
+  return `UTC${format
+    .format(us / 1000)
+    .split('GMT')[1]
+    .replace('+00:00', '')}`;
+}
+
+/** How far the zone is ahead of UTC at an instant. */
+export function offsetUs(us: number, zone: string): number {
+  const [, sign, hours = 0, minutes = 0] = /([+-])(\d+):(\d+)/.exec(formatOffset(us, zone)) ?? [];
+  return (sign === '-' ? -1 : 1) * (Number(hours) * HOUR + Number(minutes) * MINUTE);
+}
+
+/** A date whose UTC fields are what clocks in the zone show. */
+function wallClock(us: number, zone: string): Date {
+  return new Date((us + offsetUs(us, zone)) / 1000);
+}
+
+const TIME_LENGTHS = { minutes: 5, seconds: 8, tenths: 10, millis: 12 };
+
+/** `02:14:09` */
+export function formatTime(us: number, zone: string, precision: keyof typeof TIME_LENGTHS = 'seconds'): string {
+  return wallClock(us, zone).toISOString().split('T')[1].slice(0, TIME_LENGTHS[precision]);
+}
+
+/** `19 Nov` */
+export function formatDay(us: number, zone: string): string {
+  return dayFormat.format(wallClock(us, zone));
+}
+
+/** `19 Nov 2026` */
+export function formatDate(us: number, zone: string): string {
+  return dateFormat.format(wallClock(us, zone));
+}
+
+/** `19 Nov 2026, 02:14:09 UTC+01:00` */
+export function formatInstant(us: number, zone: string): string {
+  return `${formatDate(us, zone)}, ${formatTime(us, zone)} ${formatOffset(us, zone)}`;
+}
+
+/** The value of an `<input type="datetime-local" step="1">`. */
+export function toInput(us: number, zone: string): string {
+  return wallClock(us, zone).toISOString().slice(0, 19);
+}
+
+/** Of a time that occurs twice when clocks go back, the first. `undefined` if there is no such time. */
+export function fromInput(text: string, zone: string): number | undefined {
+  const wall = Date.parse(`${text}Z`) * 1000;
+  if (Number.isNaN(wall)) return undefined;
+  const candidates = [wall - DAY, wall + DAY].map((near) => wall - offsetUs(near, zone));
+  return candidates.find((us) => us + offsetUs(us, zone) === wall);
+}
+
+/** `0.8 s`, `4 min 10 s`, `1 h 6 min`, `14 days` */
+export function formatLength(us: number): string {
+  const { units } = t;
+  if (us > 0 && us < SECOND / 10) return units.millis(Math.ceil(us / 1000));
+  if (us < 10 * SECOND) return units.seconds(Math.max(0, Math.round((us / SECOND) * 10) / 10));
+  const seconds = Math.round(us / SECOND);
+  const minutes = Math.floor(seconds / 60);
+  const hours = Math.floor(minutes / 60);
+  if (minutes < 1) return units.seconds(seconds);
+  if (hours < 1)
+    return units.minutes(minutes) + (minutes < 10 && seconds % 60 ? ` ${units.seconds(seconds % 60)}` : '');
+  if (hours < 48) return units.hours(hours) + (minutes % 60 ? ` ${units.minutes(minutes % 60)}` : '');
+  return units.days(Math.floor(hours / 24));
+}

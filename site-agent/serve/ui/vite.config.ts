@@ -1,0 +1,30 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { svelte } from '@sveltejs/vite-plugin-svelte';
+import { defineConfig, type Plugin } from 'vitest/config';
+
+/** The daemons serve `FILE.gz` to browsers that accept it, and compress nothing themselves. */
+const precompress: Plugin = {
+  name: 'precompress',
+  writeBundle({ dir = 'dist' }, bundle) {
+    for (const name of Object.keys(bundle)) {
+      const file = join(dir, name);
+      writeFileSync(`${file}.gz`, gzipSync(readFileSync(file), { level: 9 }));
+    }
+  },
+};
+
+export default defineConfig({
+  plugins: [svelte(), precompress],
+  build: {
+    // The first versions with `light-dark()`.
+    target: ['chrome123', 'firefox125', 'safari17.5'],
+    license: { fileName: 'licenses.txt' },
+    reportCompressedSize: false,
+    // hls.js, which only the timeline loads.
+    chunkSizeWarningLimit: 700,
+  },
+  server: { proxy: { '/api': { target: process.env.HOLDFAST_AT ?? 'http://127.0.0.1:8080', ws: true } } },
+  test: { include: ['src/**/*.test.ts'], testTimeout: 60_000 },
+});
