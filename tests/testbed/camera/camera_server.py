@@ -22,6 +22,7 @@ gi.require_version("GstVideo", "1.0")
 gi.require_version("GstRtspServer", "1.0")
 from gi.repository import GLib, Gst, GstRtsp, GstRtspServer, GstVideo  # noqa: E402
 
+import discovery_server  # noqa: E402
 import onvif_server  # noqa: E402
 
 DEFAULTS = {
@@ -39,6 +40,8 @@ DEFAULTS = {
     "onvif": "",
     "onvif_ahead": "0",
     "sessions": "",
+    "sub": "",
+    "discovery": "0",
 }
 ANONYMOUS = "anonymous"
 METADATA_PT = 107
@@ -101,6 +104,8 @@ class Spec:
                 else (max(32, self.width // 4 * 2), max(32, self.height // 4 * 2))
             )
         self.onvif_metadata = values["onvif_metadata"] not in ("", "0")
+        self.sub = values["sub"]
+        self.discovery = values["discovery"] not in ("", "0")
         self.onvif = values["onvif"]
         if self.onvif not in ("", "wsse", "digest", "hang"):
             raise ValueError(f"camera {name}: onvif must be wsse, digest or hang")
@@ -426,6 +431,18 @@ def limit_sessions(client, cameras):
         client.connect("closed", gone)
 
 
+def log_logins(client, log_dir):
+    """Notes each DESCRIBE with credentials: a real camera counts the wrong ones towards a lockout."""
+
+    def before(_client, context):
+        if context.request.get_header(GstRtsp.RTSPHeaderField.AUTHORIZATION, 0)[0] == GstRtsp.RTSPResult.OK:
+            with open(os.path.join(log_dir, "logins"), "a", encoding="utf-8") as file:
+                file.write(context.uri.abspath + "\n")
+        return GstRtsp.RTSPStatusCode.OK
+
+    client.connect("pre-describe-request", before)
+
+
 def set_up_auth(server, cameras, methods):
     """Digest and/or basic credentials; cameras without a user stay open to everyone."""
     if not any(c.spec.user for c in cameras):
@@ -504,6 +521,7 @@ def main():
     parser.add_argument("--log-dir", required=True)
     parser.add_argument("--camera", action="append", required=True, metavar="NAME=SPEC")
     parser.add_argument("--auth", choices=("digest", "basic"), default="digest")
+    parser.add_argument("--discovery", action="store_true")
     parser.add_argument("--die-with-parent", action="store_true")
     args = parser.parse_args()
 
@@ -514,7 +532,10 @@ def main():
         specs = [Spec(text) for text in args.camera]
     except ValueError as e:
         fail(str(e))
-    if len({s.name for s in specs}) != len(specs):
+    by_name = {s.name: s for s in specs}
+    if any(s.sub and s.sub not in by_name for s in specs):
+        fail("sub must name another camera")
+    if len(by_name) != len(specs):
         fail("camera names must be distinct")
     try:
         os.makedirs(args.log_dir, exist_ok=True)
@@ -528,6 +549,8 @@ def main():
     # Queue for a slow interleaved client rather than discard what it has not read.
     server.connect("client-connected", lambda _s, client: client.set_property("drop-backlog", False))
     server.connect("client-connected", lambda _s, client: limit_sessions(client, cameras))
+    if any(s.user for s in specs):
+        server.connect("client-connected", lambda _s, client: log_logins(client, args.log_dir))
     for c in cameras:
         server.get_mount_points().add_factory("/" + c.spec.name, c.factory)
     set_up_auth(server, cameras, args.auth)
@@ -549,7 +572,9 @@ def main():
     port = server.get_bound_port()
     urls = [f"rtsp://{host}:{port}/{c.spec.name}" for c in cameras]
     services = [
-        onvif_server.Service(c.spec, c.force_keyframe, args.log_dir) for c in cameras if c.spec.onvif
+        onvif_server.Service(c.spec, by_name.get(c.spec.sub), port, c.force_keyframe, args.log_dir)
+        for c in cameras
+        if c.spec.onvif
     ]
     if services:
         try:
@@ -557,6 +582,9 @@ def main():
         except OSError as e:
             fail(f"cannot listen on {args.address}:{args.onvif_port}: {e}")
         urls += [onvif.url(service.spec.name) for service in services]
+        found = {s.name: onvif.url(s.name) for s in specs if s.onvif and (s.discovery or args.discovery)}
+        if found:
+            discovery_server.start(args.address, found)
     print("ready " + " ".join(urls), flush=True)
     GLib.MainLoop().run()
 

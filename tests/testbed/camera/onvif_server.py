@@ -1,4 +1,4 @@
-"""The little of ONVIF that recorders ask of a camera: its clock, where its Media service is, its profiles, and a
+"""The little of ONVIF that recorders ask of a camera: its clock, where its Media service is, its streams, and a
 keyframe now (SetSynchronizationPoint).  See README.md beside this file."""
 
 import base64
@@ -44,10 +44,20 @@ def element(text, name):
     return found.group(0).split(">", 1)[1].strip() if found else None
 
 
+def video_encoder(token, spec):
+    return (
+        f'<tt:VideoEncoderConfiguration token="{token}"><tt:Encoding>{spec.codec.upper()}</tt:Encoding>'
+        f"<tt:Resolution><tt:Width>{spec.width}</tt:Width><tt:Height>{spec.height}</tt:Height></tt:Resolution>"
+        f"<tt:RateControl><tt:BitrateLimit>{spec.kbit}</tt:BitrateLimit></tt:RateControl>"
+        "</tt:VideoEncoderConfiguration>"
+    )
+
+
 class Service:
     """One camera's."""
 
-    def __init__(self, spec, force_keyframe, log_dir):
+    def __init__(self, spec, sub, rtsp_port, force_keyframe, log_dir):
+        self.sub, self.rtsp_port = sub, rtsp_port
         self.spec, self.force_keyframe = spec, force_keyframe
         self.path = os.path.join(log_dir, spec.name + ".onvif.log")
         self.lock = threading.Lock()
@@ -111,14 +121,24 @@ class Service:
         if not path.endswith(MEDIA):
             return 400, fault("ActionNotSupported", "not at this service")
         if "GetProfiles" in body:
-            encoder = '<tt:VideoEncoderConfiguration token="encoder_1"><tt:Name>e</tt:Name></tt:VideoEncoderConfiguration>'
+            encoder = video_encoder("encoder_1", self.spec)
             profiles = (
                 '<trt:Profiles token="sound_only" fixed="true"><tt:Name>sound</tt:Name></trt:Profiles>'
                 f'<trt:Profiles fixed="true" token="{self.token}"><tt:Name>main</tt:Name>{encoder}</trt:Profiles>'
                 f'<trt:Profiles token="copy"><tt:Name>again</tt:Name>{encoder}</trt:Profiles>'
             )
+            if self.sub:
+                profiles += f'<trt:Profiles token="sub">{video_encoder("encoder_2", self.sub)}</trt:Profiles>'
             return 200, envelope(f"<trt:GetProfilesResponse>{profiles}</trt:GetProfilesResponse>")
+        if "GetStreamUri" in body:
+            spec = {self.token: self.spec, "copy": self.spec, "sub": self.sub}.get(element(body, "ProfileToken"))
+            if not spec or element(body, "Stream") != "RTP-Unicast":
+                return 400, fault("InvalidArgVal", "no such stream")
+            uri = f"<trt:MediaUri><tt:Uri>rtsp://192.0.2.1:{self.rtsp_port}/{spec.name}</tt:Uri></trt:MediaUri>"
+            return 200, envelope(f"<trt:GetStreamUriResponse>{uri}</trt:GetStreamUriResponse>")
         if "SetSynchronizationPoint" in body:
+            if self.sub and element(body, "ProfileToken") == "sub":
+                return 200, envelope("<trt:SetSynchronizationPointResponse/>")
             if element(body, "ProfileToken") != self.token:
                 return 400, fault("NoProfile", "no such profile")
             self.force_keyframe()
@@ -148,11 +168,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if service.spec.user:
             how = service.spec.onvif
             authorization = self.headers.get("Authorization", "")
+            has_login = bool(authorization) or "UsernameToken" in body
             if how == "digest" and not service.http_digest(authorization, self.path):
-                service.log(asked=asked, status=401)
+                service.log(asked=asked, status=401, failed_login=has_login)
                 return self.say(401, b"", {"WWW-Authenticate": service.challenge()})
             if how == "wsse" and not service.wsse(body):
-                service.log(asked=asked, status=400)
+                service.log(asked=asked, status=400, failed_login=has_login)
                 return self.say(400, fault("NotAuthorized", "sender not authorized"))
         status, answer = service.answer(self.client_address, self.path, body)
         service.log(asked=asked, status=status)
