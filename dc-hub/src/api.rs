@@ -57,6 +57,7 @@ pub async fn start(
     let (vault, live) = (downlink.vault.clone(), downlink.live.clone());
     let tails: Arc<dyn Tails> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
     let (more, log) = (routes(downlink, &quorum, &drills, &tails), quorum.log().clone());
+    let more = more.merge(provision::operations().with_state(downlink.provisioning.start(&log, workers)));
     let cameras = SiteCameras {
         vault: vault.clone(),
         sites: downlink.sites.clone(),
@@ -144,6 +145,7 @@ pub fn description() -> serde_json::Value {
         drills::http::operations().into_openapi(),
         serve::reconcile::operations().into_openapi(),
         fetch_requests::http::operations().into_openapi(),
+        provision::operations().into_openapi(),
         scrubs::operations().into_openapi(),
         holds::http::operations().into_openapi(),
         accounts::operations().into_openapi(),

@@ -14,6 +14,7 @@
 //! | [`peers`] | the other hub nodes' connections | what they ask and say |
 //! | [`quorum`] | runs the deciding core (`dc-hub/decide`) and carries out its actions | what silence means |
 //! | [`cameras`] | who records each camera, for the API and metrics | what silence means |
+//! | [`provisioning`] | delivers changes of cameras to their sites | how a camera is tried |
 //! | [`drills`] | drills: simulated failures, and their reports | what silence means |
 //! | [`holds`] | holds: footage that must not be deleted | when a site confirms |
 //! | [`scrubs`] | scrubs of sites, requested at the hub | connections |
@@ -53,6 +54,7 @@ mod node_status;
 pub mod peers;
 pub mod policies;
 mod protocol;
+pub mod provisioning;
 pub mod quorum;
 pub mod quota;
 pub mod reload;

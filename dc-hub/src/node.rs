@@ -229,6 +229,7 @@ impl Node {
             hosts: Arc::default(),
             policies,
             fetch_requests: Arc::new(fetch_requests),
+            provisioning: Arc::default(),
             scrubs: Arc::default(),
             quic: quic.clone(),
             workers: self.workers.clone(),

@@ -176,6 +176,11 @@ impl Client {
         self.read(self.send(Method::PUT, path, Some(body))?)
     }
 
+    /// PATCH of JSON below `/api/v1`.
+    pub fn patch(&self, path: &str, body: &Value) -> anyhow::Result<Value> {
+        self.read(self.send(Method::PATCH, path, Some(body))?)
+    }
+
     /// DELETE below `/api/v1`.
     pub(crate) fn delete(&self, path: &str) -> anyhow::Result<Value> {
         self.read(self.send(Method::DELETE, path, None)?)
@@ -212,7 +217,7 @@ impl Client {
             None => self.agent.run(request.body(())?),
         };
         let response = response.map_err(|error| self.unreachable(&error))?;
-        if response.status() == 200 { Ok(response) } else { Err(self.refused(response)) }
+        if response.status().is_success() { Ok(response) } else { Err(self.refused(response)) }
     }
 
     fn read(&self, response: Response<ureq::Body>) -> anyhow::Result<Value> {

@@ -4,8 +4,8 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use ops::commands::{
-    account, audit, coverage, disk, drill, events, export, fetch, gaps, hold, login, node, plan, reconcile,
-    requests, restore, scrub, shell_help, site, status, verify, why,
+    account, audit, cameras, coverage, disk, drill, events, export, fetch, gaps, hold, login, node, plan,
+    reconcile, requests, restore, scrub, shell_help, site, status, verify, why,
 };
 
 /// Keep video evidence when something breaks: the operator's tools
@@ -22,6 +22,8 @@ enum Command {
     Init(ops::init::Args),
     /// Show the state of a hub and its sites, or of one site
     Status(status::Args),
+    /// Find, add, change and remove the cameras of a site
+    Camera(cameras::Args),
     /// Show when a camera was recorded, and why it was not
     Coverage(coverage::Args),
     /// List the gaps of all cameras, with their causes
@@ -97,6 +99,7 @@ fn main() -> ExitCode {
     let done = match Arguments::parse().command {
         Command::Init(arguments) => ops::init::run(arguments).map(|()| true),
         Command::Status(arguments) => status::run(&arguments),
+        Command::Camera(arguments) => cameras::run(&arguments),
         Command::Coverage(arguments) => coverage::run(&arguments),
         Command::Gaps(arguments) => gaps::run(&arguments),
         Command::Events(arguments) => events::run(&arguments),

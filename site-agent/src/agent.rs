@@ -27,6 +27,7 @@ use wire::proto::ByeReason;
 use wire::transport::{Identity, QuicThreads};
 
 use crate::access_codes::AccessCodes;
+use crate::cameras::{CameraService, CameraStore};
 use crate::colocated::{self, HostedSite};
 use crate::config::{LoginHistory, RunningConfig, SiteConfig};
 use crate::daemon::{self, Surface};
@@ -50,7 +51,7 @@ pub async fn run(mut config: SiteConfig, reloads: (Signal, PathBuf), stop: Stop)
     config.use_login_history(&login_history);
     let hub = HubAccess::load(&config, &workers)?;
 
-    let agent = Agent::open(config, hub, workers).await?;
+    let agent = Agent::open(config, &login_history, hub, workers).await?;
     let disks = agent.watch_disks()?;
     let restart = agent.restart_after_disk_recovery();
     agent.start_reloader(reloads, login_history);
@@ -124,6 +125,8 @@ struct Agent {
     archive: Archive,
     live: Arc<Live>,
     replication: Arc<Replication>,
+    camera_store: Arc<CameraStore>,
+    cameras: CameraService,
     holds: Arc<retention::Holds>,
     /// The holds as received from the hub.
     hub_holds: Arc<SiteHolds>,
@@ -136,7 +139,12 @@ struct Agent {
 }
 
 impl Agent {
-    async fn open(config: SiteConfig, hub: Option<HubAccess>, workers: Workers) -> anyhow::Result<Self> {
+    async fn open(
+        config: SiteConfig,
+        logins: &LoginHistory,
+        hub: Option<HubAccess>,
+        workers: Workers,
+    ) -> anyhow::Result<Self> {
         let holds = Arc::<retention::Holds>::default();
         // Before opening the archive, which may delete footage to make room.
         let hub_holds = storage::load_hub_holds(&config, &holds);
@@ -144,11 +152,17 @@ impl Agent {
         if hub.is_none() && archive.is_index_lost() {
             storage::rebuild_index(&archive, &config.site.id).await?;
         }
+        let replication = Arc::new(open_replication(&config, &archive));
+        let (running, identity) = (RunningConfig::new(config.clone()), hub.as_ref().map(|hub| &hub.identity));
+        let camera_store =
+            Arc::new(CameraStore::open(running.clone(), replication.clone(), logins, identity));
         Ok(Self {
-            replication: Arc::new(open_replication(&config, &archive)),
+            replication,
+            cameras: CameraService::new(camera_store.clone()),
+            camera_store,
             access_codes: Arc::new(AccessCodes::load(&config.archive.dir)),
             hosted: config.hosts.iter().map(HostedSite::new).collect(),
-            config: RunningConfig::new(config),
+            config: running,
             workers,
             hub,
             archive,
@@ -175,7 +189,7 @@ impl Agent {
     fn start_reloader(&self, (signal, file): (Signal, PathBuf), login_history: LoginHistory) {
         let reloader = Reloader {
             config: self.config.clone(),
-            replication: self.replication.clone(),
+            cameras: self.camera_store.clone(),
             login_history,
             identity: self.identity(),
         };
@@ -265,6 +279,7 @@ impl Agent {
             scrub: self.scrub.clone(),
             status: self.uplink.clone(),
             hosted: hosted.collect(),
+            cameras: Some(self.cameras.clone()),
         };
         Some(self.workers.spawn_graceful("hub connection", |worker| {
             let stop = worker.stop_token();
@@ -280,6 +295,7 @@ impl Agent {
             archive: self.archive.clone(),
             live: self.live.clone(),
             statuses: server.statuses(),
+            cameras: self.cameras.clone(),
             hosted: self.hosted.clone(),
             retention: self.retention.clone(),
             holds: self.holds.clone(),

@@ -37,6 +37,7 @@ use wire::transport::Identity;
 use wire::{LedgerId, OriginId, RangeSet, Replicate, SiteId, StreamId};
 
 use crate::access_codes::{self, AccessCodes, SiteAuthenticator};
+use crate::cameras::CameraService;
 use crate::colocated;
 use crate::config::RunningConfig;
 use crate::heartbeats::{DRILL_MAX, Heartbeats, SimulatedFailures};
@@ -46,6 +47,8 @@ use crate::recorded;
 /// How long the agent keeps sending unacknowledged footage when it shuts down. The rest is sent after the next start.
 const DRAIN: Duration = Duration::from_secs(5);
 
+/// Retry interval for streams whose recording could not be started.
+const START_RETRY: Duration = Duration::from_secs(10);
 /// Retry interval for opening the HTTP listener.
 const HTTP_RETRY: Duration = Duration::from_secs(5);
 /// Subfolder of the archive, and how long it is known who did what.
@@ -64,6 +67,7 @@ pub struct Surface {
     pub live: Arc<Live>,
     /// Status of the recorders.
     pub statuses: Arc<StreamStatuses>,
+    pub cameras: CameraService,
     /// Other sites whose cameras are recorded by this machine.
     pub hosted: Vec<colocated::HostedSite>,
     pub retention: Arc<retention::Status>,
@@ -135,6 +139,7 @@ impl Surface {
         };
         let _forecast = self.workers.spawn("forecast", |worker| forecast.run(foreseen.clone(), worker));
         let authenticator = Arc::new(SiteAuthenticator::new(token, self.access_codes.clone()));
+        let cameras = provision::operations().with_state(Arc::new(self.cameras.clone()));
         let served = Served {
             archive: self.archive.clone(),
             live: self.live.clone(),
@@ -158,7 +163,7 @@ impl Surface {
             Arc::new(move |site: &SiteId, before| view.plan_json(site, before));
         let holds = OpenApiRouter::default().routes(routes!(get_hub_holds)).with_state(held);
         let extras = Extras {
-            operations: serve::reconcile::operations().with_state(backlog).merge(holds),
+            operations: serve::reconcile::operations().with_state(backlog).merge(holds).merge(cameras),
             audit: Some(audit),
             listener: Listener { is_https: tls.is_some(), trusted_proxies: http.trusted_proxies.into() },
             open_operations: access_codes::open_operations().with_state(authenticator.clone()),
@@ -340,6 +345,9 @@ pub async fn record_until(
         tokio::select! {
             () = stop.cancelled() => return,
             _ = changes.changed() => server.set_cameras(&config.now().cameras).await,
+            () = tokio::time::sleep(START_RETRY), if server.lacks_any_of(&config.now().cameras) => {
+                server.set_cameras(&config.now().cameras).await;
+            }
             cameras = let_go => server.connect_now(&cameras),
             () = becomes(&mut lost, true) => {
                 server.pause();

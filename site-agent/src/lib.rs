@@ -6,6 +6,7 @@
 //! | [`agent`] | starts all parts and stops them in order |
 //! | [`arguments`] | the command line |
 //! | [`config`] | a site's TOML file, composed of the settings of `archive`, `recorder` and `sender` |
+//! | [`cameras`] | finds cameras, and keeps those that were added through the API |
 //! | [`uplink`] | opens connections to the hub, over which `sender` replicates the archive |
 //! | [`heartbeats`] | sends heartbeats to every hub node |
 //! | [`colocated`] | records the cameras of another site nearby |
@@ -18,6 +19,7 @@
 pub mod access_codes;
 pub mod agent;
 pub mod arguments;
+pub mod cameras;
 pub mod colocated;
 pub mod config;
 pub mod daemon;

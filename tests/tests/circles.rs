@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-const CRATES: [&str; 14] = [
+const CRATES: [&str; 16] = [
     "wire",
     "site-agent/media",
     "site-agent/service",
@@ -16,6 +16,8 @@ const CRATES: [&str; 14] = [
     "site-agent/recorder",
     "site-agent/sender",
     "site-agent/serve",
+    "site-agent/catalog",
+    "site-agent/provision",
     "site-agent",
     "dc-hub/decide",
     "dc-hub/log",

@@ -74,6 +74,8 @@ async fn session(
     let greeted = tokio::time::timeout(HELLO_TIMEOUT, greet(connection)).await;
     let (mut send, reader, hello) = greeted.context("no hello message received")??;
     if hello.purpose() == proto::Purpose::Beats {
+        let is_accepted = downlink.intake.refusal(&shown, &hello).is_none();
+        let _link = is_accepted.then(|| downlink.provisioning.link(&shown.site, connection));
         return serve_heartbeat_connection(downlink, shown, send, reader, hello).await;
     }
     if let Some(refusal) = refusal(&downlink, &shown, &hello) {
@@ -102,6 +104,7 @@ async fn session(
     let who = (Sender::agent(site), speaker.origin());
     let mut served = Session::begin(downlink, who, connection, (send, reader), welcome).await?;
     let peer = served.peer.clone();
+    served.tasks.spawn(peer.downlink.provisioning.clone().serve_session(site.clone(), connection.clone()));
     served.tasks.spawn(serve_streams(peer.clone(), speaker, standing));
     served.tasks.spawn(async move { peer.downlink.intake.until_revoked(&shown).await });
     served.ended().await

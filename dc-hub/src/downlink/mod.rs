@@ -35,6 +35,7 @@ use crate::fetch_requests::FetchRequests;
 use crate::heartbeats::HeartbeatIntake;
 use crate::peers::HubPeers;
 use crate::policies::SitePolicies;
+use crate::provisioning::Provisioning;
 use crate::scrubs::SiteScrubs;
 use crate::vault::Vault;
 
@@ -72,6 +73,7 @@ pub struct Downlink {
     /// The replication policies of sites.
     pub policies: Arc<SitePolicies>,
     pub fetch_requests: Arc<FetchRequests>,
+    pub provisioning: Arc<Provisioning>,
     /// Requested scrubs of sites.
     pub scrubs: Arc<SiteScrubs>,
     /// The threads that handle heartbeats: thousands arrive per second.

@@ -162,6 +162,7 @@ impl Hub {
             fetches: Fetches::default(),
             hosts: Arc::default(),
             policies,
+            provisioning: Arc::default(),
             scrubs: Arc::default(),
             fetch_requests: Arc::new(asked),
             quic,
@@ -238,6 +239,7 @@ impl Agent {
         let beats = Heartbeats::new(facts, config.uplink.paths.clone(), hub.address.clone(), voters);
         let beats = Arc::new(beats);
         let uplink = Uplink {
+            cameras: None,
             replication: Arc::new(Replication::from_config(&config.crossing())),
             config: RunningConfig::new(config.clone()),
             worker: Worker::default(),

@@ -6,6 +6,7 @@
 pub mod account;
 pub mod audit;
 mod camera;
+pub mod cameras;
 pub mod coverage;
 pub mod disk;
 pub mod drill;

@@ -44,6 +44,8 @@ pub enum ErrorKind {
     MethodNotAllowed,
     /// The request is valid, but not possible in the present state.
     Refused,
+    /// Somebody else has changed the same thing.
+    Conflict,
     TooLarge,
     TooManyAttempts,
     Internal,
@@ -75,6 +77,7 @@ impl ErrorKind {
                 (StatusCode::METHOD_NOT_ALLOWED, "method-not-allowed", "Method not allowed")
             }
             Self::Refused => (StatusCode::CONFLICT, "refused", "Refused"),
+            Self::Conflict => (StatusCode::CONFLICT, "conflict", "Conflicting change"),
             Self::TooLarge => (StatusCode::PAYLOAD_TOO_LARGE, "too-large", "Request too large"),
             Self::TooManyAttempts => {
                 (StatusCode::TOO_MANY_REQUESTS, "too-many-attempts", "Too many attempts")

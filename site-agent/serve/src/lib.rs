@@ -63,4 +63,5 @@ pub use params::{Flag, Instant, Range};
 pub use router::{Extras, operations, router};
 pub use server::{Tls, bind, serve};
 pub use sign_in::{SignIn, SignedIn};
+pub use still::decoder::decode as decode_still;
 pub use token::Token;

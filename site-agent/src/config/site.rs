@@ -126,6 +126,10 @@ pub struct LoginHistory {
 }
 
 impl LoginHistory {
+    pub fn own(&self) -> Arc<LoginLimiter> {
+        self.own.clone()
+    }
+
     /// Stores the history in the archive's directory, so that it survives restarts.
     pub fn open(archive: &std::path::Path) -> Self {
         // Whoever can read this directory can also read the configuration, which contains the passwords.

@@ -32,7 +32,7 @@ pub(super) fn check(file: SiteFile, mut check: Check) -> Outcome<SiteConfig> {
     let standby = standby(file.standby.unwrap_or_default(), own, &mut check);
     let sections = file.camera.unwrap_or_default();
     if sections.is_empty() {
-        check.warn("camera", "there is no camera, so nothing is recorded; add a [[camera]] section");
+        check.warn("camera", "there is no camera in this file, so nothing is recorded unless it is added with `holdfast camera add`");
     }
     let cameras = cameras(sections, "camera", archive.keep, &mut check);
     let hosts =

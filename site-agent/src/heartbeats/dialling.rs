@@ -11,6 +11,8 @@ use wire::dial::ReconnectBackoff;
 use wire::dial::{self, AddressBook, DialFailure};
 use wire::transport::{Identity, QuicHandle, Settings, TcpDialer};
 
+use crate::cameras::CameraService;
+
 /// What is needed to connect to a hub node.
 #[derive(Clone)]
 pub(crate) struct Dialling {
@@ -21,6 +23,8 @@ pub(crate) struct Dialling {
     pub(crate) settings: Settings,
     /// Addresses of the configured hub.
     pub(crate) book: Arc<AddressBook>,
+    /// Answers the node's requests about cameras.
+    pub(crate) cameras: Option<CameraService>,
 }
 
 /// The retry delays of one path during an outage.

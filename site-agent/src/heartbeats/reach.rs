@@ -26,6 +26,7 @@ use super::paths::{HeartbeatPath, HeartbeatTransport};
 use super::roster::{Member, Roster};
 use super::stream::send_heartbeats;
 use super::{BYTES_MAX, Heartbeats};
+use crate::cameras::serve_hub;
 
 /// Timeout for the hub's welcome message.
 const WELCOME_MAX: Duration = Duration::from_secs(5);
@@ -217,7 +218,12 @@ impl Heartbeats {
     ) -> anyhow::Result<()> {
         let node = peer_node(connection)?;
         let (mut send, receive) = connection.open_bi().await.context("open stream for heartbeats")?;
-        self.serve(heartbeat_path, target, &node, dialling, receive, &mut send).await
+        tokio::select! {
+            // A revoked node is turned away before any of its requests is read.
+            biased;
+            ended = self.serve(heartbeat_path, target, &node, dialling, receive, &mut send) => ended,
+            never = serve_hub(dialling.cameras.as_ref(), connection) => match never {},
+        }
     }
 
     /// Sends hello and heartbeats over a connection that is used for nothing else.

@@ -9,13 +9,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Context, anyhow};
-use sender::replication::Replication;
 use service::reload::{self, NeedsRestart};
 use service::startup::for_run;
 use service::workers::Worker;
 use tokio::signal::unix::Signal;
 use wire::transport::Identity;
 
+use crate::cameras::CameraStore;
 use crate::config::{self, LoginHistory, RunningConfig, SiteConfig};
 use crate::startup;
 
@@ -24,7 +24,7 @@ pub use merge::{CameraChanges, merge};
 /// The parts that a reload changes.
 pub struct Reloader {
     pub config: RunningConfig,
-    pub replication: Arc<Replication>,
+    pub cameras: Arc<CameraStore>,
     pub login_history: LoginHistory,
     /// The site's certificate for the connection to the hub. Present if there is a hub.
     pub identity: Option<Identity>,
@@ -47,24 +47,24 @@ impl Reloader {
             }
             None => None,
         };
-        self.replication.replace(&config.crossing()).context("save the replication policies")?;
+        self.cameras.reload(config).context("save the replication policies")?;
         if let Some((current, new)) = identity
             && current.replace(&new)
         {
             tracing::info!("Using a new certificate or authority");
         }
-        let changes = CameraChanges::between(&running.cameras, &config.cameras);
+        let changes = CameraChanges::between(&running.cameras, &self.config.now().cameras);
         if changes != CameraChanges::default() {
             let CameraChanges { added, removed, changed } = changes;
             tracing::info!(?added, ?removed, ?changed, "The camera configuration has changed");
         }
-        self.config.replace(config);
         Ok(needs_restart)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use sender::replication::Replication;
     use service::config::Outcome;
     use wire::Replicate;
 
@@ -81,15 +81,18 @@ mod tests {
                 .unwrap();
             config::load_site(&file)
         };
-        let config = load("never").unwrap().0;
+        let mut config = load("never").unwrap().0;
+        config.archive.dir = dir.path().to_owned();
+        let replication = Arc::new(Replication::open(&config.crossing(), dir.path()).unwrap());
+        let (config, login_history) = (RunningConfig::new(config), LoginHistory::open(dir.path()));
         let reloader = Reloader {
-            replication: Arc::new(Replication::open(&config.crossing(), dir.path()).unwrap()),
-            config: RunningConfig::new(config),
-            login_history: LoginHistory::open(dir.path()),
+            cameras: Arc::new(CameraStore::open(config.clone(), replication.clone(), &login_history, None)),
+            config,
+            login_history,
             identity: None,
         };
         let policy = || {
-            let policies = reloader.replication.rules().policies.clone();
+            let policies = replication.rules().policies.clone();
             let config = reloader.config.now();
             (policies.replicate(&"a/main".parse().unwrap()), config.cameras[0].streams[0].replicate)
         };

@@ -13,6 +13,7 @@ use wire::transport::{explain, peer_node, probe_silence};
 use wire::{Policies, frame, proto};
 
 use super::{Dialler, Uplink};
+use crate::cameras::serve_hub;
 use crate::heartbeats::{self, HeartbeatPath, HeartbeatTransport, Heartbeats, SwitchReason};
 
 /// Retry interval for a preferred network path on which only heartbeats work.
@@ -70,6 +71,7 @@ pub(super) async fn serve(
     let (mut better, mut rules_changed) = (None, false);
     let ended = tokio::select! {
         ended = session.wait() => ended,
+        never = serve_hub(uplink.cameras.as_ref(), connection) => match never {},
         () = probe_silence(connection, dialler.settings) => Err(anyhow::anyhow!("the connection was closed")),
         left = wait_for_better_path(uplink, dialled, dialler) => left.map(|over| better = Some(over)),
         () = until_policies_change(&uplink.replication, &policies) => {

@@ -28,6 +28,7 @@ use wire::discover::{Discovery, DnsConfig};
 use wire::proto;
 use wire::transport::{Identity, QuicHandle, Settings, TcpDialer};
 
+use crate::cameras::CameraService;
 use crate::config::{RunningConfig, SiteConfig};
 use crate::heartbeats::{Dialling, Heartbeats};
 
@@ -37,6 +38,8 @@ pub use revision::numbered;
 
 /// A connection that lasted this long was healthy, so retry delays start again from the shortest.
 const HEALTHY_AFTER: Duration = Duration::from_secs(10);
+/// Without a pause, a quick series of changes would leave no time for heartbeats, and the hub would take over.
+const RECONNECT_INTERVAL_MIN: Duration = Duration::from_secs(2);
 
 /// Keeps the connection to the hub.
 #[derive(Clone)]
@@ -61,6 +64,8 @@ pub struct Uplink {
     pub status: Arc<UplinkStatus>,
     /// Footage recorded for other sites.
     pub hosted: Vec<Source>,
+    /// Answers the hub's requests about cameras.
+    pub cameras: Option<CameraService>,
 }
 
 impl Uplink {
@@ -85,6 +90,7 @@ impl Uplink {
             quic: self.quic.clone(),
             settings: settings.clone(),
             book: book.clone(),
+            cameras: self.cameras.clone(),
         };
         tokio::select! {
             () = self.follow_configuration(dialling, &cancel) => {}
@@ -101,7 +107,10 @@ impl Uplink {
             let config = changes.borrow_and_update().clone();
             dialling.settings.congestion = config.uplink.congestion;
             self.heartbeats.configure(&config, self.standby_configuration(&config).await);
-            let reloaded = changes.wait_for(|now| needs_new_connections(&config, now));
+            let reloaded = async {
+                tokio::time::sleep(RECONNECT_INTERVAL_MIN).await;
+                changes.wait_for(|now| needs_new_connections(&config, now)).await.map(drop)
+            };
             tokio::select! {
                 () = self.keep_linked(dialling.clone(), cancel) => return,
                 _ = reloaded => {} // never fails: the sender exists

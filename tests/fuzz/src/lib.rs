@@ -9,6 +9,7 @@ mod config;
 mod hub;
 mod media;
 mod mutate;
+mod provisioning;
 mod seeds;
 mod wire;
 
@@ -39,6 +40,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "exports", run: media::exports, inputs: 20_000 },
     Target { name: "rtsp", run: camera::rtsp, inputs: 2_000 },
     Target { name: "onvif", run: camera::onvif, inputs: 100_000 },
+    Target { name: "camera_messages", run: provisioning::messages, inputs: 20_000 },
     Target { name: "site_toml", run: config::site, inputs: 2_000 },
     Target { name: "hub_toml", run: config::hub, inputs: 2_000 },
 ];

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use access::AccountCommand;
+use catalog::MirrorCommand;
 use serde::{Deserialize, Serialize};
 use wire::{OriginId, UnixMicros};
 
@@ -101,6 +102,11 @@ pub enum Command {
         host: HostId,
         /// If not, its heartbeats for this site are ignored, and it can't be its standby.
         arrives: bool,
+    },
+    /// A change of the site's cameras, or the site's answer to one.
+    Cameras {
+        site: SiteId,
+        command: Box<MirrorCommand>,
     },
     /// Which drills the site allows.
     AllowDrills {
@@ -286,6 +292,7 @@ impl Command {
             | Self::ReportFootage { site, .. }
             | Self::SetSiteConfig { site, .. }
             | Self::SetColocatedHosts { site, .. }
+            | Self::Cameras { site, .. }
             | Self::AllowDrills { site, .. }
             | Self::SetVault { site, .. }
             | Self::AssignStandby { site, .. }

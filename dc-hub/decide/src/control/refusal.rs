@@ -61,6 +61,8 @@ pub enum Refusal {
     /// The configuration is not newer than the present one.
     #[error("rejected the configuration of site {site}: {why}")]
     ConfigNotNewer { site: SiteId, why: ConfigNotNewer },
+    #[error(transparent)]
+    Cameras(#[from] catalog::Rejection),
     /// A round of this term is open already.
     #[error("round {0:?} is open already")]
     RoundAlreadyOpen(Round),

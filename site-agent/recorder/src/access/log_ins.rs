@@ -26,13 +26,15 @@ use tokio::sync::OwnedMutexGuard;
 use url::Url;
 use wire::{StreamId, UnixMicros, clock};
 
-use crate::stream::Stream;
+use crate::stream::{Credentials, Stream};
 
 /// Retry interval for a password that has worked before. It may have been changed at the camera, or the camera is still
 /// starting after a power cut.
 const RETRY_KNOWN_GOOD_AFTER: Duration = Duration::from_secs(15 * 60);
 /// Retry interval for a password that has never worked.
 const RETRY_UNKNOWN_AFTER: Duration = Duration::from_secs(3600);
+/// Retry interval after the first failure in a search. The usual cause is soon fixed: ONVIF needs a user of its own.
+const RETRY_SEARCH_AFTER: Duration = Duration::from_secs(120);
 /// The oldest records are dropped.
 const RECORDS_MAX: usize = 8192;
 
@@ -45,12 +47,14 @@ pub enum LoginBudget {
     Standby,
     /// For a standby that has taken over.
     Takeover,
+    /// For trying a password that somebody has just entered.
+    Trial,
 }
 
 impl LoginBudget {
     fn failures_max(self) -> u32 {
         match self {
-            Self::Standby => 1,
+            Self::Standby | Self::Trial => 1,
             Self::Site | Self::Takeover => 2,
         }
     }
@@ -130,6 +134,35 @@ impl LoginLimiter {
         };
         let state = Mutex::new(State { records, ..State::default() });
         Self { budget, history: Arc::new(LoginHistory { file: Some(file), key, state }) }
+    }
+
+    /// Runs `attempt` and remembers if it ends in `refusal`. If the service has refused this login recently, returns
+    /// how long to wait instead.
+    pub(crate) async fn limit_onvif<T, E: PartialEq>(
+        &self,
+        service: &Url,
+        login: &Credentials,
+        attempt: impl Future<Output = Result<T, E>>,
+        refusal: &E,
+    ) -> Result<Result<T, E>, Duration> {
+        let key = self.history.key_of(service, &[service.path(), &login.username, login.password.reveal()]);
+        let _alone = self.history.camera_lock(key).lock_owned().await;
+        let (record, now) =
+            (self.history.state().records.get(&key).copied().unwrap_or_default(), clock::wall());
+        let due =
+            record.last_change + if record.failures > 1 { RETRY_UNKNOWN_AFTER } else { RETRY_SEARCH_AFTER };
+        if record.failures > 0 && (record.last_change..due).contains(&now) {
+            return Err(due.since(now));
+        }
+        let outcome = attempt.await;
+        let failures = match &outcome {
+            Ok(_) => 0,
+            Err(error) => record.failures.saturating_add((error == refusal).into()),
+        };
+        if failures != record.failures {
+            self.history.update(key, |record| (record.failures, record.last_change) = (failures, now)).await;
+        }
+        Ok(outcome)
     }
 
     /// Shares the history, but with another budget.

@@ -19,6 +19,7 @@ mod failure;
 mod prepare;
 mod receive;
 mod run;
+mod sample;
 mod track;
 
 use std::sync::Arc;
@@ -35,11 +36,13 @@ use crate::stream::{Quirks, Stream};
 pub use crate::access::Onvif;
 #[doc(hidden)]
 pub use crate::access::onvif::parse_all as onvif_answer;
+pub use crate::access::onvif::{Device, DeviceStreams, InspectError, VideoFormat, discover, inspect};
 pub use crate::access::{AddressError, AddressRange, AllowedAddresses, RangeError};
 pub use crate::access::{LoginBudget, LoginLimiter};
 pub use failure::Problem;
 pub use prepare::{Prepared, Unavailable, prepare, test_stream};
 pub use run::{run, run_reconfigurable};
+pub use sample::{Sample, sample};
 
 /// Timestamps for something that arrives now.
 pub(crate) fn arrival_now() -> Arrival {

@@ -221,7 +221,7 @@ pub fn onvif_url(text: &str, streams: &[Stream]) -> Result<Url, String> {
 }
 
 /// Some cameras take the password in the path or query.
-fn holds_password(url: &Url) -> bool {
+pub fn holds_password(url: &Url) -> bool {
     let rest = url[url::Position::BeforePath..].to_lowercase();
     ["password=", "passwd=", "pwd="].iter().any(|word| rest.contains(word))
 }

@@ -182,6 +182,11 @@ impl VirtualServer {
         }
     }
 
+    /// Whether a stream of these cameras could not be started, for example on a full disk.
+    pub fn lacks_any_of(&self, cameras: &[Camera]) -> bool {
+        streams(cameras).any(|(_, stream)| !self.recordings.contains_key(&stream.id))
+    }
+
     /// Stops recording. Everything recorded is committed when this returns.
     pub async fn stop(self) {
         for recording in self.recordings.values() {

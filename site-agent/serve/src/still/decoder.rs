@@ -22,7 +22,7 @@ const PICTURE_BYTES_MAX: u64 = 8 << 20;
 const READABLE: [&str; 5] = ["/usr", "/lib", "/lib64", "/bin", "/etc/ld.so.cache"];
 
 /// The picture after `skip` in an MP4, as JPEG.
-pub(super) async fn decode(footage: Vec<u8>, skip: Duration, width: u32) -> Result<Bytes, ApiError> {
+pub async fn decode(footage: Vec<u8>, skip: Duration, width: u32) -> Result<Bytes, ApiError> {
     let seek = format!("{:.3}", skip.as_secs_f64());
     let mut command = Command::new("ffmpeg");
     command

@@ -1,6 +1,6 @@
 //! Still pictures, made on demand.
 
-mod decoder;
+pub(crate) mod decoder;
 
 use std::time::Duration;
 

@@ -63,6 +63,13 @@ impl State {
             }
             Command::SetColocatedHosts { site, hosts } => self.set_colocated_hosts(site, hosts),
             Command::ReportFootage { site, host, arrives } => self.report_footage(site, host, *arrives),
+            Command::Cameras { site, command } => {
+                self.active_site(site)?;
+                let mut mirror = self.camera_catalogs.get(site).cloned().unwrap_or_default();
+                Arc::make_mut(&mut mirror).apply(command)?;
+                Arc::make_mut(&mut self.camera_catalogs).insert(site.clone(), mirror);
+                Ok(Vec::new())
+            }
             Command::AllowDrills { site, allowed } => self.allow_drills(site, *allowed),
             Command::SetVault { site, node } => self.set_vault(site, *node),
             Command::AssignStandby { site, host } => self.assign_standby(site, host.as_ref()),

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use access::Accounts;
+use catalog::Mirror;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
@@ -40,6 +41,8 @@ pub struct State {
     // Copied for every log entry, so unchanged parts are shared.
     pub(super) hosts: Arc<Hosts>,
     pub(super) sites: BTreeMap<SiteId, Arc<Site>>,
+    #[serde(default)]
+    pub(super) camera_catalogs: Arc<BTreeMap<SiteId, Arc<Mirror>>>,
     pub(super) frozen: BTreeSet<SiteId>,
     pub(super) deletion_suspended: bool,
     #[serde(default)]
@@ -302,6 +305,11 @@ impl State {
 
     pub fn site(&self, site: &SiteId) -> Option<&Site> {
         self.sites.get(site).map(Arc::as_ref)
+    }
+
+    /// The cameras that were set up through the API, and changes that wait for their sites.
+    pub fn camera_catalogs(&self) -> &Arc<BTreeMap<SiteId, Arc<Mirror>>> {
+        &self.camera_catalogs
     }
 
     /// Sites for which no standby is armed until an operator has unfrozen them or they come back.

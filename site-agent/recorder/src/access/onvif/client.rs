@@ -23,11 +23,13 @@ pub(super) enum OnvifError {
     #[error("its ONVIF service is unreachable: {0}")]
     Unreachable(#[from] ureq::Error),
     #[error("its ONVIF service refused the request with HTTP status {status}{}", .reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default())]
-    Refused { status: u16, reason: Option<String> },
+    Refused { status: u16, reason: Option<String>, is_about_login: bool },
     #[error("its ONVIF service requires an unsupported login ({0})")]
     UnsupportedLogin(String),
     #[error("none of its ONVIF profiles has a video encoder")]
     NoProfile,
+    #[error("it offers no H.264 or H.265 stream over ONVIF: change its encoding, or add it by URL")]
+    NoStream,
     #[error("its ONVIF service didn't respond in time")]
     TimedOut,
 }
@@ -88,15 +90,8 @@ fn request_keyframes(discovered: &Discovered, client: &Client<'_>) -> Result<(),
 
 fn discover(onvif: &Onvif, client: &Client<'_>) -> Result<Discovered, OnvifError> {
     let service = &onvif.service;
-    // A camera that doesn't let us read its clock is assumed to have the right time.
-    let told = client.send(service, Request::Clock, None).ok().and_then(|answer| soap::clock(&answer));
-    let clock_offset_s = told.map_or(0, |told| told - now_s());
-    let media = match client.send(service, Request::MediaService, Some(clock_offset_s)) {
-        Ok(answer) => at_configured_host(service, soap::media_service(&answer)),
-        // Some cameras serve everything at one address.
-        Err(OnvifError::Refused { .. }) => service.clone(),
-        Err(error) => return Err(error),
-    };
+    let clock_offset_s = client.clock_offset_s(service);
+    let media = client.media_service(service, clock_offset_s)?;
     let profiles = soap::profiles(&client.send(&media, Request::Profiles, Some(clock_offset_s))?);
     if profiles.is_empty() {
         return Err(OnvifError::NoProfile);
@@ -117,31 +112,67 @@ fn at_configured_host(service: &Url, told: Option<&str>) -> Url {
     media
 }
 
-struct Client<'a> {
+pub(super) struct Client<'a> {
     agent: Agent,
     /// The service's resolved address.
     address: SocketAddr,
     log_in: Option<&'a Credentials>,
     deadline: Instant,
+    response_timeout: Duration,
+    /// Logs in with HTTP digest alone, without trying a token first.
+    is_digest_only: bool,
 }
 
 impl<'a> Client<'a> {
-    fn new(address: SocketAddr, log_in: Option<&'a Credentials>, deadline: Instant) -> Self {
+    pub(super) fn new(address: SocketAddr, log_in: Option<&'a Credentials>, deadline: Instant) -> Self {
         // Without proxy and redirects, since the credentials are for this camera only.
         let config = Agent::config_builder().max_redirects(0).proxy(None).http_status_as_error(false);
-        Self { agent: config.build().new_agent(), address, log_in, deadline }
+        Self {
+            agent: config.build().new_agent(),
+            address,
+            log_in,
+            deadline,
+            response_timeout: RESPONSE_TIMEOUT,
+            is_digest_only: false,
+        }
+    }
+
+    /// Asks without credentials which kind of login the camera wants, so that a wrong password fails only once.
+    /// No recording waits for this client, so each response may take until the deadline.
+    pub(super) fn for_unproven_login(mut self, service: &Url) -> Result<Self, OnvifError> {
+        self.response_timeout = Duration::MAX;
+        if let Some(log_in) = self.log_in {
+            let response = self.post(service, Request::Device, &Request::Device.envelope(None), None)?;
+            self.is_digest_only = digest_authorization(&response, log_in, service).is_ok();
+        }
+        Ok(self)
+    }
+
+    /// A camera that doesn't let us read its clock is assumed to have the right time.
+    pub(super) fn clock_offset_s(&self, service: &Url) -> i64 {
+        let answer = self.send(service, Request::Clock, None);
+        answer.ok().and_then(|answer| soap::clock(&answer)).map_or(0, |camera_s| camera_s - now_s())
+    }
+
+    pub(super) fn media_service(&self, service: &Url, clock_offset_s: i64) -> Result<Url, OnvifError> {
+        match self.send(service, Request::MediaService, Some(clock_offset_s)) {
+            Ok(answer) => Ok(at_configured_host(service, soap::media_service(&answer))),
+            // Some cameras serve everything at one address.
+            Err(OnvifError::Refused { .. }) => Ok(service.clone()),
+            Err(error) => Err(error),
+        }
     }
 
     /// Sends a request. Credentials are included only if the camera's clock is known. Falls back to HTTP digest
     /// authentication if the camera asks for it.
-    fn send(
+    pub(super) fn send(
         &self,
         at: &Url,
         request: Request<'_>,
         clock_offset_s: Option<i64>,
     ) -> Result<String, OnvifError> {
         let log_in = self.log_in.filter(|_| clock_offset_s.is_some());
-        let token = log_in.map(|known| {
+        let token = log_in.filter(|_| !self.is_digest_only).map(|known| {
             soap::username_token(known, &clock::random_id(), now_s() + clock_offset_s.unwrap_or(0))
         });
         let body = request.envelope(token.as_deref());
@@ -156,7 +187,8 @@ impl<'a> Client<'a> {
         if status == 200 && soap::is_success(&answer, request) {
             return Ok(answer);
         }
-        Err(OnvifError::Refused { status, reason: soap::fault_reason(&answer) })
+        let is_about_login = matches!(status, 401 | 403) || soap::is_login_fault(&answer);
+        Err(OnvifError::Refused { status, reason: soap::fault_reason(&answer), is_about_login })
     }
 
     fn post(
@@ -166,7 +198,7 @@ impl<'a> Client<'a> {
         body: &str,
         authorization: Option<&str>,
     ) -> Result<Response<Body>, OnvifError> {
-        let left = self.deadline.saturating_duration_since(clock::now()).min(RESPONSE_TIMEOUT);
+        let left = self.deadline.saturating_duration_since(clock::now()).min(self.response_timeout);
         if left.is_zero() {
             return Err(OnvifError::TimedOut);
         }

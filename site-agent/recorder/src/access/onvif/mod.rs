@@ -12,11 +12,16 @@
 //!
 //! What was discovered about a camera is cached until its configuration changes, so that later requests need only one
 //! round trip.
+//!
+//! [`discover`] and [`inspect`] find new cameras and their streams.
 
 mod client;
+mod discovery;
 mod soap;
+mod streams;
 
-pub use soap::parse_all;
+pub use discovery::{Device, discover};
+pub use streams::{DeviceStreams, InspectError, VideoFormat, inspect};
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -120,6 +125,14 @@ impl fmt::Debug for Onvif {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Onvif").field(&self.service.as_str()).finish()
     }
+}
+
+/// Runs all parsers; for `tests/fuzz`.
+pub fn parse_all(answer: &str) -> bool {
+    soap::parse_all(answer)
+        | discovery::parse_match(answer, [192, 0, 2, 1].into()).is_some()
+        | !streams::choose_profiles(answer).is_empty()
+        | Device::at("192.0.2.1").is_some_and(|device| streams::stream_url(answer, &device.service).is_some())
 }
 
 /// The ONVIF service of a stream's camera.

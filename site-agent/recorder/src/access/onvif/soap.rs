@@ -25,6 +25,8 @@ pub(super) enum Request<'a> {
     Device,
     MediaService,
     Profiles,
+    /// The RTSP URL of this profile.
+    StreamUri(&'a str),
     /// A keyframe from the encoder of this profile.
     Keyframe(&'a str),
 }
@@ -37,6 +39,7 @@ impl Request<'_> {
             Self::Device => "http://www.onvif.org/ver10/device/wsdl/GetDeviceInformation",
             Self::MediaService => "http://www.onvif.org/ver10/device/wsdl/GetCapabilities",
             Self::Profiles => "http://www.onvif.org/ver10/media/wsdl/GetProfiles",
+            Self::StreamUri(_) => "http://www.onvif.org/ver10/media/wsdl/GetStreamUri",
             Self::Keyframe(_) => "http://www.onvif.org/ver10/media/wsdl/SetSynchronizationPoint",
         }
     }
@@ -51,6 +54,11 @@ impl Request<'_> {
                 format!("<GetCapabilities xmlns=\"{tds}\"><Category>Media</Category></GetCapabilities>")
             }
             Self::Profiles => format!("<GetProfiles xmlns=\"{trt}\"/>"),
+            Self::StreamUri(profile) => format!(
+                "<GetStreamUri xmlns=\"{trt}\" xmlns:tt=\"http://www.onvif.org/ver10/schema\"><StreamSetup>\
+                 <tt:Stream>RTP-Unicast</tt:Stream><tt:Transport><tt:Protocol>RTSP</tt:Protocol></tt:Transport>\
+                 </StreamSetup><ProfileToken>{profile}</ProfileToken></GetStreamUri>"
+            ),
             Self::Keyframe(profile) => format!(
                 "<SetSynchronizationPoint xmlns=\"{trt}\"><ProfileToken>{profile}</ProfileToken>\
                  </SetSynchronizationPoint>"
@@ -135,8 +143,7 @@ pub(super) fn is_success(answer: &str, request: Request<'_>) -> bool {
     first(answer, &format!("{name}Response")).is_some()
 }
 
-/// Runs all parsers; for `tests/fuzz`.
-pub fn parse_all(answer: &str) -> bool {
+pub(super) fn parse_all(answer: &str) -> bool {
     let complains = fault_reason(answer).is_some();
     let knows = clock(answer).is_some()
         | !model(answer).is_empty()
@@ -153,15 +160,21 @@ pub(super) fn fault_reason(answer: &str) -> Option<String> {
     (!reason.is_empty()).then_some(reason)
 }
 
+/// The standard's code is `NotAuthorized`, but cameras also send those of WS-Security, or only a sentence.
+pub(super) fn is_login_fault(answer: &str) -> bool {
+    let fault = first(answer, "Fault").map(|fault| fault.content.to_ascii_lowercase()).unwrap_or_default();
+    ["authoriz", "authenticat"].iter().any(|word| fault.contains(word))
+}
+
 /// An XML element: the rest of its start tag, and its content.
 #[derive(Clone, Copy)]
-struct Element<'a> {
+pub(super) struct Element<'a> {
     attributes: &'a str,
-    content: &'a str,
+    pub(super) content: &'a str,
 }
 
 impl<'a> Element<'a> {
-    fn attribute(self, name: &str) -> Option<&'a str> {
+    pub(super) fn attribute(self, name: &str) -> Option<&'a str> {
         let mut rest = self.attributes;
         loop {
             let (before, after) = rest.split_once('=')?;
@@ -175,12 +188,19 @@ impl<'a> Element<'a> {
     }
 }
 
-fn first<'a>(text: &'a str, name: &str) -> Option<Element<'a>> {
+/// The text of the first element with this name.
+pub(super) fn text(xml: &str, name: &str) -> Option<String> {
+    let entities = [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&apos;", "'"), ("&amp;", "&")];
+    let escaped = first(xml, name)?.content.trim().to_owned();
+    Some(entities.iter().fold(escaped, |text, (entity, character)| text.replace(entity, character)))
+}
+
+pub(super) fn first<'a>(text: &'a str, name: &str) -> Option<Element<'a>> {
     elements(text, name).next()
 }
 
 /// Elements with this local name, in order. Doesn't search within elements it has found.
-fn elements<'a>(mut text: &'a str, name: &str) -> impl Iterator<Item = Element<'a>> {
+pub(super) fn elements<'a>(mut text: &'a str, name: &str) -> impl Iterator<Item = Element<'a>> {
     std::iter::from_fn(move || {
         loop {
             let (_, behind) = text.split_once('<')?;

@@ -1,0 +1,102 @@
+//! The hub's side of the camera operations.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use catalog::{Change, Mirror, MirrorCommand};
+use decide::control::Refusal;
+use provision::messages::{Request, Response};
+use provision::{Answer, Provisioner, SiteCameras, Submitted, rejected};
+use serve::{ApiError, ErrorKind};
+use tokio::time::timeout;
+use wire::SiteId;
+use wire::text::excerpt;
+
+use super::links::{Links, call};
+use super::mirrors::Mirrors;
+
+/// For a site that has just connected for the first time.
+const FIRST_REPORT_TIMEOUT: Duration = Duration::from_secs(15);
+/// Less than the minute after which clients and proxies give up.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(45);
+/// After this a change is reported as waiting.
+const OUTCOME_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(super) struct HubProvisioner {
+    pub(super) links: Arc<Links>,
+    pub(super) mirrors: Mirrors,
+}
+
+impl HubProvisioner {
+    async fn known_cameras(&self, site: &SiteId) -> Result<SiteCameras, ApiError> {
+        let connected = self.links.is_connected(site);
+        if !connected && self.mirrors.log.state().site(site).is_none() {
+            let detail = format!(
+                "site {site} has never connected to this hub: check the name, and that its agent runs"
+            );
+            return Err(ApiError::new(ErrorKind::UnknownSite, detail));
+        }
+        let mirror = timeout(FIRST_REPORT_TIMEOUT, self.mirrors.wait_for(site, |_| true)).await;
+        let mirror = mirror
+            .map_err(|_| unavailable(site, "has not reported its cameras yet: check that its agent runs"))?;
+        Ok(SiteCameras { mirror, connected: self.links.is_connected(site) })
+    }
+
+    /// Asks again if the site reconnects meanwhile.
+    async fn ask_site(&self, site: &SiteId, request: Request) -> Result<Response, ApiError> {
+        while let Some(connection) = self.links.connection(site).await {
+            match call(&connection, &request).await {
+                Ok(response) => return Ok(response),
+                Err(_) if connection.close_reason().is_some() => {}
+                Err(error) => {
+                    return Err(unavailable(
+                        site,
+                        &format!("gave no valid answer: {}", excerpt(&error.to_string())),
+                    ));
+                }
+            }
+        }
+        Err(unavailable(site, "is not connected: try again when it is back"))
+    }
+
+    async fn submit_change(&self, site: &SiteId, change: Change) -> Result<Submitted, ApiError> {
+        let id = change.id;
+        match self.mirrors.propose(site, MirrorCommand::Submit(change)).await {
+            Ok(Ok(())) => {}
+            Ok(Err(Refusal::Cameras(rejection))) => return Err(rejected(rejection)),
+            Ok(Err(refusal)) => return Err(ApiError::new(ErrorKind::Refused, refusal.to_string())),
+            Err(error) => return Err(ApiError::new(ErrorKind::NotDecided, error.to_string())),
+        }
+        let is_settled = |mirror: &Arc<Mirror>| mirror.catalog.has_seen(id) || mirror.stalled.is_some();
+        tokio::select! {
+            _ = timeout(OUTCOME_TIMEOUT, self.mirrors.wait_for(site, is_settled)) => {}
+            () = self.links.until_offline(site) => {}
+        }
+        let cameras = self.known_cameras(site).await?;
+        Ok(match cameras.mirror.catalog.revision_of(id) {
+            Some(revision) => Submitted::Decided(revision.clone()),
+            None => Submitted::Waiting(cameras),
+        })
+    }
+}
+
+impl Provisioner for HubProvisioner {
+    fn cameras<'a>(&'a self, site: &'a SiteId) -> Answer<'a, SiteCameras> {
+        Box::pin(self.known_cameras(site))
+    }
+
+    fn ask<'a>(&'a self, site: &'a SiteId, request: Request) -> Answer<'a, Response> {
+        let late = move |_| {
+            ApiError::new(ErrorKind::SiteTimeout, format!("site {site} didn't answer in time: try again"))
+        };
+        Box::pin(async move { timeout(ANSWER_TIMEOUT, self.ask_site(site, request)).await.map_err(late)? })
+    }
+
+    fn submit<'a>(&'a self, site: &'a SiteId, change: Change) -> Answer<'a, Submitted> {
+        Box::pin(self.submit_change(site, change))
+    }
+}
+
+fn unavailable(site: &SiteId, what: &str) -> ApiError {
+    ApiError::new(ErrorKind::SiteUnavailable, format!("site {site} {what}"))
+}

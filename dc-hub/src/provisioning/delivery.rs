@@ -1,0 +1,107 @@
+//! Delivers waiting changes to a site, and keeps the hub's copy of its catalog up to date.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::bail;
+use catalog::{Catalog, Mirror, MirrorCommand};
+use provision::messages::{Request, Response, digest};
+use quinn::Connection;
+use wire::SiteId;
+use wire::text::excerpt;
+
+use super::links::call;
+use super::mirrors::Mirrors;
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(3);
+/// A new site is registered within moments of its first connection.
+const REGISTRATION_POLL: Duration = Duration::from_millis(250);
+
+/// Returns when the connection is closed.
+pub(super) async fn run(mirrors: &Mirrors, site: &SiteId, connection: &Connection) {
+    while mirrors.log.state().site(site).is_none_or(|known| known.revoked) {
+        tokio::time::sleep(REGISTRATION_POLL).await;
+    }
+    let delivery = Delivery { mirrors, site, connection };
+    let mut last_error = String::new();
+    loop {
+        let Err(error) = delivery.follow().await;
+        if connection.close_reason().is_some() {
+            return;
+        }
+        let error = excerpt(&error.to_string());
+        if error != last_error {
+            tracing::warn!(%site, error, "can't exchange camera settings with the site; trying again");
+        }
+        last_error = error;
+        tokio::time::sleep(RETRY_INTERVAL).await;
+    }
+}
+
+struct Delivery<'a> {
+    mirrors: &'a Mirrors,
+    site: &'a SiteId,
+    connection: &'a Connection,
+}
+
+impl Delivery<'_> {
+    async fn follow(&self) -> anyhow::Result<std::convert::Infallible> {
+        // Before any change is delivered, since the site may have lost its catalog.
+        self.handle(self.describe(&self.mirror(), false).await?).await?;
+        loop {
+            let mirror = self.mirror();
+            let response = match mirror.waiting.first() {
+                Some(change) => call(self.connection, &Request::Apply(change.clone())).await?,
+                None => tokio::select! {
+                    response = self.describe(&mirror, true) => response?,
+                    _ = self.mirrors.wait_for(self.site, |now| !Arc::ptr_eq(now, &mirror)) => continue,
+                },
+            };
+            let is_ignored = match (&response, mirror.waiting.first()) {
+                (Response::Catalog(catalog), Some(change)) => !catalog.has_seen(change.id),
+                (response, _) => matches!(response, Response::Ok),
+            };
+            if is_ignored {
+                bail!("the site has ignored a request");
+            }
+            self.handle(response).await?;
+        }
+    }
+
+    async fn describe(&self, mirror: &Mirror, wait: bool) -> anyhow::Result<Response> {
+        call(self.connection, &Request::Describe { known: digest(&mirror.catalog), wait }).await
+    }
+
+    async fn handle(&self, mut response: Response) -> anyhow::Result<()> {
+        let mirror = self.mirror();
+        let is_lost = |catalog: &Catalog| catalog.revision() == 0 && mirror.catalog.revision() > 0;
+        if matches!(&response, Response::Catalog(catalog) if is_lost(catalog)) {
+            response = call(self.connection, &Request::Restore(mirror.catalog.clone())).await?;
+        }
+        match response {
+            Response::Ok => Ok(()),
+            Response::Catalog(catalog) if !is_lost(&catalog) => {
+                if !mirror.waiting.iter().any(|change| catalog.has_seen(change.id)) {
+                    let bytes = serde_json::to_vec(&catalog)?.len();
+                    tokio::select! {
+                        () = self.mirrors.throttle(self.site, bytes) => {}
+                        // The answer to that change brings a newer catalog.
+                        _ = self.mirrors.wait_for(self.site, |now| !now.waiting.is_empty()) => return Ok(()),
+                    }
+                }
+                Ok(self.mirrors.propose(self.site, MirrorCommand::Report(catalog)).await??)
+            }
+            Response::Failed(why) => {
+                if mirror.stalled.is_none() && !mirror.waiting.is_empty() {
+                    self.mirrors.propose(self.site, MirrorCommand::Stall(excerpt(&why))).await??;
+                }
+                bail!(why)
+            }
+            _ => bail!("the site gave an unexpected answer"),
+        }
+    }
+
+    fn mirror(&self) -> Arc<Mirror> {
+        self.mirrors.get(self.site).unwrap_or_default()
+    }
+}

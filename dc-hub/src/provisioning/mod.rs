@@ -1,0 +1,52 @@
+//! Sets up the cameras of sites from the hub.
+//!
+//! A change goes into the control log. The node that has the site's session delivers it and logs the outcome, so
+//! it doesn't matter which node took the request, or whether that node survives. Searches and trials change
+//! nothing and go straight to the site, which has a connection to every node.
+
+mod api;
+mod delivery;
+mod links;
+mod mirrors;
+
+use std::sync::{Arc, OnceLock};
+
+use control_log::ControlLog;
+use quinn::Connection;
+use service::workers::Workers;
+use wire::SiteId;
+
+use links::{Link, Links};
+use mirrors::Mirrors;
+
+#[derive(Default)]
+pub struct Provisioning {
+    links: Arc<Links>,
+    mirrors: OnceLock<Mirrors>,
+}
+
+impl Provisioning {
+    /// Must be called before sites connect. Returns what serves the API.
+    pub fn start(&self, log: &ControlLog, workers: &Workers) -> Arc<dyn provision::Provisioner> {
+        let mirrors = self.mirrors.get_or_init(|| Mirrors::follow(log, workers)).clone();
+        Arc::new(api::HubProvisioner { links: self.links.clone(), mirrors })
+    }
+
+    /// Requests may use the connection until the result is dropped.
+    pub(crate) fn link(&self, site: &SiteId, connection: &Connection) -> Link {
+        self.links.add(site, connection)
+    }
+
+    /// Delivers changes over a session's connection. Never returns: replication goes on whatever fails here.
+    pub(crate) async fn serve_session(
+        self: Arc<Self>,
+        site: SiteId,
+        connection: Connection,
+    ) -> anyhow::Result<()> {
+        let _link = self.link(&site, &connection);
+        if let Some(mirrors) = self.mirrors.get() {
+            delivery::run(mirrors, &site, &connection).await;
+        }
+        std::future::pending().await
+    }
+}

@@ -1,0 +1,160 @@
+//! The command line of `holdfast camera`.
+
+use crate::commands::target::TargetArgs;
+
+#[derive(clap::Subcommand, Clone, Debug)]
+pub(super) enum Action {
+    /// Find ONVIF cameras in a site's networks
+    Find(Find),
+    /// Record all cameras that are found, or one by its URL
+    Add(Add),
+    /// Change a camera. A new URL or login is only used if it works
+    Set(Set),
+    /// Stop recording a camera. Its footage is kept
+    Remove(Remove),
+    /// List a site's cameras and where they are defined
+    List(Site),
+    /// List the latest changes to a site's cameras, including those that wait for it
+    History(Site),
+    /// Restore the cameras of an earlier revision
+    Rollback(Rollback),
+}
+
+impl Action {
+    pub(super) fn site(&self) -> &Site {
+        match self {
+            Self::Find(Find { site, .. })
+            | Self::Add(Add { site, .. })
+            | Self::Set(Set { site, .. })
+            | Self::Remove(Remove { site, .. })
+            | Self::Rollback(Rollback { site, .. })
+            | Self::List(site)
+            | Self::History(site) => site,
+        }
+    }
+}
+
+#[derive(clap::Args, Clone, Debug)]
+pub(super) struct Site {
+    /// Site
+    #[arg(index = 1, value_parser = slug)]
+    pub(super) site: String,
+    /// Print JSON
+    #[arg(long)]
+    pub(super) json: bool,
+    #[command(flatten)]
+    pub(super) target: TargetArgs,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+pub(super) struct Find {
+    /// User at the cameras; the password is asked for, or read from standard input
+    #[arg(long, value_name = "NAME")]
+    pub(super) user: Option<String>,
+    /// Only this device, which may be in another network
+    #[arg(long, value_name = "HOST[:PORT]")]
+    pub(super) address: Option<String>,
+    #[command(flatten)]
+    site: Site,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+#[command(group = clap::ArgGroup::new("source").required(true).args(["all", "address", "url"]))]
+pub(super) struct Add {
+    /// Permanent id of the camera [default: from the name of the device]
+    #[arg(index = 2, value_parser = slug, required_unless_present_any = ["all", "address"])]
+    pub(super) camera: Option<String>,
+    /// Add every ONVIF camera that is found and accepts the login
+    #[arg(long, conflicts_with_all = ["camera", "name", "sub_url", "onvif"])]
+    all: bool,
+    /// Add the ONVIF camera at this address
+    #[arg(long, value_name = "HOST[:PORT]")]
+    pub(super) address: Option<String>,
+    #[command(flatten)]
+    pub(super) settings: Settings,
+    #[command(flatten)]
+    pub(super) mode: Mode,
+    #[command(flatten)]
+    site: Site,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+pub(super) struct Set {
+    /// Camera id
+    #[arg(index = 2, value_parser = slug)]
+    pub(super) camera: String,
+    #[command(flatten)]
+    pub(super) settings: Settings,
+    /// Fail if the camera was changed after this revision
+    #[arg(long, value_name = "NUMBER")]
+    pub(super) base_revision: Option<u64>,
+    #[command(flatten)]
+    pub(super) mode: Mode,
+    #[command(flatten)]
+    site: Site,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+pub(super) struct Remove {
+    /// Camera id
+    #[arg(index = 2, value_parser = slug)]
+    pub(super) camera: String,
+    /// Only show what would happen
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    #[command(flatten)]
+    site: Site,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+pub(super) struct Rollback {
+    /// Number from `holdfast camera history`
+    #[arg(index = 2)]
+    pub(super) revision: u64,
+    #[command(flatten)]
+    pub(super) mode: Mode,
+    #[command(flatten)]
+    site: Site,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+pub(super) struct Settings {
+    /// RTSP URL of the main stream
+    #[arg(long)]
+    pub(super) url: Option<String>,
+    /// RTSP URL of a smaller stream; "" for none
+    #[arg(long, value_name = "URL")]
+    pub(super) sub_url: Option<String>,
+    /// URL of the ONVIF device service; "" for none
+    #[arg(long, value_name = "URL")]
+    pub(super) onvif: Option<String>,
+    /// User at the camera; the password is asked for, or read from standard input
+    #[arg(long, value_name = "NAME")]
+    pub(super) user: Option<String>,
+    /// Name for display
+    #[arg(long)]
+    pub(super) name: Option<String>,
+    /// Record sound
+    #[arg(long, value_name = "BOOL")]
+    pub(super) audio: Option<bool>,
+    /// 0 to 255; after an outage, footage with a higher priority is sent first
+    #[arg(long, value_name = "NUMBER")]
+    pub(super) priority: Option<u8>,
+    /// The camera serves only one client at a time
+    #[arg(long, value_name = "BOOL")]
+    pub(super) single_session: Option<bool>,
+}
+
+#[derive(clap::Args, Clone, Copy, Debug)]
+pub(super) struct Mode {
+    /// Only try the settings and show what would happen
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Use the settings without trying them, for example for a camera that isn't plugged in yet
+    #[arg(long)]
+    pub(super) force: bool,
+}
+
+fn slug(text: &str) -> Result<String, wire::NameError> {
+    wire::id::check_slug(text).map(|()| text.to_owned())
+}

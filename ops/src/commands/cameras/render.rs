@@ -1,0 +1,86 @@
+//! The output of `holdfast camera` for people.
+
+use provision::findings::{DeviceState, FoundDevices};
+use provision::views::{
+    CameraAction, CameraRevision, CameraRevisions, CameraSource, ConfiguredCameras, RevisionState,
+};
+use wire::UnixMicros;
+
+use crate::client::clean;
+use crate::commands::colours;
+use crate::commands::table::{Table, Tone, cell};
+use crate::commands::time::Clock;
+
+pub(super) fn devices(found: &FoundDevices) -> String {
+    if found.devices.is_empty() {
+        return "No device answered. Switch on ONVIF at the cameras, name one in another network with --address, or \
+                add it with --url.\n"
+            .to_owned();
+    }
+    let mut table = Table::with_heading(&["ADDRESS", "NAME", "MODEL", "STREAMS", "STATE"]);
+    for device in &found.devices {
+        let sizes: Vec<_> =
+            device.streams.iter().map(|stream| format!("{}x{}", stream.width, stream.height)).collect();
+        let state = match (device.state, &device.camera) {
+            (DeviceState::Ready, _) => cell("ready").tone(Tone::Good),
+            (_, Some(camera)) => cell(format!("already added as {camera}")).tone(Tone::Dim),
+            _ => cell(&device.detail).tone(Tone::Bad),
+        };
+        table.row([
+            cell(&device.address),
+            cell(&device.name),
+            cell(&device.model),
+            cell(sizes.join(", ")),
+            state,
+        ]);
+    }
+    table.render(colours())
+}
+
+pub(super) fn cameras(list: &ConfiguredCameras) -> String {
+    if list.cameras.is_empty() {
+        return "The site has no cameras. Add some with `holdfast camera add`.\n".to_owned();
+    }
+    let mut table = Table::with_heading(&["CAMERA", "NAME", "SOURCE", "NOTE"]);
+    for camera in &list.cameras {
+        let settings = camera.settings.as_ref().filter(|_| camera.source == CameraSource::Api);
+        let notes = [
+            (camera.overridden, "overrides the settings made here"),
+            (camera.waiting, "a change waits for the site"),
+            (camera.needs_password, "enter its password again"),
+        ];
+        let notes: Vec<_> = notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)).collect();
+        let source = settings.map_or("site.toml", |settings| &settings.url);
+        table.row([cell(&camera.id), cell(&camera.name), cell(source), cell(notes.join("; "))]);
+    }
+    let offline = if list.connected { "" } else { " The site is not connected." };
+    format!("{}Revision {}.{offline}\n", table.render(colours()), list.revision)
+}
+
+pub(super) fn history(history: &CameraRevisions) -> String {
+    if history.revisions.is_empty() {
+        return "No camera was changed yet.\n".to_owned();
+    }
+    let (mut table, clock) = (Table::with_heading(&["TIME", "BY", "CHANGE"]), Clock::system());
+    for revision in &history.revisions {
+        let tone = if revision.state == RevisionState::Rejected { Tone::Bad } else { Tone::Plain };
+        table.row([
+            cell(clock.full(UnixMicros(revision.at_us))),
+            cell(&revision.by),
+            cell(&revision.message).tone(tone),
+        ]);
+    }
+    table.render(colours())
+}
+
+pub(super) fn revision(revision: &CameraRevision) -> String {
+    let mut table = Table::new("  ");
+    for change in revision.changes.iter().filter(|change| change.action == CameraAction::Change) {
+        for setting in &change.fields {
+            let [before, after] =
+                [&setting.before, &setting.after].map(|value| value.as_deref().unwrap_or("none"));
+            table.row([cell(&change.camera), cell(&setting.field), cell(format!("{before} → {after}"))]);
+        }
+    }
+    format!("{}\n{}", clean(&revision.message), table.render(colours()))
+}

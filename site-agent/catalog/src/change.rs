@@ -1,0 +1,92 @@
+//! The settings of a camera, and changes to them.
+
+use serde::{Deserialize, Serialize};
+use wire::UnixMicros;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CameraSettings {
+    pub name: String,
+    /// Of the main stream.
+    pub url: String,
+    pub sub_url: Option<String>,
+    /// The URL of the ONVIF device service.
+    pub onvif: Option<String>,
+    pub login: Option<Login>,
+    /// Of the main stream, approximately.
+    pub rate_bps: Option<u64>,
+    pub audio: bool,
+    pub priority: u8,
+    pub single_session: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Login {
+    pub username: String,
+    pub password: SealedPassword,
+}
+
+/// Only the site can decrypt it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SealedPassword(pub String);
+
+/// Adds, changes or removes one camera.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Edit {
+    pub camera: String,
+    pub before: Option<CameraSettings>,
+    pub after: Option<CameraSettings>,
+}
+
+impl Edit {
+    /// The new settings, if they reach the camera in a way that hasn't been tried yet.
+    pub fn new_access(&self) -> Option<&CameraSettings> {
+        let after = self.after.as_ref()?;
+        let is_same = |before: &CameraSettings| {
+            (&before.url, &before.sub_url, &before.login) == (&after.url, &after.sub_url, &after.login)
+        };
+        (!self.before.as_ref().is_some_and(is_same)).then_some(after)
+    }
+}
+
+/// Random. A change that is delivered twice is applied once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChangeId(pub u64);
+
+/// Applied completely or not at all.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Change {
+    pub id: ChangeId,
+    pub by: String,
+    pub at: UnixMicros,
+    /// The site doesn't try the cameras first.
+    pub force: bool,
+    pub edits: Vec<Edit>,
+}
+
+/// Why a change had no effect.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
+pub enum Rejection {
+    #[error("a camera with the id `{0}` exists already: choose another id, or change that camera")]
+    Exists(String),
+    #[error("somebody else has changed camera `{0}` in the meantime: check its settings and try again")]
+    Conflict(String),
+    #[error("camera `{0}` is defined in the site's site.toml, which takes precedence: change it there")]
+    InFile(String),
+    #[error("the site has no camera `{0}`")]
+    UnknownCamera(String),
+    #[error("revision {0} is not in the history: see `holdfast camera history`")]
+    UnknownRevision(u64),
+    #[error("a site can have at most {0} cameras: remove one first")]
+    TooManyCameras(usize),
+    #[error("at most {0} cameras can be changed at once")]
+    TooManyEdits(usize),
+    #[error("too many changes are waiting for the site: try again when it has applied them")]
+    TooManyWaiting,
+    #[error("there is nothing to change")]
+    NoChange,
+    #[error("camera `{camera}`: {detail}")]
+    Invalid { camera: String, detail: String },
+    /// The site has tried the new settings.
+    #[error("`{camera}` doesn't work with these settings, so nothing was changed: {detail}")]
+    Unusable { camera: String, detail: String },
+}

@@ -1,0 +1,92 @@
+//! The results of searching for cameras and of trying one.
+
+use recorder::camera::Problem;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::bodies::CameraDefinition;
+
+/// How every [`CameraTrial::picture`] begins.
+pub const PICTURE_PREFIX: &str = "data:image/jpeg;base64,";
+
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct FoundDevices {
+    /// At most 256.
+    pub devices: Vec<FoundDevice>,
+}
+
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct FoundDevice {
+    /// `HOST` or `HOST:PORT`.
+    pub address: String,
+    /// The URL of its ONVIF device service.
+    pub service: String,
+    pub name: String,
+    pub model: String,
+    pub state: DeviceState,
+    /// What is wrong, and what to do.
+    pub detail: String,
+    /// The id under which it is recorded already.
+    pub camera: Option<String>,
+    /// The largest comes first.
+    pub streams: Vec<FoundStream>,
+    /// Can be added as it is, together with the password.
+    pub proposal: Option<CameraDefinition>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum DeviceState {
+    Ready,
+    Added,
+    LoginNeeded,
+    LoginRefused,
+    Failed,
+}
+
+/// As the device describes it.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct FoundStream {
+    pub url: String,
+    pub codec: String,
+    pub width: u32,
+    pub height: u32,
+    pub rate_bps: Option<u64>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct CameraTrial {
+    /// Whether a keyframe of the main stream has arrived.
+    pub ok: bool,
+    pub problem: Option<TrialProblem>,
+    /// What is wrong, and what to do.
+    pub detail: String,
+    /// As in RFC 6381.
+    pub codec: Option<String>,
+    pub width: Option<u32>,
+    pub height: Option<u32>,
+    /// A JPEG as a `data:` URL. The site needs ffmpeg to make it.
+    pub picture: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum TrialProblem {
+    Unreachable,
+    LoginRefused,
+    NoSuchStream,
+    NoSession,
+    Unsupported,
+}
+
+impl From<Problem> for TrialProblem {
+    fn from(problem: Problem) -> Self {
+        match problem {
+            Problem::Down | Problem::AddressNotAllowed => Self::Unreachable,
+            Problem::LogInRefused => Self::LoginRefused,
+            Problem::NoSuchStream => Self::NoSuchStream,
+            Problem::NoSession => Self::NoSession,
+            Problem::Unsupported => Self::Unsupported,
+        }
+    }
+}

@@ -1,0 +1,249 @@
+//! The operations of the API.
+
+use std::sync::Arc;
+
+use access::Caller;
+use axum::extract::{Path, Query, State};
+use axum::http::StatusCode;
+use axum::{Extension, Json};
+use catalog::{Change, ChangeId, Edit, Rejection, Revision};
+use recorder::camera::Device;
+use serve::{ApiError, AuditNote, ErrorKind};
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+use wire::text::excerpt;
+use wire::{SiteId, clock};
+
+use crate::bodies::{CameraDefinition, CameraPatch, CameraRollback, CameraSearch, NewCameras, RemovalQuery};
+use crate::findings::{CameraTrial, FoundDevices};
+use crate::messages::{Request, Response};
+use crate::plan::{Planner, check_login};
+use crate::provisioner::{Provisioner, SiteCameras, Submitted, rejected};
+use crate::views::{CameraRevision, CameraRevisions, ConfiguredCameras, RevisionState};
+
+type Daemon = State<Arc<dyn Provisioner>>;
+type Audited<T> = Result<(StatusCode, Extension<AuditNote>, Json<T>), ApiError>;
+
+/// Operations below `/api/v1`.
+pub fn operations() -> OpenApiRouter<Arc<dyn Provisioner>> {
+    OpenApiRouter::default()
+        .routes(routes!(find_cameras))
+        .routes(routes!(try_camera))
+        .routes(routes!(add_cameras))
+        .routes(routes!(change_camera, remove_camera))
+        .routes(routes!(list_camera_settings))
+        .routes(routes!(list_camera_revisions))
+        .routes(routes!(roll_back_cameras))
+}
+
+/// Find ONVIF devices in a site's networks, and their streams
+///
+/// Takes a few seconds. The login is tried once at each device that isn't recorded yet.
+#[utoipa::path(post, path = "/sites/{site}/camera-search", tag = "cameras", request_body = CameraSearch,
+    responses((status = 200, body = FoundDevices)))]
+async fn find_cameras(
+    daemon: Daemon,
+    Path(site): Path<String>,
+    Json(search): Json<CameraSearch>,
+) -> Audited<FoundDevices> {
+    check_login(search.username.as_deref(), search.password.as_ref())
+        .map_err(|detail| ApiError::new(ErrorKind::InvalidRequest, detail))?;
+    if search.address.as_ref().is_some_and(|address| Device::at(address).is_none()) {
+        return Err(ApiError::invalid(
+            "address",
+            "write HOST, HOST:PORT or the http URL of the ONVIF service",
+        ));
+    }
+    match Site::open(daemon, &site).await?.ask(Request::Search(search)).await? {
+        Response::Found(found) => {
+            audited(StatusCode::OK, format!("devices found: {}", found.devices.len()), found)
+        }
+        other => Err(failure(other)),
+    }
+}
+
+/// Get a picture from a camera without adding it
+#[utoipa::path(post, path = "/sites/{site}/camera-trial", tag = "cameras", request_body = CameraDefinition,
+    responses((status = 200, body = CameraTrial)))]
+async fn try_camera(
+    daemon: Daemon,
+    Path(site): Path<String>,
+    Json(definition): Json<CameraDefinition>,
+) -> Audited<CameraTrial> {
+    let site = Site::open(daemon, &site).await?;
+    let planner = Planner { site: &site.id, catalog: &site.cameras.mirror.catalog };
+    let (camera, settings) = (definition.id.clone(), planner.settings(definition).map_err(rejected)?);
+    let note = format!("tried {}", settings.url);
+    match site.ask(Request::Try { camera, settings: Box::new(settings) }).await? {
+        Response::Tried(trial) => audited(StatusCode::OK, note, trial),
+        other => Err(failure(other)),
+    }
+}
+
+/// Add cameras to a site
+///
+/// The site tries them first. If one of them doesn't work, none is added.
+#[utoipa::path(post, path = "/sites/{site}/cameras", tag = "cameras", request_body = NewCameras, responses(
+    (status = 200, body = CameraRevision),
+    (status = 202, body = CameraRevision, description = "The change waits for the site."),
+))]
+async fn add_cameras(
+    daemon: Daemon,
+    Extension(caller): Extension<Caller>,
+    Path(site): Path<String>,
+    Json(NewCameras { cameras, dry_run, force }): Json<NewCameras>,
+) -> Audited<CameraRevision> {
+    let options = Options { caller, base_revision: None, dry_run, force };
+    Site::open(daemon, &site).await?.change(options, |planner| planner.add(cameras)).await
+}
+
+/// Change the settings of a camera
+///
+/// The site tries a new URL or login first, and keeps the old one if the new one doesn't work.
+#[utoipa::path(patch, path = "/sites/{site}/cameras/{camera}", tag = "cameras", request_body = CameraPatch, responses(
+    (status = 200, body = CameraRevision),
+    (status = 202, body = CameraRevision, description = "The change waits for the site."),
+))]
+async fn change_camera(
+    daemon: Daemon,
+    Extension(caller): Extension<Caller>,
+    Path((site, camera)): Path<(String, String)>,
+    Json(patch): Json<CameraPatch>,
+) -> Audited<CameraRevision> {
+    let options =
+        Options { caller, base_revision: patch.base_revision, dry_run: patch.dry_run, force: patch.force };
+    Site::open(daemon, &site).await?.change(options, |planner| planner.change(&camera, patch)).await
+}
+
+/// Stop recording a camera
+///
+/// Its footage is kept.
+#[utoipa::path(delete, path = "/sites/{site}/cameras/{camera}", tag = "cameras", params(RemovalQuery), responses(
+    (status = 200, body = CameraRevision),
+    (status = 202, body = CameraRevision, description = "The change waits for the site."),
+))]
+async fn remove_camera(
+    daemon: Daemon,
+    Extension(caller): Extension<Caller>,
+    Path((site, camera)): Path<(String, String)>,
+    Query(RemovalQuery { base_revision, dry_run }): Query<RemovalQuery>,
+) -> Audited<CameraRevision> {
+    let options = Options { caller, base_revision, dry_run: dry_run.unwrap_or_default().0, force: false };
+    Site::open(daemon, &site).await?.change(options, |planner| planner.remove(&camera)).await
+}
+
+/// Restore the cameras of an earlier revision, as a new revision
+#[utoipa::path(post, path = "/sites/{site}/camera-rollback", tag = "cameras", request_body = CameraRollback, responses(
+    (status = 200, body = CameraRevision),
+    (status = 202, body = CameraRevision, description = "The change waits for the site."),
+))]
+async fn roll_back_cameras(
+    daemon: Daemon,
+    Extension(caller): Extension<Caller>,
+    Path(site): Path<String>,
+    Json(CameraRollback { to, base_revision, dry_run, force }): Json<CameraRollback>,
+) -> Audited<CameraRevision> {
+    let options = Options { caller, base_revision, dry_run, force };
+    Site::open(daemon, &site).await?.change(options, |planner| planner.catalog.roll_back(to)).await
+}
+
+/// The cameras of a site, with their settings
+#[utoipa::path(get, path = "/sites/{site}/camera-settings", tag = "cameras",
+    responses((status = 200, body = ConfiguredCameras)))]
+async fn list_camera_settings(
+    daemon: Daemon,
+    Path(site): Path<String>,
+) -> Result<Json<ConfiguredCameras>, ApiError> {
+    Ok(Json(ConfiguredCameras::of(&Site::open(daemon, &site).await?.cameras)))
+}
+
+/// The latest changes to the cameras of a site
+#[utoipa::path(get, path = "/sites/{site}/camera-revisions", tag = "cameras",
+    responses((status = 200, body = CameraRevisions)))]
+async fn list_camera_revisions(
+    daemon: Daemon,
+    Path(site): Path<String>,
+) -> Result<Json<CameraRevisions>, ApiError> {
+    Ok(Json(CameraRevisions::of(&Site::open(daemon, &site).await?.cameras)))
+}
+
+struct Options {
+    caller: Caller,
+    base_revision: Option<u64>,
+    dry_run: bool,
+    force: bool,
+}
+
+/// The site of a request.
+struct Site {
+    daemon: Arc<dyn Provisioner>,
+    id: SiteId,
+    cameras: SiteCameras,
+}
+
+impl Site {
+    async fn open(State(daemon): Daemon, site: &str) -> Result<Self, ApiError> {
+        let id = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
+        let cameras = daemon.cameras(&id).await?;
+        Ok(Self { daemon, id, cameras })
+    }
+
+    async fn ask(&self, request: Request) -> Result<Response, ApiError> {
+        self.daemon.ask(&self.id, request).await
+    }
+
+    async fn change(
+        &self,
+        options: Options,
+        plan: impl FnOnce(Planner<'_>) -> Result<Vec<Edit>, Rejection>,
+    ) -> Audited<CameraRevision> {
+        let catalog = self.cameras.mirror.expected();
+        let edits = plan(Planner { site: &self.id, catalog: &catalog }).map_err(rejected)?;
+        if let Some(base) = options.base_revision {
+            catalog.check_unchanged_since(base, &edits).map_err(rejected)?;
+        }
+        let by = options.caller.name().to_owned();
+        let change =
+            Change { id: ChangeId(clock::seed()), by, at: clock::wall(), force: options.force, edits };
+        self.cameras.mirror.check(&change).map_err(rejected)?;
+        let revision =
+            if options.dry_run { self.preview(change).await? } else { self.submit(change).await? };
+        let status =
+            if revision.state == RevisionState::Waiting { StatusCode::ACCEPTED } else { StatusCode::OK };
+        audited(status, revision.message.clone(), revision)
+    }
+
+    async fn preview(&self, change: Change) -> Result<CameraRevision, ApiError> {
+        let preview = CameraRevision::preview(&self.cameras, &change);
+        if !self.cameras.connected {
+            return Ok(preview);
+        }
+        match self.ask(Request::Preview(change)).await? {
+            Response::Ok => Ok(preview),
+            other => Err(failure(other)),
+        }
+    }
+
+    async fn submit(&self, change: Change) -> Result<CameraRevision, ApiError> {
+        match self.daemon.submit(&self.id, change.clone()).await? {
+            Submitted::Waiting(cameras) => Ok(CameraRevision::waiting(&cameras, &change)),
+            Submitted::Decided(Revision { rejection: Some(rejection), .. }) => Err(rejected(rejection)),
+            // The audit log gets the change as it was requested, whatever the site reports.
+            Submitted::Decided(revision) => Ok(CameraRevision::decided(&Revision { change, ..revision })),
+        }
+    }
+}
+
+fn audited<T>(status: StatusCode, note: String, body: T) -> Audited<T> {
+    Ok((status, Extension(AuditNote::new(note)), Json(body)))
+}
+
+fn failure(response: Response) -> ApiError {
+    match response {
+        Response::Rejected(rejection) => rejected(rejection),
+        Response::Failed(why) => ApiError::new(ErrorKind::SiteUnavailable, excerpt(&why)),
+        _ => {
+            ApiError::new(ErrorKind::SiteUnavailable, "the site gave an unexpected answer: update its agent")
+        }
+    }
+}

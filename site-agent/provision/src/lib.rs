@@ -1,0 +1,15 @@
+//! The API that finds, tries, adds, changes and removes cameras. A site and its hub serve the same operations;
+//! each implements [`Provisioner`] for them. See `docs/design/cameras.md`.
+
+pub mod bodies;
+pub mod findings;
+mod http;
+pub mod messages;
+pub mod password;
+mod plan;
+mod provisioner;
+pub mod settings;
+pub mod views;
+
+pub use http::operations;
+pub use provisioner::{Answer, Provisioner, SiteCameras, Submitted, rejected};

@@ -1,0 +1,62 @@
+//! What a hub node asks a site about its cameras; see `docs/protocol.md`, "Cameras".
+
+use std::io;
+
+use catalog::{CameraSettings, Catalog, Change, Rejection};
+use serde::{Deserialize, Serialize};
+
+use crate::bodies::CameraSearch;
+use crate::findings::{CameraTrial, FoundDevices, PICTURE_PREFIX};
+
+/// The largest valid catalog fits.
+pub const BYTES_MAX: usize = 1 << 20;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Request {
+    /// Asks for the catalog, unless it has the digest `known`. With `wait`, the site answers once it differs.
+    Describe {
+        known: String,
+        wait: bool,
+    },
+    /// Gives a site that has lost its catalog the hub's copy. Other sites ignore it.
+    Restore(Catalog),
+    /// The answer is the catalog, which shows whether the change was applied.
+    Apply(Change),
+    /// Tries the cameras of a change without applying it.
+    Preview(Change),
+    Search(CameraSearch),
+    Try {
+        camera: String,
+        settings: Box<CameraSettings>,
+    },
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Response {
+    /// The catalog is as the hub knows it, or the preview found nothing wrong.
+    Ok,
+    Catalog(Catalog),
+    Found(FoundDevices),
+    Tried(CameraTrial),
+    Rejected(Rejection),
+    /// Nothing was changed. The request may succeed later.
+    Failed(String),
+}
+
+impl Response {
+    /// Doesn't trust the site: the result goes into the control log and into browsers.
+    pub fn decode(bytes: &[u8]) -> io::Result<Self> {
+        let response = serde_json::from_slice(bytes)?;
+        let is_valid = match &response {
+            Self::Catalog(catalog) => catalog.is_within_limits(),
+            Self::Tried(trial) => trial.picture.as_ref().is_none_or(|url| url.starts_with(PICTURE_PREFIX)),
+            _ => true,
+        };
+        is_valid.then_some(response).ok_or_else(|| io::Error::other("the answer violates the protocol"))
+    }
+}
+
+pub fn digest(catalog: &Catalog) -> String {
+    // Encoding can't fail: all keys are strings.
+    blake3::hash(&serde_json::to_vec(catalog).unwrap_or_default()).to_string()
+}

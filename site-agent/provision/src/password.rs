@@ -1,0 +1,92 @@
+//! Encrypts camera passwords for their site.
+//!
+//! The camera's host is encrypted along with the password, and the site sends the password to no other. So
+//! changing a camera's URL, even with full control of the hub, doesn't send its password elsewhere.
+
+use std::fmt;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use catalog::SealedPassword;
+use prost::Message;
+use serde::{Deserialize, Serialize};
+use service::config::Secret;
+use utoipa::ToSchema;
+use wire::seal::{OpeningKey, SealingKey};
+use wire::{SiteId, proto};
+
+/// Never part of an answer.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(try_from = "serde_json::Value")]
+#[schema(value_type = String, format = Password)]
+pub struct CameraPassword(pub String);
+
+impl TryFrom<serde_json::Value> for CameraPassword {
+    type Error = &'static str;
+
+    /// serde's own message would quote a password that was sent as a number.
+    fn try_from(value: serde_json::Value) -> Result<Self, Self::Error> {
+        value.as_str().map(|text| Self(text.to_owned())).ok_or("a password must be a string")
+    }
+}
+
+impl fmt::Debug for CameraPassword {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("CameraPassword(…)")
+    }
+}
+
+/// The form in which a catalog holds the key.
+pub fn encode_key(key: &SealingKey) -> String {
+    BASE64.encode(key.to_bytes())
+}
+
+/// `None` if the key is invalid.
+pub(crate) fn seal(
+    key: &str,
+    site: &SiteId,
+    host: &str,
+    password: &CameraPassword,
+) -> Option<SealedPassword> {
+    let key = SealingKey::from_bytes(&BASE64.decode(key).ok()?).ok()?;
+    let sealed = key.seal(site, format!("{host}\n{}", password.0).as_bytes()).ok()?;
+    Some(SealedPassword(BASE64.encode(sealed.encode_to_vec())))
+}
+
+/// `None` if the password was entered for another machine, site or host.
+pub fn open(key: &OpeningKey, site: &SiteId, host: &str, sealed: &SealedPassword) -> Option<Secret> {
+    let text = String::from_utf8(key.open(site, &decode(sealed)?).ok()?).ok()?;
+    let (entered_for, password) = text.split_once('\n')?;
+    (entered_for == host).then(|| Secret::new(password))
+}
+
+pub(crate) fn is_sealed_to(key: &str, sealed: &SealedPassword) -> bool {
+    decode(sealed).is_some_and(|sealed| BASE64.encode(sealed.to) == key)
+}
+
+fn decode(sealed: &SealedPassword) -> Option<proto::Sealed> {
+    proto::Sealed::decode(BASE64.decode(&sealed.0).ok()?.as_slice()).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_password_opens_only_on_its_machine_and_for_its_host() {
+        let (own, other) = (OpeningKey::derive(&[1; 32]), OpeningKey::derive(&[2; 32]));
+        let (site, key) = (SiteId::new("shop-1").unwrap(), encode_key(own.sealing_key()));
+        let sealed = seal(&key, &site, "10.0.0.5", &CameraPassword("a\nb".to_owned())).unwrap();
+        assert_eq!(open(&own, &site, "10.0.0.5", &sealed), Some(Secret::new("a\nb")));
+        assert_eq!(open(&own, &site, "10.0.0.6", &sealed), None);
+        assert_eq!(open(&other, &site, "10.0.0.5", &sealed), None);
+        assert!(is_sealed_to(&key, &sealed) && !is_sealed_to(&encode_key(other.sealing_key()), &sealed));
+    }
+
+    #[test]
+    fn an_error_does_not_quote_the_password() {
+        assert!(
+            !serde_json::from_str::<CameraPassword>("123456").unwrap_err().to_string().contains("123456")
+        );
+    }
+}

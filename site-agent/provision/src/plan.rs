@@ -1,0 +1,152 @@
+//! Turns requests into edits of a catalog. Passwords are encrypted here, before anything is stored.
+
+use catalog::{CameraSettings, Catalog, EDITS_MAX, Edit, Login, Rejection};
+use recorder::settings::defaults;
+use wire::SiteId;
+use wire::text::excerpt;
+
+use crate::bodies::{CameraDefinition, CameraPatch};
+use crate::password::{self, CameraPassword};
+use crate::settings::{check_text, host, invalid, to_camera};
+
+pub(crate) struct Planner<'a> {
+    pub(crate) site: &'a SiteId,
+    pub(crate) catalog: &'a Catalog,
+}
+
+impl Planner<'_> {
+    pub(crate) fn add(&self, cameras: Vec<CameraDefinition>) -> Result<Vec<Edit>, Rejection> {
+        if cameras.len() > EDITS_MAX {
+            return Err(Rejection::TooManyEdits(EDITS_MAX));
+        }
+        let add = |camera: CameraDefinition| {
+            Ok(Edit { camera: camera.id.clone(), before: None, after: Some(self.settings(camera)?) })
+        };
+        cameras.into_iter().map(add).collect()
+    }
+
+    pub(crate) fn settings(&self, camera: CameraDefinition) -> Result<CameraSettings, Rejection> {
+        let mut settings = CameraSettings {
+            name: camera.name.unwrap_or_else(|| camera.id.clone()),
+            url: camera.url,
+            sub_url: non_empty(camera.sub_url),
+            onvif: non_empty(camera.onvif),
+            login: None,
+            rate_bps: camera.rate_bps,
+            audio: camera.audio.unwrap_or(defaults::AUDIO),
+            priority: camera.priority.unwrap_or(defaults::PRIORITY as u8),
+            single_session: camera.single_session.unwrap_or(defaults::SINGLE_SESSION),
+        };
+        let login = self.login(&settings, non_empty(camera.username), camera.password);
+        settings.login = login.map_err(|detail| invalid(&camera.id, detail))?;
+        to_camera(&camera.id, &settings)?;
+        Ok(settings)
+    }
+
+    pub(crate) fn change(&self, id: &str, patch: CameraPatch) -> Result<Vec<Edit>, Rejection> {
+        let before = self.existing(id)?;
+        let old = before.clone();
+        let mut after = CameraSettings {
+            name: patch.name.unwrap_or(old.name),
+            url: patch.url.unwrap_or(old.url),
+            sub_url: non_empty(patch.sub_url.or(old.sub_url)),
+            onvif: non_empty(patch.onvif.or(old.onvif)),
+            login: old.login,
+            rate_bps: patch.rate_bps.or(old.rate_bps),
+            audio: patch.audio.unwrap_or(old.audio),
+            priority: patch.priority.unwrap_or(old.priority),
+            single_session: patch.single_session.unwrap_or(old.single_session),
+        };
+        to_camera(id, &after)?;
+        let old_username = before.login.as_ref().map(|login| login.username.clone());
+        let username = non_empty(patch.username.or_else(|| old_username.clone()));
+        if patch.password.is_some() || username != old_username || host(&after) != host(&before) {
+            after.login =
+                self.login(&after, username, patch.password).map_err(|detail| invalid(id, detail))?;
+        }
+        Ok(vec![Edit { camera: id.to_owned(), before: Some(before), after: Some(after) }])
+    }
+
+    pub(crate) fn remove(&self, id: &str) -> Result<Vec<Edit>, Rejection> {
+        Ok(vec![Edit { camera: id.to_owned(), before: Some(self.existing(id)?), after: None }])
+    }
+
+    fn existing(&self, id: &str) -> Result<CameraSettings, Rejection> {
+        match self.catalog.cameras.get(id) {
+            Some(settings) => Ok(settings.clone()),
+            None if self.catalog.in_file.contains_key(id) => Err(Rejection::InFile(id.to_owned())),
+            None => Err(Rejection::UnknownCamera(excerpt(id))),
+        }
+    }
+
+    fn login(
+        &self,
+        settings: &CameraSettings,
+        username: Option<String>,
+        password: Option<CameraPassword>,
+    ) -> Result<Option<Login>, String> {
+        check_login(username.as_deref(), password.as_ref())?;
+        let Some((username, password)) = username.zip(password) else { return Ok(None) };
+        let sealed = password::seal(&self.catalog.sealing_key, self.site, &host(settings), &password);
+        Ok(Some(Login { username, password: sealed.ok_or("the site has sent an invalid encryption key")? }))
+    }
+}
+
+pub(crate) fn check_login(username: Option<&str>, password: Option<&CameraPassword>) -> Result<(), String> {
+    match (username, password) {
+        (None, None) => Ok(()),
+        (Some(username), Some(password)) => {
+            check_text("username", username).and(check_text("password", &password.0))
+        }
+        (Some(_), None) => Err("password is missing; it is needed for every new username or host".to_owned()),
+        (None, Some(_)) => Err("username is missing, but there is a password".to_owned()),
+    }
+}
+
+fn non_empty(text: Option<String>) -> Option<String> {
+    text.filter(|text| !text.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, from_value, json};
+    use wire::seal::OpeningKey;
+
+    use super::*;
+
+    fn patched(patch: Value) -> Result<Edit, Rejection> {
+        let site = &SiteId::new("shop-1").unwrap();
+        let sealing_key = password::encode_key(OpeningKey::derive(&[1; 32]).sealing_key());
+        let mut catalog = Catalog { sealing_key, ..Catalog::default() };
+        let camera = json!({ "id": "a", "url": "rtsp://10.0.0.5/1", "username": "u", "password": "secret" });
+        let settings = Planner { site, catalog: &catalog }.settings(from_value(camera).unwrap())?;
+        catalog.cameras.insert("a".to_owned(), settings);
+        Ok(Planner { site, catalog: &catalog }.change("a", from_value(patch).unwrap())?.remove(0))
+    }
+
+    #[test]
+    fn the_login_is_kept_unless_it_is_changed() {
+        assert!(patched(json!({ "name": "A", "username": "u" })).unwrap().new_access().is_none());
+        let moved = patched(json!({ "url": "rtsp://10.0.0.5/2" })).unwrap();
+        assert_eq!(moved.before.unwrap().login, moved.after.unwrap().login);
+        assert!(patched(json!({ "password": "other" })).unwrap().new_access().is_some());
+        assert_eq!(patched(json!({ "username": "" })).unwrap().after.unwrap().login, None);
+    }
+
+    #[test]
+    fn invalid_settings_are_named_without_their_secrets() {
+        for (patch, expected) in [
+            (json!({ "url": "rtsp://10.0.0.6/1" }), "password is missing"),
+            (json!({ "sub_url": "rtsp://10.0.0.6/2" }), "same host"),
+            (json!({ "onvif": "http://10.0.0.6/onvif" }), "another host"),
+            (json!({ "url": "rtsp://u:secret@10.0.0.5/1" }), "contains credentials"),
+            (json!({ "url": "rtsp://10.0.0.5/1?pwd=secret" }), "contain a password"),
+            (json!({ "password": "secret".repeat(20) }), "password must have"),
+            (json!({ "name": "a\nb" }), "name must have"),
+            (json!({ "rate_bps": 0 }), "rate_bps must be"),
+        ] {
+            let error = patched(patch).unwrap_err().to_string();
+            assert!(error.contains(expected) && !error.contains("secret"), "{error}");
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! What the operations need from the daemon that serves them.
+
+use std::sync::Arc;
+
+use catalog::{Change, Mirror, Rejection, Revision};
+use futures::future::BoxFuture;
+use serve::{ApiError, ErrorKind};
+use wire::SiteId;
+
+use crate::messages::{Request, Response};
+
+pub type Answer<'a, T> = BoxFuture<'a, Result<T, ApiError>>;
+
+pub trait Provisioner: Send + Sync {
+    /// Fails if the site is unknown. Every operation calls this first.
+    fn cameras<'a>(&'a self, site: &'a SiteId) -> Answer<'a, SiteCameras>;
+
+    /// For requests that change nothing. Fails if the site isn't connected.
+    fn ask<'a>(&'a self, site: &'a SiteId, request: Request) -> Answer<'a, Response>;
+
+    /// The change is stored durably when this returns `Ok`.
+    fn submit<'a>(&'a self, site: &'a SiteId, change: Change) -> Answer<'a, Submitted>;
+}
+
+pub struct SiteCameras {
+    /// At the site itself nothing is ever waiting.
+    pub mirror: Arc<Mirror>,
+    pub connected: bool,
+}
+
+pub enum Submitted {
+    /// The site has applied or rejected the change.
+    Decided(Revision),
+    Waiting(SiteCameras),
+}
+
+pub fn rejected(rejection: Rejection) -> ApiError {
+    let kind = match rejection {
+        Rejection::Conflict(_) | Rejection::Exists(_) => ErrorKind::Conflict,
+        Rejection::UnknownCamera(_) => ErrorKind::UnknownCamera,
+        Rejection::UnknownRevision(_) => ErrorKind::NotFound,
+        Rejection::Invalid { .. } | Rejection::TooManyEdits(_) => ErrorKind::InvalidRequest,
+        _ => ErrorKind::Refused,
+    };
+    ApiError::new(kind, shortened(&rejection))
+}
+
+/// A rejection may come from a site, and its text goes into the audit log.
+pub(crate) fn shortened(rejection: &Rejection) -> String {
+    const CHARS_MAX: usize = 1000;
+    rejection.to_string().chars().take(CHARS_MAX).collect()
+}

@@ -1,0 +1,102 @@
+//! Validates the settings of a camera and converts them for the recorder.
+
+use std::sync::Arc;
+
+use catalog::{CameraSettings, Rejection};
+use recorder::camera::{AllowedAddresses, LoginBudget, LoginLimiter, Onvif};
+use recorder::settings::sections::{holds_password, onvif_url, rtsp_url};
+use recorder::settings::{Camera, Quirks, Stream, defaults};
+use url::Url;
+use wire::text::excerpt;
+use wire::{Replicate, StreamId};
+
+/// For names, user names and passwords.
+pub const TEXT_BYTES_MAX: usize = 100;
+const URL_BYTES_MAX: usize = 255;
+
+/// The camera without its login, which only the site can decrypt.
+pub fn to_camera(id: &str, settings: &CameraSettings) -> Result<Camera, Rejection> {
+    convert(id, settings).map_err(|detail| invalid(id, detail))
+}
+
+/// The host that gets the camera's password. Empty if the URL is invalid.
+pub fn host(settings: &CameraSettings) -> String {
+    Url::parse(&settings.url).ok().and_then(|url| url.host_str().map(str::to_owned)).unwrap_or_default()
+}
+
+pub fn invalid(camera: &str, detail: impl Into<String>) -> Rejection {
+    Rejection::Invalid { camera: excerpt(camera), detail: detail.into() }
+}
+
+/// The error doesn't repeat the text.
+pub(crate) fn check_text(member: &str, text: &str) -> Result<(), String> {
+    let is_valid = (1..=TEXT_BYTES_MAX).contains(&text.len()) && excerpt(text) == text;
+    let error = || format!("{member} must have 1 to {TEXT_BYTES_MAX} bytes and no control characters");
+    is_valid.then_some(()).ok_or_else(error)
+}
+
+fn convert(id: &str, settings: &CameraSettings) -> Result<Camera, String> {
+    wire::id::check_slug(id).map_err(|error| format!("id: {error}"))?;
+    check_text("name", &settings.name)?;
+    if let Some(login) = &settings.login {
+        check_text("username", &login.username)?;
+    }
+    let streams = streams(id, settings)?;
+    let service = |url: &String| check_url(url).and_then(|()| onvif_url(url, &streams));
+    let onvif = settings.onvif.as_ref().map(service).transpose().map_err(|error| format!("onvif {error}"))?;
+    Ok(Camera {
+        id: id.to_owned(),
+        name: settings.name.clone(),
+        audio: settings.audio,
+        metadata: defaults::METADATA,
+        priority: settings.priority,
+        single_session: settings.single_session,
+        onvif: onvif.map(|service| Arc::new(Onvif::new(service))),
+        addresses: AllowedAddresses::Any,
+        login_limiter: Arc::new(LoginLimiter::in_memory(LoginBudget::Site)),
+        keep: None,
+        streams,
+    })
+}
+
+fn streams(id: &str, settings: &CameraSettings) -> Result<Vec<Stream>, String> {
+    let rate_mbit = settings.rate_bps.map_or(defaults::RATE_MBIT, |bps| bps as f64 / 1e6);
+    let range = defaults::STREAM_RATE_MBIT_RANGE;
+    if !range.contains(&rate_mbit) {
+        return Err(format!("rate_bps must be between {} and {}", range.start() * 1e6, range.end() * 1e6));
+    }
+    let main = stream(id, "main", &settings.url, rate_mbit).map_err(|error| format!("url {error}"))?;
+    let Some(url) = &settings.sub_url else { return Ok(vec![main]) };
+    let sub = stream(id, "sub", url, defaults::SUB_RATE_MBIT).map_err(|error| format!("sub_url {error}"))?;
+    if sub.url.host_str() != main.url.host_str() {
+        return Err("sub_url must have the same host as url".to_owned());
+    }
+    Ok(vec![main, sub])
+}
+
+fn stream(camera: &str, name: &str, url: &str, rate_mbit: f64) -> Result<Stream, String> {
+    check_url(url)?;
+    let url = rtsp_url(url)?;
+    if holds_password(&url) {
+        return Err(
+            "seems to contain a password, but URLs are stored unencrypted; use username and password, \
+                    or define this camera in site.toml"
+                .to_owned(),
+        );
+    }
+    Ok(Stream {
+        id: StreamId::new(camera, name).map_err(|error| error.to_string())?,
+        url,
+        rate_bps: (rate_mbit * 1e6) as u64,
+        replicate: Replicate::Live,
+        credentials: None,
+        connect_timeout: defaults::CONNECT_TIMEOUT,
+        quirks: Quirks::default(),
+    })
+}
+
+fn check_url(url: &str) -> Result<(), String> {
+    let is_plain = url.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\".contains(&byte));
+    let error = || format!("must have at most {URL_BYTES_MAX} characters, with special ones percent-encoded");
+    (is_plain && url.len() <= URL_BYTES_MAX).then_some(()).ok_or_else(error)
+}

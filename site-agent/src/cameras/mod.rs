@@ -1,0 +1,163 @@
+//! Cameras that are set up through the API, at the site or from the hub.
+//!
+//! Changes are made one at a time: the cameras are tried, the catalog is saved, and only then does the recorder
+//! get the new settings.
+
+mod hub_requests;
+mod search;
+mod store;
+mod trials;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use catalog::{Catalog, Change, Mirror, Revision};
+use provision::messages::{Request, Response, digest};
+use provision::{Answer, Provisioner, SiteCameras, Submitted, rejected};
+use serve::{ApiError, ErrorKind};
+use tokio::sync::{Mutex, Semaphore};
+use wire::SiteId;
+
+pub(crate) use hub_requests::serve_hub;
+pub use store::CameraStore;
+use store::NotSaved;
+
+/// Searches, previews and pictures that run at once. They compete with recording for the processor.
+const INSPECTIONS_MAX: usize = 4;
+/// How long further ones wait for their turn.
+const TURN_TIMEOUT: Duration = Duration::from_secs(20);
+
+#[derive(Clone)]
+pub struct CameraService {
+    store: Arc<CameraStore>,
+    changing: Arc<Mutex<()>>,
+    inspections: Arc<Semaphore>,
+}
+
+impl CameraService {
+    pub fn new(store: Arc<CameraStore>) -> Self {
+        Self { store, changing: Arc::default(), inspections: Arc::new(Semaphore::new(INSPECTIONS_MAX)) }
+    }
+
+    async fn answer(&self, request: Request) -> Response {
+        let (service, store) = (self.clone(), self.store.clone());
+        // In tasks of their own, so that a lost connection leaves neither a change nor a failed login unrecorded.
+        let task = match request {
+            Request::Describe { known, wait } => return self.describe(&known, wait).await,
+            Request::Restore(copy) => tokio::spawn(service.restore(copy)),
+            Request::Apply(change) => tokio::spawn(service.apply_from_hub(change)),
+            Request::Search(query) => tokio::spawn(service.in_turn(search::run(store, query))),
+            Request::Preview(change) => tokio::spawn(service.in_turn(async move {
+                trials::check(&store, &change).await.map_or_else(Response::Rejected, |()| Response::Ok)
+            })),
+            Request::Try { camera, settings } => tokio::spawn(service.in_turn(async move {
+                trials::picture(&store, &camera, &settings)
+                    .await
+                    .map_or_else(Response::Rejected, Response::Tried)
+            })),
+        };
+        task.await.unwrap_or_else(|error| Response::Failed(error.to_string()))
+    }
+
+    async fn in_turn(self, inspection: impl Future<Output = Response>) -> Response {
+        match tokio::time::timeout(TURN_TIMEOUT, self.inspections.acquire()).await {
+            Ok(_permit) => inspection.await,
+            Err(_) => Response::Failed("the site is busy trying other cameras: try again".to_owned()),
+        }
+    }
+
+    async fn describe(&self, known: &str, wait: bool) -> Response {
+        let mut changes = self.store.changes();
+        loop {
+            let catalog = changes.borrow_and_update().clone();
+            if digest(&catalog) != known {
+                return Response::Catalog(catalog);
+            }
+            if !wait || changes.changed().await.is_err() {
+                return Response::Ok;
+            }
+        }
+    }
+
+    async fn restore(self, copy: Catalog) -> Response {
+        let _changing = self.changing.lock().await;
+        if self.store.catalog().revision() > 0 || !copy.is_within_limits() {
+            return self.report(Ok(()));
+        }
+        let Catalog { mut cameras, history, last_from_hub, .. } = copy;
+        for (id, settings) in cameras.clone() {
+            if let Err(why) = trials::check_may_leave_site(&self.store, &id, &settings).await {
+                tracing::warn!(%why, "A camera is not restored from the hub");
+                cameras.remove(&id);
+            }
+        }
+        tracing::info!(cameras = cameras.len(), "Restoring the camera settings from the hub");
+        let restore = move |catalog: &mut Catalog| {
+            (catalog.cameras, catalog.history, catalog.last_from_hub) = (cameras, history, last_from_hub);
+        };
+        self.report(self.store.update(restore).await)
+    }
+
+    async fn apply_from_hub(self, change: Change) -> Response {
+        let _changing = self.changing.lock().await;
+        let catalog = self.store.catalog();
+        if catalog.has_seen(change.id) {
+            return Response::Catalog(catalog);
+        }
+        let trial = match catalog.check(&change.edits) {
+            Ok(()) => trials::check(&self.store, &change).await,
+            rejected => rejected,
+        };
+        let record = move |catalog: &mut Catalog| {
+            catalog.last_from_hub = Some(change.id);
+            catalog.record(change, trial)
+        };
+        self.report(self.store.update(record).await.map(|revision| log(&revision)))
+    }
+
+    async fn apply_here(self, change: Change) -> Result<Revision, ApiError> {
+        let _changing = self.changing.lock().await;
+        self.store.catalog().check(&change.edits).map_err(rejected)?;
+        trials::check(&self.store, &change).await.map_err(rejected)?;
+        let saved = self.store.update(|catalog| catalog.record(change, Ok(()))).await;
+        saved
+            .inspect(log)
+            .map_err(|why| ApiError::new(ErrorKind::Refused, format!("{why}. Nothing was changed")))
+    }
+
+    fn report(&self, saved: Result<(), NotSaved>) -> Response {
+        saved.map_or_else(
+            |why| Response::Failed(why.to_string()),
+            |()| Response::Catalog(self.store.catalog()),
+        )
+    }
+}
+
+fn log(Revision { number, change, rejection }: &Revision) {
+    match rejection {
+        None => tracing::info!(revision = number, by = change.by, "Applied a change of cameras"),
+        Some(why) => tracing::warn!(revision = number, by = change.by, %why, "Rejected a change of cameras"),
+    }
+}
+
+impl Provisioner for CameraService {
+    fn cameras<'a>(&'a self, site: &'a SiteId) -> Answer<'a, SiteCameras> {
+        Box::pin(async move {
+            let own = self.store.config.now().site.id.clone();
+            if *site != own {
+                return Err(ApiError::new(ErrorKind::UnknownSite, format!("this is site {own}, not {site}")));
+            }
+            let mirror = Mirror { catalog: self.store.catalog(), ..Mirror::default() };
+            Ok(SiteCameras { mirror: Arc::new(mirror), connected: true })
+        })
+    }
+
+    fn ask<'a>(&'a self, _: &'a SiteId, request: Request) -> Answer<'a, Response> {
+        Box::pin(async move { Ok(self.answer(request).await) })
+    }
+
+    fn submit<'a>(&'a self, _: &'a SiteId, change: Change) -> Answer<'a, Submitted> {
+        let applying = tokio::spawn(self.clone().apply_here(change));
+        Box::pin(async move { applying.await.map_err(ApiError::internal)?.map(Submitted::Decided) })
+    }
+}

@@ -1,0 +1,167 @@
+//! Finds devices in the site's networks and proposes a camera for each.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use catalog::CameraSettings;
+use futures::StreamExt;
+use provision::bodies::{CameraDefinition, CameraSearch};
+use provision::findings::{DeviceState, FoundDevice, FoundDevices, FoundStream};
+use provision::messages::Response;
+use provision::settings::{TEXT_BYTES_MAX, to_camera};
+use recorder::camera::{Device, DeviceStreams, InspectError, VideoFormat, discover, inspect};
+use recorder::settings::{Camera, Credentials, defaults};
+use service::config::Secret;
+use url::Url;
+
+use super::store::CameraStore;
+
+/// Each occupies a thread.
+const DEVICES_AT_ONCE: usize = 32;
+/// Leaves room for a number within the 63 characters of an id.
+const ID_CHARS_MAX: usize = 48;
+const RTSP_PORT: u16 = 554;
+
+pub(super) async fn run(store: Arc<CameraStore>, search: CameraSearch) -> Response {
+    let devices = match discover().await {
+        Ok(devices) => select(devices, search.address.as_deref()),
+        Err(error) => {
+            return Response::Failed(format!("the site can't list its network interfaces: {error}"));
+        }
+    };
+    let login = search.username.zip(search.password);
+    let login = login.map(|(username, password)| Credentials { username, password: Secret::new(password.0) });
+    let examined: Vec<_> =
+        devices.into_iter().map(|device| examine(&store, device, login.as_ref())).collect();
+    let mut devices: Vec<_> = futures::stream::iter(examined).buffered(DEVICES_AT_ONCE).collect().await;
+    let mut taken = store.config.now().cameras.iter().map(|camera| camera.id.clone()).collect();
+    // Devices without a proposal take an id too, so that ids don't depend on the login.
+    for device in devices.iter_mut().filter(|device| device.state != DeviceState::Added) {
+        let id = unused_id(&device.name, &mut taken);
+        if let Some(proposal) = &mut device.proposal {
+            proposal.id = id;
+        }
+    }
+    Response::Found(FoundDevices { devices })
+}
+
+/// A device that is named by its address needn't have answered the multicast.
+fn select(mut devices: Vec<Device>, address: Option<&str>) -> Vec<Device> {
+    let Some(address) = address else { return devices };
+    devices.retain(|Device { service, .. }| {
+        [service.as_str(), service.authority(), service.host_str().unwrap_or_default()].contains(&address)
+    });
+    if devices.is_empty() { Device::at(address).into_iter().collect() } else { devices }
+}
+
+async fn examine(store: &CameraStore, device: Device, login: Option<&Credentials>) -> FoundDevice {
+    let config = store.config.now();
+    let address = device.service.authority().to_owned();
+    let mut found = FoundDevice {
+        name: if device.name.is_empty() { format!("Camera {address}") } else { device.name },
+        address,
+        service: device.service.to_string(),
+        model: device.hardware,
+        state: DeviceState::Added,
+        detail: String::new(),
+        camera: config
+            .cameras
+            .iter()
+            .find(|camera| is_at(camera, &device.service))
+            .map(|camera| camera.id.clone()),
+        streams: Vec::new(),
+        proposal: None,
+    };
+    // Failed logins could lock the recorder out of a camera that works.
+    if found.camera.is_some() {
+        return found;
+    }
+    let offered = inspect(&device.service, login, &store.login_limiter).await;
+    if let Err(error) = offered.and_then(|offered| propose(&mut found, offered, login, &config.cameras)) {
+        found.detail = error.to_string();
+        found.state = match error {
+            InspectError::LoginNeeded => DeviceState::LoginNeeded,
+            InspectError::LoginRefused | InspectError::RefusedBefore(_) => DeviceState::LoginRefused,
+            InspectError::Failed(_) => DeviceState::Failed,
+        };
+    }
+    found
+}
+
+/// The host alone identifies a device only on the standard port: a gateway forwards other ports to many cameras.
+fn is_at(camera: &Camera, service: &Url) -> bool {
+    let is_same_host =
+        |url: &Url| url.host_str() == service.host_str() && url.port().is_none_or(|port| port == RTSP_PORT);
+    match &camera.onvif {
+        Some(onvif) => onvif.service() == service,
+        None => camera.streams.iter().any(|stream| is_same_host(&stream.url)),
+    }
+}
+
+fn propose(
+    found: &mut FoundDevice,
+    DeviceStreams { model, streams }: DeviceStreams,
+    login: Option<&Credentials>,
+    recorded: &[Camera],
+) -> Result<(), InspectError> {
+    found.model = model;
+    let mut recorded = recorded.iter().flat_map(|camera| &camera.streams);
+    if let Some(stream) = recorded.find(|stream| streams.iter().any(|(url, _)| *url == stream.url)) {
+        found.camera = Some(stream.id.camera().to_owned());
+        return Ok(());
+    }
+    let settings = CameraSettings {
+        name: found.name[..found.name.floor_char_boundary(TEXT_BYTES_MAX)].to_owned(),
+        url: streams.first().map(|(url, _)| url.to_string()).unwrap_or_default(),
+        sub_url: streams.get(1).map(|(url, _)| url.to_string()),
+        onvif: Some(found.service.clone()),
+        rate_bps: streams.first().and_then(|(_, format)| format.rate_bps),
+        priority: defaults::PRIORITY as u8,
+        ..CameraSettings::default()
+    };
+    let id = slug(&found.name);
+    // Before the URLs are shown: some devices put the password into them.
+    to_camera(&id, &settings).map_err(|why| InspectError::Failed(why.to_string()))?;
+    let show = |(url, VideoFormat { codec, width, height, rate_bps }): (Url, _)| FoundStream {
+        url: url.into(),
+        codec,
+        width,
+        height,
+        rate_bps,
+    };
+    let username = login.map(|login| login.username.clone());
+    found.streams = streams.into_iter().map(show).collect();
+    found.proposal = Some(CameraDefinition { username, ..CameraDefinition::of(&id, settings) });
+    found.state = DeviceState::Ready;
+    Ok(())
+}
+
+fn slug(name: &str) -> String {
+    let name = name.chars().take(ID_CHARS_MAX).collect::<String>().to_ascii_lowercase();
+    let words: Vec<_> =
+        name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty()).collect();
+    if words.is_empty() { "camera".to_owned() } else { words.join("-") }
+}
+
+fn unused_id(name: &str, taken: &mut BTreeSet<String>) -> String {
+    let base = slug(name);
+    let (mut id, mut number) = (base.clone(), 1);
+    while !taken.insert(id.clone()) {
+        number += 1;
+        id = format!("{base}-{number}");
+    }
+    id
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_device_gets_a_valid_id_of_its_own() {
+        let mut taken = BTreeSet::from(["ipc".to_owned()]);
+        let ids = ["Till 1 ", "IPC", "IPC", "門"].map(|name| unused_id(name, &mut taken));
+        assert_eq!(ids, ["till-1", "ipc-2", "ipc-3", "camera"]);
+        assert!(wire::id::check_slug(&unused_id(&"x ".repeat(99), &mut taken)).is_ok());
+    }
+}

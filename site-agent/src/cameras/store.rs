@@ -1,0 +1,173 @@
+//! Stores the site's catalog, and combines it with the configuration file into the running configuration.
+
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use catalog::{CAMERAS_MAX, CameraSettings, Catalog, Rejection};
+use provision::password;
+use provision::settings::{host, to_camera};
+use recorder::camera::LoginLimiter;
+use recorder::settings::{Camera, Credentials};
+use sender::replication::Replication;
+use serde::{Deserialize, Serialize};
+use service::state_file::{State, StateFile};
+use tokio::sync::watch;
+use wire::seal::OpeningKey;
+use wire::text::excerpt;
+use wire::transport::Identity;
+
+use crate::config::{LoginHistory, RunningConfig, SiteConfig};
+
+/// In the archive's directory.
+const FILE: &str = "camera-catalog";
+const KEY_CONTEXT: &str = "holdfast 2026-12 key for camera passwords v1";
+
+#[derive(Serialize, Deserialize)]
+struct Stored {
+    /// Of the key for passwords. It is derived from the site's private key at first, so that it survives the loss
+    /// of this file, and stored, so that it survives a new private key.
+    secret: [u8; 32],
+    catalog: Catalog,
+}
+
+impl State for Stored {}
+
+#[derive(Debug, thiserror::Error)]
+#[error("the site can't save its camera settings: {0}")]
+pub(super) struct NotSaved(#[from] io::Error);
+
+pub struct CameraStore {
+    pub(super) config: RunningConfig,
+    pub(super) login_limiter: Arc<LoginLimiter>,
+    replication: Arc<Replication>,
+    file: StateFile<Stored>,
+    secret: [u8; 32],
+    key: OpeningKey,
+    catalog: watch::Sender<Catalog>,
+    /// Without the catalog's cameras. Locked while either of the two changes.
+    from_file: Mutex<SiteConfig>,
+}
+
+impl CameraStore {
+    /// Adds the stored cameras to `config`.
+    pub fn open(
+        config: RunningConfig,
+        replication: Arc<Replication>,
+        logins: &LoginHistory,
+        identity: Option<&Identity>,
+    ) -> Self {
+        let from_file = SiteConfig::clone(&config.now());
+        let file = StateFile::new(from_file.archive.dir.join(FILE));
+        let lost = "cameras that were added through the API are not recorded until the hub has restored them";
+        let Stored { secret, mut catalog } = file
+            .load_or_set_aside(lost)
+            .unwrap_or_else(|| Stored { secret: first_secret(identity), catalog: Catalog::default() });
+        let key = OpeningKey::derive(&secret);
+        catalog.sealing_key = password::encode_key(key.sealing_key());
+        let store = Self {
+            config,
+            login_limiter: logins.own(),
+            replication,
+            file,
+            secret,
+            key,
+            catalog: watch::Sender::default(),
+            from_file: Mutex::new(from_file),
+        };
+        store.activate(&store.lock(), catalog);
+        store
+    }
+
+    /// Runs with a reloaded configuration file from now on. An error changes nothing.
+    pub fn reload(&self, new: SiteConfig) -> io::Result<()> {
+        let mut from_file = self.lock();
+        let catalog = self.catalog();
+        let config = self.combine(&new, &catalog);
+        self.replication.replace(&config.crossing())?;
+        self.publish(&new, config, catalog);
+        *from_file = new;
+        Ok(())
+    }
+
+    pub(super) fn catalog(&self) -> Catalog {
+        self.catalog.borrow().clone()
+    }
+
+    pub(super) fn changes(&self) -> watch::Receiver<Catalog> {
+        self.catalog.subscribe()
+    }
+
+    /// The change takes effect once it is on disk.
+    pub(super) async fn update<T: Send + 'static>(
+        self: &Arc<Self>,
+        change: impl FnOnce(&mut Catalog) -> T + Send + 'static,
+    ) -> Result<T, NotSaved> {
+        let store = self.clone();
+        let update = move || {
+            let from_file = store.lock();
+            let mut stored = Stored { secret: store.secret, catalog: store.catalog() };
+            let result = change(&mut stored.catalog);
+            store.file.save(&stored)?;
+            store.activate(&from_file, stored.catalog);
+            Ok(result)
+        };
+        tokio::task::spawn_blocking(update).await.map_err(io::Error::other)?
+    }
+
+    /// The camera has no credentials if its password can't be decrypted. Its status then asks for one.
+    pub(super) fn camera(&self, id: &str, settings: &CameraSettings) -> Result<Camera, Rejection> {
+        let mut camera = Camera { login_limiter: self.login_limiter.clone(), ..to_camera(id, settings)? };
+        let credentials = settings.login.as_ref().and_then(|login| {
+            let password =
+                password::open(&self.key, &self.config.now().site.id, &host(settings), &login.password)?;
+            Some(Credentials { username: login.username.clone(), password })
+        });
+        for stream in &mut camera.streams {
+            stream.credentials.clone_from(&credentials);
+            // Only the file can release footage that it has once kept at the site.
+            stream.replicate = self.replication.rules().policies.replicate(&stream.id);
+        }
+        Ok(camera)
+    }
+
+    fn activate(&self, from_file: &SiteConfig, catalog: Catalog) {
+        let config = self.combine(from_file, &catalog);
+        // The catalog affects only the priorities, which are no reason not to record.
+        if let Err(error) = self.replication.replace(&config.crossing()) {
+            tracing::warn!(%error, "Can't update the priorities of the cameras");
+        }
+        self.publish(from_file, config, catalog);
+    }
+
+    fn combine(&self, from_file: &SiteConfig, catalog: &Catalog) -> SiteConfig {
+        let mut config = from_file.clone();
+        let is_in_file = |id: &str| from_file.cameras.iter().any(|camera| camera.id == id);
+        for (id, settings) in catalog.cameras.iter().filter(|(id, _)| !is_in_file(id)) {
+            match self.camera(id, settings) {
+                Ok(camera) => config.cameras.push(camera),
+                Err(why) => {
+                    tracing::error!(%why, "A camera is not recorded; correct it with `holdfast camera set`")
+                }
+            }
+        }
+        config
+    }
+
+    fn publish(&self, from_file: &SiteConfig, config: SiteConfig, mut catalog: Catalog) {
+        let names = from_file.cameras.iter().map(|camera| (camera.id.clone(), excerpt(&camera.name)));
+        catalog.in_file = names.take(CAMERAS_MAX).collect();
+        self.config.replace(config);
+        self.catalog.send_replace(catalog);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, SiteConfig> {
+        self.from_file.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn first_secret(identity: Option<&Identity>) -> [u8; 32] {
+    match identity {
+        Some(identity) => identity.opening_key().derive_secret(KEY_CONTEXT),
+        None => blake3::derive_key(KEY_CONTEXT, &wire::clock::random_id()),
+    }
+}

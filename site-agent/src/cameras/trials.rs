@@ -1,0 +1,124 @@
+//! Tries new settings at the camera before they are used.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use catalog::{CameraSettings, Change, Edit, Rejection};
+use futures::future::join_all;
+use provision::findings::{CameraTrial, PICTURE_PREFIX};
+use provision::settings::{host, invalid};
+use recorder::camera::{
+    AllowedAddresses, CameraTask, LoginBudget, Problem, Sample, Unavailable, sample, test_stream,
+};
+use recorder::settings::Camera;
+use wire::Replicate;
+
+use super::store::CameraStore;
+
+const PICTURE_WIDTH: u32 = 640;
+
+/// Logs in to the cameras whose URL or login is new. This takes no session, so it doesn't disturb recording.
+pub(super) async fn check(store: &CameraStore, change: &Change) -> Result<(), Rejection> {
+    let checks: Vec<_> = change.edits.iter().map(|edit| check_edit(store, edit, change.force)).collect();
+    join_all(checks).await.into_iter().collect()
+}
+
+async fn check_edit(store: &CameraStore, edit: &Edit, force: bool) -> Result<(), Rejection> {
+    let Some(settings) = edit.new_access() else {
+        return edit.after.iter().try_for_each(|settings| store.camera(&edit.camera, settings).map(drop));
+    };
+    let camera = candidate(store, &edit.camera, settings).await?;
+    if edit.before.is_none() && camera.streams.iter().any(|stream| stream.replicate.stays_at_site()) {
+        return Err(invalid(
+            &edit.camera,
+            "site.toml has kept the footage of this id at the site: choose another id",
+        ));
+    }
+    if force {
+        return Ok(());
+    }
+    for stream in &camera.streams {
+        match test_stream(CameraTask::of(&camera, stream)).await {
+            Ok(()) => {}
+            // The recorder itself may hold the camera's only session.
+            Err(Unavailable { problem: Problem::NoSession, .. }) if edit.before.is_some() => {}
+            Err(Unavailable { detail, .. }) => {
+                return Err(Rejection::Unusable { camera: edit.camera.clone(), detail });
+            }
+        }
+    }
+    Ok(())
+}
+
+pub(super) async fn picture(
+    store: &CameraStore,
+    id: &str,
+    settings: &CameraSettings,
+) -> Result<CameraTrial, Rejection> {
+    let camera = candidate(store, id, settings).await?;
+    let Sample { video, mp4 } = match sample(CameraTask::of(&camera, &camera.streams[0])).await {
+        Ok(sample) => sample,
+        Err(Unavailable { problem, detail }) => {
+            return Ok(CameraTrial { problem: Some(problem.into()), detail, ..CameraTrial::default() });
+        }
+    };
+    let jpeg = serve::decode_still(mp4, Duration::ZERO, PICTURE_WIDTH).await;
+    Ok(CameraTrial {
+        ok: true,
+        problem: None,
+        detail: jpeg.as_ref().err().map(ToString::to_string).unwrap_or_default(),
+        codec: Some(video.rfc6381),
+        width: Some(video.width.into()),
+        height: Some(video.height.into()),
+        picture: jpeg.ok().map(|jpeg| format!("{PICTURE_PREFIX}{}", BASE64.encode(jpeg))),
+    })
+}
+
+async fn candidate(store: &CameraStore, id: &str, settings: &CameraSettings) -> Result<Camera, Rejection> {
+    let camera = store.camera(id, settings)?;
+    if settings.login.is_some() && camera.streams.iter().any(|stream| stream.credentials.is_none()) {
+        return Err(invalid(
+            id,
+            "the password was entered for another host or an earlier machine: enter it again",
+        ));
+    }
+    check_may_leave_site(store, id, settings).await?;
+    Ok(Camera { login_limiter: Arc::new(store.login_limiter.with_budget(LoginBudget::Trial)), ..camera })
+}
+
+/// Refuses a device whose pictures must stay at the site: under a second id they would reach the hub.
+pub(super) async fn check_may_leave_site(
+    store: &CameraStore,
+    id: &str,
+    settings: &CameraSettings,
+) -> Result<(), Rejection> {
+    let config = store.config.now();
+    let streams = config.cameras.iter().flat_map(|camera| &camera.streams);
+    let private: Vec<_> = streams.filter(|stream| stream.replicate == Replicate::Never).collect();
+    if private.is_empty() {
+        return Ok(());
+    }
+    // A name could point to another device tomorrow.
+    let Ok(address) = host(settings).trim_matches(['[', ']']).parse::<IpAddr>() else {
+        return Err(invalid(
+            id,
+            "url needs an IP address, because some streams of this site must never leave it",
+        ));
+    };
+    for stream in private {
+        let found = AllowedAddresses::Any.resolve(stream.url.host_str().unwrap_or_default(), 0).await;
+        if found
+            .is_ok_and(|found| found.iter().any(|other| other.ip().to_canonical() == address.to_canonical()))
+        {
+            let detail = format!(
+                "{} of this device must never leave the site: define the camera in site.toml",
+                stream.id
+            );
+            return Err(invalid(id, detail));
+        }
+    }
+    Ok(())
+}

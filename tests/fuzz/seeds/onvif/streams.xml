@@ -1,0 +1,1 @@
+<Profiles token="a"><SourceToken>1</SourceToken><VideoEncoderConfiguration><Encoding>H264</Encoding><Width>640</Width><Height>360</Height><BitrateLimit>512</BitrateLimit></VideoEncoderConfiguration></Profiles><t:Uri>rtsp://u:p@10.0.0.5:554/a?b=1&amp;c=2</t:Uri>
