@@ -8,6 +8,7 @@ mod agent_crash;
 mod api;
 mod audit;
 mod beats;
+mod camera_setup;
 mod cameras;
 mod clocks;
 mod cluster_drills;

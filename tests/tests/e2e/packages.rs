@@ -17,7 +17,10 @@ fn package(name: &str) -> anyhow::Result<PathBuf> {
         let file = file.file_name().unwrap_or_default().to_string_lossy();
         file.starts_with(&format!("{name}_")) && file.ends_with(".deb")
     };
-    files.into_iter().find(is_it).with_context(|| format!("no package {name}: run ops/package.sh --for-tests"))
+    files
+        .into_iter()
+        .find(is_it)
+        .with_context(|| format!("no package {name}: run ops/package.sh --for-tests"))
 }
 
 fn install(machine: &Machine, name: &str) -> anyhow::Result<()> {

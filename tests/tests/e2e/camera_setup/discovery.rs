@@ -1,0 +1,70 @@
+use anyhow::{Context, ensure};
+use holdfast_tests::scene::Side::{Hub, Site};
+use holdfast_tests::scene::{STANDBY, play, site};
+use serde_json::json;
+use testbed::rig::Rig;
+
+use super::{
+    PASSWORD, api, await_streams, fails, holdfast, keep_in_file, says, small, start,
+    stop_and_search_for_passwords, url,
+};
+
+const OTHER_PASSWORD: &str = "other-camera-secret";
+
+#[test]
+fn cameras_are_found_and_added_from_the_hub_and_a_wrong_login_is_tried_once() {
+    let (usual, other) =
+        (format!("user=admin,password={PASSWORD}"), format!("user=guard,password={OTHER_PASSWORD}"));
+    let cameras = vec![
+        small("till", &format!("{usual},discovery=1,onvif=wsse,onvif_ahead=900,size=320x180,sub=till-small")),
+        small("till-small", &usual),
+        small("door", &format!("{usual},discovery=1,onvif=digest")),
+        small("safe", &format!("{other},discovery=1,onvif=digest")),
+        small("office", &format!("{other},discovery=1,onvif=wsse")),
+        small("yard", ""),
+    ];
+    play(&[site("shop-1", cameras)], &STANDBY, |scene| {
+        keep_in_file(scene, 0)?;
+        start(scene)?;
+        let rig = &scene.rig;
+        says(holdfast(rig, Site, "find shop-1", ""), "requires a username and a password")?;
+        says(
+            holdfast(rig, Hub, "add shop-1 --all --user admin", PASSWORD),
+            "1 (add door, add till) was applied",
+        )?;
+        fails(
+            holdfast(rig, Hub, "add shop-1 --all --user admin", PASSWORD),
+            "has refused this login before",
+        )?;
+        let rest = holdfast(rig, Hub, "add shop-1 --all --user guard", OTHER_PASSWORD)?;
+        ensure!(rest.contains("(add office, add safe)") && rest.contains("already added as till"), "{rest}");
+        for (camera, expected) in [("till", 0), ("door", 0), ("safe", 1), ("office", 1)] {
+            let failed = failed_logins(rig, camera)?;
+            ensure!(failed == expected, "{failed} logins have failed at {camera}");
+        }
+
+        let try_path = |path| {
+            api(rig, Hub)?.post("/sites/shop-1/camera-trial", &json!({ "id": "new", "url": url(rig, path) }))
+        };
+        let trial = try_path("yard")?;
+        let picture = trial["picture"].as_str().with_context(|| format!("{trial:#}"))?;
+        ensure!(trial["width"] == 64 && picture.starts_with("data:image/jpeg;base64,/9j/"), "{trial:#}");
+        ensure!(try_path("nothing")?["problem"] == "no_such_stream");
+        holdfast(rig, Hub, &format!("add shop-1 yard --url {}", url(rig, "yard")), "")?;
+
+        await_streams(rig, &["till/main", "till/sub", "door/main", "safe/main", "office/main", "yard/main"])?;
+        scene.await_recorded(Hub, 0, wire::clock::wall(), 2.0)?;
+        let audit = api(rig, Hub)?.get("/audit")?.to_string();
+        ensure!(audit.contains("addCameras") && audit.contains("(add yard)"), "{audit}");
+        scene.rig.sites[0].cameras.retain(|camera| camera.id != "till-small");
+        scene.await_protected(0)?;
+        stop_and_search_for_passwords(scene)
+    });
+}
+
+fn failed_logins(rig: &Rig, camera: &str) -> anyhow::Result<usize> {
+    let log = std::fs::read_to_string(rig.sites[0].camera_logs.join(format!("{camera}.onvif.log")))?;
+    // Only up to the last search: when the recorder requests keyframes, it offers a token before HTTP digest.
+    let searches = log.rsplit_once("GetStreamUri").context("the camera was never asked for its streams")?.0;
+    Ok(searches.matches("\"failed_login\": true").count())
+}
