@@ -24,7 +24,7 @@ use super::runtime::QuicHandle;
 use super::settings::Settings;
 use super::tls;
 use super::{buffers, stateless_reset, tcp};
-use crate::transport::crypto::{HOST_ALPN, TlsError};
+use crate::transport::crypto::{HOST_ALPN, RENEWAL_ALPN, TlsError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
@@ -122,6 +122,13 @@ pub fn host_config(identity: &Identity, settings: &Settings) -> Result<ClientCon
     Ok(config)
 }
 
+/// The configuration for connections on which a certificate is renewed.
+pub fn renewal_config(identity: &Identity, settings: &Settings) -> Result<ClientConfig, TlsError> {
+    let mut config = ClientConfig::new(Arc::new(tls::renewal(identity)?));
+    config.transport_config(without_pacing(settings));
+    Ok(config)
+}
+
 /// For endpoints with several connections; see `paced_socket`.
 fn without_pacing(settings: &Settings) -> Arc<TransportConfig> {
     Arc::new(settings.transport(&Arc::default()))
@@ -129,8 +136,18 @@ fn without_pacing(settings: &Settings) -> Arc<TransportConfig> {
 
 /// Does the other side connect as a standby host, to forward what it recorded?
 pub fn is_host_connection(connection: &Connection) -> bool {
+    has_protocol(connection, HOST_ALPN)
+}
+
+/// Does the other side connect to renew its certificate? It may have expired, so the connection must not be used
+/// for anything else.
+pub fn is_renewal_connection(connection: &Connection) -> bool {
+    has_protocol(connection, RENEWAL_ALPN)
+}
+
+fn has_protocol(connection: &Connection, protocol: &[u8]) -> bool {
     let data = connection.handshake_data().and_then(|data| data.downcast::<HandshakeData>().ok());
-    data.and_then(|data| data.protocol).as_deref() == Some(HOST_ALPN)
+    data.and_then(|data| data.protocol).as_deref() == Some(protocol)
 }
 
 /// Connects to the hub node `node`. The connection fails if another node answers, whatever the address.

@@ -6,7 +6,7 @@
 //! has its own configuration, in which the two share the client's protocol.
 //!
 //! Guarantee: after a successful handshake, the other side is a site for [`ALPN`], a hub node for
-//! [`HUB_ALPN`], and either of them for [`HOST_ALPN`].
+//! [`HUB_ALPN`], and either of them for [`HOST_ALPN`] and [`RENEWAL_ALPN`].
 
 use std::sync::{Arc, OnceLock};
 
@@ -22,8 +22,9 @@ use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, 
 use rustls_pki_types::{CertificateDer, UnixTime};
 
 use super::identity::Identity;
-use super::names::{Holder, holder_of};
-use crate::transport::crypto::{ALPN, HOST_ALPN, HUB_ALPN, TlsError, provider};
+use super::names::{Holder, expires, holder_of};
+use crate::time::UnixMicros;
+use crate::transport::crypto::{ALPN, HOST_ALPN, HUB_ALPN, RENEWAL_ALPN, TlsError, provider};
 
 /// Creates the configuration for each handshake.
 pub(super) struct IncomingHandshakes {
@@ -38,6 +39,7 @@ pub(super) struct IncomingHandshakes {
 enum ClientKind {
     Sites,
     Hosts,
+    Renewals,
     Hubs,
 }
 
@@ -52,7 +54,7 @@ impl IncomingHandshakes {
 
 fn one_handshake(identity: &Identity) -> Result<QuicServerConfig, TlsError> {
     // In the same order as in `client_kind`: a client that offers several protocols is treated as a site.
-    let protocols = vec![ALPN.to_vec(), HOST_ALPN.to_vec(), HUB_ALPN.to_vec()];
+    let protocols = vec![ALPN.to_vec(), HOST_ALPN.to_vec(), RENEWAL_ALPN.to_vec(), HUB_ALPN.to_vec()];
     Ok(QuicServerConfig::try_from(config(identity, SharedClientKind::default(), protocols)?)?)
 }
 
@@ -115,6 +117,7 @@ fn client_kind(hello: &ClientHello<'_>) -> ClientKind {
     match () {
         () if offers(ALPN) => ClientKind::Sites,
         () if offers(HOST_ALPN) => ClientKind::Hosts,
+        () if offers(RENEWAL_ALPN) => ClientKind::Renewals,
         () => ClientKind::Hubs,
     }
 }
@@ -138,9 +141,16 @@ impl ClientCertVerifier for Verifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
+        let now = match (self.client_kind.get(), expires(end_entity)) {
+            (Some(ClientKind::Renewals), Ok(end)) => {
+                now.min(UnixTime::since_unix_epoch(end.since(UnixMicros(0))))
+            }
+            _ => now,
+        };
         let verified = self.chain.verify_client_cert(end_entity, intermediates, now)?;
         match (holder_of(end_entity), self.client_kind.get()) {
             (Ok(Holder::Site(_)), Some(ClientKind::Sites | ClientKind::Hosts))
+            | (Ok(_), Some(ClientKind::Renewals))
             | (Ok(Holder::Hub(_)), Some(ClientKind::Hubs | ClientKind::Hosts)) => Ok(verified),
             (holder, _) => {
                 tracing::debug!(

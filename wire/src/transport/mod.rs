@@ -7,8 +7,9 @@
 //! networks that block UDP, `stateless_reset` lets a restarted hub end its old connections, `silence` detects when a
 //! path works again, and [`refusal`] explains failed handshakes.
 //!
-//! Guarantees: TLS 1.3, and one of the protocols `holdfast/1`, `holdfast-hub/1` (between hub nodes) and
-//! `holdfast-host/1` (from standby hosts). The hub knows the name of the site or node at the other end of
+//! Guarantees: TLS 1.3, and one of the protocols `holdfast/1`, `holdfast-hub/1` (between hub nodes),
+//! `holdfast-host/1` (from standby hosts) and `holdfast-renew/1` (for certificates).
+//! The hub knows the name of the site or node at the other end of
 //! each connection. A site only talks to hubs of its own authority, whatever address it has connected to.
 //!
 //! This module never retries: callers decide when to connect again.
@@ -33,12 +34,12 @@ pub mod tls;
 #[cfg(test)]
 mod tests;
 
-pub use crate::transport::crypto::{ALPN, HOST_ALPN, HUB_ALPN, TlsError};
+pub use crate::transport::crypto::{ALPN, HOST_ALPN, HUB_ALPN, RENEWAL_ALPN, TlsError};
 pub use crate::transport::error::EndpointError;
 pub use egress::Egress;
 pub use endpoint::{
     ConnectError, can_listen, connect, connect_node, host_config, hub_endpoint, hub_node_config,
-    is_host_connection, site_endpoint,
+    is_host_connection, is_renewal_connection, renewal_config, site_endpoint,
 };
 pub use identity::{Holder, Identity, IdentityError};
 pub use names::{

@@ -150,26 +150,26 @@ pub fn node_of(cert: &CertificateDer<'_>) -> Result<String, NamesError> {
 
 /// The certificate of the site at the other end of a connection.
 pub fn peer_site(connection: &quinn::Connection) -> Result<SiteCertificate, NamesError> {
-    site_certificate(&peer(connection)?)
+    site_certificate(&peer_certificate(connection)?)
 }
 
 /// The hub node at the other end of a connection.
 pub fn peer_node(connection: &quinn::Connection) -> Result<String, NamesError> {
-    node_of(&peer(connection)?)
+    node_of(&peer_certificate(connection)?)
 }
 
 /// The owner of the certificate at the other end of a connection, and when it was issued.
 pub fn peer_holder(connection: &quinn::Connection) -> Result<(Holder, UnixMicros), NamesError> {
-    let cert = peer(connection)?;
+    let cert = peer_certificate(connection)?;
     Ok((holder_of(&cert)?, issued(&cert)?))
 }
 
 /// When the certificate at the other end of a connection expires.
 pub fn peer_expires(connection: &quinn::Connection) -> Result<UnixMicros, NamesError> {
-    expires(&peer(connection)?)
+    expires(&peer_certificate(connection)?)
 }
 
-fn peer(connection: &quinn::Connection) -> Result<CertificateDer<'static>, NamesError> {
+pub fn peer_certificate(connection: &quinn::Connection) -> Result<CertificateDer<'static>, NamesError> {
     let identity = connection.peer_identity().ok_or(NamesError::Missing)?;
     let chain = identity.downcast::<Vec<CertificateDer<'static>>>().map_err(|_| NamesError::Missing)?;
     chain.into_iter().next().ok_or(NamesError::Missing)

@@ -19,7 +19,7 @@ use rustls::sign::SingleCertAndKey;
 use rustls::time_provider::TimeProvider;
 use rustls_pki_types::UnixTime;
 
-use super::crypto::{ALPN, HOST_ALPN, HUB_ALPN, TlsError, provider};
+use super::crypto::{ALPN, HOST_ALPN, HUB_ALPN, RENEWAL_ALPN, TlsError, provider};
 use super::identity::Identity;
 use super::incoming::IncomingHandshakes;
 use crate::clock;
@@ -44,6 +44,11 @@ pub fn hub_node(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
 /// site's certificate.
 pub fn host(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
     Ok(QuicClientConfig::try_from(caller(identity, HOST_ALPN)?)?)
+}
+
+/// The TLS configuration of a site or hub node that renews its certificate.
+pub fn renewal(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
+    Ok(QuicClientConfig::try_from(caller(identity, RENEWAL_ALPN)?)?)
 }
 
 /// A site's TLS configuration without QUIC.

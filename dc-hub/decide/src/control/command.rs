@@ -12,6 +12,7 @@ use wire::{OriginId, UnixMicros};
 use super::certificate::RestoreApproval;
 use super::drill::{DrillOrder, DrillsAllowed};
 use super::hold::{HoldId, HoldOrder};
+use super::join::JoinCommand;
 use super::membership::{Membership, Role};
 use super::person::Person;
 use super::spec::{CameraSpec, HostSpec, SiteSpec};
@@ -272,6 +273,8 @@ pub enum Command {
         epoch: Epoch,
         salt: u64,
     },
+    /// A change of join tokens, or a machine that joins.
+    Join(JoinCommand),
     /// A change of accounts, API tokens or labels.
     Accounts(AccountCommand),
     /// An operator has checked the holds: vaults may delete footage again.
@@ -321,6 +324,7 @@ impl Command {
             | Self::Membership(_)
             | Self::SetHost { .. }
             | Self::RevokeHost { .. }
+            | Self::Join(_)
             | Self::Freeze { .. }
             | Self::Unfreeze { .. }
             | Self::BeginGeneration { .. }

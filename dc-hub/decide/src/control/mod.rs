@@ -25,6 +25,7 @@ pub mod drill;
 pub mod event;
 pub mod hold;
 mod hosts;
+pub mod join;
 pub mod membership;
 mod person;
 pub mod refusal;

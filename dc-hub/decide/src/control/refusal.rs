@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::certificate::ConfigNotNewer;
 use super::drill::DrillsAllowed;
 use super::hold::{HoldId, InvalidHold};
+use super::join::JoinRefusal;
 use super::membership::Tally;
 use crate::authority::{AuthorityStage, InvalidTransition};
 use crate::epoch::{Epoch, Round, Term};
@@ -159,6 +160,8 @@ pub enum Refusal {
     /// The site has confirmed outdated holds.
     #[error("site {0} confirmed outdated holds")]
     HoldsOutdated(SiteId),
+    #[error(transparent)]
+    Join(#[from] JoinRefusal),
     #[error(transparent)]
     Account(#[from] AccountRefusal),
     #[error("epoch {0} is not higher than the present one")]

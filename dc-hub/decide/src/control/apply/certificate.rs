@@ -20,11 +20,12 @@ impl State {
         let site = self.active_site(name)?;
         // Includes all certificates that the site has used, even if they were signed by a machine with a
         // wrong clock.
-        let until = until.map(|until| until.max(site.certificate));
+        let until = until.map(|until| until.max(self.newest_certificate(name)));
         if until.is_some_and(|until| !site.trusts(until)) {
             return Err(Refusal::NoChange);
         }
         let home = site.spec.home.clone();
+        Arc::make_mut(&mut self.joins).cancel_token(name.as_str());
         let site = self.active_site_mut(name)?;
         (site.drill, site.restore_approval) = (None, None);
         let mut events = vec![Event::SiteRevoked(name.clone())];
@@ -40,14 +41,16 @@ impl State {
 
     /// Unlike a stolen machine, one that is taken out of service doesn't expose passwords.
     pub(super) fn remove_site(&mut self, name: &SiteId, until: UnixMicros, removal: &Removal) -> Applied {
+        let until = until.max(self.newest_certificate(name));
         let site = self.active_site_mut(name)?;
-        site.revoked_until = site.revoked_until.max(Some(until.max(site.certificate)));
+        site.revoked_until = site.revoked_until.max(Some(until));
         site.removed = Some(removal.clone());
         (site.drill, site.restore_approval) = (None, None);
         let home = site.spec.home.clone();
         let mut events = vec![Event::SiteRevoked(name.clone())];
         events.extend(release_standby(name, site));
         self.frozen.remove(name);
+        Arc::make_mut(&mut self.joins).cancel_token(name.as_str());
         events.extend(self.exclude_host(&home));
         Ok(events)
     }

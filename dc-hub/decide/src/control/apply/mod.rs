@@ -4,6 +4,7 @@ mod authority;
 mod certificate;
 mod drill;
 mod holds;
+mod join;
 mod members;
 mod restore;
 mod rounds;
@@ -56,6 +57,7 @@ impl State {
                 self.remove_site(site, *until, &removal)
             }
             Command::AllowRestore { site, approval } => self.allow_restore(site, approval),
+            Command::Join(command) => self.change_joins(at.time, command),
             Command::EndRestore { site, by } => self.end_restore(site, by),
             Command::SetSiteConfig { site, revision, cameras, log_ins_since, certificate } => {
                 let version = ConfigVersion { certificate: *certificate, revision: *revision };

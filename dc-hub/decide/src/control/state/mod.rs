@@ -21,6 +21,7 @@ use super::decision::{AuthorityDecision, AuthorityReason};
 use super::drill::{Drill, DrillKind, DrillsAllowed, LastDrill};
 use super::hold::{Hold, HoldId};
 use super::hosts::{Host, Hosts};
+use super::join::Joins;
 use super::membership::{Membership, Role};
 use super::person::Person;
 use super::spec::{CameraSpec, Load, SiteSpec, Tier};
@@ -49,6 +50,8 @@ pub struct State {
     pub(super) accounts: Arc<Accounts>,
     #[serde(default)]
     pub(super) lineage: Option<Lineage>,
+    #[serde(default)]
+    pub(super) joins: Arc<Joins>,
     #[serde(skip)]
     pub(super) rules: Rules,
 }
@@ -333,6 +336,10 @@ impl State {
         let mut copy = self.clone();
         Arc::make_mut(&mut copy.accounts).forget_session_key();
         copy
+    }
+
+    pub fn joins(&self) -> &Arc<Joins> {
+        &self.joins
     }
 
     /// Which history this is.

@@ -4,6 +4,7 @@ mod certificate;
 mod drill;
 mod holds;
 mod home;
+mod join;
 mod members;
 mod random;
 mod restore;
