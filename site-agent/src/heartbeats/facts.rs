@@ -118,6 +118,7 @@ impl Facts {
             holds: told.holds.map(Digest::to_bytes).unwrap_or_default(),
             colocated: self.hosted.iter().map(|hosted| hosted.beat(&told.hosting)).collect(),
             clock_offset_us: told.clock_offset.map(|offset| offset.0),
+            outlook: None,
         }
     }
 

@@ -247,6 +247,7 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
         }],
         unacked_segments: 3,
         unacked_bytes: 0,
+        outlook: None,
         live_lag_ms_p50: 640,
         live_lag_ms_p99: 1180,
         origin: Bytes::copy_from_slice(&ledger().origin.0),
