@@ -27,6 +27,7 @@ use crate::config::HubConfig;
 use crate::downlink::Downlink;
 use crate::drills::{self, Drills};
 use crate::forwarding::ForwarderStatus;
+use crate::joining::{self, Registrar};
 use crate::journal::{Fragment, Tail};
 use crate::node_status::NodeStatus;
 use crate::policies::SitePolicies;
@@ -42,7 +43,7 @@ const LAST_FRAGMENT: Duration = Duration::from_secs(2);
 pub async fn start(
     config: &HubConfig,
     downlink: &Downlink,
-    (quorum, drills, forwarder): (Quorum, Drills, ForwarderStatus),
+    (quorum, drills, forwarder, registrar): (Quorum, Drills, ForwarderStatus, Arc<Registrar>),
     (retention, scrub): (Arc<retention::Status>, Arc<scrub::Status>),
     certificates: Certificates,
     audit: AuditLog,
@@ -95,11 +96,15 @@ pub async fn start(
     ];
     let accounts = Arc::new(AccountService::new(log, token, config.openid.clone()));
     let more = more.merge(accounts::operations().with_state(accounts.clone()));
+    let more = more.merge(joining::operations().with_state(registrar.clone()));
     let scheme = if tls.is_some() { "https" } else { "http" };
-    tokio::spawn(accounts::welcome(accounts.clone(), format!("{scheme}://{address}")));
+    let url = registrar.public_url().unwrap_or_else(|| format!("{scheme}://{address}"));
+    tokio::spawn(accounts::welcome(accounts.clone(), url));
     let extras = Extras {
         operations: more,
-        open_operations: accounts::open_operations().with_state(accounts.clone()),
+        open_operations: accounts::open_operations()
+            .with_state(accounts.clone())
+            .merge(joining::open_operations().with_state(registrar)),
         authenticator: accounts,
         audit: Some(audit),
         listener: Listener {
@@ -148,11 +153,15 @@ pub fn description() -> serde_json::Value {
         provision::operations().into_openapi(),
         scrubs::operations().into_openapi(),
         holds::http::operations().into_openapi(),
+        joining::operations().into_openapi(),
         accounts::operations().into_openapi(),
     ] {
         api.merge(more);
     }
-    serve::describe(&api, &accounts::open_operations().into_openapi())
+    serve::describe(
+        &api,
+        &accounts::open_operations().into_openapi().merge_from(joining::open_operations().into_openapi()),
+    )
 }
 
 /// What sites still have to send. Only the sites know how fast their lines are.

@@ -6,6 +6,8 @@ use archive::verify_command::VerifyArgs;
 use clap::{Parser, Subcommand};
 use service::startup::UserArgs;
 
+use crate::joining::NodeAddress;
+
 #[derive(Parser)]
 #[command(version, about)]
 pub struct Arguments {
@@ -17,6 +19,26 @@ pub struct Arguments {
 pub enum Command {
     /// Run the hub node
     Run(ConfigFile),
+    /// Create a new hub on this machine and start it
+    Init {
+        /// The name or IP address under which sites and people reach this machine
+        #[arg(value_name = "HOST[:PORT]")]
+        address: NodeAddress,
+        /// The folder for the root key of the hub's certificates, to be kept offline
+        #[arg(long, value_name = "DIR", default_value = "holdfast-authority")]
+        authority: PathBuf,
+        #[command(flatten)]
+        config: ConfigFile,
+    },
+    /// Make this machine a node of a hub and start it, with the line that `holdfast node invite` printed
+    Join {
+        /// The hub's HTTPS address
+        url: String,
+        /// The one-time token
+        token: String,
+        #[command(flatten)]
+        config: ConfigFile,
+    },
     /// Check the configuration, certificates and folders, without changing anything
     Check {
         #[command(flatten)]

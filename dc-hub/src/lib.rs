@@ -22,6 +22,8 @@
 //! | [`forwarding`] | forwards footage of standbys to the node that keeps the site's vault | why this node recorded |
 //! | [`lineage`] | checks that vault and control log belong together before sites are accepted | what is in the log |
 //! | `founding` | opens the control log, and creates it at the first start | what is in it |
+//! | [`joining`] | join tokens, and certificates for sites and nodes | footage |
+//! | [`setup`] | sets up a machine as a hub node | a running node |
 //! | [`reload`] | applies a reloaded configuration | |
 //! | [`restore`] | restores a control log from a backup | a running node |
 //! | [`startup`] | checks for everything that would keep a node from starting | what runs then |
@@ -47,6 +49,7 @@ pub mod forwarding;
 mod founding;
 pub mod heartbeats;
 pub mod holds;
+pub mod joining;
 pub mod journal;
 pub mod lineage;
 pub mod node;
@@ -62,6 +65,7 @@ mod removed;
 pub mod restore;
 pub mod salvage;
 pub mod scrubs;
+pub mod setup;
 pub mod sites;
 pub mod standby;
 pub mod startup;

@@ -7,7 +7,7 @@ use anyhow::Context;
 use archive::verify_command::run_verify;
 use clap::Parser;
 use dc_hub::arguments::{Arguments, Command};
-use dc_hub::{config, node};
+use dc_hub::{config, node, setup};
 use service::cli;
 use service::startup;
 use wire::transport::QuicThreads;
@@ -18,6 +18,10 @@ const QUIC_THREADS: usize = 2;
 fn main() -> ExitCode {
     let done = match Arguments::parse().command {
         Command::Run(arguments) => run(&arguments.config).map(|()| true),
+        Command::Init { address, authority, config } => {
+            setup::init(&config.config, &address, &authority).map(report)
+        }
+        Command::Join { url, token, config } => setup::join(&config.config, &url, &token).map(report),
         Command::Check { config, user, json } => {
             let file = &config.config;
             let check = || startup::for_check(file, config::load_hub(file), dc_hub::startup::check);
@@ -27,6 +31,11 @@ fn main() -> ExitCode {
         Command::Verify(arguments) => run_verify(&arguments),
     };
     cli::exit_code("dc-hub", done)
+}
+
+fn report(done: String) -> bool {
+    println!("{done}");
+    true
 }
 
 fn restore(file: &Path, from: Option<&Path>) -> anyhow::Result<()> {

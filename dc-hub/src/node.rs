@@ -26,11 +26,13 @@ use wire::transport::{Identity, QuicHandle, Settings as Transport};
 use crate::api::{self, HubTails};
 use crate::certificates::Certificates;
 use crate::config::{HubConfig, RunningConfig};
-use crate::downlink::{ConnectionLimits, Downlink, Fetches, MemoryPools, SessionLocks};
+use crate::downlink::{ConnectionLimits, Downlink, Fetches, MemoryPools, OtherProtocols, SessionLocks};
 use crate::drills::{self, DrillUpdate, Drills};
 use crate::fetch_requests::FetchRequests;
 use crate::forwarding::{self, Forwarder};
 use crate::heartbeats::{self, HeartbeatIntake, SiteMessageSender};
+use crate::joining::networks::AllowedNetworks;
+use crate::joining::{self, Registrar};
 use crate::lineage::SiteAdmission;
 use crate::peers::HubPeers;
 use crate::policies::SitePolicies;
@@ -77,7 +79,7 @@ pub async fn run(
     let scrub = node.start_scrub()?;
 
     let (accepted, facts) = open_accepted(config, identity)?;
-    node.start_reloader(reloads, accepted.clone());
+    node.start_reloader(reloads);
     let (site_messages, heard) = heartbeats::queue(SITE_QUEUE_SIZE);
     let downlink = node.downlink(site_messages, accepted.clone(), quic)?;
     let (endpoint, tcp) = (Downlink::bind(config, identity, quic)?, Downlink::bind_tcp(config, identity)?);
@@ -92,6 +94,10 @@ pub async fn run(
     let holds = workers.spawn("holds", |worker| holds::enforce(log.clone(), node.holds.clone(), worker));
 
     let forwarder = node.start_forwarder(&log, &endpoint)?;
+    if let Some(accepted) = &accepted {
+        let networks = AllowedNetworks::load(node.config.clone(), log.clone(), accepted.clone()).await;
+        workers.spawn_until_shutdown("camera networks", |_| networks.follow());
+    }
     let standby = accepted.map(|accepted| node.start_standbys(accepted)).transpose()?;
     let (marks, marked) = mpsc::channel(drills::DRILL_UPDATES_MAX);
     let drills = node.start_drills(&log, marked);
@@ -114,14 +120,16 @@ pub async fn run(
 
     let certificates = Certificates::new(identity, &downlink.sites, &log, config.control.node);
     certificates.clone().watch(workers);
-    let parts = (quorum, drills, forwarder.watched());
+    let registrar = Arc::new(Registrar::new(node.config.clone(), quorum.clone(), node.standings.clone()));
+    joining::start(&registrar, identity, quic, workers);
+    let parts = (quorum, drills, forwarder.watched(), registrar.clone());
     let statuses = (node.retention.clone(), node.scrub.clone());
     let audit = audit_log::start(config, &peers, workers)?;
     let mut http = api::start(config, &downlink, parts, statuses, certificates, audit, workers).await?;
     tracing::info!(hub = config.hub.name, sites = %config.hub.listen, "listening");
     service::systemd::ready();
 
-    downlink.run(endpoint, tcp, Some(peers.clone()), stop).await;
+    downlink.run(endpoint, tcp, Some(OtherProtocols { peers: peers.clone(), registrar }), stop).await;
 
     log.hand_over().await;
     let _ = quorum_ended.wait_for(|ended| *ended).await; // an error means that it has ended
@@ -191,12 +199,11 @@ impl Node {
         Ok(scrub::start(self.vault.archive(), settings, self.scrub.clone(), &self.workers)?)
     }
 
-    fn start_reloader(&self, (signal, file): (Signal, PathBuf), accepted: Option<Arc<AcceptedConfigs>>) {
+    fn start_reloader(&self, (signal, file): (Signal, PathBuf)) {
         let reloader = Reloader {
             config: self.config.clone(),
             identity: self.identity.clone(),
             vault: self.vault.clone(),
-            accepted,
         };
         self.workers
             .spawn_until_shutdown("configuration reload", |worker| reloader.run(signal, file, worker));

@@ -1,7 +1,6 @@
 //! Applies a reloaded configuration to the running node.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use anyhow::anyhow;
 use service::reload::{self, NeedsRestart};
@@ -11,7 +10,6 @@ use tokio::signal::unix::Signal;
 use wire::transport::Identity;
 
 use crate::config::{self, HubConfig, RunningConfig};
-use crate::standby::AcceptedConfigs;
 use crate::startup;
 use crate::vault::Vault;
 
@@ -20,8 +18,6 @@ pub struct Reloader {
     pub config: RunningConfig,
     pub identity: Identity,
     pub vault: Vault,
-    /// `None` on a witness.
-    pub accepted: Option<Arc<AcceptedConfigs>>,
 }
 
 impl Reloader {
@@ -39,9 +35,6 @@ impl Reloader {
             tracing::info!("using a new certificate or authority");
         }
         self.vault.set_site_quota(config.limits.vault_bytes_per_site_max);
-        if let Some(accepted) = self.accepted.as_ref().filter(|_| config.standby != running.standby) {
-            accepted.set_addresses(config.standby.clone());
-        }
         self.config.replace(config);
         Ok(needs_restart)
     }

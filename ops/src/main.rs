@@ -70,9 +70,9 @@ enum Command {
     Revoke(requests::Revoke),
     /// Allow a site's new machine to fetch footage of the earlier ones
     Restore(restore::Args),
-    /// Add, remove, revoke or back up hub nodes
+    /// Invite, add, remove, revoke or back up hub nodes
     Node(node::Args),
-    /// Take a site out of service
+    /// Add a site, replace its machine, or take it out of service
     Site(site::Args),
     /// Manage accounts of a hub
     User(account::User),

@@ -17,6 +17,18 @@ pub struct Arguments {
 pub enum Command {
     /// Record the site's cameras and send everything to the hub
     Run(ConfigFile),
+    /// Make this machine a site of a hub and start it, with the line that `holdfast site add` printed
+    Join {
+        /// The hub's HTTPS address
+        url: String,
+        /// The one-time token
+        token: String,
+        /// Refuse a token for another site [default: the site of an existing configuration]
+        #[arg(long, value_name = "ID")]
+        site: Option<String>,
+        #[command(flatten)]
+        config: ConfigFile,
+    },
     /// Check the configuration, certificates and folders, without changing anything
     Check {
         #[command(flatten)]

@@ -11,6 +11,7 @@
 //! | [`heartbeats`] | sends heartbeats to every hub node |
 //! | [`colocated`] | records the cameras of another site nearby |
 //! | [`hub_clock`] | compares this machine's clock with the hub's and corrects it |
+//! | [`join`] | makes this machine a site of a hub |
 //! | [`daemon`] | status page, metrics, and shutdown |
 //! | [`reload`] | reloads the configuration while the agent runs |
 //! | [`storage`] | opens the archive |
@@ -25,6 +26,7 @@ pub mod config;
 pub mod daemon;
 pub mod heartbeats;
 pub mod hub_clock;
+pub mod join;
 mod recorded;
 pub mod reload;
 pub mod startup;

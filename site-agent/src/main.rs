@@ -16,11 +16,14 @@ use service::config::{Outcome, Problem};
 use service::startup::{for_check, for_run, report};
 use site_agent::arguments::{Arguments, Command};
 use site_agent::config::{self, SiteConfig};
-use site_agent::{agent, startup, storage};
+use site_agent::{agent, join, startup, storage};
 
 fn main() -> ExitCode {
     let done = match Arguments::parse().command {
         Command::Run(arguments) => run(&arguments.config).map(|()| true),
+        Command::Join { url, token, site, config } => {
+            join::join(&config.config, &url, &token, site).inspect(|done| println!("{done}")).map(|_| true)
+        }
         Command::Check { config, cameras, user, json } => {
             let file = &config.config;
             Ok(report((file, "site-agent.service"), (&user, json), || check(file, cameras)))

@@ -5,8 +5,12 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use archive::Sender;
+use enroll::certificate::MachineCertificate;
 use tokio_util::task::AbortOnDropHandle;
-use wire::transport::{SiteCertificate, explain, is_host_connection, peer_node, peer_site};
+use wire::transport::names::peer_certificate;
+use wire::transport::{
+    SiteCertificate, explain, is_host_connection, is_renewal_connection, peer_node, peer_site,
+};
 use wire::{Policies, SiteId, frame, proto};
 
 use super::connection_limits::Handshake;
@@ -15,6 +19,7 @@ use super::session::Session;
 use super::site_connection::SiteConnection;
 use super::{Downlink, fetch, hosted, recall};
 use crate::heartbeats::{self, HeartbeatDecoder};
+use crate::joining::Registrar;
 use crate::peers::HubPeers;
 
 /// Number of replication policies in a hello message, including those of former streams.
@@ -22,8 +27,15 @@ const POLICIES_MAX: usize = 4096;
 /// Acknowledgements of heartbeats are sent first.
 const BEATS_PRIORITY: i32 = 30;
 
+/// Serve the connections on the sites' port that carry no footage.
+#[derive(Clone)]
+pub struct OtherProtocols {
+    pub peers: HubPeers,
+    pub registrar: Arc<Registrar>,
+}
+
 /// Serves one connection and logs why it ended.
-pub(super) async fn serve(downlink: Downlink, hubs: Option<HubPeers>, handshake: Handshake) {
+pub(super) async fn serve(downlink: Downlink, others: Option<OtherProtocols>, handshake: Handshake) {
     let from = handshake.remote_address();
     let connection = match handshake.finish().await {
         Ok(connection) => connection,
@@ -32,12 +44,19 @@ pub(super) async fn serve(downlink: Downlink, hubs: Option<HubPeers>, handshake:
             return;
         }
     };
+    // First, since the certificate of such a connection may have expired.
+    if is_renewal_connection(&connection) {
+        if let Err(error) = renew(&downlink, others, &connection).await {
+            tracing::debug!(%from, %error, "a connection for renewal has failed");
+        }
+        return;
+    }
     if is_host_connection(&connection) {
         return hosted::serve(downlink, connection).await;
     }
     // The handshake only accepts this certificate for the protocol between hub nodes.
-    if let (Some(hubs), Ok(node)) = (hubs, peer_node(&connection)) {
-        return hubs.serve(&node, connection).await;
+    if let (Some(others), Ok(node)) = (others, peer_node(&connection)) {
+        return others.peers.serve(&node, connection).await;
     }
     let shown = match peer_site(&connection) {
         Ok(shown) => shown,
@@ -63,6 +82,19 @@ pub(super) async fn serve(downlink: Downlink, hubs: Option<HubPeers>, handshake:
     if let Some(ticket) = ticket {
         sites.leave(&site, ticket, &why);
     }
+}
+
+async fn renew(
+    downlink: &Downlink,
+    others: Option<OtherProtocols>,
+    connection: &quinn::Connection,
+) -> anyhow::Result<()> {
+    let registrar = others.context("this node renews no certificates")?.registrar;
+    let shown = MachineCertificate::parse(&peer_certificate(connection)?)?;
+    // Counted by machine, so that a stolen one can't use up the connections of its replacement.
+    let machine = format!("renewal of {:?} {}", shown.holder, shown.issued);
+    let _slot = downlink.connection_limits.connect(&machine).context("too many connections")?;
+    registrar.serve_renewal(&shown, connection).await
 }
 
 async fn session(

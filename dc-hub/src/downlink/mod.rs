@@ -33,12 +33,12 @@ use wire::transport::{self, Identity, QuicHandle, Settings, TcpHub};
 use crate::config::{HubConfig, Limits};
 use crate::fetch_requests::FetchRequests;
 use crate::heartbeats::HeartbeatIntake;
-use crate::peers::HubPeers;
 use crate::policies::SitePolicies;
 use crate::provisioning::Provisioning;
 use crate::scrubs::SiteScrubs;
 use crate::vault::Vault;
 
+pub use connection::OtherProtocols;
 pub use connection_limits::ConnectionLimits;
 pub use fetch::Fetches;
 pub use hosted::ForwardingHosts;
@@ -105,12 +105,12 @@ impl Downlink {
             .with_context(|| format!("listen for heartbeats on {listen} (hub.listen)"))
     }
 
-    /// Serves connections until `cancel`. Those of other hub nodes are passed on to `peers`.
+    /// Serves connections until `cancel`.
     pub async fn run(
         self,
         endpoint: quinn::Endpoint,
         tcp: TcpHub,
-        hubs: Option<HubPeers>,
+        others: Option<OtherProtocols>,
         cancel: CancellationToken,
     ) {
         let mut connections = JoinSet::new();
@@ -119,7 +119,7 @@ impl Downlink {
             tokio::select! {
                 incoming = endpoint.accept() => match incoming {
                     Some(incoming) => if let Some(handshake) = self.connection_limits.admit(incoming) {
-                        connections.spawn(connection::serve(self.clone(), hubs.clone(), handshake));
+                        connections.spawn(connection::serve(self.clone(), others.clone(), handshake));
                     }
                     None => break,
                 },

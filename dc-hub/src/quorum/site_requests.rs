@@ -334,7 +334,7 @@ fn command(
             }
             if known.certificate + CERTIFICATE_BACKDATE + NEW_CERTIFICATE_AGE_MAX < now {
                 return no(format!(
-                    "the certificate of {site} is older than 7 days and may be in the wrong hands: create a new one with `holdfast init --renew`, restart its agent with it, and try again"
+                    "the certificate of {site} is older than 7 days and may be in the wrong hands: create a new one with `holdfast site replace` or `holdfast init --renew`, restart its agent with it, and try again"
                 ));
             }
             let says = format!(
@@ -362,14 +362,14 @@ fn command(
         SiteRequest::Revoke { for_ever: false } => {
             let until = revoked_until(present);
             let says = format!(
-                "the machine of {site} is revoked: its connections are closed. The site's history, holds and vault are kept for its next machine, which needs a new certificate (`holdfast init --renew`)"
+                "the machine of {site} is revoked: its connections are closed. The site's history, holds and vault are kept for its next machine, which needs a new certificate (`holdfast site replace {site}` or `holdfast init --renew`)"
             );
             (Command::RevokeSite { site, until: Some(until) }, says)
         }
         SiteRequest::Remove { reason, .. } => {
             let until = revoked_until(present);
             let says = format!(
-                "{site} is removed: it has no standby, and its certificates are revoked; its footage and holds are kept as before. A new certificate puts it back into service (`holdfast init DIR --site {site} --renew`)"
+                "{site} is removed: it has no standby, and its certificates are revoked; its footage and holds are kept as before. A new certificate puts it back into service (`holdfast site add {site}` or `holdfast init DIR --site {site} --renew`)"
             );
             (Command::RemoveSite { site, until, by, reason: reason.clone() }, says)
         }

@@ -188,17 +188,22 @@ impl SiteStandings for Standings {
 /// Why a certificate is revoked, and what to do; `None` if it is trusted.
 fn revocation(state: &State, shown: &SiteCertificate) -> Option<String> {
     let site = &shown.site;
+    if state.joins().is_replaced(site, shown.issued) {
+        return Some(format!(
+            "this certificate of site {site} is revoked: another machine has joined in its place"
+        ));
+    }
     let known = state.site(site).filter(|known| !known.trusts(shown.issued))?;
     Some(match (&known.removed, known.revoked_until.filter(|_| !known.revoked)) {
         (Some(removal), _) => format!(
-            "site {site} was removed from this hub ({}, says {}): a new certificate brings it back, see `holdfast init --renew`",
+            "site {site} was removed from this hub ({}, says {}): a new certificate brings it back, see `holdfast site add` or `holdfast init --renew`",
             removal.reason, removal.by
         ),
         (None, None) => {
             format!("site {site} was given up at this hub: a new site needs a new name and certificate")
         }
         (None, Some(until)) => format!(
-            "this certificate of site {site} is revoked: a machine that takes the place of a stolen one needs one that was made after {}, see `holdfast init`",
+            "this certificate of site {site} is revoked: a machine that takes the place of a stolen one needs one that was made after {}, see `holdfast site replace` or `holdfast init`",
             seconds(until + CERTIFICATE_BACKDATE)
         ),
     })

@@ -160,7 +160,7 @@ impl AcceptedConfigs {
         tracing::info!(%site, revision = new.version.revision, cameras = new.accepted.cameras.len(), "received the site's configuration");
         if !new.accepted.cameras.is_empty() && addresses.allowed(site).is_empty() {
             let add = address_map::lines_to_add(site);
-            tracing::warn!(%site, "the site is not protected: this node may not connect to its cameras. Add their addresses to its configuration:\n{add}");
+            tracing::warn!(%site, "the site is not protected: this node may not connect to its cameras. Run `holdfast site allow {site} RANGE`, or add their addresses to its configuration:\n{add}");
         }
         let facts = new.facts();
         self.lock().insert(site.clone(), new);
@@ -171,8 +171,14 @@ impl AcceptedConfigs {
     /// Replaces the addresses of cameras, also in stored configurations. Blocks; must not be called on an async thread.
     pub fn set_addresses(&self, addresses: CameraAddresses) {
         let _turn = self.writing.blocking_lock();
+        let before = self.addresses();
+        if before == addresses {
+            return;
+        }
         self.addresses.lock().unwrap_or_else(PoisonError::into_inner).clone_from(&addresses);
-        let sites: Vec<_> = self.lock().keys().cloned().collect();
+        let mut sites: Vec<_> = self.lock().keys().cloned().collect();
+        // A site that joins must not disturb the standbys of the others.
+        sites.retain(|site| before.map != addresses.map || before.allowed(site) != addresses.allowed(site));
         for site in sites {
             match read(&self.key, &site, &self.dir.join(site.as_str())) {
                 Ok(one) => drop(self.lock().insert(site, Kept::new(one, &addresses, &self.log_ins))),

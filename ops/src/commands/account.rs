@@ -15,7 +15,7 @@ use super::{colours, finish, print, print_json};
 use crate::client::Client;
 
 #[derive(clap::Args, Clone, Debug)]
-struct Common {
+pub(super) struct Common {
     /// The last line of the output is one JSON object
     #[arg(long)]
     json: bool,
@@ -144,7 +144,10 @@ enum AdminCommand {
 }
 
 impl Common {
-    fn run(&self, act: impl FnOnce(&Client) -> anyhow::Result<(Value, String)>) -> anyhow::Result<bool> {
+    pub(super) fn run(
+        &self,
+        act: impl FnOnce(&Client) -> anyhow::Result<(Value, String)>,
+    ) -> anyhow::Result<bool> {
         let done = || {
             let (mut answer, text) = act(&self.target.open()?)?;
             answer["ok"] = json!(true);
@@ -249,7 +252,9 @@ impl Admin {
         common.run(|hub| {
             let answer = hub.post("/admin-link", &json!({}))?;
             let link = answer["link"].as_str().with_context(|| hub.unexpected("no link"))?;
-            let url = format!("{}/welcome#{link}", hub.base());
+            let local = super::local_daemon::find().filter(|local| local.url == hub.base());
+            let base = local.and_then(|local| local.public_url).unwrap_or_else(|| hub.base().to_owned());
+            let url = format!("{base}/welcome#{link}");
             eprintln!("Open this link within 24 hours to create an administrator. It works once:");
             Ok((json!({ "url": url }), format!("{url}\n")))
         })

@@ -16,6 +16,8 @@ pub mod fetch;
 pub mod gaps;
 pub mod hold;
 mod human;
+mod invite;
+mod local_daemon;
 pub mod login;
 pub mod node;
 mod part_file;

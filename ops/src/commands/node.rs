@@ -1,4 +1,4 @@
-//! `holdfast node add`, `remove`, `revoke` and `backup`.
+//! `holdfast node invite`, `add`, `remove`, `revoke` and `backup`.
 
 use std::path::PathBuf;
 
@@ -6,6 +6,7 @@ use anyhow::Context;
 use serde_json::json;
 use service::private_file;
 
+use super::invite::InviteArgs;
 use super::requests::RequestArgs;
 use super::target::TargetArgs;
 
@@ -18,7 +19,9 @@ pub struct Args {
 
 #[derive(clap::Subcommand, Clone, Debug)]
 enum NodeCommand {
-    /// Add a running node to the hub
+    /// Print the command with which a new machine joins the hub as a node
+    Invite(Invite),
+    /// Add a running node that was configured by hand
     Add(Add),
     /// Permanently remove a node
     Remove(Remove),
@@ -26,6 +29,20 @@ enum NodeCommand {
     Revoke(Revoke),
     /// Back up the control log, for `dc-hub restore` if most nodes are lost
     Backup(Backup),
+}
+
+#[derive(clap::Args, Clone, Debug)]
+struct Invite {
+    /// Its name, such as hub-2
+    name: String,
+    /// Where sites and the other nodes reach it
+    #[arg(value_name = "HOST[:PORT]")]
+    address: String,
+    /// It only votes, and stores no footage
+    #[arg(long)]
+    witness: bool,
+    #[command(flatten)]
+    invite: InviteArgs,
 }
 
 #[derive(clap::Args, Clone, Debug)]
@@ -81,6 +98,9 @@ struct Revoke {
 
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     match &args.what {
+        NodeCommand::Invite(Invite { name, address, witness, invite }) => {
+            invite.run("/node-tokens", json!({ "name": name, "address": address, "witness": witness }))
+        }
         NodeCommand::Add(add) => {
             let (name, address) = add
                 .node

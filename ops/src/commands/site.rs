@@ -1,7 +1,10 @@
-//! `holdfast site remove`.
+//! `holdfast site add`, `replace`, `cancel`, `allow` and `remove`.
 
-use serde_json::json;
+use serde_json::{Value, json};
+use wire::SiteId;
 
+use super::account::Common;
+use super::invite::InviteArgs;
 use super::requests::RequestArgs;
 
 /// Arguments of `holdfast site`.
@@ -13,8 +16,55 @@ pub struct Args {
 
 #[derive(clap::Subcommand, Clone, Debug)]
 enum Action {
+    /// Print the command with which a machine joins the hub as a new site
+    Add(NewMachine),
+    /// Print the command with which a new machine takes the place of a site's present one
+    Replace {
+        /// Revoke the present machine now, instead of when the new one joins
+        #[arg(long)]
+        stolen: bool,
+        /// Let the new machine fetch the site's footage from the hub
+        #[arg(long)]
+        with_footage: bool,
+        #[command(flatten)]
+        machine: NewMachine,
+    },
+    /// Cancel a join token that hasn't been used
+    Cancel {
+        /// Site
+        site: String,
+        #[command(flatten)]
+        common: Common,
+    },
+    /// Set the address ranges in which the hub may connect to a site's cameras, as its standby
+    Allow {
+        /// Site
+        site: String,
+        /// Ranges such as 10.7.1.0/24; they replace the earlier ones
+        #[arg(required_unless_present = "none")]
+        ranges: Vec<String>,
+        /// Remove the earlier ranges
+        #[arg(long, conflicts_with = "ranges")]
+        none: bool,
+        #[command(flatten)]
+        common: Common,
+    },
     /// Take a site out of service. Its footage and holds are kept; a machine with a new certificate puts it back into service
     Remove(Remove),
+}
+
+#[derive(clap::Args, Clone, Debug)]
+struct NewMachine {
+    /// Site: lower-case letters, digits and hyphens
+    site: String,
+    /// Address range in which the hub may connect to the site's cameras, as its standby; repeat for more
+    #[arg(long, value_name = "RANGE")]
+    cameras: Vec<String>,
+    /// Name or IP address under which the site serves HTTPS, on port 8081; repeat for more
+    #[arg(long, value_name = "HOST")]
+    https_name: Vec<String>,
+    #[command(flatten)]
+    invite: InviteArgs,
 }
 
 #[derive(clap::Args, Clone, Debug)]
@@ -33,7 +83,33 @@ struct Remove {
 
 /// `holdfast site`
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    let Action::Remove(remove) = &args.action;
-    let request = json!({ "action": "remove", "reason": remove.reason, "running": remove.running });
-    remove.common.ask(&remove.site, request)
+    match &args.action {
+        Action::Add(machine) => machine.invite(json!({})),
+        Action::Replace { stolen, with_footage, machine } => {
+            machine.invite(json!({ "replace": true, "stolen": stolen, "restore": with_footage }))
+        }
+        Action::Cancel { site, common } => common.run(|hub| {
+            hub.delete(&format!("/join-tokens/{}", SiteId::new(site)?))?;
+            Ok((json!({}), format!("The join token for {site} is cancelled.\n")))
+        }),
+        Action::Allow { site, ranges, common, .. } => common.run(|hub| {
+            let answer =
+                hub.put(&format!("/camera-networks/{}", SiteId::new(site)?), &json!({ "networks": ranges }))?;
+            let ranges = if ranges.is_empty() { "none".to_owned() } else { ranges.join(", ") };
+            Ok((answer, format!("Camera networks of {site}, besides those in hub.toml: {ranges}\n")))
+        }),
+        Action::Remove(remove) => {
+            let request = json!({ "action": "remove", "reason": remove.reason, "running": remove.running });
+            remove.common.ask(&remove.site, request)
+        }
+    }
+}
+
+impl NewMachine {
+    fn invite(&self, mut request: Value) -> anyhow::Result<bool> {
+        request["site"] = json!(self.site);
+        request["camera_networks"] = json!(self.cameras);
+        request["https_names"] = json!(self.https_name);
+        self.invite.run("/join-tokens", request)
+    }
 }

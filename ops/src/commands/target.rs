@@ -8,7 +8,7 @@ use anyhow::anyhow;
 use ureq::http::{HeaderMap, header};
 
 use super::human;
-use super::token;
+use super::{local_daemon, token};
 use crate::client::Client;
 
 /// A request fails if no data arrives for this long.
@@ -21,7 +21,7 @@ const DEFAULT_AT: &str = "http://127.0.0.1:8080";
 #[derive(clap::Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Connection options")]
 pub(super) struct TargetArgs {
-    /// Address of the hub or site [env: HOLDFAST_AT] [default: http://127.0.0.1:8080]
+    /// Address of the hub or site [env: HOLDFAST_AT] [default: the daemon on this machine]
     #[arg(long, value_name = "URL")]
     at: Option<String>,
     /// Certificate of the authority that signed the server's [env: HOLDFAST_CA] [default: those this machine trusts]
@@ -35,13 +35,16 @@ impl TargetArgs {
     /// Determines address and token; sends nothing yet.
     pub(super) fn open(&self) -> anyhow::Result<Client> {
         let env = std::env::var(AT).ok().filter(|at| !at.is_empty());
-        let at = self.at.as_deref().or(env.as_deref()).unwrap_or(DEFAULT_AT);
+        let given = self.at.as_deref().or(env.as_deref());
+        let local = given.is_none().then(local_daemon::find).flatten();
+        let at = given.or(local.as_ref().map(|local| local.url.as_str())).unwrap_or(DEFAULT_AT);
         let base = address(at)?;
         let token = self.token.find(&base)?;
         let ca = self
             .ca
             .clone()
-            .or_else(|| std::env::var_os(CA).filter(|file| !file.is_empty()).map(PathBuf::from));
+            .or_else(|| std::env::var_os(CA).filter(|file| !file.is_empty()).map(PathBuf::from))
+            .or_else(|| local?.ca);
         Client::with_authority(base, token, SILENCE, ca.as_deref())
     }
 }

@@ -7,6 +7,8 @@
 //! DIR/sites/<id>/  site.toml  ca.pem  site.pem  site-key.pem goes to the site
 //! ```
 //!
+//! `DIR/ca` and the first hub node also get the issuing authority, with which the hub lets machines join.
+//!
 //! It never overwrites files. Each folder is created completely or not at all. Keys and passwords are
 //! readable by their owner only. Later runs use the same authority.
 

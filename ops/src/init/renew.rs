@@ -3,10 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
+use enroll::authority::https_names_in;
 use wire::SiteId;
 use wire::transport::Identity;
 
-use super::authority::Authority;
+use super::authority::{Authority, HTTPS};
 use super::files;
 
 /// Renews certificates and returns the folders that changed. A site gets a new key, since it may have a new
@@ -32,7 +33,10 @@ pub fn renew(dir: &Path, sites: &[SiteId], hubs: &[String]) -> Result<Vec<PathBu
     }
     renewed
         .into_iter()
-        .map(|(files, folder)| {
+        .map(|(mut files, folder)| {
+            if folder.join(HTTPS).exists() {
+                files.extend(authority.https(https_names_in(&folder.join(HTTPS))?)?);
+            }
             files::replace(&folder, &files)?;
             Ok(folder)
         })

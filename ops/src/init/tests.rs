@@ -61,8 +61,10 @@ fn what_is_made_is_what_the_daemons_want() {
         [
             "ca",
             "ca/ca-key.pem",
+            "ca/issuer-key.pem",
             "hub/https-key.pem",
             "hub/hub-key.pem",
+            "hub/issuer-key.pem",
             "sites/shop-1/https-key.pem",
             "sites/shop-1/site-key.pem",
             "sites/shop-1/site.toml",
@@ -72,7 +74,7 @@ fn what_is_made_is_what_the_daemons_want() {
         ]
     );
     let files = modes.keys().filter(|name| plan.dir.join(name).is_file()).count();
-    assert_eq!(files, 2 + 6 + 6 + 6, "{modes:#?}");
+    assert_eq!(files, 4 + 8 + 6 + 6, "{modes:#?}");
 
     let (hub, warnings) = load_hub(made.hub.as_deref().unwrap()).unwrap();
     assert_eq!(warnings, []);
@@ -193,7 +195,15 @@ fn a_renewal_changes_certificates_and_nothing_else() {
         after.iter().filter(|(name, text)| before[*name] != **text).map(|(name, _)| name).collect();
     assert_eq!(
         changed,
-        ["hub/hub.pem", "sites/shop-1/site-key.pem", "sites/shop-1/site.pem"],
+        [
+            "hub/https-key.pem",
+            "hub/https.pem",
+            "hub/hub.pem",
+            "sites/shop-1/https-key.pem",
+            "sites/shop-1/https.pem",
+            "sites/shop-1/site-key.pem",
+            "sites/shop-1/site.pem"
+        ],
         "the hub keeps its key: log-ins of cameras are sealed to it"
     );
     for (folder, name) in folders.iter().zip(["site", "hub"]) {
@@ -201,6 +211,8 @@ fn a_renewal_changes_certificates_and_nothing_else() {
         let identity = Identity::load(&folder.join("ca.pem"), &file(".pem"), &file("-key.pem")).unwrap();
         identity.check(wire::clock::wall()).unwrap();
     }
+    let names = enroll::authority::https_names_in(&temp.path().join("hub/https.pem")).unwrap();
+    assert_eq!(names, ["localhost", "127.0.0.1", "hub.holdfast.internal"]);
     let unknown = renew(temp.path(), &[SiteId::new("shop-2").unwrap()], &[]).unwrap_err().to_string();
     assert!(unknown.contains("run without --renew"), "{unknown}");
     assert!(

@@ -16,6 +16,9 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 /// How often to check certificates.
 const LOOK: Duration = Duration::from_secs(60);
 
+const JOINED: &str =
+    "If the machine was set up with a join token or `dc-hub init`, its log says why it can't renew";
+
 /// How close a certificate is to its expiry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
@@ -63,11 +66,11 @@ impl Certificate {
         Some(match &self.holder {
             Some(Holder::Site(site)) => format!(
                 "the certificate of site {site} {ends}. The hub rejects expired certificates: create a new one with \
-                `holdfast init DIR --site {site} --renew`"
+                `holdfast init DIR --site {site} --renew`. {JOINED}"
             ),
             Some(Holder::Hub(node)) => format!(
                 "the certificate of hub node {node} {ends}. Sites reject expired certificates: create a new one with \
-                `holdfast init DIR --hub {node} --renew`"
+                `holdfast init DIR --hub {node} --renew`. {JOINED}"
             ),
             None => format!(
                 "the certificate of the authority {ends}: create a new authority before that, see docs/guide/certificates.md"

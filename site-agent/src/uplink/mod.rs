@@ -4,6 +4,7 @@
 
 mod connection;
 mod forward;
+mod renewal;
 mod revision;
 mod session_owner;
 
@@ -95,6 +96,7 @@ impl Uplink {
         tokio::select! {
             () = self.follow_configuration(dialling, &cancel) => {}
             never = book.resolve_on_request(discovery) => match never {},
+            never = self.renew_certificates(&book) => match never {},
             never = self.forward(&book, &settings) => match never {},
         }
     }

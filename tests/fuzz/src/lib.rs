@@ -7,6 +7,7 @@
 mod camera;
 mod config;
 mod hub;
+mod joining;
 mod media;
 mod mutate;
 mod provisioning;
@@ -35,6 +36,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "hub_messages", run: wire::hub_messages, inputs: 50_000 },
     Target { name: "configurations", run: hub::configurations, inputs: 100_000 },
     Target { name: "heartbeats", run: hub::heartbeats, inputs: 100_000 },
+    Target { name: "joining", run: joining::joining, inputs: 20_000 },
     Target { name: "journal", run: hub::journal, inputs: 1_000 },
     Target { name: "segments", run: media::segments, inputs: 50_000 },
     Target { name: "exports", run: media::exports, inputs: 20_000 },

@@ -46,7 +46,9 @@ pub enum Refusal {
     #[error("site {0} is permanently revoked: add it under a new name")]
     SiteRevoked(SiteId),
     /// The site was taken out of service.
-    #[error("site {0} was removed: a new certificate puts it back into service, see `holdfast init --renew`")]
+    #[error(
+        "site {0} was removed: a new certificate puts it back into service, see `holdfast site add` or `holdfast init --renew`"
+    )]
     SiteRemoved(SiteId),
     /// The site's certificate is revoked.
     #[error("the certificate of site {0} is revoked: create a new one with `holdfast init`")]

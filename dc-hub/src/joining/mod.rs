@@ -1,0 +1,40 @@
+//! Lets sites and hub nodes join with one-time tokens, and renews their certificates.
+//!
+//! | module | content |
+//! |---|---|
+//! | `registrar` | what the others share: the issuing authority and the control log |
+//! | `tokens` | the API with which administrators create tokens |
+//! | `redeem` | the API with which machines use them |
+//! | `renewal` | who may renew, and this node's own certificates |
+//! | `voters` | makes nodes that have joined voters |
+//! | [`networks`] | the address ranges of cameras that administrators have allowed |
+
+mod address;
+mod bodies;
+pub mod networks;
+mod redeem;
+mod registrar;
+mod renewal;
+mod tokens;
+mod voters;
+
+use std::sync::Arc;
+
+use service::workers::Workers;
+use utoipa_axum::router::OpenApiRouter;
+use wire::transport::{Identity, QuicHandle};
+
+pub use address::NodeAddress;
+pub use redeem::open_operations;
+pub use registrar::Registrar;
+
+pub fn operations() -> OpenApiRouter<Arc<Registrar>> {
+    tokens::operations().merge(networks::operations())
+}
+
+pub fn start(registrar: &Arc<Registrar>, identity: &Identity, quic: &QuicHandle, workers: &Workers) {
+    workers.spawn_until_shutdown("certificate renewal", |worker| {
+        registrar.clone().renew_own(identity.clone(), quic.clone(), worker)
+    });
+    workers.spawn_until_shutdown("new hub nodes", |worker| voters::promote(registrar.log().clone(), worker));
+}

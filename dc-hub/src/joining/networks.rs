@@ -1,0 +1,116 @@
+//! Address ranges of cameras that administrators of the whole hub have allowed. They add to `[[standby.allow]]`.
+
+use std::sync::Arc;
+
+use axum::extract::{Path, State};
+use axum::{Extension, Json};
+use control_log::ControlLog;
+use decide::control::join::{JoinCommand, Joins};
+use recorder::camera::AddressRange;
+use serde::{Deserialize, Serialize};
+use serve::{ApiError, AuditNote};
+use utoipa::ToSchema;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+use wire::SiteId;
+
+use super::registrar::{App, Registrar, refused};
+use crate::config::RunningConfig;
+use crate::standby::{AcceptedConfigs, CameraAddresses};
+
+const NETWORKS_MAX: usize = 32;
+
+pub(super) fn operations() -> OpenApiRouter<Arc<Registrar>> {
+    OpenApiRouter::default().routes(routes!(get_camera_networks, set_camera_networks))
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+struct CameraNetworks {
+    /// Address ranges such as `10.7.1.0/24`.
+    networks: Vec<String>,
+}
+
+/// Where standbys may connect to a site's cameras, besides the ranges in the nodes' configurations
+#[utoipa::path(get, path = "/camera-networks/{site}", tag = "hub", responses((status = 200, body = CameraNetworks)))]
+async fn get_camera_networks(
+    State(registrar): App,
+    Path(site): Path<String>,
+) -> Result<Json<CameraNetworks>, ApiError> {
+    let networks = registrar.log().state().joins().camera_networks.get(&site_id(&site)?).cloned();
+    Ok(Json(CameraNetworks { networks: networks.unwrap_or_default() }))
+}
+
+/// Set where standbys may connect to a site's cameras
+#[utoipa::path(
+    put,
+    path = "/camera-networks/{site}",
+    tag = "hub",
+    request_body = CameraNetworks,
+    responses((status = 200, body = CameraNetworks)),
+)]
+async fn set_camera_networks(
+    State(registrar): App,
+    Path(site): Path<String>,
+    Json(body): Json<CameraNetworks>,
+) -> Result<(Extension<AuditNote>, Json<CameraNetworks>), ApiError> {
+    registrar.commit(set_command(site_id(&site)?, &body.networks)?).await?.map_err(refused)?;
+    Ok((Extension(AuditNote::new(body.networks.join(", "))), Json(body)))
+}
+
+pub(super) fn site_id(text: &str) -> Result<SiteId, ApiError> {
+    SiteId::new(text).map_err(|error| ApiError::invalid("site", error))
+}
+
+pub(super) fn set_command(site: SiteId, networks: &[String]) -> Result<JoinCommand, ApiError> {
+    if networks.len() > NETWORKS_MAX {
+        return Err(ApiError::invalid("camera networks", format!("at most {NETWORKS_MAX} are allowed")));
+    }
+    let checked = networks.iter().map(|text| match text.parse::<AddressRange>() {
+        Ok(range) => Ok(range.to_string()),
+        Err(error) => Err(ApiError::invalid("camera networks", format!("`{text:.60}` {error}"))),
+    });
+    Ok(JoinCommand::SetCameraNetworks { site, networks: checked.collect::<Result<_, _>>()? })
+}
+
+/// Keeps the addresses that standbys may connect to in step with the configuration and the control log.
+pub struct AllowedNetworks {
+    config: RunningConfig,
+    log: ControlLog,
+    accepted: Arc<AcceptedConfigs>,
+}
+
+impl AllowedNetworks {
+    /// Applies the present ranges, so call it before standbys start.
+    pub async fn load(config: RunningConfig, log: ControlLog, accepted: Arc<AcceptedConfigs>) -> Self {
+        let networks = Self { config, log, accepted };
+        networks.apply().await;
+        networks
+    }
+
+    /// Returns when the log is closed.
+    pub async fn follow(self) {
+        let (mut reloads, mut entries) = (self.config.changes(), self.log.follow());
+        loop {
+            let applied = self.apply().await;
+            while Arc::ptr_eq(&applied, self.log.state().joins()) {
+                tokio::select! {
+                    Ok(()) = reloads.changed() => break,
+                    entry = entries.next() => if entry.is_none() { return },
+                }
+            }
+        }
+    }
+
+    async fn apply(&self) -> Arc<Joins> {
+        let joins = self.log.state().joins().clone();
+        let mut addresses: CameraAddresses = self.config.now().standby.clone();
+        for (site, networks) in &joins.camera_networks {
+            addresses
+                .allow
+                .extend(networks.iter().filter_map(|range| Some((site.clone(), range.parse().ok()?))));
+        }
+        let accepted = self.accepted.clone();
+        let _ = tokio::task::spawn_blocking(move || accepted.set_addresses(addresses)).await; // fails only when stopping
+        joins
+    }
+}

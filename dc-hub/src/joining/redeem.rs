@@ -1,0 +1,145 @@
+//! The API for machines that join. Their token is their only credential.
+
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use anyhow::Context;
+use axum::extract::State;
+use axum::{Extension, Json};
+use decide::control::join::{Invitation, JoinCommand, JoinRefusal, JoinToken};
+use decide::control::{self, Role};
+use enroll::authority::Authority;
+use enroll::certificate::{SubjectPublicKeyInfo, requested_key};
+use enroll::messages::{HubMember, JoinRequest, Joined, MachineKind, RootCertificate};
+use enroll::token::Token;
+use serve::{ApiError, AuditNote, Client, ErrorKind};
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+use wire::transport::Holder;
+
+use super::address::NodeAddress;
+use super::registrar::{App, Registrar, refused};
+
+/// Operations for which nobody has to be signed in.
+pub fn open_operations() -> OpenApiRouter<Arc<Registrar>> {
+    OpenApiRouter::default().routes(routes!(get_authority)).routes(routes!(join))
+}
+
+/// The root certificate, to be compared with the fingerprint in a join token
+#[utoipa::path(get, path = "/authority", tag = "hub", responses((status = 200, body = RootCertificate)))]
+async fn get_authority(State(registrar): App) -> Result<Json<RootCertificate>, ApiError> {
+    Ok(Json(RootCertificate { certificate: registrar.issuer().map_err(refused)?.1 }))
+}
+
+/// Exchange a join token for certificates
+///
+/// This is what `site-agent join` and `dc-hub join` call.
+#[utoipa::path(post, path = "/join", tag = "hub", request_body = JoinRequest, responses((status = 200, body = Joined)))]
+async fn join(
+    State(registrar): App,
+    Extension(client): Extension<Client>,
+    Json(request): Json<JoinRequest>,
+) -> Result<(Extension<AuditNote>, Json<Joined>), ApiError> {
+    let hash = request.token.parse::<Token>().map_err(|error| ApiError::invalid("token", error))?.hash();
+    let Some(token) = registrar.log().state().joins().token(hash).cloned() else {
+        return Err(registrar.reject(client, JoinRefusal::UnknownToken.to_string()));
+    };
+    let who = format!("join token for {}", token.invitation.name());
+    let reject = |why: String| registrar.reject(client, why).by(&who);
+    // Before the token is spent, and so that useless requests don't reach the control log.
+    check(&token, &request).map_err(reject)?;
+    let key = requested_key(&request.signing_request)
+        .map_err(|error| ApiError::invalid("signing_request", error))?;
+    let (issuer, _) = registrar.issuer().map_err(refused)?;
+    let state =
+        registrar.commit(JoinCommand::UseToken(hash)).await?.map_err(|why| reject(why.to_string()))?;
+    let joined = registrar.sign(&issuer, &state, &token, &key).map_err(refused)?;
+    tracing::info!(name = joined.name, from = %client.address(), "a machine has joined");
+    let note =
+        AuditNote { who: Some(who), ..AuditNote::new(format!("the token was created by {}", token.by)) };
+    Ok((Extension(note), Json(joined)))
+}
+
+fn check(token: &JoinToken, request: &JoinRequest) -> Result<(), String> {
+    token.check_usable(wire::clock::wall()).map_err(|refusal| refusal.to_string())?;
+    let name = token.invitation.name();
+    match (&token.invitation, request.kind, &request.name) {
+        (Invitation::Site(_), MachineKind::Node, _) => {
+            Err(format!("the token is for site {name}: use it with `site-agent join`"))
+        }
+        (Invitation::Node(_), MachineKind::Site, _) => {
+            Err(format!("the token is for hub node {name}: use it with `dc-hub join`"))
+        }
+        (_, _, Some(expected)) if expected != name => {
+            let expected: String = expected.escape_default().take(64).collect();
+            Err(format!(
+                "the token is for {name}, but this machine is {expected}: use the token that was created for it"
+            ))
+        }
+        _ => Ok(()),
+    }
+}
+
+impl Registrar {
+    /// Only the first few refusals of an address are logged and audited. A valid token always works.
+    fn reject(&self, client: Client, why: String) -> ApiError {
+        let (from, now) = ([client.address().to_string()], Duration::from_micros(wire::clock::boot_us()));
+        let mut attempts = self.attempts.lock().unwrap_or_else(PoisonError::into_inner);
+        if attempts.wait(&from, now).is_some() {
+            return ApiError::new(ErrorKind::TooManyAttempts, why);
+        }
+        attempts.fail(&from, now);
+        tracing::warn!(from = from[0], why, "refused a join token");
+        ApiError::new(ErrorKind::Forbidden, why)
+    }
+
+    /// `state` is from after the token was used.
+    fn sign(
+        &self,
+        issuer: &Authority,
+        state: &control::State,
+        token: &JoinToken,
+        key: &SubjectPublicKeyInfo,
+    ) -> anyhow::Result<Joined> {
+        let name = token.invitation.name().to_owned();
+        let (holder, issued, https_names, nodes) = match &token.invitation {
+            Invitation::Site(invited) => {
+                let joined =
+                    state.joins().sites.get(&invited.site).filter(|joined| joined.token == token.hash);
+                let joined =
+                    joined.with_context(|| format!("another machine has joined as {name} meanwhile"))?;
+                (
+                    Holder::Site(invited.site.clone()),
+                    joined.certificate,
+                    joined.https_names.clone(),
+                    Vec::new(),
+                )
+            }
+            // As old as the authority, for sites whose clock is stuck at the date of their own certificate.
+            Invitation::Node(invited) => {
+                let host = invited.address.parse::<NodeAddress>()?.host;
+                (Holder::Hub(name.clone()), issuer.issued()?, vec![host], self.members(state))
+            }
+        };
+        let own = self.own_address();
+        Ok(Joined {
+            name,
+            certificates: issuer.issue((&holder, key), issued, &https_names, wire::clock::wall())?,
+            hub_port: own.as_ref().map_or(self.config.now().hub.listen.port(), |own| own.port),
+            hub_host: own.map(|own| own.host),
+            serves_https: !https_names.is_empty(),
+            restore: matches!(&token.invitation, Invitation::Site(invited) if invited.restore),
+            nodes,
+        })
+    }
+
+    fn members(&self, state: &control::State) -> Vec<HubMember> {
+        let members = self.nodes(state).into_iter().map(|(id, node)| HubMember {
+            id: id.0,
+            name: node.name,
+            address: node.address,
+            witness: node.role == Role::Witness,
+        });
+        members.collect()
+    }
+}

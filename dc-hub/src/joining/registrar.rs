@@ -1,0 +1,97 @@
+//! Access to the issuing authority and to the control log.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use access::FailedAttempts;
+use anyhow::ensure;
+use control_log::{ControlLog, Member};
+use decide::NodeId;
+use decide::control::join::JoinCommand;
+use decide::control::{Command, Refusal, State};
+use enroll::authority::{Authority, ISSUER_FILES};
+use serve::{ApiError, ErrorKind};
+use wire::text::with_causes;
+
+use super::address::NodeAddress;
+use super::voters;
+use crate::config::RunningConfig;
+use crate::quorum::{Quorum, Standings};
+
+/// Time for a committed entry to reach this node.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub struct Registrar {
+    pub(super) config: RunningConfig,
+    pub(super) quorum: Quorum,
+    pub(super) standings: Arc<Standings>,
+    /// Refused tokens, by address.
+    pub(super) attempts: Mutex<FailedAttempts>,
+}
+
+pub(super) type App = axum::extract::State<Arc<Registrar>>;
+
+impl Registrar {
+    pub fn new(config: RunningConfig, quorum: Quorum, standings: Arc<Standings>) -> Self {
+        Self { config, quorum, standings, attempts: Mutex::default() }
+    }
+
+    pub(super) fn log(&self) -> &ControlLog {
+        self.quorum.log()
+    }
+
+    /// The issuing authority and the certificate of its root. They are read at each use, so that the files can be
+    /// added and removed while the node runs.
+    pub(super) fn issuer(&self) -> anyhow::Result<(Authority, String)> {
+        let config = self.config.now();
+        let (folder, [certificate, key]) =
+            (config.identity.key.parent().unwrap_or(Path::new(".")), ISSUER_FILES);
+        ensure!(
+            folder.join(key).exists(),
+            "hub node {} can't sign certificates: use the hub's first node, or copy {certificate} and {key} next to this node's key",
+            config.hub.name
+        );
+        let issuer = Authority::open(folder, ISSUER_FILES)?;
+        let root = issuer.root_in(&config.identity.ca)?;
+        Ok((issuer, root))
+    }
+
+    /// `None` for a single node that was never told its address.
+    pub(super) fn own_address(&self) -> Option<NodeAddress> {
+        let config = self.config.now();
+        config.control.members.get(&config.control.node)?.address.parse().ok()
+    }
+
+    /// Where other machines reach this node's API, if it serves them itself.
+    pub fn public_url(&self) -> Option<String> {
+        let config = self.config.now();
+        let address = NodeAddress { port: config.http.listen.port(), ..self.own_address()? };
+        config.http.tls.is_some().then(|| format!("https://{address}"))
+    }
+
+    /// The hub's nodes, and those that have joined but don't vote yet.
+    pub(super) fn nodes(&self, state: &State) -> BTreeMap<NodeId, Member> {
+        let mut nodes = self.log().members().borrow().clone();
+        nodes.extend(voters::waiting(state, &nodes));
+        nodes
+    }
+
+    /// Returns a state that includes the change.
+    pub(super) async fn commit(&self, command: JoinCommand) -> Result<Result<Arc<State>, Refusal>, ApiError> {
+        let proposed = self.log().propose(Command::Join(command)).await;
+        let proposed = proposed.map_err(|error| ApiError::new(ErrorKind::NotDecided, error.to_string()))?;
+        let mut entries = self.log().follow();
+        while let Ok(Some(applied)) = tokio::time::timeout(APPLY_TIMEOUT, entries.next()).await {
+            if applied.state.at().is_some_and(|at| at.index >= proposed.index) {
+                return Ok(proposed.outcome.map(|_| applied.state));
+            }
+        }
+        Err(ApiError::new(ErrorKind::NotDecided, "this node has lost contact with the other hub nodes"))
+    }
+}
+
+pub(super) fn refused(error: impl Into<anyhow::Error>) -> ApiError {
+    ApiError::new(ErrorKind::Refused, with_causes(&*error.into()))
+}

@@ -1,0 +1,116 @@
+//! Renews certificates. A renewal has the same key and time of issue as the original, so every revocation of a machine
+//! covers all its renewals, even one signed by a node that hadn't heard of the revocation yet.
+
+use std::sync::Arc;
+
+use anyhow::{Context, Result, bail, ensure};
+use enroll::certificate::MachineCertificate;
+use enroll::messages::{Certificates, Renewal};
+use enroll::renewal::{ANSWER_TIMEOUT, ask_nodes, keep_renewed};
+use service::workers::Worker;
+use wire::text::with_causes;
+use wire::transport::{Egress, Holder, Identity, QuicHandle, SiteCertificate};
+
+use super::address::NodeAddress;
+use super::registrar::Registrar;
+use crate::heartbeats::SiteStandings;
+
+impl Registrar {
+    /// Answers a connection for renewal. Its handshake has verified `shown`, apart from the expiry.
+    pub(crate) async fn serve_renewal(
+        &self,
+        shown: &MachineCertificate,
+        connection: &quinn::Connection,
+    ) -> Result<()> {
+        let (holder, from) = (&shown.holder, connection.remote_address());
+        let answer = match self.renew(shown) {
+            Ok(None) => Renewal::NotDue,
+            Ok(Some(certificates)) => {
+                tracing::info!(?holder, %from, "renewed a certificate");
+                Renewal::Renewed(certificates)
+            }
+            Err(error) => {
+                let why = with_causes(&*error);
+                tracing::info!(?holder, %from, why, "refused to renew a certificate");
+                Renewal::Refused(why)
+            }
+        };
+        let send = async {
+            let mut stream = connection.open_uni().await?;
+            stream.write_all(&serde_json::to_vec(&answer)?).await?;
+            stream.finish()?;
+            connection.closed().await;
+            Ok(())
+        };
+        tokio::time::timeout(ANSWER_TIMEOUT, send).await?
+    }
+
+    /// `None` if it isn't due.
+    fn renew(&self, shown: &MachineCertificate) -> Result<Option<Certificates>> {
+        ensure!(shown.is_renewable, "the hub didn't sign this certificate: use `holdfast init --renew`");
+        let now = wire::clock::wall();
+        if !shown.is_due(now) {
+            return Ok(None);
+        }
+        let https_names = self.authorize(shown)?;
+        self.issuer()?.0.issue((&shown.holder, &shown.key), shown.issued, &https_names, now).map(Some)
+    }
+
+    /// Fails unless the machine is in service. Returns the names for its HTTPS certificate.
+    fn authorize(&self, shown: &MachineCertificate) -> Result<Vec<String>> {
+        if let Some(why) = self.standings.not_ready() {
+            bail!(why);
+        }
+        let state = self.log().state();
+        match &shown.holder {
+            Holder::Site(site) => {
+                let certificate = SiteCertificate { site: site.clone(), issued: shown.issued };
+                if let Some(why) = self.standings.revocation(&certificate) {
+                    bail!(why);
+                }
+                ensure!(shown.issued >= state.newest_certificate(site), "site {site} has a newer machine");
+                Ok(state.joins().sites.get(site).map(|joined| joined.https_names.clone()).unwrap_or_default())
+            }
+            Holder::Hub(name) => {
+                ensure!(!self.is_revoked_node(name), "hub node {name} is revoked");
+                let node = self.nodes(&state).into_values().find(|node| node.name == *name);
+                let node = node.with_context(|| format!("{name} is not a node of this hub"))?;
+                Ok(node.address.parse::<NodeAddress>().map(|address| address.host).into_iter().collect())
+            }
+        }
+    }
+
+    fn is_revoked_node(&self, name: &str) -> bool {
+        self.log().state().revoked_nodes().any(|revoked| revoked.as_str() == name)
+    }
+
+    /// Keeps this node's certificates valid.
+    pub(super) async fn renew_own(self: Arc<Self>, identity: Identity, quic: QuicHandle, worker: Worker) {
+        let ask = |own| self.ask_for_own(own, &identity, &quic);
+        keep_renewed(&identity, || self.config.now().identity.clone(), ask, &worker).await;
+    }
+
+    async fn ask_for_own(
+        &self,
+        own: MachineCertificate,
+        identity: &Identity,
+        quic: &QuicHandle,
+    ) -> Result<Option<Certificates>> {
+        let here = match self.renew(&own) {
+            Ok(renewed) => return Ok(renewed),
+            Err(error) => error,
+        };
+        let config = self.config.now();
+        let mut others = config.control.members.clone();
+        others.extend(self.nodes(&self.log().state()));
+        others.remove(&config.control.node);
+        let mut routes = Vec::new();
+        for node in others.into_values() {
+            let found = tokio::net::lookup_host(node.address).await;
+            routes.extend(found.into_iter().flatten().map(|address| (Egress::default(), address)));
+        }
+        ask_nodes(routes, (identity, quic), |node| self.is_revoked_node(node))
+            .await
+            .context(with_causes(&*here))
+    }
+}

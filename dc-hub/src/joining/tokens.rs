@@ -1,0 +1,228 @@
+//! The API with which administrators create, list and cancel join tokens.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use access::Caller;
+use anyhow::anyhow;
+use axum::extract::{Path, State};
+use axum::http::{HeaderMap, Uri, header};
+use axum::{Extension, Json};
+use decide::HostId;
+use decide::control::Role;
+use decide::control::join::{
+    Invitation, JoinCommand, JoinRefusal, JoinToken, NodeInvitation, SiteInvitation,
+};
+use enroll::authority::check_https_name;
+use enroll::client::HubUrl;
+use enroll::token::Token;
+use serve::{ApiError, AuditNote, Client};
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+use wire::id::check_slug;
+use wire::{SiteId, UnixMicros};
+
+use super::address::NodeAddress;
+use super::bodies::{CreatedJoinToken, JoinTokenList, JoinTokenOptions, NodeTokenRequest, SiteTokenRequest};
+use super::networks::{self, site_id};
+use super::registrar::{App, Registrar, refused};
+use crate::quorum::{SiteRequest, SiteRequestBody};
+
+const VALID_S: u64 = 24 * 3600;
+const VALID_S_MAX: u64 = 30 * VALID_S;
+const HTTPS_NAMES_MAX: usize = 8;
+
+type Done<T> = Result<(Extension<AuditNote>, Json<T>), ApiError>;
+
+pub(super) fn operations() -> OpenApiRouter<Arc<Registrar>> {
+    OpenApiRouter::default()
+        .routes(routes!(list_join_tokens, create_site_token))
+        .routes(routes!(cancel_join_token))
+        .routes(routes!(create_node_token))
+}
+
+/// Recent join tokens, without their secrets
+#[utoipa::path(get, path = "/join-tokens", tag = "hub", responses((status = 200, body = JoinTokenList)))]
+async fn list_join_tokens(State(registrar): App) -> Json<JoinTokenList> {
+    Json(JoinTokenList::of(registrar.log().state().joins()))
+}
+
+/// Cancel the unused join token of a site or hub node
+#[utoipa::path(delete, path = "/join-tokens/{name}", tag = "hub", responses((status = 200, body = JoinTokenList)))]
+async fn cancel_join_token(State(registrar): App, Path(name): Path<String>) -> Done<JoinTokenList> {
+    check_slug(&name).map_err(|error| ApiError::invalid("name", error))?;
+    let state = registrar.commit(JoinCommand::CancelToken { name: name.clone() }).await?.map_err(refused)?;
+    Ok((Extension(AuditNote::new(name)), Json(JoinTokenList::of(state.joins()))))
+}
+
+/// Create the command with which a machine joins as a new site, or replaces a site's machine
+///
+/// It cancels the site's unused token, if there is one.
+#[utoipa::path(
+    post,
+    path = "/join-tokens",
+    tag = "hub",
+    request_body = SiteTokenRequest,
+    responses((status = 200, body = CreatedJoinToken)),
+)]
+async fn create_site_token(
+    State(registrar): App,
+    Extension(caller): Extension<Caller>,
+    origin: Origin,
+    Json(request): Json<SiteTokenRequest>,
+) -> Done<CreatedJoinToken> {
+    let invitation = site_invitation(&registrar, &request)?;
+    let site = invitation.site.clone();
+    let set_networks = networks::set_command(site.clone(), &request.camera_networks)?;
+    let draft = Draft::new(&registrar, &request.options, &caller, &origin)?;
+    let mut notes = Vec::new();
+    if request.stolen {
+        notes.push(revoke(&registrar, &site, &draft.by).await?);
+    } else if request.replace {
+        notes.push(format!("The present machine of {site} is revoked when the new one joins."));
+    }
+    if request.restore {
+        notes.push("The new machine may fetch the site's footage from the hub for 7 days.".to_owned());
+    }
+    let allowed = registrar.log().state().joins().camera_networks.get(&site).map_or(0, Vec::len);
+    if !request.camera_networks.is_empty() {
+        notes.push(format!("The hub may connect to its cameras in {}.", request.camera_networks.join(", ")));
+    } else if allowed == 0 && registrar.config.now().standby.allowed(&site).is_empty() {
+        notes.push(format!(
+            "For a standby, allow the hub to connect to its cameras: `holdfast site allow {site} RANGE`."
+        ));
+    }
+    let created = draft.commit(&registrar, Invitation::Site(invitation), notes).await?;
+    if !request.camera_networks.is_empty() {
+        registrar.commit(set_networks).await?.map_err(refused)?;
+    }
+    Ok(created)
+}
+
+fn site_invitation(registrar: &Registrar, request: &SiteTokenRequest) -> Result<SiteInvitation, ApiError> {
+    let site = site_id(&request.site)?;
+    if (request.stolen || request.restore) && !request.replace {
+        return Err(ApiError::invalid("replace", "must be true for `stolen` and `restore`"));
+    }
+    if request.https_names.len() > HTTPS_NAMES_MAX {
+        return Err(ApiError::invalid("https_names", format!("at most {HTTPS_NAMES_MAX} are allowed")));
+    }
+    for name in &request.https_names {
+        check_https_name(name).map_err(|error| ApiError::invalid("https_names", error))?;
+    }
+    let https_names = match registrar.log().state().joins().sites.get(&site) {
+        Some(earlier) if request.https_names.is_empty() => earlier.https_names.clone(),
+        _ => request.https_names.clone(),
+    };
+    Ok(SiteInvitation { site, replace: request.replace, restore: request.restore, https_names })
+}
+
+async fn revoke(registrar: &Registrar, site: &SiteId, by: &str) -> Result<String, ApiError> {
+    let state = registrar.log().state();
+    if state.site(site).is_none_or(|known| known.trusts(state.newest_certificate(site))) {
+        let body = SiteRequestBody {
+            request: SiteRequest::Revoke { for_ever: false },
+            by: by.to_owned(),
+            dry_run: false,
+        };
+        registrar.quorum.handle_site_request(site, body).await.map_err(refused)?;
+    }
+    Ok(format!("The stolen machine of {site} is revoked. Change the passwords of the site's cameras."))
+}
+
+/// Create the command with which a machine joins as a hub node
+#[utoipa::path(
+    post,
+    path = "/node-tokens",
+    tag = "hub",
+    request_body = NodeTokenRequest,
+    responses((status = 200, body = CreatedJoinToken)),
+)]
+async fn create_node_token(
+    State(registrar): App,
+    Extension(caller): Extension<Caller>,
+    origin: Origin,
+    Json(request): Json<NodeTokenRequest>,
+) -> Done<CreatedJoinToken> {
+    check_slug(&request.name).map_err(|error| ApiError::invalid("name", error))?;
+    let name = HostId::new(&request.name).map_err(|error| ApiError::invalid("name", error))?;
+    let address: NodeAddress =
+        request.address.parse().map_err(|error| ApiError::invalid("address", error))?;
+    for node in registrar.log().members().borrow().values() {
+        if node.name == request.name {
+            return Err(refused(JoinRefusal::NameTaken(request.name)));
+        }
+        if node.address.is_empty() {
+            return Err(refused(anyhow!(
+                "new nodes couldn't reach {}: it was first started without an address in [[control.member]]",
+                node.name
+            )));
+        }
+    }
+    let role = if request.witness { Role::Witness } else { Role::Full };
+    let invitation = Invitation::Node(NodeInvitation { name, address: address.to_string(), role });
+    Draft::new(&registrar, &request.options, &caller, &origin)?
+        .commit(&registrar, invitation, Vec::new())
+        .await
+}
+
+/// The parts of a request that tell under which address it reached the hub.
+type Origin = (Extension<Client>, Uri, HeaderMap);
+
+/// A token that isn't in the control log yet.
+struct Draft {
+    token: Token,
+    url: HubUrl,
+    expires: UnixMicros,
+    by: String,
+}
+
+impl Draft {
+    fn new(
+        registrar: &Registrar,
+        options: &JoinTokenOptions,
+        caller: &Caller,
+        origin: &Origin,
+    ) -> Result<Self, ApiError> {
+        let valid_s = options.valid_s.unwrap_or(VALID_S);
+        if !(1..=VALID_S_MAX).contains(&valid_s) {
+            return Err(ApiError::invalid("valid_s", "a token can be valid for 1 second to 30 days"));
+        }
+        let url = options.url.clone().or_else(|| registrar.public_url()).unwrap_or_else(|| url_of(origin));
+        Ok(Self {
+            token: registrar.issuer().and_then(|(_, root)| Token::new(&root)).map_err(refused)?,
+            url: url.parse().map_err(|error| ApiError::invalid("url", error))?,
+            expires: wire::clock::wall() + Duration::from_secs(valid_s),
+            by: caller.name().to_owned(),
+        })
+    }
+
+    async fn commit(
+        self,
+        registrar: &Registrar,
+        invitation: Invitation,
+        mut notes: Vec<String>,
+    ) -> Done<CreatedJoinToken> {
+        let Self { token, url, expires, by } = self;
+        let name = invitation.name().to_owned();
+        let program = if matches!(invitation, Invitation::Site(_)) { "site-agent" } else { "dc-hub" };
+        let stored = JoinToken { hash: token.hash(), invitation, expires, by, used: None, cancelled: false };
+        registrar.commit(JoinCommand::CreateToken(Box::new(stored))).await?.map_err(refused)?;
+        if url.is_loopback() {
+            notes.push(format!("Other machines can't reach {url}: replace it with the hub's HTTPS address."));
+        }
+        let (token, message) = (token.reveal(), notes.join(" "));
+        let note = AuditNote::new(format!("For {name}. {message}"));
+        let command = format!("{program} join {url} {token}");
+        let created =
+            CreatedJoinToken { name, token, url: url.to_string(), command, expires_us: expires.0, message };
+        Ok((Extension(note), Json(created)))
+    }
+}
+
+fn url_of((client, uri, headers): &Origin) -> String {
+    // HTTP/2 has no Host header.
+    let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
+    let host = host.or(uri.authority().map(|authority| authority.as_str())).unwrap_or_default();
+    format!("{}://{host}", if client.is_https { "https" } else { "http" })
+}

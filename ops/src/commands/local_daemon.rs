@@ -1,0 +1,48 @@
+//! Finds the API of the daemon that a package has installed on this machine.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+use dc_hub::config::defaults::{CA, HUB_HTTP_LISTEN};
+use dc_hub::joining::NodeAddress;
+use enroll::install::PACKAGE_FOLDER;
+use serde_json::Value;
+use service::config::loader;
+use site_agent::config::defaults::SITE_HTTP_LISTEN;
+
+pub(super) struct LocalDaemon {
+    pub url: String,
+    /// The same for other machines, if a hub node knows its address.
+    pub public_url: Option<String>,
+    /// The installation's authority, if the daemon serves HTTPS.
+    pub ca: Option<PathBuf>,
+}
+
+/// `None` if there is no configuration that this user can read.
+pub(super) fn find() -> Option<LocalDaemon> {
+    let folder = Path::new(PACKAGE_FOLDER);
+    [("hub.toml", HUB_HTTP_LISTEN), ("site.toml", SITE_HTTP_LISTEN)].into_iter().find_map(
+        |(name, default)| {
+            let config = loader::load::<Value>(&folder.join(name), loader::environment(), &[]).value?;
+            let mut listen: SocketAddr = config["http"]["listen"].as_str().unwrap_or(default).parse().ok()?;
+            if listen.ip().is_unspecified() {
+                listen.set_ip(Ipv4Addr::LOCALHOST.into());
+            }
+            let is_https = config["http"]["certificate"].is_string();
+            let ca = is_https.then(|| folder.join(config["identity"]["ca"].as_str().unwrap_or(CA)));
+            let public = own_address(&config).filter(|_| is_https);
+            let public_url =
+                public.map(|own| format!("https://{}", NodeAddress { port: listen.port(), ..own }));
+            Some(LocalDaemon {
+                public_url,
+                url: format!("{}://{listen}", if is_https { "https" } else { "http" }),
+                ca,
+            })
+        },
+    )
+}
+
+fn own_address(config: &Value) -> Option<NodeAddress> {
+    let mut members = config["control"]["member"].as_array()?.iter();
+    members.find(|member| member["name"] == config["hub"]["name"])?["address"].as_str()?.parse().ok()
+}

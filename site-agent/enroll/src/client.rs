@@ -1,0 +1,131 @@
+//! Redeems a join token. The token is sent only after the server has been authenticated.
+
+use std::fmt;
+use std::net::IpAddr;
+use std::str::FromStr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use rcgen::{CertificateParams, KeyPair};
+use serde::de::DeserializeOwned;
+use ureq::http::Response;
+use ureq::tls::{Certificate, RootCerts, TlsConfig};
+use ureq::{Agent, Body};
+use url::Url;
+
+use crate::install::Credentials;
+use crate::messages::{JoinRequest, Joined, MESSAGE_BYTES_MAX, MachineKind, RootCertificate};
+use crate::token::Token;
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The address of a hub's API: HTTPS, or HTTP on this machine.
+#[derive(Clone, Debug)]
+pub struct HubUrl(Url);
+
+impl HubUrl {
+    /// IPv6 addresses have no brackets.
+    pub fn host(&self) -> &str {
+        self.0.host_str().unwrap_or_default().trim_matches(['[', ']'])
+    }
+
+    pub fn is_loopback(&self) -> bool {
+        self.host() == "localhost" || self.host().parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+    }
+}
+
+impl FromStr for HubUrl {
+    type Err = anyhow::Error;
+
+    fn from_str(text: &str) -> Result<Self> {
+        const EXPECTED: &str = "the hub's address must look like https://hub.example.com:8443";
+        let url = Self(text.parse().context(EXPECTED)?);
+        // It becomes part of a command line that people paste into a root shell.
+        let is_plain = rustls_pki_types::ServerName::try_from(url.host()).is_ok() && url.0.path() == "/";
+        let is_private = url.0.scheme() == "https" || (url.0.scheme() == "http" && url.is_loopback());
+        ensure!(is_plain && is_private, EXPECTED);
+        Ok(url)
+    }
+}
+
+impl fmt::Display for HubUrl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.origin().ascii_serialization())
+    }
+}
+
+/// Creates a key and has the hub sign it. `name` is the site or node that the token must be for.
+pub fn join(
+    hub: &HubUrl,
+    token: &Token,
+    kind: MachineKind,
+    name: Option<String>,
+) -> Result<(Credentials, Joined)> {
+    let offered = get_root(&agent(None), hub).with_context(|| format!("can't join the hub at {hub}"))?;
+    let root = token.root_in(&offered).with_context(|| {
+        format!("the server at {hub} is not the hub that created this token, so the token wasn't sent: check the address")
+    })?;
+    let agent = authenticate(hub, &root)?;
+    let key = KeyPair::generate().context("create a key")?;
+    let signing_request = CertificateParams::default().serialize_request(&key)?.pem()?;
+    let request = JoinRequest { token: token.reveal(), kind, name, signing_request };
+    let joined =
+        agent.post(format!("{hub}/api/v1/join")).send_json(&request).map_err(Into::into).and_then(read);
+    Ok((Credentials { root, key }, joined.with_context(|| format!("can't join the hub at {hub}"))?))
+}
+
+/// The hub's HTTPS certificate is from its own authority, or from one that this machine trusts.
+fn authenticate(hub: &HubUrl, root: &str) -> Result<Agent> {
+    let own = agent(Some(RootCerts::new_with_certs(&[Certificate::from_pem(root.as_bytes())?])));
+    let Err(error) = get_root(&own, hub) else { return Ok(own) };
+    let public = agent(Some(RootCerts::PlatformVerifier));
+    get_root(&public, hub).map(|_| public).map_err(|_| {
+        error.context(format!(
+            "can't verify the certificate of {hub}, so the token wasn't sent: check the host name and this machine's clock"
+        ))
+    })
+}
+
+fn get_root(agent: &Agent, hub: &HubUrl) -> Result<String> {
+    Ok(read::<RootCertificate>(agent.get(format!("{hub}/api/v1/authority")).call()?)?.certificate)
+}
+
+/// Without `roots`, the server isn't authenticated.
+fn agent(roots: Option<RootCerts>) -> Agent {
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let tls = TlsConfig::builder().unversioned_rustls_crypto_provider(provider);
+    let tls = match roots {
+        Some(roots) => tls.root_certs(roots),
+        None => tls.disable_verification(true),
+    };
+    let config = Agent::config_builder().timeout_global(Some(TIMEOUT)).http_status_as_error(false);
+    config.max_redirects(0).proxy(None).tls_config(tls.build()).build().into()
+}
+
+fn read<T: DeserializeOwned>(response: Response<Body>) -> Result<T> {
+    let status = response.status();
+    let body = response.into_body().into_with_config().limit(MESSAGE_BYTES_MAX as u64).read_to_vec()?;
+    if status.is_success() {
+        return serde_json::from_slice(&body).context("the answer is not that of a Holdfast hub");
+    }
+    match serde_json::from_slice::<serde_json::Value>(&body).unwrap_or_default()["detail"].as_str() {
+        Some(detail) => bail!("{}", detail.replace(char::is_control, " ")),
+        None => bail!("it answered with {status}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_are_encrypted_or_local_and_safe_in_a_shell() {
+        for good in ["https://hub.example.com:8443", "https://[2001:db8::1]", "http://127.0.0.1:8080"] {
+            assert_eq!(good.parse::<HubUrl>().unwrap().to_string(), good);
+        }
+        for bad in ["hub:8443", "http://hub.example.com", "https://a$(b)", "https://a;b", "https://a/b"] {
+            assert!(bad.parse::<HubUrl>().is_err(), "{bad}");
+        }
+    }
+}

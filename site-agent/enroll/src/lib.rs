@@ -1,0 +1,21 @@
+//! How sites and hub nodes get their certificates. `docs/design/joining.md` has the reasons.
+//!
+//! | module | content |
+//! |---|---|
+//! | [`certificate`] | reads certificates |
+//! | [`authority`] | the root and the issuing authority, which sign them |
+//! | [`token`] | the text of a join token |
+//! | [`messages`] | what a machine and the hub exchange |
+//! | [`client`] | redeems a token at the hub |
+//! | [`install`] | writes a machine's files and starts its daemon |
+//! | [`renewal`] | keeps a running daemon's certificates valid |
+//!
+//! The hub decides who may join or renew; this crate doesn't know its control log.
+
+pub mod authority;
+pub mod certificate;
+pub mod client;
+pub mod install;
+pub mod messages;
+pub mod renewal;
+pub mod token;

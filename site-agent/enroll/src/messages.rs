@@ -1,0 +1,69 @@
+//! What a machine and the hub exchange, as JSON. Certificates are in PEM format.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The size of any of these messages.
+pub const MESSAGE_BYTES_MAX: usize = 64 << 10;
+
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct RootCertificate {
+    pub certificate: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum MachineKind {
+    Site,
+    Node,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct JoinRequest {
+    pub token: String,
+    pub kind: MachineKind,
+    /// The name that the machine expects. A token for another name is refused, and stays valid.
+    pub name: Option<String>,
+    /// PKCS #10. Only its public key is used.
+    pub signing_request: String,
+}
+
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Joined {
+    pub name: String,
+    pub certificates: Certificates,
+    /// The host that sites connect to. If it is absent, they use the host of this request.
+    pub hub_host: Option<String>,
+    pub hub_port: u16,
+    /// Whether the HTTPS certificate has names under which other machines can connect.
+    pub serves_https: bool,
+    /// Whether a site may fetch what its earlier machines recorded.
+    pub restore: bool,
+    /// For a hub node: all nodes, including itself.
+    pub nodes: Vec<HubMember>,
+}
+
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct HubMember {
+    pub id: u64,
+    pub name: String,
+    pub address: String,
+    pub witness: bool,
+}
+
+/// Two certificate chains for the same key.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct Certificates {
+    /// For connections between sites and hub nodes.
+    pub identity: String,
+    pub https: String,
+}
+
+/// The hub's answer on a connection for renewal.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Renewal {
+    Renewed(Certificates),
+    NotDue,
+    Refused(String),
+}

@@ -1,0 +1,169 @@
+//! Keeps the certificates of a running daemon valid.
+//!
+//! The hub decides when a renewal is due: a machine that was switched off for months may not know the date.
+
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow, ensure};
+use service::config::IdentityFiles;
+use service::private_file;
+use service::workers::Worker;
+use wire::dial::ATTEMPT_TIMEOUT;
+use wire::text::with_causes;
+use wire::transport::{self, Egress, Identity, QuicHandle, Settings};
+
+use crate::certificate::{MachineCertificate, first_of};
+use crate::install::https_file;
+use crate::messages::{Certificates, MESSAGE_BYTES_MAX, Renewal};
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(6 * 3600);
+const RETRY_MIN: Duration = Duration::from_secs(1);
+/// A site with an expired certificate is back this long after its network, at the latest.
+const RETRY_MAX: Duration = Duration::from_secs(60);
+pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Renews at the start, at regular intervals and when the certificate is reloaded.
+///
+/// `ask` returns `None` if no renewal is due.
+pub async fn keep_renewed<Answer: Future<Output = Result<Option<Certificates>>>>(
+    identity: &Identity,
+    files: impl Fn() -> IdentityFiles,
+    ask: impl Fn(MachineCertificate) -> Answer,
+    worker: &Worker,
+) -> Infallible {
+    let (mut retry, mut logged) = (RETRY_MIN, String::new());
+    loop {
+        let files = files();
+        let mut is_due = true;
+        let renewed = async {
+            let own = MachineCertificate::read(&files.certificate)?;
+            is_due = own.is_due(wire::clock::wall());
+            if own.is_renewable
+                && let Some(certificates) = ask(own).await?
+            {
+                let identity = identity.clone();
+                tokio::task::spawn_blocking(move || store(&certificates, &files, &identity)).await??;
+                tracing::info!("renewed this machine's certificates");
+            }
+            anyhow::Ok(())
+        };
+        let pause = match renewed.await {
+            Ok(()) => {
+                (retry, logged) = (RETRY_MIN, String::new());
+                CHECK_INTERVAL
+            }
+            Err(error) => {
+                let why = with_causes(&*error);
+                if is_due && why != logged {
+                    tracing::warn!(why, "can't renew this machine's certificates; trying again");
+                    worker.record_error(&why);
+                    logged = why;
+                }
+                retry = (retry * 2).min(RETRY_MAX);
+                retry
+            }
+        };
+        let _ = tokio::time::timeout(pause, identity.replaced()).await; // either is a reason to ask again
+    }
+}
+
+/// Asks hub nodes in turn, since not all of them can sign. Nodes for which `is_revoked` holds are ignored.
+pub async fn ask_nodes(
+    routes: Vec<(Egress, SocketAddr)>,
+    (identity, quic): (&Identity, &QuicHandle),
+    is_revoked: impl Fn(&str) -> bool,
+) -> Result<Option<Certificates>> {
+    let mut failures = Vec::new();
+    for (egress, address) in routes {
+        match ask_node(&egress, address, identity, quic).await {
+            Ok((node, _)) if is_revoked(&node) => failures.push(format!("{node} is revoked")),
+            Ok((_, Renewal::Renewed(certificates))) => return Ok(Some(certificates)),
+            Ok((_, Renewal::NotDue)) => return Ok(None),
+            Ok((node, Renewal::Refused(why))) => failures.push(format!("{node} refused: {why}")),
+            Err(error) => failures.push(with_causes(&*error)),
+        }
+    }
+    ensure!(!failures.is_empty(), "no address of a hub node that can sign is known");
+    Err(anyhow!(failures.join("; ")))
+}
+
+async fn ask_node(
+    egress: &Egress,
+    address: SocketAddr,
+    identity: &Identity,
+    quic: &QuicHandle,
+) -> Result<(String, Renewal)> {
+    let settings = Settings::default();
+    let mut endpoint = transport::site_endpoint(egress, identity, &settings, quic)?;
+    endpoint.set_default_client_config(transport::renewal_config(identity, &settings)?);
+    let connection = transport::connect(&endpoint, address, ATTEMPT_TIMEOUT).await?;
+    let answer = tokio::time::timeout(ANSWER_TIMEOUT, read_answer(&connection)).await;
+    let answer = answer.unwrap_or_else(|elapsed| Err(elapsed.into()));
+    Ok((transport::peer_node(&connection)?, answer.with_context(|| format!("hub {address}"))?))
+}
+
+/// The handshake is the whole request.
+async fn read_answer(connection: &quinn::Connection) -> Result<Renewal> {
+    let mut stream = connection.accept_uni().await.map_err(|error| anyhow!(transport::explain(&error)))?;
+    Ok(serde_json::from_slice(&stream.read_to_end(MESSAGE_BYTES_MAX).await?)?)
+}
+
+/// Replaces the files only with certificates that work. The identity is written last, so that an interrupted renewal
+/// is repeated.
+fn store(certificates: &Certificates, files: &IdentityFiles, identity: &Identity) -> Result<()> {
+    let write = |file: &std::path::Path, text: &str| {
+        private_file::replace(file, text.as_bytes()).with_context(|| format!("write {}", file.display()))
+    };
+    let trial = files.certificate.with_added_extension("renewed");
+    write(&trial, &certificates.identity)?;
+    let renewed = Identity::load(&files.ca, &trial, &files.key);
+    std::fs::remove_file(&trial)?;
+    let renewed = renewed?;
+    renewed.check(renewed.expires())?;
+    ensure!(renewed.holder() == identity.holder(), "the hub sent a certificate for another name");
+    first_of(&certificates.https)?;
+    write(&https_file(&files.certificate), &certificates.https)?;
+    write(&files.certificate, &certificates.identity)?;
+    identity.replace(&service::startup::load(files)?);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::SiteId;
+    use wire::transport::Holder;
+
+    use super::*;
+    use crate::authority::{Authority, KeyPair};
+    use crate::install::{Credentials, Installer};
+    use crate::messages::MachineKind;
+
+    #[test]
+    fn a_certificate_that_would_not_work_replaces_nothing() {
+        let (dir, now) = (tempfile::tempdir().unwrap(), wire::clock::wall());
+        let (root, issuer) = Authority::create(now).unwrap();
+        let own = Credentials { root: root.certificate_pem().to_owned(), key: KeyPair::generate().unwrap() };
+        let issue = |issuer: &Authority, site: &str, key: &KeyPair| {
+            issuer.issue((&Holder::Site(SiteId::new(site).unwrap()), key), now, &[], now).unwrap()
+        };
+        let first = issue(&issuer, "shop-1", &own.key);
+        let mut installer = Installer::new(&dir.path().join("site.toml"), MachineKind::Site).unwrap();
+        installer.add_identity(&own, &first).unwrap();
+        installer.finish("").unwrap();
+        let [ca, certificate, key] =
+            ["ca.pem", "certificates/site.pem", "site-key.pem"].map(|name| dir.path().join(name));
+        let files = IdentityFiles { ca, certificate, key };
+        let identity = service::startup::load(&files).unwrap();
+        for wrong in [
+            issue(&issuer, "shop-2", &own.key),
+            issue(&issuer, "shop-1", &KeyPair::generate().unwrap()),
+            issue(&Authority::create(now).unwrap().1, "shop-1", &own.key),
+        ] {
+            assert!(store(&wrong, &files, &identity).is_err());
+            assert_eq!(std::fs::read_to_string(&files.certificate).unwrap(), first.identity);
+        }
+        store(&issue(&issuer, "shop-1", &own.key), &files, &identity).unwrap();
+    }
+}

@@ -1,0 +1,71 @@
+//! The text of a join token: `join_SECRET.FINGERPRINT`.
+
+use std::str::FromStr;
+
+use access::{Secret, SecretHash};
+use anyhow::{Context, Result};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use sha2::{Digest, Sha256};
+
+use crate::certificate::{each_of, first_of};
+
+/// The secret authenticates the machine to the hub, and the fingerprint the hub to the machine.
+pub struct Token {
+    secret: String,
+    /// SHA-256 of the root certificate.
+    fingerprint: [u8; 32],
+}
+
+impl Token {
+    pub fn new(root_pem: &str) -> Result<Self> {
+        Ok(Self { secret: Secret::new("join").reveal().to_owned(), fingerprint: fingerprint(root_pem)? })
+    }
+
+    pub fn reveal(&self) -> String {
+        format!("{}.{}", self.secret, URL_SAFE_NO_PAD.encode(self.fingerprint))
+    }
+
+    pub fn hash(&self) -> SecretHash {
+        SecretHash::of(&self.secret)
+    }
+
+    /// The certificate with this token's fingerprint, and nothing else of the untrusted text.
+    pub fn root_in(&self, pem: &str) -> Option<String> {
+        each_of(pem).find(|root| fingerprint(root).is_ok_and(|found| found == self.fingerprint))
+    }
+}
+
+fn fingerprint(pem: &str) -> Result<[u8; 32]> {
+    Ok(Sha256::digest(first_of(pem)?).into())
+}
+
+impl FromStr for Token {
+    type Err = anyhow::Error;
+
+    fn from_str(text: &str) -> Result<Self> {
+        let parse = || {
+            let (secret, fingerprint) = text.trim().split_once('.')?;
+            let fingerprint = URL_SAFE_NO_PAD.decode(fingerprint).ok()?.try_into().ok()?;
+            secret.starts_with("join_").then(|| Self { secret: secret.to_owned(), fingerprint })
+        };
+        parse().context("this is not a complete join token: copy the whole line that the hub printed")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::authority::Authority;
+
+    #[test]
+    fn a_token_accepts_only_its_own_root() {
+        let root = || Authority::create(wire::clock::wall()).unwrap().0.certificate_pem().to_owned();
+        let (own, other) = (root(), root());
+        let text = Token::new(&own).unwrap().reveal();
+        let token: Token = text.parse().unwrap();
+        assert_eq!(token.root_in(&other), None);
+        assert_eq!(token.root_in(&format!("{other}{own}{other}")), Some(own));
+        assert!(text[..text.len() - 1].parse::<Token>().is_err());
+    }
+}

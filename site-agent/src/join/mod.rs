@@ -1,0 +1,62 @@
+//! `site-agent join`: makes this machine a site of a hub.
+
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use enroll::client::{self, HubUrl};
+use enroll::install::{Installer, quote};
+use enroll::messages::{Joined, MachineKind};
+use serde_json::{Value, json};
+use service::config::loader;
+use wire::discover::HubAddress;
+
+const CERTIFICATE: &str = "certificates/site.pem";
+const HTTPS_SECTION: &str = r#"
+[http]
+listen = "[::]:8081"
+certificate = "certificates/site-https.pem"
+key = "site-key.pem"
+"#;
+
+/// Returns what to tell the operator. An existing configuration is kept, and the token must be for its site.
+pub fn join(config: &Path, url: &str, token: &str, site: Option<String>) -> Result<String> {
+    let (url, token): (HubUrl, _) = (url.parse()?, token.parse()?);
+    let mut installer = Installer::new(config, MachineKind::Site)?;
+    let configured = config.exists().then(|| configured_site(config)).transpose()?;
+    if let (Some(configured), Some(site)) = (&configured, &site) {
+        ensure!(
+            configured == site,
+            "{} is the configuration of {configured}, not of {site}",
+            config.display()
+        );
+    }
+    let (credentials, joined) = client::join(&url, &token, MachineKind::Site, configured.or(site))?;
+    installer.add_identity(&credentials, &joined.certificates)?;
+    let daemon = installer.finish(&new_config(&joined, &url))?;
+    Ok(format!("This machine has joined as site {}. {daemon}", joined.name))
+}
+
+fn configured_site(config: &Path) -> Result<String> {
+    let file = loader::load::<Value>(config, std::iter::empty(), &[]).value.unwrap_or_default();
+    let config = config.display();
+    let id = file["site"]["id"].as_str();
+    let id =
+        id.with_context(|| format!("can't read site.id from {config}: correct the file, or remove it"))?;
+    ensure!(
+        file["identity"] == json!({ "certificate": CERTIFICATE }),
+        "to keep {config}, make `certificate = \"{CERTIFICATE}\"` the only key of its [identity] section, and try again"
+    );
+    Ok(id.to_owned())
+}
+
+fn new_config(joined: &Joined, url: &HubUrl) -> String {
+    let host = joined.hub_host.as_deref().unwrap_or(url.host()).to_owned();
+    let text = format!(
+        include_str!("site.toml"),
+        id = quote(&joined.name),
+        hub = quote(&HubAddress::Fixed { host, port: joined.hub_port }.to_string()),
+        restore = quote(if joined.restore { "all" } else { "standby" }),
+        http = if joined.serves_https { HTTPS_SECTION } else { "" },
+    );
+    format!("{}\n", text.trim_end())
+}

@@ -1,0 +1,22 @@
+//! Renews the site's certificates at the hub.
+
+use std::convert::Infallible;
+
+use enroll::renewal::{ask_nodes, keep_renewed};
+use wire::dial::AddressBook;
+
+use super::Uplink;
+
+impl Uplink {
+    pub(super) async fn renew_certificates(&self, book: &AddressBook) -> Infallible {
+        let ask = |_| async {
+            let addresses = self.heartbeats.node_addresses(book).await;
+            let mut routes = Vec::new();
+            for (_, path) in self.heartbeats.paths() {
+                routes.extend(addresses.iter().map(|address| (path.egress.clone(), *address)));
+            }
+            ask_nodes(routes, (&self.identity, &self.quic), |node| self.heartbeats.is_revoked(node)).await
+        };
+        keep_renewed(&self.identity, || self.config.now().identity.clone(), ask, &self.worker).await
+    }
+}
