@@ -1,7 +1,7 @@
 //! A fresh Debian machine with systemd, for installing packages.
 
 use std::fs::File;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -42,13 +42,27 @@ impl Machine {
         self.run_with(&format!("cat > {to}"), file.into()).map(drop)
     }
 
-    fn run_with(&self, command: &str, input: Stdio) -> anyhow::Result<String> {
+    /// Where a file of the machine can be opened from outside.
+    pub fn path(&self, absolute: &str) -> anyhow::Result<PathBuf> {
+        Ok(format!("/proc/{}/root{absolute}", self.init()?).into())
+    }
+
+    pub fn network(&self) -> anyhow::Result<Network> {
+        Ok(Network { member: self.init()?, _keeper: None })
+    }
+
+    /// The id of its first process.
+    fn init(&self) -> anyhow::Result<String> {
         let shell = self.process.id();
         let init = std::fs::read_to_string(format!("/proc/{shell}/task/{shell}/children"));
         let init = init.context("find the machine's first process")?;
         ensure!(!init.trim().is_empty(), "the machine hasn't started yet, or has ended");
+        Ok(init.trim().to_owned())
+    }
+
+    fn run_with(&self, command: &str, input: Stdio) -> anyhow::Result<String> {
         let output = Command::new("nsenter")
-            .args(["--target", init.trim(), "--all", "--root", "--wd", "env", "--ignore-environment"])
+            .args(["--target", &self.init()?, "--all", "--root", "--wd", "env", "--ignore-environment"])
             .args(["PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "LC_ALL=C.UTF-8"])
             .args(["DEBIAN_FRONTEND=noninteractive", "bash", "-euo", "pipefail", "-c", command])
             .stdin(input)
@@ -58,5 +72,46 @@ impl Machine {
             (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
         ensure!(output.status.success(), "`{command}` failed:\n{said}{errors}");
         Ok(said.into_owned())
+    }
+}
+
+/// A network namespace without a way to the outside.
+pub struct Network {
+    /// The id of a process in it.
+    member: String,
+    _keeper: Option<Process>,
+}
+
+impl Network {
+    /// One without a machine, for cameras.
+    pub fn new(log: &Path) -> anyhow::Result<Self> {
+        let command =
+            ["unshare", "--net", "sh", "-c", "ip link set lo up && echo ready && exec sleep infinity"];
+        let mut keeper = Process::start("network", &command.map(String::from), None, log)?;
+        keeper.await_line("ready", BOOT)?;
+        Ok(Self { member: keeper.id().to_string(), _keeper: Some(keeper) })
+    }
+
+    /// Lays a cable with a /24 to `other`, whose default route then leads here.
+    pub fn connect(&self, address: &str, other: &Self, other_address: &str) -> anyhow::Result<()> {
+        let port = format!("to{}", other.member);
+        self.ip(&format!("link add {port} type veth peer name uplink netns {}", other.member))?;
+        for (network, address, port) in [(self, address, port.as_str()), (other, other_address, "uplink")] {
+            network.ip(&format!("address add {address}/24 dev {port}"))?;
+            network.ip(&format!("link set {port} up"))?;
+        }
+        other.ip(&format!("route add default via {address}"))
+    }
+
+    /// The command line that runs `command` in this network.
+    pub fn inside(&self, command: Vec<String>) -> Vec<String> {
+        ["nsenter", "--net", "--target", &self.member].map(String::from).into_iter().chain(command).collect()
+    }
+
+    fn ip(&self, arguments: &str) -> anyhow::Result<()> {
+        let line = self.inside(vec!["ip".to_owned()]);
+        let output = Command::new(&line[0]).args(&line[1..]).args(arguments.split(' ')).output()?;
+        ensure!(output.status.success(), "ip {arguments}: {}", String::from_utf8_lossy(&output.stderr));
+        Ok(())
     }
 }

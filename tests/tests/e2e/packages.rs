@@ -10,7 +10,7 @@ use testbed::rig::wait_until;
 const RESTARTS: Duration = Duration::from_secs(30);
 
 /// The file of a package, which `ops/package.sh --for-tests` must have built.
-fn package(name: &str) -> anyhow::Result<PathBuf> {
+pub(super) fn package(name: &str) -> anyhow::Result<PathBuf> {
     let target = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/debug");
     let files = std::fs::read_dir(&target).context("read target/debug")?.flatten().map(|file| file.path());
     let is_it = |file: &PathBuf| {

@@ -1,0 +1,148 @@
+//! The first page of the guide, command by command, on fresh machines with the packages.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use holdfast_tests::scene::{PATIENCE, camera};
+use serde_json::Value;
+use testbed::machine::{Machine, Network};
+use testbed::rig::{CameraPlan, Process, programs, wait_until};
+
+use super::join::{age, await_renewal};
+use super::packages::package;
+
+const PAGE: &str = include_str!("../../../docs/guide/install.md");
+const CAMERAS: [&str; 3] = ["till", "door", "yard"];
+
+#[test]
+fn the_first_page_is_short() {
+    let words = PAGE.split_whitespace().count();
+    assert!(words < 300, "it has {words} words");
+}
+
+#[test]
+fn the_first_page_leads_from_packages_to_replicated_footage() -> anyhow::Result<()> {
+    let blocks: Vec<_> = PAGE.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
+    let [start_hub, add_site, join, add_found, add_by_url, check] = blocks[..] else {
+        anyhow::bail!("the page has other steps than this test");
+    };
+    let dir = tempfile::tempdir()?;
+    let hub = machine(dir.path(), "hub", "holdfast-hub")?;
+    let shops = [Shop::build(dir.path(), 1, &hub)?, Shop::build(dir.path(), 2, &hub)?];
+
+    let began = wire::clock::now();
+    hub.run(start_hub)?;
+    hub.run("rm -r holdfast-authority")?;
+    for shop in &shops {
+        let printed = hub.run(&shop.adapt(add_site))?;
+        let join = join.replace("TOKEN", printed.split_whitespace().last().context("a token")?);
+        ensure!(join.ends_with(&printed), "the hub printed another line than the page has: {printed}");
+        shop.machine.run(&join)?;
+        ensure!(shop.machine.run(&printed).is_err(), "the line from the shell's history worked again");
+        eventually(&hub, &shop.adapt("holdfast camera list shop-1 --json"), |list| {
+            list["connected"] == true
+        })?;
+        let add_with =
+            |password: &str| hub.run(&format!("{{\n{}}} <<< {password} 2>&1", shop.adapt(add_found)));
+        let said = add_with("usual")?;
+        let listed = hub.run(&shop.adapt("holdfast camera list shop-1"))?;
+        ensure!(listed.contains("till") && !listed.contains("door"), "{said}{listed}");
+        add_with("different")?;
+        hub.run(&shop.adapt(add_by_url))?;
+    }
+    for shop in &shops {
+        shop.await_replicated_and_protected(&hub)?;
+    }
+    eventually(&hub, "holdfast status --json", |status| status["ok"] == true)?;
+    let checked = hub.run(check)?;
+    ensure!(checked.contains("https://hub.example.com:8443/"), "{checked}");
+    let took = began.elapsed();
+    eprintln!("from packages to replicated footage: {took:.0?}");
+    ensure!(took < Duration::from_secs(300), "it took {took:?}");
+
+    // The hardened units let both daemons replace their certificates.
+    for (machine, name, unit) in [(&hub, "hub", "dc-hub"), (&shops[0].machine, "site", "site-agent")] {
+        let certificate = machine.path(&format!("/etc/holdfast/certificates/{name}.pem"))?;
+        age(&certificate, &hub.path("/etc/holdfast/hub.toml")?, wire::clock::wall() + PATIENCE)?;
+        machine.run(&format!("systemctl reload {unit}"))?;
+        await_renewal(&certificate)?;
+        eventually(machine, "holdfast status --json", |status| status["ok"] == true)?;
+    }
+    Ok(())
+}
+
+/// A machine with a package file in its working folder, on which apt asks no questions.
+fn machine(dir: &Path, name: &str, package_name: &str) -> anyhow::Result<Machine> {
+    let machine = Machine::boot(&dir.join(format!("{name}.log")))?;
+    machine.copy(&package(package_name)?, &format!("{package_name}_test.deb"))?;
+    machine.run("echo 'APT::Get::Assume-Yes true;' > /etc/apt/apt.conf.d/99-yes")?;
+    Ok(machine)
+}
+
+/// Repeats a command until the JSON that it prints is as expected.
+fn eventually(machine: &Machine, command: &str, holds: impl Fn(&Value) -> bool) -> anyhow::Result<()> {
+    let mut printed = String::new();
+    let waited = wait_until(&format!("`{command}` is as expected"), PATIENCE, || {
+        printed = machine.run(&format!("{command} || true"))?;
+        Ok(holds(&serde_json::from_str(printed.lines().last().unwrap_or_default()).unwrap_or_default()))
+    });
+    let log = || machine.run("journalctl --lines 40 --unit dc-hub --unit site-agent").unwrap_or_default();
+    waited.map(drop).with_context(|| printed + &log())
+}
+
+/// A site's machine, which routes between the hub and a network with three cameras.
+struct Shop {
+    number: u8,
+    machine: Machine,
+    _cameras: [Process; 2],
+    _lan: Network,
+}
+
+impl Shop {
+    fn build(dir: &Path, number: u8, hub: &Machine) -> anyhow::Result<Self> {
+        let machine = machine(dir, &format!("shop-{number}"), "holdfast-site")?;
+        let log = dir.join(format!("cameras-{number}.log"));
+        let (own, lan) = (machine.network()?, Network::new(&log)?);
+        let (wan, cameras) = (format!("10.6.{number}"), format!("10.7.{number}"));
+        hub.network()?.connect(&format!("{wan}.1"), &own, &format!("{wan}.2"))?;
+        own.connect(&format!("{cameras}.1"), &lan, &format!("{cameras}.9"))?;
+        hub.run(&format!("ip route add {cameras}.0/24 via {wan}.2"))?;
+        machine.run(&format!("sysctl net.ipv4.ip_forward=1; echo {wan}.1 hub.example.com >> /etc/hosts"))?;
+
+        let serve = |port, plans: &[CameraPlan]| {
+            let command = programs::cameras(&format!("{cameras}.9"), port, &log.with_extension(""), plans)?;
+            let mut server = Process::start("cameras", &lan.inside(command), None, &log)?;
+            server.await_line("ready", PATIENCE)?;
+            anyhow::Ok(server)
+        };
+        let onvif = [("till", "usual"), ("door", "different")].map(|(id, password)| {
+            CameraPlan::new(
+                id,
+                format!("{},onvif=wsse,discovery=1,user=admin,password={password}", camera(id).spec),
+            )
+        });
+        let servers = [serve(8554, &onvif)?, serve(554, &[camera("main")])?];
+        Ok(Self { number, machine, _cameras: servers, _lan: lan })
+    }
+
+    /// Commands of the page, with this shop's name and network.
+    fn adapt(&self, commands: &str) -> String {
+        commands
+            .replace("shop-1", &format!("shop-{}", self.number))
+            .replace("10.7.1.", &format!("10.7.{}.", self.number))
+    }
+
+    fn await_replicated_and_protected(&self, hub: &Machine) -> anyhow::Result<()> {
+        for camera in CAMERAS.map(|camera| format!("shop-{}/{camera}", self.number)) {
+            for machine in [&self.machine, hub] {
+                let coverage = format!("holdfast coverage {camera} --from -10m --json");
+                eventually(machine, &coverage, |coverage| coverage["recorded_s"].as_f64() > Some(3.0))?;
+            }
+            eventually(hub, &self.adapt("holdfast why shop-1 --json"), |why| {
+                why["protection"][&camera] == "Protected"
+            })?;
+        }
+        Ok(())
+    }
+}
