@@ -49,13 +49,15 @@ impl Strips {
 
 /// The worst state of each time.
 pub(crate) fn worst(spans: Vec<BarSpan>) -> Vec<BarSpan> {
-    let mut edges: Vec<UnixMicros> = spans.iter().flat_map(|span| [span.from_us, span.to_us]).collect();
+    let edges = spans.iter().flat_map(|span| [(span.from_us, span.state, 1), (span.to_us, span.state, -1)]);
+    let mut edges: Vec<(UnixMicros, BarState, i64)> = edges.collect();
     edges.sort_unstable();
-    edges.dedup();
+    let mut open: BTreeMap<BarState, i64> = BTreeMap::new();
     let mut result: Vec<BarSpan> = Vec::new();
-    for (from_us, to_us) in edges.iter().zip(edges.iter().skip(1)).map(|(from, to)| (*from, *to)) {
-        let covering = spans.iter().filter(|span| span.from_us <= from_us && span.to_us >= to_us);
-        let Some(state) = covering.map(|span| span.state).max() else { continue };
+    for (&(from_us, changed, change), &(to_us, ..)) in edges.iter().zip(edges.iter().skip(1)) {
+        *open.entry(changed).or_default() += change;
+        let worst = open.iter().rfind(|(_, count)| **count > 0);
+        let Some((&state, _)) = worst.filter(|_| from_us < to_us) else { continue };
         match result.last_mut() {
             Some(last) if last.state == state && last.to_us == from_us => last.to_us = to_us,
             _ => result.push(BarSpan { from_us, to_us, state }),
@@ -64,7 +66,8 @@ pub(crate) fn worst(spans: Vec<BarSpan>) -> Vec<BarSpan> {
     result
 }
 
-/// Joins spans that a picture can't tell apart. What is between them takes the worse state.
+/// Joins spans that a picture can't tell apart. What is between them takes the worse state. A span that is long enough
+/// to be seen keeps its state.
 pub(crate) fn join(spans: Vec<BarSpan>, resolution: Duration) -> Vec<BarSpan> {
     let mut joined: Vec<BarSpan> = Vec::new();
     for span in spans {
@@ -72,7 +75,7 @@ pub(crate) fn join(spans: Vec<BarSpan>, resolution: Duration) -> Vec<BarSpan> {
         match joined.last_mut() {
             Some(last)
                 if span.from_us.since(last.to_us) < resolution
-                    && (last.state == span.state || is_short(last) || is_short(&span)) =>
+                    && (last.state == span.state || (is_short(last) && is_short(&span))) =>
             {
                 (last.to_us, last.state) = (span.to_us, last.state.max(span.state));
             }
@@ -100,6 +103,12 @@ mod tests {
         let expected =
             [span(0, 4, BarState::Standby), span(4, 6, BarState::Missing), span(6, 12, BarState::Standby)];
         assert_eq!(worst(spans), expected);
+    }
+
+    #[test]
+    fn a_short_gap_does_not_turn_hours_on_standby_into_missing_footage() {
+        let failover = vec![span(0, 2, BarState::Missing), span(2, 7200, BarState::Standby)];
+        assert_eq!(join(failover.clone(), Duration::from_secs(60)), failover);
     }
 
     #[test]

@@ -102,9 +102,12 @@ pub(crate) fn camera_states(
     let info = shared.served.cameras.stream_info(site, stream);
     let present = shared.present(site, stream, info.as_ref(), now);
     let stretches = stretches(shared, runs, &key, range, &present)?;
+    let tails = shared.served.tails.tails(site, stream);
     let ledgers = shared.served.archive.map_ledgers(|ledger, record| {
         let is_its = record.site == site.as_str() && ledger.stream == *stream && record.next > 0;
-        let (start, end) = (record.opened().max(range.0), UnixMicros(record.last_us).min(range.1));
+        let unfinished = tails.iter().filter(|tail| tail.ledger == *ledger).map(|tail| tail.end);
+        let last = unfinished.fold(UnixMicros(record.last_us), UnixMicros::max);
+        let (start, end) = (record.opened().max(range.0), last.min(range.1));
         (is_its && start < end).then_some((record.standby, (start, end)))
     });
     let (by_standby, by_site): (Vec<_>, Vec<_>) = ledgers.into_iter().partition(|(standby, _)| *standby);
