@@ -14,8 +14,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use tokio::sync::broadcast;
+use media::Preview;
 pub use tokio::sync::broadcast::error::RecvError;
+use tokio::sync::{broadcast, watch};
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros};
 
 /// The queue of a subscriber of one stream: about a minute.
@@ -52,11 +53,15 @@ pub struct LivePart {
     pub since: Instant,
 }
 
+/// The latest preview of a stream that is recorded in this process.
+pub type Previews = watch::Sender<Option<Arc<(LedgerId, Preview)>>>;
+
 #[derive(Debug)]
 struct Feed {
     /// The open segment of each recorder; the one updated last is at the end.
     open: Vec<Open>,
     followers: broadcast::Sender<Arc<LivePart>>,
+    previews: Previews,
 }
 
 /// The parts of a recorder's open segment. Empty if it was too large.
@@ -137,6 +142,11 @@ impl Live {
         (newest, feed.followers.subscribe())
     }
 
+    /// The channel for previews. It exists while the stream has an open segment or is followed.
+    pub fn previews(&self, site: &SiteId, stream: &StreamId) -> Option<Previews> {
+        self.feeds().of.get(&(site.clone(), stream.clone())).map(|feed| feed.previews.clone())
+    }
+
     /// Subscribes to all streams.
     pub fn tap(&self) -> (Vec<Arc<LivePart>>, broadcast::Receiver<Arc<LivePart>>) {
         let feeds = self.feeds();
@@ -200,7 +210,11 @@ impl Feed {
     }
 
     fn new() -> Self {
-        Self { open: Vec::new(), followers: broadcast::channel(FOLLOWER_PARTS).0 }
+        Self {
+            open: Vec::new(),
+            followers: broadcast::channel(FOLLOWER_PARTS).0,
+            previews: Previews::new(None),
+        }
     }
 
     fn parts(&self) -> impl Iterator<Item = Arc<LivePart>> {

@@ -14,6 +14,7 @@ mod index;
 pub mod nal;
 pub mod proof;
 pub mod read;
+pub mod remux;
 mod sample;
 mod segmenter;
 mod timeline;
@@ -23,7 +24,7 @@ pub use frame::{
 };
 pub use sample::{Sample, samples_hash};
 pub use segmenter::{
-    FRAGMENT_BYTES_MAX, FRAGMENTS_MAX, FRAME_BYTES_MAX, Output, Part, Segmenter, SegmenterConfig,
+    FRAGMENT_BYTES_MAX, FRAGMENTS_MAX, FRAME_BYTES_MAX, Output, Part, Preview, Segmenter, SegmenterConfig,
 };
 
 /// Ticks per second of every video track, and of the ledger's media timeline.

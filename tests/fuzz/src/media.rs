@@ -19,7 +19,11 @@ pub(crate) fn segments(input: &[u8]) -> bool {
     }
     let Ok(rebuilt) = rebuild(SegmentNumber(1), &file) else { return false };
     if let Ok(frames) = segment_frames(&rebuilt.segment, &file) {
+        let audio = Header::parse(&file).ok().and_then(|header| header.audio);
+        let _ = media::remux::media_segment(&frames.fragments, audio.as_ref(), 0);
+        let mut muxer = media::remux::LiveMuxer::default();
         for fragment in &frames.fragments {
+            let _ = muxer.piece(&fragment.video);
             let _ = media::read::frames_hash(frames.codec, fragment);
         }
     }

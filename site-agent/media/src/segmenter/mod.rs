@@ -68,6 +68,18 @@ pub struct Part {
     pub key: bool,
 }
 
+/// The video of a fragment so far, for viewers who don't want to wait for its end.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Preview {
+    pub segment: SegmentNumber,
+    /// The number that the fragment has as a [`Part`].
+    pub part: u32,
+    /// When its first frame arrived.
+    pub start: UnixMicros,
+    /// From the fragment's first frame on, so a later preview replaces an earlier one.
+    pub video: Vec<Sample>,
+}
+
 /// Creates the segment files of one camera stream.
 pub struct Segmenter {
     identity: Identity,
@@ -233,6 +245,11 @@ impl Segmenter {
     /// until the next keyframe.
     pub fn cut(&mut self) -> Vec<Output> {
         self.close_segment(None)
+    }
+
+    /// The open fragment, without its last frame, whose duration isn't known yet. Frames aren't copied.
+    pub fn preview(&self) -> Option<Preview> {
+        self.open.as_ref()?.preview()
     }
 
     /// Does recording wait for a keyframe?

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use wire::proto::{FragmentBox, Ledger, Segment};
 use wire::{SegmentNumber, UnixMicros};
 
-use super::Part;
+use super::{Part, Preview};
 use crate::fragment;
 use crate::frame::{Arrival, AudioTrack, VideoCodec, VideoFrame, VideoTrack};
 use crate::header::{codecs, segment_header};
@@ -67,6 +67,14 @@ impl OpenSegment {
     /// The number of closed fragments.
     pub(super) fn fragments(&self) -> usize {
         self.index.fragments()
+    }
+
+    pub(super) fn preview(&self) -> Option<Preview> {
+        let fragment = self.fragment.as_ref()?;
+        let (mut video, _) = fragment.decode_times(None, self.last_duration);
+        video.pop();
+        let (part, start) = (u32::try_from(self.fragments() + 1).ok()?, fragment.began()?.1.wall);
+        (!video.is_empty()).then_some(Preview { segment: self.number, part, start, video })
     }
 
     /// Closes a fragment and returns it with the decode time of its end. `next` is the media time and

@@ -5,6 +5,7 @@
 //! times; `clock` handles adjustments of the clock.
 
 mod clock;
+mod preview;
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -19,6 +20,7 @@ use wire::proto::entry::Kind;
 use wire::proto::{GapCause, RecordingState};
 use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros, proto};
 
+use self::preview::Previewer;
 use super::state_log::{Line, State, StateLog, WINDOW};
 use super::status::{StreamStatus, lock};
 use crate::camera::{CameraEvent, arrival_now};
@@ -141,6 +143,7 @@ pub(super) struct Recorder {
     /// The disk error that was logged since the last successful write, so that a full disk doesn't fill the log.
     logged_error: Option<String>,
     states: StateLog,
+    previewer: Previewer,
 }
 
 impl Recorder {
@@ -161,6 +164,7 @@ impl Recorder {
             next_segment: state.number,
             disk_error: (GapCause::DiskFailed, "the segment could not be written".to_owned()),
             logged_error: None,
+            previewer: Previewer::default(),
             states: StateLog::new(wire::clock::now()),
         }
     }
@@ -232,8 +236,10 @@ impl Recorder {
                 if frame.key {
                     self.segmenter.set_clock_offset(wire::clock::clock_offset_us());
                 }
+                let arrival = frame.arrival;
                 let outputs = self.segmenter.video(frame);
                 self.handle_outputs(outputs, false);
+                self.previewer.handle_frame(&self.context, &self.segmenter, arrival);
             }
             CameraEvent::Audio(frame) => {
                 let outputs = self.segmenter.audio(frame);
