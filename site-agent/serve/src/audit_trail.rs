@@ -67,6 +67,7 @@ pub(crate) async fn record(
     mut request: Request,
     next: Next,
 ) -> Response {
+    request.extensions_mut().insert(auditor.clone());
     let Some(log) = &auditor.log else { return next.run(request).await };
     let route = request.extract_parts::<(MatchedPath, RawPathParams)>().await;
     let Ok((path, parameters)) = route else { return next.run(request).await };
@@ -112,6 +113,20 @@ fn outcome(status: StatusCode) -> Outcome {
 }
 
 impl Auditor {
+    /// Records that a camera is watched over a WebSocket, or that this was refused. A view that lasts is recorded again every
+    /// [`SAME_VIEW`].
+    pub(crate) async fn record_live(&self, mut record: Record) {
+        let Some(log) = &self.log else { return };
+        // A refusal must not hide a view that follows it.
+        if self
+            .is_new(&Record { action: format!("{} {:?}", record.action, record.outcome), ..record.clone() })
+        {
+            let now = wire::clock::wall();
+            record.footage_us = (record.outcome == Outcome::Done).then_some((now, now));
+            log.append(record).await;
+        }
+    }
+
     /// Whether this isn't part of a view that is recorded already.
     fn is_new(&self, record: &Record) -> bool {
         let view = (record.who.clone(), record.action.clone(), record.site.clone(), record.camera.clone());
@@ -121,6 +136,17 @@ impl Auditor {
             && now.since(seen.at) < SAME_VIEW
             && seen.footage.0 <= footage.0
             && (footage.1 <= seen.footage.1 || footage.0 == seen.footage.0)
+        {
+            return false;
+        }
+        // The record of a playlist stands for the segments within its range.
+        if record.action == "getSegment"
+            && record.footage_us.is_some()
+            && let Some(seen) =
+                views.get(&(view.0.clone(), "play".to_owned(), view.2.clone(), view.3.clone()))
+            && now.since(seen.at) < SAME_VIEW
+            && seen.footage.0 <= footage.0
+            && footage.1 <= seen.footage.1
         {
             return false;
         }
@@ -153,5 +179,16 @@ mod tests {
         assert!(!view("till-1", 100, 200) && !view("till-1", 100, 300) && !view("till-1", 150, 160));
         assert!(view("till-2", 100, 200));
         assert!(view("till-1", 50, 200), "earlier footage");
+    }
+
+    #[test]
+    fn only_segments_outside_the_playlist_are_recorded() {
+        let auditor = Auditor { log: None, operations: BTreeMap::new(), views: Mutex::default() };
+        let is_new = |action: &str, from: i64, to: i64| {
+            let footage_us = Some((UnixMicros(from), UnixMicros(to)));
+            auditor.is_new(&Record { action: action.to_owned(), footage_us, ..Record::default() })
+        };
+        assert!(is_new("play", 100, 200) && !is_new("getSegment", 110, 120));
+        assert!(is_new("getSegment", 195, 205) && is_new("export", 110, 120));
     }
 }

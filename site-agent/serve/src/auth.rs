@@ -44,6 +44,19 @@ impl Authenticator for Token {
     }
 }
 
+/// Lets a long-lived connection notice that its session has ended or its rights have changed.
+#[derive(Clone)]
+pub(crate) struct Identity {
+    authenticator: Arc<dyn Authenticator>,
+    credentials: Option<Credentials>,
+}
+
+impl Identity {
+    pub(crate) fn caller(&self) -> Option<Caller> {
+        self.authenticator.caller(self.credentials.as_ref()?)
+    }
+}
+
 /// Lets a request pass if its sender may do what it asks for. Handlers find him as an `Extension<Caller>`.
 pub(super) async fn require(
     State(authenticator): State<Arc<dyn Authenticator>>,
@@ -58,6 +71,7 @@ pub(super) async fn require(
     let mut response = match permit(&caller, credentials.as_ref(), &mut request).await {
         Ok(()) => {
             request.extensions_mut().insert(caller);
+            request.extensions_mut().insert(Identity { authenticator, credentials });
             next.run(request).await
         }
         Err(refusal) => refusal.into_response(),
@@ -150,10 +164,19 @@ pub fn cookie(headers: &HeaderMap, names: &[&str]) -> Option<String> {
 fn is_same_origin(request: &Request) -> bool {
     let fetched = request.headers().get("sec-fetch-site").map(|value| value.as_bytes());
     match *request.method() {
+        _ if request.headers().contains_key(header::SEC_WEBSOCKET_KEY) => origin_is_host(request.headers()),
         // `none`: typed into the address bar, or opened by a player.
         Method::GET | Method::HEAD => !matches!(fetched, Some(b"cross-site" | b"same-site")),
         _ => fetched == Some(b"same-origin"),
     }
+}
+
+/// Any page can open a WebSocket and read from it, and not all browsers send `Sec-Fetch-Site` then. A page can set none of
+/// these headers.
+fn origin_is_host(headers: &HeaderMap) -> bool {
+    let text = |name: &str| headers.get(name)?.to_str().ok();
+    let Some((_, origin)) = text("origin").and_then(|origin| origin.split_once("://")) else { return false };
+    ["host", "x-forwarded-host"].into_iter().filter_map(text).any(|host| host.eq_ignore_ascii_case(origin))
 }
 
 #[cfg(test)]
@@ -177,6 +200,18 @@ mod tests {
         let header = ("authorization", "bearer  xyz");
         assert_eq!(get(&[cookie, header]), Some(Credentials::Token("xyz".to_owned())));
         assert_eq!(query_token(Some("from=1&token=a%2Bb")), Some("a+b".to_owned()));
+    }
+
+    #[test]
+    fn a_websocket_must_come_from_our_own_origin() {
+        let passes = |origin: &str| {
+            let headers = [("sec-websocket-key", "x"), ("host", "hub.example:8443"), ("origin", origin)];
+            is_same_origin(&request(Method::GET, &headers))
+        };
+        assert!(passes("https://hub.example:8443"));
+        for origin in ["https://hub.example", "https://other.example:8443", "null", ""] {
+            assert!(!passes(origin), "{origin}");
+        }
     }
 
     #[test]

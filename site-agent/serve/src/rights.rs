@@ -25,6 +25,7 @@ pub(crate) fn needed(method: &str, path: &str) -> (Right, Reach) {
         }
         ("GET", "/exports" | "/exports/{id}" | "/exports/{id}/files/{name}")
         | ("DELETE", "/exports/{id}") => (Right::Export, Reach::Somewhere),
+        ("GET", "/live") => (Right::View, Reach::Somewhere),
         ("DELETE", "/session") | ("PUT", "/session/password") => (Right::View, Reach::Somewhere),
         ("GET", "/metrics" | "/status" | "/scrub" | "/disks" | "/control" | "/plan") => {
             (Right::View, Reach::Everywhere)

@@ -26,7 +26,7 @@ use crate::export_jobs::Exports;
 use crate::token::Token;
 use crate::{
     audit_query, audit_trail, auth, bars, cameras, changes, client, coverage, disks, error, events, export,
-    exports, gaps, hls, live, segments, sites, still, strips,
+    exports, gaps, hls, live, sites, still, strips,
 };
 
 /// Maximum number of concurrent queries; others wait.
@@ -76,15 +76,13 @@ pub fn operations() -> OpenApiRouter<Arc<Shared>> {
         .routes(routes!(changes::follow_changes))
         .routes(routes!(still::get_still))
         .routes(routes!(events::list_events))
-        .routes(routes!(hls::play))
         .routes(routes!(export::export))
         .routes(routes!(exports::create_export))
         .routes(routes!(exports::list_exports))
         .routes(routes!(exports::get_export, exports::delete_export))
         .routes(routes!(exports::download_export))
-        .routes(routes!(live::watch_live))
-        .routes(routes!(segments::get_segment_header))
-        .routes(routes!(segments::get_segment))
+        .merge(hls::operations())
+        .merge(live::operations())
 }
 
 pub fn router(served: Served, extras: Extras) -> Router {

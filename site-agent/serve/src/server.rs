@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::Context;
 use axum::Router;
 use axum_server::Handle;
+use axum_server::accept::NoDelayAcceptor;
 use axum_server::tls_rustls::{RustlsAcceptor, RustlsConfig};
 use rustls::ServerConfig;
 use rustls_pki_types::pem::PemObject;
@@ -100,7 +101,8 @@ pub async fn serve(
 ) -> anyhow::Result<()> {
     let handle = Handle::new();
     let server = axum_server::from_tcp(listener.into_std()?)?.handle(handle.clone());
-    let server = server.first_request_timeout(FIRST_REQUEST);
+    // Live video is written in small pieces, which must not wait for each other.
+    let server = server.first_request_timeout(FIRST_REQUEST).acceptor(NoDelayAcceptor::new());
     let service = router.into_make_service_with_connect_info::<SocketAddr>();
     let shutdown = async {
         cancel.cancelled().await;
@@ -113,7 +115,7 @@ pub async fn serve(
             () = shutdown => Ok(()),
         };
     };
-    let server = server.acceptor(RustlsAcceptor::new(tls.config.clone()));
+    let server = server.acceptor(RustlsAcceptor::new(tls.config.clone()).acceptor(NoDelayAcceptor::new()));
     tokio::select! {
         served = server.serve(service) => served.context("serve HTTPS"),
         () = shutdown => Ok(()),

@@ -25,12 +25,13 @@ fn the_hub_serves_what_is_recorded() {
         ensure!(metrics.1.contains("holdfast_site_connected{site=\"shop-1\"} 1"), "{}", metrics.1);
         let accounts = settle(scene)?;
         accounts.iter().try_for_each(CameraAccount::without_gap)?;
-        let touched = |from: i64, to: i64| from < ended.0 && to > began.0;
-        let segments = accounts[0].segments.iter().filter(|(_, one)| touched(one.start_us, one.end_us));
-        let recorded: u64 = segments
-            .flat_map(|(_, one)| &one.fragments)
-            .map(|fragment| u64::from(fragment.video_frames))
-            .sum();
+        // From the last keyframe before the range to the fragment in which it ends.
+        let mut fragments: Vec<_> = accounts[0].segments.iter().flat_map(|(_, one)| &one.fragments).collect();
+        fragments.retain(|fragment| fragment.start_us < ended.0);
+        fragments.sort_by_key(|fragment| fragment.start_us);
+        let first = fragments.iter().rposition(|fragment| fragment.key && fragment.start_us <= began.0);
+        let recorded: u64 =
+            fragments[first.unwrap_or(0)..].iter().map(|fragment| u64::from(fragment.video_frames)).sum();
         ensure!(
             frames == recorded,
             "{recorded} frames are in the playlist's segments, {frames} were decoded"

@@ -11,7 +11,7 @@ use crate::clip::{count_frames, h264};
 use crate::scene::{Scene, Server, at, ledger, segmenter, site};
 
 /// The parts of 12 s of video: three segments, each with a header and four fragments.
-fn parts(origin: u8, start: UnixMicros) -> Vec<Part> {
+pub(crate) fn parts(origin: u8, start: UnixMicros) -> Vec<Part> {
     let mut segmenter = segmenter(origin);
     let mut outputs = h264().send(&mut segmenter, start);
     outputs.extend(segmenter.cut());
@@ -22,7 +22,7 @@ fn parts(origin: u8, start: UnixMicros) -> Vec<Part> {
     outputs.into_iter().filter_map(part).collect()
 }
 
-fn publish(scene: &Scene, origin: u8, part: &Part) {
+pub(crate) fn publish(scene: &Scene, origin: u8, part: &Part) {
     scene.live.publish(LivePart {
         site: site(),
         ledger: ledger(origin),

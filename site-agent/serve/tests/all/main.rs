@@ -6,6 +6,7 @@ mod clip;
 mod export;
 mod forgery;
 mod gaps;
+mod hls;
 mod live;
 mod scene;
 mod timeline;

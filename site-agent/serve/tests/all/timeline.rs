@@ -101,10 +101,13 @@ async fn the_playlist_plays() {
         let url = server.url(&path);
         tokio::task::spawn_blocking(move || what(&url))
     };
-    assert_eq!(counted(path, count_packets).await.unwrap(), 4 * 300, "run A twice, B and C");
-    // ffmpeg knows no discontinuities: where another run begins to count anew it drops pictures.
-    let one_run = range("hls.m3u8", 0, 28);
-    assert_eq!(counted(one_run, count_frames).await.unwrap(), 2 * 300, "run A twice");
+    // Run A twice, B from its last keyframe before A's end, and C.
+    assert_eq!(counted(path.clone(), count_packets).await.unwrap(), 4 * 300 - 50);
+    assert_eq!(
+        counted(path, count_frames).await.unwrap(),
+        4 * 300 - 50,
+        "frames were dropped at a discontinuity"
+    );
     let now = wire::clock::wall().0 / 1_000_000;
     let growing = range("hls.m3u8", now - BEGIN_S - 60, now - BEGIN_S + 3600);
     let growing = server.get(&growing).await.text();

@@ -18,9 +18,10 @@ use bytes::Bytes;
 use serde::Deserialize;
 use tokio::sync::broadcast::Receiver;
 use tokio::time::Instant;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId};
 
+use super::messages::Recorder;
 use crate::app::{App, Shared, blocking};
 use crate::audit_trail::AuditNote;
 use crate::error::{ApiError, ErrorKind};
@@ -35,13 +36,6 @@ pub(crate) struct LiveQuery {
     /// Whose picture, while both record: by default the one that came last.
     #[param(inline)]
     recorder: Option<Recorder>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Recorder {
-    Site,
-    Standby,
 }
 
 /// Watch a camera live: an endless MP4

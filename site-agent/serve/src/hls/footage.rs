@@ -1,0 +1,94 @@
+//! Collects the fragments of a range, from committed and from unfinished segments.
+
+use std::time::Duration;
+
+use archive::coverage::{Span, SpanKind, StoredAs};
+use media::proof::{MIN_DURATION, fragment_times};
+use media::read::fragment_info;
+use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
+
+use super::playlist::{File, Fragment, Recording};
+use crate::app::Shared;
+
+/// An unfinished segment without a new fragment for this long is listed to its end: its recorder may have died.
+const ABANDONED_AFTER: Duration = Duration::from_secs(5);
+
+/// The hash of a file's header, and its fragments.
+type Contents = ([u8; 32], Vec<Fragment>);
+
+pub(super) fn recordings(
+    shared: &Shared,
+    (site, stream): (&SiteId, &StreamId),
+    range: (UnixMicros, UnixMicros),
+) -> archive::Result<Vec<Recording>> {
+    let archive = &shared.served.archive;
+    let standbys = archive
+        .map_ledgers(|ledger, record| (record.standby && ledger.stream == *stream).then_some(ledger.origin));
+    let mut recordings = Vec::new();
+    for span in shared.timeline(site, stream, range)?.spans {
+        let SpanKind::Recorded { ledger, segment: number, place, .. } = &span.what else { continue };
+        let open =
+            if *place == StoredAs::Tail { unfinished(shared, site, (ledger, *number), &span) } else { None };
+        let is_open = open.is_some();
+        // An unfinished segment may have been committed in the meantime.
+        let contents =
+            if is_open { open } else { held(shared, ledger, *number)?.as_ref().and_then(committed) };
+        let Some((header_hash, fragments)) = contents else { continue };
+        let is_open = is_open && wire::clock::wall().since(span.end) < ABANDONED_AFTER;
+        let by_standby = standbys.contains(&ledger.origin);
+        let file = File { origin: ledger.origin, number: *number, header_hash, by_standby };
+        recordings.push(Recording { file, fragments, shown: (span.start, span.end), is_open });
+    }
+    Ok(recordings)
+}
+
+/// The entry of a segment whose file is here.
+pub(super) fn held(
+    shared: &Shared,
+    ledger: &LedgerId,
+    number: SegmentNumber,
+) -> archive::Result<Option<proto::Segment>> {
+    let archive = &shared.served.archive;
+    let Some(seq) = archive.seq_of(ledger, number)?.filter(|seq| archive.holds(ledger, *seq)) else {
+        return Ok(None);
+    };
+    Ok(archive.entry(ledger, seq)?.and_then(|entry| entry.segment().cloned()))
+}
+
+fn committed(segment: &proto::Segment) -> Option<Contents> {
+    let mut next_90k = segment.decode_time_90k;
+    let fragments = segment.fragments.iter().zip(fragment_times(segment)).map(|(fragment, (start, end))| {
+        let proto::Fragment { duration_90k, bytes, key, frames_lost, .. } = *fragment;
+        let decode_time_90k = next_90k;
+        next_90k = next_90k.saturating_add(duration_90k.into());
+        Fragment { start, end, decode_time_90k, duration_90k, bytes: bytes.into(), key, frames_lost }
+    });
+    Some((segment.header_hash.as_ref().try_into().ok()?, fragments.collect()))
+}
+
+fn unfinished(
+    shared: &Shared,
+    site: &SiteId,
+    (ledger, number): (&LedgerId, SegmentNumber),
+    span: &Span,
+) -> Option<Contents> {
+    let tails = &shared.served.tails;
+    let mut runs = tails.tails(site, &ledger.stream).into_iter();
+    let run = runs.find(|run| run.ledger == *ledger && run.segment == number && span.start <= run.end)?;
+    let fragments = run.fragments.iter().map(|fragment| {
+        let data = tails.read(ledger, number, fragment.part)?;
+        let proto::FragmentBox { decode_time_90k, duration_90k, key, frames_lost, end_us, .. } =
+            fragment_info(&data).ok()?;
+        let (start, end) = (fragment.start, UnixMicros(end_us).max(fragment.start + MIN_DURATION));
+        Some(Fragment {
+            start,
+            end,
+            decode_time_90k,
+            duration_90k,
+            bytes: data.len() as u64,
+            key,
+            frames_lost,
+        })
+    });
+    Some((blake3::hash(&tails.read(ledger, number, 0)?).into(), fragments.collect::<Option<_>>()?))
+}

@@ -1,0 +1,91 @@
+//! Recorded footage as HLS (RFC 8216). `docs/design/video.md` gives the reasons.
+
+mod byte_range;
+mod footage;
+mod growing;
+mod playlist;
+mod render;
+mod segments;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Extension;
+use axum::extract::{Path, Query, RawQuery, State};
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use utoipa::IntoParams;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use crate::app::{App, Shared, blocking};
+use crate::audit_trail::AuditNote;
+use crate::auth::query_token;
+use crate::error::{ApiError, ErrorKind};
+use crate::params::{Flag, Range, StreamQuery, target};
+use growing::Growing;
+use playlist::Playlist;
+
+const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
+
+pub(crate) fn operations() -> OpenApiRouter<Arc<Shared>> {
+    OpenApiRouter::default()
+        .routes(routes!(play))
+        .route_layer(Extension(Arc::new(Growing::default())))
+        .routes(routes!(segments::get_segment_header))
+        .routes(routes!(segments::get_segment))
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct SoundQuery {
+    /// Leave out the sound. G.711 is always left out, since browsers can't play it; exports contain it.
+    #[serde(default)]
+    #[param(value_type = Option<bool>)]
+    mute: Flag,
+}
+
+/// Play recorded footage: an HLS playlist
+///
+/// If `to` is in the future, the playlist keeps growing at its end. Footage that arrives late isn't inserted.
+#[utoipa::path(
+    get,
+    path = "/sites/{site}/cameras/{camera}/hls.m3u8",
+    tag = "footage",
+    params(StreamQuery, Range, SoundQuery),
+    responses((status = 200, body = String, content_type = "application/vnd.apple.mpegurl")),
+)]
+async fn play(
+    State(shared): App,
+    Extension(growing): Extension<Arc<Growing>>,
+    Path((site, camera)): Path<(String, String)>,
+    Query(stream): Query<StreamQuery>,
+    Query(range): Query<Range>,
+    Query(sound): Query<SoundQuery>,
+    RawQuery(query): RawQuery,
+) -> Result<Response, ApiError> {
+    let now = wire::clock::wall();
+    let range = range.check(now, RANGE_MAX)?;
+    let query = url::form_urlencoded::Serializer::new(String::new())
+        .append_pair("stream", stream.name())
+        .extend_pairs(sound.mute.0.then_some(("mute", "1")))
+        .extend_pairs(query_token(query.as_deref()).map(|token| ("token", token)))
+        .finish();
+    let text = blocking(&shared, move |shared| {
+        let (site, stream) = target(shared, &site, &camera, &stream)?;
+        if let Some(text) = growing.render(shared, (site.clone(), stream.clone(), range), &query, now)? {
+            return Ok(text);
+        }
+        let playlist = Playlist::finished(&footage::recordings(shared, (&site, &stream), range)?);
+        if playlist.segments.is_empty() {
+            let detail = format!("nothing of {site}/{stream} is recorded in this range");
+            return Err(ApiError::new(ErrorKind::NothingRecorded, detail));
+        }
+        Ok(render::render(&playlist, &query))
+    })
+    .await?;
+    let headers =
+        [(header::CONTENT_TYPE, "application/vnd.apple.mpegurl"), (header::CACHE_CONTROL, "no-cache")];
+    Ok((headers, Extension(AuditNote::of_footage(range.0, range.1)), text).into_response())
+}

@@ -1,0 +1,244 @@
+//! Divides recordings into HLS segments of whole keyframe intervals. A playlist only ever changes at its end. Pure.
+
+use wire::{OriginId, SegmentNumber, UnixMicros};
+
+pub(super) const SECOND_90K: i64 = media::VIDEO_TIMESCALE as i64;
+/// The target duration, unless keyframes are further apart.
+const TARGET_S: i64 = 4;
+/// Longer keyframe intervals are divided.
+const TARGET_S_MAX: i64 = 20;
+/// A segment is repackaged in memory.
+pub(super) const SEGMENT_BYTES_MAX: u64 = 64 << 20;
+/// Smaller differences in media time are no discontinuity (10 ms).
+const SEAM_90K: u64 = 900;
+
+/// A file of the archive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct File {
+    pub(super) origin: OriginId,
+    pub(super) number: SegmentNumber,
+    pub(super) header_hash: [u8; 32],
+    pub(super) by_standby: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Fragment {
+    pub(super) start: UnixMicros,
+    pub(super) end: UnixMicros,
+    pub(super) decode_time_90k: i64,
+    pub(super) duration_90k: u32,
+    pub(super) bytes: u64,
+    pub(super) key: bool,
+    pub(super) frames_lost: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Recording {
+    pub(super) file: File,
+    /// Consecutive.
+    pub(super) fragments: Vec<Fragment>,
+    /// The part for which the timeline uses this file.
+    pub(super) shown: (UnixMicros, UnixMicros),
+    /// More fragments may follow.
+    pub(super) is_open: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Segment {
+    pub(super) file: File,
+    pub(super) start: UnixMicros,
+    pub(super) fragments: usize,
+    pub(super) duration_90k: i64,
+    pub(super) is_discontinuous: bool,
+    pub(super) frames_lost: Vec<(UnixMicros, UnixMicros)>,
+    last: Fragment,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Playlist {
+    pub(super) target_s: i64,
+    pub(super) is_event: bool,
+    pub(super) has_ended: bool,
+    pub(super) segments: Vec<Segment>,
+}
+
+impl Playlist {
+    pub(super) fn finished(recordings: &[Recording]) -> Self {
+        let mut playlist = Self { is_event: false, ..Self::growing(recordings) };
+        playlist.extend(recordings, true);
+        playlist
+    }
+
+    /// An empty playlist whose target duration suits recordings like these.
+    pub(super) fn growing(examples: &[Recording]) -> Self {
+        let all = examples.iter().flat_map(|recording| intervals(&recording.fragments));
+        let longest = all.map(|interval| rounded_s(duration_90k(interval))).max().unwrap_or(0);
+        let target_s = longest.clamp(TARGET_S, TARGET_S_MAX);
+        Self { target_s, is_event: true, has_ended: false, segments: Vec::new() }
+    }
+
+    /// The end of the listed footage.
+    pub(super) fn end(&self) -> Option<UnixMicros> {
+        self.segments.last().map(|segment| segment.last.end)
+    }
+
+    /// Appends the complete segments after [`Self::end`]. If `is_final`, also the rest.
+    pub(super) fn extend(&mut self, recordings: &[Recording], is_final: bool) {
+        for (index, recording) in recordings.iter().enumerate() {
+            let may_grow = recording.is_open && !is_final && index + 1 == recordings.len();
+            let mut rest = self.unlisted(recording);
+            while let Some((fragments, later)) = rest.split_at_checked(self.next_length(rest)) {
+                if later.is_empty() && may_grow {
+                    break;
+                }
+                self.push(recording.file, fragments);
+                rest = later;
+            }
+        }
+        self.has_ended = is_final;
+    }
+
+    /// The fragments to append. They begin with a keyframe, unless they continue the last segment.
+    fn unlisted<'a>(&self, recording: &'a Recording) -> &'a [Fragment] {
+        let from = recording.shown.0.max(self.end().unwrap_or(UnixMicros::MIN));
+        let shown = recording.fragments.iter().rposition(|fragment| fragment.start < recording.shown.1);
+        let all = &recording.fragments[..shown.map_or(0, |last| last + 1)];
+        let Some(first) = all.iter().position(|fragment| fragment.end > from) else { return &[] };
+        if self.is_continued_by(recording.file, &all[first]) {
+            return &all[first..];
+        }
+        let keyframe = all[..=first].iter().rposition(|fragment| fragment.key);
+        let keyframe = keyframe.or_else(|| all.iter().position(|fragment| fragment.key));
+        &all[keyframe.unwrap_or(all.len())..]
+    }
+
+    /// The number of fragments in the next segment, at least 1.
+    fn next_length(&self, fragments: &[Fragment]) -> usize {
+        let (mut duration, mut bytes, mut whole_intervals) = (0, 0, 0);
+        for (index, fragment) in fragments.iter().enumerate() {
+            if fragment.key {
+                whole_intervals = index;
+            }
+            duration += i64::from(fragment.duration_90k);
+            bytes += fragment.bytes;
+            let limit_s = if whole_intervals > 0 { TARGET_S } else { self.target_s };
+            if rounded_s(duration) > limit_s || bytes > SEGMENT_BYTES_MAX {
+                return if whole_intervals > 0 { whole_intervals } else { index.max(1) };
+            }
+        }
+        fragments.len().max(1)
+    }
+
+    fn is_continued_by(&self, file: File, next: &Fragment) -> bool {
+        self.segments.last().is_some_and(|before| {
+            // A fragment that exceeds the target duration is listed shorter than it is.
+            let listed = before.duration_90k.min(before.last.duration_90k.into());
+            (before.file.origin, before.file.header_hash) == (file.origin, file.header_hash)
+                && next.decode_time_90k.abs_diff(before.last.decode_time_90k.saturating_add(listed))
+                    <= SEAM_90K
+        })
+    }
+
+    fn push(&mut self, file: File, fragments: &[Fragment]) {
+        let (Some(first), Some(last)) = (fragments.first(), fragments.last()) else { return };
+        let runs = fragments.chunk_by(|one, next| one.frames_lost == next.frames_lost);
+        let damaged =
+            |run: &[Fragment]| Some((run.first().filter(|first| first.frames_lost)?.start, run.last()?.end));
+        self.segments.push(Segment {
+            file,
+            start: first.start,
+            fragments: fragments.len(),
+            // Only a single fragment can be longer, if the camera stalled after its last frame.
+            duration_90k: duration_90k(fragments).min(self.target_s * SECOND_90K + SECOND_90K / 2 - 1),
+            is_discontinuous: !self.segments.is_empty() && !self.is_continued_by(file, first),
+            frames_lost: runs.filter_map(damaged).collect(),
+            last: *last,
+        });
+    }
+}
+
+fn intervals(fragments: &[Fragment]) -> impl Iterator<Item = &[Fragment]> {
+    fragments.chunk_by(|_, next| !next.key)
+}
+
+fn duration_90k(fragments: &[Fragment]) -> i64 {
+    fragments.iter().map(|fragment| i64::from(fragment.duration_90k)).sum()
+}
+
+/// As RFC 8216 compares a duration with the target duration.
+fn rounded_s(duration_90k: i64) -> i64 {
+    (duration_90k + SECOND_90K / 2) / SECOND_90K
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// One fragment per second and character; `K` begins with a keyframe.
+    fn recording(origin: u8, start_s: i64, pattern: &str) -> Recording {
+        let fragment = |(second, kind): (i64, char)| Fragment {
+            start: UnixMicros(second * 1_000_000),
+            end: UnixMicros((second + 1) * 1_000_000),
+            decode_time_90k: second * SECOND_90K,
+            duration_90k: 90_000,
+            bytes: 1000,
+            key: kind == 'K',
+            frames_lost: false,
+        };
+        let (origin, number) = (OriginId([origin; 16]), SegmentNumber(0));
+        Recording {
+            file: File { origin, number, header_hash: [0; 32], by_standby: false },
+            fragments: (start_s..).zip(pattern.chars()).map(fragment).collect(),
+            shown: (UnixMicros::MIN, UnixMicros::MAX),
+            is_open: true,
+        }
+    }
+
+    /// `START+LENGTH` in seconds; `|` is a discontinuity.
+    fn listed(playlist: &Playlist) -> String {
+        let text = |segment: &Segment| {
+            let mark = if segment.is_discontinuous { "| " } else { "" };
+            format!("{mark}{}+{}", segment.start.0 / 1_000_000, rounded_s(segment.duration_90k))
+        };
+        playlist.segments.iter().map(text).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn segments_are_whole_keyframe_intervals() {
+        for (pattern, expected, target_s) in [
+            ("KKKKKKKKKK", "0+4 4+4 8+2", 4),
+            ("K..K..K..", "0+3 3+3 6+3", 4),
+            ("KK.........K.", "0+1 1+10 11+2", 10),
+            ("..K.", "2+2", 4),
+        ] {
+            let playlist = Playlist::finished(&[recording(1, 0, pattern)]);
+            assert_eq!((listed(&playlist).as_str(), playlist.target_s), (expected, target_s));
+        }
+    }
+
+    #[test]
+    fn a_growing_playlist_keeps_its_target_duration() {
+        let mut playlist = Playlist::growing(&[]);
+        let pattern = "KKKKK.........KK";
+        for length in 1..=pattern.len() {
+            playlist.extend(&[recording(1, 0, &pattern[..length])], length == pattern.len());
+            assert_eq!(playlist.segments.is_empty(), length < 5);
+        }
+        assert_eq!((listed(&playlist).as_str(), playlist.target_s), ("0+4 4+4 8+4 12+4", 4));
+    }
+
+    #[test]
+    fn another_recorder_continues_from_its_last_keyframe_so_that_no_frame_is_left_out() {
+        let playlist = Playlist::finished(&[recording(1, 0, "K.K"), recording(2, 0, "K.K.K.")]);
+        assert_eq!(listed(&playlist), "0+3 | 2+4");
+    }
+
+    #[test]
+    fn a_stalled_camera_is_a_discontinuity() {
+        let mut stalled = recording(1, 0, "K");
+        stalled.fragments[0].duration_90k *= 9;
+        let mut playlist = Playlist::growing(&[]);
+        playlist.extend(&[stalled, recording(1, 9, "K")], true);
+        assert_eq!(listed(&playlist), "0+4 | 9+1");
+    }
+}

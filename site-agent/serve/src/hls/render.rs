@@ -1,0 +1,46 @@
+//! The text of a playlist.
+
+use media::proof::rfc3339;
+
+use super::playlist::{Playlist, SECOND_90K};
+
+/// Sound may begin before the picture, and times in MP4 can't be negative.
+const FIRST_POSITION_90K: i64 = 10 * SECOND_90K;
+
+/// `query` is added to every address.
+pub(super) fn render(playlist: &Playlist, query: &str) -> String {
+    let (target, kind) = (playlist.target_s, if playlist.is_event { "EVENT" } else { "VOD" });
+    let mut text = format!(
+        "#EXTM3U\n#EXT-X-VERSION:7\n#EXT-X-TARGETDURATION:{target}\n#EXT-X-PLAYLIST-TYPE:{kind}\n\
+         #EXT-X-MEDIA-SEQUENCE:0\n"
+    );
+    let (mut header, mut position) = (None, FIRST_POSITION_90K);
+    for (index, segment) in playlist.segments.iter().enumerate() {
+        let file = format!("segments/{}/{}", segment.file.origin, segment.file.number);
+        let query = format!("{query}&start_us={}", segment.start.0);
+        if segment.is_discontinuous {
+            text += "#EXT-X-DISCONTINUITY\n";
+        }
+        if header.replace(segment.file.header_hash) != Some(segment.file.header_hash) {
+            text += &format!("#EXT-X-MAP:URI=\"{file}/header.mp4?{query}\"\n");
+        }
+        text += &format!("#EXT-X-PROGRAM-DATE-TIME:{}\n", rfc3339(segment.start));
+        for (start, end) in &segment.frames_lost {
+            let (at, seconds) = (rfc3339(*start), end.since(*start).as_secs_f64());
+            text += &format!(
+                "#EXT-X-DATERANGE:ID=\"frames-lost-{index}-{}\",CLASS=\"holdfast.frames-lost\",START-DATE=\"{at}\",\
+                 DURATION={seconds:.6}\n",
+                start.0
+            );
+        }
+        let seconds = segment.duration_90k as f64 / SECOND_90K as f64;
+        let title = if segment.file.by_standby { "standby" } else { "" };
+        text += &format!("#EXTINF:{seconds:.6},{title}\n");
+        text += &format!("{file}.m4s?{query}&fragments={}&position_90k={position}\n", segment.fragments);
+        position += segment.duration_90k;
+    }
+    if playlist.has_ended {
+        text += "#EXT-X-ENDLIST\n";
+    }
+    text
+}

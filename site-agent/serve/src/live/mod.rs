@@ -1,0 +1,25 @@
+//! Live video: an endless MP4 for players, and a WebSocket with many cameras for browsers (`docs/design/video.md`).
+
+mod endless;
+mod messages;
+mod outage;
+mod pieces;
+mod socket;
+mod sources;
+mod tile;
+mod transcoder;
+
+use std::sync::Arc;
+
+use axum::Extension;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use crate::app::Shared;
+
+pub(crate) fn operations() -> OpenApiRouter<Arc<Shared>> {
+    OpenApiRouter::default()
+        .routes(routes!(socket::watch_cameras))
+        .route_layer(Extension(socket::Limits::default()))
+        .routes(routes!(endless::watch_live))
+}

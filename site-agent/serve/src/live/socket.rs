@@ -1,0 +1,200 @@
+//! The WebSocket: takes requests, checks rights and writes the audit log for each camera, and sends the tiles in turn.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use access::Right;
+use audit::{Outcome, Record};
+use axum::Extension;
+use axum::extract::State;
+use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_code};
+use axum::response::Response;
+use tokio::sync::Semaphore;
+use tokio_stream::wrappers::ReceiverStream;
+use tokio_stream::{StreamExt, StreamMap};
+use wire::SiteId;
+
+use super::messages::{LiveEvent, Preferences, Request, TileId};
+use super::tile::{self, Subscription};
+use super::transcoder;
+use crate::app::{App, Shared, blocking};
+use crate::audit_trail::Auditor;
+use crate::auth::{Identity, forbidden};
+use crate::client::Client;
+use crate::error::{ApiError, ErrorKind};
+
+const CONNECTIONS_MAX: usize = 128;
+const TILES_MAX: usize = 16;
+/// Of one camera.
+const STREAMS_MAX: usize = 8;
+const REQUEST_BYTES_MAX: usize = 1024;
+/// How often session and rights are checked again.
+const CHECKS: Duration = Duration::from_secs(3);
+/// A client that takes no message for this long is disconnected.
+const SEND_TIMEOUT: Duration = Duration::from_secs(30);
+const SESSION_ENDED: &str = "the session has ended: sign in again";
+
+#[derive(Clone)]
+pub(super) struct Limits {
+    connections: Arc<Semaphore>,
+    transcoders: Arc<Semaphore>,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self {
+            connections: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
+            transcoders: Arc::new(transcoder::permits()),
+        }
+    }
+}
+
+/// Watch up to 16 cameras live: a WebSocket
+///
+/// Send `{"type": "watch", "tile": 1, "site": "shop-1", "camera": "till-1"}`, optionally with `recorder` (preferred while both
+/// record), `h265` (the client can decode it) and `small` (the smallest stream is enough); later `{"type": "stop", "tile": 1}`.
+/// Text messages of the server are events. Binary messages contain the tile (4 bytes), the Unix time of the video's time 0 in
+/// microseconds (8 bytes), both big-endian, and the next bytes of a fragmented MP4 without sound.
+#[utoipa::path(get, path = "/live", tag = "footage", responses((status = 101, body = LiveEvent)))]
+pub(super) async fn watch_cameras(
+    State(shared): App,
+    Extension(limits): Extension<Limits>,
+    Extension(identity): Extension<Identity>,
+    Extension(auditor): Extension<Arc<Auditor>>,
+    Extension(client): Extension<Client>,
+    upgrade: WebSocketUpgrade,
+) -> Result<Response, ApiError> {
+    let permit = limits.connections.clone().try_acquire_owned().map_err(|_| {
+        ApiError::new(
+            ErrorKind::Busy,
+            format!("{CONNECTIONS_MAX} viewers are already watching; try again later"),
+        )
+    })?;
+    let (cameras, tiles) = (BTreeMap::new(), StreamMap::new());
+    let viewer = Viewer { shared, limits, identity, auditor, client, cameras, tiles };
+    let upgrade = upgrade.max_message_size(REQUEST_BYTES_MAX).max_frame_size(REQUEST_BYTES_MAX);
+    Ok(upgrade.read_buffer_size(REQUEST_BYTES_MAX).on_upgrade(|socket| async move {
+        viewer.serve(socket).await;
+        drop(permit);
+    }))
+}
+
+struct Viewer {
+    shared: Arc<Shared>,
+    limits: Limits,
+    identity: Identity,
+    auditor: Arc<Auditor>,
+    client: Client,
+    cameras: BTreeMap<TileId, (SiteId, String)>,
+    tiles: StreamMap<TileId, ReceiverStream<Message>>,
+}
+
+impl Viewer {
+    async fn serve(mut self, mut socket: WebSocket) {
+        let mut checks = tokio::time::interval(CHECKS);
+        loop {
+            let messages = tokio::select! {
+                received = socket.recv() => match received {
+                    Some(Ok(Message::Text(text))) => Vec::from_iter(self.handle_request(&text).await),
+                    Some(Ok(_)) => continue,
+                    Some(Err(_)) | None => return,
+                },
+                Some((_, message)) = self.tiles.next() => vec![message],
+                _ = checks.tick() => self.check_rights().await,
+            };
+            for message in messages {
+                let is_last = matches!(message, Message::Close(_));
+                let sent = tokio::time::timeout(SEND_TIMEOUT, socket.send(message)).await;
+                if is_last || !matches!(sent, Ok(Ok(()))) {
+                    return;
+                }
+            }
+        }
+    }
+
+    async fn handle_request(&mut self, text: &str) -> Option<Message> {
+        match serde_json::from_str(text) {
+            Ok(Request::Watch { tile, site, camera, preferences }) => {
+                self.stop(tile);
+                self.watch(tile, (site, camera), preferences).await.err().map(|error| refusal(tile, &error))
+            }
+            Ok(Request::Stop { tile }) => {
+                self.stop(tile);
+                None
+            }
+            Err(_) => Some(close(close_code::INVALID, "invalid request; see /api/v1/openapi.json")),
+        }
+    }
+
+    async fn watch(
+        &mut self,
+        tile: TileId,
+        (site, camera): (String, String),
+        preferences: Preferences,
+    ) -> Result<(), ApiError> {
+        if self.cameras.len() >= TILES_MAX {
+            return Err(ApiError::invalid("tile", format!("one connection carries at most {TILES_MAX}")));
+        }
+        let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
+        wire::id::check_slug(&camera).map_err(|error| ApiError::invalid("camera", error))?;
+        self.admit(&site, &camera).await?;
+        let known = blocking(&self.shared, |shared| Ok(shared.known())).await?;
+        let of_camera = known.into_iter().filter(|(at, stream)| *at == site && stream.camera() == camera);
+        let streams: Vec<_> = of_camera.map(|(_, stream)| stream).take(STREAMS_MAX).collect();
+        if streams.is_empty() {
+            return Err(ApiError::new(ErrorKind::UnknownCamera, format!("{site}/{camera} is unknown")));
+        }
+        self.cameras.insert(tile, (site.clone(), camera));
+        let subscription = Subscription { tile, site, streams, preferences };
+        let messages = tile::spawn(self.shared.clone(), self.limits.transcoders.clone(), subscription);
+        self.tiles.insert(tile, ReceiverStream::new(messages));
+        Ok(())
+    }
+
+    fn stop(&mut self, tile: TileId) {
+        self.cameras.remove(&tile);
+        self.tiles.remove(&tile);
+    }
+
+    async fn check_rights(&mut self) -> Vec<Message> {
+        if self.identity.caller().is_none() {
+            return vec![close(close_code::POLICY, SESSION_ENDED)];
+        }
+        let mut messages = vec![LiveEvent::Alive.into()];
+        for (tile, (site, camera)) in self.cameras.clone() {
+            if let Err(error) = self.admit(&site, &camera).await {
+                self.stop(tile);
+                messages.push(refusal(tile, &error));
+            }
+        }
+        messages
+    }
+
+    /// Checks the viewer's present rights, and records the result.
+    async fn admit(&self, site: &SiteId, camera: &str) -> Result<(), ApiError> {
+        let caller =
+            self.identity.caller().ok_or_else(|| ApiError::new(ErrorKind::NotSignedIn, SESSION_ENDED))?;
+        let may = caller.may(Right::View, site);
+        let record = Record {
+            who: caller.name().to_owned(),
+            from: self.client.address,
+            action: "watchLive".to_owned(),
+            outcome: if may { Outcome::Done } else { Outcome::Refused },
+            site: Some(site.to_string()),
+            camera: Some(camera.to_owned()),
+            ..Record::default()
+        };
+        self.auditor.record_live(record).await;
+        may.then_some(()).ok_or_else(|| forbidden(&caller, &format!("{} site {site}", Right::View.verb())))
+    }
+}
+
+fn refusal(tile: TileId, error: &ApiError) -> Message {
+    LiveEvent::Unavailable { tile, cause: "refused".to_owned(), detail: error.to_string(), since_us: None }
+        .into()
+}
+
+fn close(code: u16, reason: &'static str) -> Message {
+    Message::Close(Some(CloseFrame { code, reason: reason.into() }))
+}

@@ -1,0 +1,173 @@
+//! Chooses which recorder and stream of a camera a viewer sees. Pure.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use media::{VideoCodec, VideoTrack};
+use wire::LedgerId;
+
+use super::messages::{LiveFallback, Preferences, Recorder};
+
+/// A source whose next fragment is this late gives way to another one.
+const LATE: Duration = Duration::from_millis(1500);
+/// Without another one, the viewer is told after this time that there is no picture.
+const LOST: Duration = Duration::from_secs(4);
+/// Limits what a site can claim about the length of its fragments.
+const FRAGMENT_MAX: Duration = Duration::from_secs(10);
+const SOURCES_MAX: usize = 32;
+
+/// One stream of the camera, from one recorder.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Source {
+    pub(super) ledger: LedgerId,
+    pub(super) recorder: Recorder,
+    pub(super) track: VideoTrack,
+}
+
+struct Candidate {
+    source: Source,
+    heard: Instant,
+    /// The longest fragment so far.
+    interval: Duration,
+}
+
+impl Candidate {
+    fn delay(&self, now: Instant) -> Duration {
+        now.saturating_duration_since(self.heard + self.interval)
+    }
+}
+
+pub(super) struct Sources {
+    preferences: Preferences,
+    candidates: BTreeMap<LedgerId, Candidate>,
+}
+
+impl Sources {
+    pub(super) fn new(preferences: Preferences) -> Self {
+        Self { preferences, candidates: BTreeMap::new() }
+    }
+
+    pub(super) fn handle_header(&mut self, source: Source, heard: Instant) {
+        let known = self.candidates.remove(&source.ledger);
+        if self.candidates.len() >= SOURCES_MAX {
+            let oldest = self.candidates.values().map(|candidate| candidate.heard).min();
+            self.candidates.retain(|_, candidate| Some(candidate.heard) != oldest);
+        }
+        let interval = known.map_or(Duration::from_secs(1), |known| known.interval);
+        self.candidates.insert(source.ledger.clone(), Candidate { source, heard, interval });
+    }
+
+    pub(super) fn handle_fragment(&mut self, ledger: &LedgerId, length: Duration, heard: Instant) {
+        if let Some(candidate) = self.candidates.get_mut(ledger) {
+            candidate.heard = heard;
+            candidate.interval = candidate.interval.max(length.min(FRAGMENT_MAX));
+        }
+    }
+
+    /// The source to show. While all are late, it remains the one that is `shown`.
+    pub(super) fn best(&self, shown: Option<&LedgerId>, now: Instant) -> Option<&Source> {
+        let wanted = self.preferences.recorder.unwrap_or(Recorder::Site);
+        let best = self.punctual(now).min_by_key(|source| {
+            let is_other = Some(&source.ledger) != shown;
+            (source.recorder != wanted, self.needs_transcoder(source), self.size_rank(source), is_other)
+        });
+        best.or_else(|| Some(&self.candidates.get(shown?).filter(|shown| shown.delay(now) < LOST)?.source))
+    }
+
+    pub(super) fn fallback(&self, shown: &Source, now: Instant) -> Option<LiveFallback> {
+        if self.needs_transcoder(shown) {
+            return Some(LiveFallback::Transcoded);
+        }
+        let was_avoided =
+            |other| self.needs_transcoder(other) && self.size_rank(other) < self.size_rank(shown);
+        self.punctual(now).any(was_avoided).then_some(LiveFallback::SubStream)
+    }
+
+    pub(super) fn recorders(&self, now: Instant) -> Vec<Recorder> {
+        let records = |recorder: &Recorder| self.punctual(now).any(|source| source.recorder == *recorder);
+        [Recorder::Site, Recorder::Standby].into_iter().filter(records).collect()
+    }
+
+    fn punctual(&self, now: Instant) -> impl Iterator<Item = &Source> {
+        self.candidates.values().filter(move |one| one.delay(now) < LATE).map(|one| &one.source)
+    }
+
+    fn needs_transcoder(&self, source: &Source) -> bool {
+        source.track.codec == VideoCodec::H265 && !self.preferences.h265
+    }
+
+    /// The preferred size has the lowest rank.
+    fn size_rank(&self, source: &Source) -> i32 {
+        let width = i32::from(source.track.width);
+        if self.preferences.small { width } else { -width }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::OriginId;
+
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    fn source(origin: u8, recorder: Recorder, codec: VideoCodec, width: u16) -> Source {
+        let ledger = LedgerId { origin: OriginId([origin; 16]), stream: "door/main".parse().unwrap() };
+        let sample_entry = bytes::Bytes::new();
+        Source {
+            ledger,
+            recorder,
+            track: VideoTrack { codec, sample_entry, rfc6381: String::new(), width, height: 9 },
+        }
+    }
+
+    fn sources(preferences: Preferences, all: &[&Source], now: Instant) -> Sources {
+        let mut sources = Sources::new(preferences);
+        all.iter().for_each(|source| sources.handle_header((*source).clone(), now));
+        sources
+    }
+
+    #[test]
+    fn the_standby_is_shown_while_the_site_is_silent() {
+        let site = source(1, Recorder::Site, VideoCodec::H264, 1920);
+        let standby = source(2, Recorder::Standby, VideoCodec::H264, 640);
+        let start = wire::clock::now();
+        let mut sources = sources(Preferences::default(), &[&site], start);
+        let now = start + 3 * SECOND;
+        assert_eq!(sources.best(Some(&site.ledger), now), Some(&site), "a hiccup is no outage");
+        assert_eq!(sources.best(Some(&site.ledger), start + 6 * SECOND), None);
+        sources.handle_header(standby.clone(), now);
+        assert_eq!(sources.best(Some(&site.ledger), now), Some(&standby));
+        sources.handle_fragment(&site.ledger, SECOND, now);
+        assert_eq!(sources.best(Some(&standby.ledger), now), Some(&site));
+        assert_eq!(sources.recorders(now), [Recorder::Site, Recorder::Standby]);
+        sources.preferences.recorder = Some(Recorder::Standby);
+        assert_eq!(sources.best(Some(&site.ledger), now), Some(&standby));
+    }
+
+    #[test]
+    fn transcoding_is_the_last_resort() {
+        let main = source(1, Recorder::Site, VideoCodec::H265, 1920);
+        let sub = source(2, Recorder::Site, VideoCodec::H264, 640);
+        let now = wire::clock::now();
+        let choice = |h265, small, all: &[&Source]| {
+            let sources = sources(Preferences { recorder: None, h265, small }, all, now);
+            let best = sources.best(None, now).unwrap();
+            (best.track.width, sources.fallback(best, now))
+        };
+        assert_eq!(choice(true, false, &[&main, &sub]), (1920, None));
+        assert_eq!(choice(true, true, &[&main, &sub]), (640, None));
+        assert_eq!(choice(false, false, &[&main, &sub]), (640, Some(LiveFallback::SubStream)));
+        assert_eq!(choice(false, false, &[&main]), (1920, Some(LiveFallback::Transcoded)));
+    }
+
+    #[test]
+    fn a_flood_of_ledgers_is_bounded() {
+        let (mut sources, now) = (Sources::new(Preferences::default()), wire::clock::now());
+        for origin in 0..200 {
+            let heard = now + SECOND * origin.into();
+            sources.handle_header(source(origin, Recorder::Site, VideoCodec::H264, 640), heard);
+        }
+        assert_eq!(sources.candidates.len(), SOURCES_MAX);
+    }
+}

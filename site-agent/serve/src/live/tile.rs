@@ -1,0 +1,221 @@
+//! Sends one camera to one viewer. A viewer who can't keep up misses frames; no recorder waits for a viewer.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use archive::live::LivePart;
+use axum::extract::ws::Message;
+use bytes::Bytes;
+use futures::StreamExt;
+use futures::stream::SelectAll;
+use media::read::Header;
+use media::remux::init_segment;
+use tokio::sync::{Semaphore, mpsc};
+use tokio_stream::wrappers::{BroadcastStream, WatchStream};
+use wire::{LedgerId, SiteId, StreamId, UnixMicros};
+
+use super::messages::{self, LiveEvent, LiveFallback, Preferences, Recorder, TileId};
+use super::outage;
+use super::pieces::Pieces;
+use super::sources::{Source, Sources};
+use super::transcoder::{self, Transcoder};
+use crate::app::{Shared, blocking};
+
+/// Messages that wait for the connection.
+const QUEUED_MAX: usize = 8;
+/// How often silence is checked for.
+const TICK: Duration = Duration::from_millis(250);
+/// How often the cause of an outage is looked up, and a transcoder is tried.
+const RETRY: Duration = Duration::from_secs(2);
+
+/// A camera that the viewer may see.
+pub(super) struct Subscription {
+    pub(super) tile: TileId,
+    pub(super) site: SiteId,
+    pub(super) streams: Vec<StreamId>,
+    pub(super) preferences: Preferences,
+}
+
+/// Sends the camera until the receiver is dropped.
+pub(super) fn spawn(
+    shared: Arc<Shared>,
+    transcoders: Arc<Semaphore>,
+    camera: Subscription,
+) -> mpsc::Receiver<Message> {
+    let (viewer, messages) = mpsc::channel(QUEUED_MAX);
+    let tile = Tile {
+        shared,
+        transcoders,
+        sources: Sources::new(camera.preferences),
+        camera: Arc::new(camera),
+        viewer,
+        shown: None,
+        recorders: Vec::new(),
+        outage: None,
+    };
+    tokio::spawn(tile.run());
+    messages
+}
+
+struct Tile {
+    shared: Arc<Shared>,
+    transcoders: Arc<Semaphore>,
+    camera: Arc<Subscription>,
+    viewer: mpsc::Sender<Message>,
+    sources: Sources,
+    shown: Option<Shown>,
+    /// As last reported.
+    recorders: Vec<Recorder>,
+    outage: Option<Outage>,
+}
+
+struct Shown {
+    source: Source,
+    pieces: Pieces,
+    transcoder: Option<Transcoder>,
+}
+
+struct Outage {
+    since: Option<UnixMicros>,
+    reported: Instant,
+}
+
+impl Tile {
+    async fn run(mut self) {
+        let (live, camera) = (self.shared.served.live.clone(), self.camera.clone());
+        let (mut parts, mut previews) = (SelectAll::new(), SelectAll::new());
+        for stream in &camera.streams {
+            parts.push(BroadcastStream::new(live.follow(&camera.site, stream).1));
+            previews.extend(
+                live.previews(&camera.site, stream)
+                    .map(|channel| WatchStream::from_changes(channel.subscribe())),
+            );
+            live.open(&camera.site, stream).iter().for_each(|part| self.observe(part, part.since));
+        }
+        while !self.viewer.is_closed() {
+            self.choose_source().await;
+            tokio::select! {
+                // The end of a fragment comes before the preview of the next one.
+                biased;
+                Some(part) = parts.next() => if let Ok(part) = part {
+                    self.observe(&part, wire::clock::now());
+                    self.forward(&part.ledger, |pieces| pieces.handle_fragment(&part));
+                },
+                Some(Some(preview)) = previews.next() => {
+                    self.forward(&preview.0, |pieces| pieces.handle_preview(&preview.1));
+                }
+                Some(output) = transcoded(&mut self.shown) => match output {
+                    (epoch, Some(mp4)) => self.send(messages::video(camera.tile, epoch, &mp4)).await,
+                    (_, None) => self.report_transcoder("the transcoder has ended".to_owned()).await,
+                },
+                () = self.viewer.closed() => {}
+                () = tokio::time::sleep(TICK) => {}
+            }
+        }
+    }
+
+    fn observe(&mut self, part: &LivePart, heard: Instant) {
+        if part.part > 0 {
+            self.sources.handle_fragment(&part.ledger, part.end.since(part.start), heard);
+        } else if let Ok(header) = Header::parse(&part.data) {
+            let is_standby =
+                self.shared.served.archive.ledger(&part.ledger).is_some_and(|record| record.standby);
+            let recorder = if is_standby { Recorder::Standby } else { Recorder::Site };
+            self.sources
+                .handle_header(Source { ledger: part.ledger.clone(), recorder, track: header.video }, heard);
+        }
+    }
+
+    /// Makes a piece only if there is room for it, so that [`Pieces`] knows what the viewer has missed.
+    fn forward(&mut self, ledger: &LedgerId, make: impl FnOnce(&mut Pieces) -> Option<Bytes>) {
+        let Some(shown) = self.shown.as_mut().filter(|shown| shown.source.ledger == *ledger) else { return };
+        if let Some(transcoder) = &shown.transcoder {
+            if let Ok(room) = transcoder.input.try_reserve()
+                && let Some(piece) = make(&mut shown.pieces)
+            {
+                room.send(piece);
+            }
+        } else if let Ok(room) = self.viewer.try_reserve()
+            && let Some(piece) = make(&mut shown.pieces)
+        {
+            room.send(messages::video(self.camera.tile, shown.pieces.epoch(), &piece));
+        }
+    }
+
+    async fn choose_source(&mut self) {
+        let now = wire::clock::now();
+        let shown = self.shown.as_ref().map(|shown| &shown.source);
+        let is_due = self.outage.as_ref().is_none_or(|outage| now >= outage.reported + RETRY);
+        match self.sources.best(shown.map(|shown| &shown.ledger), now) {
+            Some(best) if Some(best) != shown => {
+                let fallback = self.sources.fallback(best, now);
+                if is_due || fallback != Some(LiveFallback::Transcoded) {
+                    self.show(best.clone(), fallback).await;
+                }
+            }
+            None if is_due => self.report_outage().await,
+            _ => {}
+        }
+        let recorders = self.sources.recorders(now);
+        if recorders != self.recorders {
+            self.recorders.clone_from(&recorders);
+            self.send(LiveEvent::Recorders { tile: self.camera.tile, recorders }.into()).await;
+        }
+    }
+
+    /// Starts a new MP4 stream at the source's latest keyframe.
+    async fn show(&mut self, source: Source, fallback: Option<LiveFallback>) {
+        (self.shown, self.outage) = (None, None);
+        let is_transcoded = fallback == Some(LiveFallback::Transcoded);
+        let transcoder = match is_transcoded.then(|| Transcoder::start(&self.transcoders)).transpose() {
+            Ok(transcoder) => transcoder,
+            Err(error) => return self.report_transcoder(error.to_string()).await,
+        };
+        let codec = if is_transcoded { transcoder::CODEC.to_owned() } else { source.track.rfc6381.clone() };
+        let (tile, stream) = (self.camera.tile, source.ledger.stream.stream().to_owned());
+        self.send(LiveEvent::Start { tile, codec, recorder: source.recorder, stream, fallback }.into()).await;
+        // Nobody else sends, so the room remains for the header, which must not be dropped.
+        drop(self.viewer.reserve().await);
+
+        let mut open = self.shared.served.live.open(&self.camera.site, &source.ledger.stream);
+        open.retain(|part| part.ledger == source.ledger);
+        let keyframe = open.iter().rposition(|part| part.key).unwrap_or(open.len());
+        let (ledger, mut mp4) = (source.ledger.clone(), vec![init_segment(&source.track, None)]);
+        self.shown = Some(Shown { source, pieces: Pieces::default(), transcoder });
+        self.forward(&ledger, |pieces| {
+            mp4.extend(open.iter().skip(keyframe).filter_map(|part| pieces.handle_fragment(part)));
+            Some(mp4.concat().into())
+        });
+    }
+
+    async fn report_outage(&mut self) {
+        let (camera, known) = (self.camera.clone(), self.outage.as_ref().map(|outage| outage.since));
+        let explained = blocking(&self.shared, move |shared| {
+            let since = known.unwrap_or_else(|| outage::last_picture(shared, &camera.site, &camera.streams));
+            Ok((outage::explain(shared, &camera.site, &camera.streams), since))
+        });
+        if let Ok((reason, since)) = explained.await {
+            self.report(reason, since).await;
+        }
+    }
+
+    async fn report_transcoder(&mut self, detail: String) {
+        self.report(("no_transcoder".to_owned(), detail), None).await;
+    }
+
+    async fn report(&mut self, (cause, detail): (String, String), since: Option<UnixMicros>) {
+        (self.shown, self.outage) = (None, Some(Outage { since, reported: wire::clock::now() }));
+        let (tile, since_us) = (self.camera.tile, since.map(|since| since.0));
+        self.send(LiveEvent::Unavailable { tile, cause, detail, since_us }.into()).await;
+    }
+
+    async fn send(&self, message: Message) {
+        let _ = self.viewer.send(message).await; // `run` ends if the viewer is gone
+    }
+}
+
+/// The transcoder's next output with its epoch. `None` if there is no transcoder.
+async fn transcoded(shown: &mut Option<Shown>) -> Option<(UnixMicros, Option<Vec<u8>>)> {
+    let shown = shown.as_mut()?;
+    Some((shown.pieces.epoch(), shown.transcoder.as_mut()?.read().await))
+}
