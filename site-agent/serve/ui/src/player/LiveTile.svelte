@@ -1,0 +1,75 @@
+<script lang="ts">
+  import { sentence, type Schemas } from '../lib/api';
+  import { fleet } from '../lib/fleet.svelte';
+  import { href } from '../lib/links';
+  import { formatTime, MINUTE } from '../lib/time';
+  import { t } from '../texts';
+  import type { LiveConnection } from './live-connection';
+  import { canDecode, H265 } from './live-player';
+  import { LiveView } from './live-view.svelte';
+
+  interface Props {
+    of: Schemas['Camera'];
+    connection?: LiveConnection;
+    small: boolean;
+    /** The tile adds its view while it is mounted. */
+    views: Set<LiveView>;
+  }
+  let { of, connection, small, views }: Props = $props();
+
+  const view = new LiveView();
+  const { site, camera } = $derived(of);
+  const name = $derived(of.name || camera);
+  const time = (us: number) => formatTime(us, fleet.zone(site));
+  let recorder = $state<Schemas['Recorder']>();
+
+  $effect(() => {
+    views.add(view);
+    return () => views.delete(view);
+  });
+
+  function watch(video: HTMLVideoElement) {
+    void view.attempt;
+    view.video = video;
+    const stop = connection?.watch({ site, camera, recorder, small, h265: canDecode(H265) }, view);
+    return () => {
+      stop?.();
+      view.stop();
+    };
+  }
+</script>
+
+<figure
+  class={['picture', { standby: view.source?.recorder === 'standby', empty: view.outage }]}
+  aria-label="{fleet.name(site)}, {name}"
+  aria-busy={!view.outage && !view.shownUs}
+>
+  <video muted playsinline aria-hidden="true" ontimeupdate={() => view.updateTime()} {@attach watch}></video>
+  <span class="mark">{t.live.recorders.standby}</span>
+  {#if view.outage}
+    {const { cause, detail, sinceUs } = $derived(view.outage)}
+    <div class="none">
+      <b>{sinceUs ? t.live.noPictureSince(time(sinceUs)) : t.live.noPicture}</b>
+      <p>{sentence(t.live.causes[cause] ?? t.timeline.causes[cause] ?? cause)}</p>
+      <p class="detail" title={detail}>{sentence(detail)}</p>
+      {#if sinceUs}
+        <a class="btn" href={href('/timeline', { site, camera, at: Math.round(sinceUs - MINUTE) })}>
+          {t.live.lastMinute}
+        </a>
+      {/if}
+    </div>
+  {:else if view.recorders.length > 1}
+    <div class="set feeds" role="group" aria-label={t.live.pictureFrom}>
+      {#each view.recorders as one}
+        <button class="btn" aria-pressed={one === view.source?.recorder} onclick={() => (recorder = one)}>
+          {t.live.recorders[one]}
+        </button>
+      {/each}
+    </div>
+  {/if}
+  <figcaption>
+    <a href={href('/live', { site, camera })}><b>{fleet.name(site)}</b> {name}</a>
+    {#if view.source?.fallback}<span class="far">{t.live.fallbacks[view.source.fallback]}</span>{/if}
+    {#if view.shownUs && !view.outage}<time>{time(view.shownUs)}</time>{/if}
+  </figcaption>
+</figure>

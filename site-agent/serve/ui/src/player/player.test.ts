@@ -1,0 +1,84 @@
+import { afterEach, describe, expect, test, vi } from 'vitest';
+import { SECOND } from '../lib/time';
+import { LiveConnection } from './live-connection';
+import { LiveEdge } from './live-edge';
+import { correct, locate } from './sync';
+
+describe('live edge', () => {
+  /** Plays a minute of pieces. Returns the delay at the end, and for how long the picture stood in the second half. */
+  function simulate(pieceS: number, startDelayS: number, lateS = (_piece: number) => 0) {
+    const edge = new LiveEdge();
+    let [position, rate, now, stalledS] = [-startDelayS, 1, 0, 0];
+    for (let piece = 0; now < 60; piece++) {
+      const [buffered, arrival] = [piece * pieceS, Math.max(now, (piece + 1) * pieceS + lateS(piece))];
+      const wanted = position + (arrival - now) * rate;
+      if (now > 30) stalledS += Math.max(0, wanted - buffered);
+      [position, now] = [Math.min(wanted, buffered), arrival];
+      const advice = edge.advise(buffered - position, now * 1000);
+      [position, rate] = [position + advice.skipS, advice.rate];
+    }
+    return { delayS: now - position, stalledS };
+  }
+
+  test.each([
+    [0.12, 0],
+    [0.12, 20],
+    [1, 0],
+    [1, 1.8],
+  ])('pieces of %d s, starting %d s behind, settle just behind the camera', (pieceS, startS) => {
+    const { delayS, stalledS } = simulate(pieceS, startS);
+    expect(delayS).toBeLessThan(pieceS + 0.3);
+    expect(stalledS).toBe(0);
+  });
+
+  test('jitter costs delay, not smoothness', () => {
+    expect(simulate(0.12, 0, (piece) => (piece % 15 ? 0 : 0.6)).stalledS).toBe(0);
+  });
+});
+
+describe('following the playhead', () => {
+  const segments = [
+    { start: 0, duration: 4, programDateTime: 100_000, cc: 0, title: null },
+    { start: 4, duration: 4, programDateTime: 104_100, cc: 0, title: null },
+    { start: 8, duration: 4, programDateTime: 120_000, cc: 1, title: 'standby' },
+  ];
+
+  test('a gap has no position, and takes no time in the video', () => {
+    for (const at of [99, 109, 124]) expect(locate(segments, at * SECOND)).toBeUndefined();
+    expect(locate(segments, 101 * SECOND)).toEqual({ positionS: 1, standby: false });
+    expect(locate(segments, 121 * SECOND)).toEqual({ positionS: 9, standby: true });
+  });
+
+  test('network jitter between segments is no gap', () => {
+    expect(locate(segments, 104.05 * SECOND)?.positionS).toBeCloseTo(4, 1);
+  });
+
+  test('drift is corrected by speed, and a paused picture is exact', () => {
+    expect([0, 0.3, -0.3, 2].map((behindS) => correct(behindS, 1))).toEqual([1, 1.2, 0.8, 'seek']);
+    expect([0, 0.04].map((behindS) => correct(behindS, 0))).toEqual([0, 'seek']);
+  });
+});
+
+describe('live connection', () => {
+  afterEach(() => vi.useRealTimers());
+
+  test('a silent connection is replaced, and only current tiles are requested again', () => {
+    vi.useFakeTimers();
+    const sockets: WebSocket[] = [];
+    const connection = new LiveConnection(() => {
+      sockets.unshift({ OPEN: 1, readyState: 1, send: vi.fn(), close: vi.fn() } as unknown as WebSocket);
+      return sockets[0];
+    });
+    const listener = { handleEvent: vi.fn(), handleVideo: vi.fn() };
+    const stop = connection.watch({ site: 'shop', camera: 'till' }, listener);
+    connection.watch({ site: 'shop', camera: 'door' }, listener);
+    stop();
+    vi.advanceTimersByTime(13_000);
+    expect(listener.handleEvent.mock.calls).toEqual([[{ type: 'disconnected' }]]);
+    sockets[0].onopen?.(new Event('open'));
+    expect(sockets[0].send).toHaveBeenCalledExactlyOnceWith('{"type":"watch","tile":2,"site":"shop","camera":"door"}');
+    connection.close();
+    vi.advanceTimersByTime(60_000);
+    expect(sockets).toHaveLength(2);
+  });
+});

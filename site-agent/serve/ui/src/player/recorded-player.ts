@@ -1,0 +1,101 @@
+import type Hls from 'hls.js';
+import type { ErrorData, LevelDetails } from 'hls.js';
+import { href } from '../lib/links';
+import { MINUTE, SECOND } from '../lib/time';
+import { correct, locate } from './sync';
+
+export type PictureState = 'loading' | 'site' | 'standby' | 'absent' | 'failed' | 'undecodable';
+
+/** The range of a playlist around the playhead. */
+const BEFORE = 2 * MINUTE;
+const AFTER = 15 * MINUTE;
+/** Scrubbing loads no more playlists than this allows. */
+const RELOAD_MIN_MS = 300;
+const RETRY_MS = 10_000;
+/** A growing playlist lists footage this much later at most. */
+const LISTED_WITHIN = 15 * SECOND;
+
+/** Plays the recordings of one stream. It has no clock of its own, so any number of players stay in step. */
+export class RecordedPlayer {
+  #hls?: Hls;
+  #playlist?: LevelDetails;
+  #request?: { from: number; to: number; atMs: number };
+  #problem?: 'absent' | 'failed' | 'undecodable';
+
+  constructor(
+    private readonly video: HTMLVideoElement,
+    private readonly url: string,
+    private readonly query: { stream?: string; mute?: number },
+  ) {}
+
+  /** Call this several times a second. If footage `isExpected` but not in the playlist, it is asked for again. */
+  follow(atUs: number, speed: number, isExpected: boolean): PictureState {
+    const state = this.#show(atUs, speed, isExpected);
+    if (state !== 'site' && state !== 'standby') this.video.pause();
+    const ageMs = performance.now() - (this.#request?.atMs ?? -Infinity);
+    const isStale = state === 'failed' || (state === 'absent' && isExpected);
+    if (this.#covers(atUs) ? isStale && ageMs > RETRY_MS : ageMs > RELOAD_MIN_MS) {
+      this.#load(Math.round(atUs)).catch(() => (this.#problem = 'failed'));
+    }
+    return state;
+  }
+
+  close() {
+    this.#hls?.destroy();
+    this.#hls = this.#playlist = this.#request = this.#problem = undefined;
+  }
+
+  #covers(atUs: number): boolean {
+    return !!this.#request && this.#request.from <= atUs && atUs < this.#request.to;
+  }
+
+  #show(atUs: number, speed: number, isExpected: boolean): PictureState {
+    if (!this.#covers(atUs)) return 'loading';
+    if (this.#problem || !this.#playlist) return this.#problem ?? 'loading';
+    const place = locate(this.#playlist.fragments, atUs);
+    if (!place) {
+      const beyond = atUs - (this.#playlist.fragments.at(-1)?.endProgramDateTime ?? 0) * 1000;
+      return isExpected && this.#playlist.live && beyond >= 0 && beyond < LISTED_WITHIN ? 'loading' : 'absent';
+    }
+    if (!this.#hls?.loadingEnabled) this.#hls?.startLoad(place.positionS);
+    if (!this.#steer(place.positionS, speed)) return 'loading';
+    return place.standby ? 'standby' : 'site';
+  }
+
+  /** Returns whether the video shows this position. */
+  #steer(positionS: number, speed: number): boolean {
+    const { video } = this;
+    if (video.readyState < video.HAVE_METADATA) return false;
+    const behindS = positionS - video.currentTime;
+    // A slow decoder would never finish a seek that is restarted all the time.
+    if (video.seeking && Math.abs(behindS) < 2 * speed) return false;
+    const rate = correct(behindS, speed);
+    if (rate === 'seek') video.currentTime = positionS;
+    if (rate === 'seek' || video.seeking || video.readyState < video.HAVE_CURRENT_DATA) return false;
+    if (rate === 0) video.pause();
+    else video.playbackRate = rate;
+    // A pause may interrupt this; the next call tries again.
+    if (rate && video.paused) video.play().catch(() => {});
+    return true;
+  }
+
+  async #load(atUs: number) {
+    this.close();
+    const request = (this.#request = { from: atUs - BEFORE, to: atUs + AFTER, atMs: performance.now() });
+    const { default: Hls } = await import('hls.js');
+    if (this.#request !== request) return;
+    if (!Hls.isSupported()) return void (this.#problem = 'undecodable');
+    const buffers = { maxBufferLength: 12, maxMaxBufferLength: 12, backBufferLength: 30 };
+    const hls = (this.#hls = new Hls({ ...buffers, autoStartLoad: false, enableWorker: false, lowLatencyMode: false }));
+    hls.on(Hls.Events.LEVEL_LOADED, (_, { details }) => (this.#playlist = details));
+    hls.on(Hls.Events.ERROR, (_, error) => (this.#problem ??= problemOf(error)));
+    hls.attachMedia(this.video);
+    hls.loadSource(href(this.url, { ...this.query, from: request.from, to: request.to }));
+  }
+}
+
+function problemOf({ details, fatal, response }: ErrorData) {
+  if (/Codec/.test(details)) return 'undecodable';
+  if (details === 'levelEmptyError' || (details === 'manifestLoadError' && response?.code === 404)) return 'absent';
+  return fatal ? 'failed' : undefined;
+}

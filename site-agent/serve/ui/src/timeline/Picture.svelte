@@ -1,0 +1,77 @@
+<!-- @component One camera at the playhead. If the browser can't decode it: its other streams, then still pictures. -->
+<script lang="ts">
+  import { cameraUrl } from '../lib/api';
+  import { href } from '../lib/links';
+  import { formatTime } from '../lib/time';
+  import { RecordedPlayer, type PictureState } from '../player/recorded-player';
+  import Still from '../player/Still.svelte';
+  import { t } from '../texts';
+  import { describe, nameOf, type Camera, type Moment } from './coverage.svelte';
+
+  interface Props {
+    camera: Camera;
+    at: number;
+    moment: Moment;
+    zone: string;
+    big: boolean;
+    sound: boolean;
+    onpick: () => void;
+  }
+  let { camera, at, moment, zone, big, sound, onpick }: Props = $props();
+
+  let player: RecordedPlayer | undefined;
+  let shown = $state<PictureState>('loading');
+  let unusable = $state(0);
+  const streams = $derived(
+    camera.streams.map(({ stream }) => stream).sort((a, b) => +(b === 'main') - +(a === 'main')),
+  );
+  const stream = $derived<string | undefined>(moment.gap?.recorded_instead ?? streams[unusable]);
+  const isRecorded = $derived(moment.state === 'recorded' || moment.state === 'standby');
+  const empty = $derived(shown === 'absent' || shown === 'failed' || shown === 'undecodable');
+  const mute = $derived(sound ? undefined : 1);
+  const url = (rest: string) => cameraUrl(camera.site, camera.camera, rest);
+
+  export function follow(speed: number): PictureState {
+    const ofStill = isRecorded ? (moment.state === 'standby' ? 'standby' : 'site') : 'absent';
+    shown = player?.follow(at, speed, isRecorded || moment.state === 'unknown') ?? ofStill;
+    if (isRecorded && (shown === 'undecodable' || (unusable && shown === 'absent'))) unusable++;
+    return shown;
+  }
+
+  function play(video: HTMLVideoElement) {
+    player = new RecordedPlayer(video, url('hls.m3u8'), { stream, mute });
+    return () => {
+      player?.close();
+      player = undefined;
+    };
+  }
+</script>
+
+<!-- The buttons beside the bars and the keys 1 to 9 do the same as a click. -->
+<!-- svelte-ignore a11y_click_events_have_key_events, a11y_no_noninteractive_element_interactions -->
+<figure
+  class={['picture', { big, empty, standby: (shown === 'loading' ? moment.state : shown) === 'standby' }]}
+  aria-label={nameOf(camera)}
+  aria-busy={shown === 'loading'}
+  onclick={onpick}
+>
+  {#if stream}
+    <video muted={!sound} playsinline aria-hidden="true" {@attach play}></video>
+  {:else if isRecorded}
+    <Still url={href(url('still'), { at, stream: streams[0], width: big ? 1280 : 480 })} />
+  {/if}
+  <span class="mark">{t.live.recorders.standby}</span>
+  {#if empty}
+    <div class="none">
+      <b>{moment.state === 'missing' ? t.timeline.notRecorded : t.live.noPicture}</b>
+      <span>{isRecorded ? t.timeline.notLoaded : describe(moment)}</span>
+    </div>
+  {/if}
+  <figcaption>
+    <span>{nameOf(camera)}</span>
+    {#if stream !== streams[0]}<span class="far">
+        {stream ? t.timeline.otherStream(stream) : t.timeline.stills}
+      </span>{/if}
+    <time>{formatTime(at, zone)}</time>
+  </figcaption>
+</figure>

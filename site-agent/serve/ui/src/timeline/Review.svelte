@@ -1,0 +1,120 @@
+<!-- @component Up to nine cameras in step: pictures, controls, bars and gaps. -->
+<script lang="ts">
+  import { onMount } from 'svelte';
+  import Refusal from '../components/Refusal.svelte';
+  import { clock } from '../lib/clock.svelte';
+  import { isShortcut } from '../lib/keys';
+  import { Task } from '../lib/resource.svelte';
+  import { DAY, SECOND } from '../lib/time';
+  import type { PictureState } from '../player/recorded-player';
+  import { t } from '../texts';
+  import type { Camera, Coverage, Moment } from './coverage.svelte';
+  import GapTable from './GapTable.svelte';
+  import Overview from './Overview.svelte';
+  import Picture from './Picture.svelte';
+  import Selection from './Selection.svelte';
+  import type { Timeline } from './timeline.svelte';
+  import Tracks from './Tracks.svelte';
+  import Transport from './Transport.svelte';
+
+  interface Props {
+    timeline: Timeline;
+    coverage: Coverage;
+    zone: string;
+    large: Camera;
+    onpick: (camera: Camera) => void;
+  }
+  let { timeline, coverage, zone, large, onpick }: Props = $props();
+
+  const TICK_MS = 80;
+  const FRAME = SECOND / 25;
+  const pictures = $state<(Picture | null)[]>([]);
+  const search = new Task();
+  let sound = $state(false);
+  let shown = $state<PictureState>();
+  let notice = $state.raw<{ at: number; text: string }>();
+
+  // Where both recorded, only the player knows whose picture it shows.
+  const moment = $derived.by((): Moment => {
+    if (shown === 'site' || shown === 'standby') return { state: shown === 'site' ? 'recorded' : 'standby' };
+    return coverage.at(large.camera, timeline.at);
+  });
+
+  onMount(() => {
+    let lastMs = performance.now();
+    const tick = () => {
+      const elapsedMs = performance.now() - lastMs;
+      lastMs += elapsedMs;
+      if (document.hidden) timeline.playing = false;
+      else coverage.follow(timeline, clock.nowUs());
+      if (!coverage.bars.loaded) return;
+      const speed = timeline.advance(elapsedMs * 1000, shown === 'loading');
+      shown = pictures.map((picture) => picture?.follow(speed))[coverage.cameras.indexOf(large)];
+    };
+    tick();
+    const timer = setInterval(tick, TICK_MS);
+    return () => clearInterval(timer);
+  });
+
+  async function goToGap(direction: 1 | -1) {
+    const found = await coverage.findGap(timeline.at, direction);
+    if (found) timeline.seek(found);
+    else notice = { at: timeline.at, text: direction > 0 ? t.timeline.noLaterGap : t.timeline.noEarlierGap };
+  }
+
+  function step(by: number) {
+    timeline.playing = false;
+    timeline.seek(timeline.at + by);
+  }
+
+  const KEYS: Record<string, ((shift?: boolean) => unknown) | undefined> = {
+    ' ': () => (timeline.playing = !timeline.playing),
+    ArrowLeft: (shift) => timeline.seek(timeline.at - (shift ? 10 : 1) * SECOND),
+    ArrowRight: (shift) => timeline.seek(timeline.at + (shift ? 10 : 1) * SECOND),
+    ',': () => step(-FRAME),
+    '.': () => step(FRAME),
+    '+': () => timeline.zoom(0.5),
+    '=': () => timeline.zoom(0.5),
+    '-': () => timeline.zoom(2),
+    '0': () => timeline.show(DAY),
+    p: () => search.run(() => goToGap(-1)),
+    n: () => search.run(() => goToGap(1)),
+    i: () => timeline.selectFromHere(),
+    o: () => timeline.selectToHere(),
+  };
+
+  function onkeydown(event: KeyboardEvent) {
+    if (!isShortcut(event) || (event.key === ' ' && (event.target as Element).closest('button'))) return;
+    const camera = coverage.cameras[Number(event.key) - 1];
+    const action = camera ? () => onpick(camera) : (KEYS[event.key] ?? KEYS[event.key.toLowerCase()]);
+    if (action) event.preventDefault();
+    action?.(event.shiftKey);
+  }
+</script>
+
+<svelte:window {onkeydown} />
+
+<div class="views" role="group" aria-label={t.timeline.pictures} data-n={coverage.cameras.length}>
+  {#each coverage.cameras as camera, index (camera)}
+    {const big = $derived(camera === large)}
+    <Picture
+      {camera}
+      {zone}
+      {big}
+      at={timeline.at}
+      moment={coverage.at(camera.camera, timeline.at)}
+      sound={sound && big}
+      onpick={() => onpick(camera)}
+      bind:this={pictures[index]}
+    />
+  {/each}
+</div>
+<Transport {timeline} {moment} {zone} bind:sound onkey={(key) => KEYS[key]?.()} />
+<Tracks {timeline} {coverage} {zone} {large} {onpick} />
+{#if timeline.view.length < DAY}<Overview {timeline} {coverage} />{/if}
+<Refusal error={coverage.bars.error ?? search.error} />
+{#if notice?.at === timeline.at}<p class="soft small" role="status">{notice.text}</p>{/if}
+{#if timeline.selection?.length}
+  <Selection {coverage} {zone} range={timeline.selection} onclear={() => (timeline.selection = undefined)} />
+{/if}
+<GapTable {coverage} {zone} view={timeline.view} onseek={(at) => timeline.seek(at)} />

@@ -1,0 +1,81 @@
+<script lang="ts">
+  import type { Snippet } from 'svelte';
+  import Dialog from '../components/Dialog.svelte';
+  import { isShortcut } from '../lib/keys';
+  import { href } from '../lib/links';
+  import { router } from '../lib/router.svelte';
+  import { formatOffset, fromInput, toInput } from '../lib/time';
+  import SiteOptions from '../player/SiteOptions.svelte';
+  import { t } from '../texts';
+  import type { Timeline } from './timeline.svelte';
+
+  let { site, timeline, zone, children }: { site: string; timeline: Timeline; zone: string; children: Snippet } =
+    $props();
+
+  let field: HTMLInputElement;
+  let showsKeys = $state(false);
+  let editing = false;
+  let day = $state('');
+  let time = $state('');
+
+  $effect(() => {
+    const shown = toInput(timeline.at, zone).split('T');
+    if (!editing) [day, time] = shown;
+  });
+
+  function onsubmit(event: SubmitEvent) {
+    event.preventDefault();
+    const at = fromInput(`${day}T${time.replace(/^\d:/, '0$&')}`, zone);
+    field.setCustomValidity(at ? '' : t.timeline.invalidTime);
+    if (!at) return void field.reportValidity();
+    timeline.seek(at);
+    document.querySelector<HTMLElement>('.axis')?.focus({ preventScroll: true });
+  }
+
+  function onkeydown(event: KeyboardEvent) {
+    if (!isShortcut(event) || !['g', 'G', '?'].includes(event.key)) return;
+    event.preventDefault();
+    if (event.key === '?') showsKeys = true;
+    else field.select();
+  }
+</script>
+
+<svelte:window {onkeydown} />
+
+<div class="row wide">
+  <select
+    class="which"
+    aria-label={t.timeline.site}
+    value={site}
+    onchange={(event) => router.go(href('/timeline', { site: event.currentTarget.value, at: timeline.at }))}
+  >
+    <SiteOptions />
+  </select>
+  <form
+    class="row"
+    {onsubmit}
+    oninput={() => field.setCustomValidity('')}
+    onfocusin={() => (editing = true)}
+    onfocusout={() => (editing = false)}
+  >
+    <input type="date" required aria-label={t.timeline.date} bind:value={day} />
+    <input type="text" required size="8" aria-label={t.timeline.time} bind:value={time} bind:this={field} />
+    <button class="btn">{t.timeline.go}</button>
+    <span class="weak small" title={zone}>{formatOffset(timeline.at, zone)}</span>
+  </form>
+  {@render children()}
+  <button class="btn quiet far keyboard" onclick={() => (showsKeys = true)}>{t.timeline.keysTitle} <kbd>?</kbd></button>
+</div>
+
+{#if showsKeys}
+  <Dialog title={t.timeline.keysTitle} onclose={() => (showsKeys = false)}>
+    <div class="keys">
+      {#each t.timeline.keys as [action, ...keys]}
+        <div>
+          <span>{action}</span>{#each keys as key}<kbd>{key}</kbd>{/each}
+        </div>
+      {/each}
+    </div>
+    <form method="dialog"><button class="btn">{t.common.close}</button></form>
+  </Dialog>
+{/if}

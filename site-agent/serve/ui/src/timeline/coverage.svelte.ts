@@ -1,0 +1,89 @@
+import { api, ok, type Schemas } from '../lib/api';
+import type { BarSpan } from '../lib/bar';
+import { DAY, formatLength } from '../lib/time';
+import { t } from '../texts';
+import { incidents, missingIn, momentOf, type Gap } from './incidents';
+import { TimeRange } from './range';
+import { RANGE_MAX, RangeLoader } from './range-loader.svelte';
+import type { Timeline } from './timeline.svelte';
+
+export type Camera = Schemas['Camera'];
+export const nameOf = (camera: Camera) => camera.name || camera.camera;
+export const causeOf = ({ cause }: Gap) => t.timeline.causes[cause ?? 'unspecified'] ?? cause;
+
+/** What is known about one camera at one time. */
+export interface Moment {
+  state: BarSpan['state'] | 'recorded';
+  gap?: Gap;
+}
+
+export function describe({ state, gap }: Moment): string {
+  return gap ? t.timeline.missingFor(formatLength(gap.to_us - gap.from_us), causeOf(gap)) : t.bar[state];
+}
+
+const query = ({ from, to }: TimeRange) => ({ from: String(from), to: String(to) });
+
+/** What was recorded and what is missing, for the cameras on the screen. */
+export class Coverage {
+  readonly bars = new RangeLoader((range) => this.#loadBars(range, 2000));
+  readonly overview = new RangeLoader((range) => this.#loadBars(range, 500));
+  readonly gaps = new RangeLoader((range) => this.#loadGaps(range));
+  readonly incidents = $derived(incidents(this.gaps.loaded?.value.gaps ?? []));
+
+  constructor(
+    readonly site: string,
+    readonly cameras: Camera[],
+  ) {}
+
+  /** The bars come first: the other answers would compete with them for the server. */
+  follow({ view, overview }: Timeline, nowUs: number) {
+    void this.bars.follow(view, nowUs);
+    if (!this.bars.loaded) return;
+    void this.gaps.follow(view, nowUs);
+    if (view.length < DAY) void this.overview.follow(overview, nowUs);
+  }
+
+  at(camera: string, at: number): Moment {
+    const includes = (span: Gap | BarSpan) => span.from_us <= at && at < span.to_us;
+    const gap = this.gaps.loaded?.value.gaps.find((gap) => gap.camera === camera && includes(gap));
+    if (gap) return { state: 'missing', gap };
+    if (!this.bars.loaded?.range.includes(at)) return { state: 'unknown' };
+    return { state: this.bars.loaded.value.get(camera)?.find(includes)?.state ?? 'recorded' };
+  }
+
+  /** The nearest gap in a direction, up to 31 days away. The gap that `at` is in doesn't count. */
+  async findGap(at: number, direction: 1 | -1): Promise<number | undefined> {
+    for (const reach of [DAY, RANGE_MAX]) {
+      const { gaps } = await this.#loadGaps(new TimeRange(at, at + direction * reach));
+      const others = incidents(gaps).filter(({ range }) => range.from > at || range.to < at);
+      const nearest = others.at(direction > 0 ? 0 : -1);
+      if (nearest) return momentOf(nearest);
+    }
+  }
+
+  async #loadBars(range: TimeRange, points: number) {
+    const cameras = this.cameras.map(({ camera }) => `${this.site}/${camera}`).join();
+    const bars = await ok(api.GET('/coverage', { params: { query: { cameras, points, ...query(range) } } }));
+    return new Map(bars.cameras.map(({ camera, spans }) => [camera, spans]));
+  }
+
+  async #loadGaps(range: TimeRange) {
+    const report = await ok(api.GET('/gaps', { params: { query: { site: this.site, ...query(range) } } }));
+    if (report.not_kept_here[this.site]) throw new Error(t.timeline.otherNode(report.not_kept_here[this.site]));
+    const isShown = (gap: Gap) => this.cameras.some(({ camera }) => camera === gap.camera);
+    return { gaps: report.gaps.filter(isShown), unknown: report.unknown.filter(isShown), isCut: report.gaps_more > 0 };
+  }
+
+  /** How much of a range is missing, in words. Empty while that isn't loaded. */
+  summarize(range: TimeRange): string {
+    if (!this.gaps.loaded?.range.covers(range)) return '';
+    const { gaps, unknown, isCut } = this.gaps.loaded.value;
+    const [missing, open] = [gaps, unknown].map((list) => missingIn(list, range));
+    const parts = [
+      missing && t.timeline.missing(formatLength(missing)),
+      open && t.timeline.unknown(formatLength(open)),
+      isCut && t.timeline.cut,
+    ];
+    return parts.filter(Boolean).join(', ') || t.timeline.nothingMissing;
+  }
+}

@@ -1,0 +1,40 @@
+import { ApiError } from '../lib/api';
+import { DAY } from '../lib/time';
+import { TimeRange } from './range';
+
+/** The API's limit. */
+export const RANGE_MAX = 31 * DAY;
+const REFRESH_MS = 4000;
+/** An expensive answer is refreshed less often: after this many times what it took. */
+const REFRESH_FACTOR = 10;
+
+/** Loads data for a view that keeps moving: more than is visible, one request at a time, and again when it is old. */
+export class RangeLoader<T> {
+  loaded = $state.raw<{ range: TimeRange; value: T }>();
+  error = $state.raw<ApiError>();
+  #asked?: TimeRange;
+  #busy = false;
+  #dueMs = 0;
+
+  constructor(private readonly load: (range: TimeRange) => Promise<T>) {}
+
+  async follow(view: TimeRange, nowUs: number) {
+    const suits = this.#asked?.covers(view) && this.#asked.length <= 4 * view.length;
+    const startMs = performance.now();
+    if (this.#busy || ((suits || this.error) && startMs < this.#dueMs)) return;
+    const margin = Math.floor(Math.min(view.length, RANGE_MAX - view.length) / 2);
+    const range = (this.#asked = new TimeRange(
+      view.from - margin,
+      Math.min(view.to + margin, Math.max(nowUs, view.to)),
+    ));
+    this.#busy = true;
+    try {
+      this.loaded = { range, value: await this.load(range) };
+      this.error = undefined;
+    } catch (error) {
+      this.error = ApiError.from(error);
+    }
+    this.#busy = false;
+    this.#dueMs = performance.now() + Math.max(REFRESH_MS, REFRESH_FACTOR * (performance.now() - startMs));
+  }
+}
