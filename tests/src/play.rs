@@ -36,21 +36,28 @@ pub fn decodes(input: &str, seconds: u32) -> anyhow::Result<()> {
 
 /// VLC plays a file to its end without a complaint of a decoder or demuxer.
 pub fn vlc_plays(file: &Path, seconds: f64) -> anyhow::Result<()> {
-    let home = tempfile::tempdir().context("make a home for VLC")?;
-    open_to_nobody(home.path())?;
-    let copy = home.path().join("video.mp4");
+    let folder = tempfile::tempdir().context("make a folder for VLC")?;
+    open_to_nobody(folder.path())?;
+    let copy = folder.path().join("video.mp4");
     std::fs::copy(file, &copy).context("copy the video")?;
     open_to_nobody(&copy)?;
+    vlc_plays_address(&copy.to_string_lossy(), seconds)
+}
+
+/// The same for a URL.
+pub fn vlc_plays_address(address: &str, seconds: f64) -> anyhow::Result<()> {
+    let home = tempfile::tempdir().context("make a home for VLC")?;
+    open_to_nobody(home.path())?;
     let mut vlc = Command::new("setpriv");
     vlc.args(["--reuid", NOBODY, "--regid", NOBODY, "--clear-groups", "--pdeathsig", "KILL", "vlc"]);
     vlc.args(["-I", "dummy", "--vout", "dummy", "--aout", "dummy", "--no-audio", "--rate", "4", "-vv"]);
-    vlc.args(["--play-and-exit", "--no-plugins-cache"]).arg(&copy).arg("vlc://quit");
+    vlc.args(["--play-and-exit", "--no-plugins-cache"]).arg(address).arg("vlc://quit");
     vlc.env("HOME", home.path()).env("XDG_RUNTIME_DIR", home.path());
     let output = finish(vlc, "VLC", PATIENCE + Duration::from_secs_f64(seconds))?;
     let said = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "VLC ended with {}: {said}", output.status);
     ensure!(
-        said.contains("video.mp4") && said.contains("EOF reached"),
+        said.contains(address) && said.contains("Received first picture") && said.contains("EOF reached"),
         "VLC did not play to the end: {said}"
     );
     let decoding = ["[h264 @", "[hevc @", "avcodec", "mp4 demux", "mp4 stream", "packetizer"];

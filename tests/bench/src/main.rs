@@ -5,6 +5,7 @@
 //! configuration.
 
 mod archive;
+mod browser;
 mod cpu;
 mod failover;
 mod fleet;
@@ -41,6 +42,10 @@ enum Command {
     Reconcile(reconcile::Args),
     /// An archive of a million segments: its start, a step of retention, memory; needs root
     Archive(archive::Args),
+    /// 16 live tiles in a browser: their delay by a clock in the picture, and the time of a failover; needs root
+    Live,
+    /// The timeline of nine cameras over 30 days in a browser: first paint and frame times; needs root
+    Timeline(browser::TimelineArgs),
     #[command(hide = true)]
     FleetBare(fleet::bare::Args),
     /// A trace of holdfast-line as a picture
@@ -57,6 +62,8 @@ fn main() -> ExitCode {
         Command::Fleet(args) => fleet::run(&args),
         Command::Reconcile(args) => reconcile::run(&args),
         Command::Archive(args) => archive::run(&args),
+        Command::Live => browser::live(),
+        Command::Timeline(args) => browser::timeline(&args),
         Command::FleetBare(args) => fleet::bare::run(&args),
         Command::Plot(args) => report::plot::run(&args),
         Command::Report(args) => report::run(&args),

@@ -36,6 +36,7 @@ DEFAULTS = {
     "user": "",
     "password": "",
     "change_after": "",
+    "clock": "0",
     "onvif_metadata": "0",
     "onvif": "",
     "onvif_ahead": "0",
@@ -45,6 +46,7 @@ DEFAULTS = {
 }
 ANONYMOUS = "anonymous"
 METADATA_PT = 107
+CLOCK_BITS = 20
 
 
 def fail(message):
@@ -103,6 +105,7 @@ class Spec:
                 if size
                 else (max(32, self.width // 4 * 2), max(32, self.height // 4 * 2))
             )
+        self.clock = values["clock"] not in ("", "0")
         self.onvif_metadata = values["onvif_metadata"] not in ("", "0")
         self.sub = values["sub"]
         self.discovery = values["discovery"] not in ("", "0")
@@ -156,6 +159,12 @@ class Spec:
             "videotestsrc name=vsrc is-live=true do-timestamp=true pattern=smpte horizontal-speed=2 "
             f"! capsfilter name=vcaps caps={self.video_caps()} ! videobalance name=tint ! {encoder}"
         )
+        if self.clock:
+            text = (
+                "appsrc name=clock is-live=true do-timestamp=true format=time "
+                f"caps=video/x-raw,format=GRAY8,width={CLOCK_BITS},height=2,framerate={self.fps}/1 "
+                "! videoscale method=nearest-neighbour add-borders=false ! videoconvert "
+            ) + text[text.index("! capsfilter") :]
         if self.audio == "aac":
             text += (
                 " audiotestsrc is-live=true do-timestamp=true wave=pink-noise volume=0.2 "
@@ -278,6 +287,8 @@ class Run:
         ):
             tint.set_property(name, random.uniform(least, most))
         media.connect("unprepared", self.stopped)
+        if self.spec.clock:
+            self.bin.get_by_name("clock").connect("need-data", self.send_clock)
         for kind, pay in (("video", "pay0"), ("audio", "pay1")):
             if kind == "audio" and self.spec.audio == "none":
                 continue
@@ -293,6 +304,13 @@ class Run:
             self.seq, self.ssrc = 0, int.from_bytes(os.urandom(4), "big")
             self.send_metadata()
             GLib.timeout_add(1000, self.send_metadata)
+
+    def send_clock(self, source, _bytes):
+        interval = 1 / self.spec.fps
+        time.sleep(interval - time.time() % interval)
+        now_ms = time.time_ns() // 1_000_000
+        row = bytes(255 * (now_ms >> bit & 1) for bit in reversed(range(CLOCK_BITS)))
+        source.emit("push-buffer", Gst.Buffer.new_wrapped(2 * row))
 
     def stopped(self, _media):
         self.live = False

@@ -15,7 +15,7 @@ use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, RangeSet, Seq, SiteId, StreamId, UnixMicros, proto};
 
 /// Whose archive it is.
-pub(super) const SITE: &str = "shop-1";
+pub(crate) const SITE: &str = "shop-1";
 /// Segments of an outage.
 const OUTAGE: u64 = 3;
 const SEGMENT_S: i64 = 10;
@@ -24,7 +24,7 @@ const FRAGMENTS: usize = 10;
 pub(crate) const SEGMENT_BYTES: u64 = 5_000_700;
 /// Changes that wait for the archive's writer.
 const UNDER_WAY: usize = 512;
-const JOURNAL_FILE_BYTES: u64 = 64 << 20;
+pub(crate) const JOURNAL_FILE_BYTES: u64 = 64 << 20;
 
 /// What is in them.
 pub(crate) struct Shape {
@@ -122,7 +122,7 @@ pub(crate) async fn fill_site(dir: &Path, shape: &Shape) -> anyhow::Result<()> {
     submit(&archive, shape.plans()?.iter().flat_map(at_site)).await
 }
 
-async fn submit(
+pub(crate) async fn submit(
     archive: &Archive,
     changes: impl Iterator<Item = anyhow::Result<Change>>,
 ) -> anyhow::Result<()> {
@@ -167,7 +167,10 @@ fn time(seq: u64) -> UnixMicros {
 }
 
 fn kind(seq: u64) -> Kind {
-    let Range { start, end } = time(seq)..time(seq + 1);
+    segment(seq, time(seq)..time(seq + 1))
+}
+
+pub(crate) fn segment(seq: u64, Range { start, end }: Range<UnixMicros>) -> Kind {
     let fragment = proto::Fragment {
         bytes: 500_000,
         key: true,

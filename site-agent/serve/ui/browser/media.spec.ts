@@ -1,0 +1,159 @@
+// Live and Timeline, through the failure of a recorder. The cameras are in `tests/tests/e2e/browser_media.rs`.
+
+import type { Page } from '@playwright/test';
+import type { Schemas } from '../src/lib/api';
+import { expect, expectAccessible, rig, screenshot, signIn, test } from './harness';
+import { expectMoving, readClocks } from './video';
+
+const SECOND = 1_000_000;
+const picture = (page: Page, camera: string) => page.getByRole('figure', { name: camera });
+const captured = async (page: Page) => (await readClocks(picture(page, 'clock')))[0].capturedMs * 1000;
+const playhead = async (page: Page) => Number(await page.getByRole('slider').getAttribute('aria-valuenow'));
+
+/** The gap that the first test leaves. */
+async function outage(): Promise<Schemas['Gap']> {
+  const { gaps }: Schemas['Gaps'] = await rig.api('GET', '/gaps?camera=clock');
+  return gaps.filter((gap) => gap.cause === 'host_down').sort((a, b) => a.from_us - b.from_us)[0];
+}
+
+test('live pictures continue from the standby while the recorder is dead', async ({ page }) => {
+  let sockets = 0;
+  page.on('websocket', () => sockets++);
+  await signIn(page);
+  await page.goto('/live?site=shop-1');
+  await Promise.all(['clock', 'door', 'till', 'yard'].map((camera) => expectMoving(picture(page, camera))));
+  expect(sockets).toBe(1);
+  await expect(picture(page, 'till')).toContainText('Sub stream instead of H.265');
+  await expect(picture(page, 'yard')).toContainText('Converted from H.265');
+  const clock = picture(page, 'clock');
+  await expect(clock).not.toContainClass('standby');
+
+  await rig.do('await-protected');
+  await rig.do('kill-agent');
+  const killed = Date.now() * 1000;
+  await expect(clock).toContainClass('standby');
+  await expectMoving(clock);
+  const resumed = await captured(page);
+  expect(resumed).toBeGreaterThan(killed);
+  await expectAccessible(page);
+  await expect.poll(() => captured(page)).toBeGreaterThan(resumed + 5 * SECOND);
+
+  await rig.do('start-agent');
+  await expect(clock.getByRole('button', { name: 'Site', pressed: true })).toBeVisible();
+  await expect(clock).not.toContainClass('standby');
+  await clock.getByRole('button', { name: 'Standby' }).click();
+  await expect(clock).toContainClass('standby');
+  await expectMoving(clock);
+  await screenshot(page, 'live');
+  await expect(() => rig.api('POST', '/sites/shop-1/actions', { action: 'failback' })).toPass();
+  await expect(clock).not.toContainClass('standby');
+  await expectMoving(clock);
+
+  const { records } = await rig.api('GET', '/audit?action=watchLive');
+  expect(records).toContainEqual(expect.objectContaining({ who: 'admin', camera: 'door', outcome: 'done' }));
+});
+
+test('the timeline scrubs and plays through the failover, and names the cause of the gap', async ({ page }) => {
+  const gap = await outage();
+  await signIn(page);
+  await page.goto(`/timeline?site=shop-1&at=${gap.from_us - SECOND}&span=${40 * SECOND}`);
+  const clock = picture(page, 'clock');
+  const expectPictureOfPlayhead = () =>
+    expect.poll(async () => Math.abs((await captured(page)) - (await playhead(page)))).toBeLessThan(1.5 * SECOND);
+  await expectPictureOfPlayhead();
+  await expect(page.locator('#what')).toHaveText('Recorded at the site');
+  await expect(picture(page, 'till')).toContainText('Stream “sub”');
+  await expect(picture(page, 'yard').locator('img')).toHaveJSProperty('naturalWidth', 480);
+
+  await page.keyboard.press('n');
+  await expect.poll(() => playhead(page)).toBeGreaterThan(gap.from_us - SECOND);
+  await expect(page.getByRole('row', { name: 'Recorder was down' }).first()).toBeVisible();
+
+  const axis = page.getByRole('slider');
+  const box = (await axis.boundingBox())!;
+  const [from, to] = await axis.evaluate((axis) => [Number(axis.ariaValueMin), Number(axis.ariaValueMax)]);
+  const moveTo = (at: number) =>
+    page.mouse.move(box.x + (box.width * (at - from)) / (to - from), box.y + 10, { steps: 3 });
+  await moveTo(gap.from_us - SECOND);
+  await page.mouse.down();
+  await moveTo((gap.from_us + gap.to_us) / 2);
+  await expect(clock).toContainText('Not recorded');
+  await expect(clock).toContainText('Recorder was down');
+  await moveTo(gap.to_us + 3 * SECOND);
+  await expect(clock).toContainClass('standby');
+  await expectPictureOfPlayhead();
+  await moveTo(gap.from_us - SECOND);
+  await page.mouse.up();
+  await expect(clock).not.toContainClass('standby');
+
+  await page.keyboard.press('Space');
+  await expect.poll(() => playhead(page)).toBeGreaterThan(gap.to_us);
+  await Promise.all([expectMoving(clock), expectMoving(picture(page, 'door'))]);
+  await page.keyboard.press('Space');
+  await expectPictureOfPlayhead();
+});
+
+test('a selected range is held and passed to the export page', async ({ page }) => {
+  const from = (await outage()).from_us - 2 * SECOND;
+  const range = { from_us: from, to_us: from + 9 * SECOND };
+  await signIn(page);
+  await page.goto(`/timeline?site=shop-1&camera=door&at=${from}&span=${40 * SECOND}`);
+  await expect(picture(page, 'door')).toHaveAttribute('aria-busy', 'false');
+  for (const key of ['i', 'Shift+ArrowRight', 'ArrowLeft', 'o']) await page.keyboard.press(key);
+  await expect(page.locator('.chosen')).toContainText(/9 s · 4 cameras · [\d.]+ s missing/);
+  await expectAccessible(page);
+  await screenshot(page, 'timeline');
+
+  await page.keyboard.press('h');
+  await page.getByLabel('Reason').fill('Case 1187');
+  await page.getByRole('button', { name: 'Keep until' }).click();
+  await expect(page.locator('.chosen')).toContainText('Placed hold');
+  expect((await rig.api('GET', '/holds')).holds.at(-1)).toMatchObject({ ...range, reason: 'Case 1187', by: 'admin' });
+  await page.getByRole('link', { name: 'Export…' }).click();
+  await expect(page).toHaveURL(
+    `/exports/new?site=shop-1&cameras=clock%2Cdoor%2Ctill%2Cyard&from=${from}&to=${range.to_us}`,
+  );
+});
+
+test('a viewer can select, but neither hold nor export', async ({ page }) => {
+  await signIn(page, 'vera', [{ role: 'viewer', scope: 'all', export: false }]);
+  await page.goto('/timeline?site=shop-1');
+  const lane = page.locator('.tracks .lane').first();
+  await lane.dragTo(lane, { sourcePosition: { x: 100, y: 10 }, targetPosition: { x: 300, y: 10 } });
+  await expect(page.locator('.chosen').locator('a, button')).toHaveAccessibleName('Clear the selection');
+});
+
+test('the socket checks origin, rights and session', async ({ page }) => {
+  await signIn(page, 'otto', [{ role: 'viewer', scope: { sites: ['shop-2'] }, export: false }]);
+  const handshake = {
+    Connection: 'Upgrade',
+    Upgrade: 'websocket',
+    'Sec-WebSocket-Version': '13',
+    'Sec-WebSocket-Key': 'a2V5',
+  };
+  const foreign = await page.request.get('/api/v1/live', { headers: { ...handshake, Origin: 'http://127.0.0.1:1' } });
+  expect(foreign.status()).toBe(403);
+
+  await page.goto('/live');
+  const received = await page.evaluate(() => {
+    const socket = new WebSocket(`ws://${location.host}/api/v1/live`);
+    const messages: string[] = [];
+    socket.onopen = () => socket.send(JSON.stringify({ type: 'watch', tile: 1, site: 'shop-1', camera: 'door' }));
+    socket.onmessage = ({ data }) => {
+      if (!String(data).includes('alive') && messages.push(String(data)) === 1)
+        void fetch('/api/v1/session', { method: 'DELETE' });
+    };
+    return new Promise((resolve) => (socket.onclose = ({ reason }) => resolve([...messages, reason])));
+  });
+  expect(received).toEqual([expect.stringContaining('otto may not'), expect.stringContaining('session has ended')]);
+  const { records } = await rig.api('GET', '/audit?action=watchLive');
+  expect(records).toContainEqual(expect.objectContaining({ who: 'otto', camera: 'door', outcome: 'refused' }));
+});
+
+test('a tile without a picture says why and since when', async ({ page }) => {
+  await signIn(page);
+  await rig.do('kill-cameras');
+  await page.goto('/live?site=shop-1&camera=door');
+  await expect(picture(page, 'door')).toContainText(/No picture since \d\d:\d\d:\d\d\s*The camera does not answer/);
+  await expectAccessible(page);
+});

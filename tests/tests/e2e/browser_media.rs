@@ -1,0 +1,53 @@
+//! Live and Timeline in a browser, and the playlist of the same failover in other players.
+
+use std::io::Write;
+
+use holdfast_tests::browser;
+use holdfast_tests::play::{decodes, vlc_plays_address};
+use holdfast_tests::scene::{STANDBY, Side, play, site};
+use testbed::rig::{CameraPlan, Settings};
+
+fn camera(id: &str, spec: &str) -> CameraPlan {
+    let plan = CameraPlan::new(id, format!("size=320x180,fps=10,gop=10,kbit=200,{spec}"));
+    CameraPlan { audio: spec.contains("audio="), ..plan }
+}
+
+#[test]
+fn a_failover_is_watched_live_and_played_back() {
+    let cameras = vec![
+        camera("clock", "clock=1,audio=alaw"),
+        camera("door", "bframes=2,audio=aac"),
+        camera("yard", "codec=h265"),
+        camera("till", "codec=h265,size=352x198"),
+    ];
+    // Both record until the test asks for the failback.
+    let settings = Settings { failback_s: 600, ..STANDBY };
+    play(&[site("shop-1", cameras)], &settings, |scene| {
+        // The last camera gets the pictures of another one as its H.264 sub stream.
+        let site = &scene.rig.sites[0];
+        let mut config = std::fs::OpenOptions::new().append(true).open(&site.config)?;
+        writeln!(
+            config,
+            "[[camera.stream]]\nname = \"sub\"\nurl = \"rtsp://{}:8554/door\"",
+            site.cable.site_address
+        )?;
+        scene.rig.start()?;
+        scene.await_states(0, |states| states == ["recording"; 5])?;
+        let began = wire::clock::wall();
+        scene.await_recorded(Side::Hub, 0, began, 3.0)?;
+        browser::run(scene, "media")?;
+
+        let gaps = scene.rig.hub()?.get(&format!("/gaps?camera=door&from={}", began.0))?;
+        let outage = gaps["gaps"].as_array().into_iter().flatten().find(|gap| gap["cause"] == "host_down");
+        let range = outage.and_then(|gap| gap["from_us"].as_i64().zip(gap["to_us"].as_i64()));
+        let (from, to) = anyhow::Context::context(range, "the failover has left no gap")?;
+        let path = format!(
+            "{}/hls.m3u8?from={}&to={}",
+            scene.camera_path(0, "door"),
+            from - 3_000_000,
+            to + 3_000_000
+        );
+        decodes(&scene.hub_url(&path)?, 60)?;
+        vlc_plays_address(&scene.hub_url(&path)?, 8.0)
+    });
+}
