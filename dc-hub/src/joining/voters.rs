@@ -15,11 +15,13 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 /// Nodes that have joined, and have neither become voters nor been removed.
 pub(super) fn waiting(state: &State, members: &BTreeMap<NodeId, Member>) -> Vec<(NodeId, Member)> {
     let (voters, highest) = (state.membership().voters(), state.nodes().keys().next_back());
-    let waits = |id: &NodeId| match members.contains_key(id) {
-        true => !voters.contains(id) && state.nodes().get(id).is_some_and(|node| !node.removed),
-        false => Some(id) > highest,
+    let waits = |id: &NodeId, name: &str| match members.get(id) {
+        // An operator has given its id to another node.
+        Some(member) if member.name != name => false,
+        Some(_) => !voters.contains(id) && state.nodes().get(id).is_some_and(|node| !node.removed),
+        None => Some(id) > highest,
     };
-    let nodes = state.joins().nodes.iter().filter(|(id, _)| waits(id));
+    let nodes = state.joins().nodes.iter().filter(|(id, node)| waits(id, node.name.as_str()));
     nodes
         .map(|(id, node)| {
             (*id, Member { role: node.role, name: node.name.to_string(), address: node.address.clone() })

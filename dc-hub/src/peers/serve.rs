@@ -11,6 +11,10 @@ impl HubPeers {
     /// Serves a connection of the hub node `name` until it ends.
     pub(crate) async fn serve(&self, name: &str, connection: quinn::Connection) {
         let Some(id) = self.admit(name, &connection) else {
+            if self.is_joining(name) {
+                return connection
+                    .close(framing::NOT_A_MEMBER, b"this node has joined, and waits to be added");
+            }
             let why = format!("hub node `{name}` is neither in the control log nor in the configuration");
             tracing::warn!(from = %connection.remote_address(), "rejected a connection: {why}");
             return connection.close(framing::NOT_A_MEMBER, why.as_bytes());
@@ -47,6 +51,12 @@ impl HubPeers {
             before.close(0u32.into(), b"a newer connection of the same node took over");
         }
         Some(id)
+    }
+
+    fn is_joining(&self, name: &str) -> bool {
+        let Some(state) = self.lock().log.as_ref().map(|(log, _)| log.state()) else { return false };
+        let mut joined = state.joins().nodes.iter();
+        joined.any(|(id, node)| node.name.as_str() == name && !state.nodes().contains_key(id))
     }
 
     fn leave(&self, name: &str, connection: &quinn::Connection) {

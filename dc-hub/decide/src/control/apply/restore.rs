@@ -17,6 +17,8 @@ impl State {
         self.generation = self.generation.max(seen).max(highest).successor(salt);
         self.deletion_suspended = true;
         self.frozen.clear();
+        // They may have been used since the backup was made.
+        Arc::make_mut(&mut self.joins).tokens.iter_mut().for_each(|token| token.cancelled = true);
         let mut events = Vec::new();
         for (name, site) in &mut self.sites {
             let site = Arc::make_mut(site);

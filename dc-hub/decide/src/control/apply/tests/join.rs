@@ -90,3 +90,11 @@ fn spent_tokens_make_room_for_new_ones() {
     log.must(create("a", for_site(2, false), NEVER));
     assert_eq!(log.state.joins().tokens.len(), JOIN_TOKENS_MAX);
 }
+
+#[test]
+fn a_restored_backup_revives_no_token() {
+    let mut log = Log::fleet(1);
+    log.must(create("a", for_site(2, false), NEVER));
+    log.must(Command::BeginGeneration { seen: log.state.generation(), salt: 1 });
+    assert_eq!(log.apply(redeem("a")), Err(JoinRefusal::Cancelled(site(2).to_string()).into()));
+}
