@@ -15,10 +15,14 @@ case ${1:-} in
 esac
 ops/setup.sh --checks
 . ops/env.sh
+ui() { npm run --silent --prefix site-agent/serve/ui "$1"; }
 if $fix; then
+    ui format
     cargo clippy --fix --allow-dirty --allow-staged --locked --workspace --all-targets
     cargo fmt --all
 fi
+ui format:check
+ui check
 cargo fmt --all --check
 cargo clippy --locked --workspace --all-targets -- -D warnings
 # Advisories come from a database on the network, so CI can't ask for them: run `cargo deny check advisories` by hand.

@@ -2,8 +2,9 @@
 # The main job on this machine: a hub, two sites, two real cameras each, a WAN that is cut and healed, a recorder
 # that is killed and taken over, every frame accounted for. Sets up and builds what it needs first.
 #
-#   ops/demo.sh [--for 60s] [--json] [--keep DIR]
+#   ops/demo.sh [--for 60s | --stay] [--json] [--keep DIR]
 #
+# With --stay it prints a link to the web interface and runs until Ctrl-C.
 # Needs root (network namespaces). With --json the last line is one JSON object.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)

@@ -113,7 +113,7 @@ pub async fn start(
         },
         topics,
     };
-    let router = serve::router(served, extras).merge(accounts::sessions::welcome_page());
+    let router = serve::router(served, extras);
     let shutdown = workers.shutdown_token();
     Ok(workers.spawn_graceful("HTTP API", |worker| async move {
         if let Err(error) = serve::serve(listener, tls, router, shutdown).await {

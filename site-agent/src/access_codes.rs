@@ -2,6 +2,7 @@
 //!
 //! The hub gives them codes, and tells the site hashes of these and what each person may do. Sessions end when the agent restarts.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,14 +13,17 @@ use access::{
     SessionKey, SiteAccess, UserName,
 };
 use axum::extract::State;
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
-use serve::{ApiError, AuditNote, Authenticator, Client, Credentials, ErrorKind, SignIn, SignedIn, Token};
+use serve::{
+    About, ApiError, AuditNote, Authenticator, Client, Credentials, ErrorKind, SignIn, SignedIn, Token,
+};
 use service::state_file::{self, StateFile};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-use wire::proto;
+use wire::{UnixMicros, proto};
 
 const FILE: &str = "access-codes.json";
 
@@ -87,11 +91,23 @@ pub(crate) struct SiteAuthenticator {
     codes: Arc<AccessCodes>,
     key: SessionKey,
     attempts: Mutex<FailedAttempts>,
+    /// When each user last signed out. Sessions that began earlier are invalid.
+    signed_out: Mutex<BTreeMap<String, UnixMicros>>,
 }
 
 impl SiteAuthenticator {
     pub(crate) fn new(token: Token, codes: Arc<AccessCodes>) -> Self {
-        Self { token, codes, key: SessionKey::random(), attempts: Mutex::default() }
+        Self {
+            token,
+            codes,
+            key: SessionKey::random(),
+            attempts: Mutex::default(),
+            signed_out: Mutex::default(),
+        }
+    }
+
+    fn signed_out(&self) -> MutexGuard<'_, BTreeMap<String, UnixMicros>> {
+        self.signed_out.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn sign_in(&self, user: &UserName, typed: &str, client: &Client) -> Result<Session, ApiError> {
@@ -122,6 +138,9 @@ impl Authenticator for SiteAuthenticator {
             return Some(local);
         }
         let session = self.key.open(shown).filter(|session| wire::clock::wall() < session.ends())?;
+        if self.signed_out().get(session.user.as_str()).is_some_and(|at| session.began <= *at) {
+            return None;
+        }
         let SiteAccess { role, export, .. } = self.codes.of(&session.user)?;
         // This daemon has nothing but the site.
         let grant = Grant { role, scope: Scope::All, export };
@@ -131,7 +150,28 @@ impl Authenticator for SiteAuthenticator {
 
 /// Operations for which nobody has to be signed in.
 pub(crate) fn open_operations() -> OpenApiRouter<Arc<SiteAuthenticator>> {
-    OpenApiRouter::default().routes(routes!(sign_in))
+    OpenApiRouter::default().routes(routes!(get_about)).routes(routes!(sign_in))
+}
+
+pub(crate) fn operations() -> OpenApiRouter<Arc<SiteAuthenticator>> {
+    OpenApiRouter::default().routes(routes!(sign_out))
+}
+
+/// How to sign in here, and the server's time
+#[utoipa::path(get, path = "/about", tag = "accounts", responses((status = 200, body = About)))]
+async fn get_about() -> Json<About> {
+    Json(About { is_hub: false, has_openid: false, is_new: false, now_us: wire::clock::wall() })
+}
+
+/// Sign out. All your sessions at this site end
+#[utoipa::path(delete, path = "/session", tag = "accounts", responses((status = 204, description = "Signed out")))]
+async fn sign_out(
+    State(authenticator): State<Arc<SiteAuthenticator>>,
+    Extension(caller): Extension<Caller>,
+    Extension(client): Extension<Client>,
+) -> impl IntoResponse {
+    authenticator.signed_out().insert(caller.name().to_owned(), wire::clock::wall());
+    (StatusCode::NO_CONTENT, [(header::SET_COOKIE, client.session_cookie("", Duration::ZERO))])
 }
 
 /// Sign in at a site with an access code

@@ -163,7 +163,11 @@ impl Surface {
             Arc::new(move |site: &SiteId, before| view.plan_json(site, before));
         let holds = OpenApiRouter::default().routes(routes!(get_hub_holds)).with_state(held);
         let extras = Extras {
-            operations: serve::reconcile::operations().with_state(backlog).merge(holds).merge(cameras),
+            operations: serve::reconcile::operations()
+                .with_state(backlog)
+                .merge(holds)
+                .merge(cameras)
+                .merge(access_codes::operations().with_state(authenticator.clone())),
             audit: Some(audit),
             listener: Listener { is_https: tls.is_some(), trusted_proxies: http.trusted_proxies.into() },
             open_operations: access_codes::open_operations().with_state(authenticator.clone()),

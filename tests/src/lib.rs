@@ -7,6 +7,7 @@
 //! asks over HTTP, and reads archives once nobody writes them.
 
 pub mod account;
+pub mod browser;
 pub mod cluster;
 pub mod disk;
 pub mod play;

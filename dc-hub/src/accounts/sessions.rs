@@ -3,14 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{AccessCode, AccountCommand, Caller, Grant, Session, UserName};
+use access::{AccessCode, AccountCommand, Caller, Session, UserName};
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, header};
-use axum::response::{Html, IntoResponse, Response};
-use axum::routing::get;
-use axum::{Extension, Json, Router};
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
-use serve::{ApiError, AuditNote, Client, ErrorKind, SignIn, SignedIn, bearer, session_cookie};
+use serve::{About, ApiError, AuditNote, Client, ErrorKind, SignIn, SignedIn, bearer, session_cookie};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -21,17 +20,15 @@ use super::http::{App, Changed, Done};
 
 /// Operations for which nobody has to be signed in.
 pub fn open_operations() -> OpenApiRouter<Arc<AccountService>> {
-    OpenApiRouter::default().routes(routes!(sign_in)).routes(routes!(use_admin_link))
-}
-
-/// The page at which the first administrator is created.
-pub fn welcome_page() -> Router {
-    Router::new().route("/welcome", get(|| async { Html(include_str!("welcome.html")) }))
+    OpenApiRouter::default()
+        .routes(routes!(get_about))
+        .routes(routes!(sign_in))
+        .routes(routes!(use_admin_link))
 }
 
 pub fn operations() -> OpenApiRouter<Arc<AccountService>> {
     OpenApiRouter::default()
-        .routes(routes!(get_session, sign_out))
+        .routes(routes!(sign_out))
         .routes(routes!(change_own_password))
         .routes(routes!(create_access_code, remove_access_code))
 }
@@ -81,17 +78,15 @@ async fn use_admin_link(State(service): App, Json(body): Json<UseAdminLink>) -> 
     Ok((Extension(note), Json(Changed { user: body.user })))
 }
 
-/// Whoever sends the request.
-#[derive(Serialize, ToSchema)]
-pub(super) struct Whoami {
-    name: String,
-    grants: Vec<Grant>,
-}
-
-/// Who you are, and what you may do
-#[utoipa::path(get, path = "/session", tag = "accounts", responses((status = 200, body = Whoami)))]
-async fn get_session(Extension(caller): Extension<Caller>) -> Json<Whoami> {
-    Json(Whoami { name: caller.name().to_owned(), grants: caller.grants().to_vec() })
+/// How to sign in here, and the server's time
+#[utoipa::path(get, path = "/about", tag = "accounts", responses((status = 200, body = About)))]
+async fn get_about(State(service): App) -> Json<About> {
+    Json(About {
+        is_hub: true,
+        has_openid: service.openid.is_some(),
+        is_new: !service.log.state().accounts().has_administrator(),
+        now_us: wire::clock::wall(),
+    })
 }
 
 fn own_session(service: &AccountService, headers: &HeaderMap) -> Result<Session, ApiError> {

@@ -1,7 +1,7 @@
 //! HTTP API of one archive: timelines, playlists, live video, exports. At a site it also works while the internet connection is
 //! down; at the hub it covers all sites. `docs/reference/openapi.json` describes it.
 //!
-//! Except for `/healthz` and signing in, each request must show who sends it, and what it needs is in `rights`. Whoever
+//! Except for `/healthz`, the files of the web interface and signing in, each request must show who sends it, and what it needs is in `rights`. Whoever
 //! changes something, sees footage or is refused gets into the audit log. Files are read on blocking threads, at most [`READERS_MAX`] at a time,
 //! and a slow client occupies only a few chunks of memory. This crate doesn't know who records.
 
@@ -44,6 +44,7 @@ mod still;
 mod stream;
 mod strips;
 mod token;
+mod ui;
 
 pub use crate::audit_trail::AuditNote;
 pub use app::{Role, Served, Shared};
@@ -62,6 +63,6 @@ pub use page::PageQuery;
 pub use params::{Flag, Instant, Range};
 pub use router::{Extras, operations, router};
 pub use server::{Tls, bind, serve};
-pub use sign_in::{SignIn, SignedIn};
+pub use sign_in::{About, SignIn, SignedIn};
 pub use still::decoder::decode as decode_still;
 pub use token::Token;

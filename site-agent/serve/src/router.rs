@@ -65,6 +65,7 @@ pub fn operations() -> OpenApiRouter<Arc<Shared>> {
     OpenApiRouter::default()
         .routes(routes!(get_status))
         .routes(routes!(get_scrub, start_scrub))
+        .routes(routes!(crate::sign_in::get_session))
         .routes(routes!(disks::list_disks))
         .routes(routes!(disks::write_off_disk))
         .routes(routes!(sites::list_sites))
@@ -126,6 +127,7 @@ pub fn router(served: Served, extras: Extras) -> Router {
         .layer(from_fn_with_state(extras.listener, client::identify))
         .layer(from_fn(error::unify))
         .merge(Router::new().route("/healthz", get(health)).with_state(shared))
+        .layer(from_fn(crate::ui::serve))
 }
 
 async fn health(State(shared): App) -> Response {

@@ -3,10 +3,10 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-use access::{Session, UserName};
-use axum::Json;
+use access::{Caller, Grant, Session, UserName};
 use axum::http::header;
 use axum::response::IntoResponse;
+use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
@@ -29,6 +29,33 @@ pub struct SignedIn {
     user: UserName,
     #[schema(value_type = i64)]
     ends_us: UnixMicros,
+}
+
+/// What a sign-in page has to know.
+#[derive(Serialize, ToSchema)]
+pub struct About {
+    /// False at a site, where people sign in with access codes.
+    pub is_hub: bool,
+    /// Whether single sign-on is configured.
+    pub has_openid: bool,
+    /// Whether the hub still needs its first administrator.
+    pub is_new: bool,
+    /// The server's clock: Unix time in microseconds.
+    #[schema(value_type = i64)]
+    pub now_us: UnixMicros,
+}
+
+/// The sender of the request.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Whoami {
+    name: String,
+    grants: Vec<Grant>,
+}
+
+/// Who you are, and what you may do
+#[utoipa::path(get, path = "/session", tag = "accounts", responses((status = 200, body = Whoami)))]
+pub(crate) async fn get_session(Extension(caller): Extension<Caller>) -> Json<Whoami> {
+    Json(Whoami { name: caller.name().to_owned(), grants: caller.grants().to_vec() })
 }
 
 impl Client {

@@ -7,7 +7,7 @@ import { defineConfig, type Plugin } from 'vitest/config';
 /** The daemons serve `FILE.gz` to browsers that accept it, and compress nothing themselves. */
 const precompress: Plugin = {
   name: 'precompress',
-  writeBundle({ dir = 'dist' }, bundle) {
+  writeBundle({ dir = '.' }, bundle) {
     for (const name of Object.keys(bundle)) {
       const file = join(dir, name);
       writeFileSync(`${file}.gz`, gzipSync(readFileSync(file), { level: 9 }));
@@ -18,6 +18,7 @@ const precompress: Plugin = {
 export default defineConfig({
   plugins: [svelte(), precompress],
   build: {
+ outDir: 'dist/web',
     // The first versions with `light-dark()`.
     target: ['chrome123', 'firefox125', 'safari17.5'],
     license: { fileName: 'licenses.txt' },

@@ -29,6 +29,7 @@ DEFAULTS = {
     "codec": "h264",
     "size": "480x270",
     "fps": "25",
+    "scene": "",
     "gop": "25",
     "bframes": "0",
     "kbit": "800",
@@ -82,6 +83,9 @@ class Spec:
         self.codec = values["codec"]
         if self.codec not in ("h264", "h265"):
             raise ValueError(f"camera {name}: codec must be h264 or h265")
+        self.scene = values["scene"] and os.path.join(os.path.dirname(__file__), "scenes", values["scene"] + ".jpg")
+        if self.scene and not os.path.isfile(self.scene):
+            raise ValueError(f"camera {name}: there is no scene {self.scene}")
         self.audio = values["audio"]
         if self.audio not in ("none", "aac", "alaw", "mulaw"):
             raise ValueError(f"camera {name}: audio must be none, aac, alaw or mulaw")
@@ -153,10 +157,17 @@ class Spec:
                 "! video/x-h265,stream-format=byte-stream,alignment=au "
                 "! rtph265pay name=pay0 pt=96 config-interval=0"
             )
+        if self.scene:
+            # Noise shows through the picture, so frames stay distinct.
+            encoder = (
+                f'gdkpixbufoverlay location="{self.scene}" alpha=0.93 '
+                f"overlay-width={self.width} overlay-height={self.height} ! {encoder}"
+            )
         # The colour bars scroll, and the noise patch makes every frame distinct within a
         # run; a random tint (see Run) tells runs and cameras apart.
         text = (
-            "videotestsrc name=vsrc is-live=true do-timestamp=true pattern=smpte horizontal-speed=2 "
+            "videotestsrc name=vsrc is-live=true do-timestamp=true horizontal-speed=2 "
+            f"pattern={'snow' if self.scene else 'smpte'} "
             f"! capsfilter name=vcaps caps={self.video_caps()} ! videobalance name=tint ! {encoder}"
         )
         if self.clock:

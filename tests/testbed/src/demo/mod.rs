@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use ops::length;
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 use testbed::rig::{CameraPlan, Rig, Settings, SiteSpec, wait_until};
 use wire::{SiteId, UnixMicros};
 
@@ -24,6 +24,9 @@ pub(super) struct Args {
     /// How long to record, such as 60s or 5m [default: until Ctrl-C]
     #[arg(long = "for", value_name = "TIME", value_parser = length::parse)]
     length: Option<Duration>,
+    /// Print a link to the web interface, and keep running until Ctrl-C
+    #[arg(long, conflicts_with = "length")]
+    stay: bool,
     /// The last line of the output is one JSON object
     #[arg(long)]
     json: bool,
@@ -94,10 +97,10 @@ pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let stop = runtime.block_on(async { service::cli::stop_signal() })?;
     let settings = Settings { failback_s: BACK_S, ..Settings::default() };
-    let mut rig = Rig::new(&dir, &sites()?, &settings)?;
+    let mut rig = Rig::new(&dir, &sites(args.stay)?, &settings)?;
     let mut demo =
         Demo { show: Show::new(), stop: Box::new(move || stop.is_cancelled()), began: wire::clock::now() };
-    let outcome = demo.run(&mut rig, args.length)?;
+    let outcome = demo.run(&mut rig, args)?;
     account::print(&outcome);
     if args.json {
         service::cli::print_json(&outcome)?;
@@ -106,19 +109,25 @@ pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
 }
 
 /// Two sites, two cameras each: H.264 and H.265, sound at one.
-fn sites() -> anyhow::Result<Vec<SiteSpec>> {
-    let camera = |id: &str, spec: &str, audio| CameraPlan { audio, ..CameraPlan::new(id, spec) };
+fn sites(show_scenes: bool) -> anyhow::Result<Vec<SiteSpec>> {
+    let camera = |id: &str, spec: &str, scene: &str, audio| {
+        let scene = if show_scenes { scene } else { "" };
+        CameraPlan { audio, ..CameraPlan::new(id, format!("{spec},scene={scene}")) }
+    };
     Ok(vec![
         SiteSpec {
             id: SiteId::new("shop-1")?,
             cameras: vec![
-                camera("till-1", "codec=h264,audio=aac", true),
-                camera("door-1", "codec=h265", false),
+                camera("till-1", "codec=h264,audio=aac", "till", true),
+                camera("door-1", "codec=h265", "entrance", false),
             ],
         },
         SiteSpec {
             id: SiteId::new("shop-2")?,
-            cameras: vec![camera("till-2", "codec=h264", false), camera("door-2", "codec=h265", false)],
+            cameras: vec![
+                camera("till-2", "codec=h264", "aisle", false),
+                camera("door-2", "codec=h265", "forecourt", false),
+            ],
         },
     ])
 }
@@ -149,15 +158,20 @@ const BACK_S: u64 = 2;
 const FAILOVER_MAX: Duration = Duration::from_secs(60);
 
 impl Demo {
-    fn run(&mut self, rig: &mut Rig, length: Option<Duration>) -> anyhow::Result<Outcome> {
+    fn run(&mut self, rig: &mut Rig, args: &Args) -> anyhow::Result<Outcome> {
+        let length = args.length;
         self.show.say("starting a hub, two sites and four cameras");
         rig.start()?;
-        self.show.where_to_look(rig)?;
+        let invitation = args.stay.then(|| invite(rig)).transpose()?;
+        match &invitation {
+            Some(invitation) => self.show.say(invitation),
+            None => self.show.where_to_look(rig)?,
+        }
         let recording = || all_recording(rig);
         wait_until("all cameras are recorded at the hub", Duration::from_secs(60), recording)?;
         self.began = wire::clock::now();
         // A quarter of the time each: before the cut, the cut, and the rest after it.
-        let quarter = length.unwrap_or(Duration::from_secs(60)) / 4;
+        let quarter = length.unwrap_or(if args.stay { LENGTH_MIN } else { 2 * LENGTH_MIN }) / 4;
         self.watch(rig, quarter, "")?;
         let cut = self.cut(rig, quarter)?;
         let killed = self.fail_over(rig)?;
@@ -168,6 +182,9 @@ impl Demo {
             }
             None => {
                 self.show.say("recording until Ctrl-C");
+                if let Some(invitation) = &invitation {
+                    self.show.say(invitation);
+                }
                 self.watch(rig, Duration::MAX, "")?;
             }
         }
@@ -240,6 +257,14 @@ impl Demo {
         }
         Ok(())
     }
+}
+
+/// Creates an administrator, and returns a line with a link that fills in the sign-in form.
+fn invite(rig: &Rig) -> anyhow::Result<String> {
+    let password = format!("{:032x}", u128::from_le_bytes(wire::clock::random_id()));
+    let grant = json!({ "role": "administrator", "scope": "all", "export": true });
+    rig.hub()?.post("/users", &json!({ "user": "demo", "password": password, "grants": [grant] }))?;
+    Ok(format!("\n    open http://{}/sign-in#user=demo&password={password}\n", rig.hub_http))
 }
 
 /// Whether the standby can record all cameras of the site, and the site is healthy.

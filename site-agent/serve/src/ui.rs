@@ -1,0 +1,119 @@
+//! Serves the web interface, which `ops/ui.sh` builds from `ui/`. Its files contain no data, so they need no session.
+
+use std::borrow::Cow;
+use std::path::Path;
+
+use axum::extract::Request;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Redirect, Response};
+
+#[derive(rust_embed::Embed)]
+#[folder = "ui/dist/web"]
+#[allow_missing = true]
+struct Embedded;
+
+const INDEX: &str = "index.html";
+/// For development: a folder to serve instead of the embedded files.
+const DIR_VARIABLE: &str = "HOLDFAST_UI_DIR";
+/// No inline code, and no request to another server. Players need `blob:`, icons `data:`.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
+    img-src 'self' data: blob:; media-src 'self' blob:; worker-src 'self' blob:; \
+    base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
+
+/// Answers requests for pages and their files, and passes the others on.
+pub(crate) async fn serve(request: Request, next: Next) -> Response {
+    let (path, headers) = (request.uri().path(), request.headers());
+    let wants_page = accepts(headers, &header::ACCEPT, "text/html");
+    if matches!(*request.method(), Method::GET | Method::HEAD)
+        && let Some(name) = file_name(path, wants_page)
+    {
+        return file(name, accepts(headers, &header::ACCEPT_ENCODING, "gzip"));
+    }
+    // Single sign-on leads browsers through the API, whose errors are JSON. The sign-in page explains them.
+    let is_sign_on = wants_page && path.starts_with("/api/v1/openid/");
+    let response = next.run(request).await;
+    match response.status().as_u16() {
+        status @ 400.. if is_sign_on => Redirect::to(&format!("/sign-in?refused={status}")).into_response(),
+        _ => response,
+    }
+}
+
+/// Every page is the same file; the browser does the routing.
+fn file_name(path: &str, wants_page: bool) -> Option<&str> {
+    let name = path.strip_prefix('/')?;
+    match name.split('/').next()? {
+        "api" | "metrics" | "healthz" => None,
+        "assets" | "licenses.txt" => name.split('/').all(|part| part != "..").then_some(name),
+        _ => (wants_page || name.is_empty()).then_some(INDEX),
+    }
+}
+
+fn accepts(headers: &HeaderMap, header: &HeaderName, wanted: &str) -> bool {
+    let list = headers.get(header).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    list.split(',').any(|item| item.trim() == wanted)
+}
+
+fn file(name: &str, accepts_gzip: bool) -> Response {
+    let compressed = accepts_gzip.then(|| read(&format!("{name}.gz"))).flatten();
+    let is_compressed = compressed.is_some();
+    let Some(content) = compressed.or_else(|| read(name)) else {
+        let why = match name {
+            INDEX => "this program was built without its web interface: build it with ops/setup.sh",
+            _ => "no such file",
+        };
+        return (StatusCode::NOT_FOUND, why).into_response();
+    };
+    // The name of an asset contains a hash of its content.
+    let caching =
+        if name.starts_with("assets/") { "public, max-age=31536000, immutable" } else { "no-cache" };
+    let headers = [
+        (header::CONTENT_TYPE, content_type(name)),
+        (header::CACHE_CONTROL, caching),
+        (header::VARY, "Accept-Encoding"),
+        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::REFERRER_POLICY, "same-origin"),
+    ];
+    let mut response = (headers, content).into_response();
+    if is_compressed {
+        response.headers_mut().insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    }
+    response
+}
+
+fn read(name: &str) -> Option<Cow<'static, [u8]>> {
+    match std::env::var_os(DIR_VARIABLE) {
+        Some(dir) => std::fs::read(Path::new(&dir).join(name)).ok().map(Cow::Owned),
+        None => Embedded::get(name).map(|file| file.data),
+    }
+}
+
+fn content_type(name: &str) -> &'static str {
+    match name.rsplit('.').next() {
+        Some("html") => "text/html; charset=utf-8",
+        Some("js") => "text/javascript; charset=utf-8",
+        Some("css") => "text/css; charset=utf-8",
+        Some("txt") => "text/plain; charset=utf-8",
+        Some("svg") => "image/svg+xml",
+        Some("woff2") => "font/woff2",
+        _ => "application/octet-stream",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pages_hide_neither_the_api_nor_missing_files() {
+        assert_eq!(file_name("/", false), Some(INDEX));
+        assert_eq!(file_name("/sites/shop-1", true), Some(INDEX));
+        assert_eq!(file_name("/sites/shop-1", false), None);
+        assert_eq!(file_name("/assets/old.js", true), Some("assets/old.js"));
+        for path in ["/api/v1/status", "/metrics", "/healthz", "/assets/../../http-token"] {
+            assert_eq!(file_name(path, true), None, "{path}");
+        }
+        assert_eq!(file("assets/old.js", true).status(), StatusCode::NOT_FOUND);
+    }
+}

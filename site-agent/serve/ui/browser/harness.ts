@@ -1,0 +1,54 @@
+import { execFileSync } from 'node:child_process';
+import { AxeBuilder } from '@axe-core/playwright';
+import { test as base, expect, type Page } from '@playwright/test';
+import type { Schemas } from '../src/lib/api';
+import { rig } from './rig';
+
+export { expect, rig };
+export const PASSWORD = 'correct horse battery';
+
+/** Any test fails on an uncaught error, an `alert()` or a violation of the content security policy. */
+export const test = base.extend({
+  page: async ({ page }, use) => {
+    const faults: string[] = [];
+    page.on('pageerror', (error) => faults.push(error.stack ?? error.message));
+    page.on('console', (message) => /Content.Security.Policy/.test(message.text()) && faults.push(message.text()));
+    page.on('dialog', (dialog) => {
+      faults.push(`dialog: ${dialog.message()}`);
+      void dialog.dismiss();
+    });
+    await use(page);
+    expect(faults).toEqual([]);
+  },
+});
+
+/** Gives the browser a session, and creates the account first if necessary. */
+export async function signIn(page: Page, user = 'admin', grants: Schemas['Grant'][] = [{ role: 'administrator', scope: 'all', export: true }]) {
+  const { users }: Schemas['UserList'] = await rig.api('GET', '/users');
+  if (!users.some((known) => known.user === user)) await rig.api('POST', '/users', { user, password: PASSWORD, grants });
+  await expect(await page.request.post('/api/v1/sign-in', { data: { user, password: PASSWORD } })).toBeOK();
+}
+
+/** axe-core finds nothing serious in either theme. */
+export async function expectAccessible(page: Page) {
+  for (const colorScheme of ['light', 'dark'] as const) {
+    await page.emulateMedia({ colorScheme });
+    // The default mode opens a second tab for each run, and is only needed for frames.
+    const axe = new AxeBuilder({ page }).setLegacyMode().options({ resultTypes: ['violations'], preload: false });
+    // The themes differ only in colour.
+    if (colorScheme === 'light') axe.withTags(['cat.color']).disableRules(['color-contrast-enhanced']);
+    const { violations } = await axe.analyze();
+    const serious = violations.filter(({ impact }) => impact === 'serious' || impact === 'critical');
+    const found = serious.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html}: ${node.failureSummary}`));
+    expect(found, `${page.url()}, ${colorScheme}`).toEqual([]);
+  }
+}
+
+/** With `HOLDFAST_BLESS=1`, writes `docs/screenshots/NAME.png`, reduced to 256 colours. */
+export async function screenshot(page: Page, name: string) {
+  if (!process.env.HOLDFAST_BLESS) return;
+  await expect(page.locator('.pending, .picture[aria-busy="true"]')).toHaveCount(0);
+  const palette = 'split[a][b];[a]palettegen[p];[b][p]paletteuse=dither=none';
+  const args = ['-v', 'error', '-y', '-i', '-', '-vf', palette, `../../../docs/screenshots/${name}.png`];
+  execFileSync('ffmpeg', args, { input: await page.screenshot() });
+}

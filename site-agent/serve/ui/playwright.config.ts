@@ -1,0 +1,25 @@
+import { join } from 'node:path';
+import { defineConfig } from '@playwright/test';
+import { rig } from './browser/rig';
+
+// The tests of a file share one installation and run in order. The limits are meant for a busy machine.
+export default defineConfig({
+  testDir: 'browser',
+  outputDir: join(rig.dir, 'browser'),
+  workers: 1,
+  maxFailures: 1,
+  reporter: 'list',
+  timeout: 400_000,
+  expect: { timeout: 60_000 },
+  use: {
+    baseURL: rig.hub,
+    actionTimeout: 60_000,
+    viewport: { width: 1440, height: 900 },
+    colorScheme: 'dark',
+    locale: 'en-GB',
+    // A site's certificate is signed by the installation's own authority.
+    ignoreHTTPSErrors: true,
+    screenshot: 'only-on-failure',
+    launchOptions: { executablePath: '/usr/bin/chromium', args: ['--no-proxy-server', '--disable-gpu'] },
+  },
+});

@@ -1,0 +1,94 @@
+//! Runs Playwright tests against a scene. They control it through a socket; the other end is
+//! `site-agent/serve/ui/browser/rig.ts`.
+
+use std::io::{BufRead, BufReader, Write};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, bail, ensure};
+use serde_json::{Value, json};
+use testbed::rig::{Site, programs};
+
+use crate::scene::Scene;
+
+/// The folder of the web interface.
+pub fn ui_dir() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../site-agent/serve/ui")
+}
+
+/// Runs `browser/NAME.spec.ts`. With `HOLDFAST_BROWSER_STAY=1` it prints the command instead, and keeps the scene running.
+pub fn run(scene: &mut Scene, name: &str) -> anyhow::Result<()> {
+    let (socket, description) = (scene.file("rig.socket"), scene.file("rig.json"));
+    let listener = UnixListener::bind(&socket).context("listen for the browser test")?;
+    std::fs::write(&description, describe(scene, &socket)?.to_string())?;
+    let spec = format!("browser/{name}.spec.ts");
+    if std::env::var_os("HOLDFAST_BROWSER_STAY").is_some() {
+        eprintln!("HOLDFAST_RIG={} npx playwright test {spec}", description.display());
+        return serve(scene, &listener);
+    }
+    let mut playwright = Command::new("setpriv");
+    playwright.args(["--pdeathsig", "INT", "node_modules/.bin/playwright", "test", &spec]);
+    playwright.current_dir(ui_dir()).env("HOLDFAST_RIG", description);
+    let mut playwright = playwright.spawn().context("start Playwright: run ops/setup.sh --tests")?;
+    let waiting = std::thread::spawn(move || {
+        let status = playwright.wait();
+        UnixStream::connect(socket)?.write_all(b"end\n").and(status)
+    });
+    serve(scene, &listener)?;
+    let status = waiting.join().ok().context("wait for Playwright")??;
+    ensure!(status.success(), "{spec} failed");
+    Ok(())
+}
+
+fn describe(scene: &Scene, socket: &Path) -> anyhow::Result<Value> {
+    let rig = &scene.rig;
+    let site = |(index, site): (usize, &Site)| {
+        json!({
+            "id": site.id.as_str(), "url": rig.site_http(index), "config": site.config,
+            "namespace": site.cable.namespace, "address": site.cable.site_address, "hubAddress": site.cable.hub_address,
+        })
+    };
+    Ok(json!({
+        "socket": socket,
+        "dir": rig.dir(),
+        "programs": programs::beside_this("holdfast")?.parent(),
+        "hub": format!("http://{}", rig.hub_http),
+        "hubLog": rig.hub_log(),
+        "tokenFile": rig.vault.join("http-token"),
+        "authority": rig.authority(),
+        "sites": rig.sites.iter().enumerate().map(site).collect::<Vec<_>>(),
+    }))
+}
+
+/// Each connection sends `ACTION SITE` in one line, and gets `ok` or the error.
+fn serve(scene: &mut Scene, listener: &UnixListener) -> anyhow::Result<()> {
+    loop {
+        let (mut stream, _) = listener.accept()?;
+        let mut line = String::new();
+        BufReader::new(&stream).read_line(&mut line)?;
+        if line.trim() == "end" {
+            return Ok(());
+        }
+        let answer = act(scene, line.trim()).map_or_else(|error| format!("{error:#}"), |()| "ok".to_owned());
+        let _ = stream.write_all(answer.as_bytes()); // the test may have timed out
+    }
+}
+
+fn act(scene: &mut Scene, line: &str) -> anyhow::Result<()> {
+    let (action, site) = line.split_once(' ').context("expected ACTION SITE")?;
+    let (rig, site): (_, usize) = (&mut scene.rig, site.parse()?);
+    match action {
+        "start-hub" => rig.start_hub(),
+        "kill-hub" => rig.kill_hub(),
+        "start-agent" => rig.start_agent(site),
+        "kill-agent" => rig.kill_agent(site),
+        "start-cameras" => rig.start_cameras(site),
+        "kill-cameras" => rig.kill_cameras(site),
+        "cut" => rig.sites[site].cable.cut(),
+        "heal" => rig.sites[site].cable.heal(),
+        "await-recording" => scene.await_recording(site),
+        "await-protected" => scene.await_protected(site),
+        _ => bail!("unknown action `{action}`"),
+    }
+}
