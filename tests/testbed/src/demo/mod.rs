@@ -111,8 +111,8 @@ pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
 /// Two sites, two cameras each: H.264 and H.265, sound at one.
 fn sites(show_scenes: bool) -> anyhow::Result<Vec<SiteSpec>> {
     let camera = |id: &str, spec: &str, scene: &str, audio| {
-        let scene = if show_scenes { scene } else { "" };
-        CameraPlan { audio, ..CameraPlan::new(id, format!("{spec},scene={scene}")) }
+        let scene = if show_scenes { format!(",scene={scene},fps=12,gop=12") } else { String::new() };
+        CameraPlan { audio, ..CameraPlan::new(id, format!("{spec}{scene}")) }
     };
     Ok(vec![
         SiteSpec {

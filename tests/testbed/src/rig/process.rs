@@ -2,6 +2,7 @@
 
 use std::fs::OpenOptions;
 use std::io::{BufRead, BufReader, Read, Write};
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -37,6 +38,8 @@ impl Process {
         let file = file.with_context(|| format!("open {}", log.display()))?;
         let mut child = Command::new(&line[0])
             .args(&line[1..])
+            // Ctrl-C must reach only the demo, which still needs its daemons for the final count.
+            .process_group(0)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
