@@ -19,7 +19,7 @@ const DIR_VARIABLE: &str = "HOLDFAST_UI_DIR";
 /// No inline code, and no request to another server. Players need `blob:`, icons `data:`.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
     img-src 'self' data: blob:; media-src 'self' blob:; worker-src 'self' blob:; \
-    base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
+    font-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
 
 /// Answers requests for pages and their files, and passes the others on.
 pub(crate) async fn serve(request: Request, next: Next) -> Response {

@@ -15,14 +15,24 @@ const precompress: Plugin = {
   },
 };
 
+/** Vite lists the licences of bundled code, but not of fonts. */
+const fontLicense: Plugin = {
+  name: 'font-license',
+  generateBundle() {
+    const source = readFileSync('node_modules/@fontsource-variable/inter/LICENSE');
+    this.emitFile({ type: 'asset', name: 'inter-license.txt', source });
+  },
+};
+
 export default defineConfig({
-  plugins: [svelte(), precompress],
+  plugins: [svelte(), fontLicense, precompress],
   build: {
- outDir: 'dist/web',
+    outDir: 'dist/web',
     // The first versions with `light-dark()`.
     target: ['chrome123', 'firefox125', 'safari17.5'],
     license: { fileName: 'licenses.txt' },
     reportCompressedSize: false,
+rolldownOptions: { checks: { bundlerTimings: false } },
     // hls.js, which only the timeline loads.
     chunkSizeWarningLimit: 700,
   },

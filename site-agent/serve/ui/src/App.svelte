@@ -1,13 +1,30 @@
 <script lang="ts">
-  import { fleet } from './lib/fleet.svelte';
+  import Banner from './frame/Banner.svelte';
+  import Frame from './frame/Frame.svelte';
   import { router } from './lib/router.svelte';
   import { session } from './lib/session.svelte';
+  import FirstAccount from './pages/start/FirstAccount.svelte';
+  import SignIn from './pages/start/SignIn.svelte';
 
-  void session.load();
-  $effect(() => fleet.follow());
-  const page = $derived(router.path === '/live' ? import('./pages/Live.svelte') : import('./pages/Timeline.svelte'));
+  const REFRESH_MS = 5000;
+
+  async function keepRefreshing() {
+    await session.refresh();
+    setTimeout(keepRefreshing, REFRESH_MS);
+  }
+  void keepRefreshing();
+
+  $effect(() => {
+    if (session.user && router.path === '/sign-in') router.go('/', { replace: true });
+  });
 </script>
 
-{#if session.user && fleet.sites}
-  {#await page then { default: Page }}<Page />{/await}
+{#if session.user === undefined}
+  <Banner />
+{:else if router.path === '/welcome'}
+  <FirstAccount />
+{:else if session.user}
+  <Frame />
+{:else}
+  <SignIn />
 {/if}

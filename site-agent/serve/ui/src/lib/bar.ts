@@ -1,4 +1,5 @@
 import type { Schemas } from './api';
+import { DAY, HOUR, MINUTE } from './time';
 
 export type BarSpan = Schemas['BarSpan'];
 
@@ -18,4 +19,54 @@ export function clip(spans: BarSpan[], fromUs: number, toUs: number): BarSpan[] 
   return spans
     .map((span) => ({ ...span, from_us: Math.max(span.from_us, fromUs), to_us: Math.min(span.to_us, toUs) }))
     .filter((span) => span.from_us < span.to_us);
+}
+
+const SEVERITY: BarSpan['state'][] = [
+  'expired',
+  'not_scheduled',
+  'standby',
+  'at_site',
+  'arriving',
+  'unknown',
+  'missing',
+];
+
+/** The bars of several cameras as one. The worst spans come last, so they are drawn on top. */
+export function overlay(bars: BarSpan[][]): BarSpan[] {
+  const isOff = (span: BarSpan) => BAR_CLASSES[span.state] === 'off';
+  // A camera that was added later must not hide what the others recorded.
+  const allOff = bars
+    .map((spans) => spans.filter(isOff))
+    .reduce(
+      (common, spans) => common.flatMap((span) => clip(spans, span.from_us, span.to_us)),
+      bars[0]?.filter(isOff) ?? [],
+    );
+  const others = bars.flat().filter((span) => !isOff(span));
+  return [...allOff, ...others].sort((a, b) => SEVERITY.indexOf(a.state) - SEVERITY.indexOf(b.state));
+}
+
+/** How far an overview looks back: a day, or less in a new installation, whose footage would be a sliver of it. */
+export function windowFor(cameras: { first?: string | null }[], nowUs: number): number {
+  const ages = cameras.map(({ first }) => (first ? nowUs - Date.parse(first) * 1000 : 0));
+  const lengths = [MINUTE, 2 * MINUTE, 4 * MINUTE, 10 * MINUTE, 30 * MINUTE, 2 * HOUR, 8 * HOUR];
+  return lengths.find((length) => ages.every((age) => age <= length)) ?? DAY;
+}
+
+const PRESENT: Record<Schemas['SiteState'], BarSpan['state'] | undefined> = {
+  footage_missing: 'missing',
+  dark: 'unknown',
+  unknown: 'unknown',
+  on_standby: 'standby',
+  recording_offline: 'arriving',
+  recording: undefined,
+};
+
+/** The server's strip may be minutes old, so the present state is laid over its end. */
+export function stripOf(
+  site: Pick<Schemas['SiteSummary'], 'strip' | 'state' | 'since_us'>,
+  nowUs: number,
+): BarSpan[] | undefined {
+  const state = PRESENT[site.state];
+  if (!site.strip || !state) return site.strip ?? undefined;
+  return [...site.strip, { state, from_us: Math.max(site.since_us ?? 0, nowUs - 5 * MINUTE), to_us: nowUs }];
 }

@@ -6,13 +6,18 @@ export type Site = Schemas['SiteSummary'];
 /** For figures such as delay and backlog, which change without an event. */
 const REFRESH_MS = 10_000;
 /** Events come in bursts. */
-const GATHER_MS = 100;
+const GATHER_MS = 300;
+const collator = new Intl.Collator(undefined, { numeric: true });
 
 /** All sites that the user may see, the worst first, kept up to date. */
 class Fleet {
   sites = $state.raw<Site[]>();
   error = $state.raw<ApiError>();
   readonly #byId = $derived(new Map(this.sites?.map((site) => [site.site, site])));
+  /** IDs and names, by name. */
+  readonly options = $derived(
+    [...this.#byId.keys()].map((site) => [site, this.name(site)] as const).sort((a, b) => collator.compare(a[1], b[1])),
+  );
   #events?: EventSource;
   #loading = false;
   #outdated = false;
@@ -25,8 +30,9 @@ class Fleet {
     return this.get(site)?.labels.name || site;
   }
 
-  zone(_site?: string | null): string {
-    return LOCAL_ZONE;
+  /** The viewer's own zone if the site's isn't known. */
+  zone(site?: string | null): string {
+    return this.get(site ?? '')?.time_zone ?? LOCAL_ZONE;
   }
 
   /** Follows the server until the returned function is called. */
@@ -60,7 +66,7 @@ class Fleet {
     void this.reload();
     if (this.#events && this.#events.readyState !== EventSource.CLOSED) return;
     this.#events = new EventSource(`${API}/changes`);
-    for (const name of ['ready', 'reset', 'site']) this.#events.addEventListener(name, this.reload);
+    for (const name of ['ready', 'reset', 'site', 'problem']) this.#events.addEventListener(name, this.reload);
   }
 
   async #load() {

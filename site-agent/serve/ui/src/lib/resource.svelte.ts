@@ -12,13 +12,17 @@ export class Resource<T> {
   #latest = 0;
   #loading = false;
 
-  constructor(load: () => Promise<T> | undefined, { everyMs = 0 } = {}) {
+  constructor(
+    load: () => Promise<T> | undefined,
+    { everyMs, until }: { everyMs?: number; until?: (value: NoInfer<T>) => boolean } = {},
+  ) {
     this.#load = load;
     $effect(() => {
       this.value = this.error = undefined;
       void this.#accept(load());
       if (!everyMs) return;
-      const timer = setInterval(() => document.hidden || this.#loading || this.reload(), everyMs);
+      const isFinal = () => this.value !== undefined && until?.(this.value);
+      const timer = setInterval(() => document.hidden || this.#loading || isFinal() || this.reload(), everyMs);
       return () => clearInterval(timer);
     });
   }

@@ -1,14 +1,48 @@
 import { api, ok, type Schemas } from './api';
+import { clock } from './clock.svelte';
 import { fleet } from './fleet.svelte';
+
 import { allows, type Right } from './rights';
 
+const ANSWER_MS = 10_000;
+
 class Session {
+  about = $state.raw<Schemas['About']>();
   /** `null` if nobody is signed in; `undefined` until that is known. */
   user = $state.raw<Schemas['Whoami'] | null>();
-  isHub = true;
+  /** Set while the server doesn't answer: when it last did. */
+  silentSinceUs = $state<number>();
+  /** The session ended while the user was working. */
+  hasExpired = $state(false);
+  readonly isHub = $derived(this.about?.is_hub ?? true);
+  #heardUs = clock.nowUs();
+  #latest = 0;
 
-  async load() {
-    this.user = await ok(api.GET('/session'));
+  /** Called regularly: notices a silent server, changed rights and the end of the session. */
+  readonly refresh = async () => {
+    const [request, sentMs, signal] = [++this.#latest, Date.now(), AbortSignal.timeout(ANSWER_MS)];
+    try {
+      const [about, who] = await Promise.all([ok(api.GET('/about', { signal })), api.GET('/session', { signal })]);
+      if (who.response.status >= 500) throw new Error(who.response.statusText);
+      clock.adjust(about.now_us, sentMs);
+      this.#heardUs = about.now_us;
+      this.silentSinceUs = undefined;
+      this.about = about;
+      if (request === this.#latest) this.#setUser(who.data ?? null);
+    } catch {
+      this.silentSinceUs = this.#heardUs;
+    }
+  };
+
+  async signIn(user: string, password: string) {
+    await ok(api.POST('/sign-in', { body: { user: user.trim(), password } }));
+    await this.refresh();
+  }
+
+  /** Loads the page anew, so that nothing of this user stays in memory. */
+  async signOut() {
+    await ok(api.DELETE('/session'));
+    location.assign('/');
   }
 
   /** At one site, or without `site` at all of them. */
@@ -19,6 +53,12 @@ class Session {
 
   maySomewhere(right: Right): boolean {
     return allows(this.user?.grants ?? [], right, 'somewhere');
+  }
+
+  #setUser(user: Schemas['Whoami'] | null) {
+    if (JSON.stringify(user) === JSON.stringify(this.user)) return;
+    this.hasExpired = Boolean(this.user) && !user;
+    this.user = user;
   }
 }
 

@@ -91,3 +91,16 @@ export function formatLength(us: number): string {
   if (hours < 48) return units.hours(hours) + (minutes % 60 ? ` ${units.minutes(minutes % 60)}` : '');
   return units.days(Math.floor(hours / 24));
 }
+
+/** `19 Nov 2026, 02:10:00 – 02:20:00 UTC+01:00` */
+export function formatRange(fromUs: number, toUs: number, zone: string): string {
+  const agree = [formatDate, formatOffset].every((format) => format(fromUs, zone) === format(toUs, zone));
+  if (!agree) return `${formatInstant(fromUs, zone)} – ${formatInstant(toUs, zone)}`;
+  return `${formatDate(fromUs, zone)}, ${formatTime(fromUs, zone)} – ${formatTime(toUs, zone)} ${formatOffset(toUs, zone)}`;
+}
+
+/** `02:14 UTC+01:00`, after the day unless that is today. */
+export function formatRecent(us: number, nowUs: number, zone: string): string {
+  const day = formatDate(us, zone) === formatDate(nowUs, zone) ? '' : `${formatDay(us, zone)}, `;
+  return `${day}${formatTime(us, zone, 'minutes')} ${formatOffset(us, zone)}`;
+}

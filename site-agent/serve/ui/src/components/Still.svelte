@@ -1,0 +1,73 @@
+<!-- @component A camera's picture at `atUs`, or a recent one. Only pictures in view are asked for. -->
+<script lang="ts" module>
+  /** One at a time: each costs the server a decoder, and the browser one of its six connections. */
+  let queue: Promise<unknown> = Promise.resolve();
+</script>
+
+<script lang="ts">
+  import type { Snippet } from 'svelte';
+  import { cameraUrl } from '../lib/api';
+  import { clock } from '../lib/clock.svelte';
+  import { href } from '../lib/links';
+  import { session } from '../lib/session.svelte';
+  import { SECOND } from '../lib/time';
+  import { t } from '../texts';
+
+  interface Props {
+    site: string;
+    camera: string;
+    atUs?: number;
+    standby?: boolean;
+    children?: Snippet;
+  }
+  let { site, camera, atUs, standby = false, children }: Props = $props();
+
+  const REFRESH = 20 * SECOND;
+  const RETRY = 4 * SECOND;
+  /** Newer footage may not have arrived. */
+  const DELAY = 4 * SECOND;
+
+  /** `null` if there is no picture. */
+  let source = $state<string | null>();
+  let isInView = $state(false);
+  let recentUs = $state(clock.nowUs() - DELAY);
+  const url = $derived(href(cameraUrl(site, camera, 'still'), { at: atUs ?? recentUs, width: 480 }));
+  let dueUs = Infinity;
+
+  $effect(() => {
+    if (clock.tickUs > dueUs && !document.hidden && !session.silentSinceUs) recentUs = clock.tickUs - DELAY;
+  });
+
+  $effect(() => {
+    if (!isInView) return;
+    const [wanted, request] = [url, new AbortController()];
+    dueUs = Infinity;
+    queue = queue.then(() => load(wanted, request.signal));
+    return () => request.abort();
+  });
+
+  $effect(() => {
+    const shown = source;
+    if (shown) return () => URL.revokeObjectURL(shown);
+  });
+
+  async function load(url: string, signal: AbortSignal) {
+    const picture = await fetch(url, { signal })
+      .then((answer) => (answer.ok ? answer.blob() : null))
+      .catch(() => null);
+    if (signal.aborted) return;
+    source = picture && URL.createObjectURL(picture);
+    dueUs = clock.nowUs() + (picture ? REFRESH : RETRY);
+  }
+
+  function observe(element: Element) {
+    const observer = new IntersectionObserver((entries) => (isInView = entries.at(-1)!.isIntersecting));
+    observer.observe(element);
+    return () => observer.disconnect();
+  }
+</script>
+
+<span class={['picture still', { standby }]} aria-busy={isInView && source === undefined} {@attach observe}>
+  {#if source}<img src={source} alt="" />{:else if source === null}<small>{t.common.noPicture}</small>{/if}
+  {@render children?.()}
+</span>

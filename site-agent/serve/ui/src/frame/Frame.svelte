@@ -1,0 +1,57 @@
+<!-- @component Everything that a signed-in user sees. -->
+<script lang="ts">
+  import { fleet } from '../lib/fleet.svelte';
+  import { isShortcut } from '../lib/keys';
+  import { problems } from '../lib/problems.svelte';
+  import { router } from '../lib/router.svelte';
+  import { session } from '../lib/session.svelte';
+  import { t } from '../texts';
+  import Banner from './Banner.svelte';
+  import DeadEnd from './DeadEnd.svelte';
+  import TopBar from './TopBar.svelte';
+
+  import { mayOpen, resolve } from './routes';
+
+  const route = $derived(resolve(router.path));
+  const title = $derived(route?.params.site ? fleet.name(route.params.site) : (route?.title ?? t.frame.notFound));
+
+  $effect(() => fleet.follow());
+  $effect(() => {
+    if (fleet.sites) void problems.reload();
+  });
+  $effect(() => () => (problems.value = undefined));
+
+  function moveThroughRows(event: KeyboardEvent) {
+    const step = { j: 1, k: -1 }[event.key];
+    if (!step || !isShortcut(event)) return;
+    const rows = [...document.querySelectorAll<HTMLElement>('.goes .name')];
+    rows[rows.indexOf(document.activeElement as HTMLElement) + step]?.focus();
+  }
+</script>
+
+<svelte:head><title>{title} · Holdfast</title></svelte:head>
+<svelte:window onkeydown={moveThroughRows} />
+
+<a class="skip" href="#main">{t.frame.skip}</a>
+<TopBar />
+<Banner />
+<p class="only-read" aria-live="polite">{title}</p>
+<div class={{ stale: session.silentSinceUs || fleet.error }}>
+  {#if !route}
+    <DeadEnd title={t.frame.notFound} />
+  {:else if !fleet.sites}
+    <main id="main"><p class="pending" role="status">{t.common.loading}</p></main>
+  {:else if route.params.site && !fleet.get(route.params.site)}
+    <DeadEnd title={t.frame.noSuchSite(route.params.site)} />
+  {:else if !mayOpen(router.path)}
+    <DeadEnd title={t.frame.forbidden} text={t.frame.askAdministrator} />
+  {:else}
+    {#key route}
+      {#await route.load() then { default: Page }}
+        <Page {...route.params} />
+      {:catch}
+        <DeadEnd title={t.frame.notLoaded} text={t.frame.reload} />
+      {/await}
+    {/key}
+  {/if}
+</div>

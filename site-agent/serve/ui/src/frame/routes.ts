@@ -1,0 +1,70 @@
+import type { Component } from 'svelte';
+import { match } from '../lib/links';
+import Sites from '../pages/sites/Sites.svelte';
+import { session } from '../lib/session.svelte';
+import { t } from '../texts';
+
+export interface Route {
+  path: string;
+  title: string;
+  /** The parameters of the path become the page's properties. */
+  load: () => Promise<{ default: Component<any> }>;
+  allowed?: (params: Record<string, string>) => boolean;
+}
+
+const atHub = () => session.isHub;
+const mayExport = () => session.maySomewhere('export');
+const administersHub = () => session.isHub && session.may('administer');
+const exports = () => import('../pages/exports/Exports.svelte');
+
+const ROUTES: Route[] = [
+  { path: '/', title: t.sites.title, load: async () => ({ default: Sites }) },
+  { path: '/sites/:site', title: t.common.site, load: () => import('../pages/site/SitePage.svelte') },
+  {
+    path: '/sites/:site/cameras',
+    title: t.cameras.title,
+    load: () => import('../pages/cameras/Cameras.svelte'),
+    allowed: ({ site }) => session.may('administer', site),
+  },
+  { path: '/join', title: t.join.title, load: () => import('../pages/start/Join.svelte'), allowed: administersHub },
+  { path: '/problems', title: t.problems.title, load: () => import('../pages/problems/Problems.svelte') },
+  { path: '/live', title: t.live.title, load: () => import('../pages/Live.svelte') },
+  { path: '/timeline', title: t.timeline.title, load: () => import('../pages/Timeline.svelte') },
+  { path: '/drills', title: t.drills.title, load: () => import('../pages/drills/Drills.svelte'), allowed: atHub },
+  {
+    path: '/drills/:id',
+    title: t.drills.title,
+    load: () => import('../pages/drills/DrillPage.svelte'),
+    allowed: atHub,
+  },
+  { path: '/exports', title: t.exports.title, load: exports, allowed: mayExport },
+  { path: '/exports/new', title: t.exports.title, load: exports, allowed: mayExport },
+  {
+    path: '/exports/:id',
+    title: t.exports.title,
+    load: () => import('../pages/exports/ExportPage.svelte'),
+    allowed: mayExport,
+  },
+  {
+    path: '/accounts',
+    title: t.accounts.title,
+    load: () => import('../pages/accounts/Accounts.svelte'),
+    allowed: administersHub,
+  },
+  {
+    path: '/audit',
+    title: t.audit.title,
+    load: () => import('../pages/accounts/Audit.svelte'),
+    allowed: () => session.may('administer'),
+  },
+];
+
+export function resolve(path: string) {
+  const route = ROUTES.find((route) => match(route.path, path));
+  return route && { ...route, params: match(route.path, path) ?? {} };
+}
+
+export function mayOpen(path: string): boolean {
+  const route = resolve(path);
+  return route !== undefined && (route.allowed?.(route.params) ?? true);
+}

@@ -1,0 +1,26 @@
+import { expect, test } from 'vitest';
+import { overlay, stripOf, windowFor, type BarSpan } from './bar';
+import { DAY, MINUTE } from './time';
+
+const span = (state: BarSpan['state'], from_us: number, to_us: number) => ({ state, from_us, to_us });
+
+test('a gap of one camera is drawn above what the others did', () => {
+  expect(overlay([[span('missing', 4, 5)], [span('standby', 0, 9)]]).at(-1)).toEqual(span('missing', 4, 5));
+});
+
+test('a camera that was added later hides nothing', () => {
+  expect(overlay([[span('not_scheduled', 0, 8)], [span('not_scheduled', 0, 2)]])).toEqual([
+    span('not_scheduled', 0, 2),
+  ]);
+  expect(overlay([[span('not_scheduled', 0, 8)], []])).toEqual([]);
+});
+
+test('an old strip does not show a dark site as recording', () => {
+  expect(stripOf({ strip: [], state: 'dark', since_us: 7 }, 9)).toEqual([span('unknown', 7, 9)]);
+  expect(stripOf({ state: 'recording' }, 9)).toBeUndefined();
+});
+
+test('the window grows with the footage, up to a day', () => {
+  const cameras = [{ first: '1970-01-01T00:00:00Z' }, {}];
+  expect([3 * MINUTE, 30 * DAY].map((now) => windowFor(cameras, now))).toEqual([4 * MINUTE, DAY]);
+});

@@ -1,0 +1,31 @@
+import { api, ok, ApiError, type Schemas } from './api';
+
+import { groupBy } from './format';
+
+export type Problem = Schemas['StatusProblem'];
+
+/** What needs attention, the worst first. The frame refreshes it together with the sites. */
+class Problems {
+  value = $state.raw<{ problems: Problem[]; total: number }>();
+  error = $state.raw<ApiError>();
+  /** The same problem at several cameras of a site counts once. */
+  readonly groups = $derived([
+    ...groupBy(this.value?.problems ?? [], ({ id, site, camera, kind }) => (camera ? `${site} ${kind}` : id)).values(),
+  ]);
+  readonly bySite = $derived(groupBy(this.value?.problems ?? [], ({ site }) => site ?? ''));
+  #loading = false;
+
+  readonly reload = async () => {
+    if (this.#loading) return;
+    this.#loading = true;
+    try {
+      this.value = await ok(api.GET('/problems'));
+      this.error = undefined;
+    } catch (error) {
+      this.error = ApiError.from(error);
+    }
+    this.#loading = false;
+  };
+}
+
+export const problems = new Problems();

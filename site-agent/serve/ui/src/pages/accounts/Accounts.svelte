@@ -1,0 +1,118 @@
+<script lang="ts">
+  import Confirm from '../../components/Confirm.svelte';
+  import Head from '../../components/Head.svelte';
+  import Icon from '../../components/Icon.svelte';
+  import Loaded from '../../components/Loaded.svelte';
+  import { api, ok, type Schemas } from '../../lib/api';
+  import { clock } from '../../lib/clock.svelte';
+  import { href } from '../../lib/links';
+  import { Resource } from '../../lib/resource.svelte';
+  import { session } from '../../lib/session.svelte';
+  import { LOCAL_ZONE, formatDate } from '../../lib/time';
+  import { t } from '../../texts';
+  import GrantList from './GrantList.svelte';
+  import TokenDialog from './TokenDialog.svelte';
+  import UserDialog from './UserDialog.svelte';
+
+  const users = new Resource(() => ok(api.GET('/users')), { everyMs: 10_000 });
+  const tokens = new Resource(() => ok(api.GET('/tokens')), { everyMs: 10_000 });
+  let editing = $state.raw<Schemas['UserView'] | 'new user' | 'new token'>();
+
+  const removeUser = (user: string) =>
+    ok(api.DELETE('/users/{user}', { params: { path: { user } } })).then(users.reload);
+  const removeToken = (name: string) =>
+    ok(api.DELETE('/tokens/{name}', { params: { path: { name } } })).then(tokens.reload);
+
+  function onclose() {
+    void (editing === 'new token' ? tokens : users).reload();
+    editing = undefined;
+  }
+</script>
+
+<main id="main">
+  <Head title={t.accounts.title}>
+    <p>{t.accounts.text} <a href="/audit">{t.audit.title}</a></p>
+    {#snippet buttons()}<button class="btn primary" onclick={() => (editing = 'new user')}>
+        <Icon name="plus" />{t.accounts.add}
+      </button>{/snippet}
+  </Head>
+  <Loaded of={users}>
+    {#snippet children(list)}
+      <table class="list">
+        <thead><tr><th class="c-first">{t.common.userName}</th><th>{t.accounts.rights}</th><td></td></tr></thead>
+        <tbody>
+          {#each list.users as account (account.user)}
+            {const { user } = $derived(account)}
+            <tr>
+              <td>
+                <b>{user}</b>
+                {#if user === session.user?.name}<span class="weak">{t.accounts.you}</span>{/if}
+              </td>
+              <td><GrantList grants={account.grants} /></td>
+              <td class="buttons">
+                <a class="btn quiet" href={href('/audit', { who: user })}>{t.accounts.activity}</a>
+                <button class="btn quiet" aria-label={t.common.editOf(user)} onclick={() => (editing = account)}>
+                  {t.common.edit}
+                </button>
+                <Confirm
+                  label={t.common.remove}
+                  title={t.common.removeOf(user)}
+                  text={t.accounts.removeText}
+                  run={() => removeUser(user)}
+                />
+              </td>
+            </tr>
+          {/each}
+        </tbody>
+      </table>
+    {/snippet}
+  </Loaded>
+
+  <section class="stack">
+    <div class="row">
+      <h2>{t.accounts.tokens}</h2>
+      <button class="btn far" onclick={() => (editing = 'new token')}><Icon name="plus" />{t.accounts.addToken}</button>
+    </div>
+    <Loaded of={tokens}>
+      {#snippet children(list)}
+        {#if list.tokens.length}
+          <table class="list">
+            <thead>
+              <tr>
+                <th class="c-first">{t.common.name}</th><th>{t.accounts.rights}</th><th>{t.accounts.createdBy}</th><th>
+                  {t.accounts.expires}
+                </th><td></td>
+              </tr>
+            </thead>
+            <tbody>
+              {#each list.tokens as { name, grants, created_by, expires_us } (name)}
+                <tr>
+                  <td><b>{name}</b></td>
+                  <td><GrantList {grants} /></td>
+                  <td data-label={t.accounts.createdBy}>{created_by}</td>
+                  <td data-label={t.accounts.expires}>
+                    {expires_us < clock.tickUs ? t.bar.expired : formatDate(expires_us, LOCAL_ZONE)}
+                  </td>
+                  <td class="buttons">
+                    <Confirm
+                      label={t.common.remove}
+                      title={t.common.removeOf(name)}
+                      text={t.accounts.removeTokenText}
+                      run={() => removeToken(name)}
+                    />
+                  </td>
+                </tr>
+              {/each}
+            </tbody>
+          </table>
+        {:else}<p class="soft">{t.accounts.noTokens}</p>{/if}
+      {/snippet}
+    </Loaded>
+  </section>
+</main>
+
+{#if editing === 'new token'}
+  <TokenDialog {onclose} />
+{:else if editing}
+  <UserDialog account={editing === 'new user' ? undefined : editing} {onclose} />
+{/if}

@@ -1,0 +1,95 @@
+<script lang="ts">
+  import Choice from '../../components/Choice.svelte';
+  import Field from '../../components/Field.svelte';
+  import Head from '../../components/Head.svelte';
+  import Loaded from '../../components/Loaded.svelte';
+  import Pager from '../../components/Pager.svelte';
+  import Refusal from '../../components/Refusal.svelte';
+  import { api, ok, type Schemas } from '../../lib/api';
+  import { fleet } from '../../lib/fleet.svelte';
+  import { Resource } from '../../lib/resource.svelte';
+  import { router } from '../../lib/router.svelte';
+  import { LOCAL_ZONE, formatInstant, formatRange, fromInput } from '../../lib/time';
+  import { t } from '../../texts';
+
+  const filter = $derived(Object.fromEntries(router.query));
+  const page = new Resource(() => {
+    const { who, site, outcome, cursor, day } = filter;
+    const [from, to] = ['00:00', '24:00'].map((time) =>
+      day ? fromInput(`${day}T${time}`, LOCAL_ZONE)?.toString() : undefined,
+    );
+    return ok(api.GET('/audit', { params: { query: { who, site, outcome, cursor, from, to, limit: 50 } } }));
+  });
+  const set = (name: string, value: string) => router.setQuery({ [name]: value, cursor: null });
+const isPreview = ({ outcome, detail }: Schemas['AuditRecord']) => outcome === 'done' && /^(would|dry run:)/.test(detail);
+  const all = ['', t.common.all] as const;
+</script>
+
+<main id="main">
+  <Head title={t.audit.title}><p>{t.audit.text}</p></Head>
+  <div class="two filters">
+    <Field
+      label={t.common.who}
+      value={filter.who ?? ''}
+      onchange={(event) => set('who', event.currentTarget.value.trim())}
+    />
+    <Choice
+      label={t.common.site}
+      options={[all, ...fleet.options]}
+      bind:value={() => filter.site ?? '', (site) => set('site', site)}
+    />
+    <Choice
+      label={t.common.result}
+      options={[all, ...Object.entries(t.audit.outcomes)]}
+      bind:value={() => filter.outcome ?? '', (outcome) => set('outcome', outcome)}
+    />
+    <Field
+      label={t.audit.day}
+      type="date"
+      value={filter.day ?? ''}
+      onchange={(event) => set('day', event.currentTarget.value)}
+    />
+  </div>
+  <Loaded of={page}>
+    {#snippet children({ records, next, broken })}
+      {#if broken.length}<Refusal
+          error={{ message: t.audit.broken(broken.map(({ log, number }) => `${log} #${number}`)) }}
+        />{/if}
+      <table class="list">
+        <thead>
+          <tr>
+            <th>{t.common.when}</th><th>{t.common.who}</th><th>{t.audit.action}</th><th>{t.gaps.where}</th><th>
+              {t.common.result}
+            </th>
+          </tr>
+        </thead>
+        <tbody>
+          {#each records as record}
+            <tr>
+              <td class="whole-line">{formatInstant(record.at_us, LOCAL_ZONE)}</td>
+              <td class="whole-line"><b>{record.who}</b> <span class="weak">{record.from}</span></td>
+              <td>
+                {t.audit.describe(record.action)}
+                <small>
+                  {record.detail}
+                  {#if record.footage_from_us && record.footage_to_us}{formatRange(
+                      record.footage_from_us,
+                      record.footage_to_us,
+                      fleet.zone(record.site),
+                    )}{/if}
+                </small>
+              </td>
+              <td class="whole-line">{[record.site, record.camera].filter(Boolean).join(' / ')}</td>
+              <td>
+                <span class={['state', record.outcome === 'done' ? 'ok plain' : 'dark']}>
+                  {isPreview(record) ? t.audit.preview : t.audit.outcomes[record.outcome]}
+                </span>
+              </td>
+            </tr>
+          {:else}<tr><td class="soft" colspan="5">{t.common.noMatch}</td></tr>{/each}
+        </tbody>
+      </table>
+      <Pager {next} />
+    {/snippet}
+  </Loaded>
+</main>

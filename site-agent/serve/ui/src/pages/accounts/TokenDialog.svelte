@@ -1,0 +1,39 @@
+<script lang="ts">
+  import Copyable from '../../components/Copyable.svelte';
+  import Dialog from '../../components/Dialog.svelte';
+  import Field from '../../components/Field.svelte';
+  import Form from '../../components/Form.svelte';
+  import { api, ok } from '../../lib/api';
+  import { t } from '../../texts';
+  import GrantFields from './GrantFields.svelte';
+
+  import { fromDraft, toDraft } from './grants';
+
+  let { onclose }: { onclose: () => void } = $props();
+  let name = $state('');
+  let days = $state(90);
+  let drafts = $state([toDraft()]);
+  let token = $state<string | null>();
+
+  async function submit() {
+    ({ token } = await ok(api.POST('/tokens', { body: { name: name.trim(), days, grants: drafts.map(fromDraft) } })));
+  }
+</script>
+
+<Dialog title={t.accounts.addToken} {onclose}>
+  {#if token}
+    <div class="stack">
+      <p role="status">{t.common.shownOnce}</p>
+      <Copyable text={token} />
+      <button class="btn" onclick={onclose}>{t.common.close}</button>
+    </div>
+  {:else}
+    <Form label={t.accounts.createToken} {submit} oncancel={onclose}>
+      <div class="two">
+        <Field label={t.common.name} placeholder="monitoring" required bind:value={name} />
+        <Field label={t.accounts.days} type="number" min="1" required bind:value={days} />
+      </div>
+      <GrantFields bind:drafts />
+    </Form>
+  {/if}
+</Dialog>

@@ -1,0 +1,45 @@
+<script lang="ts">
+  import type { Problem } from '../../lib/problems.svelte';
+  import Prose from '../../components/Prose.svelte';
+  import { sentence } from '../../lib/api';
+  import { clock } from '../../lib/clock.svelte';
+  import { fleet } from '../../lib/fleet.svelte';
+  import { formatLength, formatRecent } from '../../lib/time';
+  import { t } from '../../texts';
+
+  let { group }: { group: Problem[] } = $props();
+
+  const { site, kind, severity, summary, message, since_us, consequence, advice } = $derived(group[0]);
+  const isStandby = $derived(kind === 'standby_records' || kind === 'standby_has_authority');
+</script>
+
+<article class="problem">
+  <div>
+    <h2>
+      <span class={['state', { standby: isStandby, loses: !isStandby && severity === 'critical' }]}>
+        {sentence(summary).slice(0, -1)}
+      </span>
+    </h2>
+    {#if group.length > 1}<p class="since">{t.problems.also(group.slice(1).map(({ camera }) => camera ?? ''))}</p>{/if}
+    {#if since_us}<p class="since">
+        {t.common.since(formatRecent(since_us, clock.tickUs, fleet.zone(site)))} · {formatLength(
+          clock.tickUs - since_us,
+        )}
+      </p>{/if}
+  </div>
+  <dl>
+    <dt>{t.problems.meaning}</dt>
+    <dd><Prose text={message.replace(`${summary}: `, '')} /></dd>
+  </dl>
+  <dl>
+    <dt>{t.problems.consequence}</dt>
+    <dd><Prose text={consequence} /></dd>
+  </dl>
+  <dl>
+    <dt>{t.problems.advice}</dt>
+    <dd><Prose text={advice} /></dd>
+  </dl>
+  <div class="do">
+    {#if site}<a class="btn" href="/sites/{site}">{t.problems.open(fleet.name(site))}</a>{/if}
+  </div>
+</article>

@@ -1,0 +1,73 @@
+<script lang="ts">
+  import Loaded from '../../components/Loaded.svelte';
+  import Prose from '../../components/Prose.svelte';
+  import { api, ok } from '../../lib/api';
+  import { clock } from '../../lib/clock.svelte';
+  import { fleet } from '../../lib/fleet.svelte';
+  import { href } from '../../lib/links';
+  import { Resource } from '../../lib/resource.svelte';
+  import { SECOND, DAY, formatLength, formatRecent } from '../../lib/time';
+  import { t } from '../../texts';
+
+  import { incidents } from './incidents';
+
+  let { site }: { site?: string } = $props();
+
+  const ROWS = 20;
+  let limit = $state(ROWS);
+  const gaps = new Resource(
+    () => ok(api.GET('/gaps', { params: { query: { site, from: String(clock.nowUs() - DAY) } } })),
+    { everyMs: 30_000 },
+  );
+  const rows = $derived(incidents(gaps.value?.gaps ?? []));
+</script>
+
+<section class="stack">
+  <div class="row">
+    <h2>{t.gaps.title}</h2>
+    {#if !site}<button class="btn far" onclick={() => print()}>{t.common.print}</button>{/if}
+  </div>
+  <Loaded of={gaps}>
+    {#snippet children(found)}
+      {#if rows.length}
+        <table class="list">
+          <thead>
+            <tr>
+              <th>{t.gaps.where}</th><th>{t.common.when}</th><th>{t.gaps.cause}</th><th class="n">{t.bar.missing}</th>
+            </tr>
+          </thead>
+          <tbody>
+            {#each rows.slice(0, limit) as gap}
+              <tr class="goes">
+                <td>
+                  <a class="name" href={href('/timeline', { site: gap.site, camera: gap.camera, at: gap.from_us })}>
+                    {site ? '' : `${fleet.name(gap.site)}, `}{gap.cameras.length > 1
+                      ? t.units.cameras(gap.cameras.length)
+                      : gap.camera}
+                  </a>
+                </td>
+                <td>{formatRecent(gap.from_us, found.to_us, fleet.zone(gap.site))}</td>
+                <td class="soft">
+                  <Prose text={gap.detail || (gap.cause?.replaceAll('_', ' ') ?? t.gaps.unexplained)} />
+                </td>
+                <td class={['n', { bad: gap.ongoing }]} data-label={t.bar.missing}>
+                  {formatLength(gap.to_us - gap.from_us)}{#if gap.ongoing}<small>{t.gaps.ongoing}</small>{/if}
+                </td>
+              </tr>
+            {/each}
+          </tbody>
+        </table>
+        {#if rows.length > limit}<button class="btn" onclick={() => (limit += 5 * ROWS)}>
+            {t.common.showMore(rows.length - limit)}
+          </button>{/if}
+      {/if}
+      <p class="soft small">
+        {#if !rows.length && !found.shorter}{t.gaps.none(found.cameras)}{/if}
+        {#if found.gaps_more}{t.common.notListed(found.gaps_more)}{/if}
+        {#if found.shorter}{t.gaps.shorter(found.shorter, formatLength(found.shorter_s * SECOND))}{/if}
+        {#if found.unknown.length}{t.gaps.unknown}{/if}
+        {#if Object.keys(found.not_kept_here).length}{t.gaps.elsewhere(Object.keys(found.not_kept_here))}{/if}
+      </p>
+    {/snippet}
+  </Loaded>
+</section>

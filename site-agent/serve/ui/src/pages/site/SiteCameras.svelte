@@ -1,0 +1,84 @@
+<script lang="ts">
+  import Bar from '../../components/Bar.svelte';
+  import BarKey from '../../components/BarKey.svelte';
+  import Hours from '../../components/Hours.svelte';
+  import Loaded from '../../components/Loaded.svelte';
+  import Still from '../../components/Still.svelte';
+  import { type Schemas } from '../../lib/api';
+  import { fleet } from '../../lib/fleet.svelte';
+  import { href } from '../../lib/links';
+  import { RecentFootage } from '../../lib/recent.svelte';
+  import { session } from '../../lib/session.svelte';
+  import { t } from '../../texts';
+
+  let { site, why }: { site: string; why?: Schemas['SiteExplanation'] } = $props();
+  const recent = new RecentFootage(() => site);
+
+  /** A hub knows who records a camera. A site knows only its own streams. */
+  function describe({
+    camera,
+    state,
+    streams,
+  }: Schemas['Camera']): [shape: string, word: string, detail?: string | null] {
+    if (!session.isHub)
+      return state === 'recording' ? ['plain', t.states.recording] : ['loses', t.site.notRecorded, streams[0]?.detail];
+    const now = why?.recording.cameras.find(({ id }) => id === camera);
+    if (why && !now) return ['plain', t.site.notConfigured];
+    if (now?.recorded_now)
+      return now.by === 'standby' ? ['standby', t.states.on_standby] : ['plain', t.states.recording];
+    return now?.recorded_now === false
+      ? ['loses', t.site.notRecorded, now.detail]
+      : ['unknown', t.states.unknown, now?.detail];
+  }
+</script>
+
+<section class="stack">
+  <div class="row">
+    <h2>{t.units.cameras(fleet.get(site)?.cameras.total ?? 0)}</h2>
+    {#if session.may('administer', site)}<a class="far small" href="/sites/{site}/cameras">
+        {t.site.manageCameras}
+      </a>{/if}
+  </div>
+  {#if why?.recording.vault_here === false}<p class="soft">{t.gaps.elsewhere([site])}</p>{/if}
+  <Loaded of={recent}>
+    {#snippet children({ cameras, bars, fromUs, toUs })}
+      {#if cameras.length}
+        <table class="list cameras">
+          <thead>
+            <tr>
+              <td class="c-pic"></td><th class="c-name">{t.common.camera}</th><th>
+                <Hours lengthUs={toUs - fromUs} />
+              </th>
+              {#if session.isHub}<th class="c-ready">{t.sites.standby}</th>{/if}
+            </tr>
+          </thead>
+          <tbody>
+            {#each cameras as info (info.camera)}
+              {const { camera, name } = $derived(info)}
+              {const [shape, word, detail] = $derived(describe(info))}
+              {const standby = $derived(why?.standby_cameras[`${site}/${camera}`])}
+              <tr class="goes">
+                <td><Still {site} {camera} standby={shape === 'standby'} /></td>
+                <td>
+                  <a class="name" href={href('/timeline', { site, camera })}>{name || camera}</a>
+                  <p><span class="state {shape}">{word}</span></p>
+                  <small>{detail}</small>
+                </td>
+                <td class="day"><Bar spans={bars.get(camera)} {fromUs} {toUs} /></td>
+                {#if session.isHub}
+                  <td class={{ bad: standby?.needs_attention }} data-label={t.sites.standby}>
+                    {#if shape === 'standby'}{t.states.recording}{:else if standby}{standby.description.replace(
+                        /^./,
+                        (first) => first.toUpperCase(),
+                      )}{:else}{t.common.unknown}{/if}
+                  </td>
+                {/if}
+              </tr>
+            {/each}
+          </tbody>
+        </table>
+        <BarKey />
+      {:else}<p class="soft">{t.site.noCameras}</p>{/if}
+    {/snippet}
+  </Loaded>
+</section>

@@ -1,0 +1,153 @@
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import Icon from '../../components/Icon.svelte';
+  import Loaded from '../../components/Loaded.svelte';
+  import Prose from '../../components/Prose.svelte';
+  import SiteState from '../../components/SiteState.svelte';
+  import { api, ok, sentence } from '../../lib/api';
+  import { clock } from '../../lib/clock.svelte';
+  import { fleet } from '../../lib/fleet.svelte';
+  import { formatBytes } from '../../lib/format';
+  import { href } from '../../lib/links';
+  import { problems } from '../../lib/problems.svelte';
+  import { Resource } from '../../lib/resource.svelte';
+  import { session } from '../../lib/session.svelte';
+  import { formatTime, formatDay, formatOffset, formatRecent } from '../../lib/time';
+  import { t } from '../../texts';
+  import RecentGaps from '../problems/RecentGaps.svelte';
+  import Actions from './Actions.svelte';
+  import Holds from './Holds.svelte';
+  import SiteCameras from './SiteCameras.svelte';
+
+  import { describeStandby, figures } from '../sites/summary';
+
+  let { site }: { site: string } = $props();
+
+  const STEPS_MAX = 8;
+  // The frame shows this page only for a site that is listed.
+  const summary = $derived(fleet.get(site)!);
+  const state = $derived(summary.state);
+  const zone = $derived(fleet.zone(site));
+  const shown = $derived(figures([summary]));
+  const why = new Resource(
+    () => (session.isHub ? ok(api.GET('/sites/{site}/why', { params: { path: { site } } })) : undefined),
+    { everyMs: 3000 },
+  );
+  const lastDrill = $derived(
+    Object.values(why.value?.known.drilled ?? {})
+      .sort((a, b) => b.begun - a.begun)
+      .at(0),
+  );
+  const troubles = $derived(problems.groups.filter(([problem]) => !session.isHub || problem.site === site));
+
+  $effect(() => {
+    if (state && untrack(() => why.value)) void why.reload();
+  });
+</script>
+
+<main id="main">
+  <div class="head">
+    <div>
+      <div class="trail">
+        {#if session.isHub}<a href="/">{t.sites.title}</a> / {site}{:else}{t.site.local}{/if}
+      </div>
+      <div class="title">
+        <h1>{fleet.name(site)}</h1>
+        <span role="status"><SiteState {state} /></span>
+      </div>
+      <p>
+        {sentence(summary.description)}
+        {#if summary.since_us}{t.common.since(formatRecent(summary.since_us, clock.tickUs, zone))}.{/if}
+        {sentence(summary.late ?? '')}
+      </p>
+    </div>
+    <div class="row">
+      <a class="btn" href={href('/live', { site })}><Icon name="live" />{t.live.title}</a>
+      <a class="btn" href={href('/timeline', { site })}><Icon name="timeline" />{t.timeline.title}</a>
+    </div>
+  </div>
+
+  <dl class="facts">
+    <div>
+      <dt>{t.sites.delay}</dt>
+      <dd>{shown.delay}</dd>
+    </div>
+    <div>
+      <dt>{t.sites.backlog}</dt>
+      <dd>{shown.backlog}</dd>
+    </div>
+    <div>
+      <dt>{t.sites.storage}</dt>
+      <dd class={{ bad: summary.first_loss_us }}>{shown.storage}</dd>
+    </div>
+    <div>
+      <dt>{t.site.stored}</dt>
+      <dd>
+        {formatBytes(summary.bytes)}
+        {#if summary.first}<small>{t.site.storedSince(formatDay(Date.parse(summary.first) * 1000, zone))}</small>{/if}
+      </dd>
+    </div>
+    {#if session.isHub}
+      <div>
+        <dt>{t.sites.standby}</dt>
+        <dd>{describeStandby(summary)} <small>{summary.standby?.host}</small></dd>
+      </div>
+      <div>
+        <dt>{t.site.lastDrill}</dt>
+        <dd>
+          {#if lastDrill?.order}<a href="/drills/{lastDrill.order.id}">{t.drills.result(lastDrill.good)}</a>
+            <small>{formatDay(lastDrill.begun, zone)}</small>
+          {:else}{why.value ? t.common.none : t.common.unknown}{/if}
+        </dd>
+      </div>
+    {/if}
+  </dl>
+
+  <div class={{ split: session.isHub }}>
+    <div class="parts">
+      <SiteCameras {site} why={why.value} />
+      {#if troubles.length}
+        <section>
+          <h2>{t.problems.title}</h2>
+          <ul class="notices">
+            {#each troubles as [problem, ...others]}
+              <li>
+                <Prose text={problem.message} />
+                {#if others.length}{t.problems.also(others.map(({ camera }) => camera ?? ''))}.{/if}
+                <p class="soft"><Prose text={problem.advice} /></p>
+              </li>
+            {/each}
+          </ul>
+        </section>
+      {/if}
+      {#key state}<RecentGaps {site} />{/key}
+      {#if session.isHub && why.value}<Holds {site} />{/if}
+    </div>
+    {#if session.isHub}
+      <div class="acting">
+        <Loaded of={why}>
+          {#snippet children(explanation)}
+            <Actions {site} why={explanation} onchange={why.reload} />
+            {#if explanation.evidence.length}
+              <section>
+                <h2>{t.site.evidence} <small class="weak">{formatOffset(clock.tickUs, zone)}</small></h2>
+                <ol class="log steps">
+                  {#each explanation.evidence.slice(-STEPS_MAX) as step}
+                    {const day = $derived(formatDay(step.at_us, zone))}
+                    <li class={{ turn: step.is_decision }}>
+                      <time>
+                        {day === formatDay(clock.tickUs, zone) ? '' : day}
+                        {formatTime(step.at_us, zone, 'tenths')}
+                      </time>
+                      <span>{sentence(step.text)}</span>
+                    </li>
+                  {/each}
+                </ol>
+              </section>
+            {/if}
+          {/snippet}
+        </Loaded>
+      </div>
+    {/if}
+  </div>
+</main>
