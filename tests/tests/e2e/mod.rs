@@ -8,6 +8,7 @@ mod agent_crash;
 mod api;
 mod audit;
 mod beats;
+mod browser;
 mod browser_media;
 mod camera_setup;
 mod cameras;

@@ -45,6 +45,7 @@ fn people_sign_in_with_their_organizations_account() {
         let foreign =
             Browser::default().open(&format!("{base}/api/v1/openid/callback?code=x&state=y"), None)?;
         ensure!(foreign.0 == 400, "{foreign:?}");
+        holdfast_tests::browser::run(scene, "single-sign-on")?;
         scene.rig.stop_hub()
     });
 }

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { AxeBuilder } from '@axe-core/playwright';
-import { test as base, expect, type Page } from '@playwright/test';
+import { test as base, expect, type Locator, type Page } from '@playwright/test';
 import type { Schemas } from '../src/lib/api';
 import { rig } from './rig';
 
@@ -23,9 +23,14 @@ export const test = base.extend({
 });
 
 /** Gives the browser a session, and creates the account first if necessary. */
-export async function signIn(page: Page, user = 'admin', grants: Schemas['Grant'][] = [{ role: 'administrator', scope: 'all', export: true }]) {
+export async function signIn(
+  page: Page,
+  user = 'admin',
+  grants: Schemas['Grant'][] = [{ role: 'administrator', scope: 'all', export: true }],
+) {
   const { users }: Schemas['UserList'] = await rig.api('GET', '/users');
-  if (!users.some((known) => known.user === user)) await rig.api('POST', '/users', { user, password: PASSWORD, grants });
+  if (!users.some((known) => known.user === user))
+    await rig.api('POST', '/users', { user, password: PASSWORD, grants });
   await expect(await page.request.post('/api/v1/sign-in', { data: { user, password: PASSWORD } })).toBeOK();
 }
 
@@ -39,7 +44,9 @@ export async function expectAccessible(page: Page) {
     if (colorScheme === 'light') axe.withTags(['cat.color']).disableRules(['color-contrast-enhanced']);
     const { violations } = await axe.analyze();
     const serious = violations.filter(({ impact }) => impact === 'serious' || impact === 'critical');
-    const found = serious.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html}: ${node.failureSummary}`));
+    const found = serious.flatMap(({ id, nodes }) =>
+      nodes.map((node) => `${id}: ${node.html}: ${node.failureSummary}`),
+    );
     expect(found, `${page.url()}, ${colorScheme}`).toEqual([]);
   }
 }
@@ -51,4 +58,25 @@ export async function screenshot(page: Page, name: string) {
   const palette = 'split[a][b];[a]palettegen[p];[b][p]paletteuse=dither=none';
   const args = ['-v', 'error', '-y', '-i', '-', '-vf', palette, `../../../docs/screenshots/${name}.png`];
   execFileSync('ffmpeg', args, { input: await page.screenshot() });
+}
+
+/** What every page has to pass once its content is there: accessibility, and no sideways scrolling on a phone. */
+export async function review(page: Page, name?: string) {
+  await expect(page.locator('.pending')).toHaveCount(0);
+  await expectAccessible(page);
+  if (name) await screenshot(page, name);
+  const size = page.viewportSize()!;
+  await page.setViewportSize({ width: 390, height: 844 });
+  expect(await page.evaluate(() => document.documentElement.scrollWidth), `width of ${page.url()}`).toBe(390);
+  if (name && ['sites', 'site', 'problems'].includes(name)) await screenshot(page, `${name}-phone`);
+  await page.setViewportSize(size);
+}
+
+export const headline = (page: Page) => page.getByRole('heading', { level: 1 });
+export const press = (within: Page | Locator, name: string | RegExp) =>
+  within.getByRole('button', { name, exact: true }).click();
+
+/** Fills in fields by their labels. */
+export async function fill(within: Page | Locator, fields: Record<string, string>) {
+  for (const [label, value] of Object.entries(fields)) await within.getByLabel(label, { exact: true }).fill(value);
 }

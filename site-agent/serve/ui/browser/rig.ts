@@ -17,7 +17,8 @@ interface Description {
   sites: { id: string; url: string; config: string; namespace: string; address: string; hubAddress: string }[];
 }
 
-type Action = `${'start' | 'kill'}-${'hub' | 'agent' | 'cameras'}` | 'cut' | 'heal' | 'await-recording' | 'await-protected';
+type Action =
+  `${'start' | 'kill'}-${'hub' | 'agent' | 'cameras'}` | 'cut' | 'heal' | 'await-recording' | 'await-protected';
 
 const file = process.env.HOLDFAST_RIG;
 if (!file) throw new Error('Browser tests need an installation: run `cargo nextest run e2e::browser`');

@@ -5,6 +5,7 @@
 //! control log. Their cameras are not recorded, and no standby asks for them.
 
 pub(crate) mod bare;
+mod browser;
 mod counts;
 mod site;
 
@@ -58,6 +59,9 @@ pub(crate) struct Args {
     /// Instead of a hub, QUIC with nothing behind it: what no hub can be below
     #[arg(long, value_name = "ANSWER")]
     bare: Option<bare::Answer>,
+    /// Also measure the web interface, in Chromium
+    #[arg(long, conflicts_with = "bare")]
+    browser: bool,
     /// The last line of the output is one JSON object
     #[arg(long)]
     json: bool,
@@ -153,6 +157,9 @@ impl Lab {
         let (resident_mb, resident_mb_max) = resident_mb(hub.id())?;
         let taken = counts.take();
         let answer_ms = if args.bare.is_some() { Vec::new() } else { self.answer_ms()? };
+        if args.browser {
+            browser::measure(&self.http, &self.vault)?;
+        }
         fleet.abort();
         runtime.shutdown_background();
         hub.stop()?;

@@ -1,0 +1,198 @@
+// A hub without accounts or sites.
+
+import { execFileSync, spawn } from 'node:child_process';
+import { mkdirSync, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, fill, headline, PASSWORD, press, review, rig, signIn, test } from './harness';
+
+const network = rig.sites[0];
+
+/** Starts a program in the site's network. It ends with the tests. Returns a reader of its log. */
+function startAtSite(name: string, command: string[], env = {}) {
+  const file = join(rig.dir, 'logs', `${name}.log`);
+  const log = openSync(file, 'a');
+  const args = ['--pdeathsig', 'KILL', 'ip', 'netns', 'exec', network.namespace, ...command];
+  spawn('setpriv', args, { stdio: ['ignore', log, log], env: { ...process.env, ...env } }).unref();
+  return () => readFileSync(file, 'utf8');
+}
+
+function joinAndRun(command: string) {
+  const [agent, dir] = [join(rig.programs, 'site-agent'), join(rig.dir, 'joined')];
+  const config = join(dir, 'site.toml');
+  mkdirSync(dir);
+  execFileSync(agent, [...command.replace('sudo site-agent ', '').split(' '), '--config', config]);
+  // The hub serves HTTP on loopback only, so the machine joins from there and then moves into the site's network.
+  writeFileSync(config, readFileSync(config, 'utf8').replace(/^address = "[^:]+/m, `address = "${network.hubAddress}`));
+  startAtSite('joined', [agent, 'run', '--config', config], {
+    HOLDFAST__ARCHIVE__DIR: join(dir, 'archive'),
+    HOLDFAST__ARCHIVE__FREE_LOW_MB: '12',
+    HOLDFAST__HTTP__LISTEN: '127.0.0.1:0',
+  });
+}
+
+async function startCameras(passwords: Record<string, string>) {
+  const cameras = Object.entries(passwords).map(
+    ([id, password]) =>
+      `--camera=${id}=size=384x216,fps=10,gop=10,kbit=300,scene=${id},onvif=wsse,user=admin,password=${password}`,
+  );
+  const server = ['/usr/bin/python3', '../../../tests/testbed/camera/camera_server.py', '--discovery'];
+  const log = startAtSite('cameras', [
+    ...server,
+    `--address=${network.address}`,
+    `--log-dir=${rig.dir}/frames`,
+    ...cameras,
+  ]);
+  await expect.poll(log).toContain('ready');
+}
+
+test('the JavaScript without hls.js is under 250 kB as it is served', async ({ request }) => {
+  const scripts = readdirSync('dist/web/assets').filter((name) => name.endsWith('.js') && !name.startsWith('hls'));
+  let bytes = 0;
+  for (const name of scripts) {
+    const headers = (await request.get(`/assets/${name}`)).headers();
+    expect(headers).toMatchObject({
+      'content-encoding': 'gzip',
+      'cache-control': expect.stringContaining('immutable'),
+    });
+    bytes += Number(headers['content-length']);
+  }
+  console.log(`${bytes} bytes of compressed JavaScript`);
+  expect(bytes).toBeGreaterThan(0);
+  expect(bytes).toBeLessThan(250_000);
+  expect((await request.get('/')).headers()['content-security-policy']).toContain(
+    "default-src 'none'; script-src 'self';",
+  );
+});
+
+test('the link in the log creates the first administrator, once', async ({ page }) => {
+  await page.goto('/');
+  await expect(page.getByText('This hub has no administrator yet')).toBeVisible();
+  const link = () => /\/welcome#[\w-]+/.exec(readFileSync(rig.hubLog, 'utf8'))?.[0];
+  await expect.poll(link).toBeDefined();
+  await page.goto(link()!);
+  await fill(page, { 'User name': 'admin', Password: PASSWORD });
+  await review(page, 'first-start');
+  await press(page, 'Create account');
+  await expect(headline(page)).toHaveText('Add your first site');
+  await review(page);
+
+  await page.goto(link()!);
+  await fill(page, { 'User name': 'second', Password: PASSWORD });
+  await press(page, 'Create account');
+  await expect(page.getByRole('alert')).toContainText('link');
+});
+
+test('a site joins, and its cameras are found and recorded', async ({ page }) => {
+  await startCameras({ till: 'common-secret', entrance: 'common-secret', yard: 'another-secret' });
+  await signIn(page);
+  await page.goto('/');
+  await fill(page, { 'Site ID': 'shop-1', 'Camera networks (optional)': `${network.address}/32` });
+  await press(page, 'Create the command');
+  await expect(page.getByText('Waiting for shop-1')).toBeVisible();
+  await review(page, 'join');
+  joinAndRun(await page.locator('.command code').innerText());
+  await page.getByRole('link', { name: 'Add cameras' }).click();
+
+  await fill(page, { 'User name': 'admin', Password: 'common-secret' });
+  await expect(page.getByText('Changes apply at once')).toBeVisible();
+  await press(page, 'Search');
+  await expect(page.getByText('3 new cameras found')).toBeVisible();
+  await expect(page.getByAltText('Picture of')).toHaveCount(2);
+  await review(page, 'cameras');
+  const locked = page.getByRole('listitem').filter({ hasText: 'This one has another password' });
+  await fill(locked, { Password: 'another-secret' });
+  await press(locked, 'Try again');
+  await press(page, 'Record 3 cameras');
+  await expect(page.locator('.cameras img')).toHaveCount(3);
+  await review(page);
+  await page.getByRole('link', { name: 'Sites' }).click();
+  await expect(page.getByText('3 of 3 cameras recorded right now')).toBeVisible();
+});
+
+test('a wrong camera password changes nothing, and a removal can be undone', async ({ page }) => {
+  await signIn(page);
+  await page.goto('/sites/shop-1/cameras');
+  const dialog = page.getByRole('dialog');
+  await press(page, 'Edit till');
+  await fill(dialog, { Name: 'Till 1', Password: 'wrong-secret' });
+  await press(dialog, 'Test and save');
+  await expect(dialog.getByRole('alert')).toContainText(/password|login/);
+  await review(page);
+  await fill(dialog, { Password: 'common-secret' });
+  await press(dialog, 'Test and save');
+  await expect(page.locator('.cameras')).toContainText('Till 1');
+
+  await press(page, 'Remove yard');
+  await press(dialog, 'Remove');
+  await expect(page.locator('.cameras tbody tr')).toHaveCount(2);
+  await page.getByRole('button', { name: 'Restore' }).first().click();
+  await press(dialog, 'Restore');
+  await expect(page.locator('.cameras tbody tr')).toHaveCount(3);
+});
+
+test('an administrator manages accounts and tokens, and the audit log shows it', async ({ page, request }) => {
+  await page.goto('/accounts');
+  await fill(page, { 'User name': 'admin', Password: 'not the password' });
+  await review(page, 'sign-in');
+  await press(page, 'Sign in');
+  await expect(page.getByRole('alert')).toContainText('wrong');
+  await fill(page, { Password: PASSWORD });
+  await page.keyboard.press('Enter');
+
+  const dialog = page.getByRole('dialog');
+  await press(page, 'Add an account');
+  await dialog.getByLabel('Applies to').selectOption('Some sites');
+  await fill(dialog, { 'User name': 'night-shift', Password: PASSWORD, 'Site IDs': 'shop-1' });
+  await review(page);
+  await press(dialog, 'Create account');
+  await press(page, 'Edit night-shift');
+  await dialog.getByLabel('Role').selectOption('Operator');
+  await dialog.getByLabel('May export footage').check();
+  await press(dialog, 'Save');
+  await expect(page.getByText('Operator of shop-1, may export')).toBeVisible();
+
+  await press(page, 'Add a token');
+  await fill(dialog, { Name: 'monitoring' });
+  await press(dialog, 'Create token');
+  const headers = { Authorization: `Bearer ${await dialog.locator('code').innerText()}` };
+  const status = async () => (await request.get('/api/v1/sites', { headers })).status();
+  expect(await status()).toBe(200);
+  await page.keyboard.press('Escape');
+  await expect(page.getByText('Viewer of all sites')).toBeVisible();
+  await review(page, 'accounts');
+  await press(page, 'Remove monitoring');
+  await press(dialog, 'Remove');
+  await expect.poll(status).toBe(401);
+
+  await page.getByRole('main').getByRole('link', { name: 'Audit log' }).click();
+  await expect(page.getByRole('row', { name: /admin.*Create token/ })).toBeVisible();
+  await review(page, 'audit');
+  await page.getByLabel('Result').selectOption('Refused');
+  await expect(page.getByRole('row', { name: /Create token/ })).toBeHidden();
+  await expect(page.getByRole('row', { name: /admin.*Sign in.*Refused/ })).toBeVisible();
+});
+
+test('people change their own password, and a removed account is signed out', async ({ page }) => {
+  await signIn(page, 'night-shift');
+  await page.goto('/problems');
+  await press(page, 'Account and administration');
+  await press(page, 'Change your password');
+  await fill(page, { 'Current password': PASSWORD, 'New password': 'a better sentence' });
+  const signedIn = page.waitForResponse('**/api/v1/sign-in');
+  await press(page, 'Save');
+  expect((await signedIn).status()).toBe(200);
+  await rig.api('DELETE', '/users/night-shift');
+  await expect(page.getByText('Your session has ended')).toBeVisible();
+});
+
+test('a hub that stops answering is reported, and what was shown stays', async ({ page }) => {
+  await signIn(page);
+  await page.goto('/');
+  await expect(page.locator('.fleet .name')).toHaveText('shop-1');
+  await rig.do('kill-hub');
+  await expect(page.getByRole('alert')).toContainText('The hub has not answered since');
+  await expect(page.locator('.stale .fleet .name')).toHaveText('shop-1');
+  await review(page);
+  await rig.do('start-hub');
+  await expect(page.locator('.stale')).toHaveCount(0);
+});

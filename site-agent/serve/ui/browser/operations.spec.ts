@@ -1,0 +1,254 @@
+// A hub with two sites: shop-1 has four cameras, shop-2 has two.
+
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Page } from '@playwright/test';
+import { expect, fill, headline, press, review, rig, screenshot, signIn, test } from './harness';
+
+const HOSTILE = '<img src=x onerror=alert(1)>';
+
+function configure(site: number, change: (text: string) => string) {
+  const { config } = rig.sites[site];
+  writeFileSync(config, change(readFileSync(config, 'utf8')));
+}
+
+const openAction = (page: Page, name: string) => page.locator('summary', { hasText: name }).click();
+const siteState = (page: Page) => page.locator('.title .state');
+const known = async () => (await rig.api('GET', '/sites/shop-1/why')).known;
+
+async function download(page: Page, name: RegExp) {
+  const [file] = await Promise.all([page.waitForEvent('download'), page.getByRole('link', { name }).click()]);
+  const path = join(rig.dir, file.suggestedFilename());
+  await file.saveAs(path);
+  return path;
+}
+
+test('sites appear as they connect, and are reached by keyboard', async ({ page }) => {
+  await signIn(page, 'wall', [{ role: 'viewer', scope: 'all' }]);
+  await page.goto('/');
+  await expect(headline(page)).toHaveText('There are no sites to show.');
+  for (const site of [0, 1]) {
+    configure(site, (text) =>
+      text
+        .replace(/^#time_zone.*/m, 'time_zone = "Africa/Lagos"')
+        .replace(
+          /(?<=^id = .*\nname = ")./gm,
+          (first) => first.toUpperCase(),
+        ),
+    );
+    await rig.do('start-cameras', site);
+    await rig.do('start-agent', site);
+  }
+  await expect(headline(page)).toHaveText('Both sites are recording.');
+  await expect(page.locator('.stills img')).toHaveCount(6);
+  for (const key of ['j', 'j', 'k', 'Enter']) await page.keyboard.press(key);
+  await expect(headline(page)).toHaveText('shop-1');
+  await expect(page.locator('.clock')).toContainText('UTC+01:00');
+  await page.keyboard.type('/yard');
+  await expect(page.getByRole('option', { name: 'Yard' })).toBeVisible();
+  await review(page);
+  await page.keyboard.press('Enter');
+  await expect(page).toHaveURL(/timeline\?.*site=shop-2/);
+});
+
+test('a site gets a name and labels', async ({ page }) => {
+  await signIn(page);
+  await page.goto('/sites/shop-1');
+  await openAction(page, 'Name and labels');
+  await press(page, 'Add a label');
+  await fill(page, { Name: 'Harbour Road', Label: 'region', Value: 'north' });
+  await press(page, 'Save');
+  await expect(headline(page)).toHaveText('Harbour Road');
+  await rig.api('PUT', '/sites/shop-2/labels', { name: 'Mill Street' });
+});
+
+test('a drill is run, and its report prints on one page', async ({ page }) => {
+  await signIn(page);
+  await rig.do('await-protected');
+  await page.goto('/drills');
+  await expect(headline(page)).toHaveText('No drill has been run yet.');
+  await press(page, 'Run a drill');
+  await page.getByLabel('Length').selectOption('10 s');
+  await press(page, 'Start the drill');
+  await expect(headline(page)).toHaveText(/^Had the recorder died, at most [\d.]+ s/, { timeout: 120_000 });
+  await expect(page.locator('.rehearsed tbody tr')).toHaveCount(4);
+  await review(page, 'drill');
+
+  await page.evaluate(() => addEventListener('beforeprint', () => (document.body.dataset.printed = 'yes')));
+  await press(page, 'Print');
+  await expect(page.locator('body')).toHaveAttribute('data-printed', 'yes');
+  const pdf = await page.pdf({ format: 'A4', path: test.info().outputPath('drill.pdf') });
+  expect(pdf.toString('latin1').match(/\/Type \/Page\b/g)).toHaveLength(1);
+  await page.getByRole('navigation').getByRole('link', { name: 'Drills' }).click();
+  await expect(headline(page)).toHaveText('The latest drill passed.');
+  await review(page, 'drills');
+});
+
+test('a killed recorder and dead cameras are shown and explained', async ({ page }) => {
+  await signIn(page);
+  await rig.do('await-protected');
+  await page.goto('/');
+  await expect(headline(page)).toHaveText('Both sites are recording.');
+  await rig.do('kill-agent');
+  await expect(headline(page)).toContainText('Harbour Road is on standby.');
+  await expect(page.locator('.picture.standby img')).toHaveCount(4);
+  await expect(page.locator('.bar .gap').first()).toBeVisible();
+  await review(page, 'sites');
+
+  await headline(page).getByRole('link').click();
+  await expect(page.locator('.steps .turn').last()).toContainText('hub-1');
+  await expect(page.locator('.picture.standby img')).toHaveCount(4);
+  await review(page, 'site');
+  await press(page, 'Light or dark');
+  await expect(page.locator('html')).toHaveCSS('color-scheme', 'light');
+  await screenshot(page, 'site-light');
+  await page.evaluate(() => localStorage.clear());
+
+  await rig.do('kill-cameras', 1);
+  await page.goto('/problems');
+  await expect(headline(page)).toContainText('2 cameras are not being recorded.');
+  await expect(page.getByRole('article').first()).toContainText('Mill Street');
+  await expect(page.getByRole('row', { name: /Harbour Road/ }).first()).toBeVisible();
+  await review(page, 'problems');
+  await rig.do('start-agent');
+});
+
+test('an action changes nothing until its preview is confirmed', async ({ page }) => {
+  await signIn(page);
+  await expect.poll(known).toMatchObject({ life: 'Home' });
+  await rig.do('await-protected');
+  await page.goto('/sites/shop-1');
+  await openAction(page, 'Fail over');
+  await fill(page, { Reason: 'Replacing a disk' });
+  await expect(page.locator('.preview')).toContainText('Nothing has changed yet');
+  await review(page, 'site-action');
+  expect(await known()).toMatchObject({ pinned: false });
+  await press(page, 'Fail over now');
+  await expect.poll(known).toMatchObject({ pinned: true });
+  await openAction(page, 'Hand back');
+  await press(page, 'Hand back now');
+  await expect.poll(known).toMatchObject({ life: 'Home' });
+
+  await openAction(page, 'Maintenance');
+  await expect(page.getByRole('button', { name: 'Start maintenance' })).toBeEnabled();
+  await rig.api('POST', '/sites/shop-1/actions', { action: 'maintenance', for_s: 600 });
+  await expect(page.getByText(/Started by .*root/)).toBeVisible();
+  await press(page, 'End maintenance');
+  await expect.poll(known).toMatchObject({ plan: null });
+});
+
+test('an export across the failover passes both checkers', async ({ page }) => {
+  await signIn(page);
+  const { gaps } = await rig.api('GET', `/gaps?site=shop-1&camera=till&from=${(Date.now() - 3_600_000) * 1000}`);
+  const gap = gaps.find((gap: { cause: string }) => gap.cause === 'host_down');
+  await page.goto(`/exports/new?site=shop-1&cameras=till&from=${gap.from_us - 8e6}&to=${gap.to_us + 3e6}`);
+  await page.getByLabel('Entrance').check();
+  await expect(page.getByText('Some footage is missing')).toBeVisible();
+  await review(page, 'export');
+  await press(page, 'Export 2 cameras');
+  await expect(headline(page)).toHaveText(/^Ready: .* from 2 cameras of Harbour Road/);
+  await review(page, 'export-done');
+
+  const video = await download(page, /Download .*till.*mp4/);
+  expect(JSON.parse(rig.holdfast('verify', video, '--json').trim().split('\n').at(-1)!)).toMatchObject({ ok: true });
+  await page.goto(`file://${await download(page, /verify\.html/)}`);
+  await page.locator('input[type=file]').setInputFiles(video);
+  await expect(page.locator('#verdict')).toHaveAttribute('data-ok', 'true');
+});
+
+test('a viewer finds no action and no site that is not allowed', async ({ page }) => {
+  const now = Date.now() * 1000;
+  await rig.api('POST', '/sites/shop-1/holds', {
+    from_us: now - 6e7,
+    to_us: now,
+    until_us: now + 864e8,
+    reason: 'Case 17',
+  });
+  await signIn(page, 'viewer', [{ role: 'viewer', scope: { label: { name: 'region', value: 'north' } } }]);
+  const refused: string[] = [];
+  page.on('response', (response) => response.status() === 403 && refused.push(response.url()));
+  const pages: [path: string, text: string, controls: RegExp[]][] = [
+    ['/', 'Stockroom', []],
+    ['/sites/shop-1', 'Case 17', [/Access code/]],
+    ['/problems', 'Cause', [/Print/]],
+    ['/drills', 'Passed', []],
+    ...['/accounts', '/audit', '/join', '/exports', '/sites/shop-1/cameras'].map((path): (typeof pages)[0] => [
+      path,
+      'not available to you',
+      [],
+    ]),
+    ['/sites/shop-2', 'There is no site shop-2', []],
+  ];
+  for (const [path, text, controls] of pages) {
+    await page.goto(path);
+    await expect(page.getByRole('main')).toContainText(text);
+    await expect(page.locator('main :is(button, summary)')).toHaveText(controls);
+    await expect(
+      page.locator('a:is([href^="/exports"], [href^="/a"], [href="/join"], [href$="/cameras"])'),
+    ).toHaveCount(0);
+    await expect(page.locator('body')).not.toContainText('Mill Street');
+  }
+  expect(refused).toEqual([]);
+});
+
+test('an operator releases a hold', async ({ page }) => {
+  await signIn(page, 'operator', [{ role: 'operator', scope: { sites: ['shop-1'] } }]);
+  await page.goto('/sites/shop-1');
+  await press(page, 'Release');
+  await press(page.getByRole('dialog'), 'Release');
+  await expect(page.getByRole('heading', { name: 'Holds' })).toBeHidden();
+});
+
+test('a hostile camera name is shown as text everywhere', async ({ page }) => {
+  await rig.do('kill-agent');
+  configure(0, (text) => text.replace('name = "Till"', `name = "${HOSTILE}"`));
+  await rig.do('start-agent');
+  await rig.do('await-recording');
+  await rig.api('PUT', '/sites/shop-2/labels', { name: HOSTILE });
+  await signIn(page);
+  const [drill] = (await rig.api('GET', '/drills')).drills;
+  for (const path of [
+    '/',
+    '/sites/shop-1',
+    '/sites/shop-1/cameras',
+    '/problems',
+    '/live',
+    '/timeline',
+    '/exports',
+    `/drills/${drill.id}`,
+  ]) {
+    await page.goto(`${path}?site=shop-1`);
+    await expect(page.getByRole('main').getByText(HOSTILE).filter({ visible: true }).first(), path).toBeVisible();
+    await expect(page.locator('img[onerror]')).toHaveCount(0);
+  }
+  await page.keyboard.type('/onerror till');
+  await expect(page.getByRole('option')).toContainText(HOSTILE);
+});
+
+test('with an access code, a site shows its cameras while its line is cut', async ({ page, request }) => {
+  await signIn(page);
+  await page.goto('/sites/shop-1');
+  await openAction(page, 'Access code');
+  await press(page, 'Create my code');
+  const code = await page.locator('.command code').innerText();
+  await expect(() =>
+    expect(readFileSync(join(rig.dir, 'sites/shop-1/access-codes.json'), 'utf8')).toContain('admin'),
+  ).toPass();
+  await rig.do('cut');
+
+  const { url } = rig.sites[0];
+  await page.goto(url);
+  await fill(page, { 'User name': 'admin', 'Access code': code });
+  await press(page, 'Sign in');
+  await expect(siteState(page)).toHaveText('Recording offline');
+  await expect(page.locator('.cameras img')).toHaveCount(4);
+  await expect(page.getByRole('link', { name: 'Drills' })).toBeHidden();
+  await review(page, 'at-a-site');
+
+  const [cookie] = await page.context().cookies(url);
+  await press(page, 'Account and administration');
+  await press(page, 'Sign out');
+  await expect(headline(page)).toHaveText('Sign in');
+  const reused = await request.get(`${url}/api/v1/session`, { headers: { Cookie: `${cookie.name}=${cookie.value}` } });
+  expect(reused.status()).toBe(401);
+});

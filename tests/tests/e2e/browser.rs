@@ -1,0 +1,36 @@
+//! The web interface in Chromium. The steps and assertions are in `site-agent/serve/ui/browser`.
+
+use std::process::Command;
+
+use holdfast_tests::browser;
+use holdfast_tests::scene::{STANDBY, camera, play, site};
+use testbed::rig::CameraPlan;
+
+#[test]
+fn unit_tests_of_the_interface_pass() {
+    let status = Command::new("npm").args(["test", "--silent"]).current_dir(browser::ui_dir()).status();
+    assert!(status.expect("start npm: run ops/setup.sh").success());
+}
+
+#[test]
+fn a_new_hub_gets_its_administrator_a_site_and_cameras() {
+    // Only the site's network is used: the test joins a machine of its own there.
+    play(&[site("spare", vec![camera("unused")])], &STANDBY, |scene| {
+        scene.rig.start_hub()?;
+        browser::run(scene, "first-start")
+    });
+}
+
+#[test]
+fn people_operate_sites_within_their_rights() {
+    let showing =
+        |scene| CameraPlan::new(scene, format!("size=384x216,fps=10,gop=10,kbit=300,scene={scene}"));
+    let sites = [
+        site("shop-1", ["till", "entrance", "forecourt", "stockroom"].map(showing).into()),
+        site("shop-2", ["aisle", "yard"].map(showing).into()),
+    ];
+    play(&sites, &STANDBY, |scene| {
+        scene.rig.start_hub()?;
+        browser::run(scene, "operations")
+    });
+}
