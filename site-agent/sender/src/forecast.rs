@@ -19,6 +19,8 @@ use wire::{LedgerId, OriginId, SiteId, StreamId, UnixMicros, proto};
 use crate::reconcile::View;
 use crate::reconcile::plan::{ExpectedLoss, Plan};
 use crate::replication::Replication;
+use crate::state::{Outlook, UplinkStatus};
+use crate::storage::{Estimate, Usage};
 
 /// Interval between forecasts.
 const INTERVAL: Duration = Duration::from_secs(15);
@@ -37,6 +39,8 @@ pub struct Forecaster {
     pub archive: Archive,
     /// The current run, whose ledgers receive the events.
     pub origin: OriginId,
+    /// Receives the outlook, for heartbeats and the status.
+    pub uplink: Arc<UplinkStatus>,
 }
 
 /// The last forecast.
@@ -49,9 +53,15 @@ impl Forecaster {
         let mut reported = ReportedLosses::default();
         loop {
             let (view, site) = (self.view.clone(), self.site.clone());
-            let planned = tokio::task::spawn_blocking(move || view.plan(&site, UnixMicros::MAX)).await;
+            let planned = tokio::task::spawn_blocking(move || forecast(&view, &site)).await;
             match planned {
-                Ok(Ok(Some((plan, _)))) => {
+                Ok(Ok(Some((plan, storage)))) => {
+                    self.uplink.set_outlook(Outlook {
+                        storage,
+                        first_loss: plan.lost.iter().map(|lost| lost.at).min(),
+                        backlog_bytes: plan.bytes,
+                        time_zone: self.replication.rules().zone.iana_name().map(str::to_owned),
+                    });
                     self.replication.set_send_order(plan.send_order.clone());
                     for (stream, lost) in reported.changes(wire::clock::wall(), &plan.lost) {
                         self.report(&stream, &lost).await;
@@ -100,6 +110,16 @@ impl Forecaster {
             tracing::warn!(%stream, %error, "Can't enter a forecast into the camera's ledger");
         }
     }
+}
+
+fn forecast(view: &View, site: &SiteId) -> archive::Result<Option<(Plan, Option<Estimate>)>> {
+    let Some((plan, _)) = view.plan(site, UnixMicros::MAX)? else { return Ok(None) };
+    let storage = view.rules.as_ref().and_then(|rules| {
+        let (rules, kept_bytes) = rules();
+        let usage = Usage::measure(&view.archive, &rules, kept_bytes, wire::clock::wall())?;
+        Some(if rules.acked_by_hub { usage.until_loss(plan.bytes, plan.lag) } else { usage.until_full() })
+    });
+    Ok(Some((plan, storage)))
 }
 
 impl ForecastCache {

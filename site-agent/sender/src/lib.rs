@@ -11,6 +11,7 @@
 //! | [`replication`] | the current rules for what is sent, when and how fast |
 //! | [`reconcile`] | what is still to be sent, in which order, how long it takes, and what is lost before |
 //! | [`forecast`] | updates that plan regularly and applies it |
+//! | [`storage`] | how long the disks of a site or a hub node last |
 //! | [`settings`] | the configuration of all this |
 
 mod backlog;
@@ -36,6 +37,7 @@ mod shaper;
 mod shared;
 mod source;
 mod state;
+pub mod storage;
 mod stored_policies;
 
 pub use control::check_welcome;
@@ -46,5 +48,5 @@ pub use restorer::RestoreSettings;
 pub use session::ReplicationSession;
 pub use shared::{SessionOwner, Shared, priority};
 pub use source::{RecorderKind, Source};
-pub use state::{LinkState, UplinkStatus};
+pub use state::{LinkState, Outlook, UplinkStatus};
 pub use stored_policies::StoredPolicies;

@@ -11,6 +11,7 @@ use wire::UnixMicros;
 use super::lag::{Lag, LagSummary};
 use super::link_metrics::LinkMetrics;
 use crate::restore_progress::RestoreProgress;
+use crate::storage::Estimate;
 
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct LinkState {
@@ -45,17 +46,38 @@ pub struct LinkState {
     pub quarantined: Vec<String>,
 }
 
+/// The result of the last forecast.
+#[derive(Clone, Debug)]
+pub struct Outlook {
+    pub storage: Option<Estimate>,
+    /// When footage is expected to be deleted before the hub has it.
+    pub first_loss: Option<UnixMicros>,
+    pub backlog_bytes: u64,
+    /// The IANA name of the site's time zone.
+    pub time_zone: Option<String>,
+}
+
 /// Shared by the uplink and the status page.
 #[derive(Debug, Default)]
 pub struct UplinkStatus {
     state: Mutex<LinkState>,
     lag: Mutex<Lag>,
+    outlook: Mutex<Option<Outlook>>,
     changed: Notify,
 }
 
 impl UplinkStatus {
     pub fn snapshot(&self) -> LinkState {
         self.lock().clone()
+    }
+
+    /// `None` before the first forecast.
+    pub fn outlook(&self) -> Option<Outlook> {
+        self.outlook.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn set_outlook(&self, outlook: Outlook) {
+        *self.outlook.lock().unwrap_or_else(PoisonError::into_inner) = Some(outlook);
     }
 
     /// Cheaper than a snapshot: the number of unacknowledged entries, and the lag.

@@ -1,0 +1,144 @@
+//! Estimates how long the disks of an archive last at the current recording rate.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use archive::retention::plan::{Camera, Policy, Rules};
+use archive::{Archive, LedgerRecord};
+use serde::Serialize;
+use wire::UnixMicros;
+
+pub const DAY_S: f64 = 86_400.0;
+/// A ledger without a new entry for this long is no longer being recorded.
+const IDLE_AFTER: Duration = Duration::from_secs(3600);
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+pub struct Estimate {
+    pub recording_bps: u64,
+    /// Days of footage that fit on the disks.
+    pub capacity_days: f64,
+    /// See [`Usage::until_full`] and [`Usage::until_loss`].
+    pub days_left: Option<f64>,
+}
+
+pub struct Usage {
+    /// Above the mark at which retention frees space.
+    free_bytes: u64,
+    stored_bytes: u64,
+    /// Under holds.
+    kept_bytes: u64,
+    /// Bytes per second and retention policy of each camera that is being recorded. Never empty.
+    cameras: Vec<(f64, Policy)>,
+}
+
+impl Usage {
+    /// `None` while nothing is being recorded. `kept_bytes` is the size of footage under holds.
+    pub fn measure(archive: &Archive, rules: &Rules, kept_bytes: u64, now: UnixMicros) -> Option<Self> {
+        let rates = archive.map_ledgers(|ledger, record| {
+            let rate = rate(record, now)?;
+            Some((Camera::of(&record.site().ok()?, ledger), rate))
+        });
+        let mut cameras = BTreeMap::new();
+        for (camera, rate) in rates {
+            *cameras.entry(camera).or_insert(0.0) += rate;
+        }
+        let reserve = rules.marks.map_or(0, |marks| marks.low);
+        let disks = archive.disk_status().into_iter().filter(|disk| disk.in_use);
+        (!cameras.is_empty()).then(|| Self {
+            free_bytes: disks.filter_map(|disk| Some(disk.free_bytes?.saturating_sub(reserve))).sum(),
+            stored_bytes: archive.held_bytes(),
+            kept_bytes,
+            cameras: cameras.iter().map(|(camera, rate)| (*rate, rules.of(camera))).collect(),
+        })
+    }
+
+    /// The days until the disks are full; `None` if retention keeps the archive smaller than they are.
+    pub fn until_full(&self) -> Estimate {
+        let needed: f64 = self.cameras.iter().map(|camera| camera.0 * retained_s(camera)).sum();
+        self.estimate((needed > self.capacity_bytes()).then(|| self.free_bytes as f64 / self.rate()))
+    }
+
+    /// The days that a site can record without its hub before footage is lost. Acknowledged footage counts as free space.
+    pub fn until_loss(&self, backlog_bytes: u64, backlog_age: Duration) -> Estimate {
+        let by_space = (self.capacity_bytes() - backlog_bytes as f64) / self.rate();
+        let by_policy = self.cameras.iter().map(|camera| retained_s(camera) - backlog_age.as_secs_f64());
+        self.estimate(Some(by_policy.fold(by_space, f64::min).max(0.0)))
+    }
+
+    fn estimate(&self, left_s: Option<f64>) -> Estimate {
+        Estimate {
+            recording_bps: (self.rate() * 8.0) as u64,
+            capacity_days: self.capacity_bytes() / self.rate() / DAY_S,
+            days_left: left_s.map(|seconds| seconds / DAY_S),
+        }
+    }
+
+    fn rate(&self) -> f64 {
+        self.cameras.iter().map(|(rate, _)| rate).sum()
+    }
+
+    fn capacity_bytes(&self) -> f64 {
+        (self.free_bytes + self.stored_bytes).saturating_sub(self.kept_bytes) as f64
+    }
+}
+
+/// How long a camera's footage is kept; infinite without a limit.
+fn retained_s((rate, policy): &(f64, Policy)) -> f64 {
+    let by_age = policy.age_max.map_or(f64::INFINITY, |age| age.as_secs_f64());
+    policy.bytes_max.map_or(by_age, |bytes| by_age.min(bytes as f64 / rate))
+}
+
+/// Bytes per second of a running ledger. Its size excludes deleted entries, so their share of the time is excluded too.
+fn rate(record: &LedgerRecord, now: UnixMicros) -> Option<f64> {
+    let last = UnixMicros(record.last_us);
+    if record.ended || record.salvage || record.bytes == 0 || now.since(last) > IDLE_AFTER {
+        return None;
+    }
+    let remaining = 1.0 - record.gone().len() as f64 / record.next as f64;
+    let seconds = last.since(record.opened()).as_secs_f64() * remaining;
+    (seconds >= 1.0).then(|| record.bytes as f64 / seconds)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DAY: Duration = Duration::from_secs(86_400);
+    const BYTES_PER_DAY: u64 = 86_400_000;
+
+    /// Room for ten days, of which six are used.
+    fn usage(age_max: Option<Duration>, bytes_max: Option<u64>) -> Usage {
+        let cameras = vec![(500.0, Policy { age_max, bytes_max }); 2];
+        Usage { free_bytes: 4 * BYTES_PER_DAY, stored_bytes: 6 * BYTES_PER_DAY, kept_bytes: 0, cameras }
+    }
+
+    #[test]
+    fn disks_fill_up_unless_retention_frees_space_in_time() {
+        let expected = Estimate { recording_bps: 8000, capacity_days: 10.0, days_left: Some(4.0) };
+        assert_eq!(usage(None, None).until_full(), expected);
+        assert_eq!(usage(Some(11 * DAY), None).until_full(), expected);
+        assert_eq!(usage(Some(9 * DAY), None).until_full().days_left, None);
+        assert_eq!(usage(None, Some(BYTES_PER_DAY)).until_full().days_left, None);
+    }
+
+    #[test]
+    fn backlog_holds_and_retention_shorten_the_time_without_a_hub() {
+        let left = |usage: Usage| usage.until_loss(2 * BYTES_PER_DAY, 2 * DAY).days_left;
+        assert_eq!(left(usage(None, None)), Some(8.0));
+        assert_eq!(left(Usage { kept_bytes: BYTES_PER_DAY, ..usage(None, None) }), Some(7.0));
+        assert_eq!(left(usage(Some(3 * DAY), None)), Some(1.0));
+        assert_eq!(left(usage(Some(DAY), None)), Some(0.0));
+    }
+
+    #[test]
+    fn deleting_old_footage_does_not_change_the_rate() {
+        let now = UnixMicros(100_000_000);
+        let whole = LedgerRecord { next: 10, bytes: 1000, last_us: now.0, ..LedgerRecord::default() };
+        let gone_ranges = vec![wire::proto::Range { start: 0, end: 5 }];
+        let half = LedgerRecord { bytes: 500, gone_ranges, ..whole.clone() };
+        assert_eq!(
+            [rate(&whole, now), rate(&half, now), rate(&whole, now + DAY)],
+            [Some(10.0), Some(10.0), None]
+        );
+    }
+}
