@@ -10,10 +10,13 @@ use archive::scrub;
 use archive::tails::{LiveTails, TailFragment, TailSpan, Tails};
 use audit::AuditLog;
 use bytes::Bytes;
+use daemon_status::Status;
 use decide::recording::{Cause, RecordedBy};
 use decide::{CameraId, control};
 use sender::reconcile::{BacklogCache, Link, Side, View};
-use serve::{CameraInfo, Cameras, Extras, Listener, Role, Served, SiteStatus, StreamInfo, Token};
+use serve::{
+    CameraInfo, Cameras, Extras, Listener, Role, Served, SiteFigures, SiteStatus, StreamInfo, Token,
+};
 use service::metrics::Metrics;
 use service::workers::{Task, Workers};
 use utoipa_axum::router::OpenApiRouter;
@@ -29,7 +32,7 @@ use crate::drills::{self, Drills};
 use crate::forwarding::ForwarderStatus;
 use crate::joining::{self, Registrar};
 use crate::journal::{Fragment, Tail};
-use crate::node_status::NodeStatus;
+use crate::node_status::{NodeStatus, RetentionRules};
 use crate::policies::SitePolicies;
 use crate::quorum::{self, Quorum};
 use crate::sites::{SiteState, Sites};
@@ -44,7 +47,7 @@ pub async fn start(
     config: &HubConfig,
     downlink: &Downlink,
     (quorum, drills, forwarder, registrar): (Quorum, Drills, ForwarderStatus, Arc<Registrar>),
-    (retention, scrub): (Arc<retention::Status>, Arc<scrub::Status>),
+    (retention, rules, scrub): (Arc<retention::Status>, RetentionRules, Arc<scrub::Status>),
     certificates: Certificates,
     audit: AuditLog,
     workers: &Workers,
@@ -72,6 +75,7 @@ pub async fn start(
         drills,
         forwarder,
         retention,
+        rules,
         scrub: scrub.clone(),
         certificates,
         held_frames: HeldFrames::default(),
@@ -82,18 +86,14 @@ pub async fn start(
         archive: vault.archive().clone(),
         live,
         tails,
-        status: Arc::new(move || status.to_json()),
+        status: Arc::new(move || Ok(Status::Hub(Box::new(status.status()?)))),
         unhealthy: Arc::new(move || health.unhealthy()),
         metrics: Metrics::new(move |encoder| metrics.encode_metrics(encoder)),
         scrub,
         cameras: Arc::new(cameras),
         role: Role::Hub,
     };
-    let (requests, holds) = (downlink.fetch_requests.clone(), log.clone());
-    let topics: Vec<(&'static str, serve::Topic)> = vec![
-        ("hold", Arc::new(move || holds::by_id(&holds.state()))),
-        ("fetch", Arc::new(move || fetch_requests::http::by_id(&requests))),
-    ];
+    let topics = crate::topics::all(&log, downlink.fetch_requests.clone());
     let accounts = Arc::new(AccountService::new(log, token, config.openid.clone()));
     let more = more.merge(accounts::operations().with_state(accounts.clone()));
     let more = more.merge(joining::operations().with_state(registrar.clone()));
@@ -168,7 +168,7 @@ pub fn description() -> serde_json::Value {
 fn view(downlink: &Downlink) -> View {
     let sites = downlink.sites.clone();
     let link = move |site: &SiteId| {
-        let state = sites.snapshot().remove(site)?;
+        let state = sites.state(site)?;
         Some(Link { connected: state.connected, to_site: state.restoring, ..Link::default() })
     };
     let policies = downlink.policies.clone();
@@ -253,6 +253,12 @@ impl Cameras for SiteCameras {
 
     fn site_statuses(&self) -> BTreeMap<SiteId, SiteStatus> {
         self.quorum.site_statuses()
+    }
+
+    fn figures(&self, site: &SiteId) -> SiteFigures {
+        let state = self.sites.state(site).unwrap_or_default();
+        let delay_s = SiteFigures::delay_s(state.connected, state.since_us, state.live_lag_ms_p50.into());
+        SiteFigures { delay_s, outlook: state.outlook, standby: self.quorum.standby_summary(site) }
     }
 
     fn late(&self, site: &SiteId) -> Option<String> {

@@ -9,7 +9,6 @@ use service::workers::Workers;
 use wire::UnixMicros;
 use wire::transport::{Holder, Identity};
 
-use crate::removed;
 use crate::sites::Sites;
 
 /// All of them, as they are now.
@@ -37,13 +36,12 @@ impl Certificates {
     pub fn all(&self) -> Vec<Certificate> {
         let state = self.log.state();
         let mut all = self.own.to_vec();
-        for (name, site) in removed::in_service(&self.sites, &state) {
-            let is_here = state.site(&name).is_some_and(|known| known.vault == Some(self.node));
-            if is_here && site.certificate_expires_us > UnixMicros::default() {
-                all.push(Certificate {
-                    holder: Some(Holder::Site(name)),
-                    expires: site.certificate_expires_us,
-                });
+        for (name, expires) in self.sites.certificate_expiries() {
+            let is_here = state
+                .site(&name)
+                .is_some_and(|known| known.vault == Some(self.node) && known.removed.is_none());
+            if is_here && expires > UnixMicros::default() {
+                all.push(Certificate { holder: Some(Holder::Site(name)), expires });
             }
         }
         all

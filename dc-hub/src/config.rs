@@ -32,7 +32,7 @@ use crate::drills::ScheduledDrill;
 use crate::standby::{AddressRule, CameraAddresses};
 
 pub use control::Control;
-pub use openid::{OpenIdConfig, UserClaim};
+pub use openid::{GroupRoles, OpenIdConfig, UserClaim};
 pub use policy::Policy;
 pub use service::config::{Problem, report};
 

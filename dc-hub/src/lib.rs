@@ -29,6 +29,7 @@
 //! | [`startup`] | checks for everything that would keep a node from starting | what runs then |
 //! | `certificates` | certificates that expire soon | how that is shown |
 //! | `node_status` | the state of this node, for the API, health and metrics | who asks |
+//! | `topics` | what a hub adds to the stream of changes | who listens |
 //! | [`node`] | starts and stops all parts of a hub node | |
 //! | [`standby`] | records sites whose own recorder has failed | who decided it |
 
@@ -69,4 +70,5 @@ pub mod setup;
 pub mod sites;
 pub mod standby;
 pub mod startup;
+mod topics;
 pub mod vault;

@@ -34,6 +34,7 @@ use crate::heartbeats::{self, HeartbeatIntake, SiteMessageSender};
 use crate::joining::networks::AllowedNetworks;
 use crate::joining::{self, Registrar};
 use crate::lineage::SiteAdmission;
+use crate::node_status::RetentionRules;
 use crate::peers::HubPeers;
 use crate::policies::SitePolicies;
 use crate::quorum::{self, Quorum, Standings};
@@ -123,7 +124,7 @@ pub async fn run(
     let registrar = Arc::new(Registrar::new(node.config.clone(), quorum.clone(), node.standings.clone()));
     joining::start(&registrar, identity, quic, workers);
     let parts = (quorum, drills, forwarder.watched(), registrar.clone());
-    let statuses = (node.retention.clone(), node.scrub.clone());
+    let statuses = (node.retention.clone(), node.retention_rules(), node.scrub.clone());
     let audit = audit_log::start(config, &peers, workers)?;
     let mut http = api::start(config, &downlink, parts, statuses, certificates, audit, workers).await?;
     tracing::info!(hub = config.hub.name, sites = %config.hub.listen, "listening");
@@ -180,10 +181,14 @@ impl Node {
         })
     }
 
-    fn start_retention(&self) -> anyhow::Result<Thread> {
+    fn retention_rules(&self) -> RetentionRules {
         let config = self.config.clone();
+        Arc::new(move || retention_rules(&config.now()))
+    }
+
+    fn start_retention(&self) -> anyhow::Result<Thread> {
         let settings = retention::Settings {
-            rules: Arc::new(move || retention_rules(&config.now())),
+            rules: self.retention_rules(),
             holds: self.holds.clone(),
             ballast_bytes: BALLAST_BYTES,
             writer: Writer::Vault(self.vault.origin()),

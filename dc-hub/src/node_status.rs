@@ -1,21 +1,22 @@
 //! The state of this node: for `GET /status`, for `/healthz` and as metrics.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use archive::{LedgerRecord, Sender, retention, scrub};
 use control_log::ControlLog;
-use decide::CameraId;
+use daemon_status::{
+    CertificateStatus, ControlLogHealth, HubStatus, IncomingTransfer, QuarantinedLedger, StandbyTransfers,
+    VaultStatus, convert,
+};
 use decide::control::State;
-use sender::replication::policies_json;
-use serde::Serialize;
-use serde_json::{Value, json};
+use sender::storage::Usage;
 use service::certificates;
 use service::metrics::Encoder;
 use service::workers::Workers;
-use wire::SiteId;
+use wire::{Replicate, SiteId};
 
-use crate::cameras::{HeldFrames, SiteRecording};
+use crate::cameras::HeldFrames;
 use crate::certificates::Certificates;
 use crate::downlink::{Downlink, ForwardingHosts};
 use crate::drills::Drills;
@@ -23,12 +24,13 @@ use crate::forwarding::ForwarderStatus;
 use crate::heartbeats::SiteStandings;
 use crate::quorum::{self, Quorum};
 use crate::removed::{self, is_removed};
-use crate::sites::SiteState;
-use crate::standby::ProtectionReport;
 use crate::{cameras, holds};
 
 /// Number of quarantined ledgers in the status. The log lists all of them.
 const QUARANTINED_SHOWN: usize = 20;
+
+/// The current rules, which change when the configuration is reloaded.
+pub(crate) type RetentionRules = Arc<dyn Fn() -> retention::plan::Rules + Send + Sync>;
 
 /// The data sources.
 pub(crate) struct NodeStatus {
@@ -37,113 +39,114 @@ pub(crate) struct NodeStatus {
     pub(crate) drills: Drills,
     pub(crate) forwarder: ForwarderStatus,
     pub(crate) retention: Arc<retention::Status>,
+    pub(crate) rules: RetentionRules,
     pub(crate) scrub: Arc<scrub::Status>,
     pub(crate) certificates: Certificates,
     pub(crate) held_frames: HeldFrames,
     pub(crate) workers: Workers,
 }
 
-/// The response to `GET /status`. What grows with the number of sites is serialized directly: a tree of JSON values for a
-/// thousand sites takes too long.
-#[derive(Serialize)]
-struct StatusBody<'a> {
-    #[serde(flatten)]
-    node: Value,
-    /// Sites that have connected to this node.
-    sites: &'a BTreeMap<SiteId, SiteState>,
-    /// Who records each camera. Contains all sites of the hub.
-    recording: BTreeMap<&'a SiteId, SiteRecording<'a>>,
-    /// Streams whose footage isn't sent as it is recorded.
-    replicate: BTreeMap<&'a SiteId, Value>,
-    standby_cameras: BTreeMap<&'a CameraId, ProtectionReport<'a>>,
-    /// Sites that aren't in the control log, but have footage here.
-    only_footage: BTreeSet<SiteId>,
-}
-
 impl NodeStatus {
-    pub(crate) fn to_json(&self) -> serde_json::Result<Vec<u8>> {
+    pub(crate) fn status(&self) -> serde_json::Result<HubStatus> {
+        let Downlink { intake, hosts, node, .. } = &self.downlink;
         let state = self.quorum.log().state();
         let sites = removed::in_service(&self.downlink.sites, &state);
         let (snapshot, protections) = (self.quorum.cameras().latest(), self.quorum.standby_cameras());
-        let recording = self.quorum.recording_view(&snapshot, &state);
+        let view = self.quorum.recording_view(&snapshot, &state);
         let in_service = state.sites().iter().filter(|(_, site)| site.removed.is_none());
-        let shown = protections.iter().filter(|(camera, _)| !is_removed(&state, camera.site()));
-        serde_json::to_vec(&StatusBody {
-            node: self.node(&state),
-            recording: in_service.map(|(name, _)| (name, recording.site(name, sites.get(name)))).collect(),
-            replicate: sites
-                .keys()
-                .map(|site| (site, policies_json(&self.downlink.policies.of(site))))
+        let removed =
+            state.sites().iter().filter_map(|(name, site)| Some((name.to_string(), site.removed.as_ref()?)));
+        let removed: BTreeMap<_, _> = removed.collect();
+        let protections = protections.iter().filter(|(camera, _)| !removed.contains_key(camera.site()));
+        let unprotected =
+            intake.without_addresses().into_iter().map(|(site, lines)| (site.to_string(), lines));
+        Ok(HubStatus {
+            name: node.clone(),
+            software: concat!("holdfast dc-hub ", env!("CARGO_PKG_VERSION")).to_owned(),
+            quorum: self.quorum.in_words(),
+            problems: Vec::new(),
+            omitted: None,
+            vault: Some(self.vault(&state)?),
+            holds: Some(holds::status(&state)),
+            control_log: ControlLogHealth {
+                trouble: trouble(self.quorum.log(), &*intake.standings),
+                no_majority: !self.quorum.has_majority(),
+            },
+            recording: in_service
+                .map(|(name, _)| (name.to_string(), view.site(name, sites.get(name))))
                 .collect(),
-            standby_cameras: shown.map(|(camera, known)| (camera, known.report())).collect(),
+            replicate: sites.keys().map(|site| (site.to_string(), self.policies(site))).collect(),
+            sites: sites.into_iter().map(|(name, site)| (name.into(), site.into())).collect(),
+            standby_cameras: protections
+                .map(|(camera, known)| (camera.to_string(), known.report()))
+                .collect(),
+            new_passwords: quorum::http::exposed(&state),
+            unprotected: unprotected.filter(|(site, _)| !removed.contains_key(site)).collect(),
+            standbys: StandbyTransfers {
+                bring: convert(self.forwarder.snapshot())?,
+                brought: forwarding(hosts),
+            },
+            certificates: self.certificates(),
+            removed: convert(&removed)?,
             only_footage: self.only_footage(&state),
-            sites: &sites,
+            workers: convert(self.workers.list())?,
         })
     }
 
-    fn only_footage(&self, state: &State) -> BTreeSet<SiteId> {
-        let unknown = |record: &LedgerRecord| record.site().ok().filter(|site| state.site(site).is_none());
-        self.downlink.vault.archive().map_ledgers(|_, record| unknown(record)).into_iter().collect()
+    fn policies(&self, site: &SiteId) -> BTreeMap<String, String> {
+        let policies = self.downlink.policies.of(site);
+        let delayed = policies.iter().filter(|(_, policy)| policy.replicate != Replicate::Live);
+        delayed.map(|(stream, policy)| (stream.to_string(), policy.replicate.name().to_owned())).collect()
     }
 
-    /// Everything but the long lists.
-    fn node(&self, state: &State) -> Value {
-        let Downlink { intake, hosts, node, .. } = &self.downlink;
-        let log = self.quorum.log();
-        let mut unprotected = intake.without_addresses();
-        unprotected.retain(|site, _| !is_removed(state, site.as_str()));
-        let removed = state.sites().iter().filter(|(_, site)| site.removed.is_some());
-        json!({
-            "role": "hub",
-            "name": node,
-            "software": concat!("holdfast dc-hub ", env!("CARGO_PKG_VERSION")),
-            "quorum": self.quorum.in_words(),
-            "vault": self.vault(state),
-            "holds": holds::status(state),
-            "new_passwords": quorum::http::exposed(state),
-            "control_log": { "trouble": trouble(log, &*intake.standings) },
-            "unprotected": unprotected,
-            "standbys": { "bring": self.forwarder.snapshot(), "brought": forwarding(hosts) },
-            "certificates": certificates::to_json(&self.certificates.all(), wire::clock::wall()),
-            "removed": removed.map(|(name, site)| (name.to_string(), json!(site.removed))).collect::<Value>(),
-            "workers": self.workers.list(),
-        })
+    fn certificates(&self) -> Vec<CertificateStatus> {
+        let now = wire::clock::wall();
+        let status = |certificate: &certificates::Certificate| CertificateStatus {
+            holder: certificate.to_string(),
+            expires_us: certificate.expires,
+            warning: certificate.warning(now),
+        };
+        self.certificates.all().iter().map(status).collect()
     }
 
-    fn vault(&self, state: &State) -> Value {
+    fn only_footage(&self, state: &State) -> Vec<String> {
+        let known: HashSet<&str> = state.sites().keys().map(SiteId::as_str).collect();
+        let unknown =
+            |record: &LedgerRecord| (!known.contains(record.site.as_str())).then(|| record.site.clone());
+        let sites = self.downlink.vault.archive().map_ledgers(|_, record| unknown(record));
+        BTreeSet::from_iter(sites).into_iter().collect()
+    }
+
+    fn vault(&self, state: &State) -> serde_json::Result<VaultStatus> {
         let vault = &self.downlink.vault;
-        let (id, generation) = vault.archive().identity();
-        let sizes = vault.archive().map_ledgers(|_, record| Some(record.bytes));
-        let mut over_quota = vault.over_quota();
-        over_quota.retain(|site, _| !is_removed(state, site.as_str()));
-        let mut scrubbed = json!(self.scrub.snapshot());
+        let mut archive = serve::archive_status(vault.archive(), &self.retention, &self.scrub)?;
+        archive.stopped = vault.poisoned().map(str::to_owned);
+        let kept_bytes = archive.retention.kept_bytes.unwrap_or(0);
+        let usage = Usage::measure(vault.archive(), &(self.rules)(), kept_bytes, wire::clock::wall());
+        archive.storage = convert(usage.map(|usage| usage.until_full()))?;
         // Damaged footage of removed sites can't be repaired, since nobody would send it again.
         let of_removed = vault.archive().map_ledgers(|_, record| {
-            is_removed(state, &record.site).then(|| record.damaged().difference(&record.away()).len())
+            (!record.damaged_ranges.is_empty() && is_removed(state, &record.site))
+                .then(|| record.damaged().difference(&record.away()).len())
         });
-        if let Some(wanted) = scrubbed.get_mut("wanted") {
-            *wanted = json!(wanted.as_u64().unwrap_or(0).saturating_sub(of_removed.into_iter().sum::<u64>()));
-        }
-        json!({
-            "id": id,
-            "generation": generation,
-            "ledgers": sizes.len(),
-            "bytes": sizes.iter().sum::<u64>(),
-            "open_segments": vault.journal().open_segments(),
-            "stopped": vault.poisoned(),
-            "quarantined": self.quarantined(state),
-            "over_quota": over_quota,
-            "disks": vault.archive().disk_status(),
-            "retention": self.retention.snapshot(),
-            "scrub": scrubbed,
+        archive.scrub.wanted = archive.scrub.wanted.saturating_sub(of_removed.into_iter().sum());
+        let over_quota = vault.over_quota().into_iter().map(|(site, why)| (site.to_string(), why));
+        let (id, generation) = vault.archive().identity();
+        Ok(VaultStatus {
+            id: id.to_string(),
+            generation,
+            archive,
+            open_segments: vault.journal().open_segments(),
+            quarantined: self.quarantined(state),
+            over_quota: over_quota.filter(|(site, _)| !is_removed(state, site)).collect(),
         })
     }
 
     /// Ledgers from which nothing more is accepted.
-    fn quarantined(&self, state: &State) -> Vec<Value> {
+    fn quarantined(&self, state: &State) -> Vec<QuarantinedLedger> {
         let shown = |record: &LedgerRecord| {
             let is_shown = !record.quarantined.is_empty() && !is_removed(state, &record.site);
-            is_shown.then(|| json!({ "site": record.site, "why": record.quarantined }))
+            is_shown.then(|| QuarantinedLedger { site: record.site.clone(), why: record.quarantined.clone() })
         };
         let mut quarantined = self.downlink.vault.archive().map_ledgers(|_, record| shown(record));
         quarantined.truncate(QUARANTINED_SHOWN);
@@ -189,7 +192,11 @@ fn trouble(log: &ControlLog, stands: &dyn SiteStandings) -> Option<String> {
 }
 
 /// Hosts that are forwarding footage of standbys.
-fn forwarding(hosts: &ForwardingHosts) -> Value {
-    let host = |(by, from): (Sender, std::net::SocketAddr)| json!({ "host": by.host, "site": by.site, "address": from.to_string() });
+fn forwarding(hosts: &ForwardingHosts) -> Vec<IncomingTransfer> {
+    let host = |(by, from): (Sender, std::net::SocketAddr)| IncomingTransfer {
+        host: by.host,
+        site: by.site.into(),
+        address: from.to_string(),
+    };
     hosts.snapshot().into_iter().map(host).collect()
 }

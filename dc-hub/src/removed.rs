@@ -10,7 +10,7 @@ use crate::sites::{SiteState, Sites};
 /// The states of all sites that are in service.
 pub(crate) fn in_service(sites: &Sites, state: &State) -> BTreeMap<SiteId, SiteState> {
     let mut sites = sites.snapshot();
-    sites.retain(|site, _| !is_removed(state, site.as_str()));
+    sites.retain(|site, _| state.site(site).is_none_or(|site| site.removed.is_none()));
     sites
 }
 

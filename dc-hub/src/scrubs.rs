@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use archive::Archive;
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use serde::Serialize;
-use serve::{ApiError, ErrorKind};
+use serve::{ApiError, DryRun, ErrorKind, Outcome};
 use tokio::sync::{mpsc, oneshot};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
@@ -137,13 +137,21 @@ async fn get_site_scrub(
 }
 
 /// Have a site re-read its whole archive now
-#[utoipa::path(post, path = "/sites/{site}/scrub", tag = "sites", responses((status = 200, body = SiteScrub)))]
+#[utoipa::path(
+    post,
+    path = "/sites/{site}/scrub",
+    tag = "sites",
+    params(DryRun),
+    responses((status = 200, body = Outcome<SiteScrub>)),
+)]
 async fn start_site_scrub(
     State(shared): State<Shared>,
     Path(site): Path<String>,
-    _ignored: axum::body::Bytes, // with unread data left, the connection would be closed
-) -> Result<Json<SiteScrub>, ApiError> {
-    shared.ask(site, true).await
+    Query(dry_run): Query<DryRun>,
+) -> Result<Outcome<SiteScrub>, ApiError> {
+    let Json(scrub) = shared.ask(site, !dry_run.is_set()).await?;
+    let message = format!("{} re-reads its whole archive at full speed", scrub.site);
+    Ok(dry_run.outcome(scrub, message))
 }
 
 impl Shared {

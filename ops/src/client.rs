@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail, ensure};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use ureq::http::{HeaderMap, Method, Request, Response, header};
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
@@ -56,8 +57,8 @@ pub struct Client {
     agent: ureq::Agent,
 }
 
-pub(crate) struct Answer {
-    pub(crate) value: Value,
+pub(crate) struct Answer<T = Value> {
+    pub(crate) value: T,
     /// The current time by the daemon's clock.
     pub(crate) now: UnixMicros,
 }
@@ -138,10 +139,15 @@ impl Client {
 
     /// GET of JSON below `/api/v1`, with the daemon's time.
     pub(crate) fn ask(&self, path: &str) -> anyhow::Result<Answer> {
+        self.ask_for("JSON", path)
+    }
+
+    /// Like [`Self::ask`], for a typed answer. `what` names it in the error.
+    pub(crate) fn ask_for<T: DeserializeOwned>(&self, what: &str, path: &str) -> anyhow::Result<Answer<T>> {
         let (headers, mut body) = self.download(path)?;
         let mut text = String::new();
         body.read_to_string(&mut text).with_context(|| format!("read the answer of {}", self.base))?;
-        let value = serde_json::from_str(&text).map_err(|_| anyhow!(self.unexpected("no JSON")))?;
+        let value = serde_json::from_str(&text).with_context(|| self.unexpected(&format!("no {what}")))?;
         Ok(Answer { value, now: now(&headers, wire::clock::wall()) })
     }
 
@@ -182,7 +188,7 @@ impl Client {
     }
 
     /// DELETE below `/api/v1`.
-    pub(crate) fn delete(&self, path: &str) -> anyhow::Result<Value> {
+    pub fn delete(&self, path: &str) -> anyhow::Result<Value> {
         self.read(self.send(Method::DELETE, path, None)?)
     }
 

@@ -19,6 +19,7 @@ use std::sync::Arc;
 use archive::retention::Writer;
 use archive::scrub;
 use archive::tails::NoTails;
+use daemon_status::{HubStatus, Status, convert};
 use dc_hub::config::defaults as hub_defaults;
 use serde_json::{Value, json};
 use serve::{CameraInfo, Cameras, Extras, Role, Served, SiteStatus, StreamInfo, Token};
@@ -97,11 +98,8 @@ impl Hub {
     async fn new() -> Self {
         let scene = Scene::new().await;
         let token = Token::load_or_make(scene.dir.path()).unwrap();
-        let status = json!({
-            "role": "hub", "name": "hub-1", "software": "holdfast dc-hub", "quorum": "a single node",
-            "vault": { "ledgers": 3, "bytes": 1, "open_segments": 0, "stopped": null },
-            "sites": {}, "recording": {}, "only_footage": ["shop-7", "shop-8"],
-        });
+        let only_footage = vec!["shop-7".to_owned(), "shop-8".to_owned()];
+        let status = HubStatus { name: "hub-1".to_owned(), only_footage, ..HubStatus::default() };
         let status_of_scrub = Arc::<scrub::Status>::default();
         let rules = scrub::plan::Rules { period: None, rate_max: 1e9 };
         let nobody = scrub::RepairSource::Nobody(Writer::Vault(archive::new_origin()));
@@ -114,9 +112,7 @@ impl Hub {
             live: scene.live.clone(),
             tails: Arc::new(NoTails),
             status: Arc::new(move || {
-                let mut status = status.clone();
-                status["workers"] = json!(listed.list());
-                serde_json::to_vec(&status)
+                Ok(Status::Hub(Box::new(HubStatus { workers: convert(listed.list())?, ..status.clone() })))
             }),
             unhealthy: Arc::new(|| None),
             metrics: Default::default(),
@@ -230,11 +226,12 @@ async fn a_hub_tells_how_it_is() {
         "{}",
         ran.out
     );
-    // Somebody else than Holdfast says something else.
-    let scene = Scene::empty().await;
-    let server = scene.serve().await;
-    let url = server.url("");
-    let ran = run(&["status", "--at", url.split('?').next().unwrap(), "--token", &server.token]).await;
+    // A server that isn't Holdfast.
+    let listener = serve::bind(([127, 0, 0, 1], 0).into()).await.unwrap();
+    let at = format!("http://{}", listener.local_addr().unwrap());
+    let other = axum::Router::new().fallback(|| async { r#"{"software":"other"}"# });
+    tokio::spawn(serve::serve(listener, None, other, Default::default()));
+    let ran = run(&["status", "--at", &at, "--token", "0123456789abcdef"]).await;
     assert!(!ran.ok && ran.err.contains("Is --at the address"), "{}", ran.err);
 }
 

@@ -14,15 +14,15 @@ use archive::{Archive, LedgerRecord};
 use audit::AuditLog;
 use axum::Json;
 use axum::extract::State;
+use daemon_status::{AgentHolds, AgentStatus, ArchiveStatus, SiteOutlook, Status, convert};
 use recorder::settings::Camera;
 use recorder::virtual_server::{StreamStatus, StreamStatuses, VirtualServer};
 use sender::forecast::{ForecastCache, Forecaster};
 use sender::reconcile::{BacklogCache, Link, Side, View, periods};
 use sender::replication::{self, Replication};
 use sender::{LinkMetrics, UplinkStatus};
-use serde_json::json;
 use serve::{
-    CameraCounts, CameraInfo, Cameras, Details, Extras, Listener, Role, Served, SiteState, SiteStatus,
+    CameraCounts, CameraInfo, Cameras, Extras, Listener, Role, Served, SiteFigures, SiteState, SiteStatus,
     StreamInfo, Token,
 };
 use service::certificates::{self, Certificate};
@@ -129,13 +129,14 @@ impl Surface {
         let view = Arc::new(self.view());
         let (status, surface) = (self.clone(), self.clone());
         let (foreseen, held) = (Arc::<ForecastCache>::default(), self.held.clone());
-        let (told, status_workers) = (foreseen.clone(), self.workers.clone());
+        let losses = foreseen.clone();
         let forecast = Forecaster {
             view: view.clone(),
             site: site.clone(),
             replication: self.replication.clone(),
             archive: self.archive.clone(),
             origin: self.origin,
+            uplink: self.uplink.clone(),
         };
         let _forecast = self.workers.spawn("forecast", |worker| forecast.run(foreseen.clone(), worker));
         let authenticator = Arc::new(SiteAuthenticator::new(token, self.access_codes.clone()));
@@ -144,12 +145,7 @@ impl Surface {
             archive: self.archive.clone(),
             live: self.live.clone(),
             tails: Arc::new(LiveTails::new(self.live.clone(), site.clone())),
-            status: Arc::new(move || {
-                let mut status = status.status();
-                status["forecast"] = told.to_json();
-                status["workers"] = json!(status_workers.list());
-                serde_json::to_vec(&status)
-            }),
+            status: Arc::new(move || Ok(Status::Site(Box::new(status.status(&losses)?)))),
             unhealthy: Arc::new(|| None),
             metrics: Metrics::new(move |metrics| {
                 surface.encode_metrics(metrics);
@@ -203,32 +199,31 @@ impl Surface {
         self.identity.iter().flat_map(certificates::own).collect()
     }
 
-    fn status(&self) -> serde_json::Value {
-        let (ledgers, config) = (self.archive.ledgers(), self.config.now());
-        json!({
-            "role": "site",
-            "site": config.site.id,
-            "name": config.site.name,
-            "software": concat!("holdfast site-agent ", env!("CARGO_PKG_VERSION")),
-            "origin": self.origin,
-            "archive": {
-                "ledgers": ledgers.len(),
-                "bytes": ledgers.iter().map(|(_, record)| record.bytes).sum::<u64>(),
-                "stopped": self.archive.poisoned(),
-                "disks": self.archive.disk_status(),
-                "retention": self.retention.snapshot(),
-                "scrub": self.scrub.snapshot(),
+    fn status(&self, forecast: &ForecastCache) -> serde_json::Result<AgentStatus> {
+        let (config, now) = (self.config.now(), wire::clock::wall());
+        let storage = convert(self.uplink.outlook().and_then(|outlook| outlook.storage))?;
+        Ok(AgentStatus {
+            site: config.site.id.to_string(),
+            name: config.site.name.clone(),
+            software: concat!("holdfast site-agent ", env!("CARGO_PKG_VERSION")).to_owned(),
+            origin: self.origin.to_string(),
+            problems: Vec::new(),
+            archive: ArchiveStatus {
+                storage,
+                ..serve::archive_status(&self.archive, &self.retention, &self.scrub)?
             },
-            "holds": self.held.shown(),
-            "hub": config.hub.as_ref().map(|hub| hub.address.to_string()),
-            "uplink": self.uplink.snapshot(),
-            "certificates": certificates::to_json(&self.certificates(), wire::clock::wall()),
-            "replicate": replication::policies_json(&self.replication.rules().policies),
-            "voters": self.heartbeats.as_ref().map(|heartbeats| heartbeats.status()),
-            "recording": recorded::shown(&config, &self.statuses, wire::clock::wall()),
-            "clock": self.clock.as_ref().map(|clock| clock.shown()),
-            "streams": self.statuses.snapshot(),
-            "hosted": self.hosted.iter().map(|hosted| hosted.shown()).collect::<Vec<_>>(),
+            holds: convert(self.held.shown())?,
+            hub: config.hub.as_ref().map(|hub| hub.address.to_string()),
+            uplink: convert(self.uplink.snapshot())?,
+            certificates: convert(certificates::to_json(&self.certificates(), now))?,
+            replicate: convert(replication::policies_json(&self.replication.rules().policies))?,
+            voters: convert(self.heartbeats.as_ref().map(|heartbeats| heartbeats.status()))?,
+            recording: convert(recorded::shown(&config, &self.statuses, now))?,
+            clock: convert(self.clock.as_ref().map(|clock| clock.shown()))?,
+            streams: convert(self.statuses.snapshot())?,
+            hosted: convert(self.hosted.iter().map(|hosted| hosted.shown()).collect::<Vec<_>>())?,
+            forecast: convert(forecast.to_json())?,
+            workers: convert(self.workers.list())?,
         })
     }
 
@@ -251,7 +246,7 @@ impl Surface {
 }
 
 /// The holds that the hub has placed here
-#[utoipa::path(get, path = "/holds", tag = "holds", responses((status = 200, body = Details)))]
+#[utoipa::path(get, path = "/holds", tag = "holds", responses((status = 200, body = AgentHolds)))]
 async fn get_hub_holds(State(held): State<Arc<SiteHolds>>) -> Json<serde_json::Value> {
     Json(held.shown())
 }
@@ -295,6 +290,18 @@ impl Cameras for Surface {
         };
         let status = SiteStatus { state, since, description, cameras, labels: BTreeMap::new() };
         BTreeMap::from([(config.site.id.clone(), status)])
+    }
+
+    fn figures(&self, _: &SiteId) -> SiteFigures {
+        let link = self.uplink.snapshot();
+        let outlook = self.uplink.outlook().map(|outlook| SiteOutlook {
+            storage_days: outlook.storage.and_then(|storage| storage.days_left),
+            first_loss_us: outlook.first_loss,
+            backlog_bytes: self.heartbeats.is_some().then_some(outlook.backlog_bytes),
+            time_zone: outlook.time_zone,
+        });
+        let delay_s = SiteFigures::delay_s(link.connected, link.since_us, link.live_lag_ms.p50);
+        SiteFigures { delay_s, outlook: outlook.unwrap_or_default(), standby: None }
     }
 
     fn replicate(&self, _: &SiteId, stream: &wire::StreamId) -> Replicate {

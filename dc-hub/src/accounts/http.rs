@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{AccountCommand, ApiToken, Caller, Grant, LabelName, Secret, UserName};
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
-use serve::{ApiError, AuditNote, ErrorKind};
+use serve::{ApiError, AuditNote, DryRun, ErrorKind, Outcome};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -57,21 +57,32 @@ pub(super) struct Changed {
 
 #[derive(Serialize, ToSchema)]
 pub(super) struct Link {
-    /// What follows `/welcome#` in the address. It works once, for 24 hours.
+    /// What follows `/welcome#` in the address. It works once, for 24 hours. Empty for a dry run.
     link: String,
 }
 
 /// Create a link with which somebody becomes administrator
 ///
 /// Earlier links stop working.
-#[utoipa::path(post, path = "/admin-link", tag = "accounts", responses((status = 200, body = Link)))]
+#[utoipa::path(
+    post,
+    path = "/admin-link",
+    tag = "accounts",
+    params(DryRun),
+    responses((status = 200, body = Outcome<Link>)),
+)]
 async fn create_admin_link(
     State(service): App,
+    Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
-) -> Result<Json<Link>, ApiError> {
-    let link = service.offer_admin_link().await?;
-    tracing::warn!(by = caller.name(), "created a link for a new administrator");
-    Ok(Json(Link { link: link.reveal().to_owned() }))
+) -> Result<Outcome<Link>, ApiError> {
+    let mut link = String::new();
+    if !dry_run.is_set() {
+        link = service.offer_admin_link().await?.reveal().to_owned();
+        tracing::warn!(by = caller.name(), "created a link for a new administrator");
+    }
+    let message = "a new link is valid for 24 hours, and earlier ones stop working".to_owned();
+    Ok(dry_run.outcome(Link { link }, message))
 }
 
 /// All accounts
@@ -101,34 +112,44 @@ pub(super) struct NewUser {
     path = "/users",
     tag = "accounts",
     request_body = NewUser,
-    responses((status = 200, body = Changed)),
+    params(DryRun),
+    responses((status = 200, body = Outcome<Changed>)),
 )]
 async fn create_user(
     State(service): App,
+    Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
     Json(body): Json<NewUser>,
-) -> Done<Changed> {
+) -> Result<Outcome<Changed>, ApiError> {
     let password = match body.password {
         Some(password) => Some(service.hash(&body.user, password).await?),
         None => None,
     };
-    tracing::info!(user = %body.user, by = caller.name(), "creating an account");
-    let note = format!("{}: {}", body.user, described(&body.grants));
+    tracing::info!(user = %body.user, by = caller.name(), dry_run = dry_run.is_set(), "creating an account");
     let (user, grants) = (body.user.clone(), body.grants);
-    service.change(AccountCommand::CreateUser { user, grants, password }).await?;
-    Ok((Extension(AuditNote::new(note)), Json(Changed { user: body.user })))
+    let message = format!("account {user} is created: {}", described(&grants));
+    service.change_unless(dry_run, AccountCommand::CreateUser { user, grants, password }).await?;
+    Ok(dry_run.outcome(Changed { user: body.user }, message))
 }
 
 /// Remove an account. Whoever uses it is signed out
-#[utoipa::path(delete, path = "/users/{user}", tag = "accounts", responses((status = 200, body = Changed)))]
+#[utoipa::path(
+    delete,
+    path = "/users/{user}",
+    tag = "accounts",
+    params(DryRun),
+    responses((status = 200, body = Outcome<Changed>)),
+)]
 async fn remove_user(
     State(service): App,
+    Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
     Path(user): Path<UserName>,
-) -> Done<Changed> {
-    tracing::info!(%user, by = caller.name(), "removing an account");
-    service.change(AccountCommand::RemoveUser { user: user.clone() }).await?;
-    Ok((Extension(AuditNote::new(user.as_str())), Json(Changed { user })))
+) -> Result<Outcome<Changed>, ApiError> {
+    tracing::info!(%user, by = caller.name(), dry_run = dry_run.is_set(), "removing an account");
+    let message = format!("account {user} is removed, and its sessions end");
+    service.change_unless(dry_run, AccountCommand::RemoveUser { user: user.clone() }).await?;
+    Ok(dry_run.outcome(Changed { user }, message))
 }
 
 /// Change what an account may do. It applies at once
@@ -137,18 +158,20 @@ async fn remove_user(
     path = "/users/{user}/grants",
     tag = "accounts",
     request_body = Vec<Grant>,
-    responses((status = 200, body = Changed)),
+    params(DryRun),
+    responses((status = 200, body = Outcome<Changed>)),
 )]
 async fn set_grants(
     State(service): App,
+    Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
     Path(user): Path<UserName>,
     Json(grants): Json<Vec<Grant>>,
-) -> Done<Changed> {
-    tracing::info!(%user, ?grants, by = caller.name(), "changing what an account may do");
-    let note = format!("{user}: {}", described(&grants));
-    service.change(AccountCommand::SetGrants { user: user.clone(), grants }).await?;
-    Ok((Extension(AuditNote::new(note)), Json(Changed { user })))
+) -> Result<Outcome<Changed>, ApiError> {
+    tracing::info!(%user, ?grants, by = caller.name(), dry_run = dry_run.is_set(), "changing what an account may do");
+    let message = format!("the roles of {user} become: {}", described(&grants));
+    service.change_unless(dry_run, AccountCommand::SetGrants { user: user.clone(), grants }).await?;
+    Ok(dry_run.outcome(Changed { user }, message))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -162,18 +185,21 @@ pub(super) struct NewPassword {
     path = "/users/{user}/password",
     tag = "accounts",
     request_body = NewPassword,
-    responses((status = 200, body = Changed)),
+    params(DryRun),
+    responses((status = 200, body = Outcome<Changed>)),
 )]
 async fn set_password(
     State(service): App,
+    Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
     Path(user): Path<UserName>,
     Json(body): Json<NewPassword>,
-) -> Done<Changed> {
+) -> Result<Outcome<Changed>, ApiError> {
     let password = service.hash(&user, body.password).await?;
-    tracing::info!(%user, by = caller.name(), "setting the password of an account");
-    service.change(AccountCommand::SetPassword { user: user.clone(), password }).await?;
-    Ok((Extension(AuditNote::new(user.as_str())), Json(Changed { user })))
+    tracing::info!(%user, by = caller.name(), dry_run = dry_run.is_set(), "setting the password of an account");
+    let message = format!("account {user} gets a new password, and its sessions end");
+    service.change_unless(dry_run, AccountCommand::SetPassword { user: user.clone(), password }).await?;
+    Ok(dry_run.outcome(Changed { user }, message))
 }
 
 /// An API token, without the token itself.
@@ -220,7 +246,7 @@ pub(super) struct NewToken {
 pub(super) struct CreatedToken {
     #[schema(value_type = String)]
     name: UserName,
-    /// It isn't shown again.
+    /// It isn't shown again. Empty for a dry run.
     token: String,
     #[schema(value_type = i64)]
     expires_us: UnixMicros,
@@ -232,25 +258,28 @@ pub(super) struct CreatedToken {
     path = "/tokens",
     tag = "accounts",
     request_body = NewToken,
-    responses((status = 200, body = CreatedToken)),
+    params(DryRun),
+    responses((status = 200, body = Outcome<CreatedToken>)),
 )]
 async fn create_token(
     State(service): App,
+    Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
     Json(body): Json<NewToken>,
-) -> Done<CreatedToken> {
+) -> Result<Outcome<CreatedToken>, ApiError> {
     if !(1..=TOKEN_DAYS_MAX).contains(&body.days) {
         return Err(ApiError::invalid("days", format!("must be from 1 to {TOKEN_DAYS_MAX}")));
     }
     let secret = Secret::new("holdfast");
     let expires: UnixMicros = wire::clock::wall() + Duration::from_secs(u64::from(body.days) * 24 * 3600);
     let created_by = caller.name().to_owned();
-    tracing::info!(name = %body.name, by = created_by, "creating an API token");
-    let note = format!("{}: {}", body.name, described(&body.grants));
+    tracing::info!(name = %body.name, by = created_by, dry_run = dry_run.is_set(), "creating an API token");
     let token = ApiToken { hash: secret.hash(), grants: body.grants, expires, created_by };
-    service.change(AccountCommand::CreateToken { name: body.name.clone(), token }).await?;
-    let created = CreatedToken { name: body.name, token: secret.reveal().to_owned(), expires_us: expires };
-    Ok((Extension(AuditNote::new(note)), Json(created)))
+    let message = format!("token {} is created: {}", body.name, described(&token.grants));
+    service.change_unless(dry_run, AccountCommand::CreateToken { name: body.name.clone(), token }).await?;
+    let token = if dry_run.is_set() { "" } else { secret.reveal() }.to_owned();
+    let created = CreatedToken { name: body.name, token, expires_us: expires };
+    Ok(dry_run.outcome(created, message))
 }
 
 #[derive(Serialize, ToSchema)]
@@ -260,15 +289,23 @@ pub(super) struct RemovedToken {
 }
 
 /// Remove an API token. It stops working at once
-#[utoipa::path(delete, path = "/tokens/{name}", tag = "accounts", responses((status = 200, body = RemovedToken)))]
+#[utoipa::path(
+    delete,
+    path = "/tokens/{name}",
+    tag = "accounts",
+    params(DryRun),
+    responses((status = 200, body = Outcome<RemovedToken>)),
+)]
 async fn remove_token(
     State(service): App,
+    Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
     Path(name): Path<UserName>,
-) -> Done<RemovedToken> {
-    tracing::info!(%name, by = caller.name(), "removing an API token");
-    service.change(AccountCommand::RemoveToken { name: name.clone() }).await?;
-    Ok((Extension(AuditNote::new(name.as_str())), Json(RemovedToken { name })))
+) -> Result<Outcome<RemovedToken>, ApiError> {
+    tracing::info!(%name, by = caller.name(), dry_run = dry_run.is_set(), "removing an API token");
+    let message = format!("token {name} stops working");
+    service.change_unless(dry_run, AccountCommand::RemoveToken { name: name.clone() }).await?;
+    Ok(dry_run.outcome(RemovedToken { name }, message))
 }
 
 /// Names and values, for example `{"region": "north"}`.
@@ -282,22 +319,30 @@ async fn get_labels(State(service): App, Path(site): Path<SiteId>) -> Json<Label
     Json(Labels(service.log.state().accounts().labels(&site).cloned().unwrap_or_default()))
 }
 
+#[derive(Serialize, ToSchema)]
+pub(super) struct NewLabels {
+    labels: Labels,
+}
+
 /// Replace the labels of a site, by which sites are grouped and roles given
 #[utoipa::path(
     put,
     path = "/sites/{site}/labels",
     tag = "sites",
     request_body = Labels,
-    responses((status = 200, body = Labels)),
+    params(DryRun),
+    responses((status = 200, body = Outcome<NewLabels>)),
 )]
 async fn set_labels(
     State(service): App,
+    Query(dry_run): Query<DryRun>,
     Path(site): Path<SiteId>,
     Json(Labels(labels)): Json<Labels>,
-) -> Done<Labels> {
-    service.change(AccountCommand::SetLabels { site, labels: labels.clone() }).await?;
-    let note: Vec<_> = labels.iter().map(|(name, value)| format!("{name}={value}")).collect();
-    Ok((Extension(AuditNote::new(note.join(", "))), Json(Labels(labels))))
+) -> Result<Outcome<NewLabels>, ApiError> {
+    let pairs: Vec<_> = labels.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    let message = format!("the labels of {site} become: {}", pairs.join(", "));
+    service.change_unless(dry_run, AccountCommand::SetLabels { site, labels: labels.clone() }).await?;
+    Ok(dry_run.outcome(NewLabels { labels: Labels(labels) }, message))
 }
 
 /// For the audit log.

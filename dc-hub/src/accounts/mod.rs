@@ -3,6 +3,7 @@
 //! Accounts are in the control log (`decide::control::State::accounts`), so every node knows them. Checking a session or a
 //! token needs no other node; changes need a majority.
 
+mod groups;
 pub mod http;
 pub mod openid;
 pub mod sessions;
@@ -17,7 +18,7 @@ use access::{
 };
 use control_log::{ControlLog, ProposeError};
 use decide::control::{Command, Refusal};
-use serve::{Authenticator, Credentials, Token};
+use serve::{Authenticator, Credentials, DryRun, Token};
 use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
 use wire::UnixMicros;
@@ -180,6 +181,15 @@ impl AccountService {
     async fn change(&self, command: AccountCommand) -> Result<(), AccountError> {
         self.log.propose(Command::Accounts(command)).await?.outcome?;
         Ok(())
+    }
+
+    /// Like [`Self::change`]. A dry run applies the command to a copy, and so fails for the same reasons.
+    async fn change_unless(&self, dry_run: DryRun, command: AccountCommand) -> Result<(), AccountError> {
+        if !dry_run.is_set() {
+            return self.change(command).await;
+        }
+        let mut copy = Accounts::clone(self.log.state().accounts());
+        Ok(copy.apply(wire::clock::wall(), &command).map_err(Refusal::from)?)
     }
 
     fn attempts(&self) -> std::sync::MutexGuard<'_, FailedAttempts> {

@@ -1,11 +1,11 @@
 //! Signing in with OpenID Connect: the authorization code flow with PKCE.
 //!
-//! The provider says who somebody is. What he may do is in his account here, which an administrator creates.
+//! The provider says who somebody is. Roles come from an account that an administrator creates, or from the provider's groups.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::UserName;
+use access::{Grant, UserName};
 use anyhow::{Context, ensure};
 use axum::Extension;
 use axum::extract::{Query, State};
@@ -13,7 +13,7 @@ use axum::http::{HeaderMap, header};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use openidconnect::core::{CoreAuthenticationFlow, CoreClient, CoreProviderMetadata};
+use openidconnect::core::{CoreAuthenticationFlow, CoreClient, CoreIdTokenClaims, CoreProviderMetadata};
 use openidconnect::{
     AuthorizationCode, ClientId, ClientSecret, CsrfToken, HttpRequest, HttpResponse, IssuerUrl, Nonce,
     PkceCodeChallenge, PkceCodeVerifier, RedirectUrl, Scope, TokenResponse,
@@ -24,8 +24,8 @@ use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::AccountService;
 use super::http::App;
+use super::{AccountService, groups};
 use crate::config::{OpenIdConfig, UserClaim};
 
 /// The cookie that connects the provider's answer with the browser that asked. The answer comes from another site, so it can't
@@ -108,11 +108,19 @@ async fn finish_openid(
         let detail = "this browser has not begun to sign in, or took longer than 10 minutes: try again";
         return Err(ApiError::new(ErrorKind::InvalidRequest, detail));
     };
-    let name = tokio::task::spawn_blocking(move || openid.finish(code, pending))
+    let identity = tokio::task::spawn_blocking(move || openid.finish(code, pending))
         .await
         .map_err(ApiError::internal)?;
-    let name = name.map_err(|error| unavailable(&error))?;
+    let (name, grants) = identity.map_err(|error| unavailable(&error))?;
     let user = UserName::new(&name).ok();
+    let roles: Vec<_> = grants.iter().flatten().map(|grant| format!("by group: {grant}")).collect();
+    if let (Some(user), Some(grants)) = (user.clone(), grants) {
+        let has_role = service.apply_group_roles(user, grants).await;
+        if !has_role.map_err(|error| ApiError::from(error).by(&name))? {
+            let detail = format!("{name} is in no group that has a role here: ask an administrator");
+            return Err(ApiError::new(ErrorKind::Forbidden, detail).by(&name));
+        }
+    }
     let user =
         user.filter(|user| service.log.state().accounts().users().contains_key(user)).ok_or_else(|| {
             let detail =
@@ -121,7 +129,7 @@ async fn finish_openid(
         })?;
     let (session, token) = service.begin_session(user.clone()).await?;
     tracing::info!(%user, address = %client.address(), "signed in with OpenID Connect");
-    let note = AuditNote { who: Some(user.to_string()), ..AuditNote::default() };
+    let note = AuditNote { who: Some(user.to_string()), ..AuditNote::new(roles.join("; ")) };
     let cookies = [
         (header::SET_COOKIE, client.session_cookie(&token, session.ends().since(session.began))),
         (header::SET_COOKIE, pending_cookie(client, "", Duration::ZERO)),
@@ -205,6 +213,7 @@ impl OpenId {
         let (url, state, nonce) = client
             .authorize_url(flow, CsrfToken::new_random, Nonce::new_random)
             .add_scope(Scope::new(scope.to_owned()))
+            .add_scopes(self.config.groups.iter().filter_map(|groups| groups.scope.clone()).map(Scope::new))
             .set_pkce_challenge(challenge)
             .url();
         let verifier = verifier.into_secret();
@@ -212,8 +221,8 @@ impl OpenId {
         Ok((url.to_string(), pending))
     }
 
-    /// The user name that the provider vouches for. Blocks.
-    fn finish(&self, code: String, pending: Pending) -> anyhow::Result<String> {
+    /// The user name that the provider vouches for, and the roles of its groups if any are configured. Blocks.
+    fn finish(&self, code: String, pending: Pending) -> anyhow::Result<(String, Option<Vec<Grant>>)> {
         let file = &self.config.secret_file;
         let secret = std::fs::read_to_string(file).with_context(|| format!("read {}", file.display()))?;
         let secret = ClientSecret::new(secret.trim().to_owned());
@@ -226,6 +235,14 @@ impl OpenId {
             .context("the provider didn't accept the code")?;
         let token = tokens.id_token().context("the provider sent no ID token")?;
         let claims = token.claims(&client.id_token_verifier(), &Nonce::new(pending.nonce))?;
+        // The library has verified the token, but keeps only the standard claims.
+        let payload = URL_SAFE_NO_PAD.decode(token.to_string().split('.').nth(1).unwrap_or_default())?;
+        let payload = serde_json::from_slice(&payload)?;
+        let grants = self.config.groups.as_ref().map(|roles| groups::grants(roles, &payload));
+        Ok((self.user_name(claims)?, grants))
+    }
+
+    fn user_name(&self, claims: &CoreIdTokenClaims) -> anyhow::Result<String> {
         match self.config.user_claim {
             UserClaim::Email => {
                 ensure!(

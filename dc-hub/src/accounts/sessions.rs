@@ -4,12 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{AccessCode, AccountCommand, Caller, Session, UserName};
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
-use serve::{About, ApiError, AuditNote, Client, ErrorKind, SignIn, SignedIn, bearer, session_cookie};
+use serve::{
+    About, ApiError, AuditNote, Client, DryRun, ErrorKind, Outcome, SignIn, SignedIn, bearer, session_cookie,
+};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -142,7 +144,7 @@ async fn change_own_password(
 pub(super) struct NewAccessCode {
     #[schema(value_type = String)]
     user: UserName,
-    /// It isn't shown again. The site learns it when it is connected.
+    /// It isn't shown again. The site learns it when it is connected. Empty for a dry run.
     #[schema(example = "7M2QK-0XVTA-9D4HB-C1WJN")]
     code: String,
 }
@@ -154,16 +156,22 @@ pub(super) struct NewAccessCode {
     post,
     path = "/sites/{site}/access-code",
     tag = "accounts",
-    responses((status = 200, body = NewAccessCode)),
+    params(DryRun),
+    responses((status = 200, body = Outcome<NewAccessCode>)),
 )]
 async fn create_access_code(
     State(service): App,
+    Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
     Path(site): Path<SiteId>,
-) -> Result<Json<NewAccessCode>, ApiError> {
+) -> Result<Outcome<NewAccessCode>, ApiError> {
     let (user, code) = (own_account(&service, &caller)?, AccessCode::random());
-    service.change(AccountCommand::SetAccessCode { site, user: user.clone(), code: code.hash() }).await?;
-    Ok(Json(NewAccessCode { user, code: code.reveal() }))
+    let message = format!("{user} gets a new access code for {site}, which replaces any earlier one");
+    service
+        .change_unless(dry_run, AccountCommand::SetAccessCode { site, user: user.clone(), code: code.hash() })
+        .await?;
+    let code = if dry_run.is_set() { String::new() } else { code.reveal() };
+    Ok(dry_run.outcome(NewAccessCode { user, code }, message))
 }
 
 /// Remove your access code for a site
@@ -171,16 +179,19 @@ async fn create_access_code(
     delete,
     path = "/sites/{site}/access-code",
     tag = "accounts",
-    responses((status = 200, body = Changed)),
+    params(DryRun),
+    responses((status = 200, body = Outcome<Changed>)),
 )]
 async fn remove_access_code(
     State(service): App,
+    Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
     Path(site): Path<SiteId>,
-) -> Result<Json<Changed>, ApiError> {
+) -> Result<Outcome<Changed>, ApiError> {
     let user = own_account(&service, &caller)?;
-    service.change(AccountCommand::RemoveAccessCode { site, user: user.clone() }).await?;
-    Ok(Json(Changed { user }))
+    let message = format!("the access code of {user} stops working once {site} is connected");
+    service.change_unless(dry_run, AccountCommand::RemoveAccessCode { site, user: user.clone() }).await?;
+    Ok(dry_run.outcome(Changed { user }, message))
 }
 
 fn own_account(service: &AccountService, caller: &Caller) -> Result<UserName, ApiError> {

@@ -5,11 +5,10 @@ pub mod metrics;
 mod site_status;
 mod snapshot;
 
+use daemon_status::{CameraRecording, RecorderKind, SiteRecording};
 use decide::control::State;
 use decide::recording::{CameraStatus, NotRecorded, RecordedBy};
 use decide::{CameraId, HostId, NodeId, SiteId};
-use serde::Serialize;
-use wire::UnixMicros;
 
 use crate::sites::SiteState;
 
@@ -25,36 +24,14 @@ pub struct RecordingView<'a> {
     pub state: &'a State,
 }
 
-/// Who records the cameras of one site, for the API.
-#[derive(Serialize)]
-pub struct SiteRecording<'a> {
-    vault_here: bool,
-    /// The standby that has authority over the site, if any.
-    authority_at_standby: Option<&'a HostId>,
-    cameras: Vec<CameraRecording<'a>>,
-}
-
-#[derive(Serialize)]
-struct CameraRecording<'a> {
-    id: &'a str,
-    /// `None` if it isn't known.
-    recorded_now: Option<bool>,
-    by: Option<&'static str>,
-    host: Option<&'a HostId>,
-    since_us: UnixMicros,
-    last_recorded_us: Option<UnixMicros>,
-    cause: Option<&'static str>,
-    detail: Option<String>,
-}
-
-impl<'a> RecordingView<'a> {
+impl RecordingView<'_> {
     /// `reported` is the last state that the site's agent sent to this node.
-    pub fn site(&self, name: &SiteId, reported: Option<&SiteState>) -> SiteRecording<'a> {
+    pub fn site(&self, name: &SiteId, reported: Option<&SiteState>) -> SiteRecording {
         let site = self.state.site(name);
         let cameras = self.snapshot.sites.get(name).into_iter().flatten();
         SiteRecording {
             vault_here: site.is_some_and(|site| site.vault == Some(self.me)),
-            authority_at_standby: site.and_then(|site| site.authority.delegated_to()),
+            authority_at_standby: site.and_then(|site| site.authority.delegated_to()).map(HostId::to_string),
             cameras: cameras
                 .map(|(camera, status)| camera_recording(self.snapshot, camera, status, reported))
                 .collect(),
@@ -62,26 +39,27 @@ impl<'a> RecordingView<'a> {
     }
 }
 
-fn camera_recording<'a>(
+fn camera_recording(
     snapshot: &Snapshot,
-    camera: &'a CameraId,
-    status: &'a CameraStatus,
+    camera: &CameraId,
+    status: &CameraStatus,
     reported: Option<&SiteState>,
-) -> CameraRecording<'a> {
+) -> CameraRecording {
     let (recorded_now, by, host, why) = match &status.recorded_by {
-        RecordedBy::Site => (Some(true), Some("site"), None, None),
-        RecordedBy::Standby(host) => (Some(true), Some("standby"), Some(host), None),
+        RecordedBy::Site => (Some(true), Some(RecorderKind::Site), None, None),
+        RecordedBy::Standby(host) => (Some(true), Some(RecorderKind::Standby), Some(host.to_string()), None),
         RecordedBy::Nobody(why) => (Some(false), None, None, Some(why)),
         RecordedBy::Unknown(why) => (None, None, None, Some(why)),
     };
     CameraRecording {
-        id: camera.local(),
+        id: camera.local().to_owned(),
+        stream: None,
         recorded_now,
         by,
         host,
         since_us: snapshot.wall(status.since),
         last_recorded_us: status.last_durable.map(|at| snapshot.wall(at)),
-        cause: why.map(|why| why.cause.name()),
+        cause: why.map(|why| why.cause.name().to_owned()),
         detail: why.map(|why| detail(camera, why, reported)),
     }
 }

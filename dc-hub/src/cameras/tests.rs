@@ -5,6 +5,7 @@ use decide::BootInstant;
 use decide::recording::{Cause, NoStandby};
 use serde_json::{Value, json};
 use service::metrics::{Encoder, Metrics};
+use wire::UnixMicros;
 
 use super::*;
 use crate::cameras::Unrecorded;

@@ -2,10 +2,12 @@
 
 use std::path::PathBuf;
 
+use access::{Grant, LabelName, Role, Scope};
 use serde::Deserialize;
 use service::config::check::Check;
-use service::config::values::Text;
+use service::config::values::{Flag, Text};
 use url::Url;
+use wire::SiteId;
 
 /// How people sign in with OpenID Connect.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +21,18 @@ pub struct OpenIdConfig {
     pub hub: Url,
     /// The claim with the user name of the account here.
     pub user_claim: UserClaim,
+    /// `None`: an administrator creates each account.
+    pub groups: Option<GroupRoles>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupRoles {
+    /// The claim of the ID token that lists the groups.
+    pub claim: String,
+    /// The scope without which the provider doesn't send that claim.
+    pub scope: Option<String>,
+    /// By group. A group may have several.
+    pub grants: Vec<(String, Grant)>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -41,6 +55,19 @@ pub(super) struct OpenIdSection {
     secret_file: Option<Text>,
     hub: Option<Text>,
     user_claim: Option<Text>,
+    groups_claim: Option<Text>,
+    groups_scope: Option<Text>,
+    group: Vec<GroupSection>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(expecting = "a section, [[openid.group]]", default)]
+struct GroupSection {
+    name: Option<Text>,
+    role: Option<Text>,
+    sites: Option<Vec<Text>>,
+    label: Option<Text>,
+    export: Option<Flag>,
 }
 
 impl OpenIdSection {
@@ -59,6 +86,52 @@ impl OpenIdSection {
         check.readable("openid.secret_file", &secret_file, "write the client's secret into it");
         check.private("openid.secret_file", &secret_file);
         let user_claim = check.choice("openid.user_claim", self.user_claim);
-        Some(OpenIdConfig { issuer: issuer?, client_id: client_id?, secret_file, hub: hub?, user_claim })
+        let sections = self.group.into_iter().enumerate();
+        let grants: Vec<_> = sections.filter_map(|(index, group)| group.check(index, check)).collect();
+        let groups = (!grants.is_empty()).then(|| GroupRoles {
+            claim: self.groups_claim.map_or_else(|| "groups".to_owned(), |claim| claim.0),
+            scope: self.groups_scope.map(|scope| scope.0),
+            grants,
+        });
+        Some(OpenIdConfig {
+            issuer: issuer?,
+            client_id: client_id?,
+            secret_file,
+            hub: hub?,
+            user_claim,
+            groups,
+        })
     }
+}
+
+impl GroupSection {
+    fn check(self, index: usize, check: &mut Check) -> Option<(String, Grant)> {
+        let key = |name: &str| format!("openid.group[{index}].{name}");
+        let name = check.required(&key("name"), self.name, "name = \"security\"");
+        let role = check.required(&key("role"), self.role, "role = \"viewer\"");
+        let parse_role =
+            |text: &str| Role::from_name(text).ok_or("must be viewer, operator or administrator");
+        let role = role.and_then(|text| check.parsed(&key("role"), &text, parse_role));
+        let scope = match (self.sites, self.label) {
+            (None, None) => Scope::All,
+            (Some(sites), None) => {
+                let site = |site: &Text| check.parsed(&key("sites"), &site.0, |text| SiteId::new(text));
+                Scope::Sites(sites.iter().filter_map(site).collect())
+            }
+            (None, Some(label)) => check.parsed(&key("label"), &label.0, parse_label)?,
+            (Some(_), Some(_)) => {
+                check.problem(&key("label"), "can't be combined with sites; list the group twice instead");
+                return None;
+            }
+        };
+        Some((name?, Grant { role: role?, scope, export: check.flag(self.export, false) }))
+    }
+}
+
+fn parse_label(text: &str) -> Result<Scope, String> {
+    let (name, value) = text.split_once('=').ok_or("must be NAME=VALUE, for example \"region=north\"")?;
+    Ok(Scope::Label {
+        name: LabelName::new(name).map_err(|error| error.to_string())?,
+        value: value.to_owned(),
+    })
 }

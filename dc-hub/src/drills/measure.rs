@@ -9,6 +9,7 @@ use archive::{Archive, LocatedEntry};
 use bytes::Bytes;
 use media::read::{picture_hash, segment_frames};
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use wire::{SegmentNumber, SiteId, StreamId, UnixMicros};
 
 /// Start and end.
@@ -18,9 +19,12 @@ pub type Span = (UnixMicros, UnixMicros);
 pub(super) const SEGMENT_GAP_MAX: Duration = Duration::from_millis(500);
 
 /// Who recorded a stream when. Adjacent spans are merged.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = RecordedSpans)]
 pub struct Recorded {
+    #[schema(value_type = Vec<Vec<i64>>)]
     pub site: Vec<Span>,
+    #[schema(value_type = Vec<Vec<i64>>)]
     pub standby: Vec<Span>,
 }
 
@@ -39,7 +43,7 @@ impl Recorded {
 
 /// A comparison of the frames of site and standby by checksum, between the first and the last frame that both
 /// have.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FrameComparison {
     /// Frames of the site's recording.
     pub compared: u64,
@@ -91,6 +95,25 @@ pub(super) fn compare(
         }
     }
     Ok(frames(&ours, &theirs))
+}
+
+/// How many frames the site recorded in a span. Frames are taken to be evenly spaced within a fragment.
+pub(super) fn site_frames(
+    archive: &Archive,
+    site: &SiteId,
+    stream: &StreamId,
+    span: Span,
+) -> anyhow::Result<u64> {
+    let segments = segments(archive, site, stream, span)?;
+    let of_site =
+        segments.iter().filter(|(_, standby)| !standby).filter_map(|(located, _)| located.entry.segment());
+    let frames = of_site.flat_map(|segment| &segment.fragments).map(|fragment| {
+        let (start, length) =
+            (UnixMicros(fragment.start_us), f64::from(fragment.duration_90k.max(1)) / 90_000.0);
+        let share_before = |at: UnixMicros| (at.since(start).as_secs_f64() / length).min(1.0);
+        f64::from(fragment.video_frames) * (share_before(span.1) - share_before(span.0))
+    });
+    Ok(frames.sum::<f64>().round() as u64)
 }
 
 /// Compares two recordings.

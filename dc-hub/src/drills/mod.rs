@@ -6,6 +6,7 @@
 //! | `timeline` | what happened when, according to the control log (pure) |
 //! | `measure` | who recorded when, and a comparison of the frames |
 //! | `report` | whether everything happened as expected (pure) |
+//! | `steps`, `summary` | a report as consecutive steps; the reports of all sites together (pure) |
 //! | `store` | reports, kept beside the vault |
 //! | `unreported` | drills that ended without a report |
 //! | `schedule` | which drill is due (pure) |
@@ -20,7 +21,9 @@ mod measure;
 mod report;
 mod requests;
 mod schedule;
+mod steps;
 mod store;
+mod summary;
 mod timeline;
 mod unreported;
 
@@ -292,7 +295,11 @@ impl Inner {
             compared,
             earlier,
         };
-        let report = Report::new(facts);
+        let mut report = Report::new(facts);
+        for camera in report.cameras.iter_mut().filter(|_| drill.order.shadow) {
+            let count = |gap| measure::site_frames(&self.archive, site, &camera.stream, gap);
+            camera.frames_missing = camera.gap.map(count).transpose()?;
+        }
         self.store.keep(&report)?;
         Ok(report)
     }

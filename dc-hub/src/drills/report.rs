@@ -6,6 +6,7 @@ use std::time::Duration;
 use decide::CameraId;
 use decide::control::{Drill, DrillKind};
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use super::measure::{FrameComparison, Recorded, SEGMENT_GAP_MAX, Span, longest_hole};
@@ -20,13 +21,16 @@ const DETECTION_MAX: Duration = Duration::from_secs(25);
 const EARLY_END_MIN: Duration = Duration::from_secs(1);
 
 /// The report of a drill at one site.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[schema(as = DrillReport)]
 pub struct Report {
     /// Shared by all sites that were drilled together.
     pub id: String,
+    #[schema(value_type = String)]
     pub site: SiteId,
     /// The node whose vault was examined.
     pub node: String,
+    #[schema(value_type = String)]
     pub kind: DrillKind,
     /// Whether the failure was only simulated at the hub.
     pub shadow: bool,
@@ -58,18 +62,23 @@ pub struct Report {
 }
 
 /// The results of one camera.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct CameraReport {
     /// Which stream of which camera.
+    #[schema(value_type = String)]
     pub stream: StreamId,
     /// When the first frame of the standby became durable.
+    #[schema(value_type = Option<i64>)]
     pub first_frame_us: Option<UnixMicros>,
     /// From the decision until then.
     pub record_ms: Option<u64>,
     /// How long nobody recorded it; in a shadow drill, how long nobody would have recorded it.
     pub gap_ms: Option<u64>,
     /// Start and end of that gap.
+    #[schema(value_type = Option<Vec<i64>>)]
     pub gap: Option<Span>,
+    /// In a shadow drill: the frames that the site recorded during that gap.
+    pub frames_missing: Option<u64>,
     /// How the standby's frames compare with the site's.
     pub frames: FrameComparison,
     pub recorded: Recorded,
@@ -251,6 +260,7 @@ fn camera_report(
         record_ms: first.zip(course.verdict_us).map(|(first, verdict)| ms(first.since(verdict))),
         gap_ms: first.map(|_| gap.map_or(0, |(from, to)| ms(to.since(from)))),
         gap,
+        frames_missing: None,
         frames: compared.get(stream).copied().unwrap_or_default(),
         recorded,
     }

@@ -19,7 +19,7 @@ const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, ToSchema)]
 pub struct DrillRequest {
-    /// Empty: all sites.
+    /// Empty: all sites that you may operate.
     #[serde(default)]
     #[schema(value_type = Vec<String>)]
     pub sites: Vec<SiteId>,
@@ -97,9 +97,7 @@ impl Drills {
     }
 
     /// Ends a drill early, where that is possible.
-    pub async fn stop(&self, id: &str, by: &str) -> BTreeMap<SiteId, String> {
-        let state = self.inner.log.state();
-        let running = running(&state, id);
+    pub async fn stop(&self, running: &BTreeMap<SiteId, u64>, by: &str) -> BTreeMap<SiteId, String> {
         let stop = |(site, drill): (&SiteId, &u64)| {
             let command =
                 Command::EndSimulatedFailure { site: site.clone(), drill: *drill, by: Some(by.to_owned()) };

@@ -34,9 +34,16 @@ impl ReportStore {
 
     /// The reports of a drill, site by site.
     pub fn reports(&self, id: &str) -> Vec<Report> {
+        self.reports_of(id, |_| true)
+    }
+
+    /// Reads only the reports of some sites.
+    pub fn reports_of(&self, id: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<Report> {
         let Some(folder) = self.folder(id) else { return Vec::new() };
         let files = fs::read_dir(folder).into_iter().flatten().flatten().map(|file| file.path());
         let reports = files.filter(|path| path.extension().is_some_and(|extension| extension == "json"));
+        let reports =
+            reports.filter(|path| path.file_stem().and_then(|site| site.to_str()).is_some_and(&is_wanted));
         let read = reports.filter_map(|path| {
             let report = StateFile::<Report>::new(&path).load();
             report.unwrap_or_else(|error| {

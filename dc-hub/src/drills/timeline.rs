@@ -4,10 +4,12 @@ use decide::HostId;
 use decide::authority::AuthorityStage;
 use decide::control::{Alert, Drill, Event, RoundOutcome, State};
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use wire::UnixMicros;
 
 /// What was decided about the silent recorder.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = DrillVerdict)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {
     /// A standby took over.
@@ -19,26 +21,36 @@ pub enum Verdict {
 }
 
 /// The timeline of a drill. Steps that did not happen are `None`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DrillTimeline {
     /// When the drill began.
+    #[schema(value_type = i64)]
     pub begun_us: UnixMicros,
     /// When this node received the last heartbeat before the round was opened.
+    #[schema(value_type = Option<i64>)]
     pub last_beat_us: Option<UnixMicros>,
+    #[schema(value_type = Option<i64>)]
     pub suspect_us: Option<UnixMicros>,
     /// When the decision was made.
+    #[schema(value_type = Option<i64>)]
     pub verdict_us: Option<UnixMicros>,
     pub verdict: Option<Verdict>,
     /// The host that took over or was armed.
+    #[schema(value_type = Option<String>)]
     pub host: Option<HostId>,
     /// When the simulated failure ended.
+    #[schema(value_type = Option<i64>)]
     pub over_us: Option<UnixMicros>,
     /// When the site's recorder was heard again.
+    #[schema(value_type = Option<i64>)]
     pub heard_us: Option<UnixMicros>,
     /// When the failback began.
+    #[schema(value_type = Option<i64>)]
     pub failback_us: Option<UnixMicros>,
     /// When the site had its authority back.
+    #[schema(value_type = Option<i64>)]
     pub home_us: Option<UnixMicros>,
+    #[schema(value_type = Option<i64>)]
     pub ended_us: Option<UnixMicros>,
     /// How often a standby took over.
     pub moves: u32,

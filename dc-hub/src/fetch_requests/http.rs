@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use axum::extract::{Path, State};
+use access::{Caller, Right};
+use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
+use daemon_status::human;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use serve::{ApiError, AuditNote, ErrorKind};
+use serve::{ApiError, AuditNote, DryRun, ErrorKind, Outcome};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -47,6 +49,7 @@ fn main() -> String {
 /// A request to a site for footage.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct FetchView {
+    /// 0 for a dry run.
     id: u64,
     #[schema(value_type = String)]
     site: SiteId,
@@ -94,15 +97,17 @@ pub(crate) struct Amount {
     path = "/sites/{site}/cameras/{camera}/fetch",
     tag = "footage",
     request_body = NewFetch,
-    responses((status = 200, body = FetchProgress)),
+    params(DryRun),
+    responses((status = 200, body = Outcome<FetchProgress>)),
 )]
 async fn fetch_footage(
     State(shared): State<Shared>,
     Path((site, camera)): Path<(String, String)>,
+    Query(dry_run): Query<DryRun>,
     Json(new): Json<NewFetch>,
-) -> Result<(Extension<AuditNote>, Json<FetchProgress>), ApiError> {
+) -> Result<(Extension<AuditNote>, Outcome<FetchProgress>), ApiError> {
     let note = AuditNote::of_footage(UnixMicros(new.from_us), UnixMicros(new.to_us));
-    let progress = blocking(move || {
+    let Json(progress) = blocking(move || {
         let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
         let stream =
             StreamId::new(&camera, &new.stream).map_err(|error| ApiError::invalid("stream", error))?;
@@ -118,7 +123,8 @@ async fn fetch_footage(
             let detail = format!("{site}/{stream} is not known here");
             return Err(ApiError::new(ErrorKind::UnknownCamera, detail));
         }
-        let fetch = shared.requests.request(&site, &stream, (from, to)).map_err(|refused| {
+        let request = if dry_run.is_set() { FetchRequests::preview } else { FetchRequests::request };
+        let fetch = request(&shared.requests, &site, &stream, (from, to)).map_err(|refused| {
             let kind = match refused {
                 super::FetchRefused::NeverReplicated { .. } => ErrorKind::Refused,
                 super::FetchRefused::TooMany => ErrorKind::Busy,
@@ -128,31 +134,55 @@ async fn fetch_footage(
         shared.describe(&fetch)
     })
     .await?;
-    Ok((Extension(note), progress))
+    let FetchView { site, camera, .. } = &progress.fetch;
+    let message = format!("{site} sends {} of camera {camera}", human::bytes(progress.left.bytes));
+    Ok((Extension(note), dry_run.outcome(progress, message)))
 }
 
 /// How far a fetch is
 #[utoipa::path(get, path = "/fetches/{id}", tag = "footage", responses((status = 200, body = FetchProgress)))]
 async fn get_fetch(
     State(shared): State<Shared>,
+    Extension(caller): Extension<Caller>,
     Path(id): Path<u64>,
 ) -> Result<Json<FetchProgress>, ApiError> {
-    blocking(move || shared.describe(&shared.requests.get(id).ok_or_else(unknown)?)).await
+    blocking(move || shared.describe(&shared.find(&caller, id)?)).await
 }
 
 /// Stop fetching. What has arrived stays
-#[utoipa::path(delete, path = "/fetches/{id}", tag = "footage", responses((status = 200, body = FetchProgress)))]
+#[utoipa::path(
+    delete,
+    path = "/fetches/{id}",
+    tag = "footage",
+    params(DryRun),
+    responses((status = 200, body = Outcome<FetchProgress>)),
+)]
 async fn cancel_fetch(
     State(shared): State<Shared>,
+    Extension(caller): Extension<Caller>,
     Path(id): Path<u64>,
-) -> Result<Json<FetchProgress>, ApiError> {
-    blocking(move || shared.describe(&shared.requests.forget(id).ok_or_else(unknown)?)).await
+    Query(dry_run): Query<DryRun>,
+) -> Result<Outcome<FetchProgress>, ApiError> {
+    blocking(move || {
+        let fetch = shared.find(&caller, id)?;
+        if !caller.may(Right::Operate, &fetch.site) {
+            return Err(serve::forbidden(&caller, &format!("operate site {}", fetch.site)));
+        }
+        if !dry_run.is_set() {
+            shared.requests.forget(id);
+        }
+        let message = format!("fetch {id} from {} is cancelled; what has arrived stays", fetch.site);
+        Ok(dry_run.outcome(shared.describe(&fetch)?.0, message))
+    })
+    .await
 }
 
-/// All fetches
+/// The fetches of all sites that you may see
 #[utoipa::path(get, path = "/fetches", tag = "footage", responses((status = 200, body = FetchList)))]
-async fn list_fetches(State(shared): State<Shared>) -> Json<FetchList> {
-    Json(FetchList { fetches: shared.requests.all().iter().map(FetchView::new).collect() })
+async fn list_fetches(State(shared): State<Shared>, Extension(caller): Extension<Caller>) -> Json<FetchList> {
+    let mut fetches = shared.requests.all();
+    fetches.retain(|fetch| caller.may(Right::View, &fetch.site));
+    Json(FetchList { fetches: fetches.iter().map(FetchView::new).collect() })
 }
 
 /// All fetches, for clients that follow changes.
@@ -187,10 +217,14 @@ impl FetchView {
 }
 
 impl Shared {
+    fn find(&self, caller: &Caller, id: u64) -> Result<Fetch, ApiError> {
+        self.requests.get(id).filter(|fetch| caller.may(Right::View, &fetch.site)).ok_or_else(unknown)
+    }
+
     fn knows(&self, site: &SiteId, stream: &StreamId) -> bool {
         let is_known =
             |names: &std::collections::BTreeMap<String, String>| names.contains_key(stream.camera());
-        self.sites.snapshot().get(site).is_some_and(|state| is_known(&state.names))
+        self.sites.state(site).is_some_and(|state| is_known(&state.names))
             || self.requests.archive.streams().contains(&(site.clone(), stream.clone()))
     }
 

@@ -96,9 +96,7 @@ impl FetchRequests {
         stream: &StreamId,
         (from, to): (UnixMicros, UnixMicros),
     ) -> std::result::Result<Fetch, FetchRefused> {
-        if self.policies.replicate(site, stream) == Replicate::Never {
-            return Err(FetchRefused::NeverReplicated { site: site.clone(), stream: stream.clone() });
-        }
+        self.check_policy(site, stream)?;
         let at = wire::clock::wall();
         let mut known = self.lock();
         let same = |other: &&Fetch| {
@@ -122,6 +120,28 @@ impl FetchRequests {
         drop(known);
         self.changed.send_modify(|changes| *changes += 1);
         Ok(fetch)
+    }
+
+    fn check_policy(&self, site: &SiteId, stream: &StreamId) -> std::result::Result<(), FetchRefused> {
+        if self.policies.replicate(site, stream) == Replicate::Never {
+            return Err(FetchRefused::NeverReplicated { site: site.clone(), stream: stream.clone() });
+        }
+        Ok(())
+    }
+
+    /// The request that [`Self::request`] would add, with id 0.
+    pub fn preview(
+        &self,
+        site: &SiteId,
+        stream: &StreamId,
+        (from, to): (UnixMicros, UnixMicros),
+    ) -> std::result::Result<Fetch, FetchRefused> {
+        self.check_policy(site, stream)?;
+        if self.lock().fetches.values().filter(|fetch| !fetch.done).count() >= FETCHES_MAX {
+            return Err(FetchRefused::TooMany);
+        }
+        let (site, stream, at) = (site.clone(), stream.clone(), wire::clock::wall());
+        Ok(Fetch { id: 0, site, stream, from, to, at, done: false })
     }
 
     pub fn get(&self, id: u64) -> Option<Fetch> {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use access::Caller;
+use access::{Caller, Right};
 use archive::Archive;
 use archive::coverage::{SpanKind, Viewpoint};
 use archive::retention::{Availability, availability};
@@ -24,6 +24,7 @@ use utoipa_axum::routes;
 use wire::{StreamId, UnixMicros};
 
 use super::view::{self, HoldView};
+use crate::fetch_requests::http::Amount;
 use crate::quorum::Quorum;
 
 /// Number of ranges that are examined at the same time.
@@ -66,11 +67,11 @@ pub(crate) struct HoldList {
     holds: Vec<HoldView>,
 }
 
-/// All holds
+/// The holds of all sites that you may see
 #[utoipa::path(get, path = "/holds", tag = "holds", responses((status = 200, body = HoldList)))]
-async fn list_holds(State(shared): App) -> Json<HoldList> {
+async fn list_holds(State(shared): App, Extension(caller): Extension<Caller>) -> Json<HoldList> {
     let state = shared.parts.quorum.log().state();
-    Json(HoldList { holds: view::list(&state, None, wire::clock::wall()) })
+    Json(HoldList { holds: view::list(&state, |site| caller.may(Right::View, site), wire::clock::wall()) })
 }
 
 /// The holds of a site
@@ -78,7 +79,7 @@ async fn list_holds(State(shared): App) -> Json<HoldList> {
 async fn list_site_holds(State(shared): App, Path(site): Path<String>) -> Result<Json<HoldList>, ApiError> {
     let (site, state) = (named(&site)?, shared.parts.quorum.log().state());
     known(&state, &site)?;
-    Ok(Json(HoldList { holds: view::list(&state, Some(&site), wire::clock::wall()) }))
+    Ok(Json(HoldList { holds: view::list(&state, |other| *other == site, wire::clock::wall()) }))
 }
 
 /// Which footage to keep, until when, and why.
@@ -119,13 +120,13 @@ pub(crate) struct PlacedHold {
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Covered {
     /// Segments and bytes at the hub.
-    #[schema(value_type = Object)]
+    #[schema(value_type = Amount)]
     at_hub: Value,
     /// At the site, by what it has reported.
-    #[schema(value_type = Object)]
+    #[schema(value_type = Amount)]
     at_site: Value,
     /// At neither any more.
-    #[schema(value_type = Object)]
+    #[schema(value_type = Amount)]
     gone: Value,
     /// Seconds of the range by state or cause of the gap, for ranges up to 31 days.
     #[serde(skip_serializing_if = "Option::is_none")]

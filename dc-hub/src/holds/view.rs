@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use daemon_status::HoldCounts;
 use decide::SiteId;
 use decide::control::{Hold, HoldId, HoldStage, Site, State};
 use serde::Serialize;
@@ -90,9 +91,9 @@ fn detail(site: &Site, hold: &Hold, now: UnixMicros) -> &'static str {
     }
 }
 
-/// The holds of one site or of all sites, oldest first within a site.
-pub(super) fn list(state: &State, of: Option<&SiteId>, now: UnixMicros) -> Vec<HoldView> {
-    let sites = state.sites().iter().filter(|(name, _)| of.is_none_or(|of| of == *name));
+/// The holds of some sites, oldest first within a site.
+pub(super) fn list(state: &State, is_listed: impl Fn(&SiteId) -> bool, now: UnixMicros) -> Vec<HoldView> {
+    let sites = state.sites().iter().filter(|(name, _)| is_listed(name));
     let holds = sites.flat_map(|(name, site)| {
         site.holds.iter().map(move |(id, hold)| HoldView::new(name, site, (*id, hold), now))
     });
@@ -101,7 +102,7 @@ pub(super) fn list(state: &State, of: Option<&SiteId>, now: UnixMicros) -> Vec<H
 
 /// All holds, for clients that follow changes.
 pub fn by_id(state: &State) -> BTreeMap<String, Value> {
-    let holds = list(state, None, wire::clock::wall()).into_iter();
+    let holds = list(state, |_| true, wire::clock::wall()).into_iter();
     holds.map(|hold| (format!("{}/{}", hold.site, hold.hold), json!(hold))).collect()
 }
 
@@ -135,16 +136,16 @@ fn suspended(state: &State) -> Option<&'static str> {
 }
 
 /// For `/status`.
-pub fn status(state: &State) -> Value {
+pub fn status(state: &State) -> HoldCounts {
     let counts = Counts::of(state);
     let waits = state.sites().iter().filter(|(_, site)| site.has_unconfirmed_holds()).map(|(name, _)| name);
-    json!({
-        "in_force": counts.in_force,
-        "pending": counts.pending,
-        "releasing": counts.releasing,
-        "not_confirmed_by": waits.collect::<Vec<_>>(),
-        "deletion_suspended": suspended(state),
-    })
+    HoldCounts {
+        in_force: counts.in_force,
+        pending: counts.pending,
+        releasing: counts.releasing,
+        not_confirmed_by: waits.map(SiteId::to_string).collect(),
+        deletion_suspended: suspended(state).map(str::to_owned),
+    }
 }
 
 pub fn encode_metrics(state: &State, metrics: &mut Encoder) {

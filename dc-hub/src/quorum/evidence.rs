@@ -7,14 +7,16 @@ use decide::control::{AuthorityDecision, AuthorityReason, Event, PlannedOutage, 
 use decide::recording::{CameraStatus, RecordedBy};
 use decide::{CameraId, SiteId};
 use serde::Serialize;
+use utoipa::ToSchema;
 use wire::UnixMicros;
 
 use super::history::Decision;
 use crate::cameras::Snapshot;
 
 /// Something that happened.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub(super) struct EvidenceStep {
+    #[schema(value_type = i64)]
     pub(super) at_us: UnixMicros,
     pub(super) text: String,
     /// Whether this is the decision that led to the present state.

@@ -8,18 +8,21 @@ use decide::SiteId;
 use decide::control::Event;
 use decide::quorum::{SiteVerdict, VerdictReport};
 use serde::Serialize;
+use utoipa::ToSchema;
 use wire::UnixMicros;
 
 /// Number of remembered decisions. The control log's state keeps the last one of each site.
 const DECISIONS_MAX: usize = 512;
 
 /// A recent change of the control log's state.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct Decision {
     /// The entry of the log.
     pub index: u64,
     /// When it was applied here, by this node's wall clock.
+    #[schema(value_type = i64)]
     pub at_us: UnixMicros,
+    #[schema(value_type = Value)]
     pub event: Event,
 }
 

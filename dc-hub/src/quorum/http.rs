@@ -1,23 +1,27 @@
 //! HTTP API of the control log: its state, decisions with their reasons, and operators' requests.
 
+use std::collections::BTreeMap;
+
 use access::{Caller, Right};
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use control_log::ChangeError;
-use decide::control::Site;
+use daemon_status::ExposedPasswords;
 use serde::Deserialize;
-use serde_json::{Value, json};
-use serve::{ApiError, AuditNote, Details, ErrorKind};
+use serve::{ApiError, AuditNote, ErrorKind};
 use service::metrics::Encoder;
+use tokio::sync::Semaphore;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::SiteId;
 
 use super::Quorum;
-use super::evidence::evidence;
 use super::node_requests::{NodeRejection, NodeRequestBody, NodeRequestOutcome};
+use super::plan::CapacityPlan;
+use super::schemas::ControlLogBackup;
 use super::site_requests::{DeletionBody, Rejection, RequestOutcome, SiteRequestBody};
+use super::views::{ControlState, SiteExplanation, exposed_passwords};
 
 /// An answer, and what the audit log says about it.
 type Done<T> = Result<(Extension<AuditNote>, Json<T>), ApiError>;
@@ -34,51 +38,27 @@ pub fn operations() -> OpenApiRouter<Quorum> {
 }
 
 /// What the hub nodes have agreed on
-#[utoipa::path(get, path = "/control", tag = "hub", responses((status = 200, body = Details)))]
-async fn get_control_log(State(quorum): State<Quorum>) -> Json<Value> {
-    Json(quorum.to_json())
+#[utoipa::path(get, path = "/control", tag = "hub", responses((status = 200, body = ControlState)))]
+async fn get_control_log(State(quorum): State<Quorum>) -> Json<ControlState> {
+    Json(quorum.control_state())
 }
 
 /// A backup of the control log, for `dc-hub restore`
 ///
 /// It contains hashes of passwords and tokens, but no keys.
-#[utoipa::path(get, path = "/control/export", tag = "hub", responses((status = 200, body = Details)))]
-async fn back_up_control_log(State(quorum): State<Quorum>) -> Json<Value> {
-    Json(json!(quorum.log().export()))
+#[utoipa::path(get, path = "/control/export", tag = "hub", responses((status = 200, body = ControlLogBackup)))]
+async fn back_up_control_log(State(quorum): State<Quorum>) -> Json<control_log::Export> {
+    Json(quorum.log().export())
 }
 
 /// Who records a site's cameras, and what that was decided on
-#[utoipa::path(get, path = "/sites/{site}/why", tag = "sites", responses((status = 200, body = Details)))]
+#[utoipa::path(get, path = "/sites/{site}/why", tag = "sites", responses((status = 200, body = SiteExplanation)))]
 async fn explain_site(
     State(quorum): State<Quorum>,
     Path(site): Path<String>,
-) -> Result<Json<Value>, ApiError> {
+) -> Result<Json<SiteExplanation>, ApiError> {
     let site = named(&site)?;
-    let state = quorum.log().state();
-    let known = state.site(&site).ok_or_else(|| unknown(&site))?;
-    let verdict = quorum.history().verdict(&site);
-    let (snapshot, reported) = (quorum.cameras().latest(), quorum.sites.state(&site));
-    let decided = quorum.history().decisions(Some(&site));
-    Ok(Json(json!({
-        "site": site,
-        "evidence": evidence((&site, known), &decided, &snapshot),
-        "recording": quorum.recording_view(&snapshot, &state).site(&site, reported.as_ref()),
-        "known": known,
-        "frozen": state.frozen().contains(&site),
-        "verdict": verdict.map(|(since_us, report)| json!({ "since_us": since_us, "telling": report })),
-        "beside": quorum.colocated_recordings(&site, known),
-        "protection": quorum.protection(&site),
-        "standby_cameras": standby_cameras(&quorum, &site),
-        "decided": decided,
-        "quorum": quorum.in_words(),
-    })))
-}
-
-/// The protection of a site's cameras, as far as this node knows it.
-fn standby_cameras(quorum: &Quorum, site: &SiteId) -> Value {
-    let known = quorum.standby_cameras();
-    let shown = known.iter().filter(|(camera, _)| camera.site() == site.as_str());
-    shown.map(|(camera, known)| (camera.to_string(), json!(known.report()))).collect()
+    quorum.explain(&site).map(Json).ok_or_else(|| unknown(&site))
 }
 
 /// Delete old footage again, after the control log was restored and its holds are right
@@ -148,23 +128,27 @@ pub(crate) struct NodeFailures {
     path = "/plan",
     tag = "hub",
     params(NodeFailures),
-    responses((status = 200, body = Details)),
+    responses((status = 200, body = CapacityPlan)),
 )]
 async fn plan_node_failures(
     State(quorum): State<Quorum>,
+    Extension(caller): Extension<Caller>,
     Query(failures): Query<NodeFailures>,
-) -> Result<Json<Value>, ApiError> {
+) -> Result<Json<CapacityPlan>, ApiError> {
     let lose = failures.lose.unwrap_or(1);
     if lose > super::plan::LOSE_MAX {
         let most = super::plan::LOSE_MAX;
         return Err(ApiError::invalid("lose", format!("{lose} is more than {most} nodes at once")));
     }
-    let mut plan = super::plan::plan(&quorum.log().state(), lose);
-    let known = quorum.standby_cameras();
-    let not_protected = known.iter().filter(|(_, known)| known.needs_attention());
-    plan["not_protected"] =
-        not_protected.map(|(camera, known)| (camera.to_string(), json!(known.description()))).collect();
-    Ok(Json(plan))
+    // One at a time and off the async runtime: any viewer may ask, and it places every site many times.
+    static PLANNING: Semaphore = Semaphore::const_new(1);
+    let permit = PLANNING.acquire().await.map_err(ApiError::internal)?;
+    let plan = move || {
+        let _permit = permit;
+        let is_visible = |site: &SiteId| caller.may(Right::View, site);
+        super::plan::plan(&quorum.log().state(), lose, &quorum.standby_cameras(), &is_visible)
+    };
+    tokio::task::spawn_blocking(plan).await.map(Json).map_err(ApiError::internal)
 }
 
 /// Add, remove or revoke a hub node
@@ -195,16 +179,12 @@ async fn change_nodes(
     }
 }
 
-/// Revoked machines that may know a site's camera passwords, which must be changed then.
-fn new_passwords(site: &Site) -> Option<Value> {
-    let exposed = site.exposed_passwords.as_ref().filter(|_| !site.revoked)?;
-    Some(json!({ "nodes": exposed.hosts, "later_than_revision": exposed.revision }))
-}
-
 /// Sites whose cameras need new passwords, with the revoked machines that may know the old ones.
-pub fn exposed(state: &decide::control::State) -> serde_json::Map<String, Value> {
+pub fn exposed(state: &decide::control::State) -> BTreeMap<String, ExposedPasswords> {
     let sites = state.sites().iter();
-    sites.filter_map(|(name, site)| Some((name.to_string(), new_passwords(site)?))).collect()
+    sites
+        .filter_map(|(name, site)| exposed_passwords(site).map(|exposed| (name.to_string(), exposed)))
+        .collect()
 }
 
 /// The same as a metric.
@@ -230,35 +210,6 @@ fn unknown(site: &SiteId) -> ApiError {
 }
 
 impl Quorum {
-    /// The state of the control log and of every site.
-    pub fn to_json(&self) -> Value {
-        let state = self.log().state();
-        let sites: serde_json::Map<String, Value> = state
-            .sites()
-            .iter()
-            .map(|(name, site)| {
-                let verdict = self.history().verdict(name).map(|(_, report)| report.verdict);
-                let shown = json!({
-                    "life": site.authority, "stage": site.authority.stage(), "epoch": site.epoch.to_string(),
-                    "holder": site.holder(), "placement": site.placement, "verdict": verdict,
-                    "tier": site.spec.tier, "plan": site.planned_outage, "drill": site.drill, "pinned": site.pinned, "vault": site.vault,
-                    "protection": self.protection(name), "new_passwords": new_passwords(site),
-                    "certificate_us": site.certificate, "revoked_until_us": site.revoked_until, "restore": site.restore_approval,
-                    "revoked": site.revoked, "removed": site.removed,
-                });
-                (name.to_string(), shown)
-            })
-            .collect();
-        json!({
-            "quorum": self.in_words(),
-            "log": self.log().status(),
-            "hosts": state.hosts(),
-            "sites": sites,
-            "frozen": state.frozen(),
-            "deletion_suspended": state.deletion_suspended(),
-        })
-    }
-
     /// The number of voters, for display.
     pub fn in_words(&self) -> String {
         let state = self.log().state();

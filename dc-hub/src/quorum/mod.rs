@@ -14,7 +14,7 @@
 //! | `footage` | checks that footage arrives from such hosts (pure) |
 //! | `node_requests` | operators' requests about hub nodes |
 //! | `plan` | where standbys would run if nodes were lost (pure) |
-//! | `http` | the HTTP API |
+//! | `http`, `views`, `schemas` | the HTTP API, its answers, and descriptions of the control log's types in them |
 //!
 //! It makes no decisions itself: those are in `dc-hub/decide`.
 
@@ -27,11 +27,13 @@ mod node_requests;
 mod plan;
 mod proposals;
 mod registration;
+mod schemas;
 mod site_requests;
 mod standings;
 mod task;
+mod views;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use anyhow::Context;
@@ -41,7 +43,7 @@ use decide::control::{Site, State};
 use decide::quorum::Settings;
 use decide::standby::Protection;
 use decide::{CameraId, HostId, NodeId, SiteId};
-use serve::SiteStatus;
+use serve::{SiteStatus, StandbySummary};
 use service::workers::Workers;
 use tokio::sync::{mpsc, watch};
 
@@ -93,6 +95,8 @@ pub struct Quorum {
     cameras: Arc<RecordingSnapshots>,
     sites: Arc<Sites>,
     protection: watch::Receiver<Protections>,
+    /// `None` in tests without a network.
+    peers: Option<HubPeers>,
 }
 
 /// The protection of each camera for which this node is the standby.
@@ -118,6 +122,7 @@ impl Quorum {
             cameras: cameras.clone(),
             sites: sites.clone(),
             protection,
+            peers: Some(parts.peers.clone()),
         };
         let (ended, has_ended) = watch::channel(false);
         let main = tokio::runtime::Handle::current();
@@ -146,6 +151,7 @@ impl Quorum {
             cameras: Arc::default(),
             sites: Arc::default(),
             protection,
+            peers: None,
         }
     }
 
@@ -156,9 +162,43 @@ impl Quorum {
 
     /// Whether a standby could record the cameras of a site now, as far as this node knows.
     pub fn protection(&self, site: &SiteId) -> BTreeMap<CameraId, Protection> {
-        let all = self.protection.borrow().clone();
-        let of_site = all.iter().filter(|(camera, _)| camera.site() == site.as_str());
-        of_site.map(|(camera, known)| (camera.clone(), known.protection)).collect()
+        self.map_protection(site, |known| known.protection)
+    }
+
+    fn map_protection<T>(
+        &self,
+        site: &SiteId,
+        take: impl Fn(&CameraProtection) -> T,
+    ) -> BTreeMap<CameraId, T> {
+        let (all, state) = (self.standby_cameras(), self.log.state());
+        let cameras = state.site(site).into_iter().flat_map(|site| site.cameras.keys());
+        cameras.filter_map(|camera| Some((camera.clone(), take(all.get(camera)?)))).collect()
+    }
+
+    /// `None` if the site has no standby.
+    pub fn standby_summary(&self, name: &SiteId) -> Option<StandbySummary> {
+        let state = self.log.state();
+        let site = state.site(name)?;
+        let active = site.authority.delegated_to();
+        let ready = self.map_protection(name, |known| known.report().protected == Some(true));
+        Some(StandbySummary {
+            host: active.or(site.placement.as_ref())?.to_string(),
+            recording: active.is_some(),
+            ready_cameras: (!ready.is_empty()).then(|| ready.values().filter(|is_ready| **is_ready).count()),
+        })
+    }
+
+    /// Whether this node leads, or is connected to the leader and a majority. A follower remembers a dead leader until another
+    /// one is elected, so knowing a leader is not enough.
+    pub fn has_majority(&self) -> bool {
+        let Some(leader) = self.log.leadership().borrow().leader else { return false };
+        let mut reached = self.peers.as_ref().map(HubPeers::connected).unwrap_or_default();
+        reached.push(self.me);
+        let is_majority = |voters: &BTreeSet<NodeId>| {
+            2 * reached.iter().filter(|node| voters.contains(node)).count() > voters.len()
+        };
+        leader == self.me
+            || reached.contains(&leader) && self.log.state().membership().sets.iter().all(is_majority)
     }
 
     /// The cameras for which this node or a colocated host is the standby.

@@ -1,6 +1,7 @@
 //! The state of each site, from its connection and its last heartbeat.
 
 mod duplicate_agents;
+mod link;
 pub mod metrics;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,10 +9,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use archive::Sender;
+use daemon_status::SiteOutlook;
 use decide::{BootInstant, HostId};
 use recorder::settings::defaults::HOSTS_MAX;
 use sender::RestoreProgress;
 use serde::Serialize;
+use utoipa::ToSchema;
 use wire::proto::{Beat, Hello, StreamBeat};
 use wire::time::ClockOffset;
 use wire::transport::{SiteCertificate, peer_expires};
@@ -25,7 +28,7 @@ const REPORT_VALIDITY: Duration = Duration::from_secs(10);
 /// How long a rejected restore request is remembered. Sites repeat it more often.
 const RESTORE_REQUEST_VALIDITY: Duration = Duration::from_secs(60);
 
-#[derive(Clone, Debug, Default, Serialize)]
+#[derive(Clone, Debug, Default)]
 pub struct SiteState {
     /// Whether it is connected.
     pub connected: bool,
@@ -58,18 +61,15 @@ pub struct SiteState {
     pub clock_offset_us: Option<i64>,
     /// Set if two agents run as this site at the same time: its disk was cloned or its certificate copied.
     pub twins: Option<[DuplicateAgent; 2]>,
-    #[serde(skip)]
+    pub outlook: SiteOutlook,
     clock_is_wrong: bool,
-    #[serde(skip)]
     restore_refused_us: UnixMicros,
-    #[serde(skip)]
     connection: u64,
-    #[serde(skip)]
     runs: RecentRuns,
 }
 
 /// The state of one stream, by the last heartbeat.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug)]
 pub struct StreamState {
     pub stream: String,
     /// `recording`, `connecting`, `down`, `refused`.
@@ -85,14 +85,16 @@ pub struct StreamState {
 pub struct Sites(Mutex<Inner>);
 
 /// What a host records for another site at its location, by its last heartbeat.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct ColocatedRecording {
     /// Number of cameras that it is configured to record.
     pub cameras: usize,
     pub recording: usize,
     /// The oldest of the times of the last durable frames of these cameras.
+    #[schema(value_type = i64)]
     pub last_durable_us: UnixMicros,
     /// When the heartbeat arrived, by the hub's clock.
+    #[schema(value_type = i64)]
     pub heard_us: UnixMicros,
 }
 
@@ -128,6 +130,11 @@ impl Sites {
     /// The state of one site.
     pub(crate) fn state(&self, site: &SiteId) -> Option<SiteState> {
         self.lock().sites.get(site).cloned()
+    }
+
+    /// When the certificate expires that each site showed last.
+    pub(crate) fn certificate_expiries(&self) -> Vec<(SiteId, UnixMicros)> {
+        self.lock().sites.iter().map(|(site, state)| (site.clone(), state.certificate_expires_us)).collect()
     }
 
     /// The sites that are connected.

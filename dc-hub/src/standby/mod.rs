@@ -40,7 +40,7 @@ use tokio_util::sync::CancellationToken;
 pub use accepted::{AcceptedConfigs, AcceptedError};
 pub use address_map::{AddressRule, CameraAddresses};
 pub use facts::SiteFacts;
-pub use protection::{CameraProtection, ProtectionReport};
+pub use protection::CameraProtection;
 
 /// The largest number of sites that this node watches.
 const SITES_MAX: usize = 256;

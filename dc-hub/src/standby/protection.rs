@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use daemon_status::StandbyCamera;
 use decide::CameraId;
 use decide::control::{Load, Site};
 use decide::evidence::CameraAnswer;
@@ -10,8 +11,6 @@ use decide::standby::{Protection, Stream as Which, StreamTrial, UnprotectedReaso
 use recorder::camera::Problem;
 use recorder::probe::{TrialResult, Trials};
 use recorder::settings::{Camera, StandbyConfig, Stream};
-use serde::Serialize;
-use wire::UnixMicros;
 
 use super::facts;
 
@@ -23,33 +22,21 @@ pub struct CameraProtection {
     pub tried: Option<TrialResult>,
 }
 
-/// Whether a standby could record a camera now, for the API.
-#[derive(Serialize)]
-pub struct ProtectionReport<'a> {
-    /// `None` if it can't be known.
-    protected: Option<bool>,
-    description: &'static str,
-    needs_attention: bool,
-    tried_us: Option<UnixMicros>,
-    worked_us: Option<UnixMicros>,
-    detail: Option<&'a str>,
-}
-
 impl CameraProtection {
     /// As the API describes it.
-    pub fn report(&self) -> ProtectionReport<'_> {
+    pub fn report(&self) -> StandbyCamera {
         let tried = self.tried.as_ref();
-        ProtectionReport {
+        StandbyCamera {
             protected: match self.protection {
                 Protection::Recorded | Protection::Protected | Protection::SubStreamOnly => Some(true),
                 Protection::NoSpareSession | Protection::NotTried => None,
                 Protection::Unprotected(_) => Some(false),
             },
-            description: self.description(),
+            description: self.description().to_owned(),
             needs_attention: self.needs_attention(),
             tried_us: tried.map(|tried| tried.at),
             worked_us: tried.and_then(|tried| tried.last_success),
-            detail: tried.and_then(|tried| tried.failure.as_ref()).map(|failure| failure.detail.as_str()),
+            detail: tried.and_then(|tried| tried.failure.as_ref()).map(|failure| failure.detail.clone()),
         }
     }
 

@@ -15,7 +15,6 @@ pub mod export;
 pub mod fetch;
 pub mod gaps;
 pub mod hold;
-mod human;
 mod invite;
 mod local_daemon;
 pub mod login;
@@ -43,6 +42,7 @@ pub mod why;
 use std::io::{self, IsTerminal, Write};
 
 use anyhow::Context;
+use daemon_status::human;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
 

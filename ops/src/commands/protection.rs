@@ -1,34 +1,21 @@
 //! Whether a standby could record a camera, as reported by hub nodes.
 
-use serde::Deserialize;
-use wire::UnixMicros;
+use daemon_status::StandbyCamera;
 
 use super::time::Clock;
 
-#[derive(Debug, Deserialize)]
-pub(super) struct StandbyCamera {
-    /// `NOT protected: …`, or how it is protected.
-    pub(super) description: String,
-    pub(super) needs_attention: bool,
-    tried_us: Option<UnixMicros>,
-    worked_us: Option<UnixMicros>,
-    detail: Option<String>,
-}
-
-impl StandbyCamera {
-    pub(super) fn describe(&self, clock: &Clock) -> String {
-        let mut text = self.description.clone();
-        if let Some(tried) = self.tried_us {
-            text += &format!(", last tried {}", clock.minute(tried));
-        }
-        if let Some(detail) = &self.detail {
-            text += &match self.worked_us {
-                Some(worked) => format!(" (worked {}): {detail}", clock.minute(worked)),
-                None => format!(": {detail}"),
-            };
-        }
-        text
+pub(super) fn describe(camera: &StandbyCamera, clock: &Clock) -> String {
+    let mut text = camera.description.clone();
+    if let Some(tried) = camera.tried_us {
+        text += &format!(", last tried {}", clock.minute(tried));
     }
+    if let Some(detail) = &camera.detail {
+        text += &match camera.worked_us {
+            Some(worked) => format!(" (worked {}): {detail}", clock.minute(worked)),
+            None => format!(": {detail}"),
+        };
+    }
+    text
 }
 
 #[cfg(test)]
@@ -41,7 +28,7 @@ mod tests {
     fn it_is_said_when_a_camera_was_tried_and_what_it_refused() {
         let clock = Clock::system();
         let at = clock.now - std::time::Duration::from_secs(30 * 3600);
-        let says = |value| serde_json::from_value::<StandbyCamera>(value).unwrap().describe(&clock);
+        let says = |value| describe(&serde_json::from_value(value).unwrap(), &clock);
         let good = json!({ "description": "protected", "needs_attention": false, "tried_us": at, "worked_us": at, "detail": null });
         assert_eq!(says(good), format!("protected, last tried {}", clock.minute(at)));
         let bad = json!({

@@ -3,15 +3,15 @@
 use std::fmt::Write;
 
 use anyhow::Context;
+use daemon_status::{CameraRecording, Recorder, SiteRecording, StandbyCamera};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use wire::UnixMicros;
 
-use super::protection::StandbyCamera;
-use super::recording::{Camera, Recorder, SiteRecording};
 use super::target::TargetArgs;
 use super::time::Clock;
 use super::{finish, human, print, print_json};
+use super::{protection, recording};
 
 /// Arguments of `holdfast why`.
 #[derive(clap::Args, Clone, Debug)]
@@ -38,7 +38,7 @@ fn show(args: &Args) -> anyhow::Result<bool> {
     let recording = recording.with_context(|| target.unexpected("nothing about who records"))?;
     if args.json {
         answer["ok"] = json!(true);
-        answer["cameras"] = json!(recording.for_scripts());
+        answer["cameras"] = json!(recording::for_scripts(recording));
         print_json(&answer)?;
     } else {
         let clock = Clock::system().at(response.now);
@@ -76,7 +76,7 @@ fn describe(answer: &Value, recording: &SiteRecording, clock: &Clock) -> String 
     }
     for (camera, known) in answer["standby_cameras"].as_object().into_iter().flatten() {
         if let Ok(known) = StandbyCamera::deserialize(known) {
-            let _ = writeln!(out, "  {camera}: {}", known.describe(clock));
+            let _ = writeln!(out, "  {camera}: {}", protection::describe(&known, clock));
         }
     }
     let verdict = &answer["verdict"];
@@ -119,20 +119,25 @@ fn headline(site: &str, recording: &SiteRecording, clock: &Clock) -> String {
             match first.recorder() {
                 Recorder::Site => format!("{all} recorded by its own recorder"),
                 Recorder::Standby(host) => {
-                    format!("site recorder down; {host} is recording {}", first.since(clock))
+                    format!("site recorder down; {host} is recording {}", recording::since(first, clock))
                 }
-                Recorder::Nobody => format!("NOT RECORDED {}: {}", first.since(clock), first.reason()),
+                Recorder::Nobody =>
+                    format!("NOT RECORDED {}: {}", recording::since(first, clock), first.reason()),
                 Recorder::Unknown => {
-                    format!("unknown whether it is recorded, {}: {}", first.since(clock), first.reason())
+                    format!(
+                        "unknown whether it is recorded, {}: {}",
+                        recording::since(first, clock),
+                        first.reason()
+                    )
                 }
             }
         );
     }
-    let is_recorded = |camera: &&Camera| camera.recorded_now == Some(true);
+    let is_recorded = |camera: &&CameraRecording| camera.recorded_now == Some(true);
     let recorded = cameras.iter().filter(is_recorded).count();
     let mut out = format!("{site}: {recorded} of {} are recorded\n", human::count(cameras.len(), "camera"));
     for camera in cameras {
-        let _ = writeln!(out, "  {}: {}", camera.id, camera.sentence(clock));
+        let _ = writeln!(out, "  {}: {}", camera.id, recording::sentence(camera, clock));
     }
     out
 }

@@ -8,6 +8,7 @@ use archive::scrub;
 use archive::tails::Tails;
 use audit::AuditLog;
 use axum::extract::State;
+use daemon_status::Status;
 use service::metrics::Metrics;
 use tokio::sync::Semaphore;
 use wire::SiteId;
@@ -36,8 +37,8 @@ pub struct Served {
     pub live: Arc<Live>,
     /// Footage that is synced to disk but not committed yet.
     pub tails: Arc<dyn Tails>,
-    /// Returns the response to `/api/v1/status`, a JSON object.
-    pub status: Arc<dyn Fn() -> serde_json::Result<Vec<u8>> + Send + Sync>,
+    /// Returns the daemon's status, without problems.
+    pub status: Arc<dyn Fn() -> serde_json::Result<Status> + Send + Sync>,
     /// Returns why `/healthz` must report an error although the archive works.
     pub unhealthy: Arc<dyn Fn() -> Option<String> + Send + Sync>,
     /// The response to `/metrics`.
@@ -55,6 +56,8 @@ pub struct Shared {
     pub(crate) audit: Option<AuditLog>,
     pub(crate) readers: Arc<Semaphore>,
     pub(crate) queries: Semaphore,
+    /// Separate from `queries`, so that the status never waits for footage.
+    pub(crate) statuses: Arc<Semaphore>,
     pub(crate) strips: Strips,
     pub(crate) stills: PictureCache,
     pub(crate) exports: Arc<Exports>,

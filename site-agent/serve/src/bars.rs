@@ -1,10 +1,11 @@
 //! What was recorded of many cameras at once, as coarse as a picture can show it.
 
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use access::{Caller, Right};
 use archive::coverage::State as CoverageState;
-use archive::timeline::runs::SiteRuns;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
@@ -15,7 +16,7 @@ use crate::app::{App, Shared, blocking};
 use crate::bar_span::{BarSpan, BarState, join, worst};
 use crate::coverage::Period;
 use crate::error::{ApiError, ErrorKind};
-use crate::gaps::{Stretches, camera_states};
+use crate::gaps::{SiteLedgers, Stretches, camera_states};
 use crate::params::Range;
 
 const RANGE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
@@ -73,10 +74,11 @@ pub(super) async fn get_bars(
         return Err(ApiError::invalid("from", "it must not be in the future"));
     }
     blocking(&shared, move |shared| {
-        let mut cameras = Vec::new();
+        let (mut cameras, mut sites) = (Vec::new(), BTreeMap::new());
         for (site, stream) in select(shared, &caller, &query.cameras)? {
-            let runs = SiteRuns::of(&shared.served.archive, &site);
-            let spans = spans(shared, &runs, (&site, &stream), (from, to), points)?;
+            let ledgers =
+                sites.entry(site.clone()).or_insert_with(|| SiteLedgers::of(&shared.served.archive, &site));
+            let spans = spans(shared, ledgers, (&site, &stream), (from, to), points)?;
             let (camera, name) = (stream.camera().to_owned(), stream.stream().to_owned());
             cameras.push(Bar { site, camera, stream: name, spans });
         }
@@ -87,7 +89,7 @@ pub(super) async fn get_bars(
 
 /// The main streams of these cameras.
 fn select(shared: &Shared, caller: &Caller, cameras: &str) -> Result<Vec<(SiteId, StreamId)>, ApiError> {
-    let known = shared.known();
+    let known = LazyCell::new(|| shared.known());
     let names: Vec<&str> = cameras.split(',').filter(|name| !name.is_empty()).collect();
     if names.is_empty() || names.len() > CAMERAS_MAX {
         return Err(ApiError::invalid("cameras", format!("name 1 to {CAMERAS_MAX} as SITE/CAMERA")));
@@ -95,6 +97,12 @@ fn select(shared: &Shared, caller: &Caller, cameras: &str) -> Result<Vec<(SiteId
     let main = |name: &&str| {
         let unknown = || ApiError::new(ErrorKind::UnknownCamera, format!("{name} is unknown"));
         let (site, camera) = name.split_once('/').ok_or_else(unknown)?;
+        if let (Ok(site), Ok(main)) = (SiteId::new(site), StreamId::new(camera, "main"))
+            && caller.may(Right::View, &site)
+            && shared.is_configured(&site, &main)
+        {
+            return Ok((site, main));
+        }
         let streams = known.iter().filter(|(at, stream)| at.as_str() == site && stream.camera() == camera);
         let seen = streams.filter(|(site, _)| caller.may(Right::View, site));
         seen.min_by_key(|(_, stream)| stream.stream() != "main").cloned().ok_or_else(unknown)
@@ -105,12 +113,12 @@ fn select(shared: &Shared, caller: &Caller, cameras: &str) -> Result<Vec<(SiteId
 /// What differs in a range, in order and without overlaps.
 pub(crate) fn spans(
     shared: &Shared,
-    runs: &SiteRuns<'_>,
+    ledgers: &SiteLedgers<'_>,
     (site, stream): (&SiteId, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
     points: u32,
 ) -> archive::Result<Vec<BarSpan>> {
-    let Stretches { stretches, standby } = camera_states(shared, runs, (site, stream), (from, to))?;
+    let Stretches { stretches, standby } = camera_states(shared, ledgers, (site, stream), (from, to))?;
     let state = |stretch: &archive::coverage::SummarySpan| {
         use archive::coverage::GapCause::{Expired, NotScheduled};
         Some(match (stretch.state, stretch.cause) {

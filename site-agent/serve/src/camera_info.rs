@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use daemon_status::SiteOutlook;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::proto::GapCause;
@@ -66,6 +67,36 @@ pub struct SiteStatus {
     pub labels: BTreeMap<String, String>,
 }
 
+/// Replication, storage and standby of a site. What isn't known is null.
+#[derive(Clone, Debug, Default, Serialize, ToSchema)]
+pub struct SiteFigures {
+    /// How far the hub is behind: the median for live footage, or the time since the connection was lost.
+    pub delay_s: Option<f64>,
+    #[serde(flatten)]
+    pub outlook: SiteOutlook,
+    /// Only a hub knows it.
+    pub standby: Option<StandbySummary>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, ToSchema)]
+pub struct StandbySummary {
+    pub host: String,
+    /// It has authority over the site.
+    pub recording: bool,
+    /// How many cameras it could record. Null if it runs on another hub node.
+    pub ready_cameras: Option<usize>,
+}
+
+impl SiteFigures {
+    /// `since` is when the site connected or disconnected; 0 if it never did.
+    pub fn delay_s(is_connected: bool, since: UnixMicros, live_lag_ms: u64) -> Option<f64> {
+        match is_connected {
+            true => Some(live_lag_ms as f64 / 1000.0),
+            false => (since.0 > 0).then(|| wire::clock::wall().since(since).as_secs_f64()),
+        }
+    }
+}
+
 /// Provides information about the cameras of a daemon.
 pub trait Cameras: Send + Sync {
     fn cameras(&self) -> Vec<CameraInfo>;
@@ -78,6 +109,10 @@ pub trait Cameras: Send + Sync {
 
     /// The states of all sites that are in service.
     fn site_statuses(&self) -> BTreeMap<SiteId, SiteStatus>;
+
+    fn figures(&self, _site: &SiteId) -> SiteFigures {
+        SiteFigures::default()
+    }
 
     /// At the hub: why footage of a site may be late, for example because the site is disconnected.
     fn late(&self, _site: &SiteId) -> Option<String> {

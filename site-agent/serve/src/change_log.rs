@@ -3,10 +3,13 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use access::{Caller, Right};
 use axum::response::sse::Event;
 use serde_json::{Value, json};
 use tokio::sync::{Semaphore, broadcast, watch};
 use wire::SiteId;
+
+use crate::rights::may_have_export;
 
 /// Changes that a client can catch up with.
 const RECENT_MAX: usize = 5000;
@@ -40,8 +43,16 @@ pub(crate) struct Change {
     id: String,
     /// `None`: it is gone.
     value: Option<Value>,
-    /// Whose business it is; `None` for what concerns all sites.
-    pub(crate) site: Option<SiteId>,
+    pub(crate) audience: Audience,
+}
+
+/// Who is told about a change: the same callers that may read the thing itself.
+pub(crate) enum Audience {
+    Everybody,
+    Viewers(SiteId),
+    ViewersOfAllSites,
+    Exporter { site: SiteId, by: String },
+    Administrators,
 }
 
 impl Default for Changes {
@@ -66,16 +77,16 @@ impl Changes {
             return; // clients load what is there from the lists
         }
         let is_new = |(key, value): &(&(&'static str, String), &Value)| before.get(key) != Some(value);
-        let new = known.things.iter().filter(is_new).map(|(key, value)| (key.clone(), Some(value.clone())));
+        let new = known.things.iter().filter(is_new).map(|(key, value)| (key.clone(), value));
         let gone = before.iter().filter(|(key, _)| !known.things.contains_key(key));
         let gone = gone.map(|(key, value)| (key.clone(), value));
         let changes: Vec<_> = new
-            .map(|((topic, id), value)| (topic, id, site_of(value.as_ref()), value))
-            .chain(gone.map(|((topic, id), before)| (topic, id, site_of(Some(before)), None)))
+            .map(|((topic, id), value)| (topic, id, Audience::of(topic, value), Some(value.clone())))
+            .chain(gone.map(|((topic, id), before)| (topic, id, Audience::of(topic, before), None)))
             .collect();
-        for (topic, id, site, value) in changes {
+        for (topic, id, audience, value) in changes {
             known.last += 1;
-            let change = Arc::new(Change { number: known.last, topic, id, value, site });
+            let change = Arc::new(Change { number: known.last, topic, id, value, audience });
             if known.recent.len() == RECENT_MAX {
                 known.recent.pop_front();
             }
@@ -89,7 +100,7 @@ impl Changes {
         let (run, number) = id.split_once('-')?;
         let number: u64 = number.parse().ok().filter(|_| run == self.run)?;
         let oldest = known.recent.front().map_or(known.last + 1, |change| change.number);
-        (number + 1 >= oldest && number <= known.last)
+        (number <= known.last && number + 1 >= oldest)
             .then(|| known.recent.iter().filter(|change| change.number > number).cloned().collect())
     }
 
@@ -106,8 +117,31 @@ impl Changes {
     }
 }
 
-fn site_of(value: Option<&Value>) -> Option<SiteId> {
-    SiteId::new(value?.get("site")?.as_str()?).ok()
+impl Audience {
+    /// A topic that isn't listed is for administrators, so that a new one is never open by mistake.
+    fn of(topic: &str, value: &Value) -> Self {
+        match (topic, value["site"].as_str().and_then(|site| SiteId::new(site).ok())) {
+            ("site" | "camera" | "problem" | "hold" | "fetch" | "drill" | "authority", Some(site)) => {
+                Self::Viewers(site)
+            }
+            ("export", Some(site)) => {
+                Self::Exporter { site, by: value["by"].as_str().unwrap_or_default().to_owned() }
+            }
+            ("problem", None) if value["kind"] == "no_majority" => Self::Everybody,
+            ("problem" | "node", None) => Self::ViewersOfAllSites,
+            _ => Self::Administrators,
+        }
+    }
+
+    pub(crate) fn includes(&self, caller: &Caller) -> bool {
+        match self {
+            Self::Everybody => true,
+            Self::Viewers(site) => caller.may(Right::View, site),
+            Self::ViewersOfAllSites => caller.may_everywhere(Right::View),
+            Self::Exporter { site, by } => may_have_export(caller, site, by),
+            Self::Administrators => caller.may_everywhere(Right::Administer),
+        }
+    }
 }
 
 #[cfg(test)]
@@ -135,6 +169,7 @@ mod tests {
         assert_eq!(since(0), Some(all.map(|(id, is_there)| (id.to_owned(), is_there)).to_vec()));
         assert_eq!(since(1).unwrap().len(), 2);
         assert_eq!(since(4), None, "of the future");
+        assert_eq!(since(u64::MAX), None);
         assert!(changes.since(&changes.lock(), "other-1").is_none());
     }
 }

@@ -8,12 +8,13 @@ use std::convert::Infallible;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use access::{Caller, Right};
+use access::Caller;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::IntoResponse;
 use axum::response::sse::{Event, KeepAlive, Sse};
+use daemon_status::{Problem, Status};
 use futures::{Stream, StreamExt, stream};
 use serde_json::{Value, json};
 use tokio::sync::{OwnedSemaphorePermit, broadcast};
@@ -24,6 +25,9 @@ use crate::change_log::{CLIENTS_MAX, Change, Changes, Topic};
 use crate::error::{ApiError, ErrorKind};
 
 const INTERVAL: Duration = Duration::from_secs(1);
+/// A large hub compares less often, so that this takes about a tenth of a core.
+const PAUSE_FACTOR: u32 = 9;
+const PAUSE_MAX: Duration = Duration::from_secs(4);
 /// Then the client connects again, and its rights are checked again.
 const LENGTH: Duration = Duration::from_secs(300);
 
@@ -41,14 +45,21 @@ pub(crate) async fn watch(shared: Weak<Shared>, topics: Vec<(&'static str, Topic
         let topics = topics.clone();
         let look = move || {
             let mut now = sites(&shared);
+            now.extend(cameras(&shared));
+            now.extend(problems(&shared));
+            now.extend(
+                shared.exports.lock().jobs.iter().map(|(id, job)| (("export", id.clone()), json!(job))),
+            );
             for (topic, things) in &*topics {
                 now.extend(things().into_iter().map(|(id, value)| ((*topic, id), value)));
             }
             shared.changes.update(now);
         };
+        let began = wire::clock::now();
         if tokio::task::spawn_blocking(look).await.is_err() {
             return;
         }
+        tokio::time::sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
     }
 }
 
@@ -64,9 +75,28 @@ fn sites(shared: &Shared) -> BTreeMap<(&'static str, String), Value> {
     statuses.map(site).collect()
 }
 
+fn cameras(shared: &Shared) -> impl Iterator<Item = ((&'static str, String), Value)> {
+    shared.served.cameras.cameras().into_iter().map(|camera| {
+        let state = camera.streams.first().map(|stream| &stream.state);
+        let value =
+            json!({ "site": camera.site, "camera": camera.camera, "name": camera.name, "state": state });
+        (("camera", format!("{}/{}", camera.site, camera.camera)), value)
+    })
+}
+
+/// Without texts and times, some of which change every second.
+fn problems(shared: &Shared) -> Vec<((&'static str, String), Value)> {
+    let problem = |Problem { id, kind, severity, site, camera, .. }: &Problem| {
+        let value = json!({ "kind": kind, "severity": severity, "site": site, "camera": camera });
+        (("problem", id.clone()), value)
+    };
+    shared.status().iter().flat_map(Status::problems).map(problem).collect()
+}
+
 /// Everything that changes, as server-sent events
 ///
-/// The name of an event is what has changed: `site` and, at a hub, `hold` or `fetch`. Its data are `{"id", "value"}`;
+/// The name of an event is what has changed: `site`, `camera`, `problem` or `export`; at a hub also `authority`, `drill`,
+/// `hold`, `fetch`, `node`, `user` or `token`. Its data are `{"id", "value"}`;
 /// `value` is null if it is gone. First comes `ready`: load the lists then. With `Last-Event-ID`, which browsers send by
 /// themselves, the stream continues where it was. If that isn't possible it begins with `reset`: load the lists anew.
 #[utoipa::path(
@@ -106,17 +136,16 @@ fn events(
             Some(None) => "reset",
             Some(Some(_)) => "resumed",
         };
-        let first = Event::default().event(name).id(format!("{}-{}", changes.run, known.last)).data("{}");
+        // The missed events are still to come, also for a client that is interrupted again.
+        let seen = known.last - missed.iter().flatten().flatten().count() as u64;
+        let first = Event::default().event(name).id(format!("{}-{seen}", changes.run)).data("{}");
         (first, missed.flatten().unwrap_or_default(), changes.sender.subscribe())
     };
     drop(earlier);
     // A client that is too slow is disconnected, and continues with the id of its last event.
     let new =
         stream::unfold(receiver, |mut receiver| async { Some((receiver.recv().await.ok()?, receiver)) });
-    let may = move |change: &Arc<Change>| match &change.site {
-        Some(site) => caller.may(Right::View, site),
-        None => caller.may_everywhere(Right::View),
-    };
+    let may = move |change: &Arc<Change>| change.audience.includes(&caller);
     let changes = changes.clone();
     let all = stream::iter(missed).chain(new).filter(move |change| std::future::ready(may(change)));
     stream::iter([first]).chain(all.map(move |change| changes.event(&change))).map(move |event| {

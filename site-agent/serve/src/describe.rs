@@ -14,11 +14,6 @@ const PROBLEM: &str = "Problem";
 /// Ids of sites and cameras.
 const SLUG: &str = "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$";
 
-/// Details for people and support. Later versions may add or change members.
-#[derive(utoipa::ToSchema)]
-#[schema(value_type = Object)]
-pub struct Details(#[allow(dead_code)] BTreeMap<String, Value>);
-
 /// The description of an API. For operations in `open`, nobody has to sign in.
 pub fn describe(signed_in: &OpenApi, open: &OpenApi) -> Value {
     let mut api = json!(signed_in);
@@ -67,7 +62,7 @@ pub(crate) fn operation_names(api: &mut Value) -> BTreeMap<String, String> {
     operations(api).filter_map(name).collect()
 }
 
-fn operations(api: &mut Value) -> impl Iterator<Item = (&str, &str, &mut Value)> {
+pub(crate) fn operations(api: &mut Value) -> impl Iterator<Item = (&str, &str, &mut Value)> {
     let paths = api["paths"].as_object_mut().into_iter().flatten();
     paths.flat_map(|(path, item)| {
         let operations = item.as_object_mut().into_iter().flatten();

@@ -3,13 +3,12 @@
 use archive::WriteOffError;
 use axum::extract::State;
 use axum::{Extension, Json};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use daemon_status::{Disk, convert, human};
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::app::App;
 use crate::audit_trail::AuditNote;
-use crate::describe::Details;
 use crate::error::{ApiError, ErrorKind};
 
 /// A disk that is lost for good.
@@ -22,12 +21,28 @@ pub(crate) struct LostDisk {
     dry_run: bool,
 }
 
+#[derive(Serialize, ToSchema)]
+pub(crate) struct DiskList {
+    disks: Vec<Disk>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub(crate) struct WrittenOffDisk {
+    dir: String,
+    number: u32,
+    /// Segments of which this archive has no other copy.
+    segments: u64,
+    /// What happened, or would happen.
+    message: String,
+}
+
 /// The disks of the archive
-#[utoipa::path(get, path = "/disks", tag = "daemon", responses((status = 200, body = Details)))]
-pub(super) async fn list_disks(State(shared): App) -> Result<Json<Value>, ApiError> {
+#[utoipa::path(get, path = "/disks", tag = "daemon", responses((status = 200, body = DiskList)))]
+pub(super) async fn list_disks(State(shared): App) -> Result<Json<DiskList>, ApiError> {
     let archive = shared.served.archive.clone();
     let disks = tokio::task::spawn_blocking(move || archive.disk_status()).await;
-    Ok(Json(json!({ "disks": disks.map_err(ApiError::internal)? })))
+    let disks = convert(disks.map_err(ApiError::internal)?).map_err(ApiError::internal)?;
+    Ok(Json(DiskList { disks }))
 }
 
 /// Give up a disk that is lost, so that its footage is fetched from elsewhere
@@ -36,12 +51,12 @@ pub(super) async fn list_disks(State(shared): App) -> Result<Json<Value>, ApiErr
     path = "/disks/lost",
     tag = "daemon",
     request_body = LostDisk,
-    responses((status = 200, body = Details)),
+    responses((status = 200, body = WrittenOffDisk)),
 )]
 pub(super) async fn write_off_disk(
     State(shared): App,
     Json(lost): Json<LostDisk>,
-) -> Result<(Extension<AuditNote>, Json<Value>), ApiError> {
+) -> Result<(Extension<AuditNote>, Json<WrittenOffDisk>), ApiError> {
     let (archive, note) = (shared.served.archive.clone(), AuditNote::new(format!("disk {}", lost.disk)));
     let done = tokio::task::spawn_blocking(move || archive.write_off_disk(&lost.disk, lost.dry_run)).await;
     let disk = done.map_err(ApiError::internal)?.map_err(|refused| {
@@ -54,5 +69,11 @@ pub(super) async fn write_off_disk(
         };
         ApiError::new(kind, refused.to_string())
     })?;
-    Ok((Extension(note), Json(json!(disk))))
+    let (would, segments) =
+        (if lost.dry_run { "would: " } else { "" }, human::count(disk.segments, "segment"));
+    let message = format!("{would}disk {} is given up, with {segments} to fetch from elsewhere", disk.dir);
+    Ok((
+        Extension(note),
+        Json(WrittenOffDisk { dir: disk.dir, number: disk.number, segments: disk.segments, message }),
+    ))
 }

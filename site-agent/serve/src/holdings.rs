@@ -20,6 +20,11 @@ impl Shared {
         all.filter(|(site, _)| self.served.role.shows(site)).collect()
     }
 
+    /// Unlike [`Self::known`], this doesn't get slower with the number of sites.
+    pub(crate) fn is_configured(&self, site: &SiteId, stream: &StreamId) -> bool {
+        self.served.role.shows(site) && self.served.cameras.stream_info(site, stream).is_some()
+    }
+
     /// Of all streams that the caller may see.
     pub(crate) fn holdings(&self, caller: &Caller) -> BTreeMap<(SiteId, StreamId), Holdings> {
         let seen = self.known().into_iter().filter(|(site, _)| caller.may(Right::View, site));

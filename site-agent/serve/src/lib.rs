@@ -20,6 +20,7 @@ mod client;
 mod coverage;
 mod describe;
 mod disks;
+mod dry_run;
 mod error;
 mod events;
 pub mod export;
@@ -37,9 +38,11 @@ mod present;
 pub mod reconcile;
 mod rights;
 mod router;
+mod scrub;
 mod server;
 mod sign_in;
 mod sites;
+mod status;
 mod still;
 mod stream;
 mod strips;
@@ -52,11 +55,14 @@ pub use auth::{
     Authenticator, Credentials, LOCAL_SESSION_COOKIE, SESSION_COOKIE, bearer, cookie, forbidden,
     session_cookie,
 };
-pub use camera_info::{CameraCounts, CameraInfo, Cameras, SiteState, SiteStatus, StreamInfo};
+pub use camera_info::{
+    CameraCounts, CameraInfo, Cameras, SiteFigures, SiteState, SiteStatus, StandbySummary, StreamInfo,
+};
 pub use change_log::Topic;
 pub use client::{Client, Listener};
 pub use coverage::{Period, cause_name};
-pub use describe::{Details, describe};
+pub use describe::describe;
+pub use dry_run::{DryRun, Outcome};
 pub use error::{ApiError, ErrorKind, READERS_MAX};
 pub use export::{ExportError, ExportSummary, export_range};
 pub use page::PageQuery;
@@ -64,5 +70,6 @@ pub use params::{Flag, Instant, Range};
 pub use router::{Extras, operations, router};
 pub use server::{Tls, bind, serve};
 pub use sign_in::{About, SignIn, SignedIn};
+pub use status::archive_status;
 pub use still::decoder::decode as decode_still;
 pub use token::Token;

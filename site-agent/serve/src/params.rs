@@ -118,6 +118,9 @@ pub(crate) fn target(
     let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
     wire::id::check_slug(camera).map_err(|error| ApiError::invalid("camera", error))?;
     let stream = StreamId::new(camera, query.name()).map_err(|error| ApiError::invalid("stream", error))?;
+    if shared.is_configured(&site, &stream) {
+        return Ok((site, stream));
+    }
     let known = shared.known();
     if known.contains(&(site.clone(), stream.clone())) {
         return Ok((site, stream));

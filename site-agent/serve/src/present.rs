@@ -16,8 +16,7 @@ impl Shared {
         stream: &StreamId,
         range: (UnixMicros, UnixMicros),
     ) -> Result<Timeline> {
-        let cameras = self.served.cameras.cameras().into_iter().filter(|camera| camera.site == *site);
-        let info = cameras.flat_map(|camera| camera.streams).find(|info| info.stream == *stream);
+        let info = self.served.cameras.stream_info(site, stream);
         let present = self.present(site, stream, info.as_ref(), wire::clock::wall());
         timeline(&self.served.archive, &*self.served.tails, (site, stream), range, present)
     }

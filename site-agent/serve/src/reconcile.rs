@@ -5,6 +5,7 @@ use std::sync::Arc;
 use archive::Result;
 use axum::Json;
 use axum::extract::{Path, Query, State};
+use daemon_status::Backlog;
 use serde::Deserialize;
 use serde_json::Value;
 use utoipa::IntoParams;
@@ -12,7 +13,6 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::{SiteId, UnixMicros};
 
-use crate::describe::Details;
 use crate::error::{ApiError, ErrorKind};
 
 /// Returns the plan for a site as JSON, limited to segments that ended before a time. `None` if the site is unknown.
@@ -35,20 +35,18 @@ pub(crate) struct Until {
     path = "/sites/{site}/reconcile",
     tag = "sites",
     params(Until),
-    responses((status = 200, body = Details)),
+    responses((status = 200, body = Backlog)),
 )]
 async fn get_backlog(
     State(plan): State<Plan>,
     Path(site): Path<String>,
     Query(until): Query<Until>,
-) -> std::result::Result<Json<Value>, ApiError> {
+) -> std::result::Result<Json<Backlog>, ApiError> {
     let unknown = |detail: String| ApiError::new(ErrorKind::UnknownSite, detail);
     let site = SiteId::new(site).map_err(|error| unknown(error.to_string()))?;
     let (of, before) = (site.clone(), until.before_us.map_or(UnixMicros::MAX, UnixMicros));
     let planned = tokio::task::spawn_blocking(move || plan(&of, before));
-    planned
-        .await
-        .map_err(ApiError::internal)??
-        .map(Json)
-        .ok_or_else(|| unknown(format!("site `{site}` is unknown")))
+    let plan = planned.await.map_err(ApiError::internal)??;
+    let plan = plan.ok_or_else(|| unknown(format!("site `{site}` is unknown")))?;
+    serde_json::from_value(plan).map(Json).map_err(ApiError::internal)
 }

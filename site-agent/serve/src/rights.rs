@@ -1,7 +1,8 @@
 //! Which right each operation of the API needs. What isn't listed is for administrators, so that a new operation is never
 //! open by mistake.
 
-use access::Right;
+use access::{Caller, Right};
+use wire::SiteId;
 
 /// Where the caller needs the right.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,15 +28,13 @@ pub(crate) fn needed(method: &str, path: &str) -> (Right, Reach) {
         | ("DELETE", "/exports/{id}") => (Right::Export, Reach::Somewhere),
         ("GET", "/live") => (Right::View, Reach::Somewhere),
         ("DELETE", "/session") | ("PUT", "/session/password") => (Right::View, Reach::Somewhere),
-        ("GET", "/metrics" | "/status" | "/scrub" | "/disks" | "/control" | "/plan") => {
-            (Right::View, Reach::Everywhere)
+        ("GET", "/metrics" | "/scrub" | "/disks" | "/control") => (Right::View, Reach::Everywhere),
+        ("GET", "/status" | "/problems" | "/plan" | "/holds") => (Right::View, Reach::Somewhere),
+        ("GET", "/fetches" | "/fetches/{id}" | "/drills" | "/drills/{id}") => (Right::View, Reach::Somewhere),
+        ("POST", "/drills" | "/drills/{id}/stop") | ("DELETE", "/fetches/{id}") => {
+            (Right::Operate, Reach::Somewhere)
         }
-        ("GET", "/holds" | "/fetches" | "/fetches/{id}" | "/drills" | "/drills/{id}") => {
-            (Right::View, Reach::Everywhere)
-        }
-        ("POST", "/scrub" | "/drills" | "/drills/{id}/stop") | ("DELETE", "/fetches/{id}") => {
-            (Right::Operate, Reach::Everywhere)
-        }
+        ("POST", "/scrub") => (Right::Operate, Reach::Everywhere),
         _ => (Right::Administer, Reach::Everywhere),
     }
 }
@@ -51,6 +50,11 @@ fn of_site(method: &str, path: &str) -> Right {
         }
         _ => Right::Administer,
     }
+}
+
+/// `by` started the export. Losing the right to export also ends access to earlier exports.
+pub(crate) fn may_have_export(caller: &Caller, site: &SiteId, by: &str) -> bool {
+    caller.may(Right::Export, site) && (by == caller.name() || caller.may_everywhere(Right::Administer))
 }
 
 #[cfg(test)]

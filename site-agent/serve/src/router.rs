@@ -3,12 +3,12 @@
 use std::sync::{Arc, Mutex};
 
 use audit::AuditLog;
+use axum::Router;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use axum::{Json, Router};
 use bytes::Bytes;
 use service::metrics::CONTENT_TYPE;
 use tokio::sync::Semaphore;
@@ -20,13 +20,13 @@ use crate::audit_trail::Auditor;
 use crate::auth::Authenticator;
 use crate::change_log::Topic;
 use crate::client::Listener;
-use crate::describe::{DESCRIPTION_PATH, Details, describe, operation_names};
+use crate::describe::{DESCRIPTION_PATH, describe, operation_names};
 use crate::error::{ApiError, ErrorKind, READERS_MAX};
 use crate::export_jobs::Exports;
 use crate::token::Token;
 use crate::{
-    audit_query, audit_trail, auth, bars, cameras, changes, client, coverage, disks, error, events, export,
-    exports, gaps, hls, live, sites, still, strips,
+    audit_query, audit_trail, auth, bars, cameras, changes, client, coverage, disks, dry_run, error, events,
+    export, exports, gaps, hls, live, scrub, sites, status, still, strips,
 };
 
 /// Maximum number of concurrent queries; others wait.
@@ -63,8 +63,9 @@ impl Extras {
 /// The operations of every archive.
 pub fn operations() -> OpenApiRouter<Arc<Shared>> {
     OpenApiRouter::default()
-        .routes(routes!(get_status))
-        .routes(routes!(get_scrub, start_scrub))
+        .routes(routes!(status::get_status))
+        .routes(routes!(status::list_problems))
+        .routes(routes!(scrub::get_scrub, scrub::start_scrub))
         .routes(routes!(crate::sign_in::get_session))
         .routes(routes!(disks::list_disks))
         .routes(routes!(disks::write_off_disk))
@@ -94,6 +95,7 @@ pub fn router(served: Served, extras: Extras) -> Router {
         audit: extras.audit.clone(),
         readers: Arc::new(Semaphore::new(READERS_MAX)),
         queries: Semaphore::new(QUERIES_MAX),
+        statuses: Arc::new(Semaphore::new(QUERIES_MAX)),
         backgrounds: Arc::new(Semaphore::new(1)),
         strips: Default::default(),
         stills: Default::default(),
@@ -106,6 +108,7 @@ pub fn router(served: Served, extras: Extras) -> Router {
     let (signed_in, description) = signed_in.split_for_parts();
     let (open, open_description) = extras.open_operations.split_for_parts();
     let mut description = describe(&description, &open_description);
+    let dry_runs = Arc::new(dry_run::Support::of(&mut description));
     let auditor = Arc::new(Auditor {
         log: extras.audit,
         operations: operation_names(&mut description),
@@ -120,6 +123,7 @@ pub fn router(served: Served, extras: Extras) -> Router {
     let metrics = Router::new().route("/metrics", get(metrics)).with_state(shared.clone());
     metrics
         .nest("/api/v1", signed_in)
+        .layer(from_fn_with_state(dry_runs, dry_run::guard))
         .fallback(error::no_such_path)
         .layer(from_fn_with_state(extras.authenticator, auth::require))
         .merge(Router::new().nest("/api/v1", open))
@@ -136,32 +140,6 @@ async fn health(State(shared): App) -> Response {
         None => "ok".into_response(),
         Some(why) => (StatusCode::SERVICE_UNAVAILABLE, why).into_response(),
     }
-}
-
-/// The state of this daemon and everything it knows
-#[utoipa::path(get, path = "/status", tag = "daemon", responses((status = 200, body = Details)))]
-async fn get_status(State(shared): App) -> Result<Response, ApiError> {
-    // Not one of the limited queries: whoever looks for a problem shall not wait for them.
-    let status = tokio::task::spawn_blocking(move || (shared.served.status)());
-    let status = status.await.map_err(ApiError::internal)?.map_err(ApiError::internal)?;
-    Ok(([(header::CONTENT_TYPE, "application/json")], status).into_response())
-}
-
-/// What re-reading the archive has found
-#[utoipa::path(get, path = "/scrub", tag = "daemon", responses((status = 200, body = Details)))]
-async fn get_scrub(State(shared): App) -> Response {
-    Json(shared.served.scrub.snapshot()).into_response()
-}
-
-/// Re-read the whole archive now, at full speed
-///
-/// `GET` returns the progress.
-#[utoipa::path(post, path = "/scrub", tag = "daemon", responses((status = 200, body = Details)))]
-async fn start_scrub(State(shared): App, _ignored: axum::body::Bytes) -> Response {
-    // The body must be read: otherwise the connection is closed, and the client's next request fails.
-    tracing::info!("Verification of the whole archive was requested");
-    shared.served.scrub.ask();
-    get_scrub(State(shared)).await
 }
 
 async fn metrics(State(shared): App) -> Result<Response, ApiError> {

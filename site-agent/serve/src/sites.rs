@@ -11,7 +11,7 @@ use wire::{SiteId, UnixMicros};
 
 use crate::app::{App, Shared, blocking};
 use crate::bar_span::BarSpan;
-use crate::camera_info::{CameraCounts, SiteState, SiteStatus};
+use crate::camera_info::{CameraCounts, SiteFigures, SiteState, SiteStatus};
 use crate::error::ApiError;
 use crate::holdings::{Footage, Holdings};
 use crate::page::PageQuery;
@@ -44,6 +44,8 @@ pub(crate) struct SiteSummary {
     late: Option<String>,
     #[serde(flatten)]
     footage: Footage,
+    #[serde(flatten)]
+    figures: SiteFigures,
     /// With `strip`: what differed in the last 24 hours at any camera. What isn't listed was recorded by the site. Missing in the
     /// first minutes after a start.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -131,6 +133,7 @@ fn list(
         labels: status.labels,
         late: shared.served.cameras.late(&site),
         footage: holdings.describe(),
+        figures: shared.served.cameras.figures(&site),
         strip: filter.strip.0.then(|| shared.strips.of(&site)).flatten(),
         site,
     };

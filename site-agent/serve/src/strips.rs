@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::{PoisonError, Weak};
 use std::time::Duration;
 
-use archive::timeline::runs::SiteRuns;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::Shared;
 use crate::background;
 use crate::bar_span::{BarSpan, worst};
 use crate::bars::spans;
-use crate::gaps::main_streams;
+use crate::gaps::{SiteLedgers, main_streams};
 
 pub(crate) const LENGTH: Duration = Duration::from_secs(24 * 3600);
 /// One point is five minutes.
@@ -55,10 +54,10 @@ pub(crate) async fn keep_up_to_date(shared: Weak<Shared>) {
 /// The worst of all cameras of a site.
 fn strip(shared: &Shared, site: &SiteId, streams: &[StreamId]) -> archive::Result<Vec<BarSpan>> {
     let now: UnixMicros = wire::clock::wall();
-    let runs = SiteRuns::of(&shared.served.archive, site);
+    let ledgers = SiteLedgers::of(&shared.served.archive, site);
     let mut all = Vec::new();
     for stream in streams {
-        all.extend(spans(shared, &runs, (site, stream), (now - LENGTH, now), POINTS)?);
+        all.extend(spans(shared, &ledgers, (site, stream), (now - LENGTH, now), POINTS)?);
     }
     Ok(worst(all))
 }

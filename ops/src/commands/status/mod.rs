@@ -2,28 +2,21 @@
 
 mod hub;
 mod problem;
+mod script;
 mod site;
 #[cfg(test)]
 mod tests;
 mod workers;
 
-use std::time::Duration;
-
-use anyhow::Context;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use daemon_status::{Recorder, SiteRecording, Status, Storage, WorkerState};
+use serde_json::json;
 use wire::UnixMicros;
 
-use super::recording::{Recorder, SiteRecording};
+use super::recording::sentence;
 use super::table::{Table, Tone, cell};
 use super::target::TargetArgs;
 use super::time::Clock;
 use super::{finish, human, print, print_json};
-use problem::Problem;
-use workers::Worker;
-
-/// Three times the longest heartbeat interval.
-const HEARTBEAT_AGE_MAX: Duration = Duration::from_secs(30);
 
 /// With more cameras than this, a site without problems takes one line.
 const CAMERAS_LISTED_MAX: usize = 40;
@@ -40,6 +33,9 @@ pub struct Args {
     /// Show the background workers of the daemon instead, with their last errors
     #[arg(long)]
     workers: bool,
+    /// List the sites without problems even if the hub has more than 40 sites
+    #[arg(long)]
+    all: bool,
     #[command(flatten)]
     target: TargetArgs,
 }
@@ -51,43 +47,25 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 
 fn show(args: &Args) -> anyhow::Result<bool> {
     let target = args.target.open()?;
-    let response = target.ask("/status")?;
-    let mut answer = response.value;
-    let mut status = Status::read(&answer).with_context(|| target.unexpected("no status"))?;
-    if let Status::Hub(hub) = &mut status {
-        hub.add_missing();
-    }
+    let path = if args.all || args.json { "/status" } else { "/status?brief=true" };
+    let response = target.ask_for::<Status>("status", path)?;
+    let status = response.value;
     let view = View { at: target.base(), clock: Clock::system().at(response.now), colours: super::colours() };
     if args.workers {
         let workers = status.workers();
-        let ok = workers.iter().all(|worker| worker.problem().is_none());
+        let ok = workers.iter().all(|worker| worker.state != WorkerState::Failed);
         match args.json {
-            true => print_json(&json!({ "ok": ok, "at": view.at, "workers": answer["workers"] }))?,
+            true => print_json(&json!({ "ok": ok, "at": view.at, "workers": workers }))?,
             false => print(&workers::describe(workers, &view))?,
         }
         return Ok(ok);
     }
-    let problems = status.problems(response.now);
-    let ok = problems.is_empty();
-    if args.json {
-        let problems: Vec<Value> = problems.iter().map(Problem::for_scripts).collect();
-        let sites = status.for_scripts(&answer);
-        (answer["ok"], answer["sites"], answer["problems"]) = (json!(ok), sites, json!(problems));
-        answer["at"] = json!(target.base());
-        // `sites` has the same data.
-        answer.as_object_mut().map(|answer| answer.remove("recording"));
-        print_json(&answer)?;
-    } else {
-        print(&status.describe(&view))?;
+    let ok = status.problems().is_empty();
+    match args.json {
+        true => print(&(script::to_json(status, view.at)? + "\n"))?,
+        false => print(&describe(&status, &view))?,
     }
     Ok(ok)
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(tag = "role", rename_all = "lowercase")]
-enum Status {
-    Hub(Box<hub::Hub>),
-    Site(Box<site::Site>),
 }
 
 struct View<'a> {
@@ -96,52 +74,22 @@ struct View<'a> {
     colours: bool,
 }
 
-impl Status {
-    fn read(answer: &Value) -> Result<Self, serde_json::Error> {
-        Self::deserialize(answer)
-    }
-
-    fn problems(&self, now: UnixMicros) -> Vec<Problem> {
-        let mut problems = match self {
-            Self::Hub(hub) => hub.problems(now),
-            Self::Site(site) => site.problems(),
-        };
-        problems.extend(self.workers().iter().filter_map(Worker::problem));
-        problems
-    }
-
-    fn workers(&self) -> &[Worker] {
-        match self {
-            Self::Hub(hub) => &hub.workers,
-            Self::Site(site) => &site.workers,
-        }
-    }
-
-    /// The JSON output of the sites; scripts rely on some of its keys.
-    fn for_scripts(&self, answer: &Value) -> Value {
-        match self {
-            Self::Hub(hub) => hub.for_scripts(&answer["sites"]),
-            Self::Site(site) => site.for_scripts(),
-        }
-    }
-
-    fn describe(&self, view: &View<'_>) -> String {
-        let mut text = match self {
-            Self::Hub(hub) => hub.describe(view),
-            Self::Site(site) => site.describe(view),
-        };
+fn describe(status: &Status, view: &View<'_>) -> String {
+    let mut text = match status {
+        Status::Hub(hub) => hub::describe(hub, view),
+        Status::Site(site) => site::describe(site, view),
+    };
+    text.push('\n');
+    let problems = problem::summary(status.problems());
+    if problems.is_empty() {
+        text += &Tone::Good.paint("all is well", view.colours);
         text.push('\n');
-        let problems = problem::summary(&self.problems(view.clock.now));
-        if problems.is_empty() {
-            text += &Tone::Good.paint("all is well", view.colours);
-            text.push('\n');
-        }
-        for problem in problems {
-            let problem = crate::client::clean(&problem);
-            text += &format!("{} {problem}\n", Tone::Bad.paint("!", view.colours));
-        }
-        text
     }
+    for problem in problems {
+        let problem = crate::client::clean(&problem);
+        text += &format!("{} {problem}\n", Tone::Bad.paint("!", view.colours));
+    }
+    text
 }
 
 fn cameras<'a>(sites: impl Iterator<Item = (&'a String, &'a SiteRecording)> + Clone, clock: &Clock) -> Table {
@@ -156,7 +104,7 @@ fn cameras<'a>(sites: impl Iterator<Item = (&'a String, &'a SiteRecording)> + Cl
         }
         for camera in &site.cameras {
             let tone = Tone::of(camera.recorder() == Recorder::Site);
-            table.row([cell(format!("{name}/{}", camera.id)), cell(camera.sentence(clock)).tone(tone)]);
+            table.row([cell(format!("{name}/{}", camera.id)), cell(sentence(camera, clock)).tone(tone)]);
         }
     }
     table
@@ -169,90 +117,9 @@ impl View<'_> {
     }
 }
 
-#[derive(Debug, Deserialize)]
-struct Certificate {
-    /// What a person should know of it, once it is about to end.
-    warning: Option<String>,
-}
-
-impl Certificate {
-    fn problem(&self) -> Option<Problem> {
-        self.warning.as_ref().map(|warning| Problem::new("certificate_ends", warning, ""))
-    }
-}
-
-/// What re-reading has found.
-#[derive(Debug, Deserialize)]
-struct Scrub {
-    wanted: u64,
-    late: bool,
-}
-
-impl Scrub {
-    fn problem(&self) -> Option<Problem> {
-        if self.wanted > 0 {
-            let what = format!("{} damaged, and not repaired yet", human::count(self.wanted, "segment"));
-            return Some(Problem::new("damaged", what, "see the daemon's log; and look after its disk"));
-        }
-        let late = "not everything is re-read in time: raise scrub_days";
-        self.late.then(|| Problem::new("scrub_late", late, ""))
-    }
-}
-
-/// A disk of an archive.
-#[derive(Debug, Deserialize)]
-struct Disk {
-    dir: String,
-    in_use: bool,
-    #[serde(default)]
-    given_up: bool,
-    detail: String,
-    away: u64,
-}
-
-impl Disk {
-    fn problem(&self) -> Option<Problem> {
-        let away = human::count(self.away, "segment");
-        if self.given_up {
-            let what = format!("disk {} was given up, {away} of it wanted from elsewhere", self.dir);
-            return (self.away > 0).then(|| Problem::new("disk", what, ""));
-        }
-        (!self.in_use).then(|| {
-            Problem::new(
-                "disk",
-                format!("disk {} is not used, {away} of it wanted from elsewhere", self.dir),
-                &self.detail,
-            )
-        })
-    }
-}
-
-/// What retention has to tell.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct Retention {
-    stuck: bool,
-    holds: u64,
-    kept_bytes: Option<u64>,
-    detail: String,
-}
-
-impl Retention {
-    /// Too little room, and what fills it.
-    fn problem(&self) -> Option<Problem> {
-        self.stuck.then(|| Problem::new("disk_full", self.detail.clone(), ""))
-    }
-
-    /// How much holds keep here, if there are any.
-    fn held(&self) -> Option<String> {
-        let bytes = self.kept_bytes.map_or("not measured yet".to_owned(), human::bytes);
-        (self.holds > 0).then(|| format!("{}, {bytes}", human::count(self.holds, "hold")))
-    }
-}
-
-/// The problem of an additional stream that is not recorded. The main stream is covered by the camera's own
-/// line.
-fn further_stream(stream: &str, state: &str, detail: &str) -> Option<Problem> {
-    let what = || format!("stream {stream} is not recorded, it is {}", state.replace('_', " "));
-    (state != "recording").then(|| Problem::new("stream_not_recorded", what(), detail))
+/// `limit` says what the remaining days lead to.
+fn storage(storage: &Storage, limit: &str) -> String {
+    let rate = storage.recording_bps as f64 / 1e6;
+    let left = storage.days_left.map(|days| format!("; {days:.1} days {limit}")).unwrap_or_default();
+    format!("room for {:.1} days at {rate:.1} Mbit/s{left}", storage.capacity_days)
 }

@@ -1,8 +1,11 @@
-//! The views read what the daemons' own types write.
+//! From the status of a daemon to its problems, and to what the command prints.
 
-use dc_hub::sites::{SiteState, StreamState};
+use std::time::Duration;
+
+use daemon_status::{AgentStatus, HubStatus, ReportedStream, SiteLink};
 use recorder::virtual_server::StreamStatus;
 use sender::{LinkMetrics, LinkState};
+use serde_json::Value;
 use wire::proto::RecordingState;
 
 use super::*;
@@ -21,19 +24,19 @@ fn camera(id: &str, recorded_now: Option<bool>, by: Option<&str>, detail: Option
     })
 }
 
-fn beat(stream: &str, state: &'static str, detail: &str) -> StreamState {
+fn beat(stream: &str, state: &'static str, detail: &str) -> ReportedStream {
     let last_durable_us = if state == "recording" { ago(1).0 } else { 0 };
-    StreamState { stream: stream.into(), state, last_durable_us, detail: detail.into() }
+    ReportedStream { stream: stream.into(), state: state.into(), last_durable_us, detail: detail.into() }
 }
 
 fn hub() -> Value {
-    let mut here = SiteState::default();
+    let mut here = SiteLink::default();
     (here.connected, here.since_us, here.last_beat_us) = (true, ago(7380), ago(0));
     (here.address, here.unacked) = ("10.0.0.7:40001".into(), 3);
     (here.live_lag_ms_p50, here.live_lag_ms_p99) = (12, 80);
     here.cameras =
         vec![beat("till-1/main", "recording", ""), beat("door/main", "refused", "401 Unauthorized")];
-    let mut away = SiteState::default();
+    let mut away = SiteLink::default();
     (away.since_us, away.last_beat_us, away.detail) = (ago(42), ago(43), "timed out".into());
     away.cameras = vec![beat("door/main", "recording", "")];
     let well = camera("till-1", Some(true), Some("site"), None);
@@ -92,12 +95,31 @@ fn site() -> Value {
     })
 }
 
+/// Diagnoses a status of which only the members that matter are given.
+fn read(value: &Value) -> Status {
+    fn merge(base: &mut Value, given: &Value) {
+        match given.as_object().filter(|_| base.is_object()) {
+            Some(members) => members.iter().for_each(|(name, member)| merge(&mut base[name], member)),
+            None => *base = given.clone(),
+        }
+    }
+    let hub = HubStatus {
+        vault: Some(Default::default()),
+        holds: Some(Default::default()),
+        ..HubStatus::default()
+    };
+    let mut status = if value["role"] == "hub" { json!(hub) } else { json!(AgentStatus::default()) };
+    merge(&mut status, value);
+    serde_json::from_value::<Status>(status).unwrap().diagnosed(NOW)
+}
+
+fn printed(status: &Status) -> String {
+    super::describe(status, &View { at: "http://127.0.0.1:8080", clock: Clock::utc(NOW), colours: false })
+}
+
 fn describe(value: &Value) -> (String, Vec<String>) {
-    let status = Status::read(value).unwrap();
-    let clock = Clock::utc(NOW);
-    let text = status.describe(&View { at: "http://127.0.0.1:8080", clock, colours: false });
-    let problems = status.problems(NOW).iter().map(Problem::to_string).collect();
-    (text, problems)
+    let status = read(value);
+    (printed(&status), status.problems().iter().map(|problem| problem.message.clone()).collect())
 }
 
 #[test]
@@ -137,8 +159,8 @@ shop-3/till-1  unknown since 22:12:38 (42 s): no heartbeats from the site
 fn scripts_find_what_they_rely_on() {
     let mut value = hub();
     value["sites"]["shop-2"]["clock_offset_us"] = json!(7_200_000_000_i64);
-    let status = Status::read(&value).unwrap();
-    let sites = status.for_scripts(&value);
+    let output: Value = serde_json::from_str(&script::to_json(read(&value), "").unwrap()).unwrap();
+    let sites = &output["sites"];
     let ids: Vec<_> = sites.as_array().unwrap().iter().map(|site| site["id"].as_str().unwrap()).collect();
     assert_eq!(ids, ["shop-1", "shop-2", "shop-3"]);
     let of = |site: usize, camera: usize| {
@@ -152,14 +174,16 @@ fn scripts_find_what_they_rely_on() {
     assert_eq!(of(1, 0), [json!("door"), json!(true), json!("standby"), since.clone(), null.clone()]);
     assert_eq!(of(2, 0), [json!("till-1"), null.clone(), null.clone(), since, json!("some_cause")]);
     assert_eq!((&sites[0]["clock_offset_s"], &sites[1]["clock_offset_s"]), (&null, &json!(7200.0)));
-    let problems: Vec<_> = status.problems(NOW).iter().map(Problem::for_scripts).collect();
+    let problems = output["problems"].as_array().unwrap();
     let kinds: Vec<_> = problems.iter().map(|problem| problem["kind"].as_str().unwrap()).collect();
     assert_eq!(kinds, ["not_recorded", "standby_records", "unknown", "clock_off", "site_away"]);
     let expected = json!({
         "site": "shop-2", "camera": "door", "kind": "standby_records",
         "message": "camera shop-2/door is recorded by standby hub-2",
     });
-    assert_eq!(problems[1], expected);
+    for (key, value) in expected.as_object().unwrap() {
+        assert_eq!(problems[1][key], *value);
+    }
 }
 
 #[test]
@@ -246,10 +270,7 @@ fn a_site_that_never_came_and_one_that_fell_silent_are_problems() {
     value["sites"]["shop-2"]["connected"] = true.into();
     value["recording"]["shop-6"] = json!({ "vault_here": true, "cameras": [] });
     value["only_footage"] = json!(["shop-1", "shop-3", "shop-5"]);
-    let Status::Hub(mut hub) = Status::read(&value).unwrap() else { panic!("a hub") };
-    hub.add_missing();
-    let problems = Status::Hub(hub).problems(NOW);
-    let problems: Vec<_> = problems.iter().map(Problem::to_string).collect();
+    let (_, problems) = describe(&value);
     let silent = "site shop-2 is connected, but has sent no heartbeat for 42 s".to_owned();
     assert!(problems.contains(&silent), "{problems:?}");
     let away =
@@ -308,7 +329,7 @@ all is well
 #[test]
 fn what_is_no_status_is_not_shown() {
     for value in [json!({ "role": "other" }), json!({ "software": "test" }), json!([])] {
-        assert!(Status::read(&value).is_err(), "{value}");
+        assert!(serde_json::from_value::<Status>(value.clone()).is_err(), "{value}");
     }
 }
 
@@ -328,9 +349,46 @@ fn certificates_that_end_soon_are_problems_and_removed_sites_are_none() {
     let mut answer = hub();
     answer["removed"] = json!({ "shop-9": { "at": 0, "by": "ada", "reason": "closed" } });
     answer["only_footage"] = json!(["shop-8", "shop-9"]);
-    let Ok(Status::Hub(mut hub)) = Status::read(&answer) else { panic!("a hub's") };
-    hub.add_missing();
-    let problems: Vec<String> = hub.problems(NOW).iter().map(Problem::to_string).collect();
+    let (_, problems) = describe(&answer);
     assert!(problems.iter().any(|problem| problem.contains("shop-8")), "{problems:?}");
     assert!(!problems.iter().any(|problem| problem.contains("shop-9")), "{problems:?}");
+}
+
+#[test]
+fn a_brief_status_counts_healthy_sites_and_keeps_every_problem() {
+    let mut value = hub();
+    let well = json!({ "cameras": vec![camera("till-1", Some(true), Some("site"), None); 2] });
+    (0..50).for_each(|number| value["recording"][format!("well-{number}")] = well.clone());
+    let Status::Hub(mut hub) = read(&value) else { panic!("a hub") };
+    hub.shorten();
+    let text = printed(&Status::Hub(hub));
+    let summary = "No problems at 50 sites with 100 cameras; --all lists them.\n";
+    assert!(text.contains(summary), "{text}");
+    assert_eq!(text.replace(summary, ""), describe(&self::hub()).0);
+}
+
+#[test]
+fn a_restricted_status_hides_other_sites_and_the_node_but_not_a_lost_majority() {
+    let mut value = hub();
+    value["vault"]["stopped"] = "write /vault: no space left".into();
+    value["control_log"] = json!({ "no_majority": true });
+    let Status::Hub(mut hub) = read(&value) else { panic!("a hub") };
+    hub.restrict(&|site| site == "shop-1");
+    let kinds: Vec<_> = hub.problems.iter().map(|problem| problem.kind).collect();
+    assert_eq!(json!(kinds), json!(["not_recorded", "no_majority"]));
+    let text = json!(hub).to_string();
+    assert!(["shop-2", "shop-3", "/vault"].iter().all(|hidden| !text.contains(hidden)), "{text}");
+}
+
+#[test]
+fn hub_and_site_both_warn_of_an_expected_loss() {
+    let (mut hub, mut site, at) = (hub(), site(), NOW + Duration::from_secs(7200));
+    hub["sites"]["shop-1"]["outlook"]["first_loss_us"] = json!(at);
+    site["forecast"] = json!([{ "stream": "till-1/main", "from": 0, "to": 1, "segments": 1, "bytes": 5, "at": at, "why": "room" }]);
+    for (text, _) in [describe(&hub), describe(&site)] {
+        assert!(
+            text.contains("shop-1 will be deleted before it is sent to the hub, beginning in 2 h"),
+            "{text}"
+        );
+    }
 }

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use access::{Caller, Right};
+use access::Caller;
 use axum::body::Body;
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
@@ -15,9 +15,11 @@ use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{App, Shared, blocking};
 use crate::audit_trail::AuditNote;
+use crate::dry_run::{DryRun, Outcome};
 use crate::error::{ApiError, ErrorKind};
 use crate::export_jobs::Job;
 use crate::params::{StreamQuery, target};
+use crate::rights::may_have_export;
 use crate::stream;
 
 const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
@@ -130,7 +132,7 @@ pub(crate) async fn list_exports(
     Extension(caller): Extension<Caller>,
 ) -> Json<ExportList> {
     let mut exports: Vec<Job> = shared.exports.lock().jobs.values().cloned().collect();
-    exports.retain(|job| may_have(&caller, job));
+    exports.retain(|job| may_have_export(&caller, &job.site, &job.by));
     exports.sort_by_key(|job| std::cmp::Reverse(job.created_us));
     Json(ExportList { exports })
 }
@@ -146,15 +148,25 @@ pub(crate) async fn get_export(
 }
 
 /// Stop an export, or delete its files
-#[utoipa::path(delete, path = "/exports/{id}", tag = "footage", responses((status = 200, body = Job)))]
+#[utoipa::path(
+    delete,
+    path = "/exports/{id}",
+    tag = "footage",
+    params(DryRun),
+    responses((status = 200, body = Outcome<Job>)),
+)]
 pub(crate) async fn delete_export(
     State(shared): App,
     Extension(caller): Extension<Caller>,
     Path(id): Path<String>,
-) -> Result<Json<Job>, ApiError> {
+    Query(dry_run): Query<DryRun>,
+) -> Result<Outcome<Job>, ApiError> {
     let job = find(&shared, &caller, &id)?;
-    blocking(&shared, move |shared| shared.exports.delete(&id).map_err(ApiError::internal)).await?;
-    Ok(Json(job))
+    let message = format!("export {id} of {} is deleted; the recordings are kept", job.site);
+    if !dry_run.is_set() {
+        blocking(&shared, move |shared| shared.exports.delete(&id).map_err(ApiError::internal)).await?;
+    }
+    Ok(dry_run.outcome(job, message))
 }
 
 /// Download a file of an export
@@ -192,12 +204,7 @@ pub(crate) async fn download_export(
 }
 
 fn find(shared: &Shared, caller: &Caller, id: &str) -> Result<Job, ApiError> {
-    let job = shared.exports.lock().jobs.get(id).filter(|job| may_have(caller, job)).cloned();
+    let job =
+        shared.exports.lock().jobs.get(id).filter(|job| may_have_export(caller, &job.site, &job.by)).cloned();
     job.ok_or_else(|| ApiError::not_found("there is no such export: they are deleted after a week"))
-}
-
-/// Whoever has lost the right to export doesn't get his earlier exports either.
-fn may_have(caller: &Caller, job: &Job) -> bool {
-    caller.may(Right::Export, &job.site)
-        && (job.by == caller.name() || caller.may_everywhere(Right::Administer))
 }

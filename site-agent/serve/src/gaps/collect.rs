@@ -7,7 +7,7 @@ use archive::coverage::{GapCause, State, SummarySpan, summary};
 use archive::timeline::runs::SiteRuns;
 use archive::timeline::{Present, timeline_of};
 use archive::{Archive, Footage, Result};
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, SiteId, StreamId, UnixMicros};
 
 use super::Row;
 use super::report::{Report, Totals};
@@ -91,9 +91,26 @@ pub(crate) struct Stretches {
     pub(crate) standby: Vec<Range>,
 }
 
+/// The ledgers of one site. Finding them takes a pass over those of all sites, so its cameras share the result.
+pub(crate) struct SiteLedgers<'a> {
+    runs: SiteRuns<'a>,
+    /// Each ledger, whether a standby wrote it, and its time.
+    periods: Vec<(LedgerId, bool, Range)>,
+}
+
+impl<'a> SiteLedgers<'a> {
+    pub(crate) fn of(archive: &'a Archive, site: &SiteId) -> Self {
+        let periods = archive.map_ledgers(|ledger, record| {
+            (record.site == site.as_str() && record.next > 0)
+                .then(|| (ledger.clone(), record.standby, (record.opened(), UnixMicros(record.last_us))))
+        });
+        Self { runs: SiteRuns::of(archive, site), periods }
+    }
+}
+
 pub(crate) fn camera_states(
     shared: &Shared,
-    runs: &SiteRuns<'_>,
+    SiteLedgers { runs, periods }: &SiteLedgers<'_>,
     (site, stream): (&SiteId, &StreamId),
     range: Range,
 ) -> Result<Stretches> {
@@ -103,14 +120,13 @@ pub(crate) fn camera_states(
     let present = shared.present(site, stream, info.as_ref(), now);
     let stretches = stretches(shared, runs, &key, range, &present)?;
     let tails = shared.served.tails.tails(site, stream);
-    let ledgers = shared.served.archive.map_ledgers(|ledger, record| {
-        let is_its = record.site == site.as_str() && ledger.stream == *stream && record.next > 0;
+    let ledgers = periods.iter().filter(|(ledger, ..)| ledger.stream == *stream);
+    let ledgers = ledgers.filter_map(|(ledger, by_standby, (opened, last))| {
         let unfinished = tails.iter().filter(|tail| tail.ledger == *ledger).map(|tail| tail.end);
-        let last = unfinished.fold(UnixMicros(record.last_us), UnixMicros::max);
-        let (start, end) = (record.opened().max(range.0), last.min(range.1));
-        (is_its && start < end).then_some((record.standby, (start, end)))
+        let (start, end) = (range.0.max(*opened), range.1.min(unfinished.fold(*last, UnixMicros::max)));
+        (start < end).then_some((*by_standby, (start, end)))
     });
-    let (by_standby, by_site): (Vec<_>, Vec<_>) = ledgers.into_iter().partition(|(standby, _)| *standby);
+    let (by_standby, by_site): (Vec<_>, Vec<_>) = ledgers.partition(|(standby, _)| *standby);
     let mut standby: Vec<Range> = by_standby.into_iter().map(|(_, times)| times).collect();
     for (_, (start, end)) in by_site {
         standby = standby

@@ -21,7 +21,7 @@ use crate::background;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::Range;
 
-pub(crate) use collect::{Stretches, camera_states};
+pub(crate) use collect::{SiteLedgers, Stretches, camera_states};
 
 use collect::collect;
 use report::Gaps;

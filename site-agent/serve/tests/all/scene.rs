@@ -18,6 +18,7 @@ use std::time::Duration;
 use archive::live::Live;
 use archive::tails::LiveTails;
 use archive::{Archive, Change, OpenSegment};
+use daemon_status::{AgentStatus, Status};
 use media::{Output, Segmenter, SegmenterConfig};
 use serve::{CameraCounts, CameraInfo, Cameras, Role, Served, SiteStatus, StreamInfo, Token};
 use service::metrics::Metrics;
@@ -141,7 +142,10 @@ impl Scene {
             archive: self.archive.clone(),
             live: self.live.clone(),
             tails: Arc::new(LiveTails::new(self.live.clone(), site())),
-            status: Arc::new(|| Ok(br#"{"software":"test"}"#.to_vec())),
+            status: Arc::new(|| {
+                let status = AgentStatus { software: "test".to_owned(), ..AgentStatus::default() };
+                Ok(Status::Site(Box::new(status)))
+            }),
             unhealthy: Arc::new(|| None),
             metrics: Metrics::new(|metrics| metrics.gauge("test", "A test.").value(1u32)),
             scrub: Arc::default(),

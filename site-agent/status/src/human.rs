@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// `512 B`, `1.3 MB`: decimal units.
-pub(super) fn bytes(count: u64) -> String {
+pub fn bytes(count: u64) -> String {
     const UNITS: [&str; 5] = ["kB", "MB", "GB", "TB", "PB"];
     if count < 1000 {
         return format!("{count} B");
@@ -23,7 +23,7 @@ pub(super) fn bytes(count: u64) -> String {
 }
 
 /// `0 s`, `40 ms`, `0.3 s`, `42 s`, `7 min 31 s`, `2 h 3 min`, `3 d 4 h`.
-pub(super) fn duration(time: Duration) -> String {
+pub fn duration(time: Duration) -> String {
     if time.is_zero() {
         return "0 s".to_owned();
     }
@@ -49,12 +49,12 @@ pub(super) fn duration(time: Duration) -> String {
 }
 
 /// A cause from the API, such as `camera_down`, as words.
-pub(super) fn cause(name: &str) -> String {
+pub fn cause(name: &str) -> String {
     if name == "unspecified" { "unexplained".to_owned() } else { name.replace('_', " ") }
 }
 
 /// `1 camera`, `2 cameras`.
-pub(super) fn count(number: impl TryInto<u64>, noun: &str) -> String {
+pub fn count(number: impl TryInto<u64>, noun: &str) -> String {
     let number = number.try_into().unwrap_or(u64::MAX);
     if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
 }

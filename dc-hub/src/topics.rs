@@ -1,0 +1,76 @@
+//! What a hub adds to the stream of changes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use control_log::ControlLog;
+use decide::control::State;
+use serde_json::{Value, json};
+use serve::Topic;
+
+use crate::fetch_requests::{self, FetchRequests};
+use crate::holds;
+
+type ById = BTreeMap<String, Value>;
+
+pub(crate) fn all(log: &ControlLog, fetches: Arc<FetchRequests>) -> Vec<(&'static str, Topic)> {
+    let from_log = |read: fn(&ControlLog) -> ById| -> Topic {
+        let log = log.clone();
+        Arc::new(move || read(&log))
+    };
+    vec![
+        ("authority", from_log(|log| authorities(&log.state()))),
+        ("drill", from_log(|log| drills(&log.state()))),
+        ("hold", from_log(|log| holds::by_id(&log.state()))),
+        ("fetch", Arc::new(move || fetch_requests::http::by_id(&fetches))),
+        ("node", from_log(nodes)),
+        ("user", from_log(|log| users(&log.state()))),
+        ("token", from_log(|log| tokens(&log.state()))),
+    ]
+}
+
+fn authorities(state: &State) -> ById {
+    let sites = state.sites().iter().map(|(name, site)| {
+        let value = json!({
+            "site": name, "stage": site.authority.stage(), "holder": site.holder(), "placement": site.placement,
+            "prefer": site.spec.prefer, "plan": site.planned_outage, "pinned": site.pinned, "revision": site.revision,
+            "revoked": site.revoked, "revoked_until_us": site.revoked_until, "restore": site.restore_approval,
+        });
+(name.to_string(), value)
+});
+    sites.collect()
+}
+
+/// The latest drill of each site and kind.
+fn drills(state: &State) -> ById {
+    let mut drills = ById::new();
+    for (name, site) in state.sites() {
+        for (kind, last) in &site.last_drills {
+            let id = last.order.as_ref().map(|order| &order.id);
+            let running = site.drill.as_ref().is_some_and(|drill| drill.index == last.index);
+            let value = json!({ "site": name, "drill": id, "running": running, "ok": last.passed });
+            drills.insert(format!("{name}/{}", kind.name()), value);
+        }
+    }
+    drills
+}
+
+fn nodes(log: &ControlLog) -> ById {
+    let status = log.status();
+    let nodes = status.members.into_iter().map(|(id, node)| {
+        let value =
+            json!({ "node": id, "voter": node.voter, "leader": status.leadership.leader == Some(id) });
+        (node.member.name, value)
+    });
+    nodes.collect()
+}
+
+fn users(state: &State) -> ById {
+    let users = state.accounts().users().iter();
+    users.map(|(name, user)| (name.to_string(), json!({ "grants": user.grants }))).collect()
+}
+
+fn tokens(state: &State) -> ById {
+    let tokens = state.accounts().tokens().iter();
+    tokens.map(|(name, token)| (name.to_string(), json!({ "grants": token.grants }))).collect()
+}

@@ -1,0 +1,32 @@
+//! Re-reading this daemon's own archive.
+
+use axum::Json;
+use axum::extract::{Query, State};
+use daemon_status::{Scrub, convert, human};
+
+use crate::app::App;
+use crate::dry_run::{DryRun, Outcome};
+use crate::error::ApiError;
+
+/// What re-reading the archive has found
+#[utoipa::path(get, path = "/scrub", tag = "daemon", responses((status = 200, body = Scrub)))]
+pub(crate) async fn get_scrub(State(shared): App) -> Result<Json<Scrub>, ApiError> {
+    convert(shared.served.scrub.snapshot()).map(Json).map_err(ApiError::internal)
+}
+
+/// Re-read the whole archive now, at full speed
+///
+/// `GET` returns the progress.
+#[utoipa::path(post, path = "/scrub", tag = "daemon", params(DryRun), responses((status = 200, body = Outcome<Scrub>)))]
+pub(crate) async fn start_scrub(
+    State(shared): App,
+    Query(dry_run): Query<DryRun>,
+) -> Result<Outcome<Scrub>, ApiError> {
+    let size = human::bytes(shared.served.archive.held_bytes());
+    if !dry_run.is_set() {
+        tracing::info!("Verification of the whole archive was requested");
+        shared.served.scrub.ask();
+    }
+    let Json(scrub) = get_scrub(State(shared)).await?;
+    Ok(dry_run.outcome(scrub, format!("{size} are re-read at full speed")))
+}

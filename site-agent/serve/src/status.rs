@@ -1,0 +1,133 @@
+//! The daemon's status, and its problems.
+
+use std::sync::Arc;
+
+use access::{Caller, Right};
+use archive::{Archive, retention, scrub};
+use axum::Extension;
+use axum::extract::{Query, State};
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use daemon_status::{ArchiveStatus, Problem, Status, convert};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+use wire::SiteId;
+
+use crate::app::{App, Shared};
+use crate::error::ApiError;
+use crate::page::PageQuery;
+use crate::params::Flag;
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct StatusQuery {
+    /// At a hub with more than 40 sites: count the sites without problems instead of listing them.
+    #[serde(default)]
+    #[param(value_type = Option<bool>)]
+    brief: Flag,
+}
+
+/// The state of this daemon, and of the sites that you may see
+#[utoipa::path(get, path = "/status", tag = "daemon", params(StatusQuery), responses((status = 200, body = Status)))]
+pub(crate) async fn get_status(
+    State(shared): App,
+    Extension(caller): Extension<Caller>,
+    Query(query): Query<StatusQuery>,
+) -> Result<Response, ApiError> {
+    with_status(shared, caller, move |mut status| {
+        if let (Status::Hub(hub), Flag(true)) = (&mut status, query.brief) {
+            hub.shorten();
+        }
+        Ok(status)
+    })
+    .await
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct ProblemFilter {
+    /// Only problems of this site.
+    site: Option<String>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ProblemList {
+    problems: Vec<Problem>,
+    /// How many match, on all pages together.
+    total: usize,
+    /// The `cursor` of the next page.
+    next: Option<String>,
+}
+
+/// What needs an operator, the most urgent first
+#[utoipa::path(
+    get,
+    path = "/problems",
+    tag = "sites",
+    params(ProblemFilter, PageQuery),
+    responses((status = 200, body = ProblemList)),
+)]
+pub(crate) async fn list_problems(
+    State(shared): App,
+    Extension(caller): Extension<Caller>,
+    Query(filter): Query<ProblemFilter>,
+    Query(page): Query<PageQuery>,
+) -> Result<Response, ApiError> {
+    with_status(shared, caller, move |status| {
+        let mut problems = status.problems().to_vec();
+        problems.retain(|problem| filter.site.is_none() || problem.site == filter.site);
+        problems.sort_by_cached_key(position);
+        let total = problems.len();
+        let (problems, next) = page.take(problems, position)?;
+        Ok(ProblemList { problems, total, next })
+    })
+    .await
+}
+
+fn position(problem: &Problem) -> String {
+    let [site, camera] = [&problem.site, &problem.camera].map(|name| name.as_deref().unwrap_or_default());
+    format!("{:03}.{site}.{camera}.{}", problem.kind as u8, problem.id)
+}
+
+async fn with_status<T: Serialize>(
+    shared: Arc<Shared>,
+    caller: Caller,
+    answer: impl FnOnce(Status) -> Result<T, ApiError> + Send + 'static,
+) -> Result<Response, ApiError> {
+    let permit = shared.statuses.clone().acquire_owned().await.map_err(ApiError::internal)?;
+    let work = move || {
+        let _permit = permit;
+        let mut status = shared.status()?;
+        if let (Status::Hub(hub), false) = (&mut status, caller.may_everywhere(Right::View)) {
+            hub.restrict(&|site| SiteId::new(site).is_ok_and(|site| caller.may(Right::View, &site)));
+        }
+        // Serialized here, since a thousand sites would block the async runtime.
+        let body = serde_json::to_vec(&answer(status)?).map_err(ApiError::internal)?;
+        Ok(([(header::CONTENT_TYPE, "application/json")], body).into_response())
+    };
+    tokio::task::spawn_blocking(work).await.map_err(ApiError::internal)?
+}
+
+impl Shared {
+    pub(crate) fn status(&self) -> Result<Status, ApiError> {
+        Ok((self.served.status)().map_err(ApiError::internal)?.diagnosed(wire::clock::wall()))
+    }
+}
+
+/// Without an estimate of the storage left, which differs between sites and hubs.
+pub fn archive_status(
+    archive: &Archive,
+    retention: &retention::Status,
+    scrub: &scrub::Status,
+) -> serde_json::Result<ArchiveStatus> {
+    let sizes = archive.map_ledgers(|_, record| Some(record.bytes));
+    Ok(ArchiveStatus {
+        ledgers: sizes.len() as u64,
+        bytes: sizes.iter().sum(),
+        stopped: archive.poisoned().map(str::to_owned),
+        disks: convert(archive.disk_status())?,
+        retention: convert(retention.snapshot())?,
+        scrub: convert(scrub.snapshot())?,
+        storage: None,
+    })
+}

@@ -1,0 +1,172 @@
+//! The status of a site, from its own agent.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::UnixMicros;
+
+use crate::archive::ArchiveStatus;
+use crate::backlog::{ExpectedLoss, RestoreProgress};
+use crate::problem::Problem;
+use crate::process::{CertificateStatus, Worker};
+use crate::recording::SiteRecording;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct AgentStatus {
+    pub site: String,
+    pub name: String,
+    pub software: String,
+    /// Identifies the current run.
+    pub origin: String,
+    pub problems: Vec<Problem>,
+    pub archive: ArchiveStatus,
+    pub holds: AgentHolds,
+    /// The configured address.
+    pub hub: Option<String>,
+    pub uplink: Uplink,
+    pub certificates: Vec<CertificateStatus>,
+    /// Policies of the streams that are not replicated live.
+    pub replicate: BTreeMap<String, String>,
+    /// By hub node.
+    pub voters: Option<BTreeMap<String, HeartbeatRoute>>,
+    /// Contains only this site.
+    pub recording: BTreeMap<String, SiteRecording>,
+    pub clock: Option<MachineClock>,
+    pub streams: BTreeMap<String, RecordedStream>,
+    pub hosted: Vec<HostedSite>,
+    /// Null before the first forecast.
+    pub forecast: Option<Vec<ExpectedLoss>>,
+    pub workers: Vec<Worker>,
+}
+
+/// The holds that a site has received from its hub.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct AgentHolds {
+    /// The hub has sent its list at least once.
+    pub told: bool,
+    pub revision: u64,
+    /// The list is safely on disk.
+    pub confirmed: bool,
+    pub holds: Vec<AgentHold>,
+    /// Holds from before the hub's control log was restored. They still apply.
+    pub left_of_other_histories: Vec<AgentHold>,
+    /// Why the list can't be read or stored.
+    pub trouble: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct AgentHold {
+    pub id: u64,
+    /// Empty: all cameras.
+    pub cameras: Vec<String>,
+    #[schema(value_type = i64)]
+    pub from_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub until_us: UnixMicros,
+    pub reason: String,
+}
+
+/// The connection to the hub. Counters begin at the agent's start.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Uplink {
+    pub connected: bool,
+    #[schema(value_type = i64)]
+    pub since_us: UnixMicros,
+    pub hub: String,
+    /// The name of the network path.
+    pub path: String,
+    /// Why it is disconnected.
+    pub detail: String,
+    pub connects: u64,
+    /// Entries that the hub hasn't acknowledged.
+    pub unacked: u64,
+    pub live_parts: u64,
+    pub live_bytes: u64,
+    pub backlog_parts: u64,
+    pub backlog_bytes: u64,
+    pub live_lag_ms: LiveLag,
+    pub line: Option<LinkMetrics>,
+    pub restore: RestoreProgress,
+    /// Ledgers that differ from the hub's copy.
+    pub quarantined: Vec<String>,
+}
+
+/// Time from a frame's arrival at the site to the hub's acknowledgement.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct LiveLag {
+    pub p50: u64,
+    pub p99: u64,
+    pub max: u64,
+    pub count: u64,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct LinkMetrics {
+    /// The congestion controller.
+    pub congestion: String,
+    /// The controller's state.
+    pub phase: String,
+    /// The estimated capacity.
+    pub rate_bps: u64,
+    pub rtt_us: u64,
+    pub min_rtt_us: u64,
+    pub queue_us: u64,
+    pub loss_ppm: u64,
+    pub window_bytes: u64,
+    pub live_bps_max: Option<u64>,
+    pub backlog_bps_max: Option<u64>,
+}
+
+/// How heartbeats reach a hub node. Both members are null if they don't.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct HeartbeatRoute {
+    /// `quic` or `tcp`.
+    pub over: Option<String>,
+    pub path: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct MachineClock {
+    /// How far it is ahead of the hub's. Null until it is measured.
+    pub offset_s: Option<f64>,
+    pub error_s: Option<f64>,
+    /// Recordings get the hub's time.
+    pub corrected: bool,
+}
+
+/// Counters begin at the agent's start.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct RecordedStream {
+    /// `connecting`, `recording`, `down`, `refused`, `disk_full` or `disk_failed`.
+    pub state: String,
+    #[schema(value_type = i64)]
+    pub since_us: UnixMicros,
+    pub detail: String,
+    /// Arrival of the last frame that is synced to disk.
+    #[schema(value_type = Option<i64>)]
+    pub last_durable_us: Option<UnixMicros>,
+    /// As defined by RFC 6381.
+    pub codecs: String,
+    pub keyframes: u64,
+    pub frames: u64,
+    pub bytes: u64,
+    pub segments: u64,
+    pub connects: u64,
+    /// How often frames were lost between camera and recorder.
+    pub holes: u64,
+    pub write_errors: u64,
+}
+
+/// Another site at the same location for which this machine is a standby.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct HostedSite {
+    pub site: String,
+    pub when: String,
+    pub recording: bool,
+    pub connected: bool,
+    pub unacked: u64,
+    pub detail: String,
+}

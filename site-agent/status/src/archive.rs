@@ -1,0 +1,110 @@
+//! The archive of a site, or the vault of a hub node.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::UnixMicros;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct ArchiveStatus {
+    pub ledgers: u64,
+    pub bytes: u64,
+    /// Why nothing is written any more.
+    pub stopped: Option<String>,
+    pub disks: Vec<Disk>,
+    pub retention: Retention,
+    pub scrub: Scrub,
+    /// Null while nothing is being recorded.
+    pub storage: Option<Storage>,
+}
+
+/// How long the disks last, estimated from the current recording rate.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Storage {
+    pub recording_bps: u64,
+    /// Days of footage that fit on the disks.
+    pub capacity_days: f64,
+    /// At a site: how long it could record without its hub before footage is lost. At a hub: the time until the disks are
+    /// full. Null if retention frees space in time.
+    pub days_left: Option<f64>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Disk {
+    pub dir: String,
+    /// Null if it never belonged to this archive.
+    pub number: Option<u32>,
+    pub in_use: bool,
+    /// An operator has declared it lost.
+    pub given_up: bool,
+    /// Why it isn't in use.
+    pub detail: String,
+    pub free_bytes: Option<u64>,
+    /// Reserved for when the disk is full.
+    pub ballast_bytes: u64,
+    /// Segments that are unavailable because this disk is missing.
+    pub away: u64,
+}
+
+/// Deletion of old footage. Counters begin at the daemon's start.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Retention {
+    pub free_bytes: u64,
+    pub ballast_bytes: u64,
+    pub freed_segments: u64,
+    pub freed_bytes: u64,
+    /// Deleted before the hub had acknowledged them.
+    pub lost_segments: u64,
+    /// Space is low, and nothing may be deleted.
+    pub stuck: bool,
+    pub suspended: bool,
+    /// While the clock isn't trusted, nothing is deleted because of its age.
+    pub clock_in_doubt: bool,
+    pub holds: u64,
+    /// Footage under holds. Null until it is measured.
+    pub kept_bytes: Option<u64>,
+    pub detail: String,
+}
+
+/// Progress and results of re-reading the archive.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Scrub {
+    /// The archive's folder.
+    pub disk: String,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    /// By folder, if there are several disks.
+    pub disks: BTreeMap<String, ScrubTotals>,
+    #[serde(flatten)]
+    pub totals: ScrubTotals,
+    /// Damaged segments that haven't been replaced yet.
+    pub wanted: u64,
+    pub pass: u64,
+    /// An operator requested this pass.
+    pub asked: bool,
+    #[schema(value_type = i64)]
+    pub began_us: UnixMicros,
+    pub pass_segments: u64,
+    pub pass_bytes: u64,
+    /// When the last complete pass ended.
+    #[schema(value_type = i64)]
+    pub ended_us: UnixMicros,
+    /// A pass takes longer than configured.
+    pub late: bool,
+    /// The last error.
+    pub detail: String,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct ScrubTotals {
+    pub read_segments: u64,
+    pub read_bytes: u64,
+    /// Files that don't match their checksum.
+    pub bad: u64,
+    pub missing: u64,
+    /// Files with read errors.
+    pub failing: u64,
+    pub repaired: u64,
+    /// Segments without any intact copy.
+    pub given_up: u64,
+}

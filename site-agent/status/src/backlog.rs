@@ -1,0 +1,75 @@
+//! What a site and its hub still have to replicate.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::UnixMicros;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Backlog {
+    pub site: String,
+    pub connected: bool,
+    /// The site is connected and has nothing left to send.
+    pub equal: bool,
+    pub to_hub: UnsentFootage,
+    /// Null until the site has reported it.
+    pub to_site: Option<RestoreProgress>,
+    /// The rate available for the backlog. Only the site knows it.
+    pub rate_bps: Option<u64>,
+    /// Time to catch up. Null if it is unknown or unlimited.
+    pub duration_s: Option<f64>,
+    /// At most 1000.
+    pub lost: Vec<ExpectedLoss>,
+    pub lost_bytes: u64,
+    /// How long the oldest segment has been waiting.
+    pub lag_s: f64,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct UnsentFootage {
+    pub segments: u64,
+    pub bytes: u64,
+    #[schema(value_type = Option<i64>)]
+    pub from_us: Option<UnixMicros>,
+    #[schema(value_type = Option<i64>)]
+    pub to_us: Option<UnixMicros>,
+    /// At most 1000.
+    pub pieces: Vec<FootagePeriod>,
+    /// How many are not listed.
+    pub pieces_more: u64,
+}
+
+/// Consecutive segments of one stream. Times are Unix time in microseconds.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct FootagePeriod {
+    pub stream: String,
+    #[schema(value_type = i64)]
+    pub from: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to: UnixMicros,
+    pub segments: u64,
+    pub bytes: u64,
+}
+
+/// Footage that will be deleted before the hub has it, unless the connection gets faster.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct ExpectedLoss {
+    #[serde(flatten)]
+    pub period: FootagePeriod,
+    /// When deletion begins.
+    #[schema(value_type = i64)]
+    pub at: UnixMicros,
+    /// `age` or `room`.
+    pub why: String,
+}
+
+/// Footage that a site copies back from the hub.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct RestoreProgress {
+    /// Still missing at the site.
+    pub segments: u64,
+    pub bytes: u64,
+    pub restored_segments: u64,
+    pub restored_bytes: u64,
+    /// What blocks it; empty if nothing does.
+    pub waits_for: String,
+}

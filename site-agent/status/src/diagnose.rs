@@ -1,0 +1,246 @@
+//! Derives problems from a status.
+
+use std::time::Duration;
+
+use wire::UnixMicros;
+use wire::time::ClockOffset;
+
+use crate::agent::AgentStatus;
+use crate::archive::{ArchiveStatus, Disk};
+use crate::backlog::ExpectedLoss;
+use crate::hub::{HubStatus, SiteLink, VaultStatus};
+use crate::human;
+use crate::problem::{Problem, ProblemKind as Kind};
+use crate::process::{CertificateStatus, Worker, WorkerState};
+use crate::recording::{CameraRecording, Recorder, SiteRecording};
+
+/// Three times the longest heartbeat interval.
+const HEARTBEAT_AGE_MAX: Duration = Duration::from_secs(30);
+
+pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
+    let mut problems: Vec<_> = hub.recording.iter().flat_map(|(name, site)| recording(name, site)).collect();
+    problems.extend(control_log(hub));
+    problems.extend(hub.vault.iter().flat_map(vault));
+    problems.extend(protection(hub));
+    problems.extend(hub.certificates.iter().filter_map(certificate));
+    for (name, site) in &hub.sites {
+        let is_listed = hub.recording.get(name).is_some_and(|site| !site.cameras.is_empty());
+        if site.connected && !site.cameras.is_empty() && !is_listed {
+            let what = format!("recording state of site {name} is not known yet");
+            problems.push(Problem::about(Kind::Unknown, name, what, "it has just connected"));
+        }
+        problems.extend(machine(name, site));
+        problems.extend(link(name, site, now));
+    }
+    problems.extend(hub.workers.iter().filter_map(worker));
+    problems
+}
+
+pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
+    let mut problems: Vec<_> =
+        agent.recording.iter().flat_map(|(name, site)| recording(name, site)).collect();
+    let offset_s = agent.clock.as_ref().and_then(|clock| clock.offset_s);
+    problems.extend(clock(&agent.site, offset_s.map(|seconds| (seconds * 1e6) as i64)));
+    problems.extend(archive("archive", &agent.archive));
+    problems.extend(agent.certificates.iter().filter_map(certificate));
+    if let Some(why) = &agent.holds.trouble {
+        problems.push(Problem::new(Kind::HoldsNotSafe, "", format!("holds are not safe: {why}"), ""));
+    }
+    if let (Some(hub), false) = (&agent.hub, agent.uplink.connected) {
+        let what = format!("the hub {hub} is not connected");
+        problems
+            .push(Problem::new(Kind::HubAway, "", what, &agent.uplink.detail).since(agent.uplink.since_us));
+    }
+    for (name, stream) in &agent.streams {
+        let mut cameras = agent.recording.values().flat_map(|site| &site.cameras);
+        if !cameras.any(|camera| camera.stream.as_ref() == Some(name)) {
+            problems.extend(additional_stream(name, &stream.state, &stream.detail));
+        }
+    }
+    for ledger in &agent.uplink.quarantined {
+        let what = format!("ledger {ledger} doesn't match the hub's copy");
+        problems.push(Problem::new(Kind::Quarantined, ledger, what, ""));
+    }
+    problems.extend(expected_loss(&agent.site, agent.forecast.as_deref().unwrap_or_default(), now));
+    problems.extend(agent.workers.iter().filter_map(worker));
+    problems.into_iter().map(|problem| problem.at_site(&agent.site)).collect()
+}
+
+fn recording(name: &str, site: &SiteRecording) -> Vec<Problem> {
+    let mut problems: Vec<_> = site.cameras.iter().filter_map(|one| camera(name, one)).collect();
+    let is_reported = problems.iter().any(|problem| problem.kind == Kind::StandbyRecords);
+    if let Some(host) = site.authority_at_standby.as_ref().filter(|_| !is_reported) {
+        let what = format!("standby {host} still has authority over site {name}");
+        let why = format!("see `holdfast why {name}`; `holdfast failback {name}` returns it");
+        problems.push(Problem::about(Kind::StandbyHasAuthority, name, what, &why));
+    }
+    problems
+}
+
+fn camera(site: &str, camera: &CameraRecording) -> Option<Problem> {
+    let (kind, what, why) = match camera.recorder() {
+        Recorder::Site => return None,
+        Recorder::Standby(host) => (Kind::StandbyRecords, format!("is recorded by standby {host}"), ""),
+        Recorder::Nobody => (Kind::NotRecorded, "is NOT RECORDED".to_owned(), camera.reason()),
+        Recorder::Unknown => (Kind::Unknown, "may not be recorded: unknown".to_owned(), camera.reason()),
+    };
+    let name = format!("{site}/{}", camera.id);
+    Some(Problem::about(kind, &name, format!("camera {name} {what}"), why).since(camera.since_us))
+}
+
+/// A camera's main stream is covered by [`camera`].
+fn additional_stream(name: &str, state: &str, detail: &str) -> Option<Problem> {
+    let what = || format!("stream {name} is not recorded, it is {}", state.replace('_', " "));
+    (state != "recording").then(|| Problem::new(Kind::StreamNotRecorded, name, what(), detail))
+}
+
+fn control_log(hub: &HubStatus) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    if let Some(why) = &hub.control_log.trouble {
+        let what = format!("node {} is not part of the hub", hub.name);
+        problems.push(Problem::new(Kind::NodeOutside, "", what, why));
+    } else if hub.control_log.no_majority {
+        let what = format!("node {} is not in contact with a majority of the hub's nodes", hub.name);
+        problems.push(Problem::new(Kind::NoMajority, "", what, &hub.quorum));
+    }
+    if let Some(why) = hub.holds.as_ref().and_then(|holds| holds.deletion_suspended.as_ref()) {
+        problems.push(Problem::new(Kind::DeletionSuspended, "", "deletion is suspended", why));
+    }
+    problems
+}
+
+fn protection(hub: &HubStatus) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for (name, exposed) in &hub.new_passwords {
+        let what = format!("the cameras of site {name} need new passwords");
+        let why = format!("{} is revoked and may know them", exposed.nodes.join(", "));
+        problems.push(Problem::about(Kind::NewPasswords, name, what, &why));
+    }
+    for name in hub.unprotected.keys() {
+        let what = format!("site {name} is not protected by this node");
+        let why = "its configuration has no address range for the site's cameras (standby.allow)";
+        problems.push(Problem::about(Kind::NotProtected, name, what, why));
+    }
+    for (name, camera) in hub.standby_cameras.iter().filter(|(_, camera)| camera.needs_attention) {
+        if name.split_once('/').is_none_or(|(site, _)| !hub.unprotected.contains_key(site)) {
+            let what = format!("camera {name} is {}", camera.description);
+            problems.push(Problem::about(Kind::StandbyFails, name, what, ""));
+        }
+    }
+    problems
+}
+
+fn machine(name: &str, site: &SiteLink) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    if let Some([one, other]) = site.twins.as_deref() {
+        let why = format!("at {} and {}: stop one of them", one.address, other.address);
+        problems.push(Problem::about(Kind::Twins, name, format!("two agents run as site {name}"), &why));
+    }
+    if site.needs_restore_approval {
+        let what = format!("the new machine of site {name} requests the footage of earlier ones");
+        let why = format!("to allow it: `holdfast restore allow {name} --for 24h`");
+        problems.push(Problem::about(Kind::RestoreApproval, name, what, &why));
+    }
+    problems.extend(clock(name, site.clock_offset_us));
+    problems
+}
+
+fn link(name: &str, site: &SiteLink, now: UnixMicros) -> Vec<Problem> {
+    if !site.connected {
+        let away = Problem::about(Kind::SiteAway, name, format!("site {name} is away"), &site.detail);
+        return vec![away.since(site.since_us)];
+    }
+    let mut problems = Vec::new();
+    let heard = site.last_beat_us.max(site.since_us);
+    if now.since(heard) > HEARTBEAT_AGE_MAX {
+        let silent = human::duration(now.since(heard));
+        let what = format!("site {name} is connected, but has sent no heartbeat for {silent}");
+        problems.push(Problem::about(Kind::NoHeartbeat, name, what, "").since(heard));
+    }
+    problems.extend(site.outlook.first_loss_us.map(|at| loss(name, "footage", at.since(now))));
+    for pair in site.cameras.windows(2).filter(|pair| pair[1].state != "recording") {
+        let (previous, stream) = (&pair[0], &pair[1]);
+        if previous.stream.split('/').next() == stream.stream.split('/').next() {
+            let problem =
+                additional_stream(&format!("{name}/{}", stream.stream), &stream.state, &stream.detail);
+            problems.extend(problem.map(|problem| problem.at_site(name)));
+        }
+    }
+    problems
+}
+
+fn expected_loss(site: &str, losses: &[ExpectedLoss], now: UnixMicros) -> Option<Problem> {
+    let first = losses.iter().map(|loss| loss.at).min()?;
+    let bytes = losses.iter().map(|loss| loss.period.bytes).sum();
+    Some(loss(site, &human::bytes(bytes), first.since(now)))
+}
+
+fn loss(site: &str, amount: &str, after: Duration) -> Problem {
+    let after = human::duration(after);
+    let what =
+        format!("{amount} of site {site} will be deleted before it is sent to the hub, beginning in {after}");
+    Problem::about(Kind::WillBeLost, site, what, "`holdfast reconcile` at the site lists it")
+}
+
+fn clock(name: &str, offset_us: Option<i64>) -> Option<Problem> {
+    let offset = offset_us.map(ClockOffset).filter(|offset| offset.is_notable(false))?;
+    let why = "recordings get the hub's time; set the clock there, or have NTP do it";
+    Some(Problem::about(Kind::ClockOff, name, format!("the clock of site {name} is {offset}"), why))
+}
+
+fn vault(vault: &VaultStatus) -> Vec<Problem> {
+    let mut problems = archive("vault", &vault.archive);
+    for (site, why) in &vault.over_quota {
+        let what = format!("new footage of site {site} is not stored");
+        problems.push(Problem::about(Kind::OverQuota, site, what, why));
+    }
+    for ledger in &vault.quarantined {
+        let (site, why) = (&ledger.site, &ledger.why);
+        let what = format!("recordings of site {site} are quarantined");
+        problems.push(Problem::new(Kind::Quarantined, &format!("{site} {why}"), what, why).at_site(site));
+    }
+    problems
+}
+
+fn archive(noun: &str, archive: &ArchiveStatus) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    if let Some(why) = &archive.stopped {
+        problems.push(Problem::new(Kind::ArchiveStopped, "", format!("the {noun} has stopped"), why));
+    }
+    if archive.scrub.wanted > 0 {
+        let what = format!("{} damaged, and not repaired yet", human::count(archive.scrub.wanted, "segment"));
+        problems.push(Problem::new(Kind::Damaged, "", what, "see the daemon's log; and look after its disk"));
+    } else if archive.scrub.late {
+        let what = "not everything is re-read in time: raise scrub_days";
+        problems.push(Problem::new(Kind::ScrubLate, "", what, ""));
+    }
+    if archive.retention.stuck {
+        problems.push(Problem::new(Kind::DiskFull, "", &archive.retention.detail, ""));
+    }
+    problems.extend(archive.disks.iter().filter_map(disk));
+    problems
+}
+
+fn disk(disk: &Disk) -> Option<Problem> {
+    let (state, why) = match disk {
+        Disk { given_up: true, away: 1.., .. } => ("was given up", ""),
+        Disk { given_up: false, in_use: false, .. } => ("is not used", disk.detail.as_str()),
+        _ => return None,
+    };
+    let away = human::count(disk.away, "segment");
+    let what = format!("disk {} {state}, {away} of it wanted from elsewhere", disk.dir);
+    Some(Problem::new(Kind::Disk, &disk.dir, what, why))
+}
+
+fn certificate(certificate: &CertificateStatus) -> Option<Problem> {
+    let problem = Problem::new(Kind::CertificateEnds, &certificate.holder, certificate.warning.as_ref()?, "");
+    Some(Problem { site: certificate.site().map(str::to_owned), ..problem })
+}
+
+fn worker(worker: &Worker) -> Option<Problem> {
+    (worker.state == WorkerState::Failed).then(|| {
+        let what = format!("background worker `{}` has failed: restart the daemon", worker.name);
+        let error = worker.last_error.as_ref().map_or("", |error| &error.message);
+        Problem::new(Kind::WorkerFailed, &worker.name, what, error).since(worker.since_us)
+    })
+}

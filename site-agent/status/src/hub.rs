@@ -1,0 +1,195 @@
+//! The status of a hub node and its sites.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::UnixMicros;
+
+use crate::archive::ArchiveStatus;
+use crate::backlog::RestoreProgress;
+use crate::problem::Problem;
+use crate::process::{CertificateStatus, Worker};
+use crate::recording::{SiteRecording, StandbyCamera};
+
+/// Maps are keyed by site unless stated otherwise.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct HubStatus {
+    pub name: String,
+    pub software: String,
+    /// The number of voters, in words.
+    pub quorum: String,
+    pub problems: Vec<Problem>,
+    /// Null without a role for all sites.
+    pub vault: Option<VaultStatus>,
+    /// Null without a role for all sites.
+    pub holds: Option<HoldCounts>,
+    pub control_log: ControlLogHealth,
+    /// Sites that have connected to this node, or should.
+    pub sites: BTreeMap<String, SiteLink>,
+    /// All sites of the hub.
+    pub recording: BTreeMap<String, SiteRecording>,
+    pub omitted: Option<OmittedSites>,
+    /// Policies of the streams that are not replicated live.
+    pub replicate: BTreeMap<String, BTreeMap<String, String>>,
+    /// Cameras whose standby is this node, by `SITE/CAMERA`.
+    pub standby_cameras: BTreeMap<String, StandbyCamera>,
+    pub new_passwords: BTreeMap<String, ExposedPasswords>,
+    /// Sites without an address range for their cameras, with the lines to add to the configuration.
+    pub unprotected: BTreeMap<String, String>,
+    pub standbys: StandbyTransfers,
+    pub certificates: Vec<CertificateStatus>,
+    pub removed: BTreeMap<String, SiteRemoval>,
+    /// Sites that have footage here, but are not in the control log.
+    pub only_footage: Vec<String>,
+    pub workers: Vec<Worker>,
+}
+
+/// Sites without problems that a brief status leaves out.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct OmittedSites {
+    pub sites: usize,
+    pub cameras: usize,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct VaultStatus {
+    pub id: String,
+    pub generation: u64,
+    #[serde(flatten)]
+    pub archive: ArchiveStatus,
+    pub open_segments: usize,
+    /// At most 20.
+    pub quarantined: Vec<QuarantinedLedger>,
+    /// Sites whose new footage is not stored, and why.
+    pub over_quota: BTreeMap<String, String>,
+}
+
+/// A ledger that is no longer replicated because its copies differ.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct QuarantinedLedger {
+    pub site: String,
+    pub why: String,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct HoldCounts {
+    pub in_force: u64,
+    pub pending: u64,
+    pub releasing: u64,
+    pub not_confirmed_by: Vec<String>,
+    /// Why nothing is deleted.
+    pub deletion_suspended: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct ControlLogHealth {
+    /// Why this node doesn't take part in the hub.
+    pub trouble: Option<String>,
+    /// This node neither leads a majority nor reaches a node that does.
+    pub no_majority: bool,
+}
+
+/// Revoked machines that may know a site's camera passwords.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct ExposedPasswords {
+    pub nodes: Vec<String>,
+    /// Passwords introduced after this revision of the site's configuration are safe.
+    pub later_than_revision: u64,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct SiteRemoval {
+    #[schema(value_type = i64)]
+    pub at: UnixMicros,
+    pub by: String,
+    pub reason: String,
+}
+
+/// Footage of standbys on its way to the node that keeps the site's vault.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct StandbyTransfers {
+    pub bring: BTreeMap<String, OutgoingTransfer>,
+    pub brought: Vec<IncomingTransfer>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct OutgoingTransfer {
+    pub to: String,
+    pub connected: bool,
+    #[schema(value_type = i64)]
+    pub since_us: UnixMicros,
+    pub detail: String,
+    pub unacked: u64,
+    pub live_parts: u64,
+    pub backlog_parts: u64,
+    pub quarantined: Vec<String>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct IncomingTransfer {
+    pub host: Option<String>,
+    pub site: String,
+    pub address: String,
+}
+
+/// A site's connection to this node, and its last heartbeat. Times are 0 if the event never happened.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct SiteLink {
+    pub connected: bool,
+    #[schema(value_type = i64)]
+    pub since_us: UnixMicros,
+    pub address: String,
+    /// Why it is not connected.
+    pub detail: String,
+    #[schema(value_type = i64)]
+    pub certificate_expires_us: UnixMicros,
+    pub software: String,
+    #[schema(value_type = i64)]
+    pub last_beat_us: UnixMicros,
+    /// The first stream of each camera is its main stream.
+    pub cameras: Vec<ReportedStream>,
+    /// Display names by camera.
+    pub names: BTreeMap<String, String>,
+    /// Entries that the hub hasn't acknowledged.
+    pub unacked: u64,
+    pub live_lag_ms_p50: u32,
+    pub live_lag_ms_p99: u32,
+    /// Since this node started.
+    pub bytes_in: u64,
+    pub restoring: Option<RestoreProgress>,
+    pub needs_restore_approval: bool,
+    /// How far the site's clock is ahead of the hub's.
+    pub clock_offset_us: Option<i64>,
+    /// Set if two agents run as this site.
+    pub twins: Option<Vec<DuplicateAgent>>,
+    pub outlook: SiteOutlook,
+}
+
+/// Estimates and settings that only the site knows. Null until it has reported them.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct SiteOutlook {
+    /// How long the site could record without the hub before footage is lost.
+    pub storage_days: Option<f64>,
+    /// When footage is expected to be deleted before the hub has it.
+    #[schema(value_type = Option<i64>)]
+    pub first_loss_us: Option<UnixMicros>,
+    /// Complete segments that the hub hasn't acknowledged.
+    pub backlog_bytes: Option<u64>,
+    /// IANA name, for example `Europe/Berlin`.
+    pub time_zone: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct ReportedStream {
+    pub stream: String,
+    pub state: String,
+    pub last_durable_us: i64,
+    pub detail: String,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct DuplicateAgent {
+    pub origin: String,
+    pub address: String,
+}

@@ -1,0 +1,70 @@
+//! The status that hubs and sites report, and the problems that follow from it.
+//!
+//! The daemons write these types, the API describes them, and the command line reads them. Problems are derived here
+//! and nowhere else, so all clients show the same ones. This crate does no I/O.
+
+mod agent;
+mod archive;
+mod backlog;
+mod diagnose;
+mod hub;
+pub mod human;
+mod problem;
+mod process;
+mod recording;
+mod select;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::UnixMicros;
+
+pub use agent::*;
+pub use archive::*;
+pub use backlog::*;
+pub use hub::*;
+pub use problem::*;
+pub use process::*;
+pub use recording::*;
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(tag = "role", rename_all = "lowercase")]
+pub enum Status {
+    Hub(Box<HubStatus>),
+    Site(Box<AgentStatus>),
+}
+
+impl Status {
+    /// Derives the problems from the other members.
+    #[must_use]
+    pub fn diagnosed(mut self, now: UnixMicros) -> Self {
+        match &mut self {
+            Self::Hub(hub) => {
+                hub.add_absent_sites();
+                hub.problems = diagnose::hub(hub, now);
+            }
+            Self::Site(site) => site.problems = diagnose::agent(site, now),
+        }
+        self
+    }
+
+    pub fn problems(&self) -> &[Problem] {
+        match self {
+            Self::Hub(hub) => &hub.problems,
+            Self::Site(site) => &site.problems,
+        }
+    }
+
+    pub fn workers(&self) -> &[Worker] {
+        match self {
+            Self::Hub(hub) => &hub.workers,
+            Self::Site(site) => &site.workers,
+        }
+    }
+}
+
+/// Converts a component's own snapshot to the API type with the same member names, so that components don't depend on the
+/// API. Too slow for lists that grow with the number of sites.
+pub fn convert<T: DeserializeOwned>(snapshot: impl Serialize) -> serde_json::Result<T> {
+    serde_json::from_value(serde_json::to_value(snapshot)?)
+}

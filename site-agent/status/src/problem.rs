@@ -1,0 +1,241 @@
+//! Conditions that need an operator.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::UnixMicros;
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = StatusProblem)]
+pub struct Problem {
+    /// Stays the same while the problem lasts.
+    pub id: String,
+    pub kind: ProblemKind,
+    pub severity: Severity,
+    pub site: Option<String>,
+    pub camera: Option<String>,
+    pub summary: String,
+    /// The summary, followed by the reason if that is known.
+    pub message: String,
+    #[schema(value_type = Option<i64>)]
+    pub since_us: Option<UnixMicros>,
+    /// What happens if nothing is done.
+    pub consequence: String,
+    pub advice: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Severity {
+    /// Footage is being lost, or may be.
+    Critical,
+    /// Another failure could lose or expose footage.
+    Warning,
+    Notice,
+}
+
+/// The most urgent first. Clients should treat kinds that they don't know as `other`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ProblemKind {
+    NotRecorded,
+    ArchiveStopped,
+    DiskFull,
+    Unknown,
+    WillBeLost,
+    NoMajority,
+    WorkerFailed,
+    Twins,
+    StreamNotRecorded,
+    SiteAway,
+    HubAway,
+    NoHeartbeat,
+    OverQuota,
+    Quarantined,
+    Disk,
+    Damaged,
+    HoldsNotSafe,
+    NodeOutside,
+    NewPasswords,
+    NotProtected,
+    StandbyFails,
+    CertificateEnds,
+    DeletionSuspended,
+    StandbyRecords,
+    StandbyHasAuthority,
+    RestoreApproval,
+    ClockOff,
+    ScrubLate,
+    #[serde(other)]
+    Other,
+}
+
+impl Problem {
+    /// `subject` distinguishes problems of one kind, for example the name of a disk. `reason` may be empty.
+    pub(crate) fn new(kind: ProblemKind, subject: &str, summary: impl Into<String>, reason: &str) -> Self {
+        let (summary, (severity, consequence, advice)) = (summary.into(), kind.assessment());
+        let mut id = DefaultHasher::new();
+        (kind, subject).hash(&mut id);
+        Self {
+            id: format!("{:016x}", id.finish()),
+            kind,
+            severity,
+            site: None,
+            camera: None,
+            message: if reason.is_empty() { summary.clone() } else { format!("{summary}: {reason}") },
+            summary,
+            since_us: None,
+            consequence: consequence.to_owned(),
+            advice: advice.to_owned(),
+        }
+    }
+
+    /// `subject` is `SITE`, `SITE/CAMERA` or `SITE/CAMERA/STREAM`.
+    pub(crate) fn about(kind: ProblemKind, subject: &str, summary: String, reason: &str) -> Self {
+        let mut names = subject.split('/').map(str::to_owned);
+        Self { site: names.next(), camera: names.next(), ..Self::new(kind, subject, summary, reason) }
+    }
+
+    pub(crate) fn at_site(self, site: &str) -> Self {
+        Self { site: Some(site.to_owned()), ..self }
+    }
+
+    pub(crate) fn since(self, at: UnixMicros) -> Self {
+        Self { since_us: (at.0 > 0).then_some(at), ..self }
+    }
+}
+
+impl ProblemKind {
+    /// Severity, consequence and advice.
+    fn assessment(self) -> (Severity, &'static str, &'static str) {
+        use Severity::{Critical, Notice, Warning};
+        match self {
+            Self::NotRecorded => (
+                Critical,
+                "This camera's footage is missing until it is recorded again.",
+                "Check the camera, its password and the site's recorder.",
+            ),
+            Self::ArchiveStopped => (
+                Critical,
+                "No new footage is stored on this machine.",
+                "Check the disk and make room. The daemon then restarts by itself.",
+            ),
+            Self::DiskFull => (
+                Critical,
+                "No new footage is stored once the disk is full.",
+                "Add a disk, shorten retention, or release holds.",
+            ),
+            Self::Unknown => (
+                Critical,
+                "If the recorder is running, nothing is lost. Otherwise nothing is being recorded.",
+                "Check the site's power and network.",
+            ),
+            Self::WillBeLost => (
+                Critical,
+                "The site deletes footage of which there is no other copy.",
+                "Raise the bandwidth limit, or keep footage longer at the site.",
+            ),
+            Self::NoMajority => (
+                Critical,
+                "Sites keep recording, but no standby can take over and nothing can be changed.",
+                "Start the other hub nodes, or repair the network between them.",
+            ),
+            Self::WorkerFailed => {
+                (Critical, "The worker's job is not done.", "Read the daemon's log, then restart it.")
+            }
+            Self::Twins => (
+                Critical,
+                "The agents keep disconnecting each other.",
+                "Stop one of them. If it isn't yours, revoke the site's certificate.",
+            ),
+            Self::StreamNotRecorded => (
+                Warning,
+                "This stream is missing. The camera's main stream is not affected.",
+                "Check the stream's address and the camera's session limit.",
+            ),
+            Self::SiteAway => (
+                Warning,
+                "New footage exists only at the site until it connects again.",
+                "Check the site's network and its agent.",
+            ),
+            Self::HubAway => (
+                Warning,
+                "New footage exists only here until the hub is connected again.",
+                "Check the network and the hub.",
+            ),
+            Self::NoHeartbeat => (
+                Warning,
+                "The hub can't tell whether the site is recording.",
+                "Read the log of the site's agent.",
+            ),
+            Self::OverQuota => (
+                Warning,
+                "New footage exists only at the site.",
+                "Raise the site's quota, or shorten retention at the hub.",
+            ),
+            Self::Quarantined => (
+                Warning,
+                "These recordings are no longer replicated.",
+                "Verify both archives, and find out who changed one.",
+            ),
+            Self::Disk => (
+                Warning,
+                "Footage on this disk is unavailable here.",
+                "Reconnect the disk, or declare it lost so that its footage is copied back.",
+            ),
+            Self::Damaged => (
+                Warning,
+                "These segments can't be played until another copy replaces them.",
+                "Check the disk, and that site and hub are connected.",
+            ),
+            Self::HoldsNotSafe => (Warning, "The site can't confirm holds.", "Check the site's disk."),
+            Self::NodeOutside => (Warning, "This node doesn't vote or run standbys.", "Read the node's log."),
+            Self::NewPasswords => (
+                Warning,
+                "Anyone with the revoked machine may be able to log in to the cameras.",
+                "Change the passwords at the cameras and in the site's configuration.",
+            ),
+            Self::NotProtected => (
+                Warning,
+                "If the site's recorder fails, this node can't record its cameras.",
+                "Add the cameras' address range to standby.allow.",
+            ),
+            Self::StandbyFails => (
+                Warning,
+                "If the site's recorder fails, this camera is not recorded.",
+                "Check that the hub can reach the camera and log in.",
+            ),
+            Self::CertificateEnds => {
+                (Warning, "Connections with an expired certificate are refused.", "Renew the certificate.")
+            }
+            Self::DeletionSuspended => {
+                (Warning, "The hub's disks fill up.", "Check the holds, then resume deletion.")
+            }
+            Self::StandbyRecords => (
+                Notice,
+                "Nothing is lost while the standby can reach the camera.",
+                "Repair the site's recorder, or give the recording back if it is running.",
+            ),
+            Self::StandbyHasAuthority => (
+                Notice,
+                "The standby stays responsible for the site's cameras.",
+                "Give the recording back to the site.",
+            ),
+            Self::RestoreApproval => (
+                Notice,
+                "The site doesn't get its earlier footage back.",
+                "Allow the restore if the new machine is yours.",
+            ),
+            Self::ClockOff => (
+                Notice,
+                "Recordings get the hub's time, but may be misdated after a restart without the hub.",
+                "Set the site's clock, or enable NTP.",
+            ),
+            Self::ScrubLate => {
+                (Notice, "Damaged footage is found later than configured.", "Raise scrub_days.")
+            }
+            Self::Other => (Warning, "", ""),
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Who records each camera, and whether a standby could.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::UnixMicros;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct SiteRecording {
+    #[serde(default)]
+    /// The hub node that answered stores the site's footage.
+    pub vault_here: bool,
+    /// The standby that has authority over the site.
+    pub authority_at_standby: Option<String>,
+    pub cameras: Vec<CameraRecording>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct CameraRecording {
+    pub id: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    /// At a site: the stream that decides whether the camera counts as recorded.
+    pub stream: Option<String>,
+    /// Null if that is unknown.
+    pub recorded_now: Option<bool>,
+    pub by: Option<RecorderKind>,
+    /// The host of the standby that records it.
+    pub host: Option<String>,
+    #[schema(value_type = i64)]
+    pub since_us: UnixMicros,
+    #[schema(value_type = Option<i64>)]
+    pub last_recorded_us: Option<UnixMicros>,
+    /// Why it isn't recorded, for example `camera_down`.
+    pub cause: Option<String>,
+    /// The cause as a sentence.
+    pub detail: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum RecorderKind {
+    Site,
+    Standby,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recorder<'a> {
+    Site,
+    Standby(&'a str),
+    Nobody,
+    Unknown,
+}
+
+impl CameraRecording {
+    pub fn recorder(&self) -> Recorder<'_> {
+        match (self.recorded_now, self.by) {
+            (Some(true), Some(RecorderKind::Standby)) => {
+                Recorder::Standby(self.host.as_deref().unwrap_or("?"))
+            }
+            (Some(true), _) => Recorder::Site,
+            (Some(false), _) => Recorder::Nobody,
+            (None, _) => Recorder::Unknown,
+        }
+    }
+
+    pub fn reason(&self) -> &str {
+        self.detail.as_deref().unwrap_or("unknown reason")
+    }
+}
+
+/// Whether a standby could record a camera now.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct StandbyCamera {
+    /// Null if that can't be known.
+    pub protected: Option<bool>,
+    pub description: String,
+    pub needs_attention: bool,
+    /// The standby's last trial connection.
+    #[schema(value_type = Option<i64>)]
+    pub tried_us: Option<UnixMicros>,
+    /// The last trial that succeeded.
+    #[schema(value_type = Option<i64>)]
+    pub worked_us: Option<UnixMicros>,
+    /// Why the last trial failed.
+    pub detail: Option<String>,
+}

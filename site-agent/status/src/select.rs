@@ -1,0 +1,86 @@
+//! Which sites the status of a hub shows.
+
+use std::collections::BTreeSet;
+
+use crate::hub::{HubStatus, OmittedSites, SiteLink};
+use crate::problem::ProblemKind;
+
+/// A brief status of a hub with more sites lists only those with problems.
+const SITES_LISTED_MAX: usize = 40;
+
+impl HubStatus {
+    /// Adds sites that have not connected since this node started although their footage is stored here. Sites of other nodes
+    /// for which only a standby recorded here are left out.
+    pub(crate) fn add_absent_sites(&mut self) {
+        let here = self.recording.iter().filter(|(_, site)| site.vault_here).map(|(name, _)| name);
+        let is_unknown =
+            |name: &&String| !self.recording.contains_key(*name) && !self.removed.contains_key(*name);
+        for name in here.chain(self.only_footage.iter().filter(is_unknown)) {
+            self.sites.entry(name.clone()).or_insert_with(|| SiteLink {
+                detail: "not connected since the hub started".to_owned(),
+                ..SiteLink::default()
+            });
+        }
+    }
+
+    /// Removes everything that a caller with rights at only some sites may not see.
+    pub fn restrict(&mut self, is_visible: &dyn Fn(&str) -> bool) {
+        self.retain_sites(is_visible);
+        (self.vault, self.holds, self.control_log.trouble) = (None, None, None);
+        self.workers.clear();
+        self.certificates.retain(|certificate| certificate.site().is_some());
+        self.problems.retain(|problem| problem.site.is_some() || problem.kind == ProblemKind::NoMajority);
+    }
+
+    /// Replaces the healthy sites of a large hub with their number.
+    pub fn shorten(&mut self) {
+        if self.recording.len() <= SITES_LISTED_MAX {
+            return;
+        }
+        let listed: BTreeSet<_> = self.problems.iter().filter_map(|problem| problem.site.clone()).collect();
+        let mut omitted = OmittedSites::default();
+        for (_, site) in self.recording.iter().filter(|(name, _)| !listed.contains(*name)) {
+            omitted.sites += 1;
+            omitted.cameras += site.cameras.len();
+        }
+        self.omitted = (omitted.sites > 0).then_some(omitted);
+        self.retain_sites(&|site| listed.contains(site));
+    }
+
+    fn retain_sites(&mut self, keep: &dyn Fn(&str) -> bool) {
+        // Exhaustive, so that a new member can't reveal other sites unnoticed.
+        let Self {
+            name: _,
+            software: _,
+            quorum: _,
+            vault: _,
+            holds: _,
+            control_log: _,
+            omitted: _,
+            workers: _,
+            problems,
+            sites,
+            recording,
+            replicate,
+            standby_cameras,
+            new_passwords,
+            unprotected,
+            standbys,
+            certificates,
+            removed,
+            only_footage,
+        } = self;
+        problems.retain(|problem| problem.site.as_deref().is_none_or(keep));
+        sites.retain(|site, _| keep(site));
+        recording.retain(|site, _| keep(site));
+        replicate.retain(|site, _| keep(site));
+        standby_cameras.retain(|camera, _| camera.split('/').next().is_some_and(keep));
+        new_passwords.retain(|site, _| keep(site));
+        unprotected.retain(|site, _| keep(site));
+        standbys.bring.retain(|site, _| keep(site));
+        standbys.brought.retain(|transfer| keep(&transfer.site));
+        certificates.retain(|certificate| certificate.site().is_none_or(keep));
+        removed.retain(|site, _| keep(site));
+        only_footage.retain(|site| keep(site));
+    }
+}
