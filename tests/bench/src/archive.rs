@@ -100,7 +100,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
 }
 
 /// Waits until the index has ordered what was just written by the million, which no real archive has to do.
-fn await_idle() -> anyhow::Result<()> {
+pub(crate) fn await_idle() -> anyhow::Result<()> {
     let began = wire::clock::now();
     loop {
         let (at, used) = (wire::clock::now(), Snapshot::take(std::process::id()));

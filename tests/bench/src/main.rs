@@ -6,9 +6,11 @@
 
 mod archive;
 mod browser;
+mod coverage;
 mod cpu;
 mod failover;
 mod fleet;
+mod latency;
 mod reconcile;
 mod report;
 mod results;
@@ -46,6 +48,8 @@ enum Command {
     Live,
     /// The timeline of nine cameras over 30 days in a browser: first paint and frame times; needs root
     Timeline(browser::TimelineArgs),
+    /// How long the API takes for a day's coverage of 16 cameras
+    Coverage(coverage::Args),
     #[command(hide = true)]
     FleetBare(fleet::bare::Args),
     /// A trace of holdfast-line as a picture
@@ -64,6 +68,7 @@ fn main() -> ExitCode {
         Command::Archive(args) => archive::run(&args),
         Command::Live => browser::live(),
         Command::Timeline(args) => browser::timeline(&args),
+        Command::Coverage(args) => coverage::run(&args),
         Command::FleetBare(args) => fleet::bare::run(&args),
         Command::Plot(args) => report::plot::run(&args),
         Command::Report(args) => report::run(&args),

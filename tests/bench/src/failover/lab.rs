@@ -14,6 +14,7 @@ use wan::{PathSettings, Queue};
 use wire::discover::HubAddress;
 use wire::{SiteId, StreamId, UnixMicros};
 
+use super::listeners::Listeners;
 use super::sample::Sample;
 use super::{Args, Tier};
 use crate::wan_bench::line::{self, HUB, Line, SITE};
@@ -27,7 +28,7 @@ const CAMERA: &str = "codec=h264,size=320x180,kbit=300";
 const START: Duration = Duration::from_secs(30);
 const SILENCE: Duration = Duration::from_secs(10);
 /// What any wait may take.
-const PATIENCE: Duration = Duration::from_secs(90);
+pub(super) const PATIENCE: Duration = Duration::from_secs(90);
 /// So long a standby keeps a site at least, and so long the site has to be well before that: short, so that the
 /// next failover can come.
 const BACK_S: u64 = 3;
@@ -170,6 +171,18 @@ impl Lab {
         process.await_line("listening", START)?;
         hub.process = Some(process);
         Ok(())
+    }
+
+    /// Connects event streams and a slow reader of live video to every node.
+    pub(super) fn listen(&self, event_streams: usize) -> anyhow::Result<Listeners> {
+        let listeners = Listeners::default();
+        let live = format!("/sites/{}/cameras/{}/live.mp4", self.site, CAMERAS[0]);
+        for hub in &self.hubs {
+            let client =
+                Client::open(&format!("http://{}", hub.http), &hub.vault.join("http-token"), PATIENCE)?;
+            self.line.hub.inside(|| listeners.add(client, event_streams, &live))?;
+        }
+        Ok(listeners)
     }
 
     /// Everything, for whoever wants to see what went wrong.

@@ -3,11 +3,13 @@
 //! time go?
 
 mod lab;
+mod listeners;
 mod sample;
 mod summary;
 
 use anyhow::{Context, ensure};
 use testbed::oracle::Comparison;
+use testbed::rig::wait_until;
 
 use lab::Lab;
 use sample::Sample;
@@ -30,6 +32,9 @@ pub(crate) struct Args {
     /// Round trip between site and hub
     #[arg(long, default_value_t = 50)]
     rtt_ms: u32,
+    /// Keep this many event streams and a slow reader connected to each hub node
+    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=200))]
+    event_streams: Option<u8>,
     /// The last line of the output is one JSON object
     #[arg(long)]
     json: bool,
@@ -101,8 +106,13 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
 
 fn measure(lab: &mut Lab, args: &Args) -> anyhow::Result<(Vec<Sample>, Comparison)> {
     lab.start()?;
+    let streams = usize::from(args.event_streams.unwrap_or(0));
+    let listeners = (streams > 0).then(|| lab.listen(streams)).transpose()?;
     let mut samples = Vec::new();
     for number in 1..=args.times {
+        let are_connected =
+            || Ok(listeners.as_ref().is_none_or(|all| all.are_connected(streams * args.voters)));
+        wait_until("all clients of the API are connected", lab::PATIENCE, are_connected)?;
         let sample = Sample::take(lab, args.by, number).with_context(|| format!("time {number}"))?;
         eprintln!("{number:>3}: {sample}");
         samples.push(sample);

@@ -57,7 +57,7 @@ pub(super) fn conclude(args: &Args, samples: &[Sample], frames: &Comparison) -> 
     if args.json {
         let line = json!({
             "tier": args.tier.name(), "by": args.by.name(), "times": samples.len(), "voters": args.voters, "rtt_ms": args.rtt_ms,
-            "gap_ms": percentiles(&gaps), "over_6s": over,
+            "gap_ms": percentiles(&gaps), "over_6s": over, "event_streams": args.event_streams,
             "frames_lost": frames.lost + frames.foreign, "frames_sent": frames.sent, "frames_in_gaps": frames.explained,
             "detect_ms": percentiles(&of(Sample::detect)), "decide_ms": percentiles(&of(Sample::decide)),
             "record_ms": percentiles(&of(Sample::record)), "leaderless_ms": percentiles(&leaderless), "ok": problems.is_empty(),

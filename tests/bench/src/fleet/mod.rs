@@ -11,6 +11,7 @@ mod site;
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,6 +24,7 @@ use wire::SiteId;
 use wire::transport::QuicThreads;
 
 use crate::cpu::{Snapshot, Usage};
+use crate::latency::Latency;
 use counts::{Counts, Taken};
 use site::{Hub, Site};
 
@@ -33,8 +35,7 @@ const SETTLED: Duration = Duration::from_secs(10);
 /// What registering everybody may take, beyond the time to connect them.
 const REGISTERED_MAX: Duration = Duration::from_secs(120);
 
-/// How often the hub is asked for its status.
-const ANSWERS: usize = 200;
+const STATUS_P99_MS_MAX: f64 = 200.0;
 const CORES_MAX: f64 = 0.25;
 const RESIDENT_MB_MAX: u64 = 300;
 
@@ -94,8 +95,8 @@ struct Measured {
     resident_mb: u64,
     resident_mb_max: u64,
     taken: Taken,
-    /// How long `holdfast status` waits for its answers, sorted.
-    answer_ms: Vec<f64>,
+    /// How long `holdfast status` takes, without and with `--json`.
+    status: Option<[Latency; 2]>,
 }
 
 impl Lab {
@@ -156,27 +157,32 @@ impl Lab {
         let usage = Snapshot::take(hub.id()).since(&used, began.elapsed());
         let (resident_mb, resident_mb_max) = resident_mb(hub.id())?;
         let taken = counts.take();
-        let answer_ms = if args.bare.is_some() { Vec::new() } else { self.answer_ms()? };
+        let status = match args.bare {
+            Some(_) => None,
+            None => Some([self.time_status(&[])?, self.time_status(&["--json"])?]),
+        };
         if args.browser {
             browser::measure(&self.http, &self.vault)?;
         }
         fleet.abort();
         runtime.shutdown_background();
         hub.stop()?;
-        Ok(Measured { hub: usage, resident_mb, resident_mb_max, taken, answer_ms })
+        Ok(Measured { hub: usage, resident_mb, resident_mb_max, taken, status })
     }
 
-    /// Asks what `holdfast status` asks, while the sites go on.
-    fn answer_ms(&self) -> anyhow::Result<Vec<f64>> {
-        let hub = Client::open(&format!("http://{}", self.http), &self.vault.join("http-token"), SILENCE)?;
-        let ask = |_| {
-            let began = wire::clock::now();
-            hub.get("/status")?;
-            Ok(began.elapsed().as_secs_f64() * 1000.0)
-        };
-        let mut times = (0..ANSWERS).map(ask).collect::<anyhow::Result<Vec<f64>>>()?;
-        times.sort_by(f64::total_cmp);
-        Ok(times)
+    /// Runs the whole command, while the sites go on.
+    fn time_status(&self, options: &[&str]) -> anyhow::Result<Latency> {
+        let (program, token) = (programs::beside_this("holdfast")?, self.vault.join("http-token"));
+        Latency::of(|| {
+            let mut command = Command::new(&program);
+            let output = command
+                .args(["status", "--at", &self.http, "--token-file"])
+                .arg(&token)
+                .args(options)
+                .output()?;
+            ensure!(output.stderr.is_empty(), "holdfast status: {}", String::from_utf8_lossy(&output.stderr));
+            Ok(())
+        })
     }
 
     /// How the hub is started, or what stands in for it.
@@ -250,9 +256,12 @@ impl Measured {
             "{} of {due:.0} beats acked, after {:.1} ms (p50), {:.1} ms (p99)",
             self.taken.acked, self.taken.ack_ms_p50, self.taken.ack_ms_p99
         );
-        let answer = |share: f64| self.answer_ms.get((self.answer_ms.len() as f64 * share) as usize).copied();
-        if let (Some(p50), Some(p99)) = (answer(0.5), answer(0.99)) {
-            eprintln!("status of all sites: {p50:.1} ms (p50), {p99:.1} ms (p99)");
+        let [text, json] = self.status.map_or([None; 2], |status| status.map(Some));
+        if let Some([text, json]) = self.status {
+            eprintln!("holdfast status: {text}; with --json: {json}");
+            if text.p99_ms >= STATUS_P99_MS_MAX {
+                problems.push(format!("holdfast status took longer than {STATUS_P99_MS_MAX} ms"));
+            }
         }
         problems.iter().for_each(|problem| eprintln!("{problem}"));
         if args.json {
@@ -261,7 +270,8 @@ impl Measured {
                 "cpu_percent": 100.0 * self.hub.cores, "rss_mb": self.resident_mb_max,
                 "beats_per_s": self.taken.acked as f64 / args.for_s as f64, "threads": self.hub.threads,
                 "beats_due": due, "beats_acked": self.taken.acked, "sites_lost": self.taken.lost,
-                "status_ms_p50": answer(0.5), "status_ms_p99": answer(0.99),
+                "status_ms_p50": text.map(|took| took.p50_ms), "status_ms_p99": text.map(|took| took.p99_ms),
+                "status_json_ms_p99": json.map(|took| took.p99_ms),
                 "ack_ms_p50": self.taken.ack_ms_p50, "ack_ms_p99": self.taken.ack_ms_p99,
                 "ok": problems.is_empty(),
             });

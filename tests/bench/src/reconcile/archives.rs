@@ -162,7 +162,7 @@ fn take_in(plan: &Plan, seq: u64) -> anyhow::Result<Change> {
     Ok(Change::Entries { site: site()?, ledger: plan.ledger.clone(), first: Seq(seq), entries })
 }
 
-fn time(seq: u64) -> UnixMicros {
+pub(crate) fn time(seq: u64) -> UnixMicros {
     UnixMicros(1_750_000_000_000_000 + seq.cast_signed() * SEGMENT_S * 1_000_000)
 }
 

@@ -1,0 +1,30 @@
+//! How long something takes when it is repeated.
+
+use std::fmt;
+
+const REPETITIONS: usize = 200;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Latency {
+    pub(crate) p50_ms: f64,
+    pub(crate) p99_ms: f64,
+}
+
+impl Latency {
+    pub(crate) fn of(work: impl Fn() -> anyhow::Result<()>) -> anyhow::Result<Self> {
+        let once = |_| {
+            let began = wire::clock::now();
+            work().map(|()| began.elapsed().as_secs_f64() * 1000.0)
+        };
+        let mut times = (0..REPETITIONS).map(once).collect::<anyhow::Result<Vec<_>>>()?;
+        times.sort_by(f64::total_cmp);
+        let percentile = |percent: usize| times[(REPETITIONS * percent).div_ceil(100) - 1];
+        Ok(Self { p50_ms: percentile(50), p99_ms: percentile(99) })
+    }
+}
+
+impl fmt::Display for Latency {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:.1} ms (p50), {:.1} ms (p99)", self.p50_ms, self.p99_ms)
+    }
+}
