@@ -31,7 +31,7 @@ programs=(--workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfas
 case ${1:-} in
     --tests)
         tools+=(cargo-nextest@0.9.143)
-        packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium dnsmasq-base "${peers[@]}")
+        packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium dnsmasq-base python3-venv "${peers[@]}")
         ;;
     --checks) tools+=(cargo-deny@0.20.2) ;;
     --packages)
@@ -112,6 +112,15 @@ if [ "${1:-}" = --tests ] && ! cmp -s tests/openid/package-lock.json "$openid/pa
     npm ci --prefix "$openid" --ignore-scripts --no-audit --no-fund --silent
     cp tests/openid/package-lock.json "$openid"
 fi
+# The API is tested against its description.
+venv=$HOLDFAST_TOOLS/schemathesis
+if [ "${1:-}" = --tests ] && ! cmp -s tests/schemathesis/requirements.txt "$venv/requirements.txt"; then
+    echo "installing schemathesis into $venv"
+    /usr/bin/python3 -m venv --clear "$venv"
+    "$venv/bin/pip" install --quiet --no-deps --only-binary :all: --requirement tests/schemathesis/requirements.txt
+    cp tests/schemathesis/requirements.txt "$venv"
+fi
+
 if [ ${#build[@]} -gt 0 ]; then
     echo "building Holdfast; the first time takes about ten minutes on two cores"
     cargo build --locked "${build[@]}"

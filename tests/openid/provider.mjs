@@ -1,5 +1,5 @@
 // A real OpenID provider on this machine, for the tests. It knows one client, and lets anybody in: whoever signs in as `ada` has
-// the address ada@example.com. Prints its own address.
+// the address ada@example.com. Only `bob` is in a group, `guards`. Prints its own address.
 //
 //     node provider.mjs FOLDER-WITH-NODE_MODULES CLIENT-SECRET REDIRECT-ADDRESS
 
@@ -14,12 +14,12 @@ server.listen(0, "127.0.0.1", () => {
   const issuer = `http://127.0.0.1:${server.address().port}`;
   const provider = new Provider(issuer, {
     clients: [{ client_id: "holdfast", client_secret: secret, redirect_uris: [redirect] }],
-    claims: { email: ["email", "email_verified"] },
+    claims: { email: ["email", "email_verified"], groups: ["groups"] },
     conformIdTokenClaims: false,
     cookies: { keys: [secret] },
     findAccount: (_, id) => ({
       accountId: id,
-      claims: () => ({ sub: id, email: `${id}@example.com`, email_verified: id !== "eve" }),
+      claims: () => ({ sub: id, email: `${id}@example.com`, email_verified: id !== "eve", groups: id === "bob" ? ["guards"] : [] }),
     }),
   });
   server.on("request", provider.callback());

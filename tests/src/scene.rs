@@ -31,6 +31,8 @@ static ALONE: Mutex<()> = Mutex::new(());
 pub struct Scene {
     /// Its parts.
     pub rig: Rig,
+    /// Passwords and tokens that the test has created, to be searched for like those of the installation.
+    pub secrets: Vec<String>,
     dir: tempfile::TempDir,
     done: bool,
     _alone: MutexGuard<'static, ()>,
@@ -89,12 +91,18 @@ pub fn try_play<T>(
 impl Scene {
     fn new(sites: &[SiteSpec], settings: &Settings, alone: MutexGuard<'static, ()>) -> anyhow::Result<Self> {
         let dir = tempfile::Builder::new().prefix("holdfast-test-").tempdir().context("make a folder")?;
-        Ok(Self { rig: Rig::new(dir.path(), sites, settings)?, dir, done: false, _alone: alone })
+        Ok(Self {
+            rig: Rig::new(dir.path(), sites, settings)?,
+            secrets: Vec::new(),
+            dir,
+            done: false,
+            _alone: alone,
+        })
     }
 
-    /// Tokens, private keys and passwords of cameras are in no log.
-    fn no_secret_is_logged(&self) -> anyhow::Result<()> {
-        let mut secrets = Vec::new();
+    /// Tokens, private keys and passwords.
+    pub fn all_secrets(&self) -> Vec<String> {
+        let mut secrets = self.secrets.clone();
         let configs = self.rig.sites.iter().map(|site| site.config.as_path()).chain([self.rig.hub_config()]);
         for folder in configs.filter_map(Path::parent) {
             for key in ["site-key.pem", "hub-key.pem", "https-key.pem"] {
@@ -107,16 +115,21 @@ impl Scene {
         }
         let cameras = self.rig.sites.iter().flat_map(|site| &site.cameras);
         secrets.extend(cameras.filter_map(|camera| Some(camera.credentials.clone()?.1)));
+        secrets.iter().map(|secret| secret.trim().to_owned()).filter(|secret| !secret.is_empty()).collect()
+    }
+
+    /// `source` names the text in the error.
+    pub fn ensure_no_secret(&self, source: &str, text: &str) -> anyhow::Result<()> {
+        let found = self.all_secrets().into_iter().find(|secret| text.contains(secret));
+        ensure!(found.is_none(), "there is a secret in {source}: {found:?}");
+        Ok(())
+    }
+
+    /// The logs include the hub's last answers and metrics.
+    fn no_secret_is_logged(&self) -> anyhow::Result<()> {
         for log in std::fs::read_dir(self.rig.dir().join("logs"))? {
             let path = log?.path();
-            let text = String::from_utf8_lossy(&std::fs::read(&path)?).into_owned();
-            let shown = secrets.iter().find(|secret| text.contains(secret.trim()));
-            ensure!(
-                shown.is_none(),
-                "{} contains a secret: {}",
-                path.display(),
-                shown.cloned().unwrap_or_default()
-            );
+            self.ensure_no_secret(&path.to_string_lossy(), &String::from_utf8_lossy(&std::fs::read(&path)?))?;
         }
         Ok(())
     }
@@ -289,6 +302,10 @@ impl Scene {
             .arg(archive.join("http-token"));
         let output = command.output().context("start holdfast")?;
         let said = String::from_utf8_lossy(&output.stdout);
+        self.ensure_no_secret(
+            "the output of holdfast",
+            &format!("{said}{}", String::from_utf8_lossy(&output.stderr)),
+        )?;
         let told: Value =
             serde_json::from_str(said.lines().last().unwrap_or_default()).with_context(|| {
                 format!("holdfast said `{said}`, and `{}`", String::from_utf8_lossy(&output.stderr))

@@ -14,6 +14,7 @@ const PASSWORD: &str = "correct horse battery staple";
 fn people_do_what_their_role_allows_where_it_applies() {
     let sites = [site("shop-1", vec![camera("till-1")]), site("shop-2", vec![camera("till-2")])];
     play(&sites, &QUICK, |scene| {
+        scene.secrets.push(PASSWORD.to_owned());
         scene.start()?;
         let began = wire::clock::wall();
         scene.await_recorded(Side::Hub, 1, began, 2.0)?;
@@ -38,7 +39,7 @@ fn people_do_what_their_role_allows_where_it_applies() {
 
         signs_in_at_the_site(scene, &vic)?;
         let north = json!({ "region": "north" });
-        ensure!(ada.session(scene)?.put("/sites/shop-2/labels", &north)? == north);
+        ensure!(ada.session(scene)?.put("/sites/shop-2/labels", &north)?["labels"] == north);
         let operator = ["user", "set", "vic", "--role", "operator", "--label", "region=north"];
         done(&ada.run(scene, &operator, "")?)?;
         // The name comes from the session, whatever the request says.

@@ -25,6 +25,7 @@ fn every_operation_is_answered_only_to_those_who_may() {
         let mut callers = [
             caller("viewer", "viewer", shop(), false),
             caller("exporter", "viewer", shop(), true),
+            caller("local-operator", "operator", shop(), false),
             caller("operator", "operator", json!("all"), false),
             caller("administrator", "administrator", json!("all"), true),
         ];
@@ -33,6 +34,7 @@ fn every_operation_is_answered_only_to_those_who_may() {
             let body = json!({ "name": caller.name, "grants": [grant], "days": 1 });
             let created = scene.rig.hub()?.post("/tokens", &body)?;
             caller.token = created["token"].as_str().context("no token")?.to_owned();
+            scene.secrets.push(caller.token.clone());
         }
         let api = scene.rig.hub()?.get("/openapi.json")?;
         let mut calls = 0;
@@ -64,11 +66,11 @@ fn check(
     let filled = filled.split('/').map(|part| if part.starts_with('{') { "1" } else { part });
     let url = format!("http://{}/api/v1{}", scene.rig.hub_http, filled.collect::<Vec<_>>().join("/"));
     let is_open = operation["security"] == json!([]);
-    let status = call(method, &url, None)?;
+    let status = call(scene, method, &url, None)?;
     ensure!((status == 401) != is_open || path == "/sign-in", "{method} {path} without a session: {status}");
     ensure!(status < 500, "{method} {path}: {status}");
     for caller in callers {
-        let status = call(method, &url, Some(&caller.token))?;
+        let status = call(scene, method, &url, Some(&caller.token))?;
         let may = is_open || caller.may(operation, site);
         ensure!(may == (status != 403), "{method} {path} at {site} as {}: {status}", caller.name);
         ensure!(status < 500 && (is_open || status != 401), "{method} {path} as {}: {status}", caller.name);
@@ -95,7 +97,7 @@ impl Caller {
     }
 }
 
-fn call(method: &str, url: &str, token: Option<&str>) -> anyhow::Result<u16> {
+fn call(scene: &Scene, method: &str, url: &str, token: Option<&str>) -> anyhow::Result<u16> {
     let config = ureq::Agent::config_builder().http_status_as_error(false).max_redirects(0);
     let agent: ureq::Agent = config.timeout_recv_response(Some(Duration::from_secs(20))).build().into();
     let mut request = ureq::http::Request::builder().method(method.to_ascii_uppercase().as_str()).uri(url);
@@ -107,5 +109,9 @@ fn call(method: &str, url: &str, token: Option<&str>) -> anyhow::Result<u16> {
         "get" | "delete" => agent.run(request.body(())?),
         _ => agent.run(request.body("{}")?),
     };
-    Ok(response.with_context(|| format!("{method} {url}"))?.status().as_u16())
+    let mut response = response.with_context(|| format!("{method} {url}"))?;
+    if response.body().mime_type().is_some_and(|kind| kind.ends_with("json")) {
+        scene.ensure_no_secret(url, &response.body_mut().read_to_string()?)?;
+    }
+    Ok(response.status().as_u16())
 }

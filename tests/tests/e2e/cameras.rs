@@ -17,7 +17,7 @@ use wire::UnixMicros;
 fn a_dead_camera_is_a_gap_of_exactly_that_time() {
     let guarded = format!("{},user=viewer,password=right", camera("safe-1").spec);
     let refused = CameraPlan {
-        credentials: Some(("viewer".to_owned(), "wrong".to_owned())),
+        credentials: Some(("viewer".to_owned(), "wrong-7431".to_owned())),
         ..CameraPlan::new("safe-1", guarded)
     };
     play(&[site("shop-1", vec![camera("till-1"), refused])], &QUICK, |scene| {

@@ -71,6 +71,10 @@ fn a_drill_right_after_a_failback_tells_of_itself_only() {
         scene.await_life(0, "authority is back home", |life| life == "Home")?;
         let told = drill(scene, &["shop-1", "--shadow", "--for", "15s"])?;
         ensure!(told["ok"] == true && told["frames_lost"] == 0, "{told:#}");
+        let (report, camera) = (&told["reports"][0], &told["reports"][0]["cameras"][0]);
+        let missing = camera["frames_missing"].as_f64().zip(camera["gap_ms"].as_f64());
+        let is_frame_rate = |(frames, ms): (f64, f64)| (2.0..60.0).contains(&(1000.0 * frames / ms));
+        ensure!(missing.is_some_and(is_frame_rate) && report["steps"][2]["name"] == "record", "{report:#}");
         Ok(())
     });
 }

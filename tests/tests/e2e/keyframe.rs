@@ -19,17 +19,17 @@ fn a_standby_that_asks_for_a_keyframe_begins_sooner() {
     let cameras = vec![
         CameraPlan::new("plain", LONG),
         CameraPlan {
-            credentials: Some(("recorder".to_owned(), "secret".to_owned())),
+            credentials: Some(("recorder".to_owned(), "secret-7431".to_owned())),
             ..CameraPlan::new(
                 "asked",
-                format!("{LONG},onvif=wsse,onvif_ahead=-90,user=recorder,password=secret"),
+                format!("{LONG},onvif=wsse,onvif_ahead=-90,user=recorder,password=secret-7431"),
             )
         },
     ];
     play(&[site("shop-1", cameras)], &STANDBY, |scene| {
         scene.start()?;
         // Somebody watches both all the time: otherwise a camera's encoder begins anew with each recorder.
-        let _watching = ["plain", "recorder:secret@asked"].map(|camera| watch(scene, camera));
+        let _watching = ["plain", "recorder:secret-7431@asked"].map(|camera| watch(scene, camera));
         let began = wire::clock::wall();
         scene.await_protected(0)?;
         scene.await_recorded(Side::Hub, 0, began, 3.0)?;

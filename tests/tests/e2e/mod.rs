@@ -6,6 +6,7 @@
 mod accounts;
 mod agent_crash;
 mod api;
+mod api_scopes;
 mod audit;
 mod beats;
 mod browser;
@@ -46,6 +47,7 @@ mod restore;
 mod restore_log;
 mod revoke;
 mod rot;
+mod schemathesis;
 mod second_path;
 mod standby;
 mod startup;

@@ -1,7 +1,7 @@
 //! Nodes that join and leave a hub that works: sites are told, and taken over as before.
 
 use anyhow::{Context, ensure};
-use holdfast_tests::cluster::play;
+use holdfast_tests::cluster::{Cluster, play};
 use holdfast_tests::scene::PATIENCE;
 use testbed::rig::wait_until;
 
@@ -33,5 +33,20 @@ fn a_node_joins_another_leaves_and_a_dead_recorder_is_taken_over() {
         cluster.await_recorded(&cluster.hubs[standby], 0, wire::clock::wall(), 2.0)?;
         cluster.start_site(0)?;
         cluster.await_home(0)
+    });
+}
+
+#[test]
+fn a_follower_that_is_left_alone_reports_that_there_is_no_majority() {
+    play(3, 1, |cluster| {
+        let leader = cluster.leader()?;
+        let (follower, other) = ((leader + 1) % 3, (leader + 2) % 3);
+        let is_reported = |cluster: &Cluster| {
+            anyhow::Ok(cluster.hubs[follower].get("/problems")?.to_string().contains("no_majority"))
+        };
+        wait_until("the follower has a majority", PATIENCE, || Ok(!is_reported(cluster)?))?;
+        cluster.hubs[leader].kill()?;
+        cluster.hubs[other].kill()?;
+        wait_until("the follower has none", PATIENCE, || is_reported(cluster)).map(drop)
     });
 }

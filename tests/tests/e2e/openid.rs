@@ -5,11 +5,23 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 use anyhow::{Context, bail, ensure};
-use holdfast_tests::scene::{QUICK, camera, play, site};
+use holdfast_tests::scene::{PATIENCE, QUICK, camera, play, site};
 use serde_json::{Value, json};
+use testbed::rig::wait_until;
 use ureq::http::{Request, header};
 
 const SECRET: &str = "a secret of the provider and the hub";
+const GROUPS: &str = r#"
+[openid]
+groups_scope = "groups"
+[[openid.group]]
+name = "guards"
+role = "operator"
+sites = ["shop-1"]
+[[openid.group]]
+name = "it"
+role = "administrator"
+"#;
 
 #[test]
 fn people_sign_in_with_their_organizations_account() {
@@ -18,6 +30,7 @@ fn people_sign_in_with_their_organizations_account() {
         let provider = Provider::start(&format!("{base}/api/v1/openid/callback"))?;
         let secret = scene.file("openid-secret");
         std::fs::write(&secret, SECRET)?;
+        scene.secrets.push(SECRET.to_owned());
         let settings = [
             ("ISSUER", provider.issuer.as_str()),
             ("CLIENT_ID", "holdfast"),
@@ -46,7 +59,23 @@ fn people_sign_in_with_their_organizations_account() {
             Browser::default().open(&format!("{base}/api/v1/openid/callback?code=x&state=y"), None)?;
         ensure!(foreign.0 == 400, "{foreign:?}");
         holdfast_tests::browser::run(scene, "single-sign-on")?;
-        scene.rig.stop_hub()
+        scene.rig.stop_hub()?;
+
+        let config = std::fs::read_to_string(scene.rig.hub_config())?;
+        std::fs::write(scene.rig.hub_config(), config + GROUPS)?;
+        scene.rig.start_hub()?;
+        let grants = |browser: &mut Browser| {
+            let (_, session) = browser.open(&format!("{base}/api/v1/session"), None)?;
+            anyhow::Ok(serde_json::from_str::<Value>(&session)?["grants"].take())
+        };
+        wait_until("the hub has read its accounts", PATIENCE, || Ok(grants(&mut browser)?.is_array()))?;
+        let mut guard = Browser::default();
+        let page = guard.sign_in(&start, "bob")?;
+        let expected = json!([{ "role": "operator", "scope": { "sites": ["shop-1"] }, "export": false }]);
+        ensure!(grants(&mut guard)? == expected, "{page}");
+        let page = Browser::default().sign_in(&start, "ada")?;
+        ensure!(page.contains("is in no group") && grants(&mut browser)?.is_null(), "{page}");
+        scene.rig.stop()
     });
 }
 

@@ -12,9 +12,9 @@ use testbed::rig::{CameraPlan, Settings, wait_until};
 /// What an operator is told of a camera is right by then.
 const KNOWN_WITHIN: Duration = Duration::from_secs(10);
 
-/// A camera that wants `viewer` to say `right`.
+/// A camera that wants `viewer` to say `right-7431`.
 fn guarded(id: &str, password: &str) -> CameraPlan {
-    let plan = CameraPlan::new(id, format!("{},user=viewer,password=right", camera(id).spec));
+    let plan = CameraPlan::new(id, format!("{},user=viewer,password=right-7431", camera(id).spec));
     CameraPlan { credentials: Some(("viewer".to_owned(), password.to_owned())), ..plan }
 }
 
@@ -53,7 +53,7 @@ fn await_said(scene: &Scene, id: &str, expected: &str) -> anyhow::Result<Duratio
 
 #[test]
 fn protected_is_only_what_its_standby_could_record() {
-    let cameras = vec![guarded("till-1", "right"), guarded("safe-1", "wrong"), camera("door-1")];
+    let cameras = vec![guarded("till-1", "right-7431"), guarded("safe-1", "wrong-7431"), camera("door-1")];
     play(&[site("shop-1", cameras)], &STANDBY, |scene| {
         edit(scene, "/door-1\"", "/nowhere\"")?;
         scene.rig.start()?;
@@ -71,9 +71,9 @@ fn protected_is_only_what_its_standby_could_record() {
             "{problems}"
         );
         ensure!(problems.contains("door-1 is NOT protected"), "{problems}");
-        ensure!(!status.to_string().contains("wrong\""), "a password is shown");
+        ensure!(!status.to_string().contains("wrong-7431\""), "a password is shown");
 
-        edit(scene, "password = \"wrong\"", "password = \"right\"")?;
+        edit(scene, "password = \"wrong-7431\"", "password = \"right-7431\"")?;
         edit(scene, "/nowhere\"", "/door-1\"")?;
         scene.rig.kill_agent(0)?;
         scene.rig.start_agent(0)?;
@@ -92,21 +92,26 @@ fn protected_is_only_what_its_standby_could_record() {
 #[test]
 fn a_corrected_password_reaches_a_standby_that_has_taken_over() {
     let late = Settings { tier: "warm", ..QUICK };
-    play(&[site("shop-1", vec![guarded("till-1", "right"), guarded("safe-1", "wrong")])], &late, |scene| {
-        scene.rig.start()?;
-        await_protection(scene, "till-1", "Protected", PATIENCE)?;
-        // A way that has just opened accuses nobody for 12 s.
-        scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 13.0)?;
-        scene.rig.kill_agent(0)?;
-        scene.await_life(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
-        scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 2.0)?;
-        edit(scene, "password = \"wrong\"", "password = \"right\"")?;
-        scene.rig.start_agent(0)?;
-        let took = await_protection(scene, "safe-1", "Recorded", KNOWN_WITHIN)?;
-        println!("the standby records it {took:?} after its correction");
-        ensure!(scene.why(0)?["known"]["life"] != "Home", "the standby had given the site back");
-        scene.rig.stop()
-    });
+    play(
+        &[site("shop-1", vec![guarded("till-1", "right-7431"), guarded("safe-1", "wrong-7431")])],
+        &late,
+        |scene| {
+            scene.rig.start()?;
+            await_protection(scene, "till-1", "Protected", PATIENCE)?;
+            // A way that has just opened accuses nobody for 12 s.
+            scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 13.0)?;
+            scene.rig.kill_agent(0)?;
+            scene
+                .await_life(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
+            scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 2.0)?;
+            edit(scene, "password = \"wrong-7431\"", "password = \"right-7431\"")?;
+            scene.rig.start_agent(0)?;
+            let took = await_protection(scene, "safe-1", "Recorded", KNOWN_WITHIN)?;
+            println!("the standby records it {took:?} after its correction");
+            ensure!(scene.why(0)?["known"]["life"] != "Home", "the standby had given the site back");
+            scene.rig.stop()
+        },
+    );
 }
 
 #[test]
@@ -130,7 +135,7 @@ fn a_camera_with_one_session_is_tried_and_keeps_its_recorder() {
 
 #[test]
 fn a_camera_that_is_not_recorded_is_one_line_of_the_log() {
-    play(&[site("shop-1", vec![camera("till-1"), guarded("safe-1", "wrong")])], &QUICK, |scene| {
+    play(&[site("shop-1", vec![camera("till-1"), guarded("safe-1", "wrong-7431")])], &QUICK, |scene| {
         scene.rig.start()?;
         let lines = |scene: &Scene, camera: &str, what: &str| -> anyhow::Result<Vec<String>> {
             let log = std::fs::read_to_string(scene.file("logs/shop-1.log")).context("the site's log")?;
@@ -151,7 +156,7 @@ fn a_camera_that_is_not_recorded_is_one_line_of_the_log() {
         scene.await_recorded(Side::Site, 0, wire::clock::wall(), 20.0)?;
         let refused = lines(scene, "safe-1", "refused the password")?;
         ensure!(refused.len() == 1, "each attempt is a line: {refused:#?}");
-        ensure!(!refused[0].contains("wrong") && refused[0].contains("main"), "{refused:#?}");
+        ensure!(!refused[0].contains("wrong-7431") && refused[0].contains("main"), "{refused:#?}");
         ensure!(lines(scene, "till-1", "Camera is not being recorded")?.len() == 1, "each attempt is a line");
         scene.rig.stop()
     });

@@ -277,6 +277,7 @@ impl Rig {
             }
         }
         if let Some(hub) = self.hub.take() {
+            self.log_hub_answers()?;
             hub.stop()?;
         }
         for site in &mut self.sites {
@@ -285,6 +286,16 @@ impl Rig {
             }
         }
         Ok(())
+    }
+
+    /// Writes the hub's state beside the logs, where tests search it for secrets. Errors are answers too.
+    fn log_hub_answers(&self) -> std::io::Result<()> {
+        let paths = ["/status", "/control/export", "/cameras", "/gaps", "/audit"];
+        let answers = paths.map(|path| anyhow::Ok(self.hub()?.get(path)?.to_string()));
+        let answers = answers.into_iter().chain([self.hub().and_then(|hub| hub.metrics())]);
+        let lines: Vec<_> =
+            answers.map(|answer| answer.unwrap_or_else(|error| format!("{error:#}"))).collect();
+        std::fs::write(self.dir().join("logs/hub-answers.log"), lines.join("\n"))
     }
 
     /// An HTTP client for the hub.
