@@ -1,8 +1,23 @@
 //! A site's state as the API shows it.
 
-use daemon_status::{DuplicateAgent, ReportedStream, RestoreProgress, SiteLink};
+use daemon_status::{DuplicateAgent, ReportedStream, RestoreProgress, SiteLink, SiteOutlook};
+use sender::storage::DAY_S;
+use wire::{UnixMicros, proto};
 
 use super::SiteState;
+
+const TIME_ZONE_BYTES_MAX: usize = 64;
+
+/// Drops values that no honest site sends: a browser fails on an unknown time zone.
+pub(super) fn outlook(reported: &proto::Outlook) -> SiteOutlook {
+    let is_zone = |name: &&String| name.len() <= TIME_ZONE_BYTES_MAX && jiff::tz::TimeZone::get(name).is_ok();
+    SiteOutlook {
+        storage_days: reported.storage_left_s.map(|seconds| seconds as f64 / DAY_S),
+        first_loss_us: reported.first_loss_us.map(UnixMicros).filter(|at| at.is_plausible()),
+        backlog_bytes: Some(reported.backlog_bytes),
+        time_zone: Some(&reported.time_zone).filter(is_zone).cloned(),
+    }
+}
 
 impl From<SiteState> for SiteLink {
     fn from(site: SiteState) -> Self {

@@ -199,6 +199,7 @@ impl Sites {
 
     /// Applies a heartbeat from the machine with this certificate. `streams` are the names of its streams.
     pub(crate) fn handle_heartbeat(&self, shown: &SiteCertificate, streams: &[String], heartbeat: &Beat) {
+        let outlook = heartbeat.outlook.as_ref().map(link::outlook);
         let (mut inner, now, site) = (self.lock(), wire::clock::wall(), &shown.site);
         if inner.certificates.get(site) != Some(&shown.issued) {
             inner.certificates.insert(site.clone(), shown.issued);
@@ -209,6 +210,9 @@ impl Sites {
         state.unacked = heartbeat.unacked_segments;
         state.live_lag_ms_p50 = heartbeat.live_lag_ms_p50;
         state.live_lag_ms_p99 = heartbeat.live_lag_ms_p99;
+        if let Some(outlook) = outlook {
+            state.outlook = outlook;
+        }
         state.note_clock(site, heartbeat.clock_offset_us.map(ClockOffset));
         if !state.cameras.iter().map(|camera| &camera.stream).eq(streams) {
             state.cameras = streams.iter().map(|stream| StreamState::of(stream)).collect();

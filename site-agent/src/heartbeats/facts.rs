@@ -7,12 +7,16 @@ use bytes::Bytes;
 use recorder::settings::Camera;
 use recorder::virtual_server::{StreamStatus, StreamStatuses};
 use sender::UplinkStatus;
+use sender::storage::DAY_S;
 use wire::holds::Digest;
 use wire::proto::RecordingState;
 use wire::time::ClockOffset;
 use wire::{OriginId, StreamId, proto};
 
 use crate::config::SiteConfig;
+
+/// One in so many heartbeats carries the outlook.
+const OUTLOOK_EVERY: u64 = 7;
 
 /// A recorder on this machine for the cameras of another site.
 pub trait ColocatedRecorder: Send + Sync {
@@ -118,7 +122,7 @@ impl Facts {
             holds: told.holds.map(Digest::to_bytes).unwrap_or_default(),
             colocated: self.hosted.iter().map(|hosted| hosted.beat(&told.hosting)).collect(),
             clock_offset_us: told.clock_offset.map(|offset| offset.0),
-            outlook: None,
+            outlook: number.is_multiple_of(OUTLOOK_EVERY).then(|| self.outlook()).flatten(),
         }
     }
 
@@ -128,6 +132,17 @@ impl Facts {
             self.statuses.get(stream).is_some_and(|status| status.state == RecordingState::Recording)
         };
         self.shared.iter().filter(recorded).map(|stream| stream.camera().to_owned()).collect()
+    }
+
+    fn outlook(&self) -> Option<proto::Outlook> {
+        let outlook = self.uplink.outlook()?;
+        let days_left = outlook.storage.and_then(|storage| storage.days_left);
+        Some(proto::Outlook {
+            storage_left_s: days_left.map(|days| (days * DAY_S) as u64),
+            first_loss_us: outlook.first_loss.map(|at| at.0),
+            backlog_bytes: outlook.backlog_bytes,
+            time_zone: outlook.time_zone.unwrap_or_default(),
+        })
     }
 
     fn origin(&self) -> Bytes {
