@@ -108,20 +108,17 @@ fn daemons_that_were_killed_on_full_disks_start_again_and_have_all_that_was_acke
     play(&[site("shop-1", vec![till])], &QUICK, |scene| {
         let (archive, vault) = (scene.rig.sites[0].archive.clone(), scene.rig.vault.clone());
         let disks = [Disk::mount(&archive)?, Disk::mount(&vault)?];
-        let fill = || disks.iter().try_for_each(|disk| disk.fill(0));
         scene.start()?;
         let began = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, began, 8.0)?;
         scene.await_acked(0, (began, wire::clock::wall()))?;
         let acked = scene.acked(0, "till-1", began)?;
-        // Each at once: a hub that had time to use up its reserve may delete nothing else, and can't start.
-        disks[1].fill(0)?;
+        // Killed first: a running daemon would delete all it may, and leave nothing to free at its next start.
         scene.rig.kill_hub()?;
-        disks[0].fill(0)?;
         scene.rig.kill_agent(0)?;
-        // The site's reserve may be left, since it was killed at once. What it had freed until then is taken as well.
+        // The hub starts by deleting its reserve file, the site by deleting footage.
         let _ = std::fs::remove_file(archive.join("ballast"));
-        fill()?;
+        disks.iter().try_for_each(|disk| disk.fill(0))?;
 
         scene.rig.start_hub()?;
         scene.rig.start_agent(0)?;

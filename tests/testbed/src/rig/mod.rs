@@ -87,6 +87,7 @@ pub struct Rig {
     hub: Option<Process>,
     /// Environment variables of daemons started from now on, as `NAME=value`.
     pub environment: Vec<String>,
+    _block: net::Block,
 }
 
 /// Settings that tests change.
@@ -111,8 +112,8 @@ impl Rig {
     pub fn new(dir: &Path, sites: &[SiteSpec], settings: &Settings) -> anyhow::Result<Self> {
         net::sweep();
         let block = net::Block::take()?;
-        let hub_port = free_port()?;
-        let hub_http = format!("127.0.0.1:{}", free_tcp_port()?);
+        let [hub_port, http_port] = block.ports();
+        let hub_http = format!("127.0.0.1:{http_port}");
         let vault = dir.join("vault");
         let mut plan = Plan::new(dir.join("installation"));
         let mut hub = HubPlan::new("hub-1");
@@ -164,6 +165,7 @@ impl Rig {
             hub: None,
             environment: Vec::new(),
             dir: dir.to_owned(),
+            _block: block,
         })
     }
 
@@ -375,19 +377,4 @@ fn camera_plan(camera: &CameraPlan, cable: &Cable) -> init::Camera {
 
 fn path_text(path: &Path) -> anyhow::Result<String> {
     Ok(path.to_str().context("the folder's name is not UTF-8")?.to_owned())
-}
-
-/// A port that is free for both UDP and TCP.
-fn free_port() -> anyhow::Result<u16> {
-    let socket = std::net::UdpSocket::bind("0.0.0.0:0").context("find a free UDP port")?;
-    let port = socket.local_addr()?.port();
-    match std::net::TcpListener::bind(("0.0.0.0", port)) {
-        Ok(_) => Ok(port),
-        // Rare: try another one.
-        Err(_) => free_port(),
-    }
-}
-
-fn free_tcp_port() -> anyhow::Result<u16> {
-    Ok(std::net::TcpListener::bind("127.0.0.1:0").context("find a free TCP port")?.local_addr()?.port())
 }

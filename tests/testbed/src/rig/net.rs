@@ -3,7 +3,9 @@
 //! Addresses are from 198.18.0.0/15, which is reserved for network tests (RFC 2544). Names start with `hf-`
 //! and the process id, so that leftovers can be found and removed.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::Path;
 use std::process::Command;
 
@@ -11,9 +13,14 @@ use anyhow::{Context, bail, ensure};
 
 use super::SITE_HTTP_PORT;
 
-/// A /24 for one rig, reserved while its first cable exists.
+/// Below the ephemeral ports, one of which any connection could take before a hub starts or while it restarts.
+const FIRST_PORT: u16 = 21_000;
+
+/// A /24 and two ports for one rig.
 pub(super) struct Block {
     third: u8,
+    /// A name that only one process can bind, and that the kernel releases with it.
+    _reservation: UnixDatagram,
 }
 
 impl Block {
@@ -23,12 +30,24 @@ impl Block {
         let start = std::process::id() % 250;
         for offset in 0..250 {
             let third = u8::try_from((start + offset) % 250).unwrap_or(0);
-            if !used.contains(&format!(" 198.18.{third}.")) {
-                return Ok(Self { third });
+            let name = SocketAddr::from_abstract_name(format!("holdfast-rig-{third}"))?;
+            let Ok(_reservation) = UnixDatagram::bind_addr(&name) else { continue };
+            let block = Self { third, _reservation };
+            if !used.contains(&format!(" 198.18.{third}.")) && block.ports().into_iter().all(is_free) {
+                return Ok(block);
             }
         }
         bail!("all test networks below 198.18.0.0/16 are in use: end the demos and tests that run")
     }
+
+    pub(super) fn ports(&self) -> [u16; 2] {
+        [0, 1].map(|offset| FIRST_PORT + 2 * u16::from(self.third) + offset)
+    }
+}
+
+fn is_free(port: u16) -> bool {
+    let address = (Ipv4Addr::UNSPECIFIED, port);
+    UdpSocket::bind(address).is_ok() && TcpListener::bind(address).is_ok()
 }
 
 /// A site's WAN: a virtual cable from this namespace into the site's.
