@@ -48,6 +48,7 @@ mod stream;
 mod strips;
 mod token;
 mod ui;
+mod verifier;
 
 pub use crate::audit_trail::AuditNote;
 pub use app::{Role, Served, Shared};
@@ -73,3 +74,4 @@ pub use sign_in::{About, SignIn, SignedIn};
 pub use status::archive_status;
 pub use still::decoder::decode as decode_still;
 pub use token::Token;
+pub use verifier::VERIFIER_PAGE;

@@ -20,7 +20,7 @@ use crate::error::{ApiError, ErrorKind};
 use crate::export_jobs::Job;
 use crate::params::{StreamQuery, target};
 use crate::rights::may_have_export;
-use crate::stream;
+use crate::{stream, verifier};
 
 const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
 const CAMERAS_MAX: usize = 32;
@@ -170,11 +170,13 @@ pub(crate) async fn delete_export(
 }
 
 /// Download a file of an export
+///
+/// Every export also has `verify.html`, a page that checks its videos offline.
 #[utoipa::path(
     get,
     path = "/exports/{id}/files/{name}",
     tag = "footage",
-    responses((status = 200, body = String, content_type = "video/mp4")),
+    responses((status = 200, content((String = "video/mp4"), (String = "text/html")))),
 )]
 pub(crate) async fn download_export(
     State(shared): App,
@@ -182,6 +184,9 @@ pub(crate) async fn download_export(
     Path((id, name)): Path<(String, String)>,
 ) -> Result<Response, ApiError> {
     let job = find(&shared, &caller, &id)?;
+    if name == verifier::FILE_NAME {
+        return Ok(verifier::download());
+    }
     let missing = || ApiError::not_found("this export has no such file");
     let file = job.files.iter().find(|file| file.name == name).ok_or_else(missing)?;
     let room = stream::room(&shared)?;

@@ -2,12 +2,12 @@ use std::io::Cursor;
 
 use archive::Archive;
 use archive::tails::NoTails;
-use media::proof::verify_export;
 use serve::{ExportError, ExportSummary, export_range};
 use wire::SegmentNumber;
 
 use crate::clip::{count_frames, h264, h265};
 use crate::scene::{A, BEGIN_S, C, Scene, Server, at, ledger, site, stream};
+use crate::verifiers::verify_export;
 
 fn export(archive: &Archive, from: f64, to: f64) -> Result<(Vec<u8>, ExportSummary), ExportError> {
     let mut file = Vec::new();

@@ -8,7 +8,7 @@ use archive::tails::NoTails;
 use bytes::Bytes;
 use media::Output;
 use media::export::{Exporter, find_proof, proof_box};
-use media::proof::{Report, verify_export};
+use media::proof::Report;
 use media::read::Header;
 use serde_json::{Value, json};
 use serve::export_range;
@@ -17,6 +17,7 @@ use wire::proto::{Gap, GapCause};
 
 use crate::clip::{Take, h264};
 use crate::scene::{A, Scene, at, segmenter, site, stream};
+use crate::verifiers::verify_export;
 
 const TAKE: Take = Take { sound: Some(0xd5), fourth_late_90k: 0, wider: 0 };
 /// A fragment with its file's header.

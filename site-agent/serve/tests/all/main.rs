@@ -10,3 +10,4 @@ mod hls;
 mod live;
 mod scene;
 mod timeline;
+mod verifiers;
