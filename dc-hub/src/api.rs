@@ -164,7 +164,7 @@ pub fn description() -> serde_json::Value {
     )
 }
 
-/// What sites still have to send. Only the sites know how fast their lines are.
+/// The sites' backlogs. Only the sites know their link rates.
 fn view(downlink: &Downlink) -> View {
     let sites = downlink.sites.clone();
     let link = move |site: &SiteId| {

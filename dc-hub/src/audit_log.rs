@@ -1,7 +1,7 @@
 //! The audit log of this node, and copies of the other nodes' logs.
 //!
-//! A node tells the others how far its log goes. Whoever lacks something asks for it. So nothing waits for another node, and
-//! records survive the node on which they were made.
+//! Each node announces the head of its log, and the others request the records that they lack. So nothing waits for another
+//! node, and records outlive the node that wrote them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

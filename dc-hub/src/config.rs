@@ -53,7 +53,7 @@ pub struct HubConfig {
     pub limits: Limits,
     /// Addresses of cameras that standbys here may connect to.
     pub standby: CameraAddresses,
-    /// What it can record as a standby, and how sites get their authority back.
+    /// Standby capacity and failback policy.
     pub policy: Policy,
     /// Scheduled drills.
     pub drills: Vec<ScheduledDrill>,
@@ -79,7 +79,7 @@ pub struct Hub {
 pub struct Vault {
     pub dir: PathBuf,
     pub disks: Vec<DiskConfig>,
-    /// What is kept of each camera.
+    /// Retention per camera.
     pub keep: Keep,
     /// `vault.keep_gb_max` deletes nothing younger than this.
     pub keep_min: Duration,

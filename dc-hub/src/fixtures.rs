@@ -1,4 +1,4 @@
-//! What several tests need.
+//! Shared test fixtures.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -23,7 +23,7 @@ use crate::quorum::Standings;
 /// In the vault's folder.
 const FILE: &str = "control-log.json";
 
-/// What the file says.
+/// The contents of the marker file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Marker {
     /// The control log that the vault belongs to.

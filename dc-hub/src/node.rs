@@ -144,7 +144,7 @@ pub async fn run(
     restart.end()
 }
 
-/// What the parts of a hub node share.
+/// State shared by the parts of a hub node.
 struct Node {
     config: RunningConfig,
     workers: Workers,

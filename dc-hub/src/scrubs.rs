@@ -95,7 +95,7 @@ impl PendingQuestions {
     }
 }
 
-/// What requests are answered from.
+/// State shared by the request handlers.
 #[derive(Clone)]
 pub struct Shared {
     pub scrubs: Arc<SiteScrubs>,

@@ -24,10 +24,10 @@ use decide::standby::{Protection, UnprotectedReason};
 use fleet::Fleet;
 use host::{Host, verified};
 
-/// No single event takes longer, even on a busy machine.
+/// Timeout for a single event, long enough for a busy machine.
 const SOON: Duration = Duration::from_secs(20);
 
-/// From authority to the first frame.
+/// Maximum time from gaining authority to the first frame.
 const FIRST_FRAME: Duration = Duration::from_secs(2);
 
 fn camera(id: &str) -> CameraId {
@@ -192,7 +192,7 @@ async fn any_rtsp_answer_counts_and_none_delays_the_others() {
     let web = odd::answering("HTTP/1.1 400 Bad Request\r\n\r\n").await;
     let silent = odd::silent().await;
     let mut host = Host::start().await;
-    let nowhere = "rtsp://192.0.2.1/main".parse().unwrap(); // reserved for documents: nobody answers there
+    let nowhere = "rtsp://192.0.2.1/main".parse().unwrap(); // reserved for documentation: unreachable
     host.accept(&[
         ("busy", busy.url()),
         ("hanging-up", hanging_up.url()),
@@ -221,7 +221,7 @@ async fn any_rtsp_answer_counts_and_none_delays_the_others() {
     host.stop().await;
 }
 
-/// With a site's certificate somebody names, as its cameras, whatever the hub can reach.
+/// An attacker with a site's certificate declares addresses in the hub's network as cameras.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_site_can_not_have_the_hub_connect_to_what_is_not_its_own() {
     let inside = odd::answering("RTSP/1.0 200 OK\r\nCSeq: 1\r\n\r\n").await;

@@ -31,7 +31,7 @@ use wire::SiteId;
 
 use scene::{BEGIN_S, Scene, site, stream};
 
-/// How a run of `holdfast` ended.
+/// The result of running `holdfast`.
 struct Ran {
     ok: bool,
     out: String,
@@ -60,7 +60,7 @@ async fn run(arguments: &[&str]) -> Ran {
     ran
 }
 
-/// The scene, served as a hub with two sites that have cameras of one name. Only one has ever recorded.
+/// Serves the scene as a hub with two sites whose cameras have the same name. Only one site has footage.
 struct Hub {
     scene: Scene,
     at: String,
@@ -133,7 +133,7 @@ impl Hub {
         run(&[arguments, &target].concat()).await
     }
 
-    /// `coverage` or `export` of the scene's camera.
+    /// Runs `coverage` or `export` for the scene's camera.
     async fn ask(&self, what: &str, from: i64, to: i64, more: &[&str]) -> Ran {
         let time = |seconds| jiff::Timestamp::from_second(BEGIN_S + seconds).unwrap().to_string();
         self.run(&[&[what, "till-1", "--from", &time(from), "--to", &time(to)], more].concat()).await
@@ -174,7 +174,7 @@ async fn what_init_makes_loads() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nobody_there_is_said_with_the_address() {
-    // Taken and given back: nobody listens there.
+    // Bind and release a port, so that nothing listens on it.
     let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let at = format!("http://{address}");
     let ran = run(&["status", "--at", &at, "--token", "0123456789abcdef", "--json"]).await;
@@ -199,7 +199,7 @@ async fn a_wrong_token_is_said_with_where_it_came_from() {
     let missing = hub.file("missing");
     let ran = run(&["status", "--at", &hub.at, "--token-file", text(&missing)]).await;
     assert!(!ran.ok && ran.err.contains("read the token") && ran.err.contains(text(&missing)), "{}", ran.err);
-    // By the environment it works.
+    // The token is accepted from the environment.
     let token = std::fs::read_to_string(&hub.token).unwrap();
     let asked =
         holdfast(&["coverage", "till-1"]).env("HOLDFAST_AT", &hub.at).env("HOLDFAST_TOKEN", token).output();
@@ -276,7 +276,7 @@ async fn coverage_names_every_gap() {
         (&json!(true), &json!("shop-7"), &json!("till-1"))
     );
     assert_eq!(told["spans"].as_array().unwrap().len(), 7);
-    // Cut short by whoever reads.
+    // The reader closes the pipe early.
     let mut child = holdfast(&["coverage", "till-1", "--at", &hub.at, "--token-file", text(&hub.token)])
         .stdout(Stdio::piped())
         .spawn()
@@ -360,7 +360,7 @@ async fn a_flipped_byte_is_found_and_named() {
     let file = hub.file("a.mp4");
     assert!(hub.ask("export", 0, 10, &["-o", text(&file)]).await.ok);
     let mut bytes = std::fs::read(&file).unwrap();
-    // In the pictures of the last fragments.
+    // An offset in the video data of the last fragments.
     let place = bytes.windows(4).rposition(|kind| kind == b"mdat").unwrap() + 500;
     bytes[place] ^= 1;
     std::fs::write(&file, bytes).unwrap();
@@ -384,7 +384,7 @@ async fn nothing_recorded_is_explained_and_leaves_no_file() {
     assert!(!file.exists() && !hub.file("a.mp4.part").exists());
 }
 
-/// A daemon that knows one camera and whose exports break off.
+/// A daemon with one camera, whose exports are truncated.
 fn breaks_off() -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -400,7 +400,7 @@ fn breaks_off() -> SocketAddr {
                     cameras.len()
                 )
             } else {
-                // Of two chunks the second never ends.
+                // The second chunk is incomplete.
                 "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n4\r\nftyp\r\nffff\r\nmoov".to_owned()
             };
             connection.write_all(answer.as_bytes()).unwrap();

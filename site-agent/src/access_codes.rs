@@ -35,7 +35,7 @@ struct Codes {
 
 impl state_file::State for Codes {}
 
-/// Who has an access code.
+/// The users who have an access code.
 #[derive(Debug)]
 pub struct AccessCodes {
     file: StateFile<Codes>,

@@ -116,7 +116,7 @@ impl HubAccess {
     }
 }
 
-/// What the parts of the agent share.
+/// State shared by the parts of the agent.
 struct Agent {
     config: RunningConfig,
     workers: Workers,

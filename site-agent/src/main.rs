@@ -89,7 +89,7 @@ fn take_over(file: &Path, (dir, disks): (&Path, &[PathBuf]), json: bool) -> anyh
     if let Some(out) = out {
         anyhow::bail!("{}, a disk of the old archive: {}; name it with --disk", out.dir, out.detail);
     }
-    // What either run left open is taken in where it is.
+    // Recover the open segments of both runs in place.
     virtual_server::recover(&from, site)?;
     virtual_server::recover(&archive, site)?;
     let mut shown = 0;

@@ -1,5 +1,5 @@
-//! What an installation left on disk once it has stopped: archives verified by the daemons' own command,
-//! both sides compared entry by entry, and every frame compared with what the cameras logged.
+//! Checks what a stopped installation left on disk: verifies the archives with the daemons' own command, compares both
+//! sides entry by entry, and compares every frame with the cameras' logs.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -20,19 +20,18 @@ use wire::{LedgerId, Seq, SiteId, StreamId, UnixMicros};
 
 use crate::scene::{EntryName, PATIENCE, Scene};
 
-/// One camera's account.
+/// One camera's sent and recorded frames.
 pub struct CameraAccount {
-    /// Which.
     pub camera: String,
-    /// What it sent.
+    /// Frames that the camera sent.
     pub log: Vec<Sent>,
-    /// What the site has.
+    /// Footage in the site's archive.
     pub at_site: Recorded,
-    /// What the hub has.
+    /// Footage in the vault.
     pub at_hub: Recorded,
-    /// The log and the site.
+    /// The log compared with the site's footage.
     pub site: Comparison,
-    /// The log and the hub.
+    /// The log compared with the hub's footage.
     pub hub: Comparison,
     /// The timeline, from the beginning of the first run to the end of the last; the same on both sides.
     pub spans: Vec<Span>,
@@ -40,8 +39,8 @@ pub struct CameraAccount {
     pub segments: Vec<(EntryName, Segment)>,
 }
 
-/// Stops everything, and checks what must hold whatever happened: archives verify and are equal, no frame
-/// is missing without an explanation or altered, no instant is unexplained.
+/// Stops everything and checks the invariants: the archives verify and are equal, no frame is altered, and every missing
+/// frame and every gap has an explanation.
 pub fn settle(scene: &mut Scene) -> anyhow::Result<Vec<CameraAccount>> {
     each(scene, |camera, log, site, archive, vault| {
         let account = CameraAccount::take(camera, log, site, archive, vault)?;
@@ -50,9 +49,9 @@ pub fn settle(scene: &mut Scene) -> anyhow::Result<Vec<CameraAccount>> {
     })
 }
 
-/// Stops everything, and checks what must hold after power cuts: archives verify, everything the site has is at the hub, and
-/// no frame is missing at either without an explanation, or altered. The hub may have more: what a site sent live, and
-/// its disk lost, is salvaged there.
+/// Stops everything and checks the invariants after a power cut: the archives verify, the hub has everything that the site
+/// has, and no frame is altered or missing without an explanation. The hub may have more, because it salvages footage that
+/// was sent live and then lost from the site's disk.
 pub fn settle_with_more_at_hub(scene: &mut Scene) -> anyhow::Result<()> {
     let frames = each(scene, |camera, log, site, archive, vault| {
         let stream = StreamId::new(camera, "main")?;
@@ -77,7 +76,8 @@ pub fn settle_with_more_at_hub(scene: &mut Scene) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Stops everything; archives verify, everything a site has is at the hub. Then takes each camera's account.
+/// Stops everything, verifies the archives and checks that the hub has all of each site's footage. Then evaluates each
+/// camera.
 fn each<T>(
     scene: &mut Scene,
     take: impl Fn(&str, Vec<Sent>, &SiteId, &Archive, &Archive) -> anyhow::Result<T>,
@@ -98,18 +98,17 @@ fn each<T>(
     Ok(accounts)
 }
 
-/// One camera's account where a standby recorded too: what either side has counts.
+/// One camera's result when a standby recorded too. Footage on either side counts.
 pub struct MergedAccount {
-    /// Which.
     pub camera: String,
-    /// The log and both sides together.
+    /// The log compared with the footage of both sides combined.
     pub found: Comparison,
-    /// Times that neither side has, between the first and the last that any has.
+    /// Intervals missing on both sides, between the first and the last recording.
     pub holes: Vec<(UnixMicros, UnixMicros)>,
 }
 
-/// Stops everything, and checks what must hold with standbys: archives verify, everything the site has is at the
-/// hub, and no frame is missing outside the holes of the timeline, or altered.
+/// Stops everything and checks the invariants with standbys: the archives verify, the hub has everything that the site has,
+/// and no frame is altered, or missing outside the timeline's holes.
 pub fn merged(scene: &mut Scene) -> anyhow::Result<Vec<MergedAccount>> {
     each(scene, |camera, log, site, _, vault| {
         let recorded = oracle::read_merged(&[vault], site, &StreamId::new(camera, "main")?)?;
@@ -121,18 +120,18 @@ pub fn merged(scene: &mut Scene) -> anyhow::Result<Vec<MergedAccount>> {
 }
 
 impl MergedAccount {
-    /// How long nobody recorded around an instant.
+    /// The length of the recording gap around `at`.
     pub fn gap_around(&self, at: UnixMicros) -> Duration {
         oracle::gap_around(&self.holes, at).map_or(Duration::ZERO, |(from, to)| to.since(from))
     }
 
-    /// Those that end later than a moment before `at`.
+    /// Holes that end no earlier than 2 s before `at`.
     pub fn holes_after(&self, at: UnixMicros) -> Vec<(UnixMicros, UnixMicros)> {
         self.holes.iter().copied().filter(|(_, to)| *to >= at - Duration::from_secs(2)).collect()
     }
 }
 
-/// Both daemons re-read their archives and find everything there.
+/// Verifies each archive with its daemon.
 fn verify(rig: &Rig) -> anyhow::Result<()> {
     let sites = rig.sites.iter().map(|site| ("site-agent", &site.archive));
     for (daemon, archive) in sites.chain([("dc-hub", &rig.vault)]) {
@@ -148,7 +147,7 @@ fn verify(rig: &Rig) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Opens an archive that somebody just had open.
+/// Opens an archive that its last user may not have released yet.
 pub fn open(dir: &Path) -> anyhow::Result<Archive> {
     let mut opened = None;
     wait_until("the archive can be opened", PATIENCE, || match Archive::open(dir) {
@@ -162,10 +161,10 @@ pub fn open(dir: &Path) -> anyhow::Result<Archive> {
     opened.context("it was opened")
 }
 
-/// Every ledger that the site wrote is at the hub, entry by entry, with all its bytes; and every entry is acked. Of what
-/// came back from the hub the hub still has all.
+/// Checks that the hub has every entry that the site wrote, with its bytes, and that all are acked. The hub must also still
+/// have everything that was restored from it.
 fn equal(site: &Archive, vault: &Archive) -> anyhow::Result<()> {
-    // A run that never had anything of a camera has written nothing that the hub could know.
+    // Skip empty ledgers, which the hub may not know.
     for (ledger, ours) in site.ledgers().into_iter().filter(|(_, ours)| ours.next > 0) {
         let theirs =
             vault.ledger(&ledger).with_context(|| format!("the hub doesn't know ledger {ledger}"))?;
@@ -190,7 +189,7 @@ fn equal(site: &Archive, vault: &Archive) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Entries that were acked once are at the hub, and are what the site wrote.
+/// Checks that the hub still has the acked entries, exactly as the site wrote them.
 pub fn still_held(rig: &Rig, site: usize, acked: &BTreeSet<EntryName>) -> anyhow::Result<()> {
     ensure!(!acked.is_empty(), "nothing had been acked");
     let (ours, vault) = (open(&rig.sites[site].archive)?, open(&rig.vault)?);
@@ -241,7 +240,7 @@ impl CameraAccount {
         Ok(())
     }
 
-    /// Something was recorded, and from its first to its last frame nothing is missing.
+    /// Checks that something was recorded, and that no frame between the first and the last is missing.
     pub fn without_gap(&self) -> anyhow::Result<()> {
         ensure!(self.site.sent > 0, "{}: nothing was recorded", self.camera);
         let missing = self.site.explained + self.hub.explained;
@@ -255,7 +254,7 @@ impl CameraAccount {
         gaps(&self.spans)
     }
 
-    /// Those between the first and the last recording.
+    /// Gaps between the first and the last recording.
     pub fn inner_gaps(&self) -> Vec<(UnixMicros, UnixMicros, GapCause)> {
         let recorded = |span: &Span| matches!(span.what, SpanKind::Recorded { .. });
         let first = self.spans.iter().position(recorded).unwrap_or(0);
@@ -273,7 +272,7 @@ fn gaps(spans: &[Span]) -> Vec<(UnixMicros, UnixMicros, GapCause)> {
     spans.iter().filter_map(gap).collect()
 }
 
-/// The whole timeline of a stream; who has acked what is left out, since only a site knows.
+/// The whole timeline of a stream, without the ack state, which only a site knows.
 fn timeline_of(archive: &Archive, site: &SiteId, stream: &StreamId) -> anyhow::Result<Vec<Span>> {
     let ledgers = archive.ledgers();
     let own = || ledgers.iter().filter(|(ledger, _)| ledger.stream == *stream).map(|(_, record)| record);

@@ -27,31 +27,31 @@ use machine::{HTTP_PORT, LAN, START, Switch, ip, name};
 
 const HUB_PORT: u16 = 7443;
 const CAMERA_PORT: u16 = 8554;
-/// So long a standby keeps a site at least, and so long the site has to be well before that.
+/// Minimum time that a standby keeps a site, and that the site must be healthy before failback.
 const BACK_S: u64 = 2;
 
-/// What a cluster has.
+/// The layout of a cluster.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Parts {
     /// Hub nodes, which all vote.
     pub hubs: u8,
     /// Sites with a camera each.
     pub sites: u8,
-    /// Has each node's control log a disk of its own, which can hang?
+    /// Puts each node's control log on its own disk, which can be made to hang.
     pub own_disks: bool,
-    /// Do sites have a second path to the hubs, called `lte`, that no cut touches?
+    /// Gives sites a second path to the hubs, `lte`, which cuts don't affect.
     pub second_path: bool,
-    /// Has the first node, which keeps the sites' vaults, no room to stand by for anybody?
+    /// Gives the first node, which keeps the sites' vaults, no standby capacity.
     pub apart: bool,
-    /// Does the second site's machine record the first one's camera, `always` or when it is `lost`? Then no node does.
+    /// Makes the second site's machine, instead of a node, record the first site's camera: `always`, or when it is `lost`.
     pub neighbour: Option<&'static str>,
-    /// Nodes have room all the same.
+    /// Nodes keep their standby capacity despite `neighbour`.
     pub roomy: bool,
-    /// Do all sites record the first one's camera, at two small frames a second? Twenty of them then cost little.
+    /// All sites record the first site's camera at two small frames a second, which makes twenty sites cheap.
     pub one_camera: bool,
 }
 
-/// All of it.
+/// Hub nodes, sites and the network between them.
 pub struct Cluster {
     /// The nodes, which all vote.
     pub hubs: Vec<Machine>,
@@ -60,7 +60,7 @@ pub struct Cluster {
     dir: tempfile::TempDir,
     cameras: Vec<Process>,
     switches: Vec<Switch>,
-    /// Does nobody stand by at the hub?
+    /// Whether the hub provides no standby.
     unprotected: bool,
     one_camera: bool,
 }
@@ -68,17 +68,17 @@ pub struct Cluster {
 /// The name of every site's camera.
 pub const CAMERA: &str = "till-1";
 
-/// What became of a site's camera.
+/// How completely a site's camera was recorded.
 #[derive(Clone, Debug)]
 pub struct Account {
-    /// The camera's log, and all archives together.
+    /// The camera's log compared with all archives combined.
     pub found: Comparison,
-    /// Times that nobody has, between the first and the last that anybody has.
+    /// Intervals missing from all archives, between the first and the last recording.
     pub holes: Vec<(UnixMicros, UnixMicros)>,
 }
 
 impl Cluster {
-    /// Makes it, and starts nothing.
+    /// Creates the cluster without starting it.
     pub fn new(parts: Parts) -> anyhow::Result<Self> {
         netns::sweep()?;
         let dir = tempfile::Builder::new().prefix("holdfast-cluster-").tempdir().context("make a folder")?;
@@ -135,7 +135,6 @@ impl Cluster {
         Machine::plug(&self.switches, number, &own.name, ("dc-hub", config, store))
     }
 
-    /// Where a site's camera is.
     fn camera_address(&self, site: u8) -> Ipv4Addr {
         site_address(if self.one_camera { 1 } else { site })
     }
@@ -145,7 +144,7 @@ impl Cluster {
         let own = address.octets()[3];
         let store = self.dir.path().join(site.as_str());
         let mut planned = SitePlan::new(site.clone());
-        // The first node; of the others the site is told.
+        // Configure only the first node. The site learns about the others from it.
         let hub: HubAddress = format!("{}:{HUB_PORT}", hub_address(1)).parse().context("hub address")?;
         planned.hub_address = Some(hub);
         planned.http_listen = Some(format!("127.0.0.1:{HTTP_PORT}"));
@@ -158,7 +157,7 @@ impl Cluster {
         let config = init::init(&plan)?.sites.into_iter().next().context("the plan has a site")?.1;
         let machine = Machine::plug(&self.switches, own, site.as_str(), ("site-agent", config, store))?;
         if let [lan, beside] = self.switches.as_slice() {
-            // The hubs are where they are, whatever the way to them.
+            // The hubs have the same addresses on both paths.
             let hubs = format!("198.19.{LAN}.0/24");
             ip(&["-n", &name(&machine.netns), "route", "add", &hubs, "dev", beside.cable, "metric", "200"])?;
             let path = |name: &str, switch: &Switch| {
@@ -171,7 +170,7 @@ impl Cluster {
         Ok(machine)
     }
 
-    /// The second site's machine becomes a host of the first one; no node has room for anybody, unless they are to.
+    /// Makes the second site's machine a host for the first site. Nodes get no standby capacity unless `roomy` is set.
     fn make_neighbours(&self, when: &str, roomy: bool) -> anyhow::Result<()> {
         for hub in self.hubs.iter().filter(|_| !roomy) {
             hub.change(|text| text.replace("streams_max = 64", "streams_max = 0"))?;
@@ -203,12 +202,12 @@ impl Cluster {
         (0..self.sites.len()).try_for_each(|site| self.await_home(site))
     }
 
-    /// Starts a daemon again that was killed.
+    /// Restarts a killed site agent.
     pub fn start_site(&mut self, site: usize) -> anyhow::Result<()> {
         self.sites[site].start(self.dir.path())
     }
 
-    /// Starts a node again that was killed.
+    /// Restarts a killed node.
     pub fn start_hub(&mut self, hub: usize) -> anyhow::Result<()> {
         self.hubs[hub].start(self.dir.path())
     }
@@ -218,7 +217,7 @@ impl Cluster {
         self.dir.path().join(&self.hubs[hub].name).join("control")
     }
 
-    /// Has whoever leads do something about the nodes.
+    /// Sends a membership request to the leader.
     pub fn change_nodes(&self, wish: &Value) -> anyhow::Result<()> {
         self.hubs[self.leader()?].post("/nodes", wish).map(drop)
     }
@@ -229,7 +228,7 @@ impl Cluster {
         Ok(usize::try_from(vault)? - 1)
     }
 
-    /// The node that has the place to stand by for a site.
+    /// The node on which a site's standby is placed.
     pub fn placed(&self, site: usize) -> anyhow::Result<usize> {
         self.await_known((0, site), "a node has the place", |known| known["placement"].is_string())?;
         let why = self.why(0, site)?;
@@ -237,7 +236,7 @@ impl Cluster {
         self.hubs.iter().position(|hub| hub.name == host).context("a host is a node here")
     }
 
-    /// Installs one more node, starts it, and has it called by the leader; its place.
+    /// Installs and starts another node, and has the leader add it. Returns its index.
     pub fn add_hub(&mut self) -> anyhow::Result<usize> {
         let number = u8::try_from(self.hubs.len())? + 1;
         let mut hub = self.make_hub(number, number, u8::try_from(self.sites.len())?)?;
@@ -249,7 +248,7 @@ impl Cluster {
         Ok(self.hubs.len() - 1)
     }
 
-    /// Takes a node out, as whoever leads is asked to, and stops it.
+    /// Asks the leader to remove a node, then stops that node.
     pub fn remove_hub(&mut self, hub: usize) -> anyhow::Result<()> {
         let wish = json!({"action": "remove", "name": self.hubs[hub].name, "by": "tester"});
         self.hubs[self.leader()?].post("/nodes", &wish)?;
@@ -257,7 +256,7 @@ impl Cluster {
         removed.process.take().context("the daemon runs")?.stop()
     }
 
-    /// Which node leads, as one says that does.
+    /// A node that reports itself as the leader.
     pub fn leader(&self) -> anyhow::Result<usize> {
         let leads = |hub: &Machine| {
             hub.get("/control").is_ok_and(|control| control["log"]["leadership"]["own_term"].is_number())
@@ -265,12 +264,12 @@ impl Cluster {
         self.hubs.iter().position(leads).context("a node leads")
     }
 
-    /// What a node says of a site.
+    /// A node's `why` response for a site.
     pub fn why(&self, hub: usize, site: usize) -> anyhow::Result<Value> {
         self.hubs[hub].get(&format!("/sites/{}/why", self.sites[site].name))
     }
 
-    /// Waits until a node knows a site's virtual server so.
+    /// Waits until a node's view of a site's virtual server satisfies a condition.
     pub fn await_known(
         &self,
         (hub, site): (usize, usize),
@@ -280,7 +279,7 @@ impl Cluster {
         wait_until(what, PATIENCE, || Ok(self.why(hub, site).is_ok_and(|why| right(&why["known"]))))
     }
 
-    /// Waits until a standby records, as a node knows; which.
+    /// Waits until a node reports that a standby has authority. Returns the standby's index.
     pub fn await_standby(&self, (hub, site): (usize, usize)) -> anyhow::Result<usize> {
         self.await_known((hub, site), "a standby has authority", |known| recorder(known).is_some())?;
         let why = self.why(hub, site)?;
@@ -311,7 +310,7 @@ impl Cluster {
         wait_until("the site is at home and protected", PATIENCE, home).map(drop)
     }
 
-    /// Waits until so many seconds since `from` of a site's camera are in one machine's store.
+    /// Waits until a machine has the given number of seconds of a site's camera since `from`.
     pub fn await_recorded(
         &self,
         machine: &Machine,
@@ -324,22 +323,22 @@ impl Cluster {
         wait_until(&what, PATIENCE + Duration::from_secs_f64(seconds), enough).map(drop)
     }
 
-    /// So many seconds since `from` of a site's camera are in one machine's store.
+    /// Seconds of a site's camera that a machine has since `from`.
     pub fn recorded_s(&self, machine: &Machine, site: usize, from: UnixMicros) -> anyhow::Result<f64> {
         let (site, to) = (&self.sites[site].name, wire::clock::wall());
         let path = format!("/sites/{site}/cameras/{CAMERA}/coverage?from={}&to={}", from.0, to.0);
-        // A node that has nothing of a camera says that there is none.
+        // A node without footage of a camera reports it as unknown.
         Ok(machine.get(&path).ok().and_then(|coverage| coverage["recorded_s"].as_f64()).unwrap_or(0.0))
     }
 
-    /// How often authority over a site has moved, as a node has seen since it started.
+    /// The number of authority changes that a node has seen for a site since it started.
     pub fn moves(&self, hub: usize, site: usize) -> anyhow::Result<usize> {
         let why = self.why(hub, site)?;
         let decided = why["decided"].as_array().cloned().unwrap_or_default();
         Ok(decided.iter().filter(|was| was["event"].get("Authority").is_some()).count())
     }
 
-    /// Waits until all nodes know the same epoch and life of a site.
+    /// Waits until all nodes agree on a site's epoch and authority state.
     pub fn await_agreement(&self, site: usize) -> anyhow::Result<Value> {
         let mut agreed = Value::Null;
         wait_until("all nodes know the same", PATIENCE, || {
@@ -352,7 +351,7 @@ impl Cluster {
         Ok(agreed)
     }
 
-    /// The runs that have something of a site's camera since `from` in one machine's store, whoever recorded it.
+    /// The origins of a site's footage since `from` in one machine's store, from any recorder.
     pub fn origins(
         &self,
         machine: &Machine,
@@ -361,7 +360,7 @@ impl Cluster {
     ) -> anyhow::Result<BTreeSet<String>> {
         let (site, to) = (&self.sites[site].name, wire::clock::wall());
         let path = format!("/sites/{site}/cameras/{CAMERA}/coverage?from={}&to={}", from.0, to.0);
-        // A node that has nothing of a camera says that there is none.
+        // A node without footage of a camera reports it as unknown.
         let spans = machine.get(&path).ok().and_then(|told| told["spans"].as_array().cloned());
         let origin = |span: &Value| Some(span["origin"].as_str()?.to_owned());
         Ok(spans.unwrap_or_default().iter().filter_map(origin).collect())
@@ -373,7 +372,6 @@ impl Cluster {
         self.account_in(|_| true)
     }
 
-    /// Stops everything.
     pub fn stop(&mut self) -> anyhow::Result<()> {
         for machine in self.sites.iter_mut().chain(&mut self.hubs) {
             if let Some(process) = machine.process.take() {
@@ -384,13 +382,13 @@ impl Cluster {
         Ok(())
     }
 
-    /// One site's, in the archives of some machines together; everything is stopped.
+    /// Like `account_in`, for one site.
     pub fn account_of(&self, site: &str, chosen: impl Fn(&Machine) -> bool) -> anyhow::Result<Account> {
         let sites: Vec<_> = self.sites.iter().filter(|machine| machine.name == site).collect();
         self.account_for(&sites, chosen)?.remove(site).context("there is such a site")
     }
 
-    /// Compares what the cameras sent with the archives of some machines together; everything is stopped.
+    /// Compares what the cameras sent with the chosen machines' archives combined. The cluster must be stopped.
     pub fn account_in(&self, chosen: impl Fn(&Machine) -> bool) -> anyhow::Result<BTreeMap<String, Account>> {
         self.account_for(&self.sites.iter().collect::<Vec<_>>(), chosen)
     }
@@ -416,7 +414,7 @@ impl Cluster {
         Ok(accounts)
     }
 
-    /// Everything stays on disk; the ends of all logs, for whoever reads why a test failed.
+    /// Keeps all files and prints the end of each log, for debugging a failed test.
     fn keep(&mut self) {
         self.dir.disable_cleanup(true);
         eprintln!("everything is kept in {}", self.dir.path().display());
@@ -429,17 +427,17 @@ impl Cluster {
     }
 }
 
-/// Makes a cluster and tells `story` in it; what goes wrong ends the test.
+/// Creates a cluster and runs `story` in it. Panics on error.
 pub fn play(hubs: u8, sites: u8, story: impl FnOnce(&mut Cluster) -> anyhow::Result<()>) {
     play_with(Parts { hubs, sites, ..Parts::default() }, story);
 }
 
-/// Likewise, with all that it may have.
+/// Like `play`, with a custom layout.
 pub fn play_with(parts: Parts, story: impl FnOnce(&mut Cluster) -> anyhow::Result<()>) {
     play_in(Cluster::new(parts).unwrap_or_else(|error| panic!("make a cluster: {error:#}")), story);
 }
 
-/// Starts a cluster that was made, and tells `story` in it.
+/// Starts an existing cluster and runs `story` in it.
 pub fn play_in(mut cluster: Cluster, story: impl FnOnce(&mut Cluster) -> anyhow::Result<()>) {
     if let Err(error) = cluster.start().and_then(|()| story(&mut cluster)) {
         cluster.keep();
@@ -447,13 +445,13 @@ pub fn play_in(mut cluster: Cluster, story: impl FnOnce(&mut Cluster) -> anyhow:
     }
 }
 
-/// The host that records with authority, if it isn't the home.
+/// The host that has authority, unless it is the site's own recorder.
 pub fn recorder(known: &Value) -> Option<&str> {
     let stage = known["life"].as_object()?.values().next()?;
     (stage["mode"] != "Armed").then(|| stage["host"].as_str()).flatten()
 }
 
-/// Starts the camera of a site's place.
+/// Starts a site's camera.
 fn start_camera(site: &Machine, dir: &Path, spec: &str) -> anyhow::Result<Process> {
     let logs = dir.join("cameras").join(&site.name);
     std::fs::create_dir_all(&logs).context("make the camera's folder")?;

@@ -1,20 +1,20 @@
-//! A disk that can hang: a file system in a file, frozen on demand. Whoever writes or syncs waits until it goes on.
+//! A disk that can hang: a file-backed file system that is frozen on demand. Writes and syncs block until it is thawed.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, ensure};
 
-/// Enough for a control log; what isn't written takes no room.
+/// Enough for a control log. The file is sparse.
 const BYTES: u64 = 256 << 20;
 
-/// A mounted one. It goes with this.
+/// A mounted disk, unmounted on drop.
 pub struct Disk {
     at: PathBuf,
 }
 
 impl Disk {
-    /// Makes one, and mounts it.
+    /// Creates and mounts a disk.
     pub fn mount(at: &Path) -> anyhow::Result<Self> {
         std::fs::create_dir_all(at).with_context(|| format!("make {}", at.display()))?;
         let image = at.with_extension("disk");
@@ -25,12 +25,12 @@ impl Disk {
         Ok(Self { at: at.to_owned() })
     }
 
-    /// Nothing is written from here on.
+    /// Blocks all writes.
     pub fn hang(&self) -> anyhow::Result<()> {
         run("fsfreeze", &["-f".as_ref(), self.at.as_ref()])
     }
 
-    /// Everything that waited is written.
+    /// Lets blocked writes complete.
     pub fn go_on(&self) -> anyhow::Result<()> {
         run("fsfreeze", &["-u".as_ref(), self.at.as_ref()])
     }
@@ -38,7 +38,7 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        // What waits for a disk that hangs can't even be killed.
+        // A process that is blocked on a hung disk can't even be killed.
         let _ = self.go_on();
         let _ = run("umount", &["-l".as_ref(), self.at.as_ref()]);
     }

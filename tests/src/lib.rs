@@ -1,10 +1,9 @@
-//! End-to-end tests on real processes: what they stand on.
+//! Support for end-to-end tests with real processes.
 //!
-//! [`scene`] is an installation that runs, [`cluster`] one with several hub nodes, [`account`] what an installation left
-//! on disk once it has stopped,
-//! [`play`] what players make of an export, [`disk`] a disk that hangs, [`rot`] bits that flip, [`status`] whether what is
-//! said of cameras is true. None of it looks into the daemons: it starts and kills them,
-//! asks over HTTP, and reads archives once nobody writes them.
+//! [`scene`] runs an installation, and [`cluster`] one with several hub nodes. [`account`] checks what they left on disk,
+//! [`play`] plays exports, [`disk`] hangs a disk, [`rot`] flips bits, and [`status`] checks the reported state of cameras.
+//! The daemons are black boxes: tests start and kill them, query them over HTTP, and read their archives after they have
+//! stopped.
 
 pub mod account;
 pub mod browser;

@@ -1,4 +1,4 @@
-//! What players make of a file: ffmpeg counts and decodes it, VLC and a browser play it to its end.
+//! Playback checks: ffmpeg decodes a file and counts its frames, VLC and a browser play it to the end.
 
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
@@ -10,12 +10,12 @@ use testbed::rig::wait_until;
 
 use crate::web::Server;
 
-/// A player that takes longer hangs.
+/// A player that takes longer is considered hung.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Debian's `nobody`: VLC does not run as root.
 const NOBODY: &str = "65534";
 
-/// How many pictures ffmpeg decodes of a file or an address; anything it complains of is an error.
+/// Counts the frames that ffmpeg decodes from a file or URL. Any diagnostic is an error.
 pub fn decoded_frames(input: &str) -> anyhow::Result<u64> {
     let mut ffprobe = Command::new("ffprobe");
     ffprobe.args(["-v", "error", "-count_frames", "-select_streams", "v:0"]);
@@ -27,14 +27,14 @@ pub fn decoded_frames(input: &str) -> anyhow::Result<u64> {
     count.parse().with_context(|| format!("ffprobe counted `{text}`"))
 }
 
-/// Decodes so much of a stream that has no end; anything ffmpeg complains of is an error.
+/// Decodes `seconds` of a live stream. Any diagnostic from ffmpeg is an error.
 pub fn decodes(input: &str, seconds: u32) -> anyhow::Result<()> {
     let mut ffmpeg = Command::new("ffmpeg");
     ffmpeg.args(["-nostdin", "-v", "error", "-i", input, "-t", &seconds.to_string(), "-f", "null", "-"]);
     quiet(ffmpeg, "ffmpeg").map(drop)
 }
 
-/// VLC plays a file to its end without a complaint of a decoder or demuxer.
+/// Checks that VLC plays a file to the end without decoder or demuxer errors.
 pub fn vlc_plays(file: &Path, seconds: f64) -> anyhow::Result<()> {
     let folder = tempfile::tempdir().context("make a folder for VLC")?;
     open_to_nobody(folder.path())?;
@@ -70,14 +70,14 @@ pub fn vlc_plays_address(address: &str, seconds: f64) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What a browser says of a video that it has played.
+/// A browser's report after playing a video.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Played {
-    /// How long the browser takes the video to be.
+    /// The duration according to the browser.
     pub duration_s: f64,
-    /// Its width in the end.
+    /// The width at the end of playback.
     pub width: u32,
-    /// Its height in the end.
+    /// The height at the end of playback.
     pub height: u32,
 }
 
@@ -108,7 +108,7 @@ pub fn chromium_plays(file: &Path) -> anyhow::Result<Played> {
     }
 }
 
-/// Says once how it went.
+/// Plays the video and reports the result once.
 const PAGE: &str = r#"<!doctype html><meta charset="utf-8"><video id="v" muted src="video.mp4"></video><script>
 const v = document.getElementById("v");
 const say = (what) => { say.once ??= fetch("/said?" + new URLSearchParams(what)); };
@@ -140,7 +140,7 @@ fn played(said: &str) -> anyhow::Result<Played> {
     Ok(played)
 }
 
-/// Ends with its handle.
+/// A child process that is killed on drop.
 struct Running(Child);
 
 impl Drop for Running {
@@ -157,7 +157,7 @@ fn quiet(command: Command, name: &str) -> anyhow::Result<Output> {
     Ok(output)
 }
 
-/// Runs a command to its end, within a time; both its outputs are kept.
+/// Runs a command with a timeout, capturing stdout and stderr.
 fn finish(mut command: Command, name: &str, limit: Duration) -> anyhow::Result<Output> {
     let (out, err) = (tempfile::NamedTempFile::new()?, tempfile::NamedTempFile::new()?);
     command.stdin(Stdio::null()).stdout(out.reopen()?).stderr(err.reopen()?);

@@ -1,4 +1,4 @@
-//! Rot: bits that flip in segment files beneath a running daemon, and scrubs that find them.
+//! Bit rot: corrupts segment files under a running daemon, and runs scrubs to find them.
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::FileExt;
@@ -14,8 +14,8 @@ use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 use testbed::rig::wait_until;
 
-/// Flips a bit in so many random segment files of an archive, none of them in `spared`. Names are relative to the
-/// archive, and the same at a site and at its hub.
+/// Flips a bit in each of several random segment files, excluding `spared`. Names are relative to the archive, and the same
+/// at a site and at its hub.
 pub fn flip_bits(
     archive: &Path,
     segments: usize,
@@ -54,13 +54,13 @@ pub fn flip_bit(path: &Path, random: &mut SmallRng) -> anyhow::Result<()> {
     file.write_all_at(&byte, at).and_then(|()| file.sync_all()).with_context(what)
 }
 
-/// Asks a daemon to re-read everything now, and waits until it has; tells what it says of itself then.
+/// Starts a full scrub, waits for it to finish, and returns the scrub status.
 pub fn scrub(daemon: &Client, patience: Duration) -> anyhow::Result<Value> {
     daemon.post("/scrub", &json!({}))?;
     await_scrub(daemon, "everything is re-read", patience, |scrub| scrub["asked"] == false)
 }
 
-/// Waits until nothing is damaged any more, or was given up.
+/// Waits until all damage has been repaired or written off.
 pub fn await_repaired(daemon: &Client, patience: Duration) -> anyhow::Result<Value> {
     await_scrub(daemon, "nothing is damaged any more", patience, |scrub| scrub["wanted"] == 0)
 }

@@ -1,7 +1,6 @@
-//! An installation that runs, and what can be waited for in it.
+//! A running installation, and helpers that wait for its state.
 //!
-//! Every wait is for something to happen and has an end; a fault that is to last for a while lasts until
-//! that much has been recorded, or missed, meanwhile.
+//! Every wait is for a condition and has a timeout. The duration of a fault is measured in footage recorded or missed.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -15,21 +14,20 @@ use serde_json::Value;
 use testbed::rig::{CameraPlan, Rig, Settings, SiteSpec, programs, wait_until};
 use wire::{OriginId, Replicate, Seq, SiteId, StreamId, UnixMicros};
 
-/// What any wait may take: far more than is ever needed, so that a busy machine fails no test.
+/// Timeout for every wait, generous so that a busy machine fails no test.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Segments and fragments as short as tests want them, and no standby: what it records is in no site's archive.
+/// Short segments and fragments. No standby, since its footage would not be in the site's archive.
 pub const QUICK: Settings = Settings { segment_s: 2, fragment_ms: 500, failback_s: 600, tier: "none" };
 
-/// Likewise, with a standby that soon gives back.
+/// Like `QUICK`, with a standby that fails back quickly.
 pub const STANDBY: Settings = Settings { failback_s: 2, tier: "warm", ..QUICK };
 
-/// One scene at a time, also where tests share a process.
+/// Only one scene runs at a time, even if tests share a process.
 static ALONE: Mutex<()> = Mutex::new(());
 
 /// A running installation.
 pub struct Scene {
-    /// Its parts.
     pub rig: Rig,
     /// Passwords and tokens that the test has created, to be searched for like those of the installation.
     pub secrets: Vec<String>,
@@ -38,43 +36,36 @@ pub struct Scene {
     _alone: MutexGuard<'static, ()>,
 }
 
-/// Whom to ask.
+/// The daemon to query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
-    /// The site itself.
     Site,
-    /// The hub.
     Hub,
 }
 
-/// An entry, by its place.
+/// Identifies an entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EntryName {
-    /// Of which run.
     pub origin: OriginId,
-    /// Of which stream.
     pub stream: StreamId,
-    /// At which place.
     pub seq: Seq,
 }
 
-/// A camera that costs little.
+/// A camera that needs little CPU.
 pub fn camera(id: &str) -> CameraPlan {
     CameraPlan::new(id, "codec=h264,size=320x180,kbit=300")
 }
 
-/// A site with these cameras.
 pub fn site(id: &str, cameras: Vec<CameraPlan>) -> SiteSpec {
     SiteSpec { id: SiteId::new(id).unwrap_or_else(|error| panic!("{error}")), cameras }
 }
 
-/// Makes an installation and tells `story` in it. What went wrong ends the test, with what the daemons
-/// logged last; then everything stays on disk.
+/// Creates an installation and runs `story` in it. On error, panics with the end of the daemons' logs and keeps all files.
 pub fn play(sites: &[SiteSpec], settings: &Settings, story: impl FnOnce(&mut Scene) -> anyhow::Result<()>) {
     try_play(sites, settings, story).unwrap_or_else(|error| panic!("{error:#}"));
 }
 
-/// Likewise; what went wrong is the caller's.
+/// Like `play`, but returns the error.
 pub fn try_play<T>(
     sites: &[SiteSpec],
     settings: &Settings,
@@ -148,7 +139,7 @@ impl Scene {
         })
     }
 
-    /// Waits until the hub knows a site's streams in these states.
+    /// Waits until the states that the hub reports for a site's streams satisfy `right`.
     pub fn await_states(&self, site: usize, right: impl Fn(&[String]) -> bool) -> anyhow::Result<()> {
         let id = self.rig.sites[site].id.clone();
         let holds = || {
@@ -161,7 +152,7 @@ impl Scene {
         wait_until("the hub knows the cameras' states", PATIENCE, holds).map(drop)
     }
 
-    /// Waits until so many seconds since `from` are recorded of a site's first camera.
+    /// Waits until `seconds` of a site's first camera have been recorded since `from`.
     pub fn await_recorded(
         &self,
         side: Side,
@@ -178,8 +169,8 @@ impl Scene {
         wait_until(&what, PATIENCE + Duration::from_secs_f64(seconds), enough).map(drop)
     }
 
-    /// Waits until everything a site has recorded of a time is committed and acked. What others recorded meanwhile may still
-    /// be on its way back; of cameras that aren't sent by themselves nothing is awaited.
+    /// Waits until everything that a site recorded in a range is committed and acked. Footage from other recorders may
+    /// still be restoring. Cameras that aren't replicated automatically are ignored.
     pub fn await_acked(&self, site: usize, (from, to): (UnixMicros, UnixMicros)) -> anyhow::Result<Duration> {
         let safe = |span: &Value| match span["state"].as_str() {
             Some("recorded") => !span["seq"].is_null() && span["acked"] == true,
@@ -199,7 +190,7 @@ impl Scene {
         wait_until("the hub has acked everything", PATIENCE, all)
     }
 
-    /// Who has authority over a site, and why, as the hub tells.
+    /// The hub's report of who has authority over a site, and why.
     pub fn why(&self, site: usize) -> anyhow::Result<Value> {
         self.rig.hub()?.get(&format!("/sites/{}/why", self.rig.sites[site].id))
     }
@@ -216,7 +207,7 @@ impl Scene {
         wait_until("the site is protected", PATIENCE, protected).map(drop)
     }
 
-    /// Waits until the life of a site's virtual server is so.
+    /// Waits until a site's authority state satisfies a condition.
     pub fn await_life(
         &self,
         site: usize,
@@ -239,12 +230,12 @@ impl Scene {
         wait_until(&what, PATIENCE, || Ok(self.uplink(site)?["connected"] == up))
     }
 
-    /// How a site sees its link.
+    /// The uplink status that a site reports.
     pub fn uplink(&self, site: usize) -> anyhow::Result<Value> {
         Ok(self.rig.site(site)?.get("/status")?["uplink"].clone())
     }
 
-    /// The timeline of a camera, as one side tells it.
+    /// The timeline of a camera according to one side.
     pub fn coverage(
         &self,
         side: Side,
@@ -274,12 +265,12 @@ impl Scene {
         named(&coverage, camera, |span| span["state"] == "recorded")
     }
 
-    /// Below `/api/v1`.
+    /// Relative to `/api/v1`.
     pub fn camera_path(&self, site: usize, camera: &str) -> String {
         format!("/sites/{}/cameras/{camera}", self.rig.sites[site].id)
     }
 
-    /// A whole address at the hub, token and all, for players.
+    /// A full hub URL including the token, for players.
     pub fn hub_url(&self, path: &str) -> anyhow::Result<String> {
         let token =
             std::fs::read_to_string(self.rig.vault.join("http-token")).context("read the hub's token")?;
@@ -287,7 +278,7 @@ impl Scene {
         Ok(format!("http://{}/api/v1{path}{joint}token={}", self.rig.hub_http, token.trim()))
     }
 
-    /// Runs `holdfast`, asking one side: the last line of what it says with `--json`.
+    /// Runs `holdfast --json` against one side and returns the last line of output.
     pub fn holdfast(&self, side: Side, site: usize, arguments: &[&str]) -> anyhow::Result<Value> {
         let (at, archive) = match side {
             Side::Site => (self.rig.site_http(site), &self.rig.sites[site].archive),
@@ -315,12 +306,12 @@ impl Scene {
         Ok(told)
     }
 
-    /// A place for a test's own files.
+    /// A path for a test's own file.
     pub fn file(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
 
-    /// Speaks to one side.
+    /// An HTTP client for one side.
     pub fn client(&self, side: Side, site: usize) -> anyhow::Result<Client> {
         match side {
             Side::Site => self.rig.site(site),
@@ -350,18 +341,17 @@ impl Drop for Scene {
     }
 }
 
-/// The spans of a timeline.
 pub fn spans(coverage: &Value) -> anyhow::Result<&Vec<Value>> {
     coverage["spans"].as_array().context("a timeline has spans")
 }
 
-/// A span's two ends.
+/// A span's start and end.
 pub fn ends(span: &Value) -> (UnixMicros, UnixMicros) {
     let instant = |value: &Value| UnixMicros(value.as_i64().unwrap_or_default());
     (instant(&span["from_us"]), instant(&span["to_us"]))
 }
 
-/// A number that must be there.
+/// Reads a required number.
 pub fn number(value: &Value) -> anyhow::Result<u64> {
     value.as_u64().with_context(|| format!("`{value}` is no number"))
 }

@@ -1,5 +1,5 @@
-//! A web server for one page and one video: what a browser needs to play a file, `Range` included, and a
-//! place where the page can say how it went.
+//! A minimal web server for one page and one video. It supports `Range`, and has an endpoint to which the page reports its
+//! result.
 
 use std::io::{BufRead, BufReader, Read, Seek, SeekFrom, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -13,7 +13,7 @@ use anyhow::Context;
 /// Serves until it is dropped.
 pub(crate) struct Server {
     pub(crate) address: SocketAddr,
-    /// What the page said, as the query of `/said?…`.
+    /// The page's reports: the query strings of `/said?…`.
     pub(crate) said: mpsc::Receiver<String>,
     over: Arc<AtomicBool>,
 }
@@ -37,7 +37,7 @@ impl Server {
                     return;
                 }
                 let (files, sender) = (files.clone(), sender.clone());
-                // A browser that hangs up in mid-answer has what it wanted.
+                // Browsers disconnect mid-response once they have enough.
                 std::thread::spawn(move || drop(files.answer(stream, &sender)));
             }
         });

@@ -1,7 +1,7 @@
-//! No module uses another that uses it in turn, directly or by way of others. Cargo sees to that among crates; here it is
-//! seen to among the modules of each crate, at every level: a module and what is within it may know each other.
+//! Checks that modules have no dependency cycles. Cargo enforces this between crates; this test does so within each crate,
+//! at every level. A module and its descendants may use each other.
 //!
-//! Whoever breaks this mostly finds a type or a function that both need: it belongs to a module below both.
+//! A cycle is usually fixed by moving a shared type or function into a module that both can depend on.
 
 #![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
 
@@ -27,11 +27,11 @@ const CRATES: [&str; 16] = [
     "tests",
 ];
 
-/// A module or an item, from the crate's root on.
+/// The path of a module or item from the crate root.
 type Name = Vec<String>;
 
 struct Module {
-    /// What it uses, and under which name.
+    /// Imports, with their local names.
     uses: Vec<(Name, String)>,
 }
 
@@ -91,7 +91,7 @@ impl Crate {
         Self(modules.into_iter().map(module).collect())
     }
 
-    /// The module that an item is from, whoever passes it on.
+    /// The module that defines an item, following re-exports.
     fn origin(&self, item: &Name) -> Name {
         let mut item = item.clone();
         for _ in 0..8 {
@@ -107,9 +107,9 @@ impl Crate {
         item
     }
 
-    /// One for each group of modules that can't do without each other.
+    /// One cycle for each group of mutually dependent modules.
     fn circles(&self) -> Vec<String> {
-        // By the module that they are within: which of its parts uses which.
+        // For each parent module, the dependencies between its children.
         let mut levels: BTreeMap<Name, BTreeMap<&str, BTreeSet<String>>> = BTreeMap::new();
         for (name, module) in &self.0 {
             for (used, _) in &module.uses {
@@ -138,7 +138,7 @@ impl Crate {
     }
 }
 
-/// The shortest way from a part back to itself.
+/// The shortest cycle through `part`.
 fn circle(parts: &BTreeMap<&str, BTreeSet<String>>, part: &str) -> Option<Vec<String>> {
     let mut ways = std::collections::VecDeque::from([vec![part.to_owned()]]);
     let mut seen = BTreeSet::new();
@@ -156,7 +156,7 @@ fn circle(parts: &BTreeMap<&str, BTreeSet<String>>, part: &str) -> Option<Vec<St
     None
 }
 
-/// Nothing for programs, which only put libraries together, and for tests.
+/// `None` for tests, and for binaries, which only assemble libraries.
 fn module_of(file: &Path) -> Option<Name> {
     let path: PathBuf = file.with_extension("");
     let mut name: Name = path.iter().map(|part| part.to_string_lossy().into_owned()).collect();
@@ -170,7 +170,7 @@ fn module_of(file: &Path) -> Option<Name> {
     Some(name)
 }
 
-/// What stands between `use` and the semicolon, but for tests.
+/// The bodies of `use` statements, excluding those in tests.
 fn statements(text: &str) -> Vec<String> {
     let text = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
     let lines = text.lines().map(|line| line.split("//").next().unwrap_or_default());
@@ -214,7 +214,7 @@ fn leaves(tree: &str) -> Vec<(Name, String)> {
     parts.flat_map(|part| leaves(&format!("{prefix}{}", part.trim()))).collect()
 }
 
-/// From the crate's root on; nothing for what is another crate's.
+/// Resolves a path relative to the crate root. `None` if it is in another crate.
 fn absolute(modules: &BTreeSet<Name>, module: &Name, mut path: Name) -> Option<Name> {
     let mut within = module.clone();
     match path.first()?.as_str() {

@@ -1,5 +1,5 @@
-//! What the documents say of the programs is true: files, links, configuration keys, commands, messages and metrics exist,
-//! and the reference is up to date. `HOLDFAST_BLESS=1` writes the reference anew.
+//! Checks the documentation against the programs: files, links, configuration keys, commands, messages and metrics exist,
+//! and the reference is up to date. `HOLDFAST_BLESS=1` regenerates the reference.
 
 #![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
 
@@ -35,7 +35,7 @@ fn read_pages(folder: &Path, pages: &mut Vec<(PathBuf, String)>) {
     }
 }
 
-/// What stands between backticks, line by line.
+/// Inline code spans, line by line.
 fn quoted(text: &str) -> impl Iterator<Item = &str> {
     text.lines().flat_map(|line| line.split('`').skip(1).step_by(2))
 }
@@ -175,7 +175,7 @@ fn the_guide_shows_what_status_prints() {
     assert!(expected.contains(example), "docs/guide/status.md shows what no test of it expects:\n{example}");
 }
 
-/// Compares a page of the reference with what it has to say, or writes it.
+/// Compares a reference page with the expected text, or regenerates it.
 fn check_reference(name: &str, expected: &str) {
     let page = root().join("docs/reference").join(name);
     if std::env::var_os("HOLDFAST_BLESS").is_some() {
@@ -196,7 +196,7 @@ fn the_reference_has_the_configurations_that_init_writes() {
     check_reference("site.toml", &std::fs::read_to_string(&made.sites[0].1).unwrap());
 }
 
-/// What a program prints for `--help`, followed by the same of each of its commands.
+/// Appends the `--help` output of a program and of each of its subcommands.
 fn help(words: &[String], page: &mut String) {
     // Tests are one folder below the programs that were built with them.
     let own = std::env::current_exe().unwrap();
@@ -206,7 +206,7 @@ fn help(words: &[String], page: &mut String) {
     let told = String::from_utf8(told.stdout).unwrap();
     *page += &format!("\n## {}\n\n```text\n{}\n```\n", words.join(" "), told.trim_end());
     let commands = told.split("\nCommands:\n").nth(1).unwrap_or_default();
-    // The name stands two spaces from the left; what is further right goes on with its description.
+    // Names are indented by two spaces. Deeper lines continue a description.
     let names = commands.lines().take_while(|line| !line.is_empty()).filter(|line| !line.starts_with("   "));
     for name in names.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help") {
         help(&[words, &[name.to_owned()]].concat(), page);

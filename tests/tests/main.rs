@@ -1,4 +1,4 @@
-//! One program for all tests of this crate: linking is what takes long.
+//! All tests of this crate share one binary, because linking is slow.
 
 mod circles;
 mod docs;

@@ -14,7 +14,7 @@ use hpke::{Deserializable, Kem, OpModeR, OpModeS, Serializable, single_shot_open
 
 use crate::{SiteId, proto};
 
-/// What is encrypted, so that one kind of message can't be mistaken for another.
+/// A label for domain separation, so that one kind of message can't be mistaken for another.
 const CONFIGURATION: &[u8] = b"holdfast 2026-11 configuration of a site v1";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

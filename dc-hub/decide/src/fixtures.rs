@@ -135,7 +135,7 @@ impl Log {
     }
 }
 
-/// What `host` sees of a site whose cameras all answer, on a path that has held for an hour.
+/// The probe results of `host` when all cameras answer, on a path that has been up for an hour.
 pub(crate) fn answers(n: u64, host: HostId) -> CameraAnswers {
     let cameras: BTreeMap<_, _> = (1..=2).map(|c| (camera(&site(n), c), CameraAnswer::Free)).collect();
     CameraAnswers {
@@ -148,7 +148,7 @@ pub(crate) fn answers(n: u64, host: HostId) -> CameraAnswers {
     }
 }
 
-/// What `host` sees of a site that gives no answer.
+/// The probe results of `host` when no camera answers.
 pub(crate) fn no_answers(n: u64, host: HostId) -> CameraAnswers {
     CameraAnswers { path_up_for: None, cameras: Arc::default(), ..answers(n, host) }
 }

@@ -16,7 +16,7 @@ use crate::machine::Raft;
 use crate::member::Member;
 use crate::raft::Types;
 
-/// Who leads, as far as this node knows.
+/// The leader, as far as this node knows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leadership {
     /// Another node, or this node while it is in contact with a majority.

@@ -42,7 +42,7 @@ pub(super) struct OpenId {
     http: ureq::Agent,
 }
 
-/// What the browser keeps until the provider answers.
+/// State that the browser keeps until the provider responds.
 #[derive(Serialize, Deserialize)]
 struct Pending {
     state: String,

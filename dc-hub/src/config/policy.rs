@@ -16,7 +16,7 @@ const MBIT_RANGE: std::ops::RangeInclusive<f64> = 0.1..=100_000.0;
 /// A week: longer is no waiting time but `never`.
 const WAIT_RANGE: std::ops::RangeInclusive<u64> = 0..=604_800;
 
-/// What this node can record for sites, and how their authority comes back.
+/// This node's standby capacity and failback policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Policy {
     /// Streams it records at once, at most.

@@ -292,7 +292,7 @@ impl Control {
     async fn entries(&mut self, message: &proto::Entries) -> anyhow::Result<()> {
         let ledger = LedgerId::from_proto(message.ledger.as_ref()).context("entries")?;
         if self.peer.ledgers.is_refused(&ledger) {
-            return Ok(()); // under way when the site was told
+            return Ok(()); // in flight when the site was notified
         }
         if !self.session.knows(&ledger) {
             bail!("received entries of ledger {ledger}, which was never offered");

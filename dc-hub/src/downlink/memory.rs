@@ -118,7 +118,7 @@ pub(super) struct SenderMemory {
     pools: Arc<Pools>,
     own: Arc<Semaphore>,
     own_kib: u32,
-    /// What it may still use of the shared part.
+    /// Its remaining allowance from the shared pool.
     common: Arc<Semaphore>,
     /// How many of its parts wait.
     queue: watch::Sender<usize>,

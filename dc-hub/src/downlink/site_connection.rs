@@ -1,4 +1,4 @@
-//! What the tasks of one connection share.
+//! State shared by the tasks of one connection.
 
 use std::sync::Arc;
 

@@ -122,7 +122,6 @@ impl Drills {
         &self.inner.store
     }
 
-    /// What is agreed on.
     pub fn log(&self) -> &ControlLog {
         &self.inner.log
     }

@@ -39,7 +39,7 @@ pub struct Report {
     pub length_s: u64,
     /// Whether everything happened as expected.
     pub ok: bool,
-    /// What did not happen as expected.
+    /// Deviations from the expected outcome.
     pub problems: Vec<String>,
     /// Remarks about the figures.
     #[serde(default)]

@@ -18,7 +18,7 @@ use wire::{SiteId, StreamId, UnixMicros};
 use super::{Fetch, FetchRequests, RANGE_MAX};
 use crate::sites::Sites;
 
-/// What requests are answered from.
+/// State shared by the request handlers.
 #[derive(Clone)]
 pub struct Shared {
     pub requests: Arc<FetchRequests>,

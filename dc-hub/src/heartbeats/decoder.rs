@@ -92,7 +92,7 @@ impl HeartbeatDecoder {
         })
     }
 
-    /// Whose recorder it runs.
+    /// The site whose recorder it runs.
     pub fn site(&self) -> &SiteId {
         &self.certificate.site
     }

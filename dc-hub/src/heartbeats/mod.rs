@@ -80,12 +80,11 @@ pub enum SiteMessage {
     /// It confirms its holds.
     Holds {
         site: SiteId,
-        /// What it says of them.
         digest: Digest,
     },
 }
 
-/// Provides what sites are told about the hub.
+/// Provides the hub state that is sent to sites.
 pub trait SiteStandings: Send + Sync {
     fn standing(&self, site: &SiteId) -> proto::Standing;
     /// Why no site is accepted here now, if so.

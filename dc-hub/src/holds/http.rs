@@ -34,10 +34,9 @@ const TIMELINE_MAX: std::time::Duration = std::time::Duration::from_secs(31 * 24
 
 /// Everything that the API needs.
 pub struct Parts {
-    /// What the nodes agree on.
     pub quorum: Quorum,
     pub archive: Archive,
-    /// What is not in it yet.
+    /// Footage that isn't committed yet.
     pub tails: Arc<dyn Tails>,
 }
 

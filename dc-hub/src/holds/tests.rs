@@ -1,4 +1,4 @@
-//! What the vault's retention is told, over a real control log of one node.
+//! Tests how holds reach the vault's retention, with a real single-node control log.
 
 use std::time::Duration;
 

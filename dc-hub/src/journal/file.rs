@@ -57,7 +57,7 @@ struct Record {
     key: bool,
 }
 
-/// What a file begins with.
+/// The file header.
 pub(super) fn begin(marker: Marker) -> Vec<u8> {
     [MAGIC, &marker].concat()
 }

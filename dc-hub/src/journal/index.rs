@@ -112,7 +112,7 @@ impl Index {
         self.tails.get(key)?.parts.get(&part).copied()
     }
 
-    /// Whose unfinished segment this is.
+    /// The site that owns this unfinished segment.
     pub(super) fn site(&self, key: &Key) -> Option<SiteId> {
         self.tails.get(key).map(|entry| entry.site.clone())
     }

@@ -251,7 +251,7 @@ async fn casts_arrive_and_strangers_are_turned_away() {
     };
     let heard = async {
         loop {
-            // Who isn't connected yet hears nothing: messages are not kept.
+            // Messages to peers that aren't connected yet are dropped.
             two.0.peers.send(Recipients::All, &hint("shop"));
             let tried = tokio::time::timeout(Duration::from_millis(200), two.1.casts.recv()).await;
             if let Ok(heard) = tried {

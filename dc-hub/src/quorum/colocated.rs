@@ -21,7 +21,7 @@ use crate::standby::protection::trial;
 /// After this time without a heartbeat the path counts as interrupted: two are missing.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(1_250);
 
-/// What is remembered of them.
+/// The last known state of colocated hosts.
 #[derive(Debug, Default)]
 pub(super) struct ColocatedHosts {
     /// For each host and path, since when heartbeats have arrived without interruption, and the time of the

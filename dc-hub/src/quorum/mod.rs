@@ -66,7 +66,6 @@ pub struct Parts {
     pub me: NodeId,
     /// Its host in the control log.
     pub host: HostId,
-    /// What the nodes agree on.
     pub log: ControlLog,
     pub peers: HubPeers,
     /// Messages from the other nodes.
@@ -78,7 +77,7 @@ pub struct Parts {
     pub facts: mpsc::Receiver<SiteFacts>,
     /// Capacity for standbys, and the failback policy.
     pub policy: Policy,
-    /// What sites are told about the hub.
+    /// The hub state that is sent to sites.
     pub standings: Arc<Standings>,
     pub marks: mpsc::Sender<DrillUpdate>,
     /// Whether this machine's clock can be trusted.
@@ -155,7 +154,6 @@ impl Quorum {
         }
     }
 
-    /// What is agreed on.
     pub fn log(&self) -> &ControlLog {
         &self.log
     }

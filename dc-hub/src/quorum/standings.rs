@@ -1,5 +1,4 @@
-//! What each site is told about the hub: the voters, the node with its vault, whether a standby has
-//! authority, and more.
+//! The hub state that is sent to each site: the voters, the node with its vault, whether a standby has authority, and more.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,7 +14,7 @@ use wire::{UnixMicros, proto};
 
 use crate::heartbeats::SiteStandings;
 
-/// What sites are told, derived from the control log.
+/// Each site's standing, derived from the control log.
 #[derive(Debug)]
 pub struct Standings {
     own: String,

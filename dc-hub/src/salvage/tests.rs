@@ -315,7 +315,7 @@ async fn a_tail_whose_segment_the_site_had_to_free_is_salvaged() {
     let held: Vec<_> = found.iter().filter(|one| one.held && one.entry.segment().is_some()).collect();
     assert_eq!(held.len(), 1, "all that came of it");
     assert!(held[0].end < UnixMicros(end_us) + Duration::from_micros(1));
-    // The site is told that it is wanted no more.
+    // The site learns that it is no longer wanted.
     let view = wire::session::hub::VaultView::gone(&vault, &ledger(NEW));
     assert_eq!(view, wire::RangeSet::from(0..1));
 }
@@ -406,7 +406,7 @@ async fn what_the_vault_freed_itself_does_not_come_back_from_the_journal() {
     assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 0);
 }
 
-/// What a standby here recorded and committed: one segment.
+/// Commits one segment as a local standby would.
 async fn recorded_by_a_standby(vault: &Vault, site: &SiteId, ledger: &LedgerId) {
     let opened = UnixMicros(0);
     let open = Change::OpenStandby { ledger: ledger.clone(), site: site.clone(), opened };

@@ -77,7 +77,7 @@ pub struct StandbyHost {
     task: Task,
 }
 
-/// What the sites' tasks share.
+/// State shared by the sites' tasks.
 struct Shared {
     options: Options,
     answers: mpsc::Sender<CameraAnswers>,

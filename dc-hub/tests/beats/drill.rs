@@ -1,4 +1,4 @@
-//! Drills as real agents take part in them: beats that nobody hears, and a way that is given up and taken again.
+//! Drills with real agents: suppressed heartbeats, and a link that is dropped and re-established.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ async fn a_drilled_recorder_is_heard_by_no_node_and_keeps_its_ways() {
     until("the session is there", || first.has_session()).await;
     let since = |hub: &super::parties::Hub| hub.sites.snapshot().values().map(|site| site.since_us).max();
     let before = since(&first);
-    // Nobody tells of its end: the site's own clock ends it.
+    // The hub never announces the end of the drill: the site ends it by its own clock.
     told.change(|standing| {
         standing.drill = Some(drill(7, DrillKind::Recorder, true, Duration::from_secs(5)));
     });
@@ -37,7 +37,7 @@ async fn a_drilled_recorder_is_heard_by_no_node_and_keeps_its_ways() {
         assert!(missed.await <= 12, "it came back by itself");
     }
     assert_eq!(since(&first), before, "the session never broke");
-    // Told of the same drill again, it does not begin again.
+    // Receiving the same drill again does not restart it.
     told.change(|standing| standing.covered = false);
     let mut last = None;
     for _ in 0..10 {

@@ -1,4 +1,4 @@
-//! A site's certificate in wrong hands: what is sent with it harms nothing that was acked, and no other site.
+//! A stolen site certificate can't be used to harm acknowledged footage or other sites.
 
 use std::fs;
 
@@ -11,10 +11,10 @@ use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, SiteId, UnixMicros, fram
 
 use super::parties::{Authority, Hub, LEDGERS_MAX, PATIENCE, until};
 
-/// Bytes that a site may have in the vault.
+/// Vault quota per site, in bytes.
 const QUOTA: u64 = 1 << 20;
 
-/// Whoever has a site's certificate, and speaks the protocol as it pleases them.
+/// An attacker who has a site's certificate and sends arbitrary messages.
 struct Thief {
     connection: quinn::Connection,
     send: quinn::SendStream,
@@ -119,7 +119,7 @@ impl Thief {
         stream.finish().unwrap();
     }
 
-    /// The next message of which something is made. That the hub hangs up is a failure.
+    /// Waits for the next message for which `of` returns `Some`. Fails if the hub disconnects.
     async fn hear<T>(&mut self, mut of: impl FnMut(hub_message::Kind) -> Option<T>) -> T {
         let next = async {
             loop {
@@ -176,7 +176,7 @@ async fn a_segment_number_used_again_harms_nothing_and_ends_no_connection() {
     assert_eq!(thief.refused().await, (RefuseCode::Chain, ledger(1)));
     thief.parts(&ledger(1), 0, &forged).await;
     thief.entries(&ledger(1), 1, &[event(1)]).await;
-    // What is said after that is heard: the connection goes on.
+    // The connection survives: later messages are still handled.
     thief.say(site_message::Kind::Opened(proto::Opened { ledger: Some(state(&ledger(2))) })).await;
     thief.entries(&ledger(2), 0, &[event(1)]).await;
     thief.acked(&ledger(2), 0).await;
@@ -217,11 +217,11 @@ async fn ledgers_count_for_the_site_and_not_for_the_connection() {
         let offered = (2 + run * each..2 + (run + 1) * each).map(ledger);
         thief.offer(offered.clone()).await;
         thief.hear(|kind| matches!(kind, hub_message::Kind::Have(have) if have.last).then_some(())).await;
-        // With an entry each: those without any are removed at the next connection.
+        // Give each ledger an entry, since empty ones are removed at the next connection.
         for ledger in offered {
             thief.entries(&ledger, 0, &[event(1)]).await;
         }
-        // The connection goes on.
+        // The connection survives.
         thief.say(site_message::Kind::Opened(proto::Opened { ledger: Some(state(&ledger(1))) })).await;
         thief.entries(&ledger(1), run.into(), &[event(run.into())]).await;
         thief.acked(&ledger(1), run.into()).await;

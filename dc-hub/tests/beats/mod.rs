@@ -1,5 +1,4 @@
-//! Real agents, and what a stolen certificate can do, against real hub nodes, over loopback: QUIC, TLS, certificates,
-//! archives and all.
+//! Real agents and attackers with stolen certificates against real hub nodes, over loopback, with QUIC, TLS and archives.
 
 #![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
 
@@ -39,7 +38,7 @@ async fn beats_arrive_typed_and_numbered() {
     assert_eq!(first.origin, agent.origin);
     assert_eq!(first.cameras.len(), 1);
     assert_eq!(first.cameras[0].camera, CameraId::new("shop-1/till-1").unwrap());
-    // The first may come on both ways, before it is known that QUIC is heard.
+    // The first heartbeat may arrive on both transports, before QUIC is known to work.
     let later = |heard| beat(heard).filter(|(_, beat)| beat.number != first.number);
     let (_, next) = hub.hear(later).await;
     assert!(next.number > first.number, "{} after {}", next.number, first.number);
@@ -67,14 +66,14 @@ async fn beats_go_on_where_they_were_after_a_restart_of_the_hub() {
     let (_, before) = hub.hear(beat).await;
     hub.stop().await;
     let mut hub = Hub::start(&authority, "hub-1", address, alone());
-    // The newest at the time is told to whoever has just come, whether or not it was told before.
+    // A new connection gets the latest heartbeat, even if that was sent before.
     let (_, after) = hub.hear(|heard| beat(heard).filter(|(_, beat)| beat.number > before.number)).await;
     assert_eq!(after.origin, before.origin);
     agent.stop().await;
     hub.stop().await;
 }
 
-/// Two nodes, told to be voters; the first keeps the site's vault.
+/// Two nodes that are announced as voters. The first keeps the site's vault.
 fn two_nodes(authority: &Authority) -> (Hub, Hub, Arc<Told>) {
     let told = Told::new(proto::Standing { owner: "hub-1".to_owned(), ..Default::default() });
     let hubs = [1, 2].map(|id| Hub::start(authority, &format!("hub-{id}"), anywhere(), told.clone()));
@@ -100,7 +99,7 @@ async fn every_voter_gets_the_same_beats_and_what_sites_are_told_comes_back_in_t
     }
     until("the session is where the vault is", || first.has_session()).await;
     assert!(!second.has_session(), "it has none with the other");
-    // Whoever may stand by has to know the cameras; the control log is told of them by the vault's node.
+    // Every potential standby needs the cameras, but only the vault's node registers them in the control log.
     let site = wire::SiteId::new("shop-1").unwrap();
     for hub in [&first, &second] {
         until("every node knows the cameras", || hub.accepted.of(&site).is_some()).await;
@@ -124,7 +123,7 @@ async fn a_session_moves_with_the_vault() {
     first.hear(beat).await;
     told.change(|standing| standing.owner = "hub-2".to_owned());
     until("the session is where the vault is now", || second.has_session()).await;
-    // The node that lost it is beaten to all the same.
+    // The node that lost the session still gets heartbeats.
     while first.heard.try_recv().is_some() {}
     first.hear(beat).await;
     agent.stop().await;
@@ -163,7 +162,7 @@ async fn a_goodbye_reaches_every_voter_and_recording_goes_on_until_a_standby_doe
     second.stop().await;
 }
 
-/// Were it believed, the other nodes would hear no beats and take the site over.
+/// If the site trusted this node, the others would get no heartbeats and take the site over.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_starts_without_its_control_log_tells_sites_nothing() {
     let authority = Authority::new();
@@ -183,7 +182,7 @@ async fn a_node_that_starts_without_its_control_log_tells_sites_nothing() {
     second.stop().await;
 }
 
-/// Its vault's node is revoked as lost while the site is away, and is the only one that the site is configured with.
+/// The site is configured only with its vault's node, which is revoked while the site is offline.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_site_whose_configured_node_is_gone_for_ever_finds_the_others() {
     let authority = Authority::new();
@@ -196,7 +195,7 @@ async fn a_site_whose_configured_node_is_gone_for_ever_finds_the_others() {
     until("the session is at its vault's node", || first.has_session()).await;
     agent.stop().await;
     first.stop().await;
-    // Nobody keeps the vault yet: whoever gets the session will.
+    // The vault has no owner yet: it goes to the node that gets the session.
     told.change(|standing| {
         standing.revision += 1;
         standing.owner.clear();

@@ -1,4 +1,4 @@
-//! A hub node and a site as their daemons put them together, with certificates made on the spot, over loopback.
+//! A hub node and a site on loopback, assembled as in the daemons, with generated certificates.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -35,13 +35,13 @@ use wire::transport::{
 };
 use wire::{OriginId, SiteId, proto};
 
-/// What anything that is awaited may take: far more than it needs.
+/// Generous timeout for every wait.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Ledgers that a site may have.
+/// Maximum number of ledgers per site.
 pub(crate) const LEDGERS_MAX: usize = 20;
 
-/// Signs certificates, in a folder that everything else is in too.
+/// A certificate authority. Its directory also holds the test's other files.
 pub(crate) struct Authority {
     issuer: CertifiedIssuer<'static, KeyPair>,
     dir: tempfile::TempDir,
@@ -75,19 +75,18 @@ impl Authority {
     }
 }
 
-/// Memory for what sites send, shared out among ten.
+/// Memory for incoming data, divided among ten sites.
 const MEMORY: u64 = 256 << 20;
 
-/// A hub node that runs.
 pub(crate) struct Hub {
     pub(crate) address: SocketAddr,
     pub(crate) memory: MemoryPools,
     pub(crate) heard: SiteMessageReceiver,
     pub(crate) sites: Arc<Sites>,
     pub(crate) vault: Vault,
-    /// What sites told of their cameras.
+    /// Camera configurations received from sites.
     pub(crate) accepted: Arc<AcceptedConfigs>,
-    /// What of that this node would tell the control log.
+    /// The camera facts that this node would register in the control log.
     pub(crate) facts: mpsc::Receiver<CameraFacts>,
     stop: CancellationToken,
     task: JoinHandle<()>,
@@ -103,13 +102,13 @@ impl Hub {
         Self::start_with(authority, node, listen, stands, (MemoryPools::new(MEMORY, 10), None))
     }
 
-    /// One node, with so many bytes of the vault for each site.
+    /// Starts a single node with a vault quota of `quota` bytes per site.
     pub(crate) fn start_with_quota(authority: &Authority, quota: u64) -> Self {
         let alone = Arc::new(SingleNode::new("hub-1"));
         Self::start_with(authority, "hub-1", anywhere(), alone, (MemoryPools::new(MEMORY, 10), Some(quota)))
     }
 
-    /// [`Self::start`], with this memory, and so many bytes of the vault for each site.
+    /// Like [`Self::start`], with a memory budget and a vault quota per site.
     pub(crate) fn start_with(
         authority: &Authority,
         node: &str,
@@ -119,7 +118,7 @@ impl Hub {
     ) -> Self {
         let identity = authority.identity(node, hub_dns_names(node).unwrap().into());
         let quic: QuicHandle = tokio::runtime::Handle::current().into();
-        // What is free for UDP may be another's for TCP.
+        // A port that is free for UDP may be in use for TCP.
         let both = || {
             let endpoint = hub_endpoint(listen, &identity, &downlink::settings(), &quic).unwrap();
             let tcp = TcpHub::bind(endpoint.local_addr().unwrap(), &identity).ok()?;
@@ -173,11 +172,11 @@ impl Hub {
         Self { address, memory, heard, sites, vault, accepted, facts, stop, task }
     }
 
-    /// Stops, and gives its address back.
+    /// Stops the node and releases its address.
     pub(crate) async fn stop(self) {
         self.stop.cancel();
         self.task.await.unwrap();
-        // It may still know connections, which keep the socket; the rest is closed by tasks that end a moment later.
+        // Connections in `sites` keep the socket open. The rest are closed by tasks that exit shortly afterwards.
         drop(self.sites);
         let is_free = |address| {
             std::net::UdpSocket::bind(address).is_ok() && std::net::TcpListener::bind(address).is_ok()
@@ -185,12 +184,12 @@ impl Hub {
         until("its address is free", || is_free(self.address)).await;
     }
 
-    /// Is a site's session here?
+    /// Whether any site has a session with this node.
     pub(crate) fn has_session(&self) -> bool {
         self.sites.snapshot().values().any(|site| site.connected)
     }
 
-    /// The next that is heard and of which something is made.
+    /// Waits for the next message for which `of` returns `Some`.
     pub(crate) async fn hear<T>(&mut self, mut of: impl FnMut(SiteMessage) -> Option<T>) -> T {
         let next = async {
             loop {
@@ -203,7 +202,7 @@ impl Hub {
     }
 }
 
-/// A site's agent that runs, with one camera that nobody answers for.
+/// A running site agent with one unreachable camera.
 pub(crate) struct Agent {
     pub(crate) origin: OriginId,
     pub(crate) beats: Arc<Heartbeats>,
@@ -267,7 +266,7 @@ impl Agent {
     }
 }
 
-/// What a hub of several nodes tells sites.
+/// The standing that a multi-node hub sends to sites.
 pub(crate) struct Told(watch::Sender<proto::Standing>, watch::Sender<u64>);
 
 impl Told {
@@ -298,12 +297,11 @@ impl SiteStandings for Told {
     }
 }
 
-/// A voter at an address.
 pub(crate) fn voter(node: &str, id: u64, address: SocketAddr) -> proto::Voter {
     proto::Voter { node: node.to_owned(), id, addresses: vec![address.to_string()] }
 }
 
-/// Waits until something holds.
+/// Waits until `holds` returns true.
 pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let wait = async {
         while !holds() {
@@ -313,7 +311,7 @@ pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     tokio::time::timeout(PATIENCE, wait).await.unwrap_or_else(|_| panic!("waited in vain until {what}"));
 }
 
-/// An address of this machine that the kernel chooses.
+/// A loopback address with an ephemeral port.
 pub(crate) fn anywhere() -> SocketAddr {
     ([127, 0, 0, 1], 0).into()
 }

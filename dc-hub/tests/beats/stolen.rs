@@ -1,4 +1,4 @@
-//! What a site's certificate lets a stranger do to a hub's memory: less than he wants.
+//! An attacker with a site's certificate can't exhaust the hub's memory.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use super::parties::{Authority, Hub, PATIENCE, anywhere, until};
 
 const MIB: usize = 1 << 20;
 
-/// Speaks a site's protocol, and keeps to none of its manners.
+/// A misbehaving client of the site protocol.
 struct Client {
     connection: quinn::Connection,
     _send: quinn::SendStream,
@@ -57,7 +57,7 @@ impl Client {
         client
     }
 
-    /// A part as it is sent.
+    /// Encodes a part for sending.
     fn part(&self, segment: u64, bytes: usize) -> Bytes {
         let ledger = Some(self.ledger.to_proto());
         let part = proto::Part { ledger, segment, data: vec![7; bytes].into(), ..Default::default() };
@@ -76,7 +76,7 @@ impl Client {
         tokio::time::timeout(PATIENCE, next).await.expect("the hub says it in time")
     }
 
-    /// Until so many parts are durable at the hub.
+    /// Waits until `parts` parts are durable at the hub.
     async fn stored(&mut self, mut parts: usize) {
         while parts > 0 {
             parts -= self

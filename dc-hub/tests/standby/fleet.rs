@@ -29,7 +29,7 @@ pub(crate) fn hub() -> HostId {
 }
 
 impl Fleet {
-    /// The site has its place on the hub; its cameras are these.
+    /// A site with these cameras, whose standby is placed on the hub.
     pub(crate) fn placed(cameras: &[&str]) -> Self {
         let mut fleet = Self { state: State::default(), index: 0 };
         let room = Load { streams: 100, rate: BitsPerSecond(1_000 * MEGABIT) };
@@ -62,7 +62,7 @@ impl Fleet {
         fleet
     }
 
-    /// The site accepted a configuration: its cameras, and which of them have one session only.
+    /// Registers a configuration. `cameras` says for each camera whether it allows only one session.
     pub(crate) fn configure(&mut self, revision: u64, cameras: BTreeMap<CameraId, bool>) {
         let spec = |single_session| CameraSpec {
             priority: 1,
@@ -101,7 +101,7 @@ impl Fleet {
         });
     }
 
-    /// Authority goes home, with an overlap of every camera.
+    /// Returns authority to the site, with overlapping recordings of every camera.
     pub(crate) fn go_home(&mut self) {
         let cameras: BTreeSet<_> = self.state.site(&site()).unwrap().cameras.keys().cloned().collect();
         self.must(Command::CompleteFailback(FailbackCompletion {

@@ -1,4 +1,4 @@
-//! A vault with a standby host, and what comes out of it.
+//! A vault with a standby host, and access to its output.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ use wire::{UnixMicros, proto};
 use super::SOON;
 use super::fleet::{Fleet, hub, site};
 
-/// Where a vault lies.
+/// The vault's directory.
 pub(crate) enum Dir {
     Made(TempDir),
     Given(PathBuf),
@@ -56,12 +56,12 @@ impl Host {
         Self::restart(Dir::Made(tempfile::tempdir().unwrap())).await
     }
 
-    /// With what an earlier one left.
+    /// Starts on the directory of an earlier host.
     pub(crate) async fn restart(dir: Dir) -> Self {
         Self::with_addresses(dir, &["127.0.0.1/32", "192.0.2.0/24"]).await
     }
 
-    /// With what an earlier one left, and cameras that may be in these ranges.
+    /// Starts on `dir`, allowing camera addresses in `ranges`.
     pub(crate) async fn with_addresses(dir: Dir, ranges: &[&str]) -> Self {
         let allow = ranges.iter().map(|range| (site(), range.parse().unwrap())).collect();
         let addresses = CameraAddresses { allow, ..CameraAddresses::default() };
@@ -82,12 +82,12 @@ impl Host {
         Self { dir, vault, live, accepted, standby, outputs, revision: 0 }
     }
 
-    /// The site tells of its cameras.
+    /// Accepts a camera configuration from the site.
     pub(crate) async fn accept(&mut self, cameras: &[(&str, Url)]) {
         self.accept_with(cameras, None).await;
     }
 
-    /// Likewise; they ask user `recorder` for a password.
+    /// Like `accept`, with a password for the user `recorder`.
     pub(crate) async fn accept_with(&mut self, cameras: &[(&str, Url)], password: Option<&str>) {
         let camera = |(id, url): &(&str, Url)| proto::CameraConfiguration {
             id: (*id).to_owned(),
@@ -123,7 +123,7 @@ impl Host {
         self.standby.handle_state(fleet.state());
     }
 
-    /// The first report that will do.
+    /// Waits for the first matching report.
     pub(crate) async fn report(&mut self, will_do: impl Fn(&CameraAnswers) -> bool) -> CameraAnswers {
         let report = async {
             loop {
@@ -136,12 +136,12 @@ impl Host {
         tokio::time::timeout(SOON, report).await.expect("a report that will do, in time")
     }
 
-    /// Waits until so many cameras answer.
+    /// Waits until `count` cameras answer.
     pub(crate) async fn answering(&mut self, count: usize) -> CameraAnswers {
         self.report(|answers| answers.cameras.len() == count && answers.path_up_for.is_some()).await
     }
 
-    /// Waits until a camera's protection is this.
+    /// Waits until a camera has the expected protection.
     pub(crate) async fn protection(&mut self, camera: &CameraId, expected: Protection) -> CameraProtection {
         let known = |known: &BTreeMap<CameraId, CameraProtection>| known.get(camera).cloned();
         let found = async {
@@ -156,7 +156,7 @@ impl Host {
         found.unwrap_or_else(|_| panic!("{camera} is {:?}", self.standby.protection().get(camera)))
     }
 
-    /// The first beat that will do.
+    /// Waits for the first matching heartbeat.
     pub(crate) async fn beat(&mut self, will_do: impl Fn(&Heartbeat) -> bool) -> Heartbeat {
         let beat = async {
             loop {
@@ -174,7 +174,7 @@ impl Host {
         assert!(self.vault.archive().ledgers().is_empty());
     }
 
-    /// When the first frame of each of so many streams arrived.
+    /// Returns the arrival time of the first frame for each of `streams` streams.
     pub(crate) async fn first_parts(&self, streams: usize) -> Vec<UnixMicros> {
         let (open, mut parts) = self.live.tap();
         let mut first = std::collections::BTreeMap::new();
@@ -200,7 +200,7 @@ impl Host {
         tokio::time::timeout(SOON, ended).await.expect("the run ends in time");
     }
 
-    /// The timeline of a camera from `from` to now, without what is still open.
+    /// The timeline of a camera from `from` to now, excluding open segments.
     pub(crate) fn timeline(&self, camera: &str, from: UnixMicros) -> Vec<Span> {
         let now = wire::clock::wall();
         let stream = wire::StreamId::new(camera, "main").unwrap();
@@ -210,7 +210,7 @@ impl Host {
         timeline(archive, &NoTails, (&site(), &stream), (from, now), present).unwrap().spans
     }
 
-    /// Waits until the timeline will do.
+    /// Waits until the timeline satisfies a condition.
     pub(crate) async fn timeline_with(
         &self,
         camera: &str,
@@ -226,7 +226,7 @@ impl Host {
         assert!(written.is_ok(), "{:?}", self.timeline(camera, from));
     }
 
-    /// Ends everything; what is left is the folder.
+    /// Stops the host and returns its directory.
     pub(crate) async fn stop(self) -> Dir {
         self.standby.stop().await;
         drop((self.vault, self.live, self.outputs));
@@ -234,7 +234,7 @@ impl Host {
     }
 }
 
-/// Re-reads a vault that nobody has open.
+/// Verifies a closed vault.
 pub(crate) fn verified(dir: &Dir) -> Report {
     let path: &Path = &dir.path().join("vault");
     verify(path, |_| {}).unwrap()

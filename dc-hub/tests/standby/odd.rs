@@ -1,4 +1,4 @@
-//! What may listen where a camera should.
+//! Misbehaving servers that stand in for a camera.
 
 use std::sync::{Arc, Mutex};
 
@@ -12,17 +12,17 @@ pub(crate) struct Odd {
     task: tokio::task::JoinHandle<()>,
 }
 
-/// Gives the same answer to every question.
+/// Sends the same response to every request.
 pub(crate) async fn answering(answer: &'static str) -> Odd {
     Odd::start(Some(answer), false).await
 }
 
-/// Gives an answer and hangs up.
+/// Responds once and disconnects.
 pub(crate) async fn answering_once(answer: &'static str) -> Odd {
     Odd::start(Some(answer), true).await
 }
 
-/// Accepts and says nothing.
+/// Accepts connections and never responds.
 pub(crate) async fn silent() -> Odd {
     Odd::start(None, false).await
 }
@@ -43,7 +43,7 @@ impl Odd {
                     while let Ok(read @ 1..) = line.read(&mut bytes).await {
                         told.lock().unwrap().1.push_str(&String::from_utf8_lossy(&bytes[..read]));
                         if let Some(answer) = answer {
-                            let _ = line.write_all(answer.as_bytes()).await; // who asked may be gone
+                            let _ = line.write_all(answer.as_bytes()).await; // the client may be gone
                         }
                         if once {
                             break;
@@ -55,7 +55,7 @@ impl Odd {
         Self { port, seen, task }
     }
 
-    /// With what would be a password in a query.
+    /// The URL has a password in its query string.
     pub(crate) fn url(&self) -> Url {
         format!("rtsp://127.0.0.1:{}/main?pwd=secret", self.port).parse().unwrap()
     }

@@ -1,4 +1,4 @@
-//! The site's own recorder, and its footage brought to the vault by hand.
+//! The site's own recorder, whose footage the test copies to the vault.
 
 use archive::{Archive, Change, layout};
 use dc_hub::vault::Vault;
@@ -32,7 +32,7 @@ impl Recorder {
         Self { _dir: dir, archive, server }
     }
 
-    /// Ends it, and gives the vault all it recorded.
+    /// Stops the recorder and copies all its footage to the vault.
     pub(crate) async fn stop_into(self, vault: &Vault) -> OriginId {
         let origin = self.server.origin();
         self.server.stop().await;

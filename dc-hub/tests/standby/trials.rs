@@ -1,4 +1,4 @@
-//! Cameras are tried beforehand, and put right while a standby records.
+//! Cameras are probed in advance, and their settings can be corrected while a standby records.
 
 use std::time::Duration;
 
@@ -41,7 +41,7 @@ async fn a_refused_log_in_is_known_beforehand_tried_at_a_takeover_and_corrected_
     host.stop().await;
 }
 
-/// What is recorded goes on while the password changes, and moves with its address.
+/// A recording continues when the password changes, and reconnects when the address does.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_session_outlives_a_new_password_and_not_a_new_address() {
     let cameras = CameraServer::start(&["one=gop=12,user=recorder,password=right"]);

@@ -1,4 +1,4 @@
-//! What `init` makes is what both daemons and both ends of a connection want.
+//! Checks that both daemons, and both ends of a connection, accept the files that `init` creates.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -326,7 +326,7 @@ fn reload<T>(file: &Path, text: &str, load: impl Fn(&Path) -> Outcome<T>) -> Res
     load(&file).map(|(config, _)| config)
 }
 
-/// What the template shows of HTTPS is no default.
+/// The template's HTTPS settings are examples, not defaults.
 const HTTPS: &str =
     "[http]\ncertificate = \"https.pem\"\nkey = \"https-key.pem\"\ntrusted_proxies = [\"127.0.0.1\"]\n";
 
@@ -339,7 +339,7 @@ fn templates_tell_the_defaults() {
     let made = init(&plan).unwrap();
 
     let file = made.hub.as_deref().unwrap();
-    // What fails together with a node is its own name by default.
+    // A node's failure domain defaults to its name.
     let skip = ["domain", "keep_days_max", "keep_gb_max", "vault_gb_per_site_max"];
     let full = uncommented(&fs::read_to_string(file).unwrap(), &skip);
     fs::write(file.with_file_name("openid-secret"), "").unwrap();

@@ -1,6 +1,6 @@
 //! Codes with which people sign in at a site that isn't connected to its hub.
 //!
-//! Recorders get stolen, so a site never learns anything about passwords. Each person has a code of his own for each site.
+//! Recorders get stolen, so a site never learns anything about passwords. Each user has a separate code for each site.
 
 use std::fmt;
 
@@ -20,7 +20,7 @@ const GROUP: usize = 5;
 #[derive(Clone, PartialEq, Eq)]
 pub struct AccessCode(String);
 
-/// What a site knows of somebody's code.
+/// A site's record of a user's code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SiteAccess {
     pub user: UserName,
@@ -36,7 +36,7 @@ impl AccessCode {
         Self(letters.collect())
     }
 
-    /// What somebody has typed. Case, spaces and dashes don't matter, nor do letters that look like digits.
+    /// Normalizes user input. Case, spaces and dashes don't matter, nor do letters that look like digits.
     pub fn typed(text: &str) -> Self {
         let letters = text.chars().filter(|letter| letter.is_ascii_alphanumeric());
         let plain = letters.map(|letter| match letter.to_ascii_uppercase() {

@@ -39,7 +39,7 @@ pub struct Accounts {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct User {
     pub grants: Vec<Grant>,
-    /// `None`: he signs in with OpenID Connect only.
+    /// `None` if the user signs in only with OpenID Connect.
     pub password: Option<PasswordHash>,
     /// Sessions that began earlier have ended.
     pub sessions_from: UnixMicros,
@@ -107,7 +107,7 @@ impl Accounts {
         (lives && !self.ended_sessions.contains_key(&session.id)).then_some(session)
     }
 
-    /// Who may sign in at a site that isn't connected, and what he may do there.
+    /// The users who may sign in at a disconnected site, and their rights there.
     pub fn access_to(&self, site: &SiteId) -> Vec<SiteAccess> {
         let labels = self.labels.get(site);
         let codes = self.access_codes.get(site).into_iter().flatten();
@@ -126,13 +126,13 @@ impl Accounts {
         self.access_codes.keys().map(|site| (site, self.access_to(site))).collect()
     }
 
-    /// Whoever has this session.
+    /// Authenticates a session.
     pub fn caller_of_session(self: &Arc<Self>, session: &Session) -> Option<Caller> {
         let user = self.users.get(&session.user)?;
         Some(Caller::new(session.user.as_str(), &user.grants, self.clone()))
     }
 
-    /// Whoever has this API token.
+    /// Authenticates an API token.
     pub fn caller_of_token(self: &Arc<Self>, shown: &str, now: UnixMicros) -> Option<Caller> {
         let hash = SecretHash::of(shown);
         let (name, token) =

@@ -1,4 +1,4 @@
-//! Whoever sent a request, and what he may do.
+//! The identity and rights of a request's sender.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use wire::SiteId;
 use crate::accounts::Accounts;
 use crate::grant::{Grant, Right, Scope};
 
-/// Whoever sent a request, with the rights that he has at that moment.
+/// The sender of a request, with their current rights.
 #[derive(Clone, Debug)]
 pub struct Caller {
     /// `None` for whoever has the daemon's own token.
@@ -22,7 +22,8 @@ impl Caller {
         Self { name: Some(name.into()), grants: grants.into(), accounts }
     }
 
-    /// Somebody who can read the daemon's own token. He could also change its files, so he may do everything.
+    /// A caller with the daemon's own token. It has all rights, since anyone who can read the token could also change the
+    /// daemon's files.
     pub fn local() -> Self {
         Self { name: None, grants: [Grant::administrator()].into(), accounts: Arc::default() }
     }

@@ -28,7 +28,7 @@ pub enum AccountCommand {
     CreateUser {
         user: UserName,
         grants: Vec<Grant>,
-        /// `None`: he signs in with OpenID Connect only.
+        /// `None` if the user signs in only with OpenID Connect.
         password: Option<PasswordHash>,
     },
     /// Also applies to sessions that exist.

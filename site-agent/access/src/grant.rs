@@ -9,7 +9,7 @@ use wire::SiteId;
 
 use crate::name::LabelName;
 
-/// What a request needs.
+/// A permission that a request requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Right {
     /// See states, timelines and pictures.

@@ -1,10 +1,10 @@
-//! Who may do what at a hub: accounts, roles, sessions and API tokens.
+//! Access control at a hub: accounts, roles, sessions and API tokens.
 //!
 //! [`Accounts`] is part of the control log's state, so all hub nodes agree on it. It changes only through
-//! [`AccountCommand`]s. A [`Caller`] is whoever sent a request, with the rights that he has at that moment.
+//! [`AccountCommand`]s. A [`Caller`] is the sender of a request, with their current rights.
 //!
-//! Passwords are hashed before they get here, and of tokens only hashes are kept. Backups don't contain the key of sessions, so
-//! nobody can sign in with a backup. This crate knows neither HTTP nor the control log.
+//! Passwords are hashed before they get here, and tokens are stored only as hashes. Backups don't contain the session key,
+//! so they can't be used to sign in. This crate knows neither HTTP nor the control log.
 
 mod access_code;
 mod accounts;

@@ -33,7 +33,7 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// What is stored of a [`Secret`]. It has so many random bits that a fast hash can't be reversed.
+/// The stored form of a [`Secret`]. Secrets have enough entropy for a fast hash to be safe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SecretHash([u8; 32]);
 

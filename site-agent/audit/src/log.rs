@@ -16,9 +16,9 @@ use crate::files::LogFiles;
 use crate::query::{Cursor, Filter, Page, search};
 use crate::record::Record;
 
-/// Records that wait to be written. Whoever has more waits, too.
+/// Maximum number of queued records. Further writers wait.
 const WAITING_MAX: usize = 1024;
-/// What is kept of each log: about ten million records.
+/// The size limit of each log: about ten million records.
 const LOG_BYTES_MAX: u64 = 4 << 30;
 /// Copies of logs: each daemon that lost its disk has begun another one.
 const COPIES_MAX: usize = 100;
@@ -143,7 +143,7 @@ impl AuditLog {
         Head { log: self.0.name.clone(), lines: lock(&self.0.end).lines }
     }
 
-    /// What is missing here of another daemon's log.
+    /// The part of another daemon's log that the local copy lacks.
     pub fn missing(&self, theirs: &Head) -> Option<Head> {
         let copies = lock(&self.0.copies);
         let lines = copies.get(&theirs.log).map_or(0, |copy| copy.end().lines);

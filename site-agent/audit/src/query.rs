@@ -13,7 +13,7 @@ use crate::record::{Outcome, Record};
 /// A search stops after this much text, and continues with the next page.
 const BYTES_MAX: usize = 64 << 20;
 
-/// What to search for. `None` is everything.
+/// Search criteria. `None` matches everything.
 #[derive(Clone, Debug, Default)]
 pub struct Filter {
     pub from: Option<UnixMicros>,

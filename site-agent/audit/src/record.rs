@@ -24,7 +24,7 @@ pub struct Record {
     /// The footage that was seen or taken away: its start and end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub footage_us: Option<(UnixMicros, UnixMicros)>,
-    /// What happened, or why it was refused, for people.
+    /// A human-readable description of the action, or of why it was refused.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub detail: String,
 }
@@ -34,7 +34,7 @@ pub struct Record {
 pub enum Outcome {
     #[default]
     Done,
-    /// He may not do this, or couldn't prove who he is.
+    /// The caller wasn't authorized, or failed to authenticate.
     Refused,
     /// It was allowed, but didn't work.
     Failed,

@@ -153,7 +153,7 @@ impl Site {
         self.lost.insert(name, now);
     }
 
-    /// What the operator is told now.
+    /// Records the losses that are currently forecast to the operator.
     fn announce(&mut self, now: u64) {
         let waiting: Vec<PendingSegments> =
             self.unacked.iter().map(|name| Self::waiting(self.segment(*name), *name)).collect();

@@ -22,9 +22,9 @@ const VIEWS_MAX: usize = 10_000;
 /// What a handler adds to the record of a request, as an extension of its response.
 #[derive(Clone, Debug, Default)]
 pub struct AuditNote {
-    /// Who sent the request, if he isn't signed in.
+    /// The sender of the request, if not signed in.
     pub who: Option<String>,
-    /// What happened, for people.
+    /// A human-readable description.
     pub detail: String,
     /// The footage in the response. Live pictures begin and end at the same time.
     pub footage: Option<(UnixMicros, UnixMicros)>,
@@ -85,12 +85,12 @@ pub(crate) async fn record(
     let response = next.run(request).await;
     let note = response.extensions().get::<AuditNote>().cloned().unwrap_or_default();
     let actor = response.extensions().get::<Actor>().map(|actor| actor.0.clone());
-    // Whoever has to wait after wrong passwords could otherwise flood the log until its oldest records are deleted.
+    // Otherwise, a rate-limited client could flood the log until its oldest records are deleted.
     if response.status() == StatusCode::TOO_MANY_REQUESTS {
         return response;
     }
     record.outcome = outcome(response.status());
-    // Whoever isn't signed in could fill the log.
+    // Anonymous clients could fill the log.
     let Some(who) = note.who.or(actor) else { return response };
     let is_refused = record.outcome == Outcome::Refused;
     if !is_change && note.footage.is_none() && !is_refused {

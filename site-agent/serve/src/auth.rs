@@ -1,4 +1,4 @@
-//! Finds out who sent a request, and refuses what he may not do.
+//! Authenticates and authorizes requests.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ pub const SESSION_COOKIE: &str = "__Host-holdfast";
 /// The same over plain HTTP, which is possible on this machine only.
 pub const LOCAL_SESSION_COOKIE: &str = "holdfast";
 
-/// What a request shows to prove who sent it.
+/// The credentials presented with a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Credentials {
     /// From the `Authorization` header, or from `?token=` for players that can't send headers.

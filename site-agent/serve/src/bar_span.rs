@@ -1,4 +1,4 @@
-//! What differs in a range of time, for pictures.
+//! The spans that are drawn on a coverage bar.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};

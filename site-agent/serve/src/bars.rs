@@ -1,4 +1,4 @@
-//! What was recorded of many cameras at once, as coarse as a picture can show it.
+//! Coverage of many cameras at once, reduced to display resolution.
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
@@ -110,7 +110,7 @@ fn select(shared: &Shared, caller: &Caller, cameras: &str) -> Result<Vec<(SiteId
     names.iter().map(main).collect()
 }
 
-/// What differs in a range, in order and without overlaps.
+/// The spans to draw for a range, in order and without overlaps.
 pub(crate) fn spans(
     shared: &Shared,
     ledgers: &SiteLedgers<'_>,

@@ -1,4 +1,4 @@
-//! What has changed lately, for clients that follow it.
+//! Recent changes, for subscribed clients.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

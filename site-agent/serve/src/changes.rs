@@ -1,7 +1,7 @@
-//! One stream of server-sent events with everything that changes.
+//! One stream of server-sent events for all changes.
 //!
-//! Once a second, while anybody listens, the present state is compared with that of before. A client that was away continues
-//! where it was, or is told to load everything anew.
+//! While there are subscribers, the state is compared with the previous one every second. A client that reconnects resumes
+//! where it left off, or is asked to reload everything.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

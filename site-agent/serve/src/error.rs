@@ -27,7 +27,7 @@ const LIBRARY_PREFIXES: [&str; 3] = [
 /// Longer messages of libraries are cut.
 const DETAIL_BYTES_MAX: usize = 4096;
 
-/// What went wrong, for programs.
+/// A machine-readable error category.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorKind {
     InvalidRequest,
@@ -111,7 +111,7 @@ pub struct ApiError {
     kind: ErrorKind,
     detail: String,
     more: Map<String, Value>,
-    /// Who made the request, if he isn't signed in.
+    /// The sender of the request, if not signed in.
     by: Option<String>,
 }
 
@@ -157,7 +157,7 @@ impl ApiError {
         Self::new(ErrorKind::Busy, detail)
     }
 
-    /// Tells the audit log who made the request, if he isn't signed in.
+    /// Names the sender of an unauthenticated request for the audit log.
     #[must_use]
     pub fn by(mut self, who: &str) -> Self {
         self.by = Some(who.to_owned());

@@ -18,7 +18,7 @@ pub(crate) type PictureKey = (SiteId, StreamId, UnixMicros, u32);
 
 /// Pictures that were made lately.
 pub(crate) struct PictureCache {
-    /// Whoever makes a picture takes one.
+    /// Limits how many pictures are made concurrently.
     pub(crate) turns: Semaphore,
     cache: Mutex<Cache>,
 }

@@ -9,7 +9,7 @@ use wire::SiteId;
 pub(crate) enum Reach {
     /// At the site in the path.
     Site,
-    /// At any site. The answer contains only what he may see.
+    /// At any site. The response contains only what the caller may see.
     Somewhere,
     Everywhere,
 }

@@ -1,4 +1,4 @@
-//! What signing in at a hub and at a site have in common.
+//! Sign-in code shared by hubs and sites.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;

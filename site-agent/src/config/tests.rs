@@ -1,4 +1,4 @@
-//! What is found in bad configurations, and what good ones become.
+//! Validation of bad configurations, and parsing of good ones.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

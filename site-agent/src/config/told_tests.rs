@@ -1,4 +1,4 @@
-//! What a site tells of its cameras is what a hub reads.
+//! A site's camera configuration round-trips to the hub.
 
 use recorder::camera::AllowedAddresses;
 use recorder::settings::{Drills, StandbyConfig, StandbyStream, Tier};

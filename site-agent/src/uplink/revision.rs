@@ -99,7 +99,7 @@ impl SavedRevision {
     }
 }
 
-/// What was saved last. An invalid file is ignored: the revision then starts with the current time.
+/// The last saved revision. An invalid file is ignored: the revision then starts with the current time.
 fn known(dir: &Path) -> io::Result<Option<SavedRevision>> {
     match fs::read_to_string(dir.join(FILE)) {
         Ok(text) => Ok(SavedRevision::of_text(&text)),

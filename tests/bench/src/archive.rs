@@ -1,7 +1,7 @@
-//! `holdfast-bench archive`: what an archive of many segments costs: a start, a step of retention, memory.
+//! `holdfast-bench archive`: startup time, retention step time and memory use of a large archive.
 //!
-//! A real archive on disk with real entries and chains in its index. What is not real: the segment files are not there,
-//! so deleting one finds nothing to delete; what is measured is the index.
+//! The archive is on disk and its index has real entries and chains. There are no segment files, so only the index is
+//! measured.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,17 +17,17 @@ use crate::cpu::Snapshot;
 use crate::reconcile::archives::{self, SEGMENT_BYTES, Shape};
 use crate::reconcile::resident_mb;
 
-/// What a start may take.
+/// Target for the startup time.
 const START_MAX: Duration = Duration::from_secs(5);
-/// What a step of retention may take of the index's time.
+/// Target for the index time of one retention step.
 const STEP_MAX: Duration = Duration::from_millis(50);
-/// Segments freed in a step, and the rest before the next: `site-agent/archive/src/retention/mod.rs`.
+/// Segments freed per step, and the pause between steps, as in `site-agent/archive/src/retention/mod.rs`.
 const STEP: u64 = 64;
 const REST: Duration = Duration::from_millis(20);
 /// Steps that are measured.
 const STEPS: u64 = 50;
 const LOOK: Duration = Duration::from_millis(5);
-/// The index is idle when the process has used less than this for so long.
+/// The index counts as idle once CPU use has stayed below this for a while.
 const IDLE_CORES: f64 = 0.02;
 const IDLE_FOR: Duration = Duration::from_secs(1);
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -49,7 +49,7 @@ pub(crate) struct Args {
     json: bool,
 }
 
-/// Measures; true if what is promised holds.
+/// Returns whether the targets were met.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let shape = Shape {
         segments: args.segments,
@@ -112,7 +112,7 @@ pub(crate) fn await_idle() -> anyhow::Result<()> {
     }
 }
 
-/// How long retention takes until its first step is done, and each later one without its rest.
+/// The time until retention completes its first step, and the time per later step, excluding pauses.
 fn retain(archive: &Archive, shape: &Shape) -> anyhow::Result<(Duration, Duration)> {
     let each = shape.segments / shape.streams * SEGMENT_BYTES;
     let freed = STEPS * STEP / shape.streams * SEGMENT_BYTES;

@@ -6,29 +6,29 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// A tick of `/proc` on every Linux of today (`USER_HZ`).
+/// The length of a `/proc` tick on current Linux (`USER_HZ`).
 const TICK_S: f64 = 0.01;
 
-/// What a process and those it started used over an interval, in cores: 1.0 is one core all the time.
+/// CPU use of a process tree over an interval. 1.0 is one fully used core.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Usage {
     pub(crate) cores: f64,
-    /// The thread that used most.
+    /// The use of the busiest thread.
     pub(crate) busiest: f64,
-    /// By name of the thread; those of one name together, those below 1 % left out.
+    /// Summed by thread name, omitting those below 1 %.
     pub(crate) threads: BTreeMap<String, f64>,
 }
 
 /// Ticks so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Snapshot {
-    /// Of whole processes, ended children included.
+    /// Process totals, including exited children.
     ticks: u64,
     threads: BTreeMap<u32, (String, u64)>,
 }
 
 impl Snapshot {
-    /// Of the process `root` and all below it. What has ended counts as idle.
+    /// Samples `root` and its descendants. Exited processes count as idle.
     pub(crate) fn take(root: u32) -> Self {
         let mut snapshot = Self::default();
         for process in tree(root) {
@@ -43,7 +43,7 @@ impl Snapshot {
         snapshot
     }
 
-    /// What was used since `before`.
+    /// CPU use since `before`.
     pub(crate) fn since(&self, before: &Self, length: Duration) -> Usage {
         let cores = |ticks: u64| ticks as f64 * TICK_S / length.as_secs_f64();
         let mut usage = Usage { cores: cores(self.ticks.saturating_sub(before.ticks)), ..Usage::default() };
@@ -58,7 +58,7 @@ impl Snapshot {
     }
 }
 
-/// The whole machine's ticks so far. Work under `nice` counts as idle: it gives way.
+/// The whole machine's ticks so far. Niced work counts as idle, because it yields.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MachineTicks {
     all: u64,
@@ -87,7 +87,7 @@ impl MachineTicks {
     }
 }
 
-/// The process and all below it.
+/// The process and its descendants.
 pub(crate) fn tree(root: u32) -> BTreeSet<u32> {
     let parents: Vec<(u32, u32)> = numbers("/proc")
         .into_iter()
@@ -122,7 +122,7 @@ impl Stat {
         Self::parse(&fs::read_to_string(path).ok()?)
     }
 
-    /// A name may hold anything, also brackets; the last one ends it.
+    /// The name may contain parentheses, so it ends at the last one.
     fn parse(text: &str) -> Option<Self> {
         let (front, rest) = text.rsplit_once(')')?;
         let fields: Vec<&str> = rest.split_whitespace().collect();

@@ -1,8 +1,7 @@
-//! `holdfast-bench`: Holdfast measured beside what people use today, on real processes.
+//! `holdfast-bench`: benchmarks of Holdfast and of common alternatives, with real processes.
 //!
-//! Every figure is of this machine at this moment: results say what the machine was and how busy, and one
-//! that the machine spoilt is void. It never changes what it measures: daemons run as installed, but for
-//! configuration.
+//! Figures depend on the machine, so results record the machine and its load, and are void if it distorted them. The
+//! daemons run as installed, apart from their configuration.
 
 mod archive;
 mod browser;
@@ -83,7 +82,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Where results of a benchmark go unless told otherwise: beside the build.
+/// The default path for a benchmark's results, next to the build.
 fn default_results(name: &str) -> anyhow::Result<PathBuf> {
     use anyhow::Context;
     let own = std::env::current_exe().context("find this program")?;

@@ -1,5 +1,4 @@
-//! Results on disk: one JSON object a line, only ever appended to, so that a long benchmark can be ended and
-//! gone on with at any time.
+//! Results are stored as append-only JSON lines, so that a long benchmark can be interrupted and resumed.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
@@ -10,7 +9,6 @@ use anyhow::Context;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// The file.
 pub(crate) struct Results(PathBuf);
 
 impl Results {
@@ -22,8 +20,7 @@ impl Results {
         &self.0
     }
 
-    /// All results, oldest first; none if there is no file. A line that is torn or of another version is
-    /// as if it had not been measured.
+    /// All results, oldest first. Empty if there is no file. Skips torn lines and those of another version.
     pub(crate) fn read<T: DeserializeOwned>(&self) -> anyhow::Result<Vec<T>> {
         let text = match fs::read_to_string(&self.0) {
             Ok(text) => text,
@@ -33,7 +30,6 @@ impl Results {
         Ok(text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect())
     }
 
-    /// Adds one.
     pub(crate) fn append<T: Serialize>(&self, result: &T) -> anyhow::Result<()> {
         let write = || -> anyhow::Result<()> {
             fs::create_dir_all(self.0.parent().unwrap_or(Path::new(".")))?;
@@ -52,17 +48,17 @@ fn ends_in_a_line(file: &Path) -> std::io::Result<bool> {
     Ok(fs::read(file)?.last().is_none_or(|last| *last == b'\n'))
 }
 
-/// Where and of what something was measured.
+/// The machine and build on which a result was measured.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Machine {
     pub(crate) cores: usize,
     pub(crate) processor: String,
     pub(crate) kernel: String,
-    /// The commit, with a `+` if files differed from it.
+    /// The commit, with a `+` if the working tree was modified.
     pub(crate) commit: String,
     /// The largest UDP payload Holdfast sends.
     pub(crate) udp_payload_max: u16,
-    /// What the kernel lets a TCP sender buffer at most.
+    /// The kernel's limit for TCP send buffers.
     pub(crate) tcp_send_buffer_max: u64,
 }
 
@@ -87,7 +83,7 @@ impl Machine {
     }
 }
 
-/// Of the checkout this was built from, wherever it is called.
+/// The commit of the checkout that this was built from, regardless of the working directory.
 fn commit() -> Option<String> {
     let git = |arguments: &[&str]| {
         let checkout = ["-C", env!("CARGO_MANIFEST_DIR")];

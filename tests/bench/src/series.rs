@@ -1,8 +1,8 @@
-//! What was counted over time, and rates from it.
+//! Time series of counters, and their rates.
 
 use std::time::Duration;
 
-/// A counter at some instants, ascending.
+/// Samples of a counter, in time order.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Series(Vec<(Duration, u64)>);
 
@@ -11,9 +11,8 @@ impl Series {
         self.0.push((at, count));
     }
 
-    /// Per second: the slope of the straight line closest to all samples from `from` on. Counters that go in
-    /// steps have no better one, since two samples would tell where in a step they fell. None below three
-    /// samples.
+    /// The rate per second, as the least-squares slope of the samples since `from`. For a counter that rises in steps, two
+    /// samples alone would depend on their phase. `None` with fewer than three samples.
     pub(crate) fn rate(&self, from: Duration) -> Option<f64> {
         let points: Vec<(f64, f64)> = self
             .0
@@ -38,20 +37,19 @@ impl Series {
         (*at > Duration::ZERO).then(|| *count as f64 / at.as_secs_f64())
     }
 
-    /// The last count.
     pub(crate) fn last(&self) -> u64 {
         self.0.last().map_or(0, |(_, count)| *count)
     }
 }
 
-/// What is at most this for a share of all; 0 of nothing.
+/// Returns 0 if `values` is empty.
 pub(crate) fn quantile(values: &mut [f64], share: f64) -> f64 {
     values.sort_by(f64::total_cmp);
     let index = (share * values.len() as f64).ceil() as usize;
     values.get(index.saturating_sub(1)).copied().unwrap_or(0.0)
 }
 
-/// 0 of nothing.
+/// Returns 0 if `values` is empty.
 pub(crate) fn mean(values: &[f64]) -> f64 {
     if values.is_empty() { 0.0 } else { values.iter().sum::<f64>() / values.len() as f64 }
 }
@@ -77,7 +75,7 @@ mod tests {
 
     #[test]
     fn a_counter_in_steps() {
-        // 2 MB every 3.2 s: 625 kB/s, looked at for 32 s at any phase.
+        // 2 MB every 3.2 s is 625 kB/s, sampled for 32 s at every phase.
         for phase in (0..3200).step_by(100) {
             let steps = series((0..320).map(|step| (step * 100, (step * 100 + phase) / 3200 * 2_000_000)));
             let rate = steps.rate(Duration::ZERO).unwrap();

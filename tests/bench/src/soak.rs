@@ -1,5 +1,5 @@
-//! `holdfast-bench soak`: an hour of a bad line with a backlog and live cameras. The connection has to live
-//! through it, and nothing that was durable at the hub may be sent again but a fragment for each cut.
+//! `holdfast-bench soak`: an hour on a bad link with a backlog and live cameras. The connection must survive, and at most
+//! one fragment per cut may be resent after it was durable at the hub.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -15,25 +15,25 @@ use crate::wan_bench::backlog::{self, FRAGMENT_BYTES_MAX};
 use crate::wan_bench::line::Line;
 use crate::wan_bench::ours::{Daemons, Installation};
 
-/// Between two looks at the daemons.
+/// The interval for polling the daemons.
 const LOOK: Duration = Duration::from_secs(1);
-/// Between two lines for whoever watches.
+/// The interval of progress messages.
 const LINES: Duration = Duration::from_secs(60);
-/// The line is good again until everything is at the hub; then no longer than this.
+/// Time allowed for catching up once the link is good again.
 const CATCH_UP: Duration = Duration::from_secs(300);
 /// Packets lost in a row, on average.
 const BURST_PACKETS: f64 = 4.0;
-/// Packets that others overtake…
+/// The fraction of packets that are reordered.
 const REORDERED: f64 = 0.01;
-/// …by so much.
+/// The extra delay of a reordered packet.
 const OVERTAKEN_BY: Duration = Duration::from_millis(8);
-/// Live is not looked at before the cameras are recorded…
+/// Live lag is ignored for this long after the start.
 const STARTED: Duration = Duration::from_secs(20);
-/// …nor while a cut lasts and so long after it.
+/// Live lag is ignored during a cut, and for this long afterwards.
 const HEALED: Duration = Duration::from_secs(5);
-/// Live is to be no further behind than this.
+/// Target for live lag.
 const BEHIND_MAX: Duration = Duration::from_secs(3);
-/// The part of what the line could carry that is there as a backlog.
+/// The size of the backlog, as a fraction of what the link could carry.
 const FILLED: f64 = 0.75;
 
 /// Arguments of `holdfast-bench soak`.
@@ -78,7 +78,7 @@ struct Seen {
     lag: Vec<Duration>,
 }
 
-/// Soaks; true if everything that was promised holds.
+/// Returns whether the targets were met.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let scratch = tempfile::Builder::new().prefix("holdfast-soak-").tempdir().context("make a folder")?;
     let site = SiteId::new("bench")?;
@@ -127,7 +127,7 @@ impl Args {
         }
     }
 
-    /// Is the line whole now, and has it been for as long as a dial and what waited may take?
+    /// Whether the link has been up long enough to reconnect and drain queued data.
     fn is_whole(&self, at: Duration) -> bool {
         let apart = self.length() / (self.cuts + 1);
         let length = Duration::from_secs_f64(self.cut_s) + HEALED;
@@ -140,7 +140,7 @@ impl Args {
     }
 }
 
-/// Lets it happen, with a word a minute; tells how far live was behind.
+/// Prints progress once a minute until the run is over. Returns the samples of live lag.
 fn watch(daemons: &Daemons, args: &Args, laid: Instant) -> anyhow::Result<Vec<Duration>> {
     let began = wire::clock::now();
     let (mut said, mut lag) = (Duration::ZERO, Vec::new());

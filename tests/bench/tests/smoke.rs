@@ -1,5 +1,5 @@
-//! The benchmark itself, small: real daemons, a real peer, a line of 20 Mbit/s. It needs root, and the
-//! packages of `ops/setup.sh --tests`. What comes out is not judged: here it matters that something does.
+//! A smoke test of the benchmark: real daemons, a real peer and a 20 Mbit/s link. It needs root and the packages of
+//! `ops/setup.sh --tests`. It checks that results are produced, not that they meet the targets.
 
 #![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
 
@@ -28,7 +28,7 @@ fn a_line_is_measured_and_reported() {
     let records = std::fs::read_to_string(&results).unwrap();
     let records: Vec<Value> = records.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     assert_eq!(records.len(), 2);
-    // Also of what is void: a busy machine may make it so.
+    // Include void results, which a busy machine may cause.
     for record in &records {
         assert!((0.3..1.1).contains(&record["share"].as_f64().unwrap()), "{record}");
         assert!(record["queue_ms"]["max"].as_f64().unwrap() <= 101.0, "{record}");

@@ -23,7 +23,7 @@ const SILENCE: Duration = Duration::from_secs(10);
 
 /// A machine with one daemon.
 pub struct Machine {
-    /// What its daemon is called: the node's or the site's name.
+    /// The node's or the site's name.
     pub name: String,
     pub(super) address: Ipv4Addr,
     pub(super) netns: Made,
@@ -31,18 +31,17 @@ pub struct Machine {
     pub(super) config: PathBuf,
     /// The vault, or the archive.
     pub(super) store: PathBuf,
-    /// Where a node's control log is, if that is a disk of its own. Dropped before the daemon: one that waits for a
-    /// disk that hangs does not end.
+    /// The control log's own disk, if any. Dropped before the daemon, which can't exit while it is blocked on a hung disk.
     pub(super) disk: Option<Disk>,
     pub(super) process: Option<Process>,
 }
 
-/// A way to plug machines together.
+/// A virtual network switch.
 pub(super) struct Switch {
     pub(super) netns: Made,
-    /// What machines call the cable to it.
+    /// The interface name on connected machines.
     pub(super) cable: &'static str,
-    /// The third byte of addresses there.
+    /// The third byte of its subnet.
     net: u8,
 }
 
@@ -54,7 +53,7 @@ impl Switch {
         Ok(Self { netns, cable, net })
     }
 
-    /// Lays a cable from a machine to this.
+    /// Connects a machine to this switch.
     fn plug(&self, machine: &str, called: &str, number: u8) -> anyhow::Result<()> {
         let (own, address) = (name(&self.netns), format!("198.19.{}.{number}/24", self.net));
         ip(&[
@@ -115,18 +114,18 @@ impl Machine {
         dir.join(format!("{}.log", self.name))
     }
 
-    /// Nothing that `other` sends arrives any more, but over a second path.
+    /// Drops all packets from `other`, except those on a second path.
     pub fn deafen(&self, other: &Self) -> anyhow::Result<()> {
         self.nft(&format!("add element inet cuts deaf_to {{ {} }}\n", other.address))
     }
 
-    /// Nothing crosses between the two any more, in either direction.
+    /// Drops packets between the two machines in both directions.
     pub fn cut(&self, other: &Self) -> anyhow::Result<()> {
         self.deafen(other)?;
         other.deafen(self)
     }
 
-    /// Hears everybody again. The other direction is the others' to mend.
+    /// Accepts packets from all machines again. The reverse direction must be healed on those machines.
     pub fn heal(&self) -> anyhow::Result<()> {
         self.nft("flush set inet cuts deaf_to\n")
     }
@@ -136,7 +135,7 @@ impl Machine {
         self.disk.as_ref().context("it has a disk of its own")
     }
 
-    /// SIGKILL; returns when.
+    /// Sends SIGKILL and returns the time.
     pub fn kill(&mut self) -> anyhow::Result<UnixMicros> {
         let process = self.process.take().context("the daemon runs")?;
         let at = wire::clock::wall();
@@ -144,7 +143,7 @@ impl Machine {
         Ok(at)
     }
 
-    /// Waits until its daemon ends by itself; false if it doesn't in time.
+    /// Waits for the daemon to exit. Returns false on timeout.
     pub fn await_end(&mut self, limit: Duration) -> bool {
         let ended = self.process.as_mut().is_none_or(|process| process.await_end(limit));
         if ended {
@@ -153,31 +152,31 @@ impl Machine {
         ended
     }
 
-    /// SIGSTOP: it stands still, and knows nothing of that.
+    /// Sends SIGSTOP.
     pub fn freeze(&self) -> anyhow::Result<()> {
         self.process.as_ref().context("the daemon runs")?.signal("STOP")
     }
 
-    /// SIGCONT.
+    /// Sends SIGCONT.
     pub fn thaw(&self) -> anyhow::Result<()> {
         self.process.as_ref().context("the daemon runs")?.signal("CONT")
     }
 
-    /// Asks its daemon, below `/api/v1`, as somebody who sits there.
+    /// GETs a path under `/api/v1` with the daemon's local token.
     pub fn get(&self, path: &str) -> anyhow::Result<Value> {
         let token = self.store.join("http-token");
         let base = format!("http://127.0.0.1:{HTTP_PORT}");
         self.netns.netns().inside(|| Client::open(&base, &token, SILENCE)?.get(path))?
     }
 
-    /// Has its daemon do something, as somebody who sits there.
+    /// POSTs to the daemon with its local token.
     pub fn post(&self, path: &str, wish: &Value) -> anyhow::Result<Value> {
         let token = self.store.join("http-token");
         let base = format!("http://127.0.0.1:{HTTP_PORT}");
         self.netns.netns().inside(|| Client::open(&base, &token, SILENCE)?.post(path, wish))?
     }
 
-    /// Saves what its daemon answers, below `/api/v1`.
+    /// Downloads a path under `/api/v1`.
     pub fn download(&self, path: &str) -> anyhow::Result<Vec<u8>> {
         let token = self.store.join("http-token");
         let base = format!("http://127.0.0.1:{HTTP_PORT}");
@@ -188,7 +187,7 @@ impl Machine {
         })?
     }
 
-    /// What `/healthz` says, whether it is good or not.
+    /// The body of `/healthz`, regardless of the status code.
     pub fn health(&self) -> anyhow::Result<String> {
         self.netns.netns().inside(|| {
             let config = ureq::Agent::config_builder().http_status_as_error(false).build();
@@ -198,7 +197,7 @@ impl Machine {
         })?
     }
 
-    /// What its daemon tells Prometheus.
+    /// The daemon's Prometheus metrics.
     pub fn metrics(&self) -> anyhow::Result<String> {
         let token = std::fs::read_to_string(self.store.join("http-token")).context("read the token")?;
         self.netns.netns().inside(|| {
@@ -208,12 +207,11 @@ impl Machine {
         })?
     }
 
-    /// Where it is on the first switch.
+    /// Its address on the first switch.
     pub fn address(&self) -> Ipv4Addr {
         self.address
     }
 
-    /// Its configuration.
     pub fn config(&self) -> &std::path::Path {
         &self.config
     }
@@ -223,7 +221,7 @@ impl Machine {
         &self.store
     }
 
-    /// How `holdfast` asks it.
+    /// Connection details for `holdfast`.
     pub fn asked(&self) -> Hub {
         Hub {
             url: format!("http://127.0.0.1:{HTTP_PORT}"),

@@ -1,4 +1,4 @@
-//! What Holdfast says of each camera, as an operator reads it: from the programs and from the metrics.
+//! Reads each camera's reported state as an operator would: from the command line and the metrics.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -10,7 +10,7 @@ use testbed::rig::programs;
 use super::files::Observed;
 use super::history::{Answer, Recorder, Source};
 
-/// The newest seconds of a timeline: what is recorded now is in them.
+/// The window at the end of a timeline that shows whether a camera is being recorded.
 const NEWEST_US: i64 = 5_000_000;
 
 /// A hub node, and how to reach it.
@@ -20,12 +20,12 @@ pub struct Hub {
     pub url: String,
     /// The file with its token.
     pub token: PathBuf,
-    /// The network namespace in which it can be asked, if not here.
+    /// The network namespace from which it is reachable, if not the current one.
     pub namespace: Option<String>,
 }
 
 impl Hub {
-    /// What a source says of all cameras; nothing of those that it leaves out, nor while the hub can't be asked.
+    /// Queries a source about all cameras. Omits those that it doesn't list, and returns none while the hub is unreachable.
     pub(super) fn ask(&self, source: Source, sites: &[Observed]) -> anyhow::Result<Vec<(String, Answer)>> {
         let cameras =
             || sites.iter().flat_map(|site| site.cameras.iter().map(move |camera| (&site.id, camera)));
@@ -47,7 +47,7 @@ impl Hub {
         })
     }
 
-    /// Runs `holdfast`: the last line of what it says with `--json`, null if it couldn't ask.
+    /// Runs `holdfast --json` and returns the last line of output, or null if the query failed.
     fn holdfast(&self, arguments: &[&str]) -> anyhow::Result<Value> {
         let mut command = self.command(programs::beside_this("holdfast")?.as_os_str());
         command.args(arguments).args(["--json", "--at", &self.url]).arg("--token-file").arg(&self.token);
@@ -87,7 +87,7 @@ fn read_cameras(told: &Value) -> Vec<(String, Answer)> {
     cameras.filter_map(|camera| Some((camera["id"].as_str()?.to_owned(), read_camera(camera)))).collect()
 }
 
-/// `recorded_now` and `by`, as `holdfast status --json` has them.
+/// Parses `recorded_now` and `by` from `holdfast status --json`.
 fn read_camera(camera: &Value) -> Answer {
     match (camera["recorded_now"].as_bool(), camera["by"].as_str()) {
         (Some(true), Some("site")) => Answer::By(Recorder::Site),
@@ -118,7 +118,7 @@ fn read_metrics(text: &str) -> Vec<(String, Answer)> {
     text.lines().filter_map(camera).collect()
 }
 
-/// The newest seconds, or why there is nothing in them.
+/// Derives the answer from the last seconds of a timeline.
 fn read_coverage(told: &Value) -> Option<Answer> {
     let spans: Vec<&Value> = list(&told["spans"]).filter(|span| span["state"] != "future").collect();
     let last = spans.last()?;

@@ -1,4 +1,4 @@
-//! Whose recordings grow, as anybody sees who may read the disks; and whether the recorder's process lives.
+//! Ground truth: which recordings are growing on disk, and whether the recorder's process is running.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -7,36 +7,32 @@ use anyhow::Context;
 
 use super::history::Recorder;
 
-/// A site, as it is observed.
+/// A site under observation.
 #[derive(Clone, Debug)]
 pub struct Observed {
-    /// Its name.
     pub id: String,
-    /// Its cameras: names that no other site has.
+    /// Camera names, unique across sites.
     pub cameras: Vec<String>,
-    /// Where its own recorder records.
+    /// The archive of its own recorder.
     pub home: Watched,
 }
 
-/// An archive that somebody records into: a site's own, or a vault, in which open files are the standbys'.
+/// An archive that is recorded into: a site's own, or a vault, where open files belong to standbys.
 #[derive(Clone, Debug)]
 pub struct Watched {
-    /// Who records there.
     pub recorder: Recorder,
-    /// The archive.
     pub archive: PathBuf,
-    /// The configuration that the daemon was started with: it is how its process is found.
+    /// The daemon's configuration file, used to find its process.
     pub config: PathBuf,
 }
 
 impl Watched {
-    /// The archive that this recorder has, by the configuration that its daemon was started with.
     pub fn new(recorder: Recorder, archive: &Path, config: &Path) -> Self {
         Self { recorder, archive: archive.to_owned(), config: config.to_owned() }
     }
 }
 
-/// What is known of the files of one archive.
+/// Tracks the files of one archive.
 #[derive(Debug)]
 pub(super) struct Files {
     pub(super) watched: Watched,
@@ -48,7 +44,7 @@ impl Files {
         Self { watched, sizes: BTreeMap::new() }
     }
 
-    /// Whose recordings have grown since the last look. Who doesn't run records nothing.
+    /// Cameras whose recordings have grown since the last call. Empty if the daemon isn't running.
     pub(super) fn grown(&mut self) -> anyhow::Result<Vec<String>> {
         let (mut grown, mut sizes) = (Vec::new(), BTreeMap::new());
         let open = self.watched.archive.join("open");
@@ -67,7 +63,7 @@ impl Files {
         Ok(if self.runs()? { grown } else { Vec::new() })
     }
 
-    /// Is there a process with this configuration that is neither stopped nor dead?
+    /// Whether a process with this configuration exists and is neither stopped nor dead.
     pub(super) fn runs(&self) -> anyhow::Result<bool> {
         let config = self.watched.config.to_str().context("the configuration's name is UTF-8")?;
         let ours = |process: &PathBuf| {
@@ -84,7 +80,7 @@ impl Files {
     }
 }
 
-/// `T` is stopped, `Z` a dead one that nobody has waited for.
+/// State `T` is stopped, `Z` is a zombie.
 fn is_awake(process: &Path) -> bool {
     let status = std::fs::read_to_string(process.join("stat")).unwrap_or_default();
     let state = status.rsplit(") ").next().and_then(|rest| rest.chars().next());
@@ -96,7 +92,7 @@ fn files_below(folder: &Path) -> Vec<PathBuf> {
     files.into_iter().chain(folders.iter().flat_map(|below| files_below(below))).collect()
 }
 
-/// What is in a folder; nothing if it isn't there.
+/// Lists a directory. Empty if it doesn't exist.
 fn entries(folder: &Path) -> Vec<PathBuf> {
     std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
 }
@@ -114,7 +110,7 @@ mod tests {
         let file = dir.path().join("open/till-1/main/abc/000000001.mp4");
         std::fs::create_dir_all(file.parent().unwrap()).unwrap();
         let config = dir.path().join("site.toml");
-        // Any program under the daemon's name, which waits for its input.
+        // A stand-in that has the daemon's name and blocks on stdin.
         let mut daemon = Command::new("/bin/sh")
             .arg0("site-agent")
             .args(["-c", "echo ready; read line", "sh"])
@@ -123,7 +119,7 @@ mod tests {
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
-        // Before, it may not have its arguments yet.
+        // Until it is ready, its arguments may not be visible.
         let mut ready = [0; 6];
         std::io::Read::read_exact(daemon.stdout.as_mut().unwrap(), &mut ready).unwrap();
         let watched = Watched::new(Recorder::Site, dir.path(), &config);
@@ -139,7 +135,7 @@ mod tests {
             assert!(sent.success());
         };
         signal("-STOP");
-        // A signal is sent before it has its effect.
+        // Signals take effect asynchronously.
         let stat = format!("/proc/{}/stat", daemon.id());
         while !std::fs::read_to_string(&stat).unwrap().contains(") T ") {
             std::thread::yield_now();

@@ -1,23 +1,23 @@
-//! What was so and what was said of one camera, and whether the one fits the other.
+//! Compares one camera's actual and reported state over time.
 //!
-//! An answer may be wrong for 10 s, and no longer.
+//! An answer may be wrong for at most 10 s.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// An answer may be wrong for so long.
+/// How long an answer may be wrong.
 const WRONG_MAX: Duration = Duration::from_secs(10);
-/// Files of a camera that is recorded grow once a second; those that have not grown for so long have ceased to.
+/// Files grow once a second while recording. After this long without growth, recording has stopped.
 const APART_MAX: Duration = Duration::from_secs(3);
-/// So exactly is it known when a recording began or ended: by the length of a fragment.
+/// Uncertainty of a recording's start and end: one fragment.
 const BLUR: Duration = Duration::from_secs(1);
 
-/// An instant: the time since observing began.
+/// Time since the observation began.
 pub(super) type At = Duration;
 
-/// Whom to ask.
+/// Where an answer comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Source {
     /// `holdfast status`
@@ -26,12 +26,11 @@ pub enum Source {
     Why,
     /// `holdfast coverage`
     Coverage,
-    /// What Prometheus gets.
+    /// The Prometheus metrics.
     Metrics,
 }
 
 impl Source {
-    /// All of them.
     pub const ALL: [Self; 4] = [Self::Status, Self::Why, Self::Coverage, Self::Metrics];
 }
 
@@ -40,25 +39,22 @@ impl Source {
 pub enum Recorder {
     /// The site's own recorder.
     Site,
-    /// A standby.
     Standby,
 }
 
-/// What can be said of a camera: is it recorded now?
+/// Whether a camera is reported as being recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// Yes, and by whom.
+    /// Recorded by this recorder.
     By(Recorder),
-    /// Yes.
+    /// Recorded by an unspecified recorder.
     Recorded,
-    /// No.
     No,
-    /// Nobody knows.
     Unknown,
 }
 
 impl Answer {
-    /// Does an answer that may say less say the same as far as it goes?
+    /// Whether two answers are consistent, given that one may be less specific.
     pub fn agrees_with(self, other: Self) -> bool {
         match (self, other) {
             (Self::Recorded, Self::By(_)) | (Self::By(_), Self::Recorded) => true,
@@ -67,7 +63,7 @@ impl Answer {
     }
 }
 
-/// One camera.
+/// Observations of one camera.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     grew: BTreeMap<Recorder, Vec<At>>,
@@ -76,7 +72,7 @@ pub struct History {
     said: Vec<(At, Source, Answer)>,
 }
 
-/// What somebody said for too long.
+/// An answer that was wrong for too long.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Untrue {
     pub(super) source: Source,
@@ -108,17 +104,17 @@ impl History {
         self.unheard.push(at);
     }
 
-    /// Somebody was asked at this instant.
+    /// Records a source's answer.
     pub fn said(&mut self, at: At, source: Source, answer: Answer) {
         self.said.push((at, source, answer));
     }
 
-    /// What each source said last.
+    /// Each source's latest answer.
     pub fn last_said(&self) -> BTreeMap<Source, Answer> {
         self.said.iter().map(|(_, source, answer)| (*source, *answer)).collect()
     }
 
-    /// Who is recording it.
+    /// The recorders that are active at `now`.
     pub fn recorders(&self, now: At) -> Vec<Recorder> {
         let recent = |(recorder, grew): (&Recorder, &Vec<At>)| {
             grew.last().is_some_and(|last| now.saturating_sub(*last) <= APART_MAX).then_some(*recorder)
@@ -126,7 +122,7 @@ impl History {
         self.grew.iter().filter_map(recent).collect()
     }
 
-    /// What was wrong for too long. `now` is when the last look was.
+    /// Answers that were wrong for too long. `now` is the time of the last observation.
     pub fn untrue(&self, now: At) -> Vec<Untrue> {
         let truth = Truth::new(self, now);
         let mut wrong: BTreeMap<Source, Untrue> = BTreeMap::new();
@@ -147,7 +143,7 @@ impl History {
     }
 }
 
-/// When what was so.
+/// The actual state over time.
 struct Truth {
     site: Vec<RangeInclusive<At>>,
     standby: Vec<RangeInclusive<At>>,
@@ -183,7 +179,7 @@ fn was(times: &[RangeInclusive<At>], at: At) -> bool {
     times.iter().any(|time| *time.start() <= at + BLUR && at.saturating_sub(BLUR) <= *time.end())
 }
 
-/// Times at which something was seen, as the stretches through which it lasted.
+/// Merges observation times into continuous intervals.
 fn merged(seen: &[At]) -> Vec<RangeInclusive<At>> {
     let mut stretches: Vec<RangeInclusive<At>> = Vec::new();
     for at in seen {
@@ -195,7 +191,7 @@ fn merged(seen: &[At]) -> Vec<RangeInclusive<At>> {
     stretches
 }
 
-/// The times in which none of these lasted, up to `now`.
+/// The intervals up to `now` that `stretches` don't cover.
 fn between<'a>(stretches: impl Iterator<Item = &'a RangeInclusive<At>>, now: At) -> Vec<RangeInclusive<At>> {
     let mut sorted: Vec<_> = stretches.cloned().collect();
     sorted.sort_by_key(|stretch| *stretch.start());

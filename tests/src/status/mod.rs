@@ -1,11 +1,11 @@
-//! Is what Holdfast says of its cameras true? An observer that watches an installation from outside, and asks all along.
+//! An outside observer that continuously checks the reported state of cameras against reality.
 //!
-//! | file | holds | never knows |
+//! | file | content | must not know |
 //! |---|---|---|
-//! | `files` | whose recordings grow, and whether the recorder's process lives | what anybody says |
-//! | `answers` | what `status`, `why`, `coverage` and the metrics say | what is so |
-//! | `history` | both over time, and whether they fit (pure) | processes, files, commands |
-//! | `observer` | the thread that looks and asks | what is being broken |
+//! | `files` | which recordings grow, and whether the recorder is running | the reported state |
+//! | `answers` | the output of `status`, `why`, `coverage` and the metrics | the actual state |
+//! | `history` | both over time, and whether they agree (pure) | processes, files, commands |
+//! | `observer` | the polling thread | the injected faults |
 
 mod answers;
 mod files;

@@ -1,4 +1,4 @@
-//! Looks at files and processes four times a second, and asks everybody about once a second, until it is told to stop.
+//! Polls files and processes four times a second, and every source about once a second, until stopped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -26,14 +26,14 @@ struct Shared {
     sites: Vec<Observed>,
     over: AtomicBool,
     cameras: Mutex<BTreeMap<String, History>>,
-    /// Sites that run and that the hub can't hear: somebody cut their line, or refuses them.
+    /// Running sites that the hub can't hear, because their link is cut or they are refused.
     cut_off: Mutex<BTreeSet<String>>,
-    /// What went wrong with observing itself.
+    /// An error in the observer itself.
     failed: Mutex<Option<String>>,
 }
 
 impl Observer {
-    /// Begins. `vaults` are those of all nodes that may stand by.
+    /// `vaults` must include those of all potential standby nodes.
     pub fn start(hub: Hub, sites: Vec<Observed>, vaults: Vec<Watched>) -> Self {
         let shared = Arc::new(Shared {
             began: wire::clock::now(),
@@ -54,7 +54,7 @@ impl Observer {
         Self { shared, threads }
     }
 
-    /// The hub can't hear this site, though its recorder runs; or can again.
+    /// Sets whether the site is cut off from the hub while its recorder runs.
     pub fn set_cut_off(&self, site: &str, is_cut_off: bool) {
         let mut cut_off = lock(&self.shared.cut_off);
         match is_cut_off {
@@ -63,14 +63,14 @@ impl Observer {
         }
     }
 
-    /// Who records a camera, and what is said of it.
+    /// A camera's actual recorders, and each source's latest answer.
     pub fn now(&self, camera: &str) -> (Vec<Recorder>, BTreeMap<Source, Answer>) {
         let now = self.shared.began.elapsed();
         let cameras = lock(&self.shared.cameras);
         cameras.get(camera).map(|known| (known.recorders(now), known.last_said())).unwrap_or_default()
     }
 
-    /// Everything that was said so far was true when it was said, or within the 10 s before; but for what is excused of a camera.
+    /// Checks that every answer so far was true when given or in the preceding 10 s, unless it is `excused`.
     pub fn check(&self, excused: impl Fn(&str, Source, Answer) -> bool) -> anyhow::Result<()> {
         if let Some(failed) = lock(&self.shared.failed).as_ref() {
             anyhow::bail!("observing failed: {failed}");
@@ -92,7 +92,7 @@ impl Drop for Observer {
     fn drop(&mut self) {
         self.shared.over.store(true, Ordering::Relaxed);
         for thread in self.threads.drain(..) {
-            let _ = thread.join(); // one that panicked has said so
+            let _ = thread.join(); // a panic has already been printed
         }
     }
 }
@@ -134,7 +134,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Who can't be asked says nothing: a hub that is being restarted.
+    /// An unreachable hub, such as one that is restarting, yields no answers.
     fn ask(&self, hub: &Hub) -> anyhow::Result<()> {
         for source in Source::ALL {
             let at = self.began.elapsed();

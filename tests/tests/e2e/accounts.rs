@@ -56,7 +56,7 @@ fn people_do_what_their_role_allows_where_it_applies() {
     });
 }
 
-/// As the first start of a hub says, by the link that anybody can open.
+/// Uses the welcome link that a hub logs at its first start.
 fn create_administrator(scene: &Scene) -> anyhow::Result<()> {
     let log = std::fs::read_to_string(scene.rig.dir().join("logs/hub.log")).context("read the hub's log")?;
     let (_, link) = log.split_once("/welcome#").context("the hub printed no link")?;
@@ -69,7 +69,7 @@ fn create_administrator(scene: &Scene) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// With an access code, also while the hub is down. The site's own token isn't needed.
+/// An access code works even while the hub is down. The site's own token isn't needed.
 fn signs_in_at_the_site(scene: &mut Scene, vic: &Person) -> anyhow::Result<()> {
     refused(&vic.run(scene, &["access-code", "shop-2"], "")?, "vic may not view site shop-2")?;
     let code = vic.run(scene, &["access-code", "shop-1"], "")?["code"].clone();
@@ -88,7 +88,7 @@ fn signs_in_at_the_site(scene: &mut Scene, vic: &Person) -> anyhow::Result<()> {
     scene.await_recording(0)
 }
 
-/// Somebody with a home folder, in which the command line keeps the session.
+/// A user with a home directory, where the command line stores the session.
 struct Person {
     name: &'static str,
     home: tempfile::TempDir,
@@ -101,7 +101,7 @@ impl Person {
         Ok(())
     }
 
-    /// What `holdfast … --json` says.
+    /// Runs `holdfast … --json` and parses the output.
     fn run(&self, scene: &Scene, arguments: &[&str], input: &str) -> anyhow::Result<Value> {
         let output = self.start(scene, &[arguments, &["--json"]].concat(), input)?;
         let said = String::from_utf8_lossy(&output.stdout);
@@ -131,7 +131,7 @@ impl Person {
             .stderr(Stdio::piped())
             .spawn()
             .context("start holdfast")?;
-        // It may have ended without reading.
+        // It may have exited without reading stdin.
         let _ = child.stdin.take().context("its input")?.write_all(input.as_bytes());
         child.wait_with_output().context("wait for holdfast")
     }

@@ -14,7 +14,7 @@ use testbed::oracle;
 use testbed::rig::{Settings, wait_until};
 use wire::UnixMicros;
 
-/// A fragment is at most so long, and a frame is on its way for a moment.
+/// The maximum length of a fragment, plus a frame's time in transit.
 const FRAGMENT: Duration = Duration::from_millis(500 + 500);
 
 #[test]
@@ -69,7 +69,7 @@ fn an_agent_killed_behind_a_cut_wan_brings_both_runs() {
 
 #[test]
 fn one_kill_is_one_cause_for_all_cameras_at_both_sides() {
-    // So long that the second kill comes before any segment of the recorder's second run is closed.
+    // Long segments, so that the second run is killed before it closes one.
     let settings = Settings { segment_s: 30, ..STANDBY };
     play(&[site("shop-1", vec![camera("till-1"), camera("door-1")])], &settings, |scene| {
         scene.start()?;
@@ -111,7 +111,7 @@ fn one_kill_is_one_cause_for_all_cameras_at_both_sides() {
     });
 }
 
-/// Why nothing was recorded of any camera, as these sides tell.
+/// The causes of gaps that the given sides report, for all cameras.
 fn causes(
     scene: &Scene,
     sides: &[Side],
@@ -129,7 +129,7 @@ fn causes(
     Ok(causes)
 }
 
-/// Waits until a segment is open that has something to be recovered, and that will not be closed at once.
+/// Waits for an open segment that has recoverable data and isn't about to close.
 fn in_mid_segment(scene: &Scene) -> anyhow::Result<()> {
     let open = || {
         let now = wire::clock::wall();
@@ -148,10 +148,9 @@ fn both_runs_are_at_the_hub(scene: &Scene, (cut, healed): (UnixMicros, UnixMicro
     Ok(())
 }
 
-/// What is missing is what the kills explain: each cost no more than a fragment and the time of the restart.
+/// Checks that the kills explain all missing footage: each costs at most a fragment plus the restart time.
 fn explained_by(account: &CameraAccount, kills: &[(UnixMicros, UnixMicros)]) -> anyhow::Result<()> {
-    // A restarted agent has to find its camera again: a moment, and half a second more if the camera had
-    // not noticed that the old one is gone.
+    // A restarted agent has to reconnect, which takes half a second longer if the camera still has the old session.
     let connect = Duration::from_secs(3);
     let gaps = account.inner_gaps();
     for (start, end, cause) in &gaps {
@@ -163,8 +162,7 @@ fn explained_by(account: &CameraAccount, kills: &[(UnixMicros, UnixMicros)]) -> 
     }
     let down = gaps.iter().filter(|(_, _, cause)| *cause == GapCause::HostDown).count();
     ensure!(down == kills.len(), "{} kills, {gaps:#?}", kills.len());
-    // The camera's log goes on for a moment after the agent's death. Of what it sent before, a fragment at
-    // most may be missing.
+    // The camera keeps logging briefly after the kill. At most a fragment of the earlier frames may be missing.
     for sent in oracle::sent_after_last(&account.log, &account.at_site)? {
         for (killed, _) in kills {
             let early = sent.iter().filter(|at| **at + FRAGMENT < *killed).count();
@@ -175,7 +173,7 @@ fn explained_by(account: &CameraAccount, kills: &[(UnixMicros, UnixMicros)]) -> 
     recovered(account, kills.len())
 }
 
-/// What the killed runs left open was entered by the next, and says so.
+/// Checks that segments left open by a killed run were committed by the next run and marked as recovered.
 fn recovered(account: &CameraAccount, kills: usize) -> anyhow::Result<()> {
     let mut recovered = BTreeSet::new();
     for (EntryName { origin, .. }, segment) in &account.segments {

@@ -1,4 +1,4 @@
-//! Every operation that the API describes is called by everybody. Only what is allowed is answered.
+//! Calls every documented API operation as every kind of caller, and checks that only permitted calls are served.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use anyhow::{Context, ensure};
 use holdfast_tests::scene::{QUICK, Scene, Side, camera, play, site};
 use serde_json::{Value, json};
 
-/// Whoever sends requests: what he has been given, as the API takes it.
+/// A caller and its grants, in the API's format.
 struct Caller {
     name: &'static str,
     role: &'static str,
@@ -54,7 +54,7 @@ fn caller(name: &'static str, role: &'static str, scope: Value, export: bool) ->
     Caller { name, role, scope, export, token: String::new() }
 }
 
-/// Calls an operation as everybody, and returns how often.
+/// Calls an operation as each caller, and returns the number of calls.
 fn check(
     scene: &Scene,
     callers: &[Caller],
@@ -79,7 +79,7 @@ fn check(
 }
 
 impl Caller {
-    /// By what the description says that an operation needs.
+    /// Whether the caller has the right that the API description requires.
     fn may(&self, operation: &Value, site: &str) -> bool {
         let has_right = match operation["x-right"].as_str() {
             Some("view") => true,

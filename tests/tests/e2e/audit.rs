@@ -1,4 +1,4 @@
-//! It is known who changed something and who saw which footage, on every hub node and at a site without a connection.
+//! Changes and access to footage are audited on every hub node, and at a disconnected site.
 
 use anyhow::ensure;
 use holdfast_tests::cluster;

@@ -1,4 +1,4 @@
-//! Beats over whatever lets them through.
+//! Heartbeats use whichever transport gets through.
 
 use std::time::Duration;
 
@@ -6,13 +6,12 @@ use anyhow::ensure;
 use holdfast_tests::scene::{QUICK, Scene, camera, play, site};
 use testbed::rig::wait_until;
 
-/// A second without acks, the beat that is due then, and the way to the hub; the shortest timer of a detector is
-/// over after this.
+/// Covers a second without acks, the next heartbeat and its transit time. A detector's shortest timer expires after this.
 const DEAF_MAX: Duration = Duration::from_secs(2);
-/// Longer than a QUIC connection lives without an answer.
+/// Longer than QUIC's idle timeout.
 const BLOCKED: Duration = Duration::from_secs(15);
 
-/// The longest time between two beats as the hub tells, while `until` does not hold.
+/// The longest interval between heartbeats at the hub, measured until `until` holds.
 fn longest_gap(scene: &Scene, until: impl Fn() -> anyhow::Result<bool>) -> anyhow::Result<Duration> {
     let id = scene.rig.sites[0].id.to_string();
     let hub = scene.rig.hub()?;

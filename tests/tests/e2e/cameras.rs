@@ -1,4 +1,4 @@
-//! Cameras that fail, refuse, or change their mind.
+//! Cameras that fail, refuse connections, or change their parameters.
 
 use std::path::Path;
 use std::time::Duration;
@@ -67,7 +67,7 @@ fn sorted(states: &[String]) -> Vec<String> {
     states
 }
 
-/// Right now, both sides say why there is no picture.
+/// Checks that both sides currently report `cause` for the camera.
 fn both_sides_say(scene: &Scene, camera: &str, cause: &str) -> anyhow::Result<()> {
     for side in [Side::Site, Side::Hub] {
         let says = || {
@@ -81,7 +81,7 @@ fn both_sides_say(scene: &Scene, camera: &str, cause: &str) -> anyhow::Result<()
     Ok(())
 }
 
-/// The gap begins with the last frame and ends with the first, and has one cause.
+/// Checks that the gap runs from the last frame before the outage to the first after it, and has one cause.
 fn down_in(account: &CameraAccount, killed: UnixMicros, restarted: UnixMicros) -> anyhow::Result<()> {
     let gaps = account.inner_gaps();
     let (start, end) = match (gaps.first(), gaps.last()) {
@@ -95,10 +95,10 @@ fn down_in(account: &CameraAccount, killed: UnixMicros, restarted: UnixMicros) -
         killed - near <= start && start <= killed + near,
         "killed at {killed}, the gap begins at {start}"
     );
-    // Trying again takes up to 30 s for a camera that stays away; this one was back soon.
+    // The backoff grows to 30 s during a long outage, but this one was short.
     let soon = Duration::from_secs(15);
     ensure!(restarted - near <= end && end <= restarted + soon, "back at {restarted}, the gap ends at {end}");
-    // All that the agent could have received is there: a handful of frames was on its way.
+    // Only the few frames that were in transit may be missing.
     let lost = oracle::sent_after_last(&account.log, &account.at_site)?;
     let lost = lost.first().context("the camera's first run")?.len();
     ensure!(lost <= 5, "{lost} frames before the camera's death are missing");
@@ -116,7 +116,7 @@ fn refused_all_the_time(account: &CameraAccount) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// There are two sizes, and the change begins a segment.
+/// Checks that the resolution changes once, at a segment boundary.
 fn changes_once(account: &CameraAccount) -> anyhow::Result<()> {
     let sizes: Vec<_> = account.segments.iter().map(|(_, one)| (one.video_width, one.video_height)).collect();
     let mut distinct = sizes.clone();
@@ -125,7 +125,7 @@ fn changes_once(account: &CameraAccount) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Exports from the hub; returns how many frames there are.
+/// Exports from the hub and returns the number of frames.
 fn export(scene: &Scene, (from, to): (UnixMicros, UnixMicros), into: &Path) -> anyhow::Result<u64> {
     let path = format!("{}/export.mp4?from={}&to={}", scene.camera_path(0, "till-1"), from.0, to.0);
     std::io::copy(&mut scene.rig.hub()?.download(&path)?.1, &mut std::fs::File::create(into)?)?;

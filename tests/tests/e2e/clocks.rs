@@ -1,4 +1,4 @@
-//! Sites whose machines have a wrong clock: what happened at 14:03 is recorded, shown, exported, held and fetched as of 14:03.
+//! Sites with a wrong clock: footage is recorded, shown, exported, held and fetched under the correct time.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -12,10 +12,10 @@ use testbed::oracle;
 use testbed::rig::{CameraPlan, wait_until};
 use wire::{Replicate, UnixMicros};
 
-/// From a frame in front of the camera to its arrival at the agent, with the fragment that it begins.
+/// Tolerance for the delay from camera to agent, plus one fragment.
 const NEAR: Duration = Duration::from_secs(2);
 
-/// The clock of one site's machine, as Debian's `faketime` shows it to the agent. The clock since boot stays as it is.
+/// A site's wall clock, faked with Debian's `faketime`. The monotonic clock is unaffected.
 pub(crate) struct Clock(PathBuf);
 
 impl Clock {
@@ -25,14 +25,14 @@ impl Clock {
         Ok(clock)
     }
 
-    /// As somebody sets it: `+2h`.
+    /// Sets the offset, for example `+2h`.
     fn set(&self, offset: &str) -> anyhow::Result<()> {
         let beside = self.0.with_extension("new");
         std::fs::write(&beside, offset).context("write the clock")?;
         std::fs::rename(&beside, &self.0).context("set the clock")
     }
 
-    /// What a program needs to go by this clock.
+    /// Environment variables that make a program use this clock.
     pub(crate) fn environment(&self) -> anyhow::Result<Vec<String>> {
         let library = std::fs::read_dir("/usr/lib")?
             .filter_map(|folder| Some(folder.ok()?.path().join("faketime/libfaketimeMT.so.1")))
@@ -46,7 +46,7 @@ impl Clock {
         ])
     }
 
-    /// Starts a site's agent by this clock.
+    /// Starts a site's agent with this clock.
     pub(crate) fn start_agent(&self, scene: &mut Scene, site: usize) -> anyhow::Result<()> {
         scene.rig.environment = self.environment()?;
         let started = scene.rig.start_agent(site);
@@ -77,7 +77,7 @@ fn what_a_site_with_a_wrong_clock_records_has_the_right_time_everywhere() {
         for (index, (_, off_s)) in clocks.iter().enumerate() {
             scene.await_recording(index)?;
             await_offset(scene, index, |offset| (offset - off_s).abs() < 0.5)?;
-            // What was recorded before stands under the wrong time.
+            // Earlier footage has the wrong timestamps.
             scene.await_recorded(Side::Site, index, wire::clock::wall(), 3.0)?;
         }
         let began = wire::clock::wall();
@@ -94,7 +94,7 @@ fn what_a_site_with_a_wrong_clock_records_has_the_right_time_everywhere() {
         }
         is_held_and_fetched(scene, range)?;
 
-        // The agent is started anew while nobody can tell it the time.
+        // Restart the agent while it can't get the time from the hub.
         scene.rig.sites[1].cable.cut()?;
         scene.rig.kill_agent(1)?;
         clocks[1].0.start_agent(scene, 1)?;
@@ -102,7 +102,7 @@ fn what_a_site_with_a_wrong_clock_records_has_the_right_time_everywhere() {
         scene.await_recorded(Side::Site, 1, restarted, 4.0)?;
         scene.rig.sites[1].cable.heal()?;
 
-        // Somebody sets the clocks right: the warnings end, and the time goes on.
+        // Correct the clocks: the warnings stop, and the timeline stays continuous.
         let corrected = wire::clock::wall();
         for (index, (clock, _)) in clocks.iter().enumerate() {
             clock.set("+0")?;
@@ -131,7 +131,7 @@ fn await_offset(scene: &Scene, index: usize, right: impl Fn(f64) -> bool) -> any
     wait_until(&format!("the hub knows the clock of {id}"), PATIENCE, holds).map(drop)
 }
 
-/// Both sides show everything since then as recorded, up to a moment ago.
+/// Checks that both sides show continuous footage from `from` until just now.
 fn is_recorded_throughout(scene: &Scene, index: usize, from: UnixMicros) -> anyhow::Result<()> {
     for side in [Side::Site, Side::Hub] {
         let to = wire::clock::wall();
@@ -147,7 +147,7 @@ fn clock_problems(status: &Value) -> Vec<String> {
     problems.filter(|problem| problem.contains("the clock of")).collect()
 }
 
-/// People are told of a clock at the site and at the hub.
+/// Checks that both the site and the hub warn about the clock.
 fn warns(scene: &Scene, index: usize) -> anyhow::Result<()> {
     let id = &scene.rig.sites[index].id;
     let at_site = scene.holdfast(Side::Site, index, &["status"])?;
@@ -183,7 +183,7 @@ fn till(scene: &Scene, index: usize) -> &str {
     &scene.rig.sites[index].cameras[0].id
 }
 
-/// The export of a range has the frames that the camera sent then.
+/// Checks that an export contains the frames that the camera sent in its range.
 fn shows_what_happened_then(
     scene: &Scene,
     index: usize,
@@ -215,7 +215,7 @@ fn shows_what_happened_then(
     Ok(())
 }
 
-/// What the machine's clock showed is told beside the time.
+/// Checks that the machine's own time is reported along with the corrected time.
 fn knows_the_machines_own_time(
     scene: &Scene,
     index: usize,
@@ -237,7 +237,7 @@ fn knows_the_machines_own_time(
     Ok(())
 }
 
-/// A hold and a fetch of a range are of what happened then.
+/// Checks that holds and fetches use the corrected time.
 fn is_held_and_fetched(scene: &Scene, (from, to): (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
     let seconds = to.since(from).as_secs_f64();
     scene.await_acked(0, (from, to))?;

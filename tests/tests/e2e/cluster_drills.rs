@@ -1,5 +1,5 @@
-//! Drills of a hub of several nodes: asked for anywhere, known everywhere, interrupted by another leader, and refused by the
-//! operator of a site.
+//! Drills on a multi-node hub: requested at any node, visible at all, interrupted by a leader change, and refused by a
+//! site's operator.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ fn drills_of_several_nodes_are_known_everywhere_and_interrupted_by_another_leade
             ensure!((8..300).contains(&age(cluster, hub)?), "the age of the last good one is wrong");
         }
 
-        // Who leads dies in the middle of the next: another ends it, and it counts for nothing.
+        // The leader dies during the next drill. Its successor ends the drill, which doesn't count.
         cluster.await_home(0)?;
         let asked = (leader + 1) % 3;
         let cut_short = begin(cluster, asked, 120)?;
@@ -85,7 +85,7 @@ fn drills_that_a_sites_operator_refuses_do_not_begin_and_the_others_do() {
     });
 }
 
-/// Begins one over a shadow, as a node is asked; its name.
+/// Starts a shadow drill through a node and returns its id.
 fn begin(cluster: &Cluster, hub: usize, length_s: u64) -> anyhow::Result<String> {
     let asked = json!({ "sites": ["shop-1"], "kind": "recorder", "shadow": true, "length_s": length_s, "by": "tester" });
     let came = cluster.hubs[hub].post("/drills", &asked)?;
@@ -93,7 +93,7 @@ fn begin(cluster: &Cluster, hub: usize, length_s: u64) -> anyhow::Result<String>
     Ok(came["id"].as_str().context("it has a name")?.to_owned())
 }
 
-/// Waits until a node knows how a drill went.
+/// Waits until a node knows a drill's result.
 fn await_told(cluster: &Cluster, hub: usize, id: &str) -> anyhow::Result<Value> {
     let told = || cluster.hubs[hub].get(&format!("/drills/{id}"));
     let known = || {
@@ -104,7 +104,7 @@ fn await_told(cluster: &Cluster, hub: usize, id: &str) -> anyhow::Result<Value> 
     told()
 }
 
-/// How old the last good drill is, as a node tells Prometheus.
+/// The age of the last successful drill, from a node's metrics.
 fn age(cluster: &Cluster, hub: usize) -> anyhow::Result<u64> {
     let text = cluster.hubs[hub].metrics()?;
     let name = "holdfast_drill_last_good_age_seconds{site=\"shop-1\"} ";

@@ -1,5 +1,4 @@
-//! What becomes of a hub whose nodes were all off, or of which one lost its control log: sites record on, and none that is
-//! alive is taken over.
+//! All hub nodes go down, or one loses its control log. Sites keep recording, and no live site is taken over.
 
 use anyhow::{Context, ensure};
 use holdfast_tests::cluster::{Cluster, Parts, play, play_with};
@@ -36,7 +35,7 @@ fn a_datacenter_that_was_off_comes_back_and_takes_over_none_of_its_sites() {
             }
         }
         ensure!(epochs(cluster)? == before, "the control log isn't what it was");
-        // What was recorded meanwhile has arrived.
+        // Footage recorded during the outage has arrived.
         let keeper = cluster.keeper(0)?;
         cluster.await_recorded(
             &cluster.hubs[keeper],

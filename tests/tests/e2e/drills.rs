@@ -1,4 +1,4 @@
-//! Drills: a recorder's death over a shadow and for real, and a cut way, each with the operator's own command.
+//! Drills through the command line: a recorder failure, as a shadow drill and for real, and a cut link.
 
 use std::process::Command;
 
@@ -9,9 +9,9 @@ use holdfast_tests::scene::{PATIENCE, QUICK, STANDBY, Scene, Side, camera, play,
 use serde_json::{Value, json};
 use testbed::rig::{Settings, programs, wait_until};
 
-/// A standby that gives back late by itself: what is rehearsed is given back at once all the same.
+/// A long failback delay, which a drill must bypass.
 const LATE: Settings = Settings { failback_s: QUICK.failback_s, ..STANDBY };
-/// Far more than a takeover takes, on a machine that is busy otherwise.
+/// A generous limit for a takeover, even on a busy machine.
 const TAKEOVER_MS: u64 = 20_000;
 
 #[test]
@@ -58,7 +58,7 @@ fn a_shadow_drill_of_all_sites_shows_takeovers_and_touches_nothing() {
     });
 }
 
-/// What the standby recorded until the site was given back is no part of the drill, nor is the time in between.
+/// The drill's report excludes the standby's footage from before the failback, and the time in between.
 #[test]
 fn a_drill_right_after_a_failback_tells_of_itself_only() {
     play(&[site("shop-1", vec![camera("till-1")])], &STANDBY, |scene| {
@@ -120,14 +120,14 @@ fn a_drill_for_real_stops_the_recorder_and_lets_it_come_back_by_itself() {
     });
 }
 
-/// Asked of a node that does not keep the site's vault, and dies at once: a drill is in the log, and whoever keeps the vault
-/// follows it, measures it, and lets every node know.
+/// The request goes to a node that doesn't keep the site's vault and dies right away. The drill is in the control log, so
+/// the vault's node follows it, measures it and publishes the result.
 #[test]
 fn a_drill_outlives_the_node_that_was_asked_for_it() {
     cluster::play(3, 1, |cluster| {
         cluster.await_home(0)?;
         let keeper = cluster.keeper(0)?;
-        // Who leads dies in another test: that ends a drill.
+        // Avoid the leader: its death ends a drill, which another test covers.
         let leader = cluster.leader()?;
         let asked = (0..3).find(|hub| *hub != keeper && *hub != leader).context("a third node")?;
         let wish = json!({ "sites": ["shop-1"], "kind": "recorder", "shadow": true, "length_s": 30, "by": "tester" });
@@ -205,7 +205,7 @@ fn metrics(scene: &Scene) -> anyhow::Result<String> {
     answer.body_mut().read_to_string().context("read metrics")
 }
 
-/// `holdfast drill … --json`: the last line of what it says, or what it complains of.
+/// Runs `holdfast drill … --json` and returns the last line of output, or the error.
 fn drill(scene: &Scene, arguments: &[&str]) -> anyhow::Result<Value> {
     let mut command = Command::new(programs::beside_this("holdfast")?);
     command.arg("drill").args(arguments).args(["--json", "--by", "tester"]);

@@ -53,7 +53,7 @@ fn download(scene: &Scene, (from, to): (UnixMicros, UnixMicros), into: &Path) ->
     Ok(())
 }
 
-/// The file's frames are the camera's, one after the other and none left out.
+/// Checks that the file has the camera's frames in order, with none missing.
 fn is_what_was_sent(file: &Path, account: &CameraAccount) -> anyhow::Result<usize> {
     let mut exported = Vec::new();
     for fragment in exported_fragments(&Bytes::from(std::fs::read(file)?))? {

@@ -1,5 +1,5 @@
-//! Holds by command: pending while the WAN is cut, confirmed when it heals, obeyed on both sides, over restarts, until they
-//! are lifted.
+//! Holds placed from the command line are pending while the WAN is cut and confirmed when it heals. Both sides honour them
+//! across restarts until they are lifted.
 
 use std::process::Command;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use wire::UnixMicros;
 
 use super::disk_full::{Disk, causes, verify};
 
-/// Half a megabyte a second: the least that a camera may be told to keep is 20 s of it.
+/// Half a megabyte a second, so that the smallest allowed retention limit holds 20 s.
 fn large(id: &str) -> CameraPlan {
     CameraPlan { spec: "codec=h264,size=640x360,kbit=4000".to_owned(), ..camera(id) }
 }
@@ -50,7 +50,7 @@ fn a_hold_is_pending_while_the_wan_is_cut_then_confirmed_and_keeps_what_everythi
         ensure!(at_site(scene)?["holds"][0]["id"] == id, "{:#}", at_site(scene)?);
         ensure!(holds(scene)?[0]["confirmed_us"].is_i64(), "it has a time");
 
-        // Nobody is there to tell it again, and hardly anything is kept from here on.
+        // Restart with a tiny retention limit, while the hub can't send the hold again.
         scene.rig.sites[0].cable.cut()?;
         scene.await_link(0, false)?;
         scene.rig.stop_agent(0)?;
@@ -124,14 +124,14 @@ fn hold_args(range: (UnixMicros, UnixMicros), more: &[&str]) -> Vec<String> {
     fixed.iter().chain(more).map(|text| (*text).to_owned()).chain(times).collect()
 }
 
-/// `holdfast hold shop-1 …`, which must be taken.
+/// Runs `holdfast hold shop-1 …`, which must succeed.
 fn hold(scene: &Scene, range: (UnixMicros, UnixMicros), more: &[&str]) -> anyhow::Result<Value> {
     let placed = holdfast(scene, &hold_args(range, more))?;
     ensure!(placed["ok"] == true, "{placed:#}");
     Ok(placed)
 }
 
-/// `holdfast … --json` at the hub: the last line of what it says.
+/// Runs `holdfast … --json` against the hub and returns the last line of output.
 fn holdfast(scene: &Scene, arguments: &[String]) -> anyhow::Result<Value> {
     let mut command = Command::new(programs::beside_this("holdfast")?);
     command.args(arguments).arg("--json");
@@ -150,13 +150,13 @@ fn release(scene: &Scene, id: u64) -> anyhow::Result<Value> {
     holdfast(scene, &["release".to_owned(), "shop-1".to_owned(), id.to_string()])
 }
 
-/// What the hub says to be held.
+/// The holds according to the hub.
 fn holds(scene: &Scene) -> anyhow::Result<Vec<Value>> {
     let told = scene.rig.hub()?.get("/sites/shop-1/holds")?;
     Ok(told["holds"].as_array().context("a list of holds")?.clone())
 }
 
-/// What the site says that it keeps.
+/// The holds according to the site.
 fn at_site(scene: &Scene) -> anyhow::Result<Value> {
     scene.rig.site(0)?.get("/holds")
 }
@@ -169,14 +169,14 @@ fn await_states(scene: &Scene, states: &[&str]) -> anyhow::Result<()> {
     wait_until(&format!("the holds are {states:?}"), 2 * PATIENCE, right).map(drop)
 }
 
-/// Waits until nothing is left of a camera's range, because it expired.
+/// Waits until all of a camera's footage in a range has expired.
 fn await_freed(
     scene: &Scene,
     side: Side,
     camera: &str,
     range: (UnixMicros, UnixMicros),
 ) -> anyhow::Result<()> {
-    // A segment that reaches over an end may be kept for what is beyond.
+    // A segment that straddles the end of the range may be kept.
     let inner = (range.0, range.1 - Duration::from_secs(3));
     let freed = || {
         let coverage = scene.coverage(side, 0, camera, inner)?;
@@ -185,7 +185,7 @@ fn await_freed(
     wait_until(&format!("{camera} is freed ({side:?})"), 3 * PATIENCE, freed).map(drop)
 }
 
-/// The held camera has every instant.
+/// Checks that the held camera has no gap in the range.
 fn without_gap(scene: &Scene, side: Side, range: (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
     let coverage = scene.coverage(side, 0, "till-1", range)?;
     ensure!(coverage["gaps_s"] == 0.0 && coverage["recorded_s"] != 0.0, "{side:?}: {coverage:#}");

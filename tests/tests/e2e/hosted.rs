@@ -1,5 +1,5 @@
-//! A standby on a node that does not keep the site's vault: what it recorded reaches the vault, and from there the site,
-//! whatever happens to the host on the way.
+//! A standby on a node that doesn't keep the site's vault. Its footage reaches the vault and then the site, even if the
+//! host fails in between.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use serde_json::Value;
 use testbed::rig::wait_until;
 use wire::UnixMicros;
 
-/// A dead recorder is taken over in less.
+/// Upper bound for taking over a dead recorder.
 const TAKEOVER: Duration = Duration::from_secs(20);
 
 #[test]
@@ -22,7 +22,7 @@ fn what_a_standby_records_elsewhere_is_in_the_vault_at_once_and_comes_back_to_th
         let killed = cluster.sites[0].kill()?;
         ensure!(cluster.await_standby((keeper, 0))? == host, "another host has authority");
         let taken = wire::clock::wall();
-        // While the standby goes on, unfinished segments among it.
+        // Footage arrives while the standby is still recording, including unfinished segments.
         cluster.await_recorded(&cluster.hubs[keeper], 0, taken, 6.0)?;
         let shown = cluster.hubs[keeper].get("/status")?["standbys"]["brought"].clone();
         ensure!(shown[0]["host"] == *cluster.hubs[host].name, "{shown:#}");
@@ -40,7 +40,7 @@ fn what_a_standby_records_elsewhere_is_in_the_vault_at_once_and_comes_back_to_th
         await_restored(cluster, (began, home))?;
         export(&cluster.sites[0], taken, 4)?;
 
-        // The host could be thrown away now: the vault alone has all of it, and so has the site.
+        // The host is no longer needed: the vault and the site each have all the footage.
         cluster.stop()?;
         let (keeper, site) = (cluster.hubs[keeper].name.clone(), cluster.sites[0].name.clone());
         for alone in [keeper, site] {
@@ -61,11 +61,11 @@ fn a_host_that_is_cut_off_and_dies_brings_everything_once_it_is_back() {
         cluster.hubs[keeper].cut(&cluster.hubs[host])?;
         let cut = wire::clock::wall();
         cluster.await_recorded(&cluster.hubs[host], 0, cut, 8.0)?;
-        // In the middle of a segment of which the vault has a part at most.
+        // Kill it during a segment that the vault has only partly, if at all.
         let died = cluster.hubs[host].kill()?;
         cluster.hubs.iter().try_for_each(Machine::heal)?;
         cluster.start_hub(host)?;
-        // What was recorded while it was cut off, but for the fragment it died in.
+        // Expect everything recorded during the cut, except the last fragment.
         let cut_off = died.since(cut).as_secs_f64() - 1.0;
         cluster.await_recorded(&cluster.hubs[keeper], 0, cut, cut_off)?;
         cluster.start_site(0)?;
@@ -75,7 +75,7 @@ fn a_host_that_is_cut_off_and_dies_brings_everything_once_it_is_back() {
         (0..3).try_for_each(|hub| await_brought(cluster, hub))?;
         cluster.stop()?;
         let keeper = cluster.hubs[keeper].name.clone();
-        // The site's own recording may be on its way; the vault has all that any host recorded.
+        // The site's own footage may still be in transit, but the vault has that of every host.
         has_all(cluster, |machine| machine.name == keeper || machine.name.starts_with("shop"), killed)
     });
 }
@@ -98,7 +98,7 @@ fn apart(cluster: &Cluster) -> anyhow::Result<(usize, usize)> {
     Ok((keeper, host))
 }
 
-/// Waits until nothing that standbys recorded at a node is left to be brought.
+/// Waits until a node has forwarded all its standby footage.
 fn await_brought(cluster: &Cluster, hub: usize) -> anyhow::Result<()> {
     let nothing_left = || {
         let status = cluster.hubs[hub].get("/status")?;
@@ -108,7 +108,7 @@ fn await_brought(cluster: &Cluster, hub: usize) -> anyhow::Result<()> {
     wait_until("all that standbys recorded is at the vault", 2 * PATIENCE, nothing_left).map(drop)
 }
 
-/// Waits until the site lacks nothing that the hub has of a time.
+/// Waits until the site has restored everything that the hub has in a range.
 fn await_restored(cluster: &Cluster, (from, to): (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
     let site = &cluster.sites[0];
     let path = format!("/sites/{}/cameras/{CAMERA}/coverage?from={}&to={}", site.name, from.0, to.0);
@@ -120,7 +120,7 @@ fn await_restored(cluster: &Cluster, (from, to): (UnixMicros, UnixMicros)) -> an
     wait_until("all that the hub has is at the site", 2 * PATIENCE, restored).map(drop)
 }
 
-/// Exports some seconds, without a gap and proven throughout; how many bytes that are.
+/// Exports `seconds` of footage, checks that it is gapless and fully proven, and returns its size.
 fn export(machine: &Machine, from: UnixMicros, seconds: u64) -> anyhow::Result<usize> {
     let (from, to) = (from + Duration::from_secs(1), from + Duration::from_secs(1 + seconds));
     let path = format!("/sites/shop-1/cameras/{CAMERA}/export.mp4?from={}&to={}", from.0, to.0);
@@ -134,7 +134,7 @@ fn export(machine: &Machine, from: UnixMicros, seconds: u64) -> anyhow::Result<u
     Ok(file.len())
 }
 
-/// Some machines have every frame the camera sent, but for the time in which nobody recorded.
+/// Checks that the chosen machines have every frame, except while no recorder was running.
 fn has_all(cluster: &Cluster, chosen: impl Fn(&Machine) -> bool, killed: UnixMicros) -> anyhow::Result<()> {
     for account in cluster.account_in(chosen)?.into_values() {
         let short = account.holes.iter().all(|(from, to)| to.since(*from) < TAKEOVER);

@@ -74,7 +74,7 @@ fn cameras_are_listed(scene: &Scene) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Of a time that is committed and acked both sides tell the same, down to the entries.
+/// Checks that both sides report the same entries for a committed and acked range.
 fn both_sides_tell_the_same(scene: &Scene, range: (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
     let told = |side| {
         let mut coverage = scene.coverage(side, 0, "till-1", range)?;
@@ -100,7 +100,7 @@ fn token(scene: &Scene) -> anyhow::Result<String> {
     Ok(std::fs::read_to_string(scene.rig.vault.join("http-token"))?.trim().to_owned())
 }
 
-/// Status and body, as anybody gets them.
+/// A plain HTTP GET. Returns the status and body.
 fn get(url: &str, token: Option<&str>) -> anyhow::Result<(u16, String)> {
     let config = ureq::Agent::config_builder()
         .http_status_as_error(false)

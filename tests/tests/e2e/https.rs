@@ -57,7 +57,7 @@ fn certify((name, authority): &Authority, dir: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Whether `holdfast holds` gets an answer, and what it says otherwise.
+/// Whether `holdfast holds` succeeds, and its error message if not.
 fn status(scene: &Scene, ca: &Path) -> anyhow::Result<(bool, String)> {
     let mut command = Command::new(programs::beside_this("holdfast")?);
     command.args(["holds", "--json", "--at", &format!("https://{}", scene.rig.hub_http), "--ca"]).arg(ca);

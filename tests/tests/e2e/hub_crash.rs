@@ -8,7 +8,7 @@ use holdfast_tests::account::{settle, still_held};
 use holdfast_tests::scene::{PATIENCE, QUICK, Side, camera, number, play, site};
 use testbed::rig::wait_until;
 
-/// A beat, a round trip, a moment's wait and a handshake; the idle timeout would take twice as long.
+/// Covers a heartbeat, a round trip, a short wait and a handshake. The idle timeout would take twice as long.
 const NOTICED: Duration = Duration::from_secs(4);
 
 #[test]
@@ -29,7 +29,7 @@ fn what_was_acked_survives_a_killed_hub() {
             scene.await_recorded(Side::Site, 0, killed, 3.0)?;
             let connects = number(&scene.uplink(0)?["connects"])?;
             scene.rig.start_hub()?;
-            // The new hub knows its former connections: nobody waits out an idle timeout.
+            // The restarted hub resets its former connections, so the site doesn't wait for the idle timeout.
             let again = || Ok(number(&scene.uplink(0)?["connects"])? > connects);
             let after = wait_until("the site dials the restarted hub", PATIENCE, again)?;
             ensure!(after < NOTICED, "the restart was noticed after {after:?}");

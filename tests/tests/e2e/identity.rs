@@ -1,4 +1,4 @@
-//! Disks that were cloned, restored or put into the wrong machine: noticed, said, and harmless.
+//! Cloned, restored and misplaced disks are detected and reported, and do no harm.
 
 use std::path::Path;
 use std::process::Command;
@@ -22,7 +22,7 @@ fn a_cloned_disk_is_noticed_and_harms_nothing() {
         scene.await_recorded(Side::Hub, 0, began, 4.0)?;
         scene.rig.stop_agent(0)?;
 
-        // The other machine becomes the first one's twin: its disk, its identity.
+        // Clone the first machine's disk and identity onto the second.
         let (first, second) = (&scene.rig.sites[0], &scene.rig.sites[1]);
         let own = std::fs::read_to_string(&second.config)?;
         let folder = second.config.parent().context("the site's folder")?.to_owned();
@@ -47,7 +47,7 @@ fn a_cloned_disk_is_noticed_and_harms_nothing() {
         let over = || Ok(scene.rig.hub()?.get("/status")?["sites"]["shop-1"]["twins"].is_null());
         wait_until("the hub speaks of one agent again", PATIENCE, over)?;
 
-        // Its own identity again, over the other's recordings.
+        // Restore its own identity, but keep the other site's recordings.
         std::fs::remove_dir_all(&folder)?;
         copy(&kept, &folder)?;
         let error = match scene.rig.start_agent(1) {
@@ -75,12 +75,12 @@ fn a_restored_disk_or_index_brings_no_conflict() {
         copy(&archive, &backup)?;
         record_more(scene)?;
 
-        // The whole disk as it was: the hub knows more of the last run than the site.
+        // Roll back the whole disk: the hub now has more of the last run than the site.
         std::fs::remove_dir_all(&archive)?;
         copy(&backup, &archive)?;
         record_more(scene)?;
 
-        // The index alone: files are there that it doesn't know.
+        // Roll back only the index, which leaves unindexed files.
         let index = archive.join("index");
         std::fs::remove_dir_all(&index)?;
         copy(&backup.join("index"), &index)?;
@@ -91,7 +91,7 @@ fn a_restored_disk_or_index_brings_no_conflict() {
     });
 }
 
-/// A run that records a few seconds, and ends.
+/// Runs the agent for a few seconds.
 fn record_more(scene: &mut Scene) -> anyhow::Result<()> {
     scene.rig.start_agent(0)?;
     let from = wire::clock::wall();
@@ -100,7 +100,7 @@ fn record_more(scene: &mut Scene) -> anyhow::Result<()> {
     scene.rig.stop_agent(0)
 }
 
-/// It records, all of it gets to the hub, and no ledger has two pasts.
+/// Checks that the site records, that everything reaches the hub, and that no ledger has diverged.
 fn all_is_well(scene: &Scene, began: UnixMicros) -> anyhow::Result<()> {
     let from = wire::clock::wall();
     scene.await_recorded(Side::Hub, 0, from, 3.0)?;

@@ -1,4 +1,4 @@
-//! Sites that are not who they should be are told so, and disturb nobody.
+//! Sites with a wrong identity are refused with a reason, and don't affect other sites.
 
 use std::path::Path;
 
@@ -23,7 +23,7 @@ fn a_strange_site_is_refused_and_disturbs_nobody() {
         scene.await_recording(0)?;
         let began = wire::clock::wall();
 
-        // A certificate that another authority has signed: refused, and recorded all the same.
+        // With a certificate from another authority, the site is refused but keeps recording.
         let own = take_certificate(&folder)?;
         strange_certificate(&scene.file("strangers"), &folder)?;
         scene.rig.start_agent(1)?;
@@ -35,7 +35,7 @@ fn a_strange_site_is_refused_and_disturbs_nobody() {
         scene.await_recorded(Side::Site, 1, began, 3.0)?;
         scene.rig.stop_agent(1)?;
 
-        // The other's id in the configuration.
+        // Configure the other site's id.
         own.iter().try_for_each(|(name, bytes)| std::fs::write(folder.join(name), bytes))?;
         let config = std::fs::read_to_string(folder.join("site.toml"))?;
         std::fs::write(folder.join("site.toml"), config.replace("id = \"shop-2\"", "id = \"shop-1\""))?;
@@ -46,11 +46,11 @@ fn a_strange_site_is_refused_and_disturbs_nobody() {
         let clear = error.contains("site.id is `shop-1`") && error.contains("belongs to `shop-2`");
         ensure!(clear, "it did not say what is wrong: {error}");
 
-        // Nobody was disturbed.
+        // The other site was unaffected.
         scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 2.0)?;
         ensure!(number(&scene.uplink(0)?["connects"])? == 1, "the other site's connection broke");
 
-        // Put right, the site is welcome, and brings what it recorded meanwhile.
+        // Once corrected, the site is accepted and sends its backlog.
         std::fs::write(folder.join("site.toml"), config)?;
         scene.rig.start_agent(1)?;
         scene.await_recording(1)?;
@@ -68,7 +68,7 @@ fn take_certificate(folder: &Path) -> anyhow::Result<Vec<(&'static str, Vec<u8>)
     CERTIFICATE.iter().map(|name| Ok((*name, std::fs::read(folder.join(name))?))).collect()
 }
 
-/// Makes a whole other installation, and takes the certificate from there.
+/// Takes a certificate from a newly created, unrelated installation.
 fn strange_certificate(elsewhere: &Path, folder: &Path) -> anyhow::Result<()> {
     let mut plan = Plan::new(elsewhere);
     plan.sites.push(SitePlan::new(SiteId::new("shop-2")?));

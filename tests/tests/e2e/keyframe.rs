@@ -1,5 +1,5 @@
-//! A recorder dies just after a keyframe of cameras that make one every ten seconds: the standby asks one of them, and
-//! can begin; of the other it has to wait for the next.
+//! A recorder dies just after a keyframe, with a keyframe interval of ten seconds. The standby requests a keyframe from one
+//! camera and starts right away. For the other it has to wait.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use testbed::rig::{CameraPlan, Process, wait_until};
 use wire::UnixMicros;
 
 const LONG: &str = "codec=h264,size=320x180,kbit=300,gop=250";
-/// More than a takeover takes; the next keyframe is later.
+/// Requesting a keyframe must shorten the gap by more than this.
 const SOONER: Duration = Duration::from_secs(2);
 
 #[test]
@@ -80,7 +80,7 @@ fn await_keyframe(scene: &Scene, camera: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// How many the camera was asked for, and gave.
+/// The number of keyframe requests that the camera has served.
 fn keyframes_asked(scene: &Scene) -> anyhow::Result<usize> {
     let log = scene.rig.sites[0].camera_logs.join("asked.onvif.log");
     let text = std::fs::read_to_string(log).context("the camera's ONVIF log")?;

@@ -1,4 +1,4 @@
-//! Long: ten minutes of everything, in an order drawn from a seed. `ops/test.sh --long` runs it.
+//! Ten minutes of mixed faults in a seeded random order. Run with `ops/test.sh --long`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Many recorders die in one moment, as after a bad roll-out: every one of them is taken over.
+//! Many recorders die at once, as after a bad rollout, and all are taken over.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use anyhow::ensure;
 use holdfast_tests::cluster::{Parts, play_with, recorder};
 
 const SITES: u8 = 20;
-/// From the last death until a standby has authority over every site. It takes some 3 s where nothing else runs.
+/// Limit from the last kill until standbys have authority over all sites. It takes about 3 s on an idle machine.
 const TAKEOVER: Duration = Duration::from_secs(20);
 
 #[test]

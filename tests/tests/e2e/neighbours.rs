@@ -1,5 +1,5 @@
-//! Two machines of one place that record for each other: what one recorded of the other's cameras is in that site's
-//! vault, and comes back to it.
+//! Two colocated machines that record for each other. The footage reaches the vault of the camera's site, and is restored
+//! to that site.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use media::proof::verify_export;
 use testbed::rig::wait_until;
 use wire::UnixMicros;
 
-/// Some 2 s of silence, a round, an order and a camera; silence alone would be waited for 15 s.
+/// Covers about 2 s of silence, a voting round, the order and connecting to the camera. Silence alone would take 15 s.
 const NOTICED: Duration = Duration::from_secs(12);
 
 fn parts(when: &'static str) -> Parts {
@@ -26,7 +26,7 @@ fn a_machine_that_records_anothers_cameras_all_the_time_leaves_no_gap() {
         let killed = cluster.sites[0].kill()?;
         cluster.await_recorded(&cluster.hubs[0], 0, killed, 8.0)?;
         let lost = wire::clock::wall();
-        // The host is restarted in the middle: what it had open is taken into a run of its own.
+        // Restart the host midway. Its open segments are recovered into a separate run.
         cluster.sites[1].kill()?;
         let died = wire::clock::wall();
         cluster.start_site(1)?;
@@ -113,7 +113,7 @@ fn a_machine_that_is_preferred_stands_by_takes_over_with_authority_and_gives_it_
             Ok(all && why["known"]["placement"] == "shop-2")
         };
         wait_until("every node knows that the machine beside it sees its cameras", PATIENCE, seen)?;
-        // A way that has just opened accuses nobody for 12 s.
+        // Silence on a newly opened path isn't evidence of failure for 12 s.
         cluster.await_recorded(&cluster.hubs[keeper], 0, wire::clock::wall(), 13.0)?;
 
         let killed = cluster.sites[0].kill()?;
@@ -121,12 +121,12 @@ fn a_machine_that_is_preferred_stands_by_takes_over_with_authority_and_gives_it_
             recorder(known) == Some("shop-2")
         })?;
         let took = wire::clock::wall().since(killed);
-        // Its cameras answer on the way on which it fell silent: nobody waits for silence alone.
+        // The cameras answer on the path on which the recorder fell silent, so the short timer applies.
         ensure!(took < Duration::from_secs(10), "it took {took:?}");
         cluster.await_recorded(&cluster.hubs[keeper], 0, killed + Duration::from_secs(1), 6.0)?;
         ensure!(cluster.moves(0, 0)? == 1, "authority moved more than once");
 
-        // Whoever leads may die: the others hear the machine as well.
+        // Losing the leader is harmless: the other nodes also get the machine's heartbeats.
         let leader = cluster.leader()?;
         cluster.hubs[leader].kill()?;
         cluster.start_hub(leader)?;
@@ -160,7 +160,7 @@ fn await_two_runs(cluster: &Cluster, from: UnixMicros) -> anyhow::Result<()> {
     cluster.await_recorded(&cluster.hubs[0], 0, from, 6.0)
 }
 
-/// The site's recorder comes back, and has what the hub has.
+/// Restarts the site's recorder and waits until it has the hub's footage.
 fn come_home(cluster: &mut Cluster, began: UnixMicros) -> anyhow::Result<()> {
     cluster.start_site(0)?;
     cluster.await_home(0)?;
@@ -175,13 +175,13 @@ fn come_home(cluster: &mut Cluster, began: UnixMicros) -> anyhow::Result<()> {
     wait_until("all that the hub has is at the site", 2 * PATIENCE, restored).map(drop)
 }
 
-/// Stops everything, and what became of the first site's camera in some machines' stores.
+/// Stops everything and evaluates the first site's camera in the chosen machines' stores.
 fn settled(cluster: &mut Cluster, chosen: impl Fn(&Machine) -> bool) -> anyhow::Result<Account> {
     cluster.stop()?;
     cluster.account_of("shop-1", chosen)
 }
 
-/// Times in which nobody recorded. Where one recorder ends and another goes on, the time between two frames is none.
+/// Recording gaps, ignoring the frame interval at a handover between recorders.
 fn holes(account: &Account) -> Vec<(UnixMicros, UnixMicros)> {
     let long = |(from, to): &&(UnixMicros, UnixMicros)| to.since(*from) > Duration::from_millis(300);
     account.holes.iter().filter(long).copied().collect()

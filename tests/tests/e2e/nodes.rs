@@ -1,4 +1,4 @@
-//! Nodes that join and leave a hub that works: sites are told, and taken over as before.
+//! Nodes join and leave a running hub. Sites learn about it, and takeovers still work.
 
 use anyhow::{Context, ensure};
 use holdfast_tests::cluster::{Cluster, play};
@@ -19,7 +19,7 @@ fn a_node_joins_another_leaves_and_a_dead_recorder_is_taken_over() {
         let refused =
             cluster.remove_hub(keeper).err().context("the node that keeps the vault was removed")?;
         ensure!(format!("{refused:#}").contains("keeps the vault"), "{refused:#}");
-        // Neither the keeper nor the new one: a node that was there from the beginning.
+        // Remove a founding node that doesn't keep the vault.
         let leaves = (0..3).find(|hub| *hub != keeper).context("there are three")?;
         let gone = cluster.hubs[leaves].name.clone();
         cluster.remove_hub(leaves)?;

@@ -54,7 +54,7 @@ fn people_sign_in_with_their_organizations_account() {
         ensure!(stranger.contains("bob@example.com has no account here"), "{stranger}");
         let unverified = Browser::default().sign_in(&start, "eve")?;
         ensure!(unverified.contains("has not verified the email address"), "{unverified}");
-        // Somebody else's answer of the provider, in a browser that has not begun to sign in.
+        // Replay another user's provider response in a browser that hasn't started signing in.
         let foreign =
             Browser::default().open(&format!("{base}/api/v1/openid/callback?code=x&state=y"), None)?;
         ensure!(foreign.0 == 400, "{foreign:?}");
@@ -82,7 +82,7 @@ fn people_sign_in_with_their_organizations_account() {
 struct Provider {
     process: Child,
     issuer: String,
-    /// Without a reader, its next line would end it.
+    /// Kept open, since writing to a closed pipe would kill the provider.
     _output: BufReader<ChildStdout>,
 }
 

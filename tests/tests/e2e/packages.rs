@@ -29,7 +29,7 @@ fn install(machine: &Machine, name: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The process of a service, once it is ready; another one than `before`.
+/// Waits until a service is ready with a process other than `before`, and returns that.
 fn running(machine: &Machine, unit: &str, before: &str) -> anyhow::Result<String> {
     let mut process = String::new();
     wait_until("the service is running again", RESTARTS, || {

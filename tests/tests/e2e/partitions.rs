@@ -1,5 +1,5 @@
-//! Three nodes that vote: cut from each other, frozen, and back again. Whatever happens, one of them has authority at
-//! most, and who comes back late changes nothing.
+//! Three voters are partitioned, frozen and healed. At most one ever has authority, and a stale node that returns changes
+//! nothing.
 
 use std::time::Duration;
 
@@ -10,9 +10,9 @@ use wire::UnixMicros;
 /// A way to cut a WAN.
 type Cut = fn(&Cluster) -> anyhow::Result<()>;
 
-/// Longer than silence alone is waited for.
+/// Longer than the timeout for silence without other evidence.
 const LONG_S: f64 = 20.0;
-/// Until a place that says nothing is given to another, and all timers besides.
+/// Covers replacing a silent standby host, plus all other timers.
 const TAKEOVER: Duration = Duration::from_secs(50);
 
 #[test]
@@ -20,13 +20,13 @@ fn a_minority_activates_nothing_and_the_majority_does() {
     the_majority_takes_over(|lone, other| lone.cut(other));
 }
 
-/// The leader hears the others, and nothing it says arrives.
+/// The leader receives from the others, but its own packets are dropped.
 #[test]
 fn a_leader_that_only_hears_activates_nothing_and_the_majority_does() {
     the_majority_takes_over(|lone, other| other.deafen(lone));
 }
 
-/// The leader is parted from the other nodes, and a recorder dies.
+/// Partitions the leader from the other nodes and kills a recorder.
 fn the_majority_takes_over(part: impl Fn(&Machine, &Machine) -> anyhow::Result<()>) {
     play(3, 1, |cluster| {
         let lone = cluster.leader()?;
@@ -109,10 +109,10 @@ fn a_standby_that_was_frozen_is_replaced_and_gives_way() {
         cluster.hubs[first].thaw()?;
         let agreed = cluster.await_agreement(0)?;
         ensure!(recorder(&agreed) == Some(&cluster.hubs[second].name), "{agreed:#}");
-        // It knows by now; what it records from here on it should not.
+        // By then the old standby knows that it was replaced, and must have stopped recording.
         let known = wire::clock::wall() + Duration::from_secs(2);
         cluster.await_recorded(&cluster.hubs[second], 0, known, 4.0)?;
-        // If it keeps the vault it has what the other one brings.
+        // If it keeps the vault, it also has the footage that the new standby forwards.
         let theirs = cluster.origins(&cluster.hubs[second], 0, known)?;
         let still = cluster.origins(&cluster.hubs[first], 0, known)?;
         ensure!(still.is_subset(&theirs), "the old standby recorded more: {still:?}, {theirs:?}");
@@ -166,8 +166,7 @@ fn heal_all(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.hubs.iter().chain(&cluster.sites).try_for_each(|machine| machine.heal())
 }
 
-/// The site's recorder comes back, gets its authority, and all there is of its camera is there but for the time
-/// nobody had it.
+/// Restarts the site's recorder and waits for failback. Checks that footage is missing only where no recorder was running.
 fn come_home(cluster: &mut Cluster, witness: usize, moves: usize) -> anyhow::Result<()> {
     cluster.start_site(0)?;
     cluster.await_home(0)?;
@@ -176,7 +175,7 @@ fn come_home(cluster: &mut Cluster, witness: usize, moves: usize) -> anyhow::Res
     let home: UnixMicros = wire::clock::wall();
     cluster.await_recorded(&cluster.sites[0], 0, home, 2.0)?;
     for (site, account) in cluster.account()? {
-        // Each move but the one home may have cost one.
+        // Each authority change except the failback may leave one hole.
         ensure!(account.holes.len() < moves, "{site}: {:?}", account.holes);
     }
     Ok(())

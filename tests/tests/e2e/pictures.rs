@@ -1,4 +1,4 @@
-//! What a web page needs: still pictures, bars, a stream of changes, and exports that go on by themselves.
+//! The API for web pages: stills, coverage bars, the change stream, and background exports.
 
 use std::io::{BufRead, BufReader};
 
@@ -23,7 +23,7 @@ fn a_page_gets_pictures_bars_changes_and_exports() {
         ensure!(spans.iter().all(|span| span["state"] != "missing"), "{bars:#}");
 
         exports(scene, (began, now))?;
-        // Before something changes.
+        // Subscribe before anything changes.
         let (_, events) = scene.rig.hub()?.download("/changes")?;
         let mut lines = BufReader::new(events).lines();
         lines.find(|line| line.as_ref().is_ok_and(|line| line == "event: ready")).context("no `ready`")??;

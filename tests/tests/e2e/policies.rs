@@ -1,5 +1,5 @@
-//! Streams that replicate live, on demand and never: what the hub knows of each, what `holdfast fetch` brings, and what
-//! stays where it is.
+//! Streams that replicate live, on demand and never: what the hub knows about each, what `holdfast fetch` transfers, and
+//! what stays at the site.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -39,7 +39,7 @@ fn entries_of_all_go_bytes_by_policy_and_a_fetch_brings_its_range() {
             at_hub(scene, &["asked-1", "never-1"])?.is_empty(),
             "bytes of what is to stay are at the hub"
         );
-        // All of the live camera is there: then nothing is left, whatever the others have.
+        // Once the live camera has arrived, there is no backlog. The other cameras don't count.
         nothing_waits(scene, (began, until))?;
 
         let (from, to) =
@@ -79,13 +79,13 @@ fn entries_of_all_go_bytes_by_policy_and_a_fetch_brings_its_range() {
             "{unknown:#}"
         );
 
-        // Runs that ended are known by their digest, and what stays at the site is part of it: it can be asked for.
+        // Ended runs are compared by digest. That includes footage that stays at the site, so it can still be fetched.
         scene.rig.stop_agent(0)?;
         let stopped = wire::clock::wall();
         let away = fetch(scene, "asked-1", (to + SEGMENT * 2, to + SEGMENT * 4))?;
         let why = away["error"].as_str().unwrap_or_default();
         ensure!(why.contains("not connected") && why.contains("begins when the site connects"), "{away:#}");
-        // As it said, and a hub that restarts in between has not forgotten it.
+        // The fetch starts when the site reconnects, even if the hub restarts in between.
         scene.rig.kill_hub()?;
         scene.rig.start_hub()?;
         scene.rig.start_agent(0)?;
@@ -109,7 +109,7 @@ fn another_policy_holds_after_a_reload_and_brings_what_stayed() {
         scene.await_recorded(Side::Hub, 0, began, 8.0)?;
         let until = wire::clock::wall();
         await_known(scene, "never-1", (began, until))?;
-        // A file that makes no sense changes nothing.
+        // An invalid file changes nothing.
         rewrite(scene, "replicate = \"never\"", "replicate = \"nevre\"")?;
         let before = connects(scene)?;
         scene.rig.reload_agent(0)?;
@@ -126,7 +126,7 @@ fn another_policy_holds_after_a_reload_and_brings_what_stayed() {
         let live = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, live, 4.0)?;
         nothing_waits(scene, (began, live))?;
-        // And back: what is recorded from now on stays.
+        // Switch back: new footage stays at the site.
         rewrite(scene, "replicate = \"live\"", "replicate = \"never\"")?;
         scene.rig.reload_agent(0)?;
         wait_until("the hub hears of it", PATIENCE, || {
@@ -146,7 +146,7 @@ fn scheduled_streams_wait_for_their_window_and_the_forecast_knows_when_it_opens(
     play(&[site("shop-1", cameras)], &QUICK, |scene| {
         rewrite(scene, "#time_zone = \"Europe/Berlin\"", "time_zone = \"UTC\"")?;
         rewrite(scene, "replicate = \"on_demand\"", "replicate = \"scheduled\"")?;
-        // What is older than 2.4 h is deleted.
+        // Delete footage older than 2.4 h.
         rewrite(scene, "#keep_days_max = 30", "keep_days_max = 0.1")?;
         let now = wire::clock::wall();
         let window = |from_h: i64, to_h: i64| {
@@ -188,7 +188,7 @@ fn scheduled_streams_wait_for_their_window_and_the_forecast_knows_when_it_opens(
     });
 }
 
-/// By `status` at the site, and by an event that the hub has as well.
+/// Checks that the expected loss is reported by `status` at the site, and by an event that reaches the hub.
 fn it_is_said_what_will_be_lost(scene: &Scene, (from, to): (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
     let foreseen = || scene.holdfast(Side::Hub, 0, &["events", "night-1", "--kind", "replication.forecast"]);
     let events = wait_until("the hub has the event", PATIENCE, || {
@@ -223,7 +223,7 @@ fn await_known(scene: &Scene, camera: &str, range: (UnixMicros, UnixMicros)) -> 
     wait_until("the hub knows what stays at the site", PATIENCE, known).map(drop)
 }
 
-/// On neither side anything of a time counts as backlog.
+/// Waits until neither side reports a backlog before the end of the range.
 fn nothing_waits(scene: &Scene, (_, until): (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
     for side in [Side::Site, Side::Hub] {
         let client = scene.client(side, 0)?;
@@ -232,7 +232,7 @@ fn nothing_waits(scene: &Scene, (_, until): (UnixMicros, UnixMicros)) -> anyhow:
             Ok(plan["to_hub"]["segments"] == 0 && plan["equal"] == true)
         })?;
     }
-    // Of the live camera the newest may always be under way.
+    // The live camera's newest entries may always be in flight.
     wait_until("few entries are not acked", PATIENCE, || Ok(number(&scene.uplink(0)?["unacked"])? <= 4))
         .map(drop)
 }
@@ -245,7 +245,7 @@ fn at_hub(scene: &Scene, cameras: &[&str]) -> anyhow::Result<Vec<PathBuf>> {
     Ok(names)
 }
 
-/// Numbers of the segments that the site has of a time.
+/// The numbers of the site's segments in a range.
 fn segments_of(
     scene: &Scene,
     camera: &str,
@@ -258,7 +258,7 @@ fn segments_of(
 
 /// `holdfast fetch …` at the hub.
 fn fetch(scene: &Scene, camera: &str, (from, to): (UnixMicros, UnixMicros)) -> anyhow::Result<Value> {
-    // The timeline tells its ends as the command reads them.
+    // The timeline formats its bounds in a way that the command accepts.
     let range = scene.coverage(Side::Hub, 0, "live-1", (from, to))?;
     let end = |name: &str| range[name].as_str().context("a timeline has ends");
     let (camera, from, to) = (format!("shop-1/{camera}"), end("from")?, end("to")?);
@@ -268,7 +268,7 @@ fn fetch(scene: &Scene, camera: &str, (from, to): (UnixMicros, UnixMicros)) -> a
 fn rewrite(scene: &Scene, from: &str, to: &str) -> anyhow::Result<()> {
     let file = &scene.rig.sites[0].config;
     let text = std::fs::read_to_string(file).context("read the configuration")?;
-    // The template has the words in comments as well.
+    // Match whole lines, since the template has the same text in comments.
     let lines = text.lines().map(|line| if line == from { to } else { line });
     let text: Vec<_> = lines.collect();
     ensure!(text.contains(&to), "there is no line `{from}`");
@@ -283,7 +283,7 @@ fn connects(scene: &Scene) -> anyhow::Result<u64> {
     number(&scene.uplink(0)?["connects"])
 }
 
-/// Both archives are what they claim to be, with what is only at the site as with what is gone.
+/// Checks that both archives verify, despite footage that is deleted or only at the site.
 fn verify(scene: &Scene) -> anyhow::Result<()> {
     for (daemon, archive) in [("site-agent", &scene.rig.sites[0].archive), ("dc-hub", &scene.rig.vault)] {
         let mut command = Command::new(programs::beside_this(daemon)?);

@@ -1,5 +1,5 @@
-//! A camera is protected if its standby could record it, which only a try shows; and whoever reads the log learns why one is
-//! not recorded.
+//! A camera counts as protected only once a probe has shown that its standby can record it. The log explains why a camera
+//! isn't recorded.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use holdfast_tests::scene::{PATIENCE, QUICK, STANDBY, Scene, Side, camera, play,
 use serde_json::Value;
 use testbed::rig::{CameraPlan, Settings, wait_until};
 
-/// What an operator is told of a camera is right by then.
+/// A camera's reported state must be correct within this time.
 const KNOWN_WITHIN: Duration = Duration::from_secs(10);
 
 /// A camera that wants `viewer` to say `right-7431`.
@@ -18,7 +18,7 @@ fn guarded(id: &str, password: &str) -> CameraPlan {
     CameraPlan { credentials: Some(("viewer".to_owned(), password.to_owned())), ..plan }
 }
 
-/// Changes a site's configuration; it holds from the agent's next start.
+/// Edits a site's configuration, effective at the agent's next start.
 fn edit(scene: &Scene, old: &str, new: &str) -> anyhow::Result<()> {
     let file = &scene.rig.sites[0].config;
     let text = std::fs::read_to_string(file).context("read the configuration")?;
@@ -26,12 +26,12 @@ fn edit(scene: &Scene, old: &str, new: &str) -> anyhow::Result<()> {
     std::fs::write(file, text.replace(old, new)).context("write the configuration")
 }
 
-/// What the hub says of a camera; nothing as long as it doesn't know the site.
+/// The hub's standby status for a camera. Null while it doesn't know the site.
 fn standby_camera(scene: &Scene, id: &str) -> Value {
     scene.why(0).map_or(Value::Null, |why| why["standby_cameras"][format!("shop-1/{id}")].clone())
 }
 
-/// Waits until a camera is off so if its recorder dies, in a word.
+/// Waits until a camera has the expected protection.
 fn await_protection(scene: &Scene, id: &str, expected: &str, within: Duration) -> anyhow::Result<Duration> {
     let so = || {
         let why = scene.why(0).unwrap_or_default();
@@ -40,7 +40,7 @@ fn await_protection(scene: &Scene, id: &str, expected: &str, within: Duration) -
     wait_until(&format!("{id} is {expected}"), within, so)
 }
 
-/// Waits until the hub says so of a camera.
+/// Waits until the hub reports `expected` for a camera.
 fn await_said(scene: &Scene, id: &str, expected: &str) -> anyhow::Result<Duration> {
     let mut told = Value::Null;
     let says = || {
@@ -88,7 +88,7 @@ fn protected_is_only_what_its_standby_could_record() {
     });
 }
 
-/// The standby keeps a site for minutes; what it could not record must not wait for the next time.
+/// A standby keeps a site for minutes, so a correction must not wait for the next takeover.
 #[test]
 fn a_corrected_password_reaches_a_standby_that_has_taken_over() {
     let late = Settings { tier: "warm", ..QUICK };
@@ -152,7 +152,7 @@ fn a_camera_that_is_not_recorded_is_one_line_of_the_log() {
         await_lines(scene, "till-1", "Camera is not being recorded", 1)?;
         scene.rig.start_cameras(0)?;
         await_lines(scene, "till-1", "Camera is being recorded", 2)?;
-        // The password is tried a second time after 10 to 15 s, and then no more.
+        // The password is retried only once, after 10 to 15 s.
         scene.await_recorded(Side::Site, 0, wire::clock::wall(), 20.0)?;
         let refused = lines(scene, "safe-1", "refused the password")?;
         ensure!(refused.len() == 1, "each attempt is a line: {refused:#?}");

@@ -1,4 +1,4 @@
-//! `holdfast reconcile`: what a cut leaves to be sent is foretold at the site, and followed until both are equal.
+//! `holdfast reconcile` forecasts the backlog of an outage at the site, and follows it until both sides are equal.
 
 use anyhow::ensure;
 use holdfast_tests::account::{CameraAccount, settle};
@@ -17,12 +17,12 @@ fn what_a_cut_leaves_is_foretold_and_followed_until_both_are_equal() {
         scene.await_recorded(Side::Site, 0, cut, 20.0)?;
         let plan = reconcile(scene, &["--dry-run"])?;
         let (segments, bytes) = (number(&plan["to_hub"]["segments"])?, number(&plan["to_hub"]["bytes"])?);
-        // 20 s of 300 kbit/s in segments of 2 s, of which the newest may be open; what was recorded meanwhile beside.
+        // 20 s at 300 kbit/s in 2 s segments, the newest possibly still open, plus anything recorded since.
         ensure!((8..=40).contains(&segments), "{segments} segments: {plan:#}");
         ensure!((200_000..6_000_000).contains(&bytes), "{bytes} bytes: {plan:#}");
         ensure!(plan["connected"] == false && plan["equal"] == false, "{plan:#}");
         ensure!(plan["lag_s"].as_f64().is_some_and(|lag| lag >= 15.0), "{plan:#}");
-        // The line was measured before it was cut; it has room for a camera.
+        // The link was measured before the cut, and is fast enough for one camera.
         ensure!(plan["rate_bps"].is_u64() && plan["lost"].as_array().is_some_and(Vec::is_empty), "{plan:#}");
         let early = reconcile(scene, &["--timeout", "1"])?;
         ensure!(early["ok"] == false, "equal while the cable is cut: {early:#}");

@@ -1,4 +1,4 @@
-//! `holdfast status` and `holdfast why` say who records a camera, whatever dies, within ten seconds.
+//! `holdfast status` and `holdfast why` report who records a camera within ten seconds of any failure.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use testbed::rig::wait_until;
 
 const KNOWN_WITHIN: Duration = Duration::from_secs(10);
 
-/// What `holdfast status` says of the first camera: `recorded_now`, `by` and `cause`. A site that has just connected for the
-/// first time may have none yet.
+/// The first camera's `recorded_now`, `by` and `cause` from `holdfast status`. A newly connected site may have no cameras
+/// yet.
 fn told(scene: &Scene, side: Side) -> anyhow::Result<[Value; 3]> {
     let status = scene.holdfast(side, 0, &["status"])?;
     let camera = &status["sites"][0]["cameras"][0];
@@ -98,7 +98,7 @@ fn a_standby_with_authority_is_said_to_record_only_while_it_does() {
         scene.rig.kill_agent(0)?;
         await_told(scene, "the standby records", [json!(true), json!("standby"), Value::Null])?;
 
-        // The site wants no standby any more, and its recorder dies before it has its authority back.
+        // The site disables its standby, and its recorder dies before failback.
         let config = scene.rig.sites[0].config.clone();
         let text = std::fs::read_to_string(&config)?;
         ensure!(text.contains("tier = \"warm\""), "{text}");

@@ -46,7 +46,7 @@ fn cameras_come_and_go_without_a_restart_and_the_others_miss_no_frame() {
     });
 }
 
-/// The configuration with these of its cameras.
+/// The configuration with only the cameras in `ids`.
 fn cameras_of(template: &str, ids: &[&str]) -> String {
     let mut sections = template.split("\n[[camera]]\n");
     let head = sections.next().unwrap_or_default().to_owned();

@@ -1,4 +1,4 @@
-//! A shop closes: its site is taken out of service, and nothing is said of it any more. Then it opens again.
+//! A shop closes: its site is removed and no longer reported. Then it reopens.
 
 use anyhow::ensure;
 use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, Side, camera, play, site};
@@ -58,7 +58,7 @@ fn a_closed_shop_is_removed_and_opens_again_with_a_new_certificate() {
     });
 }
 
-/// `holdfast status` has nothing to say, and exits with 0.
+/// Waits until `holdfast status` reports no problems and exits with 0.
 fn await_clean(scene: &Scene, what: &str) -> anyhow::Result<()> {
     let mut last = serde_json::Value::Null;
     let clean = || {

@@ -1,4 +1,4 @@
-//! What the hub has and a site lacks comes back: a standby's recording after a failover, a whole archive to a new box.
+//! Restoring from the hub to a site: a standby's footage after a failover, and a whole archive to a new machine.
 
 use std::path::Path;
 use std::process::Command;
@@ -29,7 +29,7 @@ fn what_a_standby_recorded_comes_back_to_the_site() {
         scene.await_life(0, "authority is back home", |life| life == "Home")?;
         let back = wire::clock::wall();
         scene.await_recorded(Side::Site, 0, back, 10.0)?;
-        // The site has it all by itself: what nobody recorded is all that is missing.
+        // The site now has everything that was recorded.
         await_restored(scene, (began, back))?;
         let at_hub = scene.coverage(Side::Hub, 0, "till-1", (began, back))?;
         let at_site = scene.coverage(Side::Site, 0, "till-1", (began, back))?;
@@ -39,7 +39,7 @@ fn what_a_standby_recorded_comes_back_to_the_site() {
         ensure!(at_site["unexplained_s"] == 0.0, "{at_site:#}");
         let restored = scene.uplink(0)?["restore"].clone();
         ensure!(number(&restored["restored_segments"])? >= 2, "{restored:#}");
-        // Also without the hub, and provably.
+        // The footage is available without the hub, with proof.
         scene.rig.sites[0].cable.cut()?;
         scene.await_link(0, false)?;
         let path = format!(
@@ -55,8 +55,8 @@ fn what_a_standby_recorded_comes_back_to_the_site() {
         scene.rig.sites[0].cable.heal()?;
         let healed = wire::clock::wall();
         scene.await_acked(0, (began, healed))?;
-        // A restart takes nothing of it for its own, and fetches nothing twice. The signal is that of a restart without a
-        // takeover: what a standby recorded meanwhile would come back, too.
+        // After a restart, restored footage is neither treated as the site's own nor fetched again. The signal announces a
+        // restart without a takeover, which would produce more footage to restore.
         scene.rig.signal_agent(0, "USR2")?;
         ensure!(scene.rig.await_agent_end(0, PATIENCE), "the agent goes on");
         scene.rig.start_agent(0)?;
@@ -109,7 +109,7 @@ fn the_old_disk_in_a_new_box_is_adopted_with_its_backlog() {
         scene.start()?;
         let began = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, began, 4.0)?;
-        // The hub never sees what is recorded now; then the box dies.
+        // Record footage that never reaches the hub, then kill the machine.
         scene.rig.sites[0].cable.cut()?;
         let cut = wire::clock::wall();
         scene.await_recorded(Side::Site, 0, cut, 8.0)?;
@@ -117,7 +117,7 @@ fn the_old_disk_in_a_new_box_is_adopted_with_its_backlog() {
         let killed = wire::clock::wall();
         let (archive, old) = (scene.rig.sites[0].archive.clone(), scene.file("old-disk"));
         std::fs::rename(&archive, &old).context("pull the disk")?;
-        // A new one records at once, and a person puts the old disk in later.
+        // The replacement records right away. The old disk is added later.
         scene.rig.start_agent(0)?;
         let from = wire::clock::wall();
         scene.await_recorded(Side::Site, 0, from, 4.0)?;
@@ -147,7 +147,7 @@ fn the_old_disk_in_a_new_box_is_adopted_with_its_backlog() {
         scene.await_recorded(Side::Hub, 0, healed, 3.0)?;
         scene.await_acked(0, (began, healed))?;
         let at_hub = scene.coverage(Side::Hub, 0, "till-1", (cut, killed))?;
-        // What was not in a whole fragment when the power went.
+        // Only the fragment that was incomplete at the power cut is missing.
         ensure!(at_hub["gaps_s"].as_f64().is_some_and(|gaps| gaps < 1.5), "{at_hub:#}");
         settle(scene).map(drop)
     });
@@ -172,9 +172,9 @@ fn a_lost_index_is_made_anew_on_either_side_and_no_file_crosses_again() {
         let vault = scene.rig.vault.clone();
         wait_until("the hub's index is whole", PATIENCE, || Ok(!vault.join("index-lost").exists()))?;
         let again = number(&scene.uplink(0)?["backlog_bytes"])? - before;
-        // What was recorded while the hub was away, and no more: 300 kbit/s.
+        // Only the footage recorded while the hub was down is sent, at 300 kbit/s.
         ensure!(again < 600_000, "{again} bytes were sent as backlog");
-        // Of these the hub hears nothing before the index is lost.
+        // These segments don't reach the hub before the index is lost.
         scene.rig.sites[0].cable.cut()?;
         let cut = wire::clock::wall();
         scene.await_recorded(Side::Site, 0, cut, 6.0)?;
@@ -195,12 +195,12 @@ fn a_lost_index_is_made_anew_on_either_side_and_no_file_crosses_again() {
         );
         let at_hub = scene.coverage(Side::Hub, 0, "till-1", (began, cut + Duration::from_secs(5)))?;
         ensure!(at_hub["gaps_s"] == 0.0, "{at_hub:#}");
-        // Before the site knew its files again the hub salvaged what nobody spoke of.
+        // The hub salvaged unclaimed tails before the site had rebuilt its index.
         settle_with_more_at_hub(scene)
     });
 }
 
-/// The site says what it waits for, the hub says it too, and the command that both name lets it go on.
+/// Checks that site and hub both report the pending approval, then runs the command that they suggest.
 pub(crate) fn allow_restore(scene: &Scene) -> anyhow::Result<()> {
     let id = scene.rig.sites[0].id.clone();
     let command = format!("holdfast restore allow {id} --for 24h");
@@ -223,7 +223,7 @@ pub(crate) fn allow_restore(scene: &Scene) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// `site-agent adopt DIR --json` at the site: whether it succeeded, and what it said.
+/// Runs `site-agent adopt DIR --json`. Returns whether it succeeded, and its output.
 fn adopt(scene: &Scene, old: &Path) -> anyhow::Result<(bool, String)> {
     let mut command = Command::new(programs::beside_this("site-agent")?);
     command.args(["adopt", "--json", "--config"]).arg(&scene.rig.sites[0].config).arg(old);
@@ -233,7 +233,7 @@ fn adopt(scene: &Scene, old: &Path) -> anyhow::Result<(bool, String)> {
     Ok((output.status.success(), said))
 }
 
-/// Waits until the site lacks nothing of a time that the hub has.
+/// Waits until the site has restored everything that the hub has in a range.
 fn await_restored(scene: &Scene, range: (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
     let restored = || {
         let coverage = scene.coverage(Side::Site, 0, "till-1", range)?;
@@ -244,7 +244,7 @@ fn await_restored(scene: &Scene, range: (UnixMicros, UnixMicros)) -> anyhow::Res
     wait_until("all that the hub has is at the site", 2 * PATIENCE, restored).map(drop)
 }
 
-/// The site alone has every frame the camera sent, but for the time in which nobody recorded.
+/// Checks that the site alone has every frame, except while no recorder was running.
 fn has_what_was_sent(scene: &Scene, killed: UnixMicros) -> anyhow::Result<()> {
     let site = &scene.rig.sites[0];
     let archive = open(&site.archive)?;

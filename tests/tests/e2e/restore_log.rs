@@ -1,4 +1,4 @@
-//! A control log whose disk is lost, begun anew from its backup.
+//! Restores a control log from its backup after its disk is lost.
 
 use std::process::{Command, Output};
 

@@ -1,5 +1,5 @@
-//! A hub node that is trusted no more: cut off by the others and by sites, counted by nobody, and every password that it may
-//! have had asked for anew.
+//! A revoked hub node is disconnected by nodes and sites, its vote no longer counts, and every password that it may have
+//! known must be changed.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use holdfast_tests::scene::PATIENCE;
 use serde_json::{Value, json};
 use testbed::rig::wait_until;
 
-/// "At once", on a machine that is busy otherwise.
+/// The limit for "immediately" on a busy machine.
 const AT_ONCE: Duration = Duration::from_secs(10);
 
 #[test]
@@ -67,7 +67,7 @@ fn a_revoked_node_is_cut_off_and_the_passwords_it_had_are_asked_for_anew() {
         let again = cluster.hubs[asked].post("/nodes", &again).err().context("it was let in again")?;
         ensure!(format!("{again:#}").contains("permanently revoked"), "{again:#}");
 
-        // Its log hears nothing of what is decided from now on, and a dead recorder is taken over all the same.
+        // The revoked node gets no further log entries, and takeovers still work.
         await_protected(cluster, asked, gone)?;
         cluster.sites[0].kill()?;
         let standby = cluster.await_standby((asked, 0))?;
@@ -83,7 +83,7 @@ fn a_revoked_node_is_cut_off_and_the_passwords_it_had_are_asked_for_anew() {
     });
 }
 
-/// It can't be asked itself, and all that is decided goes through it: until it is cut off.
+/// The leader can't be asked to revoke itself, yet every decision goes through it until it is cut off.
 #[test]
 fn the_node_that_leads_can_be_revoked() {
     play(3, 1, |cluster| {
@@ -132,7 +132,7 @@ fn await_protected(cluster: &Cluster, asked: usize, gone: usize) -> anyhow::Resu
     .map(drop)
 }
 
-/// The site's agent begins anew, with the configuration as it is now.
+/// Restarts the site's agent with the current configuration.
 fn restart(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.sites[0].kill()?;
     cluster.start_site(0)?;
@@ -141,7 +141,7 @@ fn restart(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.await_home(0)
 }
 
-/// Writes a log-in into the site's configuration. Its camera asks for none.
+/// Adds credentials to the site's configuration. The camera doesn't require them.
 fn log_in(cluster: &Cluster, before: Option<&str>, password: &str) -> anyhow::Result<()> {
     let file = cluster.sites[0].config();
     let text = std::fs::read_to_string(file).context("read the configuration")?;

@@ -8,7 +8,7 @@ use holdfast_tests::account::settle;
 use holdfast_tests::rot::{await_repaired, flip_bits, names, scrub};
 use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, number, play, site, spans};
 
-/// Segments that rot on each side.
+/// The number of segments to corrupt on each side.
 const ROTTEN: usize = 4;
 
 #[test]
@@ -21,7 +21,7 @@ fn one_scrub_on_each_side_finds_all_that_rots_and_the_other_side_repairs_it() {
         scene.await_acked(0, (began, until))?;
 
         let (ours, vault) = (scene.rig.sites[0].archive.clone(), scene.rig.vault.clone());
-        // What is on both sides: the newest may still be on its way.
+        // Use only segments that both sides have. The newest may still be in transit.
         let at_hub: BTreeSet<_> = names(&vault)?.into_iter().collect();
         let new: BTreeSet<_> = names(&ours)?.into_iter().filter(|name| !at_hub.contains(name)).collect();
         let at_site = flip_bits(&ours, ROTTEN, 1, &new)?;
@@ -67,7 +67,7 @@ fn what_rots_on_both_sides_is_said_to_be_corrupt_and_is_not_thrown_away() {
         flip_bits(&vault, 1, 4, &others)?;
 
         let (site, hub) = (scene.rig.site(0)?, scene.rig.hub()?);
-        // The site asks the hub, which looks at its own, finds that damaged too, and hears that it is gone.
+        // The site requests a repair. The hub finds its own copy damaged too, and learns that the site's is gone.
         let found = scrub(&site, PATIENCE)?;
         ensure!(found["bad"] == 1, "{found:#}");
         let given_up = await_repaired(&site, PATIENCE)?;

@@ -1,4 +1,4 @@
-//! A site with two paths to the hub: when the first is cut, beats and footage go over the second, and back.
+//! A site with two paths to the hub. When the first is cut, heartbeats and footage move to the second, and later back.
 
 use std::time::Duration;
 
@@ -7,10 +7,10 @@ use holdfast_tests::cluster::{Cluster, Parts, play_with};
 use holdfast_tests::scene::PATIENCE;
 use testbed::rig::wait_until;
 
-/// Longer than any timer of silence alone.
+/// Longer than any timeout for silence without other evidence.
 const LONG_S: f64 = 20.0;
-/// From a cut until footage goes over the other path: 4 s without an ack, a dial of which the first path has a second,
-/// and a noisy machine.
+/// Limit from a cut until footage uses the other path: 4 s without an ack, a dial that tries the first path for a second,
+/// and slack for a busy machine.
 const MOVED: Duration = Duration::from_secs(15);
 
 #[test]
@@ -40,7 +40,7 @@ fn a_cut_wan_costs_nothing_where_there_is_a_second_path() {
     });
 }
 
-/// Waits until every voter is beaten to, and footage sent, over this path.
+/// Waits until footage and the heartbeats to all voters use this path.
 fn await_path(cluster: &Cluster, path: &str) -> anyhow::Result<Duration> {
     wait_until(&format!("everything goes over {path}"), PATIENCE, || {
         let status = cluster.sites[0].get("/status")?;

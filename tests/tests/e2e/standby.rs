@@ -1,4 +1,4 @@
-//! A recorder dies and its cameras live; a WAN dies and the recorder lives; a person asks.
+//! Takeover decisions for a dead recorder with live cameras, a dead WAN with a live recorder, and an operator's request.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use holdfast_tests::scene::{STANDBY, Scene, Side, camera, play, site};
 use serde_json::{Value, json};
 use wire::UnixMicros;
 
-/// Far more than a takeover takes, on a machine that is busy otherwise.
+/// A generous limit for a takeover, even on a busy machine.
 const TAKEOVER: Duration = Duration::from_secs(20);
 
 fn is_recording(life: &Value) -> bool {
@@ -50,7 +50,7 @@ fn a_cut_wan_is_no_reason_to_take_over() {
         let began = start(scene)?;
         scene.rig.sites[0].cable.cut()?;
         let cut = wire::clock::wall();
-        // Longer than silence alone is waited for, and than every connection lives.
+        // Outlast the timeout for silence alone, and every connection's idle timeout.
         scene.await_recorded(Side::Site, 0, cut, 20.0)?;
         scene.rig.sites[0].cable.heal()?;
         let healed = wire::clock::wall();

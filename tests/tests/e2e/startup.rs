@@ -1,5 +1,4 @@
-//! Installations that are broken in one way each: `check` finds it, says it in the words with which `run` refuses or
-//! complains, and changes nothing.
+//! Installations with one defect each. `check` must find it, report it with the same message as `run`, and change nothing.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,9 +17,9 @@ use serde_json::Value;
 use testbed::rig::{CameraPlan, Process, programs};
 use wire::SiteId;
 
-/// `nobody`, as whom daemons run that must not be root.
+/// The uid of `nobody`, for daemons that must not run as root.
 const NOBODY: u32 = 65_534;
-/// More than any start takes.
+/// Timeout for a daemon to start.
 const START: Duration = Duration::from_secs(60);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
@@ -43,13 +42,13 @@ impl Daemon {
         if self == Site { "site-agent" } else { "dc-hub" }
     }
 
-    /// What it logs once it is at work.
+    /// The log message that shows that it has started.
     fn at_work(self) -> &'static str {
         if self == Site { "recording site=" } else { "listening hub=" }
     }
 }
 
-/// Makes an installation whose certificates were issued so long ago.
+/// Creates an installation whose certificates were issued `age` ago.
 fn install(dir: &Path, age: Duration) -> anyhow::Result<()> {
     let mut plan = Plan::new(dir);
     plan.now = plan.now - age;
@@ -110,7 +109,7 @@ impl Installation {
         command
     }
 
-    /// A daemon that runs on.
+    /// Starts a daemon and leaves it running.
     fn start(&self, daemon: Daemon) -> anyhow::Result<Process> {
         let [program, config] = [self.dir.path().join(daemon.program()), self.config(daemon)];
         let [program, config] = [program, config].map(|path| path.display().to_string());
@@ -118,7 +117,7 @@ impl Installation {
         Process::start(daemon.program(), &command, None, &self.dir.path().join("running.log"))
     }
 
-    /// What `check --json` says. It changes nothing.
+    /// Runs `check --json` and verifies that it changed no files.
     fn check(&self, daemon: Daemon, arguments: &[&str]) -> anyhow::Result<Value> {
         let before = tree(self.dir.path())?;
         let output =
@@ -133,7 +132,7 @@ impl Installation {
         Ok(told)
     }
 
-    /// What `run` says until it ends, or is at work.
+    /// The output of `run` until it exits or has started.
     fn run(&self, daemon: Daemon, user: Option<u32>) -> anyhow::Result<String> {
         let log = self.dir.path().join("run.log");
         let file = fs::File::create(&log)?;
@@ -146,7 +145,7 @@ impl Installation {
             let at_work = fs::read_to_string(&log)?.contains(daemon.at_work());
             Ok(at_work || child.try_wait()?.is_some())
         });
-        let _ = child.kill(); // it may have ended
+        let _ = child.kill(); // it may have exited
         child.wait()?;
         ended?;
         Ok(fs::read_to_string(&log)?)
@@ -171,7 +170,7 @@ fn tree(dir: &Path) -> anyhow::Result<BTreeMap<PathBuf, (u32, u32, u64, i64)>> {
     Ok(found)
 }
 
-/// Gives a folder with all that is in it to somebody.
+/// Changes the owner of a directory recursively.
 fn give(path: &Path, user: u32) -> anyhow::Result<()> {
     for file in tree(path)?.into_keys().chain([path.to_owned()]) {
         chown(&file, Some(user), Some(user))?;
@@ -179,16 +178,16 @@ fn give(path: &Path, user: u32) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What keeps a port or folder taken while a case is looked at.
+/// A guard that keeps a port or directory in use during a case.
 type Held = Option<Box<dyn std::any::Any>>;
 
 /// One way to break an installation.
 struct Broken {
     what: &'static str,
     daemon: Daemon,
-    /// The key that is named.
+    /// The configuration key that the error must name.
     key: &'static str,
-    /// As whom the daemon runs.
+    /// The user that runs the daemon.
     user: Option<u32>,
     break_it: fn(&Installation) -> anyhow::Result<Held>,
 }
@@ -429,7 +428,7 @@ fn whatever_run_refuses_check_refuses_in_the_same_words() {
 fn told_alike(case: &Broken) -> anyhow::Result<()> {
     let own = Installation::new()?;
     let _held = (case.break_it)(&own)?;
-    // Root asks for the user of the service.
+    // Run the check as root on behalf of the service's user.
     let user: &[&str] = if case.user.is_some() { &["--user", "nobody"] } else { &["--user", "root"] };
     let told = own.check(case.daemon, user)?;
     let problems = told["problems"].as_array().context("problems")?;
@@ -482,7 +481,7 @@ fn a_certificate_that_is_about_to_end_is_a_warning() {
 fn cameras_are_asked_all_at_once_and_each_that_fails_is_named() {
     let story = || -> anyhow::Result<()> {
         let own = Installation::new()?;
-        // Not beside the configuration: what `check` changes there is looked for.
+        // Use a separate directory, since the installation's is watched for changes by `check`.
         let beside = tempfile::tempdir()?;
         let logs = beside.path().to_owned();
         let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();

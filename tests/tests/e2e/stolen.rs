@@ -1,4 +1,4 @@
-//! A recorder is stolen: its certificate opens nothing any more, and the next machine carries on as the same site.
+//! A recorder is stolen. Its certificate is revoked, and a replacement continues as the same site.
 
 use std::path::Path;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use wire::SiteId;
 
 use super::restore::allow_restore;
 
-/// "At once", on a machine that is busy otherwise.
+/// The limit for "immediately" on a busy machine.
 const AT_ONCE: Duration = Duration::from_secs(5);
 
 #[test]
@@ -43,7 +43,7 @@ fn the_next_machine_of_a_site_keeps_its_history_holds_and_vault() {
         ensure!(number(&scene.uplink(0)?["connects"])? == 0, "it was let in again");
         scene.rig.stop_agent(0)?;
 
-        // Another box, with another certificate, and nothing on its disk.
+        // A replacement with a new certificate and an empty disk.
         std::fs::rename(&scene.rig.sites[0].archive, scene.file("stolen-disk"))
             .context("take the disk away")?;
         let folder = scene.rig.sites[0].config.parent().context("the site's folder")?.to_owned();
@@ -83,7 +83,7 @@ fn confirmed(scene: &Scene) -> anyhow::Result<bool> {
     Ok(scene.rig.hub()?.get("/status")?["holds"]["pending"] == 0)
 }
 
-/// The site is told why it is not let in, and what to do.
+/// Checks that the site learns why it is refused, and what to do.
 fn refused(scene: &Scene) -> anyhow::Result<()> {
     let told = || Ok(scene.uplink(0)?["detail"].as_str().is_some_and(|why| why.contains("`holdfast init`")));
     wait_until("the site is told that its certificate is revoked", PATIENCE, told).map(drop)
@@ -95,7 +95,7 @@ fn copy_certificate(from: &Path, to: &Path) -> anyhow::Result<()> {
     ["site.pem", "site-key.pem"].into_iter().try_for_each(copy).context("copy the certificate")
 }
 
-/// It stood by for its neighbour, which its certificate would let it go on with.
+/// The machine was a colocated site's standby, a role that its certificate also authorizes.
 #[test]
 fn a_stolen_machine_is_cut_off_by_every_node_as_a_host_too() {
     play_with(Parts { hubs: 3, sites: 2, neighbour: Some("always"), ..Parts::default() }, |cluster| {

@@ -11,11 +11,11 @@ use wire::UnixMicros;
 /// Segments long enough that the cut begins and ends in the middle of one.
 const SETTINGS: Settings = Settings { segment_s: 4, ..QUICK };
 
-/// From the heal to a running session: at most a second until a dial begins, a handshake, and what both sides
-/// tell each other of what they have.
+/// Limit from healing to a running session: up to a second until the next dial, a handshake, and the exchange of ledger
+/// states.
 const BACK_MAX: Duration = Duration::from_secs(3);
 
-/// What had crossed the WAN before and after.
+/// Counters of WAN traffic.
 struct Sent {
     backlog_parts: u64,
     all_bytes: u64,
@@ -80,13 +80,13 @@ fn a_short_cut_is_not_noticed() {
     });
 }
 
-/// Nothing crossed the WAN twice but what was under way when it was cut.
+/// Checks that only data in flight during the cut was sent twice.
 fn sent_once(
     account: &CameraAccount,
     sent: &Sent,
     (cut, given_up, back): (UnixMicros, UnixMicros, UnixMicros),
 ) -> anyhow::Result<()> {
-    // Parts handed to the connection while nobody knew yet that it was dead, and those of the moment before.
+    // Parts written to the connection just before the cut, or before it was detected.
     let moment = Duration::from_secs(1);
     let (mut in_vain, mut missed, mut recorded) = (0, 0, 0);
     for (_, segment) in &account.segments {

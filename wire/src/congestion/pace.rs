@@ -21,8 +21,8 @@ impl Pace {
     }
 }
 
-/// What may leave at once, as time at the pace. Timers are up to a millisecond late, and that is
-/// compensated. Longer delays aren't, since that would cause a burst.
+/// The maximum burst, as time at the pacing rate. It compensates for timers, which are up to a millisecond late. Longer
+/// delays aren't made up for, since that would cause a burst.
 const BURST: Duration = Duration::from_micros(1_500);
 
 /// When the next packet may leave (generic cell rate algorithm). Pure.

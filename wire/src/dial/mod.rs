@@ -249,7 +249,7 @@ mod tests {
         vec![([127, 0, 0, 1], 9).into()]
     }
 
-    /// Dials where the attempts, counted from 0, go as told; how many began, and after how long one was answered.
+    /// Dials with scripted attempts, counted from 0. Returns how many were started, and the time until one succeeded.
     async fn dialled<Attempt: Future<Output = Result<(), DialFailure>>>(
         go: impl Fn(u32) -> Attempt,
     ) -> (u32, Duration) {

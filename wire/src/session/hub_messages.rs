@@ -91,7 +91,7 @@ impl SiteSession {
             }
         }
         view.entries_sent = held.next.min(view.facts.next.0);
-        // What the hub had and deleted isn't needed there either, and was acknowledged.
+        // Segments that the hub has deleted were acknowledged, and aren't needed there again.
         view.acked = RangeSet::from_proto(&held.held).union(&RangeSet::from_proto(&held.gone));
         view.requested = view.requested.difference(&view.acked);
         for tail in &held.tails {

@@ -171,8 +171,8 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever a site knows, it is told the rest once, in order, with a name before the first entry of each it
-        /// has never heard of; and what grows meanwhile too.
+        /// A site receives every entry that it lacks once and in order, including those added meanwhile. An unknown ledger
+        /// is announced before its first entry.
         #[test]
         fn what_is_told_and_what_was_known_are_all(
             there in proptest::collection::btree_map(0u8..40, 0u64..1500, 0..20),

@@ -56,7 +56,7 @@ pub fn explain_io(error: &io::Error) -> String {
     }
 }
 
-/// What our own check has found, by the alert that it caused. `said` is rustls' message.
+/// Explains a failure of our own check from the alert that it caused. `said` is rustls' message.
 fn finding(alert: u8, said: &str) -> String {
     let finding = match alert {
         // For two authorities with the same name, only the signature is wrong.
@@ -70,7 +70,7 @@ fn finding(alert: u8, said: &str) -> String {
     finding.to_owned()
 }
 
-/// What an alert means that we have received (RFC 8446, 6.2).
+/// Explains a received alert (RFC 8446, 6.2).
 fn meaning(alert: u8) -> String {
     match alert {
         116 => "it requires a certificate, and we sent none".to_owned(),

@@ -195,7 +195,7 @@ mod tests {
         assert!(settings.uni_streams >= backlog + 128, "64 cameras with two streams each");
     }
 
-    /// What the backlog's streams carry, in Mbit/s, if each one's window is filled once in so many round trips.
+    /// Backlog throughput in Mbit/s if each stream's window is filled once every `round_trips`.
     fn carried_mbit(settings: &Settings, rtt_ms: f64, round_trips: f64) -> f64 {
         let window = f64::from(settings.backlog_streams) * f64::from(settings.stream_receive_window);
         window * 8.0 / 1e6 / (round_trips * rtt_ms / 1e3)

@@ -30,7 +30,7 @@ struct Authority {
     dir: tempfile::TempDir,
 }
 
-/// What one party's certificate is to be like.
+/// Parameters of a test certificate.
 struct Wanted {
     names: Vec<String>,
     from_year: i32,
@@ -119,7 +119,7 @@ fn site(identity: &Identity) -> Endpoint {
     site_endpoint(&Egress::default(), identity, &Settings::default(), &here()).unwrap()
 }
 
-/// What comes of one dial: the hub's end, and how the site's ended where it didn't stay up.
+/// Dials once. Returns the hub's result, and the site's error if its connection didn't stay up.
 async fn meet(
     hub: &Endpoint,
     site: &Endpoint,
@@ -146,7 +146,7 @@ async fn pair(hub: &Endpoint, site: &Endpoint, address: SocketAddr) -> (Connecti
     (near, far.unwrap())
 }
 
-/// A dial that the hub must refuse, and what the site is then told.
+/// Asserts that the hub refuses a dial, and returns the site's error message.
 async fn refused(hub: &Endpoint, site: &Endpoint, address: SocketAddr) -> String {
     let (accepted, told) = meet(hub, site, address).await;
     assert!(accepted.is_err(), "the hub accepted");

@@ -145,7 +145,7 @@ pub(crate) fn configuration() -> proto::Configuration {
     }
 }
 
-/// What sites say of themselves, as it is before it is sealed.
+/// Site configurations before sealing.
 pub(crate) fn configurations() -> [(&'static str, proto::Configuration); 3] {
     [
         ("plain", configuration()),
@@ -467,7 +467,7 @@ pub(crate) fn fetch() -> proto::Fetch {
     proto::Fetch { ledger: Some(ledger().to_proto()), seq: 1, recall: None, repair: true }
 }
 
-/// What a site says on a stream on which it is told what there is; the first is a request.
+/// A site's messages on a recall stream. The first is a request.
 pub(crate) fn recalls() -> [proto::Recall; 3] {
     let first = proto::Recall {
         scope: proto::RecallScope::Standby.into(),
@@ -485,7 +485,7 @@ pub(crate) fn recalls() -> [proto::Recall; 3] {
     [first, known(&[(ledger(), Seq(2))]).remove(0), then]
 }
 
-/// What a hub says there.
+/// The hub's messages on a recall stream.
 pub(crate) fn recalled() -> [proto::Recalled; 4] {
     let about = proto::RecalledLedger {
         ledger: Some(ledger().to_proto()),

@@ -35,7 +35,6 @@ pub enum Command {
     /// Adds or updates a host.
     SetHost {
         host: HostId,
-        /// What it is and can do.
         spec: HostSpec,
     },
     /// Revokes a host permanently.
@@ -127,7 +126,7 @@ pub enum Command {
     /// Protects footage from deletion. The log index of the entry is the id of the hold.
     PlaceHold {
         site: SiteId,
-        /// What, until when, and why.
+        /// The footage to keep, until when, and why.
         order: HoldOrder,
     },
     ReleaseHold {
@@ -344,7 +343,6 @@ pub struct Verdict {
     pub expected: Epoch,
     /// The proposer. It counts as silent only if it voted so, like any other node.
     pub proposer: NodeId,
-    /// What is to be done.
     pub finding: Finding,
 }
 

@@ -66,7 +66,7 @@ pub enum Event {
     #[serde(rename = "Planned")]
     PlannedOutageChanged {
         site: SiteId,
-        /// What; `None` when it is over.
+        /// `None` when the outage is over.
         #[serde(rename = "plan")]
         outage: Option<PlannedOutage>,
     },

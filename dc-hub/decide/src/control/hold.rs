@@ -27,7 +27,7 @@ impl std::fmt::Display for HoldId {
     }
 }
 
-/// What is to be kept.
+/// A request to keep footage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoldOrder {
     /// Empty: all cameras of the site.
@@ -52,7 +52,7 @@ pub struct Hold {
     pub released: Option<HoldRelease>,
 }
 
-/// That a hold was lifted.
+/// Records that a hold was lifted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoldRelease {
     pub by: Person,

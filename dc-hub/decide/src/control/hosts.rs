@@ -11,7 +11,6 @@ use crate::ids::HostId;
 /// A host. Never removed from the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Host {
-    /// What it is and can do.
     pub spec: HostSpec,
     pub revoked: bool,
 }

@@ -65,7 +65,7 @@ impl HostSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostSpec {
     pub kind: HostKind,
-    /// What it can record as a standby.
+    /// Its recording capacity as a standby.
     pub capacity: Load,
     /// The failure domain: hosts in the same room or datacenter share one.
     pub domain: String,

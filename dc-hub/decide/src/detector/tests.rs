@@ -9,7 +9,7 @@ use crate::fixtures::{answers, beat, camera, hub, ms, no_answers, secs, site, wa
 use crate::heartbeat::CameraState;
 use crate::ids::PathId;
 
-/// A detector in virtual time: heartbeats every 500 ms and reports every 500 ms, unless told otherwise.
+/// A detector in virtual time. By default, heartbeats and reports arrive every 500 ms.
 struct Scene {
     detector: Detector,
     timers: Timers,

@@ -78,7 +78,7 @@ pub(super) struct AskedRound {
 pub(super) struct HeardReport {
     pub(super) by: NodeId,
     pub(super) at: BootInstant,
-    /// That node has reported since that the recorder is silent.
+    /// The node has since reported the recorder as silent.
     pub(super) retracted: bool,
 }
 

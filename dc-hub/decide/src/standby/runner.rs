@@ -176,7 +176,7 @@ impl StandbyRunner {
         self.last_start.map(|begun| begun + self.settings.start_interval)
     }
 
-    /// What is recorded now.
+    /// The streams being recorded.
     pub fn recording(&self) -> impl Iterator<Item = (&CameraId, Stream)> {
         self.cameras_in_use.iter().filter_map(|(camera, doing)| match doing {
             CameraUse::Recorded(stream) => Some((camera, *stream)),

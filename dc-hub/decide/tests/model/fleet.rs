@@ -1,4 +1,4 @@
-//! What may happen, and what must hold whatever happens.
+//! The model's steps and invariants.
 
 use decide::Rules;
 use stateright::{Model, Property};
@@ -43,9 +43,9 @@ pub(crate) enum Step {
     Heal(u64, Age),
     Failback(u64),
     Return(u64, Age),
-    /// A host acts under the epoch it was told last.
+    /// A host acts under the last epoch that it received.
     Act(u64, u64),
-    /// A site shows the epoch it was told.
+    /// A site presents the epoch that it received.
     Show(u64),
     NewTerm,
     Members,

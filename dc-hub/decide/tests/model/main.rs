@@ -32,7 +32,7 @@ fn explore(fleet: Fleet, depth: usize) -> (Vec<&'static str>, usize) {
     (found, checker.unique_state_count())
 }
 
-/// What must be reached, or the exploration shows little.
+/// Asserts that the exploration reached the states that make it meaningful.
 fn must_reach(found: &[&str], reached: &[&str]) {
     assert!(!found.contains(&fleet::SAFE), "see above");
     for name in reached {

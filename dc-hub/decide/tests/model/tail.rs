@@ -64,7 +64,7 @@ pub(crate) struct Site {
     up: bool,
     written: u8,
     segments: u8,
-    /// Entries told by the present run.
+    /// Entries sent by the current run.
     told: BTreeSet<(u8, u8)>,
     /// The hub's journal: fragments of each segment.
     journal: BTreeMap<Name, BTreeSet<u8>>,
@@ -279,7 +279,7 @@ impl Site {
         true
     }
 
-    /// The present run has told everything: what is left of earlier runs' tails will not be closed.
+    /// Once the current run has sent all entries, the remaining tails of earlier runs will never be closed.
     fn salvage(&mut self, rule: Salvage) -> bool {
         let all = self.disk.entries.iter().all(|entry| self.told.contains(&(entry.run, entry.seq)));
         if !self.up || !all {

@@ -51,11 +51,11 @@ pub(crate) struct World {
     memberships: bool,
     sites: Vec<Past>,
     pub(crate) reached: Reached,
-    /// What must never be, if it came about.
+    /// The violated invariant, if any.
     pub(crate) wrong: Option<&'static str>,
 }
 
-/// What an onlooker remembers of one site.
+/// The observed history of one site.
 #[derive(Clone, Debug, PartialEq)]
 struct Past {
     rounds: Vec<Round>,
@@ -64,7 +64,7 @@ struct Past {
     /// Who said Silent, and whether anybody was heard, in each round.
     said: BTreeMap<Round, BTreeSet<NodeId>>,
     heard: BTreeSet<Round>,
-    /// The epoch each host was told last.
+    /// The last epoch that each host received.
     told: BTreeMap<HostId, Epoch>,
     gate: EpochFence,
     /// The highest epoch whose effect was let through.
@@ -200,7 +200,7 @@ impl World {
         age == Age::Now || (self.term > 1 && self.last_term < self.term)
     }
 
-    /// Hosts that were ever told an epoch.
+    /// Hosts that have ever received an epoch.
     pub(crate) fn told(&self, n: u64) -> impl Iterator<Item = u64> {
         let told = self.past(n).told.clone();
         [(0, home(n)), (1, hub(1)), (2, hub(2))]
@@ -254,7 +254,7 @@ impl World {
         self.index += 1;
         let at = LogStamp { index: self.index, term: Term(term), time: UnixMicros(0) };
         let events = self.state.apply(at, command)?;
-        // Refused commands leave nothing: worlds with and without them are not told apart.
+        // Refused commands leave no trace, so they don't create distinct states.
         self.last_term = term;
         Ok(events)
     }
@@ -319,7 +319,7 @@ impl World {
         nth_back(&self.past(n).epochs, age)
     }
 
-    /// What was said, whatever the log makes of it.
+    /// Records a command, whether or not the log accepts it.
     fn remember(&mut self, command: &Command) {
         match command {
             Command::VoteSilent { site, round, voter, .. } => {
@@ -377,7 +377,7 @@ impl World {
         self.reached.activated_while_joint |= self.membership == 1;
     }
 
-    /// A host acts under the epoch it was told last, however long ago that was.
+    /// A host acts under the last epoch that it received, however stale.
     fn act(&mut self, n: u64, host: u64) -> bool {
         let host = if host == 0 { home(n) } else { hub(host) };
         let past = self.past_mut(n);

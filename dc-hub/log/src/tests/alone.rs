@@ -124,7 +124,7 @@ async fn a_node_alone_knows_all_that_is_on_its_disk_before_it_leads() {
     cluster.end().await;
 }
 
-/// What travels and is kept as JSON must come back as it was, maps with names for keys included.
+/// The state is sent and stored as JSON, so it must round-trip, including maps keyed by names.
 #[test]
 fn the_state_survives_json() {
     let mut state = State::founded_by([(NodeId(1), Role::Witness)]);

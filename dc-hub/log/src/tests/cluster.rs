@@ -30,7 +30,7 @@ pub(super) fn members(ids: impl IntoIterator<Item = u64>) -> BTreeMap<NodeId, Me
     ids.into_iter().map(|id| (NodeId(id), member(id))).collect()
 }
 
-/// A command that is told apart by its name, and never refused.
+/// A command that is identified by `name` and never refused.
 pub(super) fn host(name: &str) -> Command {
     let (kind, capacity) = (HostKind::Node(NodeId(1)), Load::default());
     let spec = HostSpec { kind, capacity, domain: "here".into(), draining: false };

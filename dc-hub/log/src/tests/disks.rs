@@ -17,7 +17,7 @@ fn wipe(cluster: &Cluster, id: u64) {
     std::fs::remove_dir_all(cluster.folder(id)).unwrap();
 }
 
-/// Waits until others have told a node that it doesn't count.
+/// Waits until a node learns from its peers that it is excluded.
 async fn excluded(log: &crate::ControlLog) -> String {
     let mut excluded = log.excluded();
     let why = soon("others tell it", excluded.wait_for(Option::is_some)).await.unwrap().clone();

@@ -1,4 +1,4 @@
-//! What `holdfast why` says to people.
+//! The text output of `holdfast why`.
 
 use super::*;
 

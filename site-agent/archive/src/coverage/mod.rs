@@ -39,7 +39,7 @@ pub struct Span {
     pub what: SpanKind,
 }
 
-/// What is known about a time.
+/// The state of a span of the timeline.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SpanKind {
     /// Recorded, and available in this archive.

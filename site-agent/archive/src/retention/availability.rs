@@ -60,7 +60,7 @@ fn take(archive: &Archive, one: &LocatedEntry, freed: &Freed, found: &mut Availa
     let is_freed = freed.iter().any(|(of, seqs)| *of == one.ledger && seqs.contains(one.seq.0));
     let to_come = !is_gone(&record, one.seq);
     let at_site = record.is_by_site() && !is_freed && (one.held || to_come);
-    // What another machine of the hub has recorded counts as being at the hub.
+    // Footage recorded by another hub machine counts as being at the hub.
     if one.held || (!record.host.is_empty() && to_come) {
         found.at_hub += segment.bytes;
     }

@@ -13,7 +13,7 @@ pub(super) struct Window {
     pub(super) more: bool,
 }
 
-/// What a survey needs to know.
+/// The inputs of a survey.
 pub(super) struct SurveyContext<'a> {
     pub(super) archive: &'a Archive,
     pub(super) rules: &'a Rules,

@@ -386,7 +386,7 @@ fn a_jump_of_the_clock_ends_no_hold() {
     assert_eq!(files(dir.path()), 0, "it was, by a clock that goes on as it should");
 }
 
-/// Whoever has set a hold may say so: no step that began before frees what it keeps.
+/// A hold can be confirmed as soon as it is set: not even a step in progress frees its footage.
 #[test]
 fn a_hold_is_obeyed_once_it_is_set() {
     let dir = tempfile::tempdir().unwrap();
@@ -472,7 +472,7 @@ fn without_an_index_the_oldest_files_go_before_what_is_recorded_now() {
     assert_eq!(held(), [0, 1, 13, 14], "the next oldest has an entry");
     assert_eq!(cause_at(&archive, 23), Some(GapCause::LostBeforeReplication));
     assert_eq!(keeper.status.snapshot().lost_segments, 11);
-    // What is left is entered as ever.
+    // The remaining files are recovered as usual.
     assert_eq!(archive.recover_unknown(&site(), false).unwrap(), 2);
     assert_eq!(cause_at(&archive, 1), None);
 }
@@ -544,7 +544,7 @@ fn what_was_recorded_after_a_reset_of_the_clock_is_no_older_than_its_run() {
     const DAY: i64 = 86_400;
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 4);
-    // The machine had lost its clock, and was told the time when it had recorded for 40 s.
+    // The machine's clock had been reset, and was corrected after 40 s of recording.
     let today = 20_000 * DAY;
     let step = ClockStep { by_us: today * 1_000_000, recording_since_us: now(today).wall };
     let at = now(today + 40).wall;

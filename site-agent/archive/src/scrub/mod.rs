@@ -173,7 +173,7 @@ impl Scrubber {
             return Ok(()); // the whole disk has failed, which the disk watcher reports
         }
         self.progress.read(ledger, *seq, (disk.number(), segment.bytes));
-        // What was deleted meanwhile isn't missing.
+        // A segment that was deleted in the meantime isn't missing.
         if matches!(finding, CheckResult::Intact) || !self.archive.holds(ledger, *seq) {
             return Ok(());
         }

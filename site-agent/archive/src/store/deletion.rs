@@ -312,7 +312,7 @@ impl ChangeGroup<'_> {
             .iter()
             .map(|range| range.start..range.end.min(record.next))
             .collect();
-        // What is damaged here is recorded here, with its own cause.
+        // Local damage is recorded locally, with its own cause.
         let here = record.held().union(&record.damaged());
         record.gone_ranges = record.gone().union(&told.difference(&here)).to_proto();
         self.changed.insert(of, record);

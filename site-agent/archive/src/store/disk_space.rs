@@ -21,7 +21,7 @@ const AGAIN: Duration = Duration::from_secs(1);
 /// The reserve file takes at most this fraction of a disk: one part of so many.
 const BALLAST_PART: u64 = 64;
 
-/// What space is needed for. Each kind leaves some space for the following ones.
+/// The purpose of a reservation. Each kind leaves some space for the following ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SpaceReservation {
     Media,

@@ -1,4 +1,4 @@
-//! What a site's certificate in wrong hands can send, and what it must not do to a vault.
+//! Input from an attacker with a site's certificate must not damage a vault.
 
 use std::fs;
 use std::path::PathBuf;

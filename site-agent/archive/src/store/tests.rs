@@ -224,7 +224,7 @@ fn acks_are_remembered_and_replaced() {
     assert_eq!(ack(1..2, true), RangeSet::from(1..2), "a vault that lost something says so");
 }
 
-/// What a hub tells of a ledger that it wrote itself.
+/// The hub's description of a ledger that it wrote itself.
 fn by_standby() -> Restored {
     Restored { site: site(), opened: UnixMicros(0), by: proto::RecalledKind::Standby }
 }

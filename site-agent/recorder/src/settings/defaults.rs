@@ -27,5 +27,5 @@ pub const RATE_MBIT: f64 = 4.0;
 pub const SUB_RATE_MBIT: f64 = 1.0;
 /// The range of `camera.stream.rate_mbit`
 pub const STREAM_RATE_MBIT_RANGE: RangeInclusive<f64> = 0.01..=1_000.0;
-/// What each request of a new session may take. A camera that is there answers within a second.
+/// Timeout for each request of a new session. A reachable camera answers within a second.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);

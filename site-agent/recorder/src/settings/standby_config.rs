@@ -27,7 +27,7 @@ const STREAMS_MAX: usize = 8;
 /// Longer than any name, address or password.
 const TEXT_BYTES_MAX: usize = 1024;
 
-/// What a site has sent about its cameras.
+/// The camera configuration received from a site.
 #[derive(Clone, Debug)]
 pub struct StandbyConfig {
     pub site: SiteId,
@@ -168,7 +168,7 @@ fn camera_to_proto(camera: &Camera, wanted: StandbyStream) -> proto::CameraConfi
     }
 }
 
-/// The streams that a standby may record. If it is to record the sub-stream, it isn't told the others.
+/// The streams that a standby may record. A standby for the sub-stream doesn't learn about the others.
 fn standby_streams(camera: &Camera, wanted: StandbyStream) -> Vec<&Stream> {
     let smallest = || camera.streams.iter().skip(1).min_by_key(|stream| stream.rate_bps);
     match wanted {

@@ -303,7 +303,7 @@ impl Quirks {
     }
 }
 
-/// What to do about a message of retina that only a certain kind of camera causes.
+/// Advice for retina errors that are specific to certain cameras.
 pub(crate) fn hint(message: &str) -> &'static str {
     const HINTS: &[(&str, &str)] = &[
         ("Expected rtptime on PLAY", "; add \"initial_timestamp=permissive\" to its quirks"),

@@ -39,7 +39,7 @@ use recover::start_run;
 /// For spreading segment boundaries on a standby, which doesn't know in advance how many cameras it will record.
 const STANDBY_STAGGER: usize = 8;
 
-/// What all recorders of a virtual server share.
+/// State shared by all recorders of a virtual server.
 #[derive(Clone)]
 pub struct ServerContext {
     /// The site whose cameras are recorded.

@@ -159,7 +159,7 @@ async fn what_was_learnt_is_used_again() {
     let task = task(&server, "cam", Some("secret"));
     let mut kept = Watch::start(CameraTask { onvif: None, ..task.clone() });
     kept.first_and_key().await;
-    // What a standby does while a site is in doubt.
+    // A standby does this while a site is suspected.
     let prepared = camera::prepare(task.clone()).await.expect("the camera describes itself");
     let learnt = async {
         while asked(&server, "cam", "GetProfiles", 200) == 0 {

@@ -351,7 +351,7 @@ async fn a_camera_that_knows_only_basic_is_recorded() {
     watch.stop().await;
 }
 
-/// Whoever answers in a camera's place could have the password by asking for plain text.
+/// Otherwise, an attacker who impersonates the camera could get the password by requesting basic authentication.
 #[tokio::test]
 async fn a_camera_that_asked_for_a_digest_never_gets_the_password_in_plain_text() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -439,7 +439,7 @@ async fn lost_packets_are_told_where_they_are_missing() {
     assert!((last + 2..=last + 4).contains(&next), "frames between {last} and {next} are lost");
 }
 
-/// What cameras do wrong beside their pictures: such a packet is left out, and nothing else.
+/// Only the malformed audio or metadata packet is dropped.
 #[tokio::test]
 async fn broken_sound_and_metadata_cost_no_picture() {
     let server = CameraServer::start(&["cam=size=160x90,gop=10,audio=aac,onvif_metadata=1"]);

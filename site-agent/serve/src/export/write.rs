@@ -119,7 +119,7 @@ impl<T: Deref<Target: Tails>> Export<T> {
         }
     }
 
-    /// What was written so far.
+    /// Summarizes the output so far.
     pub fn summary(self) -> ExportSummary {
         self.summary
     }

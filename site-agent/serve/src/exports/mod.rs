@@ -31,7 +31,7 @@ const CLEANING_INTERVAL: Duration = Duration::from_secs(60);
 const BYTES_MAX: u64 = 50_000_000_000;
 /// Recording needs the rest.
 const FREE_BYTES_MIN: u64 = 2_000_000_000;
-/// How often the space and the client's wishes are looked at.
+/// Bytes between checks for free space and cancellation.
 const CHECK_BYTES: u64 = 16 << 20;
 
 /// Works on one job after the other, until the API has ended.

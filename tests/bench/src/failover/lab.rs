@@ -23,7 +23,7 @@ const HUB_PORT: u16 = 7443;
 const HUB_HTTP: u16 = 8080;
 const SITE_HTTP: &str = "127.0.0.1:8090";
 const CAMERA_PORT: u16 = 8554;
-/// One keyframe a second, as the camera server makes them unless told otherwise.
+/// One keyframe a second, the camera server's default.
 const CAMERA: &str = "codec=h264,size=320x180,kbit=300";
 const START: Duration = Duration::from_secs(30);
 const SILENCE: Duration = Duration::from_secs(10);
@@ -33,7 +33,6 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(90);
 /// next failover can come.
 const BACK_S: u64 = 3;
 
-/// The cameras of the site.
 pub(super) const CAMERAS: [&str; 2] = ["till-1", "door-1"];
 
 pub(super) struct Lab {
@@ -45,7 +44,7 @@ pub(super) struct Lab {
     archive: PathBuf,
     cameras: Option<Process>,
     agent: Option<Process>,
-    /// How a camera is protected where everything is as it should be.
+    /// The protection expected for a healthy camera.
     ready: &'static str,
 }
 
@@ -133,7 +132,7 @@ impl Lab {
         Ok(())
     }
 
-    /// SIGKILL; returns when.
+    /// Sends SIGKILL and returns the time.
     pub(super) fn kill_agent(&mut self) -> anyhow::Result<UnixMicros> {
         let agent = self.agent.take().context("the agent runs")?;
         let at = wire::clock::wall();
@@ -141,7 +140,7 @@ impl Lab {
         Ok(at)
     }
 
-    /// SIGTERM; returns when, after it has ended.
+    /// Sends SIGTERM, waits for the exit, and returns the time of the signal.
     pub(super) fn stop_agent(&mut self) -> anyhow::Result<UnixMicros> {
         let agent = self.agent.take().context("the agent runs")?;
         let at = wire::clock::wall();
@@ -149,7 +148,7 @@ impl Lab {
         Ok(at)
     }
 
-    /// SIGKILL for whichever node leads; which, and when.
+    /// Sends SIGKILL to the leader. Returns its index and the time.
     pub(super) fn kill_leader(&mut self) -> anyhow::Result<(usize, UnixMicros)> {
         let leads = |hub: &usize| {
             let control = self.hub_get(*hub, "/control");
@@ -162,7 +161,6 @@ impl Lab {
         Ok((leader, at))
     }
 
-    /// Starts a node.
     pub(super) fn start_hub(&mut self, at: usize) -> anyhow::Result<()> {
         let hub = &mut self.hubs[at];
         let command = programs::daemon("dc-hub", &hub.config)?;
@@ -191,18 +189,18 @@ impl Lab {
         self.dir.path().to_owned()
     }
 
-    /// What a person asks of the quorum.
+    /// Sends an operator's request for the site.
     pub(super) fn wish(&self, wish: &Value) -> anyhow::Result<()> {
         let path = format!("/sites/{}/actions", self.site);
         self.with_hub(self.alive()?, |client| client.post(&path, wish)).map(drop)
     }
 
-    /// What the first node that runs says of the site.
+    /// The site's `why` response from the first running node.
     pub(super) fn why(&self) -> anyhow::Result<Value> {
         self.why_of(self.alive()?)
     }
 
-    /// What this node says of the site.
+    /// The site's `why` response from this node.
     pub(super) fn why_of(&self, hub: usize) -> anyhow::Result<Value> {
         self.hub_get(hub, &format!("/sites/{}/why", self.site))
     }
@@ -236,7 +234,7 @@ impl Lab {
     pub(super) fn await_home(&self) -> anyhow::Result<()> {
         let home = || {
             let Ok(why) = self.why() else { return Ok(false) };
-            // How it reads is told by whoever leads.
+            // Only the leader reports the verdict.
             let well = (0..self.hubs.len())
                 .any(|hub| self.why_of(hub).is_ok_and(|why| why["verdict"]["telling"]["line"] == "Well"));
             let at_home = why["known"]["life"] == "Home" && well;
@@ -245,7 +243,7 @@ impl Lab {
         wait_until("the site is at home, recorded and protected", PATIENCE, home).map(drop)
     }
 
-    /// The host with the place is whoever it is: every node is asked.
+    /// Asks every node, since the standby may be placed on any of them.
     fn is_protected(&self) -> anyhow::Result<bool> {
         for hub in 0..self.hubs.len() {
             let Ok(why) = self.why_of(hub) else { return Ok(false) };
@@ -257,7 +255,7 @@ impl Lab {
         Ok(false)
     }
 
-    /// Waits until the site's own recorder has all cameras, and the hub all it has.
+    /// Waits until the site records all cameras and the hub has caught up.
     pub(super) fn await_recording(&self) -> anyhow::Result<()> {
         wait_until("the site records", PATIENCE, || self.is_recording()).map(drop)
     }

@@ -1,6 +1,7 @@
-//! `holdfast-bench failover`: a site's recorder is lost, stopped or worked on while its cameras live, again and
-//! again, over an emulated WAN, with several hub nodes that have to agree. How long is the gap, and where did the
-//! time go?
+//! `holdfast-bench failover`: the length of a failover's recording gap, and its breakdown.
+//!
+//! A site's recorder is repeatedly killed, stopped or put into maintenance while its cameras stay up. Several hub nodes
+//! decide, across an emulated WAN.
 
 mod lab;
 mod listeners;
@@ -66,7 +67,7 @@ impl By {
         }
     }
 
-    /// Does the hub know beforehand?
+    /// Whether the hub knows in advance.
     fn is_planned(self) -> bool {
         matches!(self, Self::Shutdown | Self::Maintenance | Self::Person)
     }
@@ -89,7 +90,7 @@ impl Tier {
     }
 }
 
-/// Fails a recorder over and over; true if what is promised holds.
+/// Runs repeated failovers. Returns whether the targets were met.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     ensure!([1, 3, 5].contains(&args.voters), "--voters is 1, 3 or 5: an even number decides no better");
     ensure!(

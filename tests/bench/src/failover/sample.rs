@@ -12,22 +12,22 @@ use wire::UnixMicros;
 use super::By;
 use super::lab::Lab;
 
-/// What a takeover may take before the whole benchmark is given up.
+/// The benchmark aborts if a takeover takes longer.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// What a standby records before anything else happens.
+/// How much a standby records before the next step.
 const RECORDED_S: f64 = 2.0;
-/// The leader is killed so long after the recorder at first, and so much later each time: from before anybody is
-/// asked until after the standby has begun, over and over.
+/// The initial delay between killing the recorder and the leader, and its increment per sample. It sweeps repeatedly from
+/// before the vote until after the standby has started.
 const LEADER_FROM: Duration = Duration::from_millis(1_500);
 const LEADER_STEP: Duration = Duration::from_millis(37);
 const LEADER_STEPS: u32 = 30;
 
-/// When what happened, by this machine's clock, which all parts share.
+/// Timestamps of one failover. All processes share this machine's clock.
 #[derive(Clone, Debug)]
 pub(super) struct Sample {
-    /// The hub could know.
+    /// The earliest time at which the hub could know.
     began: UnixMicros,
-    /// The site's recorder was killed or told to stop.
+    /// When the site's recorder was killed or stopped.
     gone: UnixMicros,
     leader_gone: Option<UnixMicros>,
     suspected: UnixMicros,
@@ -89,7 +89,7 @@ impl Sample {
         await_recorded(lab, decided)?;
         lab.start_agent()?;
         lab.await_home()?;
-        // What a node has seen itself: one that was restarted takes its log in anew.
+        // Ask a node that stayed up: a restarted one replays its log.
         let why = lab.why_of(witness)?;
         let moves = times_of(&why, "Authority", gone).count();
         ensure!(moves == 2, "authority moved {moves} times, and not there and back: {why:#}");
@@ -98,7 +98,7 @@ impl Sample {
         Ok(Self { began: gone, gone, leader_gone: Some(leader_gone), suspected, decided, gaps: Vec::new() })
     }
 
-    /// Takes the one of a camera's gaps that belongs to this failover.
+    /// Adds the hole that belongs to this failover.
     pub(super) fn add_gap(&mut self, holes: &[(UnixMicros, UnixMicros)]) {
         // Without a hole the standby had been recording all along.
         self.gaps.push(oracle::gap_around(holes, self.gone).unwrap_or((self.gone, self.gone)));
@@ -114,18 +114,18 @@ impl Sample {
         self.suspected.since(self.began)
     }
 
-    /// From then until a standby had authority.
+    /// From suspicion until a standby had authority.
     pub(super) fn decide(&self) -> Duration {
         self.decided.since(self.suspected)
     }
 
-    /// From then until its first recorded frame, of the slower camera; nothing where none was missing.
+    /// From the decision until the slower camera's first recorded frame. Zero if there was no gap.
     pub(super) fn record(&self) -> Duration {
         let gaps = self.gaps.iter().filter(|(from, to)| from < to);
         gaps.map(|(_, to)| to.since(self.decided)).max().unwrap_or_default()
     }
 
-    /// From the death of the leader until a standby had authority; nothing if it had that before.
+    /// From the leader's death until a standby had authority. Zero if it already had.
     pub(super) fn without_a_leader(&self) -> Duration {
         self.leader_gone.map_or(Duration::ZERO, |gone| self.decided.since(gone))
     }
@@ -142,7 +142,7 @@ impl fmt::Display for Sample {
     }
 }
 
-/// When the round was opened, and when authority left home.
+/// When the round was opened, and when authority moved to the standby.
 fn await_authority(lab: &Lab, after: UnixMicros) -> anyhow::Result<(UnixMicros, UnixMicros)> {
     let mut times = None;
     wait_until("a standby has authority", PATIENCE, || {

@@ -1,4 +1,4 @@
-//! What came of all samples.
+//! Summarizes the samples.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ const LONG: Duration = Duration::from_secs(6);
 /// From the death of the leader to authority.
 const LEADERLESS_MAX: Duration = Duration::from_secs(10);
 
-/// Says it; true if what is promised holds.
+/// Prints the summary. Returns whether the targets were met.
 pub(super) fn conclude(args: &Args, samples: &[Sample], frames: &Comparison) -> bool {
     let of = |what: fn(&Sample) -> Duration| {
         let mut times: Vec<Duration> = samples.iter().map(what).collect();
@@ -72,7 +72,7 @@ fn percentiles(sorted: &[Duration]) -> Value {
     json!({ "p50": p50, "p99": p99, "max": max })
 }
 
-/// So many of a thousand are at most this.
+/// The quantile at `share` per mille.
 fn permille(sorted: &[Duration], share: usize) -> Duration {
     let place = (sorted.len() * share).div_ceil(1000).max(1) - 1;
     sorted.get(place).copied().unwrap_or_default()

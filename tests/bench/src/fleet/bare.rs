@@ -1,7 +1,6 @@
-//! A hub that hears beats and does nothing with them: what QUIC alone costs, below which no hub can get.
+//! A hub that receives heartbeats and discards them. It measures the cost of QUIC alone, a lower bound for any hub.
 //!
-//! The same endpoint with the same settings and threads as a hub's, the same sites; no TLS over TCP, no control
-//! log, no disk.
+//! Endpoint, settings, threads and sites are those of a real hub. There is no TLS over TCP, no control log and no disk.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -42,7 +41,7 @@ pub(crate) struct Args {
     answer: Answer,
 }
 
-/// Hears beats until it is stopped.
+/// Receives heartbeats until stopped.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let [ca, certificate, key] = ["ca.pem", "hub.pem", "hub-key.pem"].map(|name| args.folder.join(name));
     let identity = Identity::load(&ca, &certificate, &key)?;

@@ -1,11 +1,10 @@
-//! What all sites together have seen.
+//! Counters shared by all sites.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::series::quantile;
 
-/// Counted by every site.
 #[derive(Debug, Default)]
 pub(super) struct Counts(Mutex<Inner>);
 
@@ -17,12 +16,12 @@ struct Inner {
     ack_ms: Vec<f64>,
 }
 
-/// What was counted since the last time.
+/// Counts since the last `take`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Taken {
     pub(super) lost: u64,
     pub(super) acked: u64,
-    /// From a beat to its ack.
+    /// Latency from a heartbeat to its ack.
     pub(super) ack_ms_p50: f64,
     pub(super) ack_ms_p99: f64,
 }
@@ -38,7 +37,7 @@ impl Counts {
         self.lock().lost += 1;
     }
 
-    /// A beat was acked so long after it was said.
+    /// Records the ack latency of a heartbeat.
     pub(super) fn acked(&self, after: Duration) {
         let mut inner = self.lock();
         inner.acked += 1;
@@ -50,7 +49,7 @@ impl Counts {
         self.lock().sites
     }
 
-    /// What was counted, and begins anew.
+    /// Returns the counts and resets them.
     pub(super) fn take(&self) -> Taken {
         let mut inner = self.lock();
         let mut times = std::mem::take(&mut inner.ack_ms);

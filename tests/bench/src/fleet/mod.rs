@@ -1,8 +1,8 @@
-//! `holdfast-bench fleet`: what the beats of many sites cost one hub node.
+//! `holdfast-bench fleet`: the load that many sites' heartbeats put on one hub node.
 //!
-//! A real `dc-hub`, and sites that do what an agent does when it records and has nothing new to send: a session
-//! over QUIC with its beats, and TLS beside it. Each site has its certificate, its sockets and its place in the
-//! control log. Their cameras are not recorded, and no standby asks for them.
+//! The `dc-hub` is real. The sites behave like recording agents with nothing new to send: a QUIC session with heartbeats,
+//! plus a TLS connection. Each has its own certificate, sockets and entry in the control log. Their cameras are neither
+//! recorded nor probed.
 
 pub(crate) mod bare;
 mod browser;
@@ -30,9 +30,9 @@ use site::{Hub, Site};
 
 const START: Duration = Duration::from_secs(30);
 const SILENCE: Duration = Duration::from_secs(10);
-/// From the last connection until everybody is settled.
+/// Settling time after the last connection.
 const SETTLED: Duration = Duration::from_secs(10);
-/// What registering everybody may take, beyond the time to connect them.
+/// Time allowed for registering all sites, in addition to connecting them.
 const REGISTERED_MAX: Duration = Duration::from_secs(120);
 
 const STATUS_P99_MS_MAX: f64 = 200.0;
@@ -68,7 +68,7 @@ pub(crate) struct Args {
     json: bool,
 }
 
-/// Measures; true if what is promised holds.
+/// Returns whether the targets were met.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     ensure!(args.per_second > 0 && args.beat_ms > 0, "--per-second and --beat-ms are at least 1");
     let dir = tempfile::Builder::new().prefix("holdfast-fleet-").tempdir().context("make a folder")?;
@@ -185,7 +185,7 @@ impl Lab {
         })
     }
 
-    /// How the hub is started, or what stands in for it.
+    /// The command line of the hub or its stand-in.
     fn command(&self, args: &Args) -> anyhow::Result<Vec<String>> {
         if let Some(answer) = args.bare {
             let own = std::env::current_exe().context("find this program")?;
@@ -202,7 +202,7 @@ impl Lab {
         Ok(command)
     }
 
-    /// Sites of which the control log knows everything.
+    /// The number of sites that are fully registered in the control log.
     fn known(&self) -> anyhow::Result<usize> {
         let token = self.vault.join("http-token");
         let control = Client::open(&format!("http://{}", self.http), &token, SILENCE)?.get("/control")?;
@@ -211,7 +211,7 @@ impl Lab {
     }
 }
 
-/// Connects one site after the other, and keeps them all.
+/// Connects the sites one by one, and keeps them connected.
 async fn connect_all(sites: Vec<(SiteId, PathBuf)>, hub: Arc<Hub>, args: Args) -> anyhow::Result<()> {
     let mut pace = tokio::time::interval(Duration::from_secs(1) / args.per_second);
     let mut running = tokio::task::JoinSet::new();
@@ -281,7 +281,7 @@ impl Measured {
     }
 }
 
-/// What a process has in memory now, and had at most.
+/// A process's current and peak resident memory.
 fn resident_mb(process: u32) -> anyhow::Result<(u64, u64)> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).context("read of the hub")?;
     let figure = |name: &str| {

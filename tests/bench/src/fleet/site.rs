@@ -1,4 +1,4 @@
-//! One site that has nothing to send but beats.
+//! A simulated site that sends only heartbeats.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -21,23 +21,22 @@ use wire::{OriginId, SiteId, frame, proto};
 
 use super::counts::Counts;
 
-/// How long a handshake may take while everybody comes.
+/// Handshake timeout while all sites are connecting.
 const CONNECT_MAX: Duration = Duration::from_secs(20);
-/// While QUIC is heard, an agent says one beat in this time over TLS too.
+/// The interval of additional heartbeats over TLS while QUIC works.
 const OVER_TLS: Duration = Duration::from_secs(4);
-/// A camera makes a fragment durable so often.
+/// The interval at which a camera's fragments become durable.
 const FRAGMENT: Duration = Duration::from_secs(1);
 
-/// Where sites go.
+/// The hub that sites connect to.
 pub(super) struct Hub {
     pub(super) address: SocketAddr,
     pub(super) quic: QuicHandle,
     pub(super) counts: Arc<Counts>,
-    /// Is there QUIC only?
+    /// Whether it speaks only QUIC.
     pub(super) bare: bool,
 }
 
-/// A site.
 pub(super) struct Site {
     id: SiteId,
     identity: Identity,
@@ -48,7 +47,7 @@ pub(super) struct Site {
 }
 
 impl Site {
-    /// With the certificate in `folder`.
+    /// Loads the certificate from `folder`.
     pub(super) fn new(id: SiteId, folder: &Path, cameras: usize, every: Duration) -> anyhow::Result<Self> {
         let [ca, certificate, key] = ["ca.pem", "site.pem", "site-key.pem"].map(|name| folder.join(name));
         let identity = Identity::load(&ca, &certificate, &key).with_context(|| format!("site {id}"))?;
@@ -67,7 +66,7 @@ impl Site {
         })
     }
 
-    /// Beats until something fails.
+    /// Sends heartbeats until an error occurs.
     pub(super) async fn run(self, hub: &Hub) -> anyhow::Result<()> {
         if hub.bare {
             return self.session(hub).await;
@@ -122,7 +121,7 @@ impl Site {
         self.beat(&mut send, &mut reader, OVER_TLS, None).await
     }
 
-    /// Says a beat every so often, and hears the acks.
+    /// Sends heartbeats periodically and reads the acks.
     async fn beat<R, W>(
         &self,
         send: &mut W,
@@ -177,7 +176,7 @@ impl Site {
         }
     }
 
-    /// As of a site that wants no standby.
+    /// The configuration of a site without a standby.
     fn configuration(&self) -> proto::Configuration {
         proto::Configuration {
             revision: 1,
@@ -191,7 +190,7 @@ impl Site {
         }
     }
 
-    /// The beat that is due now. Both ways number alike, since each says the newest.
+    /// The heartbeat that is due now. Both transports send the latest, so their numbers agree.
     fn at(&self, now: Instant) -> proto::Beat {
         let age = now - self.began;
         let stream = |_| proto::StreamBeat {

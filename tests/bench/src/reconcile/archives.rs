@@ -1,4 +1,4 @@
-//! The two archives: the same entries in both, but for what the vault is to lack.
+//! Generates a site's archive and a vault that are identical except for chosen gaps.
 
 use std::ops::Range;
 use std::path::Path;
@@ -20,31 +20,31 @@ pub(crate) const SITE: &str = "shop-1";
 const OUTAGE: u64 = 3;
 const SEGMENT_S: i64 = 10;
 const FRAGMENTS: usize = 10;
-/// What a segment says it has.
+/// The nominal size of a segment.
 pub(crate) const SEGMENT_BYTES: u64 = 5_000_700;
-/// Changes that wait for the archive's writer.
+/// Maximum number of changes queued for the archive's writer.
 const UNDER_WAY: usize = 512;
 pub(crate) const JOURNAL_FILE_BYTES: u64 = 64 << 20;
 
-/// What is in them.
+/// The size and layout of the generated archives.
 pub(crate) struct Shape {
     pub(crate) segments: u64,
     pub(crate) streams: u64,
     pub(crate) ended_origins: u64,
-    /// In each running ledger.
+    /// Gaps per running ledger.
     pub(crate) gaps: u64,
     /// Ended ledgers of which the vault lacks a segment.
     pub(crate) lost: u64,
 }
 
-/// One ledger of them.
+/// One ledger to generate.
 struct Plan {
     ledger: LedgerId,
     segments: u64,
     ended: bool,
-    /// What the vault lacks.
+    /// Segments missing from the vault.
     lacks: RangeSet,
-    /// What the site believes to be acked.
+    /// Entries that the site considers acked.
     acked: RangeSet,
 }
 
@@ -109,14 +109,14 @@ pub(super) fn open_vault(dir: &Path) -> anyhow::Result<Vault> {
     Vault::open(&dir.join("vault"), JOURNAL_FILE_BYTES).context("open the vault")
 }
 
-/// Writes both, and closes them.
+/// Writes and closes both archives.
 pub(super) async fn fill(dir: &Path, shape: &Shape) -> anyhow::Result<()> {
     fill_site(dir, shape).await.context("the site's")?;
     let vault = open_vault(dir)?;
     submit(vault.archive(), shape.plans()?.iter().flat_map(at_hub)).await.context("the vault's")
 }
 
-/// Writes the site's, and closes it.
+/// Writes and closes the site's archive.
 pub(crate) async fn fill_site(dir: &Path, shape: &Shape) -> anyhow::Result<()> {
     let archive = open_site(dir)?;
     submit(&archive, shape.plans()?.iter().flat_map(at_site)).await
@@ -151,12 +151,12 @@ fn end(plan: &Plan) -> Option<anyhow::Result<Change>> {
     plan.ended.then(|| Ok(Change::End { ledger: plan.ledger.clone() }))
 }
 
-/// With its bytes, as far as the index is concerned.
+/// An entry whose bytes the index considers present.
 fn append(plan: &Plan, seq: u64) -> Change {
     Change::Append { ledger: plan.ledger.clone(), at: time(seq), kind: kind(seq), file: None }
 }
 
-/// Without.
+/// An entry without its bytes.
 fn take_in(plan: &Plan, seq: u64) -> anyhow::Result<Change> {
     let entries = vec![Entry::new(time(seq), kind(seq))];
     Ok(Change::Entries { site: site()?, ledger: plan.ledger.clone(), first: Seq(seq), entries })

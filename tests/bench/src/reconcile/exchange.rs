@@ -1,4 +1,4 @@
-//! One connection: the sessions until they know what is wanted, and what that cost.
+//! Runs both sessions over one connection until they know what to send, and measures the cost.
 
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -19,21 +19,20 @@ use wire::{frame, proto};
 use super::archives::{SITE, site};
 
 const DIAL: Duration = Duration::from_secs(5);
-/// A frame's length in front of it.
+/// The size of a frame's length prefix.
 const LENGTH_BYTES: usize = 4;
 
-/// What it cost.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Cost {
-    /// Offers, as framed.
+    /// Bytes of offers, including framing.
     pub(super) up: u64,
-    /// Answers to them, likewise.
+    /// Bytes of answers, including framing.
     pub(super) down: u64,
-    /// Of the whole connection, both ways, handshake included.
+    /// UDP bytes in both directions, including the handshake.
     pub(super) udp: u64,
     /// Offers and their answers.
     pub(super) round_trips: u32,
-    /// From reading the archive's ledgers to knowing all that is wanted, after the handshake.
+    /// Time from reading the archive's ledgers until all missing segments are known, excluding the handshake.
     pub(super) took: Duration,
     /// Segments that would be sent.
     pub(super) wanted: u64,
@@ -41,7 +40,7 @@ pub(super) struct Cost {
 
 type Control<R> = (quinn::SendStream, frame::Reader<R>);
 
-/// Connects the two, and counts.
+/// Connects the site to the vault and measures the exchange.
 pub(super) async fn run(dir: &Path, archive: &Archive, vault: &Vault) -> anyhow::Result<Cost> {
     let (at_hub, at_site) = identities(&dir.join("installation"))?;
     let threads = QuicThreads::start(1).context("start QUIC's threads")?;

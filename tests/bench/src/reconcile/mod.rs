@@ -1,8 +1,7 @@
-//! `holdfast-bench reconcile`: what becoming equal costs before a single byte of video moves.
+//! `holdfast-bench reconcile`: the cost of reconciliation before any video is sent.
 //!
-//! Two real archives on disk, a site's and a vault, with real entries and chains in their indexes; the real sessions
-//! over a real QUIC connection on loopback. What is not real: the segment files are not there, because nothing reads
-//! them before it is known what is wanted, and all of it runs in one process.
+//! A site's archive and a vault are on disk, with real entries and chains in their indexes. Real sessions run over QUIC on
+//! loopback, in one process. There are no segment files, since reconciliation doesn't read them.
 
 pub(crate) mod archives;
 mod exchange;
@@ -15,10 +14,10 @@ use serde_json::json;
 use archives::Shape;
 use exchange::Cost;
 
-/// What 32 running ledgers may cost, and what 32 streams with 1,000 ended origins each may.
+/// Traffic targets for 32 running ledgers, and for 32 streams with 1,000 ended origins each.
 const BYTES_MAX: u64 = 4 << 10;
 const BYTES_MAX_ENDED: u64 = 64 << 10;
-/// What opening an archive may take.
+/// Target for the time to open an archive.
 const OPEN_MAX: Duration = Duration::from_secs(5);
 
 /// Arguments of `holdfast-bench reconcile`.
@@ -44,7 +43,7 @@ pub(crate) struct Args {
     json: bool,
 }
 
-/// Measures; true if what is promised holds.
+/// Returns whether the targets were met.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let shape = Shape {
         segments: args.segments,
@@ -129,7 +128,7 @@ impl Measured {
     }
 }
 
-/// What this process has in memory.
+/// This process's resident memory.
 pub(crate) fn resident_mb() -> anyhow::Result<u64> {
     let status = std::fs::read_to_string("/proc/self/status").context("read memory")?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).context("no VmRSS")?;

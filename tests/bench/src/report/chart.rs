@@ -2,7 +2,7 @@
 
 use super::svg::{Anchor, Svg};
 
-/// A line in every panel.
+/// A series that is drawn in every panel.
 pub(crate) struct Kind {
     pub(crate) class: &'static str,
     pub(crate) name: &'static str,
@@ -12,20 +12,19 @@ pub(crate) struct Kind {
     pub(crate) dashed: bool,
 }
 
-/// One panel: for each kind, a value at each of the chart's places, where there is one.
+/// For each series, an optional value at each position on the horizontal axis.
 pub(crate) struct Panel {
     pub(crate) title: String,
     pub(crate) lines: Vec<Vec<Option<f64>>>,
 }
 
-/// A chart.
 pub(crate) struct Chart<'a> {
     pub(crate) title: String,
     pub(crate) kinds: &'a [Kind],
-    /// Names along the horizontal axis, and what they are.
+    /// The horizontal axis: tick labels and title.
     pub(crate) places: Vec<String>,
     pub(crate) places_are: &'a str,
-    /// What the vertical axis counts, and how far it goes.
+    /// The vertical axis: unit and maximum.
     pub(crate) unit: &'a str,
     pub(crate) top: f64,
     pub(crate) panels: Vec<Panel>,
@@ -37,7 +36,7 @@ const LEFT: f64 = 62.0;
 const RIGHT: f64 = 18.0;
 const ABOVE: f64 = 64.0;
 const BELOW: f64 = 84.0;
-/// Between a panel's edge and its first place.
+/// The margin between a panel's edge and its first point.
 const INSET: f64 = 24.0;
 const LEGEND_ENTRY: f64 = 128.0;
 
@@ -102,7 +101,7 @@ impl Chart<'_> {
         left + INSET + (PANEL.0 - 2.0 * INSET) * place as f64 / steps
     }
 
-    /// What is above the top is drawn there.
+    /// Values are clamped to the axis.
     fn y(&self, value: f64) -> f64 {
         ABOVE + PANEL.1 * (1.0 - (value / self.top).clamp(0.0, 1.0))
     }

@@ -1,6 +1,6 @@
-//! `holdfast-bench report`: the results so far as one page with charts.
+//! `holdfast-bench report`: renders the results so far as one page with charts.
 //!
-//! It measures nothing and judges nothing anew; a page can be made again from the same results at any time.
+//! It only reads stored results, so the page can be regenerated at any time.
 
 mod chart;
 mod page;
@@ -31,7 +31,7 @@ pub(crate) struct Args {
 
 const ABOUT: &str = include_str!("about.md");
 
-/// Writes the page; always true.
+/// Writes the page. Never returns false.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let results = Results::new(args.results.clone().map_or_else(|| default_results(RESULTS), Ok)?);
     let records: Vec<Record> = results.read()?;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::Context;
 
-/// A table under way.
+/// A Markdown table builder.
 pub(crate) struct Table(String);
 
 impl Table {

@@ -1,4 +1,4 @@
-//! `holdfast-bench plot`: a trace of `holdfast-line --trace` as a picture: what arrived, and how long the queue was.
+//! `holdfast-bench plot`: plots throughput and queue length from `holdfast-line --trace`.
 
 use std::path::PathBuf;
 
@@ -44,7 +44,7 @@ struct Row {
     queue: f64,
 }
 
-/// Draws; always true.
+/// Draws the plot. Never returns false.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let text = std::fs::read_to_string(&args.trace)
         .with_context(|| format!("read {}: make it with holdfast-line --trace", args.trace.display()))?;
@@ -70,7 +70,7 @@ fn rows(text: &str) -> anyhow::Result<Vec<Row>> {
         (place("t")?, place("ours_mbit")?, place("beside_mbit")?, place("queue_ms")?);
     let row = |line: &str| {
         let cells: Vec<&str> = line.split(',').collect();
-        // What was not seen in a moment is empty.
+        // A cell is empty if there was no sample.
         let cell = |place: usize| cells.get(place).and_then(|text| text.parse().ok()).unwrap_or(0.0);
         Row { at: cell(at), ours: cell(ours), beside: cell(beside), queue: cell(queue) }
     };
@@ -140,7 +140,7 @@ fn axes(svg: &mut Svg, top: f64, scale: f64, unit: &str) {
     svg.text_upwards((16.0, top + PANEL / 2.0), "faint", unit);
 }
 
-/// A round number that is no less, and a multiple of four.
+/// Rounds up to a round multiple of four.
 fn nice(value: f64) -> f64 {
     let size = 10f64.powf(value.max(1.0).log10().floor());
     let steps = [0.4, 0.8, 1.2, 2.0, 4.0, 6.0, 8.0, 10.0, 12.0];

@@ -1,9 +1,7 @@
-//! A very small SVG writer: text, lines, marks. Colours are names of classes, which the style gives meaning in
-//! light and in dark surroundings.
+//! A minimal SVG writer: text, lines and marks. Colours are CSS classes, defined for light and dark themes.
 
 use std::fmt::Write;
 
-/// Where text is anchored.
 #[derive(Clone, Copy)]
 pub(crate) enum Anchor {
     Start,
@@ -11,7 +9,7 @@ pub(crate) enum Anchor {
     End,
 }
 
-/// A drawing under way.
+/// An SVG document builder.
 pub(crate) struct Svg {
     width: f64,
     height: f64,
@@ -19,7 +17,7 @@ pub(crate) struct Svg {
     body: String,
 }
 
-/// The surroundings' colours: background, text, faint text, grid.
+/// Theme colours: background, text, faint text, grid.
 const LIGHT: [&str; 4] = ["#ffffff", "#1f2328", "#59636e", "#d1d9e0"];
 const DARK: [&str; 4] = ["#0d1117", "#f0f6fc", "#9198a1", "#3d444d"];
 
@@ -62,7 +60,7 @@ impl Svg {
         ));
     }
 
-    /// Read upwards.
+    /// Text rotated to read from bottom to top.
     pub(crate) fn text_upwards(&mut self, (x, y): (f64, f64), class: &str, text: &str) {
         let text = escape(text);
         self.put(&format!(
@@ -85,7 +83,7 @@ impl Svg {
         });
     }
 
-    /// The finished file; `title` is for who can't see it.
+    /// Returns the document. `title` is for screen readers.
     pub(crate) fn finish(self, title: &str) -> String {
         let Self { width, height, style, body } = self;
         format!(

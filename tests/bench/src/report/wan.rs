@@ -29,7 +29,7 @@ const fn kind(
     Kind { class, name: of.name(), light, dark, bold, dashed }
 }
 
-/// The lines there are results of.
+/// The cases that have valid results.
 pub(crate) fn cases(records: &[Record]) -> Vec<Case> {
     all_cases(records.iter().filter(|record| record.void.is_none()))
 }
@@ -47,7 +47,7 @@ fn all_cases<'a>(records: impl Iterator<Item = &'a Record>) -> Vec<Case> {
     cases
 }
 
-/// Rates there are results of.
+/// The distinct link rates of `cases`.
 pub(crate) fn rates(cases: &[Case]) -> BTreeSet<u32> {
     cases.iter().map(|case| case.mbit).collect()
 }
@@ -58,7 +58,7 @@ pub(crate) fn share_chart(mbit: u32, records: &[Record]) -> String {
     chart(mbit, records, "share of the link arrived, %", "share of the link that arrived", 100.0, &value)
 }
 
-/// How long the queue was that each contender kept.
+/// The queueing delay that each contender caused.
 pub(crate) fn queue_chart(mbit: u32, records: &[Record]) -> String {
     let limit = records.iter().map(|record| record.queue_limit_ms).max().unwrap_or(100);
     let value = |record: &Record| record.queue_ms.mean;
@@ -100,7 +100,7 @@ fn chart(
     .draw()
 }
 
-/// Shares of all contenders, and what else was promised.
+/// Each contender's link utilization, and the other targets.
 pub(crate) fn table(mbit: u32, records: &[Record]) -> String {
     let mut head = vec!["RTT, loss".to_owned()];
     head.extend(Contender::ALL.map(|contender| contender.name().to_owned()));
@@ -132,7 +132,7 @@ fn verdict(case: &Case, records: &[Record]) -> String {
     if verdict.holds() { "holds".to_owned() } else { verdict.problems.join("; ") }
 }
 
-/// What was measured and is in no table, and why; nothing if all of it counts by now.
+/// Lists void results with their reasons, unless a valid one has replaced them.
 pub(crate) fn not_counted(records: &[Record]) -> String {
     let mut text = String::new();
     for case in all_cases(records.iter()) {
@@ -151,7 +151,7 @@ pub(crate) fn not_counted(records: &[Record]) -> String {
     if text.is_empty() { text } else { format!("\n## Not counted\n\n{text}") }
 }
 
-/// On what machines, when, of which commits.
+/// The machines, dates and commits of the results.
 pub(crate) fn machines(records: &[Record]) -> String {
     let mut text = String::new();
     let mut seen: Vec<(&str, &str)> = Vec::new();

@@ -1,8 +1,7 @@
-//! A backlog as weeks without a hub leave it: segments of cameras that are long gone, in ended origins.
+//! Generates a backlog like that of weeks without a hub: ended origins of cameras that no longer exist.
 //!
-//! The pictures are noise; everything else is made by the agent's own code: the segmenter makes the files
-//! and their entries, the archive commits them. So the hub takes them like any others, and `verify` is
-//! content with them.
+//! The frames are noise, but the agent's own segmenter and archive write the files and entries. So the hub accepts them,
+//! and `verify` passes.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,26 +21,25 @@ use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
 /// A camera of 2 Mbit/s with 25 pictures a second, a keyframe in each second.
 const FRAME_BYTES: usize = 10_000;
 const FRAMES_PER_S: u64 = 25;
-/// A segment of it: 10 s, 2.5 MB.
+/// One segment: 10 s, 2.5 MB.
 pub(crate) const SEGMENT_BYTES: u64 = 10 * FRAMES_PER_S * FRAME_BYTES as u64;
-/// Its largest part: a second, and the boxes around it.
+/// The largest part: one second of frames plus MP4 boxes.
 pub(crate) const FRAGMENT_BYTES_MAX: u64 = FRAMES_PER_S * FRAME_BYTES as u64 + 4096;
 /// Segments of one origin: a run of five minutes.
 const SEGMENTS: u64 = 30;
 /// From the beginning of one run to the next.
 const RUN: Duration = Duration::from_secs(10 * SEGMENTS + 60);
 
-/// A backlog on disk.
 pub(crate) struct Backlog {
-    /// The agent's archive with it.
+    /// The agent's archive that contains the backlog.
     pub(crate) archive: PathBuf,
-    /// A folder with the same files, flat, for who copies files.
+    /// A flat directory with the same files, for rsync and rclone.
     pub(crate) files: PathBuf,
-    /// Their bytes.
+    /// The total size of the files.
     pub(crate) bytes: u64,
 }
 
-/// Makes a backlog of at least so many bytes in `dir`.
+/// Creates a backlog of at least `bytes` in `dir`.
 pub(crate) fn make(dir: &Path, site: &SiteId, bytes: u64) -> anyhow::Result<Backlog> {
     let mut backlog = Backlog { archive: dir.join("archive"), files: dir.join("files"), bytes: 0 };
     fs::create_dir_all(&backlog.files).context("make a folder for the backlog")?;
@@ -107,7 +105,7 @@ fn keep(
     Ok(())
 }
 
-/// As the recorder does it: a whole file, then its entry.
+/// Writes the whole file and then its entry, as the recorder does.
 fn enter(
     archive: &Archive,
     ledger: &LedgerId,
@@ -127,7 +125,7 @@ fn enter(
     Ok(())
 }
 
-/// H.264 whose parameter sets say little, which nobody decodes.
+/// An H.264 track with dummy parameter sets. It is never decoded.
 fn track() -> VideoTrack {
     let boxed = |kind: &[u8; 4], body: &[u8]| {
         let size = u32::try_from(body.len() + 8).unwrap_or(u32::MAX).to_be_bytes();

@@ -1,10 +1,10 @@
-//! What is measured: a line, and who uses it. Also for how long, and what has to come of it.
+//! Benchmark cases: links, contenders, durations and targets.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// A line to a hub, the same in both directions.
+/// A symmetric link to a hub.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Case {
     pub(crate) rtt_ms: u32,
@@ -18,10 +18,10 @@ impl std::fmt::Display for Case {
     }
 }
 
-/// Losses of the matrix.
+/// The matrix's loss rates, in percent.
 pub(crate) const LOSSES: [f64; 4] = [0.0, 0.1, 1.0, 5.0];
 
-/// Everything that was promised for: the matrix, and the satellite.
+/// All cases that have targets: the matrix and the satellite link.
 pub(crate) fn matrix() -> Vec<Case> {
     let lines = [5, 100, 500].into_iter().flat_map(|mbit| [20, 100, 200].map(|rtt_ms| (rtt_ms, mbit)));
     let lines = lines.chain([(600, 50)]);
@@ -51,7 +51,7 @@ impl Contender {
     pub(crate) const ALL: [Self; 5] =
         [Self::Ours, Self::RsyncCubic, Self::RsyncBbr, Self::RcloneCubic, Self::RcloneBbr];
 
-    /// As people call it.
+    /// The display name.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Ours => "Holdfast",
@@ -62,7 +62,7 @@ impl Contender {
         }
     }
 
-    /// As the beginning of a key.
+    /// The prefix for JSON keys.
     pub(crate) fn key(self) -> &'static str {
         match self {
             Self::Ours => "ours",
@@ -74,14 +74,13 @@ impl Contender {
     }
 }
 
-/// How long a contender is watched.
+/// How long a contender is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Times {
     /// From the first byte until the steady interval.
     pub(crate) warm: Duration,
-    /// The steady interval.
     pub(crate) steady: Duration,
-    /// The cameras alone, for the lag to compare with.
+    /// Time with only the cameras, to measure the baseline lag.
     pub(crate) idle: Duration,
 }
 
@@ -89,7 +88,7 @@ pub(crate) struct Times {
 const STEADY_BYTES: f64 = 20e6;
 
 impl Case {
-    /// Long enough for the slowest start, and for steps of a part each not to matter.
+    /// Long enough for the slowest start, and to average out the steps that whole parts cause.
     pub(crate) fn times(&self) -> Times {
         let round = Duration::from_millis(self.rtt_ms.into());
         let steady = STEADY_BYTES / self.bytes_per_s();
@@ -104,13 +103,13 @@ impl Case {
         f64::from(self.mbit) * 1e6 / 8.0
     }
 
-    /// What can't all be sent within `times`.
+    /// A backlog too large to be sent within `times`.
     pub(crate) fn backlog_bytes(&self, times: &Times) -> u64 {
         let seconds = (times.warm + times.steady).as_secs_f64() + 2.0;
         (self.bytes_per_s() * seconds) as u64 + 16_000_000
     }
 
-    /// The least share of the link that ours has to reach.
+    /// The minimum link utilization that Holdfast must reach.
     pub(crate) fn floor(&self) -> f64 {
         if self.loss_percent > 1.0 {
             0.75

@@ -1,5 +1,5 @@
-//! Two network namespaces and the WAN between them, made anew for every contender: the kernel remembers of
-//! TCP what a path was like.
+//! Two network namespaces and the WAN between them. They are recreated for each contender, because the kernel caches TCP
+//! path metrics.
 
 use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -11,17 +11,15 @@ use wan::{End, Headroom, PathSettings, Queue, Report, Settings, Wan, Way};
 
 use super::case::Case;
 
-/// Where the site is.
 pub(crate) const SITE: Ipv4Addr = Ipv4Addr::new(198, 19, 0, 1);
-/// Where the hub is.
 pub(crate) const HUB: Ipv4Addr = Ipv4Addr::new(198, 19, 0, 2);
 
-/// A laid line. The uplink is from A to B.
+/// An emulated link. The uplink is from A to B.
 pub(crate) struct Line {
     wan: Wan,
     pub(crate) site: Netns,
     pub(crate) hub: Netns,
-    // After the WAN: devices go before their namespaces.
+    // Declared after `wan`: devices must be dropped before their namespaces.
     _made: [Made; 2],
 }
 
@@ -36,7 +34,7 @@ impl Line {
         })
     }
 
-    /// With this path in both directions.
+    /// Uses `path` for both directions.
     pub(crate) fn along(path: &PathSettings) -> anyhow::Result<Self> {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         netns::sweep()?;
@@ -49,11 +47,11 @@ impl Line {
         Ok(Self { wan, site, hub, _made: made })
     }
 
-    /// Sets the congestion control of what the site sends over TCP from now on.
+    /// Sets the congestion control of the site's future TCP connections.
     pub(crate) fn set_tcp(&self, congestion: &str) -> anyhow::Result<()> {
         allow_tcp(congestion).with_context(|| format!("allow TCP {congestion} in namespaces"))?;
         let write = || std::fs::write("/proc/sys/net/ipv4/tcp_congestion_control", congestion);
-        // `/proc/sys/net` shows the namespace of the thread that looks.
+        // `/proc/sys/net` shows the calling thread's namespace.
         self.site.inside(write)?.with_context(|| format!("does this kernel have TCP {congestion}?"))
     }
 
@@ -72,14 +70,14 @@ impl Line {
         self.wan.report()
     }
 
-    /// How long what waits in the uplink now takes to send.
+    /// The uplink's current queueing delay.
     pub(crate) fn queue_ms(&self) -> anyhow::Result<f64> {
         let queue = self.wan.queue(Way::AToB).context("the WAN has ended")?;
         Ok(queue.as_secs_f64() * 1000.0)
     }
 }
 
-/// A namespace may use only what the machine allows to everybody. Adds to that list, and leaves it so.
+/// Namespaces may only use algorithms on the machine's allow list. Adds one to the list, and doesn't undo that.
 fn allow_tcp(congestion: &str) -> anyhow::Result<()> {
     const ALLOWED: &str = "/proc/sys/net/ipv4/tcp_allowed_congestion_control";
     let allowed = std::fs::read_to_string(ALLOWED)?;
@@ -89,7 +87,7 @@ fn allow_tcp(congestion: &str) -> anyhow::Result<()> {
     Ok(std::fs::write(ALLOWED, format!("{} {congestion}", allowed.trim()))?)
 }
 
-/// As `ip netns` knows it.
+/// The name for `ip netns`.
 pub(crate) fn name(netns: &Netns) -> String {
     match netns {
         Netns::Named(name) => name.clone(),
@@ -97,7 +95,7 @@ pub(crate) fn name(netns: &Netns) -> String {
     }
 }
 
-/// The congestion control in a line of `ss -tinOH` about a connection that stands.
+/// Parses the congestion control of an established connection from a line of `ss -tinOH`.
 fn congestion_of(line: &str) -> Option<String> {
     const KNOWN: [&str; 3] = ["cubic", "bbr", "reno"];
     let mut words = line.split_whitespace();

@@ -1,5 +1,5 @@
-//! `holdfast-bench wan`: how much of a bad line an agent with a backlog uses, how long a queue it keeps there,
-//! and what that does to its live cameras, beside rsync over ssh and rclone over SFTP.
+//! `holdfast-bench wan`: link utilization, queueing delay and live lag of an agent with a backlog on a bad link, compared
+//! with rsync over ssh and rclone over SFTP.
 
 pub(crate) mod backlog;
 pub(crate) mod case;
@@ -28,7 +28,7 @@ use record::{Circumstances, Record};
 use summary::{Summary, say};
 use verdict::{judge, newest};
 
-/// Where results go, below the build's folder.
+/// The results file, relative to the build directory.
 pub(crate) const RESULTS: &str = "wan.jsonl";
 
 /// Arguments of `holdfast-bench wan`.
@@ -75,7 +75,7 @@ pub(crate) struct Args {
     json: bool,
 }
 
-/// Measures; true if everything that was promised holds.
+/// Returns whether the targets were met.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let bench = Bench::new(args)?;
     let cases = args.cases();
@@ -159,7 +159,7 @@ impl<'a> Bench<'a> {
         Ok(Self { args, results: Results::new(file), machine: Machine::this() })
     }
 
-    /// What there is to measure.
+    /// The measurements still to be made.
     fn due(&self, cases: &[Case]) -> anyhow::Result<Vec<(Case, Contender)>> {
         let records: Vec<Record> = self.results.read()?;
         let all = cases.iter().flat_map(|case| self.args.contenders().into_iter().map(|who| (*case, who)));
@@ -198,7 +198,7 @@ impl<'a> Bench<'a> {
         self.results.append(&record)
     }
 
-    /// Says of every case whether it holds.
+    /// Reports whether each case meets its targets.
     fn conclude(&self, cases: &[Case], failed: &[String]) -> anyhow::Result<bool> {
         let records: Vec<Record> = self.results.read()?;
         let mut held = 0;
@@ -220,7 +220,7 @@ impl<'a> Bench<'a> {
         Ok(ok)
     }
 
-    /// Is there a result that counts of everything that was asked for?
+    /// Whether every requested measurement has a valid result.
     fn measured_counts(&self, cases: &[Case], records: &[Record]) -> bool {
         cases.iter().all(|case| self.args.contenders().iter().all(|who| self.is_done(case, *who, records)))
     }

@@ -1,7 +1,6 @@
-//! Holdfast itself: a hub, and an agent with a backlog and live cameras, as their packages would run them.
+//! Holdfast as a contender: a hub, and an agent with a backlog and live cameras, run as their packages would run them.
 //!
-//! First the cameras alone with empty archives, which tells their lag on this line when nothing else is on
-//! it; then once more with the backlog.
+//! A first run with empty archives measures the cameras' baseline lag. The second run adds the backlog.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -41,12 +40,12 @@ pub(crate) struct Lag {
     pub(crate) count: u64,
 }
 
-/// What was seen of an agent that catches up.
+/// Measurements of an agent that is catching up.
 pub(crate) struct Seen {
     pub(crate) watched: Watched,
     pub(crate) idle_lag: Lag,
     pub(crate) lag: Lag,
-    /// What the agent said of its link at the end.
+    /// The agent's final uplink status.
     pub(crate) uplink: Value,
 }
 
@@ -102,7 +101,7 @@ impl Installation {
         Ok(Seen { watched, idle_lag, lag: lag(&uplink)?, uplink })
     }
 
-    /// For a vault: every run has a new one, so that to the hub everything is news.
+    /// A fresh vault directory for each run, so that everything has to be sent.
     pub(crate) fn scratch(&self) -> anyhow::Result<tempfile::TempDir> {
         tempfile::Builder::new().prefix("vault-").tempdir_in(&self.dir).context("make a folder")
     }
@@ -152,7 +151,7 @@ impl Installation {
     }
 }
 
-/// Settings win over the configuration file when they come through the environment.
+/// Passes settings through the environment, which overrides the configuration file.
 fn with_settings(settings: &[String], command: Vec<String>) -> Vec<String> {
     let mut line = vec!["env".to_owned()];
     line.extend_from_slice(settings);
@@ -160,7 +159,7 @@ fn with_settings(settings: &[String], command: Vec<String>) -> Vec<String> {
     line
 }
 
-/// A hub and an agent that run. They are killed when this is dropped.
+/// A running hub and agent, killed on drop.
 pub(crate) struct Daemons {
     agent: Process,
     hub: Process,
@@ -174,12 +173,12 @@ impl Daemons {
         Ok(self.site_http.status()?["uplink"].take())
     }
 
-    /// A number of the agent's link.
+    /// A number from the agent's uplink status.
     pub(crate) fn uplink_figure(&self, key: &str) -> anyhow::Result<u64> {
         self.uplink()?[key].as_u64().with_context(|| format!("the agent's status has no uplink.{key}"))
     }
 
-    /// Stops both, the agent first. Returns the bytes the hub had taken in by then.
+    /// Stops the agent, then the hub. Returns the bytes that the hub had received.
     pub(crate) fn stop(self) -> anyhow::Result<u64> {
         self.agent.stop()?;
         let status = self.hub_http.status()?;
@@ -197,7 +196,7 @@ impl Daemons {
         wait_until("the cameras are live at the hub", START, live).map(drop)
     }
 
-    /// The end of what the hub has of the first camera, if it has any of the last minute.
+    /// The end of the first camera's footage at the hub, if there is any in the last minute.
     pub(crate) fn newest_at_hub(&self) -> anyhow::Result<Option<UnixMicros>> {
         let (now, camera) = (wire::clock::wall(), CAMERAS[0]);
         let from = now - Duration::from_secs(60);
@@ -212,7 +211,7 @@ impl Daemons {
     pub(crate) fn durable_bytes(&self) -> anyhow::Result<u64> {
         let status = self.hub_http.status()?;
         let site = &status["sites"][self.site.as_str()];
-        Ok(site["bytes_in"].as_u64().unwrap_or(0)) // not there before it has connected
+        Ok(site["bytes_in"].as_u64().unwrap_or(0)) // absent until the site has connected
     }
 }
 

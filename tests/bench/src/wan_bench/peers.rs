@@ -1,5 +1,5 @@
-//! What people use today: rsync over ssh, and rclone over SFTP, both to one OpenSSH server with throw-away
-//! keys. They copy the files that ours sends, and need not sync them.
+//! The alternatives: rsync over ssh and rclone over SFTP, both to one OpenSSH server with throwaway keys. They copy the
+//! same files as Holdfast, but don't have to sync them to disk.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ pub(crate) struct Ssh {
 }
 
 impl Ssh {
-    /// Makes them in `dir`.
+    /// Creates the keys and the configuration in `dir`.
     pub(crate) fn make(dir: &Path) -> anyhow::Result<Self> {
         for program in ["/usr/sbin/sshd", "/usr/bin/ssh-keygen", "/usr/bin/rsync", "/usr/bin/rclone"] {
             ensure!(Path::new(program).exists(), "{program} is missing: run ops/setup.sh --bench");
@@ -42,7 +42,7 @@ impl Ssh {
         write("authorized_keys", &public("user")?)?;
         write("known_hosts", &format!("[{HUB}]:{SSH_PORT} {}", public("host")?))?;
         write("sshd_config", &server_config(&dir))?;
-        // Where it keeps what has no rights; a package's service would make it.
+        // sshd's privilege separation directory, normally created by its service.
         fs::create_dir_all("/run/sshd").context("make /run/sshd")?;
         Ok(Self { dir })
     }
@@ -67,7 +67,7 @@ impl Ssh {
         ["rsync", "-r", "--whole-file", "--no-compress", "-e", &ssh, &from, &to].map(String::from).into()
     }
 
-    /// Without the comparison of hashes, which would cost it a round trip a file.
+    /// Disables hash checks, which would cost a round trip per file.
     fn rclone(&self, from: &Path, to: &Path) -> Vec<String> {
         let (key, hosts) = (text(&self.dir.join("user")), text(&self.dir.join("known_hosts")));
         let port = SSH_PORT.to_string();
@@ -89,7 +89,7 @@ impl Ssh {
         command
     }
 
-    /// Lets a peer copy `files` over a line, and watches.
+    /// Measures a peer copying `files` over a link.
     pub(crate) fn run(
         &self,
         contender: Contender,
@@ -136,7 +136,7 @@ fn end(sender: Process, sshd: Process) {
 
 fn kill_tree(root: u32) {
     for process in tree(root) {
-        // One that is gone already is no loss.
+        // The process may have exited already.
         let _ = Command::new("kill").args(["-KILL", &process.to_string()]).stderr(Stdio::null()).status();
     }
 }
@@ -153,11 +153,11 @@ fn server_config(dir: &Path) -> String {
     )
 }
 
-/// Sizes of all files, also those that still grow.
+/// The total size of all files, including incomplete ones.
 fn bytes_below(folder: &Path) -> anyhow::Result<u64> {
     let mut bytes = 0;
     for entry in fs::read_dir(folder).context("list what has arrived")?.flatten() {
-        // One that was renamed meanwhile counts at the next look.
+        // A file that was just renamed is counted at the next poll.
         let Ok(about) = entry.metadata() else { continue };
         bytes += if about.is_dir() { bytes_below(&entry.path())? } else { about.len() };
     }

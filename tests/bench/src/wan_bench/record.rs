@@ -13,49 +13,48 @@ use crate::cpu::Usage;
 use crate::results::Machine;
 use crate::series::{mean, quantile};
 
-/// A machine that had less than this to spare may have been the limit, not the line.
+/// With less spare CPU than this, the machine rather than the link may have been the bottleneck.
 const SPARE_MIN: f64 = 0.05;
-/// Packets that come out later than this, and later than a thirtieth of the round trip, are not from the line
-/// that was asked for.
+/// The emulation is inaccurate if packets are late by more than both this and a thirtieth of the round trip.
 const LATE_US: u64 = 2000;
 
-/// What was measured. Shares are of the link's rate, in packets whole.
+/// One measurement. Shares are fractions of the link rate, which includes packet headers.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Record {
     #[serde(flatten)]
     pub(crate) case: Case,
     pub(crate) contender: Contender,
-    /// Which controller: the TCP's, or what the agent was configured with.
+    /// The congestion controller of TCP or of the agent.
     pub(crate) congestion: String,
     /// UTC.
     pub(crate) at: String,
     pub(crate) machine: Machine,
     pub(crate) queue_limit_ms: u64,
     pub(crate) steady_s: f64,
-    /// Of the steady interval: application bytes that arrived; ours are synced at the hub.
+    /// Goodput in the steady interval. Holdfast's bytes count once they are synced at the hub.
     pub(crate) share: f64,
     /// From the first byte to the end of the steady interval.
     pub(crate) cold_share: f64,
     pub(crate) cold_s: f64,
-    /// What was put into the line: the difference to `share` is headers, repetitions and loss.
+    /// Traffic offered to the link. It exceeds `share` by headers, retransmissions and loss.
     pub(crate) sent_share: f64,
     pub(crate) queue_ms: Queue,
-    /// Cameras alone, then beside the backlog.
+    /// Live lag without the backlog; the next field is with it.
     pub(crate) live_lag_idle_ms: Option<Lag>,
     pub(crate) live_lag_ms: Option<Lag>,
     pub(crate) cpu: BTreeMap<String, Usage>,
     /// Share of all cores.
     pub(crate) machine_busy: f64,
-    /// The machine, or one thread's core, was full: more might be possible.
+    /// The machine or one thread was saturated, so a faster CPU might achieve more.
     pub(crate) cpu_bound: bool,
-    /// Why it does not count.
+    /// Why the result is invalid, if it is.
     pub(crate) void: Option<String>,
     pub(crate) uplink: Uplink,
-    /// What the agent said of its link.
+    /// The agent's uplink status.
     pub(crate) agent: Value,
 }
 
-/// What waited in the uplink.
+/// Queueing delay in the uplink.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Queue {
     pub(crate) mean: f64,
@@ -64,7 +63,7 @@ pub(crate) struct Queue {
     pub(crate) max: f64,
 }
 
-/// What of the line's own report is kept; of the uplink, from its laying.
+/// The emulator's uplink statistics since the link was created.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Uplink {
     pub(crate) packets: u64,
@@ -88,7 +87,7 @@ impl From<&WayReport> for Uplink {
     }
 }
 
-/// Under which circumstances something was measured.
+/// The conditions of a measurement.
 pub(crate) struct Circumstances<'a> {
     pub(crate) case: Case,
     pub(crate) times: Times,
@@ -161,7 +160,7 @@ impl Record {
     }
 }
 
-/// Was the line not the one asked for?
+/// Returns the reason if the emulated link deviated from the case.
 fn void(case: &Case, watched: &Watched) -> Option<String> {
     for (name, way) in [("uplink", &watched.uplink), ("downlink", &watched.downlink)] {
         if let Some(why) = &way.failed {

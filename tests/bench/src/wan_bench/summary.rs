@@ -1,4 +1,4 @@
-//! What is said of results: a line for people, an object for programs.
+//! Prints results as text and as JSON.
 
 use std::path::Path;
 
@@ -8,20 +8,19 @@ use super::case::{Case, Contender};
 use super::record::Record;
 use super::verdict::{judge, newest};
 
-/// All that one call of the benchmark comes to.
+/// The outcome of one invocation.
 pub(crate) struct Summary<'a> {
     pub(crate) cases: &'a [Case],
     pub(crate) records: &'a [Record],
-    /// Cases of which everything holds.
+    /// Cases that met all targets.
     pub(crate) held: usize,
     /// Contenders that could not be measured, and why.
     pub(crate) failed: &'a [String],
-    /// Where the results are.
     pub(crate) file: &'a Path,
 }
 
 impl Summary<'_> {
-    /// With the figures of the case, if it was one.
+    /// Includes the case's figures if there was only one case.
     pub(crate) fn json(&self) -> Value {
         let mut summary = Map::new();
         if let [case] = self.cases {
@@ -54,12 +53,12 @@ fn add_figures(summary: &mut Map<String, Value>, record: &Record) {
     }
 }
 
-/// To four digits.
+/// Rounds to four decimal places.
 fn rounded(value: f64) -> Value {
     json!((value * 10_000.0).round() / 10_000.0)
 }
 
-/// One result, to standard error.
+/// Prints one result to stderr.
 pub(crate) fn say(record: &Record) {
     let cpu: Vec<_> = record.cpu.iter().map(|(name, usage)| format!("{name} {:.2}", usage.cores)).collect();
     let lag = record.live_lag_added_ms_p99().map(|added| format!(", live lag +{added} ms"));

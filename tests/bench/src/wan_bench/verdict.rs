@@ -1,32 +1,31 @@
-//! Whether results are what was promised. Pure.
+//! Checks results against their targets. Pure.
 
 use super::case::{Case, Contender};
 use super::record::Record;
 
-/// Peers that use less of the link than this are to be beaten; others to be equalled.
+/// Holdfast must beat peers below this utilization, and match the others.
 const GOOD_PEER: f64 = 0.85;
-/// What counts as equal.
+/// The tolerance for matching a peer.
 const EQUAL: f64 = 0.02;
 const QUEUE_MS_MAX: f64 = 25.0;
 const LAG_ADDED_MS_MAX: u64 = 200;
 
-/// What is to be said of a case.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Verdict {
-    /// What does not hold.
+    /// Missed targets.
     pub(crate) problems: Vec<String>,
-    /// Who is missing, or void.
+    /// Contenders without a valid result.
     pub(crate) missing: Vec<Contender>,
 }
 
 impl Verdict {
-    /// Does everything hold that could be looked at?
+    /// Whether all targets that could be checked were met.
     pub(crate) fn holds(&self) -> bool {
         self.problems.is_empty()
     }
 }
 
-/// The newest result of each contender on this line that counts, in the order of [`Contender::ALL`].
+/// Each contender's newest valid result for this case, in the order of [`Contender::ALL`].
 pub(crate) fn newest<'a>(case: &Case, records: &'a [Record]) -> Vec<&'a Record> {
     let of = |contender| {
         let mut own = records.iter().rev().filter(move |record| record.contender == contender);
@@ -35,7 +34,6 @@ pub(crate) fn newest<'a>(case: &Case, records: &'a [Record]) -> Vec<&'a Record> 
     Contender::ALL.into_iter().filter_map(of).collect()
 }
 
-/// Judges a case.
 pub(crate) fn judge(case: &Case, records: &[Record]) -> Verdict {
     let newest = newest(case, records);
     let there = |contender: &Contender| newest.iter().any(|record| record.contender == *contender);

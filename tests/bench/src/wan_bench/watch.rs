@@ -1,4 +1,4 @@
-//! Watches a contender: what has arrived, what waits in the line, what it costs.
+//! Samples a contender's throughput, queueing delay and CPU use.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,36 +11,35 @@ use super::line::Line;
 use crate::cpu::{MachineTicks, Snapshot, Usage};
 use crate::series::Series;
 
-/// Between two looks at the queue.
+/// The interval between queue samples.
 const LOOK: Duration = Duration::from_millis(20);
-/// So many of them for one look at what has arrived.
+/// Queue samples per sample of received bytes.
 const LOOKS_PER_COUNT: u32 = 10;
-/// A contender that has not begun by then never will.
+/// Timeout for a contender to start sending.
 const BEGIN: Duration = Duration::from_secs(30);
 /// More than any handshake takes.
 const BEGUN_BYTES: u64 = 64_000;
 
-/// What was seen.
 pub(crate) struct Watched {
-    /// Arrived bytes, since the line carried the first.
+    /// Bytes received since the transfer began.
     pub(crate) arrived: Series,
-    /// What waited in the uplink, over the steady interval.
+    /// The uplink's queueing delay over the steady interval.
     pub(crate) queue_ms: Vec<f64>,
     /// By program, over the steady interval; `wan` is the line itself.
     pub(crate) cpu: BTreeMap<String, Usage>,
-    /// Share of the machine that was busy, likewise.
+    /// The machine's CPU utilization over the steady interval.
     pub(crate) busy: f64,
-    /// Bytes put into the uplink in the steady interval, packets whole.
+    /// Bytes offered to the uplink in the steady interval, including headers.
     pub(crate) sent_bytes: u64,
-    /// How long that was.
+    /// The length of the steady interval.
     pub(crate) steady: Duration,
     /// The line's figures at the end.
     pub(crate) uplink: WayReport,
     pub(crate) downlink: WayReport,
 }
 
-/// Watches until the end of the steady interval. `programs` are names and processes to account for,
-/// `arrived` counts what is there.
+/// Samples until the end of the steady interval. `programs` names the processes whose CPU use is measured, and `arrived`
+/// counts received bytes.
 pub(crate) fn watch(
     line: &Line,
     times: &Times,

@@ -1,7 +1,7 @@
-//! Four sites and a hub, and every way to break them.
+//! Four sites and a hub, and the faults that can be injected.
 //!
-//! Each camera is a server of its own, so that one can fail alone. The first site has those; the second and the fourth
-//! have a standby, the third wants none.
+//! Each camera is a separate server, so that it can fail alone. Camera faults use the first site. The second and fourth
+//! sites have a standby, the third has none.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -20,35 +20,34 @@ use crate::e2e::disk_full::Disk;
 const SMALL: &str = "codec=h264,size=64x48,fps=2,gop=2,kbit=16";
 const START: Duration = Duration::from_secs(30);
 const FIRST_PORT: u16 = 8554;
-/// A camera that nothing is done to.
+/// A camera that never gets a fault.
 const CONTROL: &str = "well-1";
 /// All cameras, by site.
 const BY_SITE: [&[&str]; 4] =
     [&[CONTROL, "dead-1", "hung-1", "safe-1", "moved-1"], &["bar-1"], &["gym-1"], &["inn-1"]];
-/// All cameras.
 pub(super) const CAMERAS: [&str; 8] =
     [CONTROL, "dead-1", "hung-1", "safe-1", "moved-1", "bar-1", "gym-1", "inn-1"];
-/// The site that wants no standby.
+/// The site without a standby.
 const ALONE: usize = 2;
 
-/// What breaks; sites by their place.
+/// Sites are identified by index.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Fault {
     /// A camera's process is killed.
     CameraDead(&'static str),
-    /// A camera takes connections, and says nothing.
+    /// A camera accepts connections but never responds.
     CameraHangs(&'static str),
-    /// Somebody gave a camera another password.
+    /// A camera's password is changed.
     OtherPassword(&'static str),
-    /// A camera has its stream at another address.
+    /// A camera's stream moves to another URL.
     OtherAddress(&'static str),
     /// The recorder gets a SIGKILL.
     Killed(usize),
     /// The recorder gets a SIGSTOP.
     Hangs(usize),
-    /// The recorder is told to stop.
+    /// The recorder is shut down cleanly.
     Stopped(usize),
-    /// Nothing crosses between the site and the hub.
+    /// The link between the site and the hub is cut.
     Cut(usize),
     /// The recorder, its cameras and its line are gone at once.
     Dark(usize),
@@ -58,22 +57,21 @@ pub(super) enum Fault {
     ClockAhead(usize),
     /// The recorder's certificate has expired.
     Expired(usize),
-    /// The recorder dies; it comes back, wants no standby any more, and dies again while the standby has authority.
+    /// The recorder dies, restarts with its standby disabled, and dies again while the standby has authority.
     Unprotected(usize),
-    /// The recorder dies, and somebody gives the site up while the standby has authority.
+    /// The recorder dies, and the site is revoked while the standby has authority.
     Revoked(usize),
     /// The hub is killed, and started again.
     HubRestarted,
 }
 
-/// What the installation is to have.
 pub(super) fn sites() -> Vec<SiteSpec> {
     let camera = |id: &&str| CameraPlan::new(*id, SMALL);
     let named = ["shop", "bar", "gym", "inn"].iter().zip(BY_SITE);
     named.map(|(id, cameras)| site(id, cameras.iter().map(camera).collect())).collect()
 }
 
-/// All of it, running and observed.
+/// The running installation and its observer.
 pub(super) struct Installation<'a> {
     pub(super) observer: Observer,
     scene: &'a mut Scene,
@@ -118,12 +116,12 @@ impl<'a> Installation<'a> {
         Ok(installation)
     }
 
-    /// Waits until so much of the camera that nothing is done to is recorded.
+    /// Waits until another `length` of the control camera has been recorded.
     pub(super) fn await_control(&self, length: Duration) -> anyhow::Result<()> {
         self.scene.await_recorded(Side::Site, 0, wire::clock::wall(), length.as_secs_f64())
     }
 
-    /// Why cameras are not recorded, as `holdfast status` tells.
+    /// Why cameras are not recorded, according to `holdfast status`.
     pub(super) fn causes(&self) -> anyhow::Result<BTreeMap<String, String>> {
         let told = self.scene.holdfast(Side::Hub, 0, &["status"])?;
         let sites = told["sites"].as_array().context("status has sites")?;
@@ -134,7 +132,7 @@ impl<'a> Installation<'a> {
         Ok(cameras.filter_map(cause).collect())
     }
 
-    /// Breaks something.
+    /// Injects a fault.
     pub(super) fn begin(&mut self, fault: Fault) -> anyhow::Result<()> {
         match fault {
             Fault::CameraDead(camera) => self.kill_camera(camera),
@@ -191,7 +189,7 @@ impl<'a> Installation<'a> {
         }
     }
 
-    /// Mends it.
+    /// Repairs a fault.
     pub(super) fn end(&mut self, fault: Fault) -> anyhow::Result<()> {
         match fault {
             Fault::Killed(site) | Fault::Stopped(site) => self.scene.rig.start_agent(site),
@@ -231,7 +229,7 @@ impl<'a> Installation<'a> {
         self.scene.await_life(site, "the standby has authority", recording).map(drop)
     }
 
-    /// A camera's server, with its stream under this name.
+    /// Starts a camera server whose stream is called `name`.
     fn start_camera(&mut self, camera: &'static str, name: &str, spec: &str) -> anyhow::Result<()> {
         let site = BY_SITE.iter().position(|cameras| cameras.contains(&camera)).context("a site has it")?;
         let site = &self.scene.rig.sites[site];
@@ -258,7 +256,7 @@ impl<'a> Installation<'a> {
         std::fs::write(config, changed).context("write the configuration")
     }
 
-    /// Another certificate of the installation's own authority, made today or long ago.
+    /// Installs a new certificate from the installation's own authority, either valid or expired.
     fn change_certificate(&self, site: usize, expired: bool) -> anyhow::Result<()> {
         let site = &self.scene.rig.sites[site];
         let folder = site.config.parent().context("the site's folder")?;
@@ -284,7 +282,7 @@ impl<'a> Installation<'a> {
     }
 }
 
-/// Each camera of a site at a port of its own.
+/// Gives each camera of a site its own port.
 fn give_ports(config: &str) -> String {
     let port_of = |text: String, camera: &&str| {
         text.replace(&format!(":{FIRST_PORT}/{camera}\""), &format!(":{}/{camera}\"", port(camera)))
@@ -292,7 +290,7 @@ fn give_ports(config: &str) -> String {
     CAMERAS.iter().fold(config.to_owned(), port_of)
 }
 
-/// The one behind it is for ONVIF.
+/// The next port is used for ONVIF.
 fn port(camera: &str) -> u16 {
     let place = CAMERAS.iter().position(|known| *known == camera).unwrap_or_default();
     FIRST_PORT + 100 + 2 * u16::try_from(place).unwrap_or_default()

@@ -1,6 +1,6 @@
-//! "Is it working?" is answered truly, whatever breaks. Each way to break a camera, a recorder, a clock, a line, a disk, a
-//! certificate or a standby is a row of a table; all the while an observer compares what `holdfast status`, `why`,
-//! `coverage` and the metrics say with the processes and files themselves.
+//! The reported status stays correct under every fault. A table lists faults of cameras, recorders, clocks, links, disks,
+//! certificates and standbys. Throughout, an observer compares `holdfast status`, `why`, `coverage` and the metrics with
+//! the actual processes and files.
 
 mod installation;
 mod standby_dies;
@@ -18,24 +18,24 @@ use installation::{CAMERAS, Fault, Installation, sites};
 const BY_SITE: Answer = Answer::By(Recorder::Site);
 const BY_STANDBY: Answer = Answer::By(Recorder::Standby);
 
-/// Longer than an answer may be wrong, and than a connection takes to be given up: what is said after that is looked at too.
+/// Longer than an answer may be wrong, and than the connection timeout, so that later answers are checked too.
 const LASTS: Duration = Duration::from_secs(15);
 
-/// Something that breaks, and what has to be said of a camera then.
+/// A fault, and the status that a camera must then have.
 struct Case {
     name: &'static str,
     camera: &'static str,
-    /// What everybody says.
+    /// The answer expected from every source.
     says: Answer,
-    /// Why, as `holdfast status` tells; empty where it is recorded.
+    /// The cause expected from `holdfast status`. Empty if the camera is recorded.
     cause: &'static str,
-    /// What is broken for it; nothing if something is still broken.
+    /// The fault to inject. `None` if an earlier one is still active.
     breaks: Option<Fault>,
-    /// What is mended after the round; nothing if it stays broken.
+    /// The fault to repair after the round, if any.
     mends: Option<Fault>,
 }
 
-/// Something that breaks, and is mended after the round.
+/// A fault that is repaired after the round.
 const fn case(
     name: &'static str,
     fault: Fault,
@@ -46,7 +46,7 @@ const fn case(
     Case { name, camera, says, cause, breaks: Some(fault), mends: Some(fault) }
 }
 
-/// Something that breaks, and stays so.
+/// A fault that outlasts the round.
 const fn lasting(
     name: &'static str,
     fault: Fault,
@@ -57,7 +57,7 @@ const fn lasting(
     Case { mends: None, ..case(name, fault, camera, says, cause) }
 }
 
-/// Something that has been broken since an earlier round, and is mended after this one.
+/// A fault from an earlier round that is repaired after this one.
 const fn still(
     name: &'static str,
     fault: Fault,
@@ -68,7 +68,7 @@ const fn still(
     Case { breaks: None, ..case(name, fault, camera, says, cause) }
 }
 
-/// What stands in one round breaks at the same time, each at another site or camera.
+/// The faults of a round are injected together, each at a different site or camera.
 const ROUNDS: &[&[Case]] = &[
     &[
         lasting("recorder killed", Fault::Killed(1), "bar-1", BY_STANDBY, ""),
@@ -115,7 +115,7 @@ fn whatever_breaks_what_is_said_of_cameras_is_true() {
             wrong.extend(play_round(&mut installation, round)?);
         }
         ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
-        // What gym-1's full disk can't take is in no recorder's files, and at the hub all the same.
+        // Footage that doesn't fit on gym-1's full disk is in no recorder's files, but still reaches the hub.
         installation.observer.check(|camera, source, answer| {
             (camera, source, answer) == ("gym-1", Source::Coverage, Answer::Recorded)
         })
@@ -140,7 +140,7 @@ fn play_round(installation: &mut Installation<'_>, round: &[Case]) -> anyhow::Re
     Ok(wrong)
 }
 
-/// What is not as the case says.
+/// Lists the deviations from a case's expectations.
 fn wrong(installation: &Installation<'_>, case: &Case, cause: Option<&String>) -> Vec<String> {
     let (recorders, said) = installation.observer.now(case.camera);
     let is_so = match case.says {
@@ -154,7 +154,7 @@ fn wrong(installation: &Installation<'_>, case: &Case, cause: Option<&String>) -
     }
     for source in Source::ALL {
         let answer = said.get(&source);
-        // What a full disk can't take still crosses, and the hub's timeline has it.
+        // Footage that doesn't fit on a full disk is still sent, so the hub's timeline has it.
         let at_hub = source == Source::Coverage && case.cause == "disk_full";
         let accepted = |answer: Answer| answer.agrees_with(case.says) || at_hub && answer == Answer::Recorded;
         if !answer.copied().is_some_and(accepted) {

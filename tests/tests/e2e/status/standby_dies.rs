@@ -1,4 +1,4 @@
-//! Whoever records for a dead recorder may die as well.
+//! A standby dies after taking over.
 
 use anyhow::{Context, ensure};
 use holdfast_tests::cluster::{CAMERA, Cluster, Parts, play_with, recorder};
@@ -8,7 +8,7 @@ use super::{BY_STANDBY, LASTS};
 
 #[test]
 fn a_standby_that_dies_while_it_records_is_replaced_and_nobody_is_told_otherwise() {
-    // The first node keeps the vault, and never stands by: it can be asked all the time.
+    // The first node keeps the vault and is never a standby, so it can be queried throughout.
     play_with(Parts { hubs: 3, sites: 1, apart: true, ..Parts::default() }, |cluster| {
         let observer = observe(cluster);
         cluster.sites[0].kill()?;

@@ -9,14 +9,14 @@ use super::super::model::{Estimate, Model};
 use super::path::{Fate, Link, PACKET_BYTES, STREAM_BYTES, Spec, WIRE_BYTES};
 use super::rivals::{Bbr, Cubic};
 
-/// Who decides how much may be in flight.
+/// The flow's congestion controller.
 pub(super) enum Control {
     Ours(Box<Model>),
     Cubic(Cubic),
     Bbr(Bbr),
 }
 
-/// What there is to send.
+/// The offered load.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Load {
     /// More than the path can take.
@@ -79,7 +79,6 @@ pub(super) struct Flow {
     pub(super) stats: Stats,
 }
 
-/// What is counted.
 #[derive(Default)]
 pub(super) struct Stats {
     pub(super) sent: u64,
@@ -150,7 +149,7 @@ impl Flow {
         Self::new(Control::Ours(Box::new(Model::new(PACKET_BYTES, ceiling))), load, from, until)
     }
 
-    /// What our model believes.
+    /// Our model's current estimate.
     pub(super) fn estimate(&self) -> Option<Estimate> {
         if let Control::Ours(model) = &self.control { Some(model.estimate()) } else { None }
     }

@@ -11,7 +11,7 @@ use rand::{Rng, SeedableRng};
 pub(super) const WIRE_BYTES: f64 = 1480.0;
 /// The UDP payload of it, which is what a congestion controller counts.
 pub(super) const PACKET_BYTES: u64 = 1452;
-/// What of it is stream data: short header, packet number, tag and STREAM frame header taken off.
+/// Stream data per packet, excluding the short header, packet number, tag and STREAM frame header.
 pub(super) const STREAM_BYTES: f64 = 1412.0;
 
 /// Loss that comes in bursts: two states with a chance a packet to change, and losses in the bad one.
@@ -82,7 +82,7 @@ impl Spec {
 /// What becomes of a packet.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Fate {
-    /// Dropped or lost; nobody is told.
+    /// Silently dropped or lost.
     Lost,
     /// At the receiver at this time, less half the propagation, which the acknowledgement carries.
     Received(f64),

@@ -22,7 +22,7 @@ fn many(count: u64) -> BTreeMap<u64, Head> {
     (0..count).map(|n| (n, Head::genesis(&ledger(n)).after(b"entry"))).collect()
 }
 
-/// What a site finds that differs from the hub, ledgers by number, and how many bytes the hub's tellings have.
+/// Returns the numbers of the ledgers that the site finds to differ, and the size of the hub's messages.
 fn find(ours: &BTreeMap<u64, Head>, theirs: &BTreeMap<u64, Head>) -> (Vec<u64>, usize, u32) {
     use prost::Message;
     let (site, hub) = (settled(ours), settled(theirs));
@@ -60,7 +60,7 @@ fn whatever_differs_is_found_and_costs_what_differs() {
                 theirs.insert(n, Head::genesis(&ledger(n)).after(b"another"));
             }
         }
-        // What only the hub has is not offered; what is in its bucket is.
+        // A ledger that only the hub has isn't offered, but the others in its bucket are.
         let more = random.random_range(0..3);
         theirs.extend((0..more).map(|n| (count + n, Head([7; 32]))));
         let (offered, bytes, rounds) = find(&ours, &theirs);

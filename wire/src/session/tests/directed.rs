@@ -134,7 +134,7 @@ fn heads_that_differ_quarantine_the_ledger_and_nothing_else() {
     let entry = other.ledgers[&bad].entries[0].clone();
     world.vault.ledgers.get_mut(&bad).unwrap().entries[0] = entry;
     world.connect();
-    segment(&mut world, 0); // told before the hub has answered, so it stands in line
+    segment(&mut world, 0); // queued, since the hub hasn't answered yet
     segment(&mut world, 1);
     world.settle();
     let link = world.link.as_ref().unwrap();
@@ -165,7 +165,7 @@ fn live_parts_in_line_are_not_sent_once_their_ledger_is_quarantined() {
 fn other_bytes_for_a_known_seq_are_refused_and_the_ledger_rests() {
     let mut world = quiet();
     let ledger = world.site.ledger_of(0);
-    // The hub has one entry more than it told: as after a cloned disk that went on by itself.
+    // The hub has one more entry than it reported, as if a cloned disk had kept recording.
     let mut other = SiteModel::new(2);
     other.commit_gap(0);
     let entry = other.ledgers[&ledger].entries[0].clone();

@@ -36,9 +36,9 @@ pub(super) struct Link {
     pub(super) hub: HubSession,
     /// May bytes of scheduled streams go?
     pub(super) window: bool,
-    /// What the site has heard that the hub wants now.
+    /// The hub's current requests, as received by the site.
     wanted: BTreeMap<LedgerId, RangeSet>,
-    /// Not told to the site's session yet.
+    /// Events not yet delivered to the site's session.
     pub(super) events: VecDeque<Happened>,
     pub(super) to_hub: VecDeque<proto::SiteMessage>,
     pub(super) to_site: VecDeque<proto::HubMessage>,

@@ -126,7 +126,7 @@ fn another_policy_holds_from_the_next_connection_on() {
     world.connect();
     world.settle();
     world.cut();
-    // What stayed is wanted now, that of ended runs too.
+    // Footage that stayed at the site is now wanted, including that of ended runs.
     set(&mut world, 0, Replicate::Live);
     world.connect();
     segment(&mut world, 0);

@@ -15,7 +15,7 @@ fn run(seed: u64, steps: u32, faults: Faults) -> World {
     world
 }
 
-/// Likewise, with a stream of each policy, people who ask for what the hub has heard of, and windows that open and close.
+/// A random run with a stream of each policy, fetch requests for entries known to the hub, and windows that open and close.
 fn run_with_policies(seed: u64, steps: u32, faults: Faults) -> World {
     let mut world = World::new(seed, faults);
     let streams = (0..).map(|at| format!("cam-{at}/main").parse().unwrap());

@@ -77,7 +77,7 @@ fn exchange(
     sent | link.poll_hub(vault) | link.deliver_to_site(site)
 }
 
-/// What the offer and the answer to it have.
+/// The sizes of the offer and its answer.
 fn bytes(world: &mut World) -> (usize, usize) {
     world.connect();
     let link = world.link.as_mut().unwrap();

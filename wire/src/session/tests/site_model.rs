@@ -14,7 +14,7 @@ use crate::{
     LedgerId, OriginId, Policies, RangeSet, Replicate, SegmentNumber, Seq, StreamId, UnixMicros, proto,
 };
 
-/// What the session is told of, in the order in which it happens.
+/// Events for the session, in order of occurrence.
 #[derive(Clone, Debug)]
 pub(super) enum Happened {
     Opened(LedgerId),
@@ -32,7 +32,7 @@ pub(super) struct SiteLedger {
     pub(super) segments: BTreeMap<SegmentNumber, Vec<Bytes>>,
     /// The segment being recorded.
     pub(super) open: Option<(SegmentNumber, Vec<Bytes>)>,
-    /// What the site remembers of acks.
+    /// The acks that the site has stored.
     pub(super) acked: RangeSet,
     next_number: u64,
 }
@@ -138,7 +138,7 @@ impl SiteModel {
         }
     }
 
-    /// What a session begins with.
+    /// The initial state for a session.
     pub(super) fn facts(&self) -> Vec<LedgerFacts> {
         self.ledgers.keys().map(|id| self.facts_of(id)).collect()
     }

@@ -29,9 +29,9 @@ pub(super) struct VaultModel {
     pub(super) ledgers: BTreeMap<LedgerId, VaultLedger>,
     pub(super) tails: BTreeMap<Key, BTreeMap<u32, Bytes>>,
     pub(super) files: BTreeMap<Key, Vec<u8>>,
-    /// As the site told.
+    /// As reported by the site.
     pub(super) policies: Policies,
-    /// What its digest leaves out, to see that somebody notices.
+    /// A deliberate omission from the digest, to check that it is detected.
     pub(super) blind: Option<Blind>,
 }
 

@@ -13,14 +13,14 @@ use crate::session::hub::{Completion, VaultView};
 use crate::session::site::SiteLimits;
 use crate::{LedgerId, RangeSet, Replicate, SegmentNumber};
 
-/// What may go wrong, each in so many of a thousand steps.
+/// Fault rates, per thousand steps.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Faults {
     pub(super) cut: u32,
     pub(super) restart: u32,
-    /// Of a thousand segments put together.
+    /// Per thousand assembled segments.
     pub(super) rot: u32,
-    /// Likewise.
+    /// Per thousand assembled segments.
     pub(super) store_fails: u32,
     /// Of a thousand connections: that before it the vault has lost something of a ledger.
     pub(super) loss: u32,
@@ -35,7 +35,7 @@ pub(super) struct World {
     pub(super) now: Instant,
     pub(super) random: SmallRng,
     pub(super) faults: Faults,
-    /// What people have requested.
+    /// Entries requested by operators.
     pub(super) requested: BTreeMap<LedgerId, RangeSet>,
     /// A segment could not be stored in this connection: only the next one tries again.
     pub(super) store_failed: bool,
@@ -72,7 +72,7 @@ impl World {
         }
         let limits = SiteLimits { backlog_jobs: 4, entries_per_message: 3, ..SiteLimits::default() };
         let mut link = Link::new(&self.site, &self.vault, limits);
-        // The shell follows first and lists then: what happened in between is told twice.
+        // The caller subscribes before it lists, so events in between are delivered twice.
         let twice = self.random.random_range(0..=self.site.history.len().min(3));
         link.events.extend(self.site.history[self.site.history.len() - twice..].iter().cloned());
         self.link = Some(link);
@@ -166,7 +166,7 @@ impl World {
         moved
     }
 
-    /// Somebody asks for the bytes of an entry that the hub knows; told whenever the site's offer is complete.
+    /// Requests the bytes of entries that the hub knows. The request is sent whenever the site's offer is complete.
     pub(super) fn ask(&mut self, ledger: &LedgerId, seqs: std::ops::Range<u64>) {
         assert!(seqs.end <= self.vault.ledger(ledger).0.0, "the hub doesn't know {seqs:?} of {ledger}");
         self.requested.entry(ledger.clone()).or_default().insert(seqs);
@@ -227,7 +227,7 @@ impl World {
             assert_eq!(self.vault.ledger(id).1, *ledger.heads.last().unwrap(), "heads of {id}");
             let (all, stays) = (RangeSet::from(0..next), self.stays(id));
             assert_eq!(self.vault.held(id), all.difference(&stays), "held of {id}");
-            // Of an ended ledger in a digest nothing is told, and nothing need be.
+            // An ended ledger that is covered by a digest needs no individual report.
             if stays.is_empty() {
                 assert_eq!(ledger.acked, all, "acked of {id}");
             }

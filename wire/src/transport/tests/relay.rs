@@ -8,7 +8,7 @@ use super::*;
 
 /// Cut and healed at will, both ways at once. Ends with the test.
 pub(super) struct Relay {
-    /// What the site dials.
+    /// The address that the site dials.
     pub(super) address: SocketAddr,
     path: Arc<Path>,
 }

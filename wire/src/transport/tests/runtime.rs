@@ -20,7 +20,7 @@ async fn outlives_a_pause(quic: &QuicHandle) -> bool {
     let site_identity = authority.identity(for_site("shop-7"));
     let site = site_endpoint(&Egress::default(), &site_identity, &settings, quic).unwrap();
     let (near, far) = pair(&hub, &site, hub.local_addr().unwrap()).await;
-    // What is left of the handshake must not arrive after the pause as a sign of life.
+    // Late handshake packets must not count as a sign of life after the pause.
     tokio::time::sleep(settings.keep_alive * 3 / 2).await;
     let acked = far.stats().frame_rx.acks;
     // Blocks the only thread of the test's runtime, as a hash over a large file would.

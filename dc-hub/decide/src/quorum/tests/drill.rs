@@ -56,7 +56,7 @@ fn a_new_leader_ends_a_drill_and_gives_back_at_once() {
     begin(&mut world, DrillKind::Recorder);
     let began = world.now;
     world.until(secs(10), |world| world.stage(1) == AuthorityStage::Recording);
-    // Who led lives on, and stands by.
+    // The former leader stays up as the standby.
     world.elect(2);
     world.until(secs(90), |world| world.stage(1) == AuthorityStage::Home && !drilled(world));
     assert_eq!(world.holder(1), home(1));
@@ -65,7 +65,7 @@ fn a_new_leader_ends_a_drill_and_gives_back_at_once() {
     assert!(last.interrupted);
 }
 
-/// Whoever left the network for a drill would be taken for lost if the hub ended it alone.
+/// A site that disconnected for a drill would look lost if the hub ended the drill unilaterally.
 #[test]
 fn a_new_leader_lets_a_site_be_that_hears_nothing() {
     let mut world = World::new(1, 7);

@@ -1,4 +1,4 @@
-//! What nodes say of each camera, held against what is so.
+//! Compares the camera states that nodes report with the actual ones.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,7 +26,7 @@ fn not_recorded(recorded: &RecordedBy) -> Option<(Cause, NoStandby)> {
 fn set_tier(world: &mut World, tier: Tier) {
     world.commit(Command::SetSite { site: site(1), spec: SiteSpec { tier, ..site_spec(1) } });
     if tier == Tier::None {
-        // Who wants no standby tells the hub of no cameras.
+        // A site without a standby doesn't register its cameras.
         let (cameras, certificate) = (BTreeMap::new(), wire::UnixMicros(1));
         world.commit(Command::SetSiteConfig {
             site: site(1),

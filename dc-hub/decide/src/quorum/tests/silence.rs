@@ -179,7 +179,7 @@ fn a_host_that_became_too_small_gives_up_the_lowest_priority() {
     assert!(placed(&world, 1).is_some_and(|host| host != hub(1)));
 }
 
-/// What its cameras need decides where there is room; until that is known, every host would seem to have it.
+/// Placement depends on the cameras' load. Until that is known, every host would seem to have capacity.
 #[test]
 fn a_site_gets_a_place_only_when_its_cameras_are_known() {
     use crate::control::{HostKind, SiteSpec};

@@ -19,7 +19,7 @@ use crate::recording::CameraStatus;
 use crate::standby::Prober;
 use crate::time::BootInstant;
 
-/// What happens at an instant.
+/// A scheduled event.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum What {
     Beat(u64),
@@ -286,7 +286,7 @@ impl World {
     fn beat(&mut self, n: u64) {
         self.at(ms(500), What::Beat(n));
         let now = self.now;
-        // What the agent takes part in as soon as the log has it.
+        // The agent joins a drill as soon as it is in the log.
         let drilled =
             self.log.state.site(&site(n)).unwrap().drill.as_ref().is_some_and(|drill| !drill.failure_over);
         let place = self.places.get_mut(&n).unwrap();

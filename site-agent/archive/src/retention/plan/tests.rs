@@ -49,7 +49,7 @@ fn freed(state: &mut State, one: &Segment) {
     state.disks.get_mut(&one.disk).unwrap().free_bytes += one.bytes;
 }
 
-/// Likewise, with what holds keep measured.
+/// A state in which the size of held footage has been measured.
 fn measured(segments: &[Segment], rules: &Rules, free_bytes: u64, clock_good: bool) -> State {
     let mut state = State { clock_good, ..state(segments, free_bytes) };
     for one in segments {
@@ -250,7 +250,7 @@ proptest! {
         }
     }
 
-    /// What is held is beside a camera's most: what isn't held is freed as if nothing else were there.
+    /// Held footage doesn't count towards a camera's limit: the rest is freed as if it weren't there.
     #[test]
     fn a_hold_takes_no_other_footage_with_it(segments in segments(), rules in any_rules()) {
         let rules = Rules { marks: None, ..rules };

@@ -332,7 +332,7 @@ fn a_lost_index_and_a_lost_first_disk_are_made_anew_from_all_there_are() {
     fs::remove_dir_all(scene.path("first/index")).unwrap();
     let archive = scene.open();
     assert!(archive.is_index_lost() && archive.disks().in_use().len() == 3);
-    // What is known again by its entry is where it was.
+    // Recovered segments stay where they were.
     assert_eq!(archive.recover_unknown(&site(), false).unwrap(), u64::from(RUNS) * 2);
     drop(archive);
     assert!(verify(&scene.path("first"), |_| {}).unwrap().ok);
@@ -358,7 +358,7 @@ fn a_disk_that_was_not_there_when_the_index_was_lost_is_taken_in_later() {
     scene.mv("second", "unplugged");
     let archive = scene.open_at(&["second"]);
     archive.recover_unknown(&site(), false).unwrap();
-    // The hub told of one ledger meanwhile.
+    // Meanwhile, the hub has sent the entries of one ledger.
     open_ledger(&archive, &told);
     let change = Change::Entries { site: site(), ledger: told.clone(), first: Seq(0), entries };
     archive.submit_blocking(change).unwrap();

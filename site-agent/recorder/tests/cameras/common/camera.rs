@@ -41,7 +41,7 @@ impl CameraServer {
         Self::start_with(cameras, "digest")
     }
 
-    /// Likewise; those with a password ask for it as `auth` says, `digest` or `basic`.
+    /// Starts cameras. Those with a password use the scheme `auth`: `digest` or `basic`.
     pub(crate) fn start_with(cameras: &[&str], auth: &'static str) -> Self {
         let logs = tempfile::tempdir().expect("make a folder for logs");
         let cameras: Vec<_> = cameras.iter().map(|&camera| camera.to_owned()).collect();
@@ -64,7 +64,7 @@ impl CameraServer {
         self.services.iter().find(|url| url.path().starts_with(&format!("/{name}/"))).cloned()
     }
 
-    /// What the ONVIF service of camera `name` was asked, and what it answered, in order.
+    /// The ONVIF requests that camera `name` received and its responses, in order.
     pub(crate) fn onvif_log(&self, name: &str) -> Vec<(String, Option<u16>)> {
         let text =
             std::fs::read_to_string(self.logs.path().join(format!("{name}.onvif.log"))).unwrap_or_default();

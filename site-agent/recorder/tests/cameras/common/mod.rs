@@ -1,4 +1,4 @@
-//! What several tests need: real cameras, their logs, and a network that misbehaves.
+//! Shared test helpers: real cameras, their logs, and a faulty network.
 #![allow(dead_code)] // no test uses all of it
 
 pub(crate) mod camera;

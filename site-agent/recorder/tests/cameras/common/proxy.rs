@@ -7,7 +7,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 
-/// What is done to each connection.
+/// The faults to inject into each connection.
 #[derive(Clone, Default)]
 pub(crate) struct Meddling {
     /// In what the camera answers, this text is replaced by that one of the same length.
@@ -16,9 +16,9 @@ pub(crate) struct Meddling {
     pub(crate) lose: Range<usize>,
     /// After so many packets of it nothing comes any more, though the connection stays.
     pub(crate) stall_after: Option<usize>,
-    /// What is done to packets: of which interleaved channel, and which one, counted from 0 in each connection.
+    /// Packets to corrupt, by interleaved channel and index, counted from 0 in each connection.
     pub(crate) spoil: &'static [(u8, usize, Spoil)],
-    /// What is sent in front of a packet, as earlier parts of its frame or message.
+    /// Packets to insert before a packet, as earlier parts of its frame or message.
     pub(crate) insert: Option<Insert>,
     /// The connection ends instead of passing on a request with this method.
     pub(crate) hang_up_on: Option<&'static str>,
@@ -34,7 +34,7 @@ pub(crate) struct Insert {
     pub(crate) channel: u8,
     /// After so many of its frames or messages.
     pub(crate) after: usize,
-    /// What each of them carries.
+    /// The payload of each inserted packet.
     pub(crate) payloads: Vec<Vec<u8>>,
 }
 
@@ -63,7 +63,7 @@ fn renumber(packet: &mut [u8], by: u16) {
     packet[2..4].copy_from_slice(&number.to_be_bytes());
 }
 
-/// What was seen.
+/// The proxy's observations.
 #[derive(Clone, Default)]
 pub(crate) struct Seen {
     /// How many connections were made.
@@ -95,7 +95,6 @@ impl Proxy {
         self.port
     }
 
-    /// What was seen so far.
     pub(crate) fn seen(&self) -> Seen {
         lock(&self.seen).clone()
     }

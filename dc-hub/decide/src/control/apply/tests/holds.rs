@@ -1,4 +1,4 @@
-//! Holds: what is refused, what a site is told, and what its word confirms.
+//! Holds: validation, delivery to sites, and confirmation.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -163,7 +163,7 @@ enum Act {
     Place(u8),
     Release(u8),
     Over(u8),
-    /// The site confirms what it was told so many tellings ago.
+    /// The site confirms the holds that it received this many updates ago.
     Keep(usize),
 }
 
@@ -177,8 +177,8 @@ fn act() -> impl Strategy<Value = Act> {
 }
 
 proptest! {
-    /// Whatever happens in whatever order: what is told is what is in force; a hold is confirmed only by a word that
-    /// was of it; each change of what is told has a higher revision; the bounds hold.
+    /// In any order of events: sites are sent the holds in force, only a confirmation that covers a hold confirms it, every
+    /// change raises the revision, and the limits are respected.
     #[test]
     fn a_site_confirms_only_what_it_was_told(acts in proptest::collection::vec(act(), 1..120)) {
         let mut log = Log::fleet(1);

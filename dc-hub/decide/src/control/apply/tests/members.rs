@@ -1,4 +1,4 @@
-//! Who is who.
+//! Identities of nodes, hosts and sites.
 
 use super::*;
 use crate::control::{

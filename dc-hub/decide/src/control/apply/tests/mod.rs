@@ -59,7 +59,7 @@ fn person(n: u64, expected: Epoch, to: HostId) -> Command {
     Command::TakeOver { site: site(n), expected, host: to, reason }
 }
 
-/// Who was given authority, under which epoch.
+/// The hosts that were given authority, with their epochs.
 fn authorities(events: &[Event]) -> Vec<(Epoch, HostId)> {
     let given = |event: &Event| match event {
         Event::AuthorityMoved { epoch, host, .. } => Some((*epoch, host.clone())),

@@ -103,7 +103,7 @@ struct World {
     log: Log,
     rounds: BTreeMap<u64, Vec<Round>>,
     epochs: BTreeMap<u64, Vec<Epoch>>,
-    /// Who was ever given an epoch.
+    /// The host to which each epoch was given.
     given: BTreeMap<(u64, Epoch), HostId>,
     removed: BTreeSet<NodeId>,
     activations: u32,
