@@ -456,7 +456,7 @@ mod tests {
     }
 
     #[test]
-    fn every_section_tells_its_keys() {
+    fn every_section_lists_its_keys() {
         assert!(HUB_SECTIONS.iter().all(|section| !hub_keys(section).is_empty()));
     }
 }

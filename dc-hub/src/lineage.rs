@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_vault_is_of_one_log_until_a_person_says_otherwise() {
+    fn a_vault_is_bound_to_one_log_until_an_operator_overrides_it() {
         let place = Place::new();
         place.log_is_there(true);
         place.start(1, &[]).unwrap().0.look(&known(7)).unwrap();

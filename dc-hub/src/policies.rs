@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_site_told_is_known_after_a_restart_and_until_it_tells_something_else() {
+    fn policies_persist_until_the_site_replaces_them() {
         let dir = tempfile::tempdir().unwrap();
         let (site, stream) = (SiteId::new("shop-1").unwrap(), "till-1/main".parse::<StreamId>().unwrap());
         let archive = Archive::open(&dir.path().join("vault")).unwrap();

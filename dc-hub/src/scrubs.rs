@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_answer_comes_to_whoever_asked() {
+    async fn responses_reach_the_requester() {
         let (scrubs, mut unanswered) = (SiteScrubs::default(), PendingQuestions::default());
         let mut heard = scrubs.listen(&site());
         let answering = async {
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_is_not_connected_is_told_from_who_is_asked_too_much() {
+    async fn disconnected_and_overloaded_sites_are_distinguished() {
         let scrubs = SiteScrubs::default();
         assert_eq!(scrubs.ask(&site(), true).await.unwrap_err(), ScrubError::NotConnected);
         let heard = scrubs.listen(&site());

@@ -156,7 +156,7 @@ async fn a_camera_with_one_session_is_handed_over() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_suspected_site_is_prepared_for() {
+async fn a_standby_prepares_for_a_suspected_site() {
     let cameras = CameraServer::start(&["one=gop=12"]);
     let proxy = common::proxy::Proxy::start(cameras.port(), Default::default()).await;
     let mut host = Host::start().await;

@@ -332,7 +332,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ages_are_told_by_the_daemons_clock() {
+    fn ages_use_the_clock_of_the_daemon() {
         let ours = UnixMicros(1_700_000_000_000_000);
         let parse_date = |date: &str| {
             let mut headers = HeaderMap::new();

@@ -22,7 +22,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lengths_are_taken_as_people_write_them() {
+    fn common_duration_forms_are_accepted() {
         for (text, seconds) in [("60", 60), ("90s", 90), ("5m", 300), ("2h", 7200), ("1d", 86_400)] {
             assert_eq!(parse(text), Ok(Duration::from_secs(seconds)), "{text}");
         }

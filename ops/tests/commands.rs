@@ -155,12 +155,12 @@ fn text(path: &Path) -> &str {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn it_says_who_it_is() {
+async fn prints_its_version() {
     assert_eq!(run(&["--version"]).await.out, concat!("holdfast ", env!("CARGO_PKG_VERSION"), "\n"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_init_makes_loads() {
+async fn files_created_by_init_load() {
     let dir = tempfile::tempdir().unwrap();
     let to = dir.path().join("estate");
     let ran = run(&["init", text(&to), "--site", "shop-1", "--hub-address", "hub.example:7443"]).await;
@@ -173,7 +173,7 @@ async fn what_init_makes_loads() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nobody_there_is_said_with_the_address() {
+async fn a_connection_error_names_the_address() {
     // Bind and release a port, so that nothing listens on it.
     let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let at = format!("http://{address}");
@@ -187,7 +187,7 @@ async fn nobody_there_is_said_with_the_address() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_token_is_said_with_where_it_came_from() {
+async fn a_token_error_names_the_source_of_the_token() {
     let hub = Hub::new().await;
     let wrong = hub.file("wrong");
     std::fs::write(&wrong, "0123456789abcdef\n").unwrap();
@@ -207,7 +207,7 @@ async fn a_wrong_token_is_said_with_where_it_came_from() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hub_tells_how_it_is() {
+async fn status_shows_the_state_of_a_hub() {
     let hub = Hub::new().await;
     let ran = hub.run(&["status", "--json"]).await;
     let told = ran.json();
@@ -286,7 +286,7 @@ async fn coverage_names_every_gap() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn gaps_are_told_of_all_cameras() {
+async fn gaps_lists_all_cameras() {
     let hub = Hub::new().await;
     let ran = hub.run(&["gaps"]).await;
     assert!(ran.ok, "{}{}", ran.out, ran.err);
@@ -309,7 +309,7 @@ async fn gaps_are_told_of_all_cameras() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_unclear_is_refused_with_what_would_do() {
+async fn ambiguous_arguments_are_refused_with_suggestions() {
     let hub = Hub::new().await;
     for (arguments, expected) in [
         (&["coverage", "door"][..], "use one of shop-7/door, shop-8/door"),

@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn recorded_is_what_reaches_the_disk() {
+    fn only_footage_on_disk_counts_as_recorded() {
         let of = |state, durable, detail: &str| {
             let status = StreamStatus {
                 state,

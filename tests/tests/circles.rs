@@ -49,7 +49,7 @@ fn no_modules_use_each_other_in_a_circle() {
 }
 
 #[test]
-fn circles_are_found_through_what_a_module_only_passes_on() {
+fn cycles_are_found_through_reexports() {
     let module = |name: &str, text: &str| (split(name), text.to_owned());
     let found = Crate::of(vec![
         module("", "mod disk;\nmod index;\nmod query;\npub use disk::Disk;\n"),

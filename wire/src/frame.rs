@@ -432,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn a_promised_length_costs_little_until_it_is_kept() {
+    fn a_declared_length_allocates_little_until_data_arrives() {
         let mut decoder = Decoder::new(PART_BYTES_MAX);
         let mut received = 0;
         let mut feed = |decoder: &mut Decoder, bytes: &[u8]| {
@@ -458,7 +458,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_reader_takes_is_not_written() {
+    fn oversized_messages_are_not_written() {
         let refused = encode(&part(1, vec![0; PART_BYTES_MAX]));
         assert!(matches!(refused, Err(FrameError::TooLong { .. })));
     }

@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_is_obeyed_is_in_the_digest() {
+    fn the_digest_covers_every_enforced_field() {
         let digest = Digest::of(&holds());
         let other = |spoil: &dyn Fn(&mut Holds)| {
             let mut other = holds();
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn more_than_the_limits_is_not_taken() {
+    fn holds_over_the_limits_are_refused() {
         assert_eq!(check(&holds()), Ok(()));
         let many = Holds { holds: vec![holds().holds.remove(0); HOLDS_MAX + 1], ..holds() };
         assert!(check(&many).is_err());

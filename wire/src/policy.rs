@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_said_is_what_is_read_and_defaults_are_not_said() {
+    fn policies_round_trip_and_defaults_are_omitted() {
         let stream = |name: &str| -> StreamId { name.parse().unwrap() };
         let policy = |replicate, priority| Policy { replicate, priority };
         let all = [
@@ -156,9 +156,9 @@ mod tests {
             (stream("d/main"), policy(Replicate::Live, 200)),
         ];
         let policies: Policies = all.iter().cloned().collect();
-        let told = policies.to_proto();
-        assert_eq!(told.len(), 4);
-        let read = Policies::from_proto(&told).unwrap();
+        let encoded = policies.to_proto();
+        assert_eq!(encoded.len(), 4);
+        let read = Policies::from_proto(&encoded).unwrap();
         assert_eq!(read, policies);
         for (stream, policy) in &all {
             assert_eq!(read.of(stream), *policy, "{stream}");
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn words_are_read_back_and_a_later_ones_is_live() {
+    fn policy_names_round_trip_and_unknown_values_mean_live() {
         for (word, replicate) in Replicate::NAMES {
             assert_eq!((replicate.name(), Replicate::from_name(word)), (word, Some(replicate)));
         }

@@ -121,10 +121,10 @@ mod tests {
     }
 
     #[test]
-    fn only_the_machine_it_is_sealed_to_opens_it_and_only_as_that_sites() {
+    fn opening_requires_the_right_key_and_site() {
         let (own, other) = (OpeningKey::derive(&[1; 32]), OpeningKey::derive(&[2; 32]));
-        let told = SealingKey::from_bytes(&own.sealing_key().to_bytes()).unwrap();
-        let sealed = told.seal(&site(1), b"rtsp://10.0.0.5/ viewer secret").unwrap();
+        let public_key = SealingKey::from_bytes(&own.sealing_key().to_bytes()).unwrap();
+        let sealed = public_key.seal(&site(1), b"rtsp://10.0.0.5/ viewer secret").unwrap();
         assert!(!sealed.text.windows(6).any(|bytes| bytes == b"secret"));
         assert_eq!(own.open(&site(1), &sealed).unwrap(), b"rtsp://10.0.0.5/ viewer secret");
         assert_eq!(
@@ -140,13 +140,13 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_nobody_has_is_not_sealed_to() {
+    fn sealing_to_an_invalid_key_fails() {
         let nobody = SealingKey::from_bytes(&[0; 32]);
         assert_eq!(nobody.and_then(|key| key.seal(&site(1), b"secret")), Err(SealError::InvalidKey(32)));
     }
 
     #[test]
-    fn nobody_prints_a_private_key() {
+    fn private_keys_are_never_printed() {
         let key = OpeningKey::derive(&[1; 32]);
         let shown = format!("{key:?}");
         assert!(shown.contains("public") && !shown.contains("private"), "{shown}");

@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_writes_a_line_of_our_log() {
+    fn untrusted_text_cannot_inject_log_lines() {
         assert_eq!(excerpt("a\nERROR b\u{1b}[2J\u{202e}"), "a\u{fffd}ERROR b\u{fffd}[2J\u{fffd}");
         assert!(excerpt(&"x".repeat(1 << 20)).ends_with("x…"));
     }
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cause_is_said_once() {
+    fn an_error_cause_is_not_repeated() {
         let source = std::io::Error::from(std::io::ErrorKind::PermissionDenied);
         assert_eq!(with_causes(&NamesItsCause { source }), "make folder /a: permission denied");
         let hidden = std::io::Error::other(NamesItsCause { source: std::io::Error::other("disk on fire") });

@@ -91,9 +91,9 @@ mod tests {
 
     #[test]
     fn clocks_are_ahead_or_behind() {
-        let told =
+        let offsets =
             [2_340_000, -59_960_000, 7_200_000_000, -8_040_000_000, 1_000_000_000_000_000, -3_599_900_000];
-        let told = told.map(|offset| ClockOffset(offset).to_string());
+        let offsets = offsets.map(|offset| ClockOffset(offset).to_string());
         let expected = [
             "2.3 s ahead",
             "1 min behind",
@@ -102,7 +102,7 @@ mod tests {
             "11574 days ahead",
             "1 h behind",
         ];
-        assert_eq!(told, expected);
+        assert_eq!(offsets, expected);
     }
 
     #[test]

@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_keeps_up_gets_each_and_who_lags_the_newest() {
+    async fn subscribers_get_every_update_or_the_newest_if_they_lag() {
         let feed = Feed::new();
         feed.publish(applied(1));
         let mut follow = feed.follow();

@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_caller_among_many_is_asked_for_his_address_and_comes_in() {
+    async fn under_load_a_client_connects_after_address_validation() {
         let (authority, settings) = (Authority::new(), Settings::default());
         let quic: QuicHandle = tokio::runtime::Handle::current().into();
         let [hub, caller] = ["hub-1", "hub-2"].map(|name| authority.hub(name));

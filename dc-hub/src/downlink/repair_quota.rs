@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_site_gets_little_a_day_whatever_the_others_get() {
+    fn each_site_has_its_own_daily_repair_quota() {
         let (repairs, began) = (RepairQuota::default(), wire::clock::now());
         let site = |n: u8| SiteId::new(format!("shop-{n}")).unwrap();
         let segment = REPAIR_BYTES_PER_DAY / 4 + 1;

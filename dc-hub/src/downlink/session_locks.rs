@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_next_waits_for_the_last_clone_and_others_do_not() {
+    async fn a_session_lock_is_held_until_its_last_clone_drops_and_blocks_no_other() {
         let turns = SessionLocks::default();
         let site = Sender::agent(&SiteId::new("a").unwrap());
         let other = Sender { host: Some("hub-2".to_owned()), ..site.clone() };

@@ -343,7 +343,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_good_shadow_drill_tells_what_would_have_been() {
+    fn a_successful_shadow_drill_reports_the_hypothetical_outcome() {
         let report = good();
         assert!(report.ok, "{:?}", report.problems);
         let figures =
@@ -353,7 +353,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn for_real_the_gap_is_what_nobody_recorded() {
+    fn a_real_drill_reports_the_actual_gap() {
         let recorded = Recorded {
             site: vec![(at(-60.0), at(0.3)), (at(30.2), at(40.0))],
             standby: vec![(at(2.7), at(33.5))],
@@ -365,7 +365,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn every_reason_against_is_told() {
+    fn every_problem_is_reported() {
         let shadow = (DrillKind::Recorder, true);
         let problem = |course: DrillTimeline, recorded: Recorded, compared: FrameComparison, says: &str| {
             let report = drawn_up(shadow, course, recorded, compared);
@@ -411,7 +411,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_cut_way_is_good_if_nobody_takes_over_and_the_site_records_on() {
+    fn a_link_drill_passes_if_the_site_keeps_recording_without_a_takeover() {
         let wan = (DrillKind::Wan, false);
         let dark = DrillTimeline { verdict: Some(Verdict::Dark), moves: 0, ..course() };
         let alone = Recorded { site: vec![(at(-60.0), at(40.0))], standby: Vec::new() };

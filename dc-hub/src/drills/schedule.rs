@@ -191,7 +191,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn what_was_never_drilled_is_due_and_what_was_is_a_day_later() {
+    fn a_drill_is_due_at_first_and_again_after_a_day() {
         let begun = UnixMicros(1_750_000_000_000_000);
         let (state, plan) = (drilled(begun), planned(None));
         let soon = begun + Duration::from_secs(60);

@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_kept_is_found_again_and_nothing_else() {
+    fn only_stored_reports_are_found() {
         let dir = tempfile::tempdir().unwrap();
         let store = ReportStore::new(dir.path().join("drills"));
         assert!(store.ids().is_empty() && store.reports("drill-1").is_empty());

@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn instants_are_those_of_the_first_time_and_a_relapse_is_no_second_move() {
+    fn the_first_timestamps_are_kept_and_a_relapse_is_not_a_second_move() {
         let mut course = DrillTimeline::new(UnixMicros(1));
         course.handle_event(UnixMicros(2), &opened(), Some(UnixMicros(0)));
         course.handle_event(
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_heard_before_anything_was_decided_did_not_come_back() {
+    fn a_heartbeat_before_the_decision_is_not_a_return() {
         let mut course = DrillTimeline::new(UnixMicros(1));
         let heard = Event::OperatorNeeded(Alert::ManySitesDark { sites: [site()].into(), total_sites: 3 });
         course.handle_event(UnixMicros(2), &stage(AuthorityStage::Home, AuthorityStage::Healing), None);

@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_drill_is_untold_until_the_node_that_measured_it_has_told() {
+    fn a_drill_is_unreported_until_the_measuring_node_reports() {
         let begun = UnixMicros(1_750_000_000_000_000);
         let mut state = drilled(begun);
         let (name, mut index) = (site(1), state.at().unwrap().index);

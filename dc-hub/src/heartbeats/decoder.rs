@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_machine_does_for_others_is_typed_and_nonsense_left_out() {
+    fn colocated_reports_are_decoded_and_invalid_ones_dropped() {
         let camera = |id: &str, answer: proto::CameraAnswer, recorder| proto::ColocatedCamera {
             id: id.to_owned(),
             answer: answer.into(),
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn a_beat_tells_of_each_camera_by_its_main_stream() {
+    fn a_heartbeat_reports_each_camera_by_its_main_stream() {
         let heard = speaker().heartbeat(&beat()).unwrap();
         assert_eq!((heard.number, heard.origin), (9, OriginId([7; 16])));
         assert_eq!(heard.epoch, Epoch { generation: Generation { count: 1, salt: 2 }, n: 3 });
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_beats_for_another_run_or_other_cameras() {
+    fn heartbeats_for_another_run_or_other_cameras_are_refused() {
         let mut foreign = beat();
         foreign.origin = Bytes::from_static(&[8; 16]);
         assert_eq!(speaker().heartbeat(&foreign), Err(HeartbeatError::OtherRun(OriginId([8; 16]))));

@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_waits_is_woken_though_it_stopped_waiting_before() {
+    async fn a_receiver_is_woken_after_a_cancelled_wait() {
         let (sender, mut receiver) = queue(3);
         assert!(tokio::time::timeout(std::time::Duration::from_millis(1), receiver.recv()).await.is_err());
         let put = async {

@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_oldest_give_way_and_old_ones_are_not_sent() {
+    fn the_oldest_messages_are_evicted_and_stale_ones_not_sent() {
         let (outbox, start) = (Outbox::default(), wire::clock::now());
         for n in 0..WAITING_MAX + 2 {
             outbox.put(start, n.to_string().into());

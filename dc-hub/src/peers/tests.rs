@@ -242,7 +242,7 @@ async fn a_minority_proposes_nothing_and_a_cut_leader_does_not_know() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn casts_arrive_and_strangers_are_turned_away() {
+async fn broadcasts_arrive_and_unknown_peers_are_refused() {
     let site = Site::new(3);
     let mut two = (site.start(1).await, site.start(2).await);
     let hint = |site: &str| {

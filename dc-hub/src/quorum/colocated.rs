@@ -159,7 +159,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn what_a_machine_sees_counts_for_as_long_as_it_was_heard_without_a_break() {
+    fn colocated_probes_count_for_as_long_as_the_host_was_continuously_heard() {
         let (host, name, site) = (HostId::new("shop-2").unwrap(), SiteId::new("shop-1").unwrap(), site());
         let way = PathId::new("wan").unwrap();
         let (mut besides, began) = (ColocatedHosts::default(), BootInstant(1_000_000_000));
@@ -175,7 +175,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_drill_of_the_way_hides_what_it_sees_and_the_way_opens_anew() {
+    fn a_link_drill_hides_colocated_probes_and_resets_the_path() {
         let (host, name, home) = (HostId::new("shop-2").unwrap(), SiteId::new("shop-1").unwrap(), site());
         let drilled = {
             use decide::control::{Drill, DrillKind, DrillOrder};

@@ -163,7 +163,7 @@ mod tests {
     const AT: UnixMicros = UnixMicros(1_700_000_000_000_000);
 
     #[test]
-    fn a_takeover_is_told_from_the_last_heartbeat_to_the_last_camera() {
+    fn takeover_evidence_spans_the_last_heartbeat_to_the_last_camera() {
         let silent_for = Duration::from_millis(1_800);
         let evidence = SilenceEvidence::PathUnbroken { gap_p999: Duration::from_millis(510) };
         let silence = ObservedSilence { silent_for, required: silent_for, evidence };

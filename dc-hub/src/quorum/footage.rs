@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn who_says_that_it_records_is_believed_for_a_minute_without_footage() {
+    fn a_recording_host_has_a_minute_to_deliver_footage() {
         let mut checker = Checker::new();
         assert_eq!(checker.says(true, 0..30, None), None);
         assert_eq!(checker.says(true, 30..90, Some(30)), None, "something came");
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn who_does_not_record_or_says_nothing_owes_nothing() {
+    fn no_footage_is_expected_from_an_idle_or_silent_host() {
         let mut checker = Checker::new();
         assert_eq!(checker.says(false, 0..500, None), None);
         assert_eq!(checker.says(true, 500..555, None), None);

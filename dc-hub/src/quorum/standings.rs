@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn sites_are_told_where_the_node_is_that_is_left_of_several() {
+    fn sites_get_the_address_of_the_last_remaining_node() {
         let site = SiteId::new("shop-1").unwrap();
         let published = |ids: &[u64]| {
             let standings = Standings::new("hub-2");
@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_brings_to_the_owner_what_it_had_a_place_for_and_is_who_its_certificate_says() {
+    fn forwarding_requires_a_placement_and_a_matching_certificate() {
         let (site, host) = (SiteId::new("shop-1").unwrap(), |name: &str| HostId::new(name).unwrap());
         let set_host = |name: &str, kind, streams| {
             let capacity = Load { streams, rate: BitsPerSecond(1_000_000_000) };

@@ -321,7 +321,7 @@ async fn a_tail_whose_segment_the_site_had_to_free_is_salvaged() {
 }
 
 #[tokio::test]
-async fn a_tail_that_a_host_is_recording_is_its_own_to_close_whatever_the_site_says() {
+async fn only_the_recording_host_closes_its_tail() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     let host = Sender { site: site(), host: Some("hub-2".to_owned()) };
@@ -349,7 +349,7 @@ async fn a_tail_that_a_host_is_recording_is_its_own_to_close_whatever_the_site_s
 }
 
 #[tokio::test]
-async fn what_its_host_lost_before_it_came_is_gone_with_a_cause() {
+async fn footage_lost_by_its_host_before_forwarding_is_gone_with_a_cause() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     let host = Sender { site: site(), host: Some("hub-2".to_owned()) };

@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn restarts_and_reconnections_are_no_twins() {
+    fn restarts_and_reconnections_are_not_duplicates() {
         let mut runs = RecentRuns::default();
         for n in [1, 1, 2, 2, 3] {
             assert!(!runs.handle_run(origin(n), "a", NOW));
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_comes_back_after_another_has_a_twin() {
+    fn alternating_runs_reveal_a_duplicate_agent() {
         let mut runs = RecentRuns::default();
         assert!(!runs.handle_run(origin(1), "a", NOW));
         assert!(!runs.handle_run(origin(2), "b", NOW));

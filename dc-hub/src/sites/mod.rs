@@ -338,7 +338,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_machine_records_for_others_is_known_as_it_said_last() {
+    fn the_latest_colocated_report_is_kept() {
         let (sites, machine) = (Sites::default(), SiteId::new("shop-2").unwrap());
         let site = |n: usize| SiteId::new(format!("other-{n}")).unwrap();
         let says = |count: usize| {

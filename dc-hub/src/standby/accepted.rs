@@ -346,7 +346,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_new_certificate_begins_a_new_count_and_an_old_one_has_no_say_any_more() {
+    async fn a_new_certificate_resets_revisions_and_supersedes_the_old_one() {
         let dir = tempfile::tempdir().unwrap();
         let (configs, _facts) =
             AcceptedConfigs::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
@@ -380,7 +380,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_disk_without_the_private_key_says_nothing() {
+    async fn stored_configurations_are_unreadable_without_the_private_key() {
         let dir = tempfile::tempdir().unwrap();
         let (configs, _facts) =
             AcceptedConfigs::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();

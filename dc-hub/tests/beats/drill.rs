@@ -12,7 +12,7 @@ fn drill(index: u64, kind: DrillKind, shadow: bool, length: Duration) -> proto::
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_drilled_recorder_is_heard_by_no_node_and_keeps_its_ways() {
+async fn a_recorder_drill_suppresses_heartbeats_and_keeps_connections() {
     let authority = Authority::new();
     let (mut first, mut second, told) = two_nodes(&authority);
     let agent = Agent::start(&authority, "shop-1", first.address).await;
@@ -51,7 +51,7 @@ async fn a_drilled_recorder_is_heard_by_no_node_and_keeps_its_ways() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_drilled_way_is_left_and_taken_again_though_nobody_can_say_so() {
+async fn a_link_drill_disconnects_and_reconnects_without_the_hub() {
     let authority = Authority::new();
     let (mut first, mut second, told) = two_nodes(&authority);
     let agent = Agent::start(&authority, "shop-1", first.address).await;

@@ -191,7 +191,7 @@ async fn a_segment_number_used_again_harms_nothing_and_ends_no_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_impossible_time_stops_nobody() {
+async fn an_invalid_timestamp_does_not_stop_the_hub() {
     let authority = Authority::new();
     let hub = hub(&authority);
     let mut thief = Thief::connect(&authority, &hub, "shop-1", 1).await;
@@ -208,7 +208,7 @@ async fn an_impossible_time_stops_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ledgers_count_for_the_site_and_not_for_the_connection() {
+async fn the_ledger_limit_is_per_site_not_per_connection() {
     let authority = Authority::new();
     let hub = hub(&authority);
     let each = LEDGERS_MAX as u8 - 1;
@@ -236,7 +236,7 @@ async fn ledgers_count_for_the_site_and_not_for_the_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn over_its_quota_a_site_is_stored_no_more_and_others_are() {
+async fn a_quota_stops_only_the_site_that_exceeds_it() {
     let authority = Authority::new();
     let hub = hub(&authority);
     let (shop_1, half) = (SiteId::new("shop-1").unwrap(), u32::try_from(QUOTA / 2).unwrap());

@@ -88,7 +88,7 @@ fn two_nodes(authority: &Authority) -> (Hub, Hub, Arc<Told>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_voter_gets_the_same_beats_and_what_sites_are_told_comes_back_in_them() {
+async fn every_voter_gets_the_same_heartbeats_and_replies_with_the_standing() {
     let authority = Authority::new();
     let (mut first, mut second, told) = two_nodes(&authority);
     // The site is configured with the node that doesn't keep its vault.

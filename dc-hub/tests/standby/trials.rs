@@ -14,7 +14,7 @@ use super::{FIRST_FRAME, camera};
 const REFUSED: Protection = Protection::Unprotected(UnprotectedReason::LogInRefused);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_log_in_is_known_beforehand_tried_at_a_takeover_and_corrected_within_it() {
+async fn a_bad_login_is_detected_early_retried_at_takeover_and_corrected_during_it() {
     let cameras = CameraServer::start(&["one=gop=12,user=recorder,password=right"]);
     let proxy = Proxy::start(cameras.port(), Default::default()).await;
     let one = [("one", url(proxy.port(), "one"))];

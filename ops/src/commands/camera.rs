@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_camera_is_found_by_as_much_of_its_name_as_it_takes() {
+    fn a_camera_is_found_by_an_unambiguous_partial_name() {
         for (expected, camera, site, stream) in [
             ("shop-1/till-1/main", "till-1", None, None),
             ("shop-1/till-1/sub", "till-1", None, Some("sub")),

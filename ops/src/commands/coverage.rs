@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn totals_do_not_flatter() {
+    fn totals_do_not_overstate_coverage() {
         assert_eq!(coverage(0.0).totals(), "recorded 1 h (99.99 %), gaps 40 ms; every gap has a known cause");
         assert!(coverage(0.04).totals().ends_with("\nNOT ok: unknown cause of 40 ms of the gaps"));
     }

@@ -139,13 +139,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_kind_is_refused() {
+    fn an_unknown_kind_is_refused() {
         assert_eq!(kind("replication.forecast"), Ok("replication.forecast".to_owned()));
         assert!(kind("a&b").is_err() && kind("a b").is_err());
     }
 
     #[test]
-    fn that_there_are_more_is_said() {
+    fn truncation_is_reported() {
         let clock = Clock::system();
         let events = |more| Events { events: vec![event(json!({ "text": "x" }))], more };
         assert!(events(true).rest(&clock).contains("--from '2025-06-1"));

@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_here_and_what_is_not_are_told_apart() {
+    fn present_and_missing_footage_are_distinguished() {
         let camera = Chosen { site: "shop-1".into(), camera: "till-1".into(), stream: "main".into() };
         let coverage = json!({"spans": [
             {"from_us": 0, "to_us": 3_600_000_000_i64, "state": "recorded"},

@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_hold_would_not_keep_is_told() {
+    fn footage_that_a_hold_cannot_keep_is_reported() {
         let seconds = json!({ "recorded": 50.0, "expired": 600.0, "camera_down": 5.0, "future": 7200.0 });
         assert_eq!(rest(seconds.as_object()), "5.0 s camera down, 10 min expired, 2 h in the future");
         let found = json!({ "till-1/main": {

@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_has_no_place_is_named_with_the_reasons() {
+    fn unplaced_sites_are_listed_with_reasons() {
         let plan = json!({
             "ok": false, "lose": 1,
             "hosts": { "hub-1": {

@@ -25,7 +25,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_said_when_a_camera_was_tried_and_what_it_refused() {
+    fn shows_the_time_and_error_of_the_last_probe() {
         let clock = Clock::system();
         let at = clock.now - std::time::Duration::from_secs(30 * 3600);
         let says = |value| describe(&serde_json::from_value(value).unwrap(), &clock);

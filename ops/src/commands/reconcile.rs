@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_back_is_told_and_waited_for() {
+    fn restores_are_shown_and_awaited() {
         let plan = |segments: u64, waits: &str| json!({"equal": true, "to_site": {"segments": segments, "bytes": segments * 1_000_000, "waits_for": waits}});
         assert_eq!(back(&plan(0, "")), "");
         assert_eq!(back(&plan(3, "")), "3 segments (about 3.0 MB) to send back to the site\n");

@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_shows_who_may_and_who_asks() {
+    fn shows_approved_and_requested_restores() {
         let clock = Clock::system();
         let allowed = json!({ "until": (clock.now + Duration::from_secs(60)).0, "by": "ada" });
         let listed = [

@@ -153,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_found_is_said_in_one_line() {
+    fn findings_are_summarized_in_one_line() {
         let mut answer = json!({
             "read_segments": 2, "read_bytes": 1_300_000, "bad": 0, "missing": 0, "failing": 0,
             "repaired": 0, "given_up": 0, "wanted": 0,

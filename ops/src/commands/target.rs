@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_taken_as_people_have_them() {
+    fn common_address_forms_are_accepted() {
         for (text, expected) in [
             ("http://127.0.0.1:8080", "http://127.0.0.1:8080"),
             ("http://hub.example/", "http://hub.example"),

@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_is_refused_with_what_would_do() {
+    fn invalid_times_are_refused_with_suggestions() {
         for text in
             ["", "soon", "2026", "14", "25:00", "-2", "-", "+1h", "2h", "yesterday noon", "2026-13-01"]
         {

@@ -96,7 +96,7 @@ mod tests {
     const HERE: &str = "http://127.0.0.1:8080";
 
     #[test]
-    fn what_is_given_wins() {
+    fn an_explicit_token_takes_precedence() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("token");
         std::fs::write(&file, "from-a-file\n").unwrap();
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_daemon_here_has_its_token_here() {
+    fn the_token_of_a_local_daemon_is_found() {
         let dir = tempfile::tempdir().unwrap();
         let (hub, site) = (dir.path().join("hub"), dir.path().join("site"));
         let find = |base: &str| TokenArgs::default().find_in(base, None, [&hub, &site]).unwrap();

@@ -46,7 +46,7 @@ fn contents(dir: &Path) -> BTreeMap<String, String> {
 }
 
 #[test]
-fn what_is_made_is_what_the_daemons_want() {
+fn the_daemons_accept_the_generated_files() {
     let temp = tempfile::tempdir().unwrap();
     let mut plan = Plan::new(temp.path().join("estate"));
     plan.hub = Some(HubPlan::new("hub-1"));
@@ -331,7 +331,7 @@ const HTTPS: &str =
     "[http]\ncertificate = \"https.pem\"\nkey = \"https-key.pem\"\ntrusted_proxies = [\"127.0.0.1\"]\n";
 
 #[test]
-fn templates_tell_the_defaults() {
+fn templates_show_the_defaults() {
     let temp = tempfile::tempdir().unwrap();
     let mut plan = Plan::new(temp.path());
     plan.hub = Some(HubPlan::new("hub-1"));

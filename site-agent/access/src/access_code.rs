@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_code_can_be_typed_as_people_do() {
+    fn typed_codes_are_normalized() {
         let code = AccessCode::random();
         let shown = code.reveal();
         assert_eq!((shown.len(), shown.matches('-').count()), (23, 3));

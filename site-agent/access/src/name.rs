@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn upper_case_is_no_second_account() {
+    fn names_are_case_insensitive() {
         assert_eq!(UserName::new("Ada.L@example.com"), UserName::new("ada.l@example.com"));
         for bad in ["", "a b", "a/b", "a\nb", &"a".repeat(129)] {
             assert_eq!(UserName::new(bad), Err(InvalidName::User), "{bad:?}");

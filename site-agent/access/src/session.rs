@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_is_worth_something_only_unchanged_and_with_its_key() {
+    fn a_token_is_valid_only_unmodified_and_with_its_key() {
         let (key, now) = (SessionKey::random(), UnixMicros(1_700_000_000_000_000));
         let session = Session::new(UserName::new("ada").unwrap(), now);
         let token = key.seal(&session);

@@ -109,14 +109,14 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn whoever_failed_ends_when_the_disk_works() {
+    async fn a_failed_daemon_exits_once_the_disk_works() {
         let dir = tempfile::tempdir().unwrap();
         let archive = Archive::open(dir.path()).unwrap();
         let (failed, stop) = (Arc::new(AtomicBool::new(false)), CancellationToken::new());
-        let told = failed.clone();
+        let failed_flag = failed.clone();
         let restart = RestartAfterDiskRecovery::watch(
             archive,
-            move || told.load(Ordering::Relaxed),
+            move || failed_flag.load(Ordering::Relaxed),
             &Workers::new(stop.clone()),
         );
         assert!(restart.end().is_ok() && !stop.is_cancelled(), "nothing is wrong");

@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn the_site_of_which_most_is_kept_makes_room() {
+    fn eviction_hits_the_site_that_uses_most_memory() {
         let live = Live::bounded(1000);
         let kept =
             |site: &str, stream: &str| live.open(&SiteId::new(site).unwrap(), &stream.parse().unwrap()).len();
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_closed_counts_no_more() {
+    fn closed_segments_no_longer_count() {
         let live = Live::bounded(1000);
         let one = part("shop-1", "till-1/main", 0, 900);
         live.publish(one.clone());

@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn networks_do_not_look_like_clocks() {
+    fn network_delay_is_not_mistaken_for_clock_drift() {
         assert_eq!(rate_after(5_000, 40_000, |n| n % 11 * 90_000), NOMINAL_PPM, "jitter of a second");
         let stalls = |n: i64| if n % 500 < 100 { (100 - n % 500) * 40_000 } else { 0 };
         assert_eq!(rate_after(5_000, 40_000, stalls), NOMINAL_PPM, "four seconds of every twenty");

@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_said_once_and_when_it_is_over() {
+    fn a_forecast_is_reported_once_and_when_it_clears() {
         let mut state = ReportedLosses::default();
         let both = [lost("till-1/main"), lost("till-1/main"), lost("till-2/main")];
         assert_eq!(changes(&mut state, 0, &both), [("till-1".to_owned(), true), ("till-2".to_owned(), true)]);

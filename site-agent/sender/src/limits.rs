@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_is_of_what_is_measured_and_nothing_until_then() {
+    fn a_relative_limit_applies_only_once_the_rate_is_measured() {
         let half = ClassLimit { class: Class::Backlog, hours: None, most: Allowance::Share(0.5) };
         assert_eq!(rate_limit(std::slice::from_ref(&half), Class::Backlog, at(1, 0), None), None);
         let rate = rate_limit(&[half], Class::Backlog, at(1, 0), Some(1e6)).unwrap();
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_saved_up_and_a_stop_is_a_stop() {
+    fn idle_time_earns_no_credit_and_a_zero_limit_stops_sending() {
         let began = wire::clock::now();
         let mut bucket = TokenBucket::new(began);
         let later = began + Duration::from_secs(3600);
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_limit_does_not_eat_what_it_is_a_share_of() {
+    fn a_relative_limit_does_not_shrink_its_own_base_rate() {
         let mut capacity = LinkCapacity::default();
         let now = wire::clock::now();
         assert_eq!(capacity.add_measurement(now, 0.0), None);

@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_lets_nothing_go() {
+    fn with_an_invalid_policy_file_unconfigured_streams_are_on_demand() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join(FILE), "a/main perhaps\n").unwrap();
         let configured = configured(&[("b", "live")]);
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_is_told_and_one_without_consequence_leaves_the_file_alone() {
+    fn changes_are_published_and_no_ops_leave_the_file_alone() {
         let dir = tempfile::tempdir().unwrap();
         let replication = Replication::open(&configured(&[("a", "never")]), dir.path()).unwrap();
         let mut changes = replication.changes();

@@ -219,9 +219,13 @@ fn a_week_at_half_the_rate_loses_what_the_policy_says_and_what_was_announced() {
     assert_eq!(lost + site.unacked.len() as u64, STEPS, "half of what was recorded");
     assert!(lost > STEPS / 2, "{lost} lost");
     for (name, at) in &site.lost {
-        let told =
+        let announced_at =
             site.announced.get(name).unwrap_or_else(|| panic!("{name:?} was lost, and nobody had been told"));
-        assert!(told + 12 * HOUR <= *at, "{name:?} was announced {} s before", (at - told) * 10);
+        assert!(
+            announced_at + 12 * HOUR <= *at,
+            "{name:?} was announced {} s before",
+            (at - announced_at) * 10
+        );
     }
     for name in site.announced.keys() {
         assert!(

@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_counts_before_a_cookie() {
+    fn a_token_takes_precedence_over_a_cookie() {
         let get = |headers: &[(&str, &str)]| credentials(&request(Method::GET, headers));
         assert_eq!(get(&[]), None);
         let cookie = ("cookie", "theme=dark; holdfast=abc");

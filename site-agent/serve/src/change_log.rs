@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_was_away_gets_what_he_has_missed() {
+    fn a_reconnecting_client_gets_missed_changes() {
         let changes = Changes::default();
         let since = |number: u64| {
             let missed = changes.since(&changes.lock(), &format!("{}-{number}", changes.run))?;

@@ -140,7 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_body_is_told_as_what_it_is() {
+    fn event_bodies_are_rendered_by_type() {
         let body = |content_type: &str, bytes: &'static [u8]| {
             let (content_type, body) = (content_type.to_owned(), bytes.into());
             let body = Body::of(&proto::Event { at_us: 1, kind: "a.b".to_owned(), content_type, body });

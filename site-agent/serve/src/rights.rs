@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_listed_is_for_administrators() {
+    fn unlisted_routes_require_an_administrator() {
         assert_eq!(needed("GET", "/api/v1/new"), (Right::Administer, Reach::Everywhere));
         assert_eq!(needed("DELETE", "/api/v1/sites/{site}/new"), (Right::Administer, Reach::Site));
         assert_eq!(needed("GET", "/api/v1/control/export"), (Right::Administer, Reach::Everywhere));

@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_made_once_and_only_for_its_owner() {
+    fn the_token_is_created_once_and_readable_only_by_its_owner() {
         let dir = tempfile::tempdir().unwrap();
         let made = Token::load_or_make(dir.path()).unwrap();
         let read = Token::load_or_make(dir.path()).unwrap();

@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn each_threshold_is_said_once_and_a_renewal_ends_it() {
+    fn each_threshold_warns_once_until_renewal() {
         let (mut warned, expires) = (Warned::default(), NOW + 40 * DAY);
         let mut said = Vec::new();
         for hour in 0..42 * 24 {
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_said_for_whom_when_and_what_to_do() {
+    fn the_warning_names_subject_expiry_and_remedy() {
         assert_eq!(site(NOW + 31 * DAY).warning(NOW), None);
         let warning = site(NOW + 6 * DAY + DAY / 2).warning(NOW).unwrap();
         let parts =

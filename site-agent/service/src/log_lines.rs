@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_quoted_neither_begins_a_line_nor_fills_the_log() {
+    fn quoted_text_cannot_inject_lines_or_flood_the_log() {
         let log = Log::default();
         let writer = log.clone();
         let layer = tracing_subscriber::fmt::layer().with_writer(move || Lines(writer.clone()));

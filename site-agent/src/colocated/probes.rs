@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_break_is_an_asking_that_nobody_answered() {
+    fn an_unanswered_probe_is_a_path_break() {
         let (mut probe_results, began) = (ProbeResults::default(), wire::clock::now());
         let at = |ms| began + Duration::from_millis(ms);
         let answers = |probe_results: &mut ProbeResults, ms, answer| {

@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_said_with_its_key() {
+    fn invalid_values_are_reported_with_their_key() {
         let host = |of: &str, camera: &str| format!("[[host]]\nsite = \"{of}\"\n{camera}");
         assert!(
             said(load("", &host("shop-b", CAMERA), true)).contains("host[0].site: `shop-b` is this site")

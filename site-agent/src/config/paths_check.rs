@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn without_any_there_is_the_one_that_the_routing_table_knows() {
+    fn the_default_path_uses_the_routing_table() {
         let only = UplinkPath { name: CAMERA_PATH.to_owned(), egress: Egress::default() };
         assert_eq!(load(""), Ok((vec![only], Vec::new())));
     }

@@ -227,7 +227,7 @@ fn other_machines_connect_only_over_https() {
 }
 
 #[test]
-fn a_person_is_asked_to_look() {
+fn suspicious_settings_cause_warnings() {
     let empty = warnings(load("[site]\nid = \"a\""));
     assert_says(&empty, "camera", "nothing is recorded");
 
@@ -367,7 +367,7 @@ fn removed_keys_are_gone() {
 }
 
 #[test]
-fn every_section_tells_its_keys() {
+fn every_section_lists_its_keys() {
     let sections = ["site", "identity", "hub", "uplink", "archive", "http", "standby", "camera", "host"];
     assert_eq!(site_keys(""), sections);
     assert!(site_keys("camera[0].stream[3]").contains(&"url"));
@@ -376,7 +376,7 @@ fn every_section_tells_its_keys() {
 }
 
 #[test]
-fn what_is_kept_is_said_for_all_cameras_and_for_each() {
+fn retention_is_set_globally_and_per_camera() {
     let day = 86_400;
     let text = GOOD.replace("name = \"Till 1\"", "name = \"Till 1\"\nkeep_gb_max = 0.5");
     let (config, warnings) = load(&format!(

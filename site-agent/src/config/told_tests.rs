@@ -20,7 +20,7 @@ fn config() -> SiteConfig {
 }
 
 #[test]
-fn what_a_site_tells_is_what_the_hub_reads() {
+fn the_camera_configuration_round_trips_to_the_hub() {
     let config = config();
     let mut accepted = StandbyConfig::from_proto(&config.site.id, &config.for_standbys(4)).unwrap();
     assert_eq!(
@@ -37,7 +37,7 @@ fn what_a_site_tells_is_what_the_hub_reads() {
 }
 
 #[test]
-fn a_standby_for_the_small_stream_is_told_of_no_other() {
+fn a_sub_stream_standby_receives_no_other_streams() {
     let mut config = config();
     config.standby.stream = StandbyStream::Sub;
     let told = |config: &SiteConfig| {
@@ -53,7 +53,7 @@ fn a_standby_for_the_small_stream_is_told_of_no_other() {
 }
 
 #[test]
-fn what_may_be_rehearsed_crosses_and_what_nothing_is_said_of_may() {
+fn drill_permissions_round_trip_and_default_to_allowed() {
     let mut config = config();
     for drills in [Drills::All, Drills::Shadow, Drills::None] {
         config.standby.drills = drills;

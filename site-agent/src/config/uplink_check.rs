@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_written_is_no_limit_and_the_shipped_controller() {
+    fn defaults_are_no_limit_and_the_standard_controller() {
         let uplink = load("").unwrap().0.uplink;
         assert_eq!(uplink.congestion, Settings::default().congestion);
         assert!(uplink.limits.is_empty());

@@ -55,7 +55,7 @@ mod tests {
     const NIGHT: &str = "[[uplink.window]]\nfrom = \"22:00\"\nto = \"06:00\"\n";
 
     #[test]
-    fn without_a_word_a_stream_is_live_and_all_words_are_read() {
+    fn streams_default_to_live_and_all_policies_parse() {
         let of = |written: &str| {
             let config = load("shop-1", NIGHT, written).unwrap().0;
             let stream = config.cameras[0].streams[0].clone();
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn scheduled_needs_a_window_that_is_longer_than_it_is_spread() {
+    fn scheduled_needs_a_window_longer_than_its_spread() {
         let scheduled = "replicate = \"scheduled\"";
         let (key, message) = problem("", scheduled);
         assert_eq!(key, "camera[0].stream[0].replicate");
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn never_is_not_what_it_says_while_a_standby_may_record() {
+    fn the_never_policy_warns_if_a_standby_may_record() {
         let hub = "[hub]\naddress = \"hub:7443\"\n";
         let warned = |standby: &str| {
             let dir = tempfile::tempdir().unwrap();

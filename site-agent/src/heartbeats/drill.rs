@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_allowed_is_left_alone_whoever_asks() {
+    fn disallowed_drills_are_ignored() {
         for (allowed, real, shadow) in
             [(Drills::All, true, true), (Drills::Shadow, false, true), (Drills::None, false, false)]
         {

@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replaced_way_neither_closes_nor_acks_for_the_later_one() {
+    fn a_replaced_connection_neither_closes_nor_acks_its_successor() {
         let began = wire::clock::now();
         let (mut heartbeat_paths, first, _) = standing(began);
         let second = heartbeat_paths.opened(QUIC, began);
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tcp_way_that_is_not_needed_is_tried_out_every_four_seconds_and_given_up_after_twelve() {
+    fn an_idle_tcp_path_is_probed_every_four_seconds_and_dropped_after_twelve() {
         let began = wire::clock::now();
         let (mut heartbeat_paths, quic, tcp) = standing(began);
         heartbeat_paths.acked(QUIC, quic, 8, began + ms(4000));

@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_older_is_taken_from_the_session_only() {
+    fn an_older_standing_is_accepted_only_from_the_session() {
         let mut roster = Roster::default();
         assert_eq!(roster.take(told(5, &["hub-1", "hub-2"]), false), Ok(true));
         assert_eq!(roster.take(told(5, &["hub-1", "hub-2"]), false), Ok(false));
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_changes_nothing() {
+    fn an_invalid_standing_changes_nothing() {
         let mut roster = Roster::default();
         roster.take(told(5, &["hub-1"]), true).unwrap();
         let before = roster.clone();

@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_sets_the_machines_clock_does_not_move_the_time() {
+    fn setting_the_machine_clock_does_not_move_the_corrected_time() {
         for hub in [Some(1_000), None] {
             let mut discipline = Discipline::default();
             assert_eq!(update(&mut discipline, 10, 7200 * S, Some(1_000)), corrected(0));

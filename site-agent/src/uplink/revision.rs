@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_known_since_when_the_oldest_log_in_is_in_use() {
+    fn the_age_of_the_oldest_credentials_is_tracked() {
         let dir = tempfile::tempdir().unwrap();
         let config = |passwords: [&str; 2]| {
             let mut config = config(dir.path(), "rtsp://10.0.0.5/a");
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_site_that_lost_its_disk_goes_on_above() {
+    fn the_revision_keeps_rising_after_a_lost_disk() {
         let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let before = numbered(&config(one.path(), "rtsp://10.0.0.5/a"), one.path(), NOW).unwrap();
         let later = UnixMicros(NOW.0 + 5_000_000);

@@ -141,14 +141,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_of_proc() {
+    fn parses_proc_stat() {
         let stat = Stat::parse("7 (a (b) c) S 3 7 7 0 -1 4194304 1 2 3 4 500 60 7 8 20 0 1 0").unwrap();
         assert_eq!((stat.name.as_str(), stat.parent), ("a (b) c", 3));
         assert_eq!((stat.ticks, stat.children_ticks), (560, 15));
     }
 
     #[test]
-    fn usage_is_what_came_on_top() {
+    fn usage_is_the_difference_between_snapshots() {
         let before = Snapshot { ticks: 100, threads: BTreeMap::from([(1, ("main".into(), 60))]) };
         let threads =
             BTreeMap::from([(1, ("main".into(), 110)), (2, ("io".into(), 150)), (3, ("io".into(), 50))]);
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn niced_work_gives_way() {
+    fn niced_work_counts_as_idle() {
         let before = MachineTicks::parse("cpu  100 0 0 0 0 0 0 0 0 0\ncpu0 1 2 3");
         let after = MachineTicks::parse("cpu  150 600 190 150 0 5 5 0 0 0\n");
         assert_eq!(after.busy_since(&before), 0.25);

@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_has_no_rate() {
+    fn an_empty_series_has_no_rate() {
         assert_eq!(Series::default().rate(Duration::ZERO), None);
         assert_eq!(Series::default().rate_since_zero(), None);
     }

@@ -51,7 +51,7 @@ fn a_line_is_measured_and_reported() {
 }
 
 #[test]
-fn there_is_nothing_to_report_of_nothing() {
+fn a_report_needs_results() {
     let dir = tempfile::tempdir().unwrap();
     let reported = bench(&format!("report --to {}", dir.path().display()), &dir.path().join("none"));
     assert!(!reported.status.success());

@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn who_can_be_heard_is_not_unknown() {
+    fn unknown_is_wrong_while_the_recorder_is_reachable() {
         assert_eq!(untrue(11..=56, Answer::Unknown), [""; 0]);
         assert_eq!(untrue(9..=57, Answer::Unknown).len(), 2);
     }

@@ -43,7 +43,7 @@ fn a_killed_agent_loses_a_fragment_and_explains_the_rest() {
 }
 
 #[test]
-fn an_agent_killed_behind_a_cut_wan_brings_both_runs() {
+fn an_agent_killed_during_a_wan_cut_delivers_both_runs() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();

@@ -16,7 +16,7 @@ struct Caller {
 }
 
 #[test]
-fn every_operation_is_answered_only_to_those_who_may() {
+fn every_operation_requires_authorization() {
     let sites = [site("shop-1", vec![camera("till-1")]), site("shop-2", vec![camera("till-2")])];
     play(&sites, &QUICK, |scene| {
         scene.start()?;

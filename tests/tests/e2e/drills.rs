@@ -60,7 +60,7 @@ fn a_shadow_drill_of_all_sites_shows_takeovers_and_touches_nothing() {
 
 /// The drill's report excludes the standby's footage from before the failback, and the time in between.
 #[test]
-fn a_drill_right_after_a_failback_tells_of_itself_only() {
+fn a_drill_report_excludes_the_preceding_failback() {
     play(&[site("shop-1", vec![camera("till-1")])], &STANDBY, |scene| {
         start(scene)?;
         scene.rig.kill_agent(0)?;
@@ -80,7 +80,7 @@ fn a_drill_right_after_a_failback_tells_of_itself_only() {
 }
 
 #[test]
-fn what_is_planned_is_rehearsed() {
+fn scheduled_drills_run() {
     play(&[site("shop-1", vec![camera("till-1")])], &LATE, |scene| {
         let file = scene.file("installation/hub/hub.toml");
         let config = std::fs::read_to_string(&file).context("the hub's configuration")?;
@@ -154,7 +154,7 @@ fn a_drill_outlives_the_node_that_was_asked_for_it() {
 }
 
 #[test]
-fn a_drill_of_the_way_activates_nobody() {
+fn a_link_drill_activates_no_standby() {
     play(&[site("shop-1", vec![camera("till-1")])], &STANDBY, |scene| {
         start(scene)?;
         let began = wire::clock::wall();

@@ -18,7 +18,7 @@ fn large(id: &str) -> CameraPlan {
 }
 
 #[test]
-fn a_hold_is_pending_while_the_wan_is_cut_then_confirmed_and_keeps_what_everything_else_frees() {
+fn a_hold_is_confirmed_after_a_wan_cut_and_overrides_retention() {
     play(&[site("shop-1", vec![large("till-1"), large("door")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();

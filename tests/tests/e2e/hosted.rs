@@ -15,7 +15,7 @@ use wire::UnixMicros;
 const TAKEOVER: Duration = Duration::from_secs(20);
 
 #[test]
-fn what_a_standby_records_elsewhere_is_in_the_vault_at_once_and_comes_back_to_the_site() {
+fn remote_standby_footage_reaches_the_vault_and_the_site() {
     play_with(APART, |cluster| {
         let began = wire::clock::wall();
         let (keeper, host) = apart(cluster)?;
@@ -51,7 +51,7 @@ fn what_a_standby_records_elsewhere_is_in_the_vault_at_once_and_comes_back_to_th
 }
 
 #[test]
-fn a_host_that_is_cut_off_and_dies_brings_everything_once_it_is_back() {
+fn a_host_that_is_cut_off_and_dies_forwards_everything_after_a_restart() {
     play_with(APART, |cluster| {
         let (keeper, host) = apart(cluster)?;
         let killed = cluster.sites[0].kill()?;

@@ -11,7 +11,7 @@ use testbed::rig::wait_until;
 use wire::SiteId;
 
 #[test]
-fn a_strange_site_is_refused_and_disturbs_nobody() {
+fn a_foreign_site_is_refused_without_affecting_others() {
     let sites = [site("shop-1", vec![camera("till-1")]), site("shop-2", vec![camera("till-2")])];
     play(&sites, &QUICK, |scene| {
         let folder = scene.rig.sites[1].config.parent().context("the site's folder")?.to_owned();

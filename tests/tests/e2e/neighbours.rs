@@ -18,7 +18,7 @@ fn parts(when: &'static str) -> Parts {
 }
 
 #[test]
-fn a_machine_that_records_anothers_cameras_all_the_time_leaves_no_gap() {
+fn a_colocated_hot_standby_leaves_no_gap() {
     play_with(parts("always"), |cluster| {
         let began = wire::clock::wall();
         cluster.await_recorded(&cluster.hubs[0], 0, began, 4.0)?;
@@ -54,7 +54,7 @@ fn a_machine_that_records_anothers_cameras_all_the_time_leaves_no_gap() {
 }
 
 #[test]
-fn where_no_node_has_room_the_machine_beside_a_lost_recorder_takes_over_and_records_nothing_before() {
+fn a_colocated_host_takes_over_when_no_node_has_capacity() {
     play_with(parts("lost"), |cluster| {
         let began = wire::clock::wall();
         cluster.await_recorded(&cluster.hubs[0], 0, began, 4.0)?;

@@ -22,7 +22,7 @@ fn a_minority_activates_nothing_and_the_majority_does() {
 
 /// The leader receives from the others, but its own packets are dropped.
 #[test]
-fn a_leader_that_only_hears_activates_nothing_and_the_majority_does() {
+fn a_leader_that_cannot_send_activates_nothing_and_the_majority_does() {
     the_majority_takes_over(|lone, other| other.deafen(lone));
 }
 
@@ -126,7 +126,7 @@ fn a_standby_that_was_frozen_is_replaced_and_gives_way() {
 
 #[test]
 #[ignore = "long: four cuts of 20 s; ops/test.sh --long"]
-fn a_wan_that_is_cut_in_any_way_moves_nothing() {
+fn no_kind_of_wan_cut_moves_authority() {
     play(3, 2, |cluster| {
         let ways: [(&str, Cut); 4] = [
             ("both ways, from all nodes", |cluster| {

@@ -17,7 +17,7 @@ fn with(id: &str, replicate: Replicate) -> CameraPlan {
 }
 
 #[test]
-fn entries_of_all_go_bytes_by_policy_and_a_fetch_brings_its_range() {
+fn entries_always_replicate_and_media_follows_policy_or_fetch() {
     let cameras = vec![
         with("live-1", Replicate::Live),
         with("asked-1", Replicate::OnDemand),
@@ -101,7 +101,7 @@ fn entries_of_all_go_bytes_by_policy_and_a_fetch_brings_its_range() {
 }
 
 #[test]
-fn another_policy_holds_after_a_reload_and_brings_what_stayed() {
+fn a_reloaded_policy_applies_to_earlier_footage() {
     let cameras = vec![with("live-1", Replicate::Live), with("never-1", Replicate::Never)];
     play(&[site("shop-1", cameras)], &QUICK, |scene| {
         scene.start()?;

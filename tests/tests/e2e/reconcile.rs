@@ -6,7 +6,7 @@ use holdfast_tests::scene::{QUICK, Scene, Side, camera, number, play, site};
 use serde_json::Value;
 
 #[test]
-fn what_a_cut_leaves_is_foretold_and_followed_until_both_are_equal() {
+fn reconcile_forecasts_the_backlog_and_follows_it_to_the_end() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();

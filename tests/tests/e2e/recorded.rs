@@ -116,7 +116,7 @@ fn a_standby_with_authority_is_said_to_record_only_while_it_does() {
 }
 
 #[test]
-fn nobody_records_a_place_that_was_given_up() {
+fn a_revoked_site_is_reported_as_not_recorded() {
     play(&[site("shop-1", vec![camera("till-1")])], &STANDBY, |scene| {
         scene.start()?;
         scene.await_protected(0)?;

@@ -13,7 +13,7 @@ use testbed::rig::wait_until;
 const AT_ONCE: Duration = Duration::from_secs(10);
 
 #[test]
-fn a_revoked_node_is_cut_off_and_the_passwords_it_had_are_asked_for_anew() {
+fn a_revoked_node_is_cut_off_and_its_passwords_must_be_changed() {
     play(3, 1, |cluster| {
         log_in(cluster, None, "secret")?;
         restart(cluster)?;

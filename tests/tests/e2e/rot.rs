@@ -87,7 +87,7 @@ fn what_rots_on_both_sides_is_said_to_be_corrupt_and_is_not_thrown_away() {
 }
 
 #[test]
-fn a_site_is_scrubbed_through_its_hub_and_who_can_not_be_asked_is_said() {
+fn a_scrub_through_the_hub_reports_unreachable_sites() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();

@@ -65,7 +65,7 @@ fn a_cut_wan_is_no_reason_to_take_over() {
 }
 
 #[test]
-fn what_a_person_asks_for_costs_no_frame() {
+fn a_manual_takeover_loses_no_frame() {
     play(&[site("shop-1", vec![camera("till-1")])], &STANDBY, |scene| {
         let began = start(scene)?;
         let wish = json!({ "action": "failover", "reason": "a test", "by": "tester", "dry_run": true });

@@ -157,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_camera_does_not_make_the_rate_forget() {
+    fn app_limited_samples_do_not_expire_the_rate() {
         let mut rates = Rates::default();
         rates.push(12.5e6, false);
         for _ in 0..10_000 {

@@ -62,7 +62,7 @@ mod tests {
     const S: Duration = Duration::from_secs(1);
 
     #[test]
-    fn a_young_outage_is_looked_at_every_second_and_an_old_one_every_five() {
+    fn retries_every_second_at_first_and_every_five_later() {
         let began = crate::clock::now();
         let mut backoff = ReconnectBackoff::new(began);
         assert_eq!(backoff.pause(began, 1.0), FIRST_PAUSE_MAX);
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_refused_asks_ever_more_rarely() {
+    fn refusals_increase_the_backoff() {
         let began = crate::clock::now();
         let mut backoff = ReconnectBackoff::new(began);
         let pauses = (0..5).map(|_| {

@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_dns_says_soon_is_believed() {
+    async fn a_prompt_dns_answer_is_used() {
         let book = AddressBook::default();
         let moved: Vec<SocketAddr> = vec![([127, 0, 0, 2], 9).into()];
         book.found.send_modify(|found| found.addresses = somewhere());
@@ -309,7 +309,7 @@ mod tests {
                 };
             });
         };
-        let ((), told) = tokio::join!(say, book.addresses());
-        assert_eq!(told, Ok(moved));
+        let ((), resolved) = tokio::join!(say, book.addresses());
+        assert_eq!(resolved, Ok(moved));
     }
 }

@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn every_cut_of_the_file_is_read_as_none() {
+    fn a_truncated_file_is_read_as_none() {
         let text = "holdfast-hub 1\nfor hub.example.test:7443\nat 5\n192.0.2.7:7443\n";
         assert!(parse(text, &hub()).is_some());
         for cut in 0..text.len() {

@@ -49,7 +49,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nobody_is_lost_and_priorities_rise(
+        fn all_targets_are_kept_and_sorted_by_priority(
             targets in prop::collection::vec((0..4u16, any::<u16>(), any::<u16>()), 0..12),
             seed in any::<u64>(),
         ) {

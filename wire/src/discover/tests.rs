@@ -84,7 +84,7 @@ fn live(list: &[&str]) -> Resolved {
 }
 
 #[tokio::test]
-async fn what_is_written_out_needs_no_dns() {
+async fn literal_addresses_need_no_dns() {
     let nobody = DnsConfig::Servers(Vec::new());
     let mut discovery = Discovery::new("[::1]:7443".parse().unwrap(), nobody, 1);
     assert_eq!(discovery.resolve(clock::wall()).await, Ok(live(&["[::1]:7443"])));

@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn who_knows_nothing_is_told_everything_in_order() {
+    fn an_empty_site_receives_everything_in_order() {
         let mut teller = RecallSender::default();
         teller.grown(ledger(1), Seq(1000));
         teller.grown(ledger(2), Seq(3));
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn a_site_that_knows_more_is_told_nothing() {
+    fn a_site_that_is_ahead_receives_nothing() {
         let mut teller = RecallSender::default();
         teller.grown(ledger(1), Seq(3));
         known(&[(ledger(1), Seq(7)), (ledger(9), Seq(2))]).iter().for_each(|r| teller.knows(r).unwrap());
@@ -174,7 +174,7 @@ mod tests {
         /// A site receives every entry that it lacks once and in order, including those added meanwhile. An unknown ledger
         /// is announced before its first entry.
         #[test]
-        fn what_is_told_and_what_was_known_are_all(
+        fn sent_and_known_entries_add_up_to_all(
             there in proptest::collection::btree_map(0u8..40, 0u64..1500, 0..20),
             knows in proptest::collection::btree_map(0u8..40, 0u64..1500, 0..20),
             grows in proptest::collection::vec((0u8..40, 0u64..1500), 0..20),

@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_may_gets_more_than_the_machines_limit() {
+    fn a_privileged_process_exceeds_the_system_buffer_limit() {
         let socket = Socket::new(Domain::IPV4, Type::DGRAM, None).unwrap();
         let beyond = limit() + 4096;
         // Without the right to do so this tests the fall-back: the limit, and no failure.

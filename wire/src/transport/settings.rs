@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_little_disorder_is_no_loss() {
+    fn slight_reordering_is_not_loss() {
         let settings = Settings::default();
         let late = Duration::from_millis(5);
         for (mbit, rtt_ms) in [(100.0, 20), (500.0, 20), (100.0, 100), (500.0, 200)] {

@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_silent_who_was_asked_nothing() {
+    fn an_idle_path_is_not_silent() {
         assert!(probes(|_| (3, 4)).is_empty());
     }
 

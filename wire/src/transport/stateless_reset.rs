@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_is_of_one_key_and_one_id() {
+    fn a_token_depends_on_key_and_connection_id() {
         let (one, other) = (ResetKey([1; 32]), ResetKey([2; 32]));
         let mut token = vec![0; one.signature_len()];
         one.sign(b"id", &mut token);

@@ -148,14 +148,14 @@ async fn pair(hub: &Endpoint, site: &Endpoint, address: SocketAddr) -> (Connecti
 
 /// Asserts that the hub refuses a dial, and returns the site's error message.
 async fn refused(hub: &Endpoint, site: &Endpoint, address: SocketAddr) -> String {
-    let (accepted, told) = meet(hub, site, address).await;
+    let (accepted, site_error) = meet(hub, site, address).await;
     assert!(accepted.is_err(), "the hub accepted");
-    let told = told.expect("the site was never told");
+    let site_error = site_error.expect("the site was never told");
     assert!(
-        !told.contains("http") && !told.contains("invalid peer"),
-        "in the words of the TLS library: {told}"
+        !site_error.contains("http") && !site_error.contains("invalid peer"),
+        "in the words of the TLS library: {site_error}"
     );
-    told
+    site_error
 }
 
 #[tokio::test]
@@ -238,8 +238,8 @@ async fn a_site_without_certificate_is_refused() {
     let mut site = site(&identity);
     let bare = quinn::crypto::rustls::QuicClientConfig::try_from(bare).unwrap();
     site.set_default_client_config(quinn::ClientConfig::new(Arc::new(bare)));
-    let told = refused(&hub, &site, address).await;
-    assert!(told.contains("we sent none"), "{told}");
+    let site_error = refused(&hub, &site, address).await;
+    assert!(site_error.contains("we sent none"), "{site_error}");
 }
 
 #[tokio::test]
@@ -248,15 +248,21 @@ async fn a_site_of_another_authority_is_refused_by_both() {
     for name in ["Holdfast authority", "Somebody else"] {
         let (authority, other) = (Authority::new(), Authority::named(name));
         let (hub, address) = hub(&authority);
-        let told = refused(&hub, &site(&other.identity(for_site("shop-7"))), address).await;
-        assert!(told.contains("we rejected") && told.contains("the same authority"), "{told}");
+        let site_error = refused(&hub, &site(&other.identity(for_site("shop-7"))), address).await;
+        assert!(
+            site_error.contains("we rejected") && site_error.contains("the same authority"),
+            "{site_error}"
+        );
 
         // A site that trusts our hub, but whose certificate somebody else signed.
         other.sign("stranger", for_site("shop-7"));
         std::fs::copy(authority.path("authority.pem"), other.path("authority.pem")).unwrap();
         let stranger = other.load("stranger").unwrap();
-        let told = refused(&hub, &site(&stranger), address).await;
-        assert!(told.contains("the other side refused us") && told.contains("the authority"), "{told}");
+        let site_error = refused(&hub, &site(&stranger), address).await;
+        assert!(
+            site_error.contains("the other side refused us") && site_error.contains("the authority"),
+            "{site_error}"
+        );
         let checked = stranger.check(clock::wall()).unwrap_err();
         assert!(matches!(checked, IdentityError::Untrusted { .. }), "{checked}");
     }
@@ -267,15 +273,15 @@ async fn an_expired_certificate_is_refused_and_its_owner_can_find_out_before() {
     let authority = Authority::new();
     let (hub, address) = hub(&authority);
     let expired = authority.identity(Wanted { to_year: 2021, ..for_site("shop-7") });
-    let told = refused(&hub, &site(&expired), address).await;
-    assert!(told.contains("expired"), "{told}");
+    let site_error = refused(&hub, &site(&expired), address).await;
+    assert!(site_error.contains("expired"), "{site_error}");
     let checked = expired.check(clock::wall()).unwrap_err();
     assert!(matches!(checked, IdentityError::Expired { .. }), "{checked}");
     assert!(checked.to_string().contains("days ago"), "{checked}");
 
     let early = authority.identity(Wanted { from_year: 2100, ..for_site("shop-7") });
-    let told = refused(&hub, &site(&early), address).await;
-    assert!(told.contains("not valid yet"), "{told}");
+    let site_error = refused(&hub, &site(&early), address).await;
+    assert!(site_error.contains("not valid yet"), "{site_error}");
     let checked = early.check(clock::wall()).unwrap_err();
     assert!(matches!(checked, IdentityError::NotYetValid { .. }), "{checked}");
 }
@@ -294,18 +300,18 @@ fn an_authority_can_be_replaced_by_one_that_stands_beside_it() {
 }
 
 #[tokio::test]
-async fn a_hub_certificate_opens_no_sites_connection_and_a_sites_no_hub() {
+async fn hub_and_site_certificates_are_not_interchangeable() {
     let authority = Authority::new();
     let (node_1, address) = hub(&authority);
-    let told = refused(&node_1, &site(&authority.identity(for_hub("node-2"))), address).await;
-    assert!(told.contains("a hub needs a site's"), "{told}");
+    let site_error = refused(&node_1, &site(&authority.identity(for_hub("node-2"))), address).await;
+    assert!(site_error.contains("a hub needs a site's"), "{site_error}");
 
     // One authority signs everybody: a stolen recorder must not pass for the hub.
     let thief = authority.identity(for_site("shop-8"));
     let thief = hub_endpoint(loopback(), &thief, &Settings::default(), &here()).unwrap();
     let site = site(&authority.identity(for_site("shop-7")));
-    let told = refused(&thief, &site, thief.local_addr().unwrap()).await;
-    assert!(told.contains("we rejected") && told.contains("name"), "{told}");
+    let site_error = refused(&thief, &site, thief.local_addr().unwrap()).await;
+    assert!(site_error.contains("we rejected") && site_error.contains("name"), "{site_error}");
 }
 
 #[tokio::test]
@@ -314,8 +320,8 @@ async fn a_certificate_for_the_wrong_purpose_is_refused() {
     let (hub, address) = hub(&authority);
     let usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     let wrong = authority.identity(Wanted { usages, ..for_site("shop-7") });
-    let told = refused(&hub, &site(&wrong), address).await;
-    assert!(told.contains("purpose"), "{told}");
+    let site_error = refused(&hub, &site(&wrong), address).await;
+    assert!(site_error.contains("purpose"), "{site_error}");
     assert!(wrong.check(clock::wall()).is_err());
 }
 
@@ -333,8 +339,8 @@ async fn another_protocol_on_the_port_is_named() {
     let mut site = site(&identity);
     let other = quinn::crypto::rustls::QuicClientConfig::try_from(other).unwrap();
     site.set_default_client_config(quinn::ClientConfig::new(Arc::new(other)));
-    let told = refused(&hub, &site, address).await;
-    assert!(told.contains("doesn't speak Holdfast"), "{told}");
+    let site_error = refused(&hub, &site, address).await;
+    assert!(site_error.contains("doesn't speak Holdfast"), "{site_error}");
 }
 
 #[tokio::test]
@@ -388,7 +394,7 @@ fn certificates_speak_for_exactly_one_party() {
 }
 
 #[test]
-fn an_identity_knows_whose_it_is() {
+fn an_identity_knows_its_subject() {
     let authority = Authority::new();
     let site = authority.identity(for_site("shop-7"));
     assert_eq!(site.site().unwrap().as_str(), "shop-7");
@@ -465,8 +471,8 @@ async fn hub_nodes_call_each_other_on_the_sites_port() {
         let connection = connect_node(&endpoint, speaking, ("node-1", address), SOON).await.unwrap();
         connection.closed().await
     };
-    let (accepted, told) = tokio::join!(async { node_1.accept().await.unwrap().await }, dial);
-    assert!(accepted.is_err() && explain(&told).contains("refused us"), "{told}");
+    let (accepted, site_error) = tokio::join!(async { node_1.accept().await.unwrap().await }, dial);
+    assert!(accepted.is_err() && explain(&site_error).contains("refused us"), "{site_error}");
 }
 
 #[tokio::test]

@@ -157,8 +157,10 @@ fn the_bytes_in_the_file_decode_to_the_messages() {
     let [first, rest @ ..] = recalls();
     assert_eq!(read::<proto::Fetch>(&recall[0], CONTROL_BYTES_MAX).recall, Some(first));
     assert!(recall[1..].iter().map(|frame| read::<proto::Recall>(frame, CONTROL_BYTES_MAX)).eq(rest));
-    let told = kept_under("frame.recalled.");
-    assert!(told.iter().map(|frame| read::<proto::Recalled>(frame, CONTROL_BYTES_MAX)).eq(recalled()));
+    let recalled_frames = kept_under("frame.recalled.");
+    assert!(
+        recalled_frames.iter().map(|frame| read::<proto::Recalled>(frame, CONTROL_BYTES_MAX)).eq(recalled())
+    );
     let entries_kept = kept_under("entry.");
     let read_entries = entries_kept.into_iter().map(|bytes| Entry::decode(bytes.into()).unwrap());
     assert!(read_entries.eq(entries().into_iter().map(|(_, entry)| entry)));

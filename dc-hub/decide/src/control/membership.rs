@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn half_is_no_majority_and_nobody_is_none() {
+    fn neither_half_nor_an_empty_set_is_a_majority() {
         let four = Membership::of(nodes(1..=4));
         assert!(!four.is_majority(&nodes([1, 2])) && four.is_majority(&nodes([1, 2, 3])));
         assert!(!Membership::default().is_majority(&nodes([1, 2, 3])));
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_do_not_count() {
+    fn non_members_do_not_count() {
         assert!(!Membership::of(nodes([1, 2, 3])).is_majority(&nodes([1, 8, 9])));
     }
 }

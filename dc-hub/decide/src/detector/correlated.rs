@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn three_and_a_fifth_within_half_a_minute() {
+    fn a_mass_outage_needs_three_sites_and_a_fifth_within_30_seconds() {
         assert!(together(&[100, 110, 120], 110, 15));
         assert!(!together(&[100, 110], 110, 2), "two are no crowd, however small the fleet");
         assert!(!together(&[100, 110, 120], 110, 16), "three of sixteen are less than a fifth");

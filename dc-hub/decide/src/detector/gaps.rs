@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn few_gaps_mean_the_longest() {
+    fn with_few_samples_the_longest_gap_is_used() {
         let mut gaps = GapHistogram::default();
         [500, 510, 900].into_iter().for_each(|gap| gaps.add(ms(gap)));
         assert!(gaps.p999() >= ms(900));

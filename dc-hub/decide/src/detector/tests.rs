@@ -105,7 +105,7 @@ fn silence_alone_waits_for_the_long_timer() {
 }
 
 #[test]
-fn cameras_that_answer_over_another_path_accuse_nobody() {
+fn cameras_that_answer_over_another_path_are_no_evidence() {
     // The site's fibre is cut, its cameras answer over LTE: the agent is redialling, not dead.
     let mut scene = Scene::running();
     scene.via = PathId::new("lte").unwrap();
@@ -118,8 +118,9 @@ fn a_beat_that_came_over_two_paths_came_over_both() {
     let mut scene = Scene::running();
     scene.pass(ms(500));
     let (beat, beside) = (beat(1, scene.run, scene.number + 1), PathId::new("lte").unwrap());
-    let told = [&beside, &wan(), &beside];
-    let worth = told.map(|path| scene.detector.handle_heartbeat(scene.now, path, &beat, &scene.timers));
+    let arrival_paths = [&beside, &wan(), &beside];
+    let worth =
+        arrival_paths.map(|path| scene.detector.handle_heartbeat(scene.now, path, &beat, &scene.timers));
     assert_eq!(worth, [HeartbeatAge::New { first: false }, HeartbeatAge::Old, HeartbeatAge::Old]);
     let silence = scene.silence_until_quiet();
     assert!((secs(2)..=ms(2_100)).contains(&silence), "{silence:?}");
@@ -204,7 +205,7 @@ fn what_a_cut_does_to_the_beats_is_not_held_against_the_recorder() {
 }
 
 #[test]
-fn old_and_repeated_beats_are_no_life() {
+fn stale_and_duplicate_heartbeats_do_not_prove_liveness() {
     let mut scene = Scene::running();
     let old = beat(1, 1, scene.number);
     scene.run = 2;
@@ -251,7 +252,7 @@ fn however_bad_the_gaps_a_recorder_is_given_up_in_four_seconds() {
 }
 
 #[test]
-fn a_voter_that_was_not_itself_counts_silence_from_when_it_was() {
+fn an_unhealthy_voter_counts_silence_from_its_recovery() {
     let mut scene = Scene::running();
     scene.beats = false;
     scene.now = scene.now + secs(60);

@@ -89,7 +89,7 @@ fn slow_heartbeats_and_long_fragments_are_waited_for() {
 }
 
 #[test]
-fn one_long_gap_makes_nobody_patient() {
+fn one_long_gap_does_not_extend_the_timeout() {
     let mut scene = Scene::new(ms(500));
     scene.beats(secs(60), |_| {});
     scene.silence(secs(40)).beats(secs(1), |_| {});

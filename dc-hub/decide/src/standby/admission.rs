@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn without_room_it_is_said_who_gets_none_and_why() {
+    fn sites_without_capacity_are_reported_with_a_reason() {
         let mut log = Log::fleet(3);
         for n in 1..=3 {
             let spec = host_spec(HostKind::Node(NodeId(n)), &format!("dc-{n}"), 2);

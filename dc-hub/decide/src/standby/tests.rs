@@ -32,7 +32,7 @@ fn lives() -> [AuthorityState; 6] {
 }
 
 #[test]
-fn only_the_edges_of_the_table_are_taken() {
+fn only_listed_transitions_are_allowed() {
     for (from, to) in lives().iter().flat_map(|from| lives().map(|to| (from.clone(), to))) {
         let mut life = from.clone();
         let edge = (from.stage(), to.stage());
@@ -120,7 +120,7 @@ fn a_host_in_another_room_is_taken_before_the_preferred_and_the_preferred_before
 }
 
 #[test]
-fn without_hosts_everybody_is_told() {
+fn without_hosts_every_site_gets_a_reason() {
     let placement = place(&[need(1, 1, 1)], &BTreeMap::new());
     assert_eq!(placement.unplaced, BTreeMap::from([(site(1), Unplaced::default())]));
 }
@@ -177,7 +177,7 @@ fn answering(n: u64) -> BTreeMap<CameraId, CameraAnswer> {
 }
 
 #[test]
-fn everybody_in_the_small_stream_before_anybody_in_the_large() {
+fn all_cameras_get_the_sub_stream_before_any_gets_the_main_stream() {
     // Three cameras of 4 and 0.5 Mbit/s on 5.5 Mbit/s: one in full, by priority, and two small ones.
     let mut specs = cameras(4);
     specs.get_mut(&camera(&site(1), 3)).unwrap().priority = 7;
@@ -189,7 +189,7 @@ fn everybody_in_the_small_stream_before_anybody_in_the_large() {
 }
 
 #[test]
-fn protection_is_told_before_anything_happens() {
+fn protection_is_reported_before_any_failure() {
     let mut seen = answering(3);
     seen.insert(camera(&site(1), 2), CameraAnswer::Busy);
     let budget = Load { streams: 4, rate: BitsPerSecond(5 * MEGABIT) };
@@ -209,7 +209,7 @@ fn protection_is_told_before_anything_happens() {
 }
 
 #[test]
-fn protected_is_only_what_was_tried_and_worked() {
+fn protection_requires_a_successful_probe() {
     let refused = Protection::Unprotected(UnprotectedReason::LogInRefused);
     let unlimited = Load { streams: u32::MAX, rate: BitsPerSecond(u64::MAX) };
     for (trial, expected) in [
@@ -231,7 +231,7 @@ fn protected_is_only_what_was_tried_and_worked() {
 }
 
 #[test]
-fn a_break_of_the_path_is_noticed_within_one_asking_and_its_deadline() {
+fn a_broken_path_is_detected_within_one_probe_interval_and_timeout() {
     let mut prober = Prober::new(site(1), hub(1), wan(), secs(1));
     let at = |tenths: u64| BootInstant(tenths * 100_000);
     assert_eq!(prober.report(at(0)).path_up_for, None);

@@ -70,7 +70,7 @@ async fn a_snapshot_replaces_what_it_holds() {
 }
 
 #[tokio::test]
-async fn a_log_is_one_nodes() {
+async fn a_log_belongs_to_one_node() {
     let cluster = Cluster::new();
     cluster.start(1).await;
     cluster.stop(1).await;
@@ -89,7 +89,7 @@ impl crate::Peers for Nobody {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn founding_says_what_is_wrong() {
+async fn bootstrap_errors_are_explained() {
     let cluster = Cluster::new();
     let log = cluster.start(1).await;
     assert_eq!(

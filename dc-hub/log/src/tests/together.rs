@@ -93,7 +93,7 @@ async fn a_follower_that_comes_back_does_not_depose_a_leader_who_is_well() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nobody_speaks_for_another_voter() {
+async fn a_voter_cannot_be_impersonated() {
     let (cluster, logs, leader) = Cluster::three().await;
     let [a, b] = others(leader);
     leadership(&logs[&a], |now| now.leader == Some(NodeId(leader))).await;
@@ -116,14 +116,14 @@ async fn nobody_speaks_for_another_voter() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_replica_tells_the_same_in_the_same_order() {
+async fn every_replica_publishes_the_same_states_in_order() {
     let (cluster, logs, _) = Cluster::three().await;
     let mut follows: Vec<_> = logs.values().map(crate::ControlLog::follow).collect();
     let leader = leads(logs.values()).await;
     for n in 0..20 {
         agree(&logs[&leader], &format!("h{n}")).await;
     }
-    let mut told = Vec::new();
+    let mut published = Vec::new();
     for follow in &mut follows {
         let mut states = Vec::new();
         loop {
@@ -135,9 +135,9 @@ async fn every_replica_tells_the_same_in_the_same_order() {
             }
         }
         let from = states.iter().position(|(_, hosts)| *hosts == 1).unwrap();
-        told.push(states.split_off(from));
+        published.push(states.split_off(from));
     }
-    assert_eq!(told[0].len(), 20, "each entry, one by one");
-    assert!(told.iter().all(|one| *one == told[0]));
+    assert_eq!(published[0].len(), 20, "each entry, one by one");
+    assert!(published.iter().all(|one| *one == published[0]));
     cluster.end().await;
 }

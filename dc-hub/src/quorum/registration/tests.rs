@@ -74,7 +74,7 @@ fn founded() -> State {
 }
 
 #[test]
-fn a_site_that_connects_is_known_in_a_few_steps_and_then_no_more_is_said() {
+fn registration_finishes_in_a_few_proposals() {
     let (mut register, mut state) = (register(), founded());
     register.handle_site(facts("shop-1", 3));
     assert_eq!(settle(&mut register, &mut state), 5, "two hosts, the site, its vault, its cameras");
@@ -89,7 +89,7 @@ fn a_site_that_connects_is_known_in_a_few_steps_and_then_no_more_is_said() {
 }
 
 #[test]
-fn what_a_site_allows_of_drills_is_known_by_its_newest_word() {
+fn the_latest_drill_permissions_of_a_site_apply() {
     let (mut register, mut state) = (register(), founded());
     register.handle_site(SiteFacts { drills: DrillsAllowed::ShadowOnly, ..facts("shop-1", 3) });
     assert_eq!(settle(&mut register, &mut state), 6, "and what of drills it allows");
@@ -123,7 +123,7 @@ fn one_step_follows_the_other_at_once_and_none_is_proposed_twice_meanwhile() {
 }
 
 #[test]
-fn whom_people_prefer_is_kept() {
+fn host_preferences_are_preserved() {
     let (mut register, mut state) = (register(), founded());
     register.handle_site(facts("shop-1", 1));
     settle(&mut register, &mut state);
@@ -147,7 +147,7 @@ fn a_site_with_a_hub_nodes_name_gets_no_standby_and_disturbs_nobody() {
 }
 
 #[test]
-fn a_site_whose_vault_is_elsewhere_is_that_nodes_to_speak_of() {
+fn only_the_node_with_the_vault_registers_a_site() {
     let (mut register, mut state) = (register(), founded());
     register.handle_site(facts("shop-1", 1));
     settle(&mut register, &mut state);
@@ -183,7 +183,7 @@ fn the_vault_of_a_node_that_was_taken_out_goes_to_the_one_that_has_the_session()
 }
 
 #[test]
-fn before_the_log_knows_the_node_nothing_is_said() {
+fn nothing_is_proposed_before_the_log_knows_the_node() {
     let mut register = register();
     register.handle_site(facts("shop-1", 1));
     assert!(register.poll(BootInstant(1), None, &State::default()).is_empty());
@@ -206,7 +206,7 @@ fn hold(state: &mut State, until: UnixMicros) -> (SiteId, u64) {
 }
 
 #[test]
-fn a_sites_word_is_proposed_at_once_and_only_if_it_confirms_something() {
+fn a_hold_confirmation_is_proposed_at_once_and_only_if_it_has_an_effect() {
     let (mut register, mut state) = (register(), founded());
     register.handle_site(facts("shop-1", 1));
     settle(&mut register, &mut state);

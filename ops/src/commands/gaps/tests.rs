@@ -31,7 +31,7 @@ fn lines(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn one_death_is_one_line_and_what_goes_on_comes_first() {
+fn one_outage_is_one_line_and_ongoing_gaps_come_first() {
     let down = |camera, from, to| gap("shop-1", camera, (from, to), Some("host_down"), "not running");
     let gaps = [
         down("a", 100, 160),
@@ -60,7 +60,7 @@ fn one_death_is_one_line_and_what_goes_on_comes_first() {
 }
 
 #[test]
-fn what_is_left_out_is_said() {
+fn omitted_gaps_are_reported() {
     let never = json!([{ "site": "shop-1", "camera": "old", "detail": "not configured" }]);
     let elsewhere = json!({ "shop-9": "its vault is kept at hub-2: ask there" });
     let text = describe(&[], &[], json!({ "not_scheduled": never, "not_kept_here": elsewhere }));

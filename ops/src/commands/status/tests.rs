@@ -244,7 +244,7 @@ fn a_camera_that_its_standby_could_not_record_is_a_problem() {
 }
 
 #[test]
-fn holds_are_shown_and_what_is_pending_with_whom_it_waits_for() {
+fn pending_holds_are_shown_with_the_sites_they_wait_for() {
     let mut value = hub();
     value["holds"] = json!({ "in_force": 3, "pending": 1, "releasing": 0, "not_confirmed_by": ["shop-2"] });
     value["vault"]["retention"] =
@@ -327,7 +327,7 @@ all is well
 }
 
 #[test]
-fn what_is_no_status_is_not_shown() {
+fn an_invalid_status_is_not_shown() {
     for value in [json!({ "role": "other" }), json!({ "software": "test" }), json!([])] {
         assert!(serde_json::from_value::<Status>(value.clone()).is_err(), "{value}");
     }

@@ -45,7 +45,7 @@ heartbeats: received from hub-1 (for 0 s)
 }
 
 #[test]
-fn cameras_that_differ_are_told_one_by_one() {
+fn cameras_that_differ_are_listed_separately() {
     let cameras = json!([
         camera("door", json!(false), Value::Null, json!("the camera does not answer")),
         camera("till-1", json!(true), json!("site"), Value::Null),

@@ -42,7 +42,7 @@ fn with_administrator() -> Accounts {
 }
 
 #[test]
-fn somebody_always_administers_the_hub() {
+fn the_last_administrator_cannot_be_removed() {
     let mut accounts = with_administrator();
     let refused = Err(AccountRefusal::LastAdministrator(name("ada")));
     assert_eq!(accounts.apply(NOW, &AccountCommand::RemoveUser { user: name("ada") }), refused);
@@ -56,7 +56,7 @@ fn somebody_always_administers_the_hub() {
 }
 
 #[test]
-fn a_session_ends_by_itself_early_and_with_its_password() {
+fn a_session_ends_on_expiry_sign_out_or_password_change() {
     let mut accounts = with_administrator();
     let key = *accounts.session_key().unwrap();
     let sign_in = |now| {

@@ -47,7 +47,7 @@ fn gap(start: i64, end: i64, cause: GapCause) -> GapEntry {
 }
 
 /// The timeline in short: start, end, and one word.
-fn told(spans: &[Span]) -> Vec<(i64, i64, String)> {
+fn describe(spans: &[Span]) -> Vec<(i64, i64, String)> {
     let word = |what: &SpanKind| match what {
         SpanKind::Recorded { ledger, seq, .. } => match seq {
             Some(seq) => format!("{}#{seq}", ledger.origin.0[0]),
@@ -66,11 +66,11 @@ fn told(spans: &[Span]) -> Vec<(i64, i64, String)> {
 fn assert_told(known: &StreamHistory, range: (i64, i64), expected: &[(i64, i64, &str)]) {
     let expected: Vec<_> =
         expected.iter().map(|(start, end, word)| (*start, *end, (*word).to_owned())).collect();
-    assert_eq!(told(&cover(known, at(range.0), at(range.1))), expected);
+    assert_eq!(describe(&cover(known, at(range.0), at(range.1))), expected);
 }
 
 #[test]
-fn what_stays_at_the_site_is_told_so_and_what_is_gone_there_is_a_gap() {
+fn footage_at_the_site_is_marked_and_becomes_a_gap_when_deleted_there() {
     let away = |seq, start, end| Recording { held: false, ..recording(1, seq, start, end) };
     let mut known = StreamHistory {
         recordings: vec![recording(1, 0, 100, 110), away(1, 110, 120), away(2, 120, 130)],
@@ -138,7 +138,7 @@ fn every_kind_of_hole_is_named() {
 }
 
 #[test]
-fn a_stop_is_told_from_a_death_and_the_recorder_speaks_for_right_now() {
+fn stops_and_crashes_differ_and_the_recorder_explains_the_present() {
     let mut known = StreamHistory {
         recordings: vec![recording(1, 0, 0, 10), recording(2, 0, 20, 30)],
         runs: vec![Run { end: Some(RunEnd::Stopped), ..run(1, 0, 10, true) }, run(2, 20, 30, false)],
@@ -152,9 +152,9 @@ fn a_stop_is_told_from_a_death_and_the_recorder_speaks_for_right_now() {
         &[(0, 10, "1#0"), (10, 20, "Stopped"), (20, 30, "2#0"), (30, 300, "CameraRefused")],
     );
     known.viewpoint = Viewpoint::Vault { late: None };
-    assert_eq!(told(&cover(&known, at(25), at(300)))[1], (30, 300, "CameraRefused".to_owned()));
+    assert_eq!(describe(&cover(&known, at(25), at(300)))[1], (30, 300, "CameraRefused".to_owned()));
     known.viewpoint = Viewpoint::Vault { late: Some("the site is not connected".into()) };
-    assert_eq!(told(&cover(&known, at(25), at(300)))[1], (30, 300, "pending".to_owned()));
+    assert_eq!(describe(&cover(&known, at(25), at(300)))[1], (30, 300, "pending".to_owned()));
 }
 
 /// A recorder is killed at 140 and is back at 150; its standby takes over where it can.
@@ -313,7 +313,7 @@ fn two_recorders_side_by_side_don_t_take_turns() {
 }
 
 #[test]
-fn a_clock_that_was_set_back_hides_the_second_time_around() {
+fn footage_from_a_repeated_time_range_is_hidden_after_the_clock_is_set_back() {
     // At the site its own clock tells when an entry was written.
     let again = |mut one: Recording| {
         one.seq.0 += 3;
@@ -347,7 +347,7 @@ fn what_the_hub_gives_back_is_restoring_until_it_is_here_or_not_wanted() {
 }
 
 #[test]
-fn held_beats_tail_beats_arriving_beats_gone() {
+fn precedence_is_held_then_tail_then_arriving_then_gone() {
     let absent = |seq, start, end| Recording { held: false, ..recording(1, seq, start, end) };
     let gone = Tombstone {
         ledger: ledger(1),
@@ -470,7 +470,7 @@ proptest! {
     }
 
     #[test]
-    fn what_is_here_is_shown(known in known()) {
+    fn all_held_footage_is_shown(known in known()) {
         for span in cover(&known, at(0), at(250)) {
             let covers = |start, end| start <= span.start && span.start < seen_until(start, end);
             let held = known.recordings.iter().any(|one| one.held && covers(one.start, one.end));
@@ -482,7 +482,7 @@ proptest! {
     }
 
     #[test]
-    fn what_is_shown_is_there(known in known()) {
+    fn all_shown_footage_exists(known in known()) {
         for span in cover(&known, at(0), at(250)) {
             if let SpanKind::Recorded { ledger, seq: Some(seq), .. }
             | SpanKind::Arriving { ledger, seq, .. }

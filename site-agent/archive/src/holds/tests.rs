@@ -19,7 +19,7 @@ fn hold(id: u64) -> proto::Hold {
     }
 }
 
-fn told(generation: u64, revision: u64, ids: &[u64]) -> proto::Holds {
+fn update(generation: u64, revision: u64, ids: &[u64]) -> proto::Holds {
     proto::Holds { generation, salt: 7, revision, holds: ids.iter().copied().map(hold).collect() }
 }
 
@@ -40,23 +40,23 @@ fn what_is_confirmed_is_obeyed_also_after_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let (kept, obeyed) = run(dir.path(), HUB);
     assert_eq!((kept.confirms(), ids(&obeyed)), (None, vec![]));
-    assert!(kept.take(&told(1, 5, &[4, 5])).unwrap());
-    assert_eq!(kept.confirms(), Some(Digest::of(&told(1, 5, &[4, 5]))));
+    assert!(kept.take(&update(1, 5, &[4, 5])).unwrap());
+    assert_eq!(kept.confirms(), Some(Digest::of(&update(1, 5, &[4, 5]))));
     assert_eq!(ids(&obeyed), [4, 5]);
     let (kept, obeyed) = run(dir.path(), HUB);
-    assert_eq!(kept.confirms(), Some(Digest::of(&told(1, 5, &[4, 5]))));
+    assert_eq!(kept.confirms(), Some(Digest::of(&update(1, 5, &[4, 5]))));
     assert_eq!(ids(&obeyed), [4, 5]);
 }
 
 #[test]
-fn a_node_that_lags_behind_takes_nothing_away_and_a_newer_word_does() {
+fn stale_updates_lift_no_holds_and_newer_ones_do() {
     let dir = tempfile::tempdir().unwrap();
     let (kept, obeyed) = run(dir.path(), HUB);
-    kept.take(&told(1, 5, &[4, 5])).unwrap();
-    assert!(!kept.take(&told(1, 4, &[4])).unwrap());
-    assert!(!kept.take(&told(1, 5, &[4, 5])).unwrap());
+    kept.take(&update(1, 5, &[4, 5])).unwrap();
+    assert!(!kept.take(&update(1, 4, &[4])).unwrap());
+    assert!(!kept.take(&update(1, 5, &[4, 5])).unwrap());
     assert_eq!(ids(&obeyed), [4, 5]);
-    assert!(kept.take(&told(1, 6, &[5])).unwrap());
+    assert!(kept.take(&update(1, 6, &[5])).unwrap());
     assert_eq!(ids(&obeyed), [5]);
 }
 
@@ -64,15 +64,15 @@ fn a_node_that_lags_behind_takes_nothing_away_and_a_newer_word_does() {
 fn a_hub_restored_from_a_backup_or_another_hub_ends_no_hold() {
     let dir = tempfile::tempdir().unwrap();
     let (kept, obeyed) = run(dir.path(), HUB);
-    kept.take(&told(1, 9, &[4, 9])).unwrap();
-    kept.take(&told(2, 4, &[4])).unwrap();
-    assert_eq!(kept.confirms(), Some(Digest::of(&told(2, 4, &[4]))), "what it was told, and no more");
+    kept.take(&update(1, 9, &[4, 9])).unwrap();
+    kept.take(&update(2, 4, &[4])).unwrap();
+    assert_eq!(kept.confirms(), Some(Digest::of(&update(2, 4, &[4]))), "what it was told, and no more");
     assert_eq!(ids(&obeyed), [4, 9], "9 was placed after the backup");
-    kept.take(&told(2, 5, &[])).unwrap();
+    kept.take(&update(2, 5, &[])).unwrap();
     assert_eq!(ids(&obeyed), [9], "4 was lifted");
     let (kept, obeyed) = run(dir.path(), "elsewhere.example.test:7443");
     assert_eq!((kept.confirms(), ids(&obeyed)), (None, vec![9]));
-    kept.take(&told(0, 1, &[1])).unwrap();
+    kept.take(&update(0, 1, &[1])).unwrap();
     assert_eq!(ids(&obeyed), [1, 9]);
 }
 
@@ -80,22 +80,22 @@ fn a_hub_restored_from_a_backup_or_another_hub_ends_no_hold() {
 fn what_cannot_be_written_is_obeyed_and_not_confirmed() {
     let dir = tempfile::tempdir().unwrap();
     let (kept, obeyed) = run(dir.path(), HUB);
-    kept.take(&told(1, 5, &[5])).unwrap();
+    kept.take(&update(1, 5, &[5])).unwrap();
     // A folder in its place, with something in it: neither replaced nor deleted.
     std::fs::create_dir_all(dir.path().join("holds.json.new/full")).unwrap();
-    assert!(kept.take(&told(1, 6, &[5, 6])).is_err());
+    assert!(kept.take(&update(1, 6, &[5, 6])).is_err());
     assert_eq!((kept.confirms(), ids(&obeyed)), (None, vec![5, 6]));
     assert!(kept.shown()["trouble"].is_string());
     std::fs::remove_dir_all(dir.path().join("holds.json.new")).unwrap();
-    assert!(kept.take(&told(1, 6, &[5, 6])).unwrap(), "told again");
-    assert_eq!(kept.confirms(), Some(Digest::of(&told(1, 6, &[5, 6]))));
+    assert!(kept.take(&update(1, 6, &[5, 6])).unwrap(), "told again");
+    assert_eq!(kept.confirms(), Some(Digest::of(&update(1, 6, &[5, 6]))));
 }
 
 #[test]
-fn a_file_that_cannot_be_read_keeps_everything_until_the_hub_has_told_anew() {
+fn an_unreadable_file_holds_everything_until_the_hub_resends() {
     let dir = tempfile::tempdir().unwrap();
     let (kept, _) = run(dir.path(), HUB);
-    kept.take(&told(1, 5, &[5])).unwrap();
+    kept.take(&update(1, 5, &[5])).unwrap();
     let file = dir.path().join(FILE);
     let whole = std::fs::read(&file).unwrap();
     std::fs::write(&file, &whole[..whole.len() / 2]).unwrap();
@@ -105,7 +105,7 @@ fn a_file_that_cannot_be_read_keeps_everything_until_the_hub_has_told_anew() {
         assert!(obeyed.is_unknown() && kept.confirms().is_none() && kept.shown()["trouble"].is_string());
     }
     let (kept, obeyed) = run(dir.path(), HUB);
-    kept.take(&told(1, 5, &[5])).unwrap();
+    kept.take(&update(1, 5, &[5])).unwrap();
     assert_eq!((ids(&obeyed), obeyed.is_unknown()), (vec![5], false));
     assert!(kept.shown()["trouble"].is_null());
 }
@@ -114,17 +114,17 @@ fn a_file_that_cannot_be_read_keeps_everything_until_the_hub_has_told_anew() {
 fn more_than_the_limits_is_refused_whole() {
     let dir = tempfile::tempdir().unwrap();
     let (kept, obeyed) = run(dir.path(), HUB);
-    kept.take(&told(1, 5, &[5])).unwrap();
+    kept.take(&update(1, 5, &[5])).unwrap();
     let many: Vec<u64> = (0..33).collect();
-    assert!(kept.take(&told(1, 6, &many)).is_err());
-    assert_eq!((kept.confirms(), ids(&obeyed)), (Some(Digest::of(&told(1, 5, &[5]))), vec![5]));
+    assert!(kept.take(&update(1, 6, &many)).is_err());
+    assert_eq!((kept.confirms(), ids(&obeyed)), (Some(Digest::of(&update(1, 5, &[5]))), vec![5]));
 }
 
 proptest! {
     /// Tellings in any order, with restarts between: what is confirmed is the newest, and what any history asked for is
     /// obeyed unless the same history took it back.
     #[test]
-    fn the_newest_telling_counts_and_no_history_takes_another_ones_holds(
+    fn the_newest_update_wins_and_holds_of_other_generations_are_kept(
         tellings in proptest::collection::vec((0u64..3, 1u64..12, any::<bool>()), 1..20),
     ) {
         let dir = tempfile::tempdir().unwrap();
@@ -135,7 +135,7 @@ proptest! {
         let of = |generation: u64, revision: u64| [revision + 100 * generation, 1000 + generation];
         for (generation, revision, restart) in tellings {
             let ids_told = of(generation, revision);
-            kept.take(&told(generation, revision, &ids_told)).unwrap();
+            kept.take(&update(generation, revision, &ids_told)).unwrap();
             if newest.is_none_or(|newest| (generation, revision) > newest) {
                 if let Some(before) = newest.filter(|newest| newest.0 != generation) {
                     left.extend(of(before.0, before.1));
@@ -147,7 +147,7 @@ proptest! {
             }
             let (generation, revision) = newest.unwrap();
             let now = of(generation, revision);
-            prop_assert_eq!(kept.confirms(), Some(Digest::of(&told(generation, revision, &now))));
+            prop_assert_eq!(kept.confirms(), Some(Digest::of(&update(generation, revision, &now))));
             let expected: std::collections::BTreeSet<i64> = left.iter().chain(&now).map(|id| *id as i64).collect();
             prop_assert_eq!(ids(&obeyed), expected.into_iter().collect::<Vec<_>>());
         }

@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_hub_corrects_is_believed_at_once_if_it_was_ahead_and_after_a_day_if_it_was_behind() {
+    fn a_hub_correction_is_trusted_at_once_backwards_and_after_a_day_forwards() {
         let corrected = |wall, boot_us| Reading { by_hub: true, ..reading("a", wall, boot_us) };
         let begun = || ClockGuard::new(None, &reading("a", 1000 * HOURS, 0));
         let mut guard = begun();

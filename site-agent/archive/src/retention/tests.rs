@@ -110,7 +110,7 @@ fn what_is_acked_goes_first_and_the_timeline_says_why() {
 }
 
 #[test]
-fn nothing_left_is_said_and_ends_by_itself() {
+fn having_nothing_to_free_is_reported_and_clears_itself() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 1);
     let mut keeper = keeper(&archive, Rules { unacked: Unacked::Keep, ..for_room(1000, 1) });
@@ -157,7 +157,7 @@ fn a_crash_leaves_files_that_the_next_step_deletes() {
 
 /// A camera that is not configured any more has no recorder: retention opens a ledger to say what is gone.
 #[test]
-fn a_camera_that_is_gone_grows_old_too() {
+fn footage_of_a_removed_camera_expires_too() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), 1, 4);
     append(&archive, &ledger(1), gap(35_000_000, 40_000_000), None).unwrap();
@@ -262,7 +262,7 @@ fn the_oldest_of_all_ledgers_go_however_few_are_seen_at_once() {
 }
 
 #[test]
-fn what_nobody_waits_for_expires_and_is_never_lost() {
+fn footage_not_due_for_replication_expires_without_counting_as_lost() {
     for replicate in [Replicate::OnDemand, Replicate::Never] {
         let dir = tempfile::tempdir().unwrap();
         let archive = recorded(dir.path(), RUN, 3);
@@ -327,7 +327,7 @@ fn segment_bytes(archive: &Archive, seq: u64) -> u64 {
 }
 
 #[test]
-fn what_is_held_is_beside_what_is_kept_of_a_camera() {
+fn held_footage_does_not_count_towards_the_camera_limit() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 10);
     let most = (7..10).map(|seq| segment_bytes(&archive, seq)).sum();
@@ -403,19 +403,19 @@ fn a_hold_is_obeyed_once_it_is_set() {
 }
 
 #[test]
-fn what_there_is_of_a_range_is_told_side_by_side() {
+fn availability_of_a_range_is_reported_for_each_side() {
     let (source, vault) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let archive = recorded(source.path(), RUN, 4);
     let bytes = |seq| segment_bytes(&archive, seq);
     let vault = Archive::open(vault.path()).unwrap();
     open_ledger(&vault, &ledger(RUN));
-    let told = |entries: std::ops::Range<u64>| {
+    let send_entries = |entries: std::ops::Range<u64>| {
         let first = Seq(entries.start);
         let entries = archive.entries(&ledger(RUN), entries).unwrap();
         let take = Change::Entries { site: site(), ledger: ledger(RUN), first, entries };
         vault.submit_blocking(take).unwrap();
     };
-    told(0..4);
+    send_entries(0..4);
     let file = vault.dir().join("incoming/x.mp4");
     std::fs::write(&file, segment(&ledger(RUN), 0).0.concat()).unwrap();
     vault.submit_blocking(Change::Bytes { ledger: ledger(RUN), seq: Seq(0), file }).unwrap();
@@ -435,7 +435,7 @@ fn what_there_is_of_a_range_is_told_side_by_side() {
         cause: GapCause::Expired,
     };
     archive.submit_blocking(free(0..2)).unwrap();
-    told(4..5);
+    send_entries(4..5);
     let expected = Availability { at_hub: amount(&[0]), at_site: amount(&[2]), gone: amount(&[1]) };
     assert_eq!(found(), expected);
 }
@@ -478,7 +478,7 @@ fn without_an_index_the_oldest_files_go_before_what_is_recorded_now() {
 }
 
 #[test]
-fn without_an_index_a_camera_has_no_more_than_it_may_either() {
+fn camera_limits_apply_without_an_index() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), 1, 12);
     let size = bytes_of(&archive) / 12; // about

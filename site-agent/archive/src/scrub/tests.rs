@@ -129,7 +129,7 @@ fn a_restart_goes_on_where_it_stopped() {
 }
 
 #[test]
-fn what_nobody_has_is_given_up_with_its_cause_and_its_file_is_kept_aside() {
+fn unrepairable_segments_are_written_off_and_their_files_set_aside() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path());
     flip(&file(&archive, 2));

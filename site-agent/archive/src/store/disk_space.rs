@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn who_asks_is_answered_and_with_nobody_there_at_once() {
+    fn space_requests_are_answered_and_return_at_once_without_a_listener() {
         let room = Arc::new(DiskSpace::new(Path::new("/")));
         let minute = Duration::from_secs(60);
         assert!(!room.ask(minute), "nobody is there");

@@ -101,7 +101,7 @@ fn without_its_index_a_vault_still_destroys_no_file() {
 }
 
 #[test]
-fn times_that_no_clock_shows_are_refused_and_wrong_clocks_are_not() {
+fn impossible_times_are_refused_and_wrong_clocks_are_not() {
     let dir = tempfile::tempdir().unwrap();
     let vault = vault(dir.path());
     let event = |at_us| Entry::new(UnixMicros(1), Kind::Event(proto::Event { at_us, ..Default::default() }));

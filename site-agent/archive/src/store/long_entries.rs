@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whatever_reaches_into_a_range_is_looked_for_early_enough() {
+    fn range_lookups_start_early_enough_for_long_entries() {
         let hour = Duration::from_secs(3600);
         let end = UnixMicros(1_700_000_000_000_000);
         for (hours, expected) in [(0, 0), (2, 0), (3, 1), (32, 1), (21 * 24, 2), (8_000, 3), (1_000_000, 5)] {

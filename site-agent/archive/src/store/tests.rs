@@ -112,7 +112,7 @@ fn a_crash_leaves_whole_fragments_to_the_next_run() {
 }
 
 #[test]
-fn a_file_that_no_row_names_is_taken_in() {
+fn an_unindexed_file_is_recovered() {
     let dir = tempfile::tempdir().unwrap();
     let archive = Archive::open(dir.path()).unwrap();
     open_ledger(&archive, &ledger(1));
@@ -230,7 +230,7 @@ fn by_standby() -> Restored {
 }
 
 #[test]
-fn what_comes_back_counts_as_acked_and_is_missing_until_it_is_here_or_not_wanted() {
+fn restored_entries_are_acked_and_missing_until_fetched_or_unwanted() {
     let (theirs, ours) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (hub, archive) = (Archive::open(theirs.path()).unwrap(), Archive::open(ours.path()).unwrap());
     open_ledger(&hub, &ledger(1));
@@ -278,7 +278,7 @@ fn what_comes_back_counts_as_acked_and_is_missing_until_it_is_here_or_not_wanted
 }
 
 #[test]
-fn a_hub_adds_nothing_to_what_runs_here() {
+fn a_hub_cannot_append_to_a_running_local_ledger() {
     let dir = tempfile::tempdir().unwrap();
     let archive = Archive::open(dir.path()).unwrap();
     open_ledger(&archive, &ledger(1));

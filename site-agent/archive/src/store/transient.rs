@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_passes_is_tried_again_and_nothing_else() {
+    fn only_transient_errors_are_retried() {
         let mut errors = vec![libc::EINTR, libc::EMFILE];
         let done =
             retry_transient(|| errors.pop().map_or(Ok(7), |code| Err(io::Error::from_raw_os_error(code))));

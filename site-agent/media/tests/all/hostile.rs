@@ -92,7 +92,7 @@ fn what_lies_behind_a_hole_is_a_segment_of_its_own() {
 }
 
 #[test]
-fn numbers_of_a_valid_checksum_are_not_believed_either() {
+fn fields_are_validated_even_with_a_valid_checksum() {
     // An exported file has no checksums: every field of its `moof` can lie.
     let file = file();
     let (mut exporter, start) = media::export::Exporter::begin(&file.header(), Some(&alaw()), None);

@@ -207,7 +207,7 @@ fn a_clock_that_is_set_begins_another_segment_and_loses_no_frame() {
         outputs.extend(segmenter.cut());
         let files = files(outputs);
         let frames = |file: &File| file.entry.fragments.iter().map(|f| f.video_frames).sum::<u32>();
-        let told: Vec<_> = files
+        let entry_times: Vec<_> = files
             .iter()
             .map(|file| &file.entry)
             .map(|entry| (entry.start_us - START_US, entry.end_us - START_US, entry.clock_offset_us))
@@ -218,7 +218,7 @@ fn a_clock_that_is_set_begins_another_segment_and_loses_no_frame() {
         }
         assert_eq!(files.iter().map(frames).collect::<Vec<_>>(), [50, 25]);
         let second = (2_000_000 + by_us, 2_960_000 + by_us, Some(-by_us));
-        assert_eq!(told, [(0, 2_000_000, None), second]);
+        assert_eq!(entry_times, [(0, 2_000_000, None), second]);
         for file in &files {
             let rebuilt = rebuild(SegmentNumber(file.entry.number), &file.bytes()).unwrap().segment;
             assert_eq!(rebuilt.clock_offset_us, file.entry.clock_offset_us);

@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_range_is_refused() {
+    fn invalid_ranges_are_refused() {
         for bad in ["", "192.168.1.0", "192.168.1.0/33", "lan/24"] {
             assert_eq!(bad.parse::<AddressRange>(), Err(RangeError::NotARange), "{bad}");
         }

@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn half_a_minute_of_frames_makes_everything_good() {
+    fn half_a_minute_of_frames_resets_the_backoff() {
         let mut backoff = Backoff::new(2);
         waits(&mut backoff, RetryDelay::Short, 9);
         waits(&mut backoff, RetryDelay::AfterRefusal, 9);
@@ -115,12 +115,12 @@ mod tests {
     }
 
     #[test]
-    fn what_a_person_must_change_is_looked_at_once_a_minute() {
+    fn errors_that_need_an_operator_are_retried_once_a_minute() {
         within(&waits(&mut Backoff::new(3), RetryDelay::Long, 5), &[60.0; 5], 0.5..1.5);
     }
 
     #[test]
-    fn a_seed_says_it_all_and_seeds_differ() {
+    fn delays_are_determined_by_the_seed() {
         let ten = |seed| waits(&mut Backoff::new(seed), RetryDelay::Short, 10);
         assert_eq!(ten(7), ten(7));
         assert_ne!(ten(7), ten(8));

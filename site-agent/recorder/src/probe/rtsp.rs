@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn the_question_holds_nothing_secret() {
+    fn the_request_contains_no_secrets() {
         assert_eq!(
             request("10.0.0.5:554", 7),
             "OPTIONS rtsp://10.0.0.5:554/ RTSP/1.0\r\nCSeq: 7\r\nUser-Agent: holdfast\r\n\r\n"

@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn what_works_is_tried_after_hours_and_what_may_pass_soon() {
+    fn successes_are_reprobed_after_hours_and_transient_failures_soon() {
         let hours = waits(&Ok(()), 20);
         assert!(hours.iter().all(|wait| (4 * 3600..=8 * 3600).contains(wait)), "{hours:?}");
         assert!(hours.windows(2).any(|pair| pair[0] != pair[1]), "not all cameras at once: {hours:?}");

@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn each_state_is_said_once_however_often_it_is_tried() {
+    fn each_state_is_logged_once_despite_retries() {
         let (mut log, at) = log();
         assert_eq!(log.handle_state(at(0), REFUSED), Some(Line::Changed));
         for second in 1..2_000 {
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_state_is_said_in_the_end() {
+    fn the_last_state_is_eventually_logged() {
         let (mut log, at) = log();
         for second in 0..8 {
             let state = if second % 2 == 0 { State::Recorded } else { DOWN };

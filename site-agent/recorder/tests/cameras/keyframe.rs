@@ -152,7 +152,7 @@ async fn a_keyframe_is_asked_for_when_frames_were_lost() {
 }
 
 #[tokio::test]
-async fn what_was_learnt_is_used_again() {
+async fn onvif_discovery_results_are_reused() {
     let server = CameraServer::start(&[&format!(
         "cam=size=160x90,kbit=100,gop={GROUP},onvif=wsse,user=recorder,password=secret"
     )]);

@@ -216,7 +216,7 @@ async fn g711_arrives_as_sent() {
 }
 
 #[tokio::test]
-async fn changed_parameters_are_told_before_the_first_frame_that_has_them() {
+async fn changed_parameters_are_reported_before_their_first_frame() {
     let server = CameraServer::start(&["cam=size=320x180,gop=10,change_after=2:160x90"]);
     let mut watch = Watch::of(server.url("cam"));
     let (first, _, _) = watch.connected().await;
@@ -290,7 +290,7 @@ async fn a_wrong_password_is_not_tried_again_soon() {
 /// Such a camera is asked again after 10 s at the earliest, in the end every few minutes: a standby that lets it go must
 /// not leave it unrecorded for so long.
 #[tokio::test]
-async fn a_camera_without_a_session_is_asked_at_once_when_somebody_lets_one_go() {
+async fn a_waiting_camera_is_retried_as_soon_as_a_session_is_released() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let at = url(listener.local_addr().unwrap().port(), "cam");
     let (asked, mut asking) = mpsc::channel(1);
@@ -416,7 +416,7 @@ async fn a_camera_that_dies_and_comes_back_is_recorded_again() {
 }
 
 #[tokio::test]
-async fn lost_packets_are_told_where_they_are_missing() {
+async fn lost_packets_are_reported_at_their_position() {
     let server = CameraServer::start(&["cam=size=320x180,gop=25,kbit=400"]);
     let lossy = Meddling { lose: 60..62, ..Meddling::default() };
     let proxy = Proxy::start(server.port(), lossy).await;

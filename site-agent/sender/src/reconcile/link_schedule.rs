@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn one_after_the_other() {
+    fn transfers_are_scheduled_sequentially() {
         let mut link_schedule = LinkSchedule::new(NOW, 100.0, &Period::always(None, true));
         assert_eq!(crossed(&mut link_schedule, 1_000, false), Some(10));
         assert_eq!(link_schedule.schedule(1_000, false, Some(Duration::from_secs(19))), None, "too late");
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_carries_nothing_carries_nothing() {
+    fn nothing_arrives_at_a_rate_of_zero() {
         let mut link_schedule = LinkSchedule::new(NOW, 0.0, &Period::always(None, true));
         assert_eq!(link_schedule.schedule(1, false, None), None);
     }

@@ -74,12 +74,12 @@ mod tests {
     }
 
     #[test]
-    fn nights_are_nights_at_the_site_whatever_its_clocks_do() {
+    fn windows_follow_local_time_across_clock_changes() {
         // The clocks go back on 25 October 2026 in Berlin: 22:00 is 20:00 in UTC, and 21:00 from then on.
         let periods = periods(&rules(&[(22, 6)], &[]), at("2026-10-24T12:00:00Z"), None);
-        let told: Vec<_> = periods.iter().take(4).map(|period| (period.until, period.window)).collect();
+        let actual: Vec<_> = periods.iter().take(4).map(|period| (period.until, period.window)).collect();
         assert_eq!(
-            told,
+            actual,
             [
                 (at("2026-10-24T20:00:00Z"), false),
                 (at("2026-10-25T05:00:00Z"), true),
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn limits_by_the_hour_are_looked_ahead_to() {
+    fn future_hourly_limits_are_included() {
         let periods = periods(&rules(&[], &[(8, 18, 1.0)]), at("2026-06-01T10:00:00Z"), None);
         assert!(periods[0].backlog_max.is_some() && periods[1].backlog_max.is_none());
         assert_eq!(periods[0].until, at("2026-06-01T16:00:00Z"));
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn without_hours_it_is_always_like_now() {
+    fn without_a_schedule_current_conditions_persist() {
         assert_eq!(periods(&rules(&[], &[]), at("2026-06-01T10:00:00Z"), None), Period::always(None, false));
     }
 }

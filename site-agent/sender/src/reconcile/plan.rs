@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn a_limit_holds_and_an_unknown_line_foretells_nothing() {
+    fn limits_apply_and_an_unknown_rate_gives_no_forecast() {
         let periods = Period::always(Some(100e3), true);
         let limited = Facts { periods, ..facts(waiting("till-1/main", 30), 1e6) };
         assert_eq!(plan(limited).duration, Some(Duration::from_secs(300)));
@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_carries_less_than_is_recorded_loses_all_that_has_an_end() {
+    fn a_link_slower_than_recording_loses_all_expiring_footage() {
         let facts = Facts { room: Some(5 * BYTES), ..facts(waiting("till-1/main", 20), 90e3) };
         let plan = plan(facts);
         let [lost] = plan.lost.as_slice() else { panic!("{:?}", plan.lost) };
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_freed_first_goes_first_and_what_can_not_arrive_goes_last_of_all() {
+    fn the_earliest_expiry_is_sent_first_and_hopeless_footage_last() {
         let (mut short, long) = (waiting("till-1/main", 20), waiting("till-2/main", 20));
         // 100 kB/s are left, so a segment takes 10 s. The first camera's segments are deleted 250 s after their end.
         short.iter_mut().for_each(|one| one.expires = Some(one.end + Duration::from_secs(250)));
@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn what_can_not_arrive_takes_nothing_from_what_can() {
+    fn footage_that_cannot_arrive_in_time_delays_no_other() {
         let mut all = waiting("till-1/main", 30);
         all.iter_mut().for_each(|one| one.expires = Some(one.end + Duration::from_secs(200)));
         let plan = plan(facts(all, 200e3));

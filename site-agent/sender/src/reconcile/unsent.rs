@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_look_reads_what_changed_since_the_last_and_not_all_that_waits() {
+    fn a_scan_reads_only_changes_since_the_last_one() {
         let dir = tempfile::tempdir().unwrap();
         let archive = Archive::open(dir.path()).unwrap();
         open_ledger(&archive, &ledger(1));
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_joined_is_read_again_once_some_of_it_is_acked() {
+    fn merged_ranges_are_reread_after_a_partial_ack() {
         let dir = tempfile::tempdir().unwrap();
         let archive = Archive::open(dir.path()).unwrap();
         open_ledger(&archive, &ledger(1));

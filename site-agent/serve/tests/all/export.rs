@@ -96,7 +96,7 @@ async fn all_that_is_wrong_is_listed_with_its_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lost_frames_are_told_in_exports_and_playlists() {
+async fn lost_frames_are_reported_in_exports_and_playlists() {
     let scene = Scene::empty().await;
     let mut segmenter = scene.open(A, 0.0).await;
     let mut outputs = h264().send(&mut segmenter, at(0.0));

@@ -27,7 +27,7 @@ fn told(rows: &Value) -> Vec<(String, f64, f64)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_missing_is_what_coverage_says_the_longest_first() {
+async fn gaps_match_coverage_and_are_sorted_longest_first() {
     let scene = Scene::new().await;
     let server = scene.serve().await;
     let answer = gaps(&server, -5, 65, "").await;
@@ -56,7 +56,7 @@ async fn what_is_missing_is_what_coverage_says_the_longest_first() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_that_makes_no_sense_is_refused_with_what_would() {
+async fn invalid_requests_are_refused_with_suggestions() {
     let scene = Scene::new().await;
     let server = scene.serve().await;
     let now = wire::clock::wall().0 / 1_000_000;

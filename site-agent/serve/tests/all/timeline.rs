@@ -123,7 +123,7 @@ async fn the_playlist_plays() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_token_is_asked_for() {
+async fn a_token_is_required() {
     let scene = Scene::new().await;
     let server = scene.serve().await;
     let wrong = format!("Authorization: Bearer {}\r\n", "0".repeat(64));

@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_unit_that_runs_a_configuration_says_as_whom() {
+    fn the_user_is_read_from_the_systemd_unit() {
         let dir = tempfile::tempdir().unwrap();
         let folders = [dir.path().join("etc"), dir.path().join("lib")];
         fs::create_dir_all(folders[0].join("site-agent.service.d")).unwrap();

@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn one_place_is_no_division_by_zero() {
+    fn a_single_point_does_not_divide_by_zero() {
         let chart = Chart { places: vec!["0".into()], ..chart(10.0) };
         assert_eq!(chart.x(0.0, 0), INSET);
     }

@@ -155,7 +155,7 @@ mod tests {
         "t,ours_mbit,beside_mbit,queue_ms,rtt_ms\n0.00,0.0,0.000,,50\n0.10,80.5,12.000,7.50,58\n";
 
     #[test]
-    fn a_trace_is_read_by_its_head() {
+    fn trace_columns_are_found_by_header() {
         let row = Row { at: 0.1, ours: 80.5, beside: 12.0, queue: 7.5 };
         assert_eq!(rows(TRACE).unwrap()[1], row);
         assert!(rows("t,ours_mbit\n0,1\n0,2\n").is_err());

@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_void_is_told_until_it_counts() {
+    fn void_results_are_listed_until_replaced() {
         let mut records = records();
         assert_eq!(
             not_counted(&records),

@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_ss_says() {
+    fn parses_ss_output() {
         let line =
             "ESTAB 0 36864 198.19.0.1:40000 198.19.0.2:2222 bbr wscale:9,9 rto:300 rtt:100.3/0.1 cwnd:10";
         assert_eq!(congestion_of(line).as_deref(), Some("bbr"));

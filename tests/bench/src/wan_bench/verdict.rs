@@ -89,7 +89,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_was_promised_holds() {
+    fn good_results_meet_the_targets() {
         let peers = [Contender::RsyncBbr, Contender::RcloneBbr].map(|peer| record(peer, 0.92));
         let verdict = judge(&CASE, &[vec![record(Contender::Ours, 0.91)], peers.into()].concat());
         assert!(verdict.holds(), "{verdict:?}");
@@ -97,7 +97,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn each_promise_can_be_broken() {
+    fn each_missed_target_is_reported() {
         let ours = |change: fn(&mut Record)| {
             let mut ours = record(Contender::Ours, 0.91);
             change(&mut ours);
@@ -125,7 +125,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_newest_that_counts() {
+    fn the_newest_valid_result_is_used() {
         let void = Record { void: Some("late".into()), ..record(Contender::Ours, 0.1) };
         let other = Record { case: Case { mbit: 5, ..CASE }, ..record(Contender::Ours, 0.2) };
         let records = [record(Contender::Ours, 0.5), record(Contender::Ours, 0.95), void, other];

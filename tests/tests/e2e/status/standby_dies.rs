@@ -7,7 +7,7 @@ use holdfast_tests::status::{Observed, Observer, Recorder, Source, Watched};
 use super::{BY_STANDBY, LASTS};
 
 #[test]
-fn a_standby_that_dies_while_it_records_is_replaced_and_nobody_is_told_otherwise() {
+fn status_stays_correct_while_a_dead_standby_is_replaced() {
     // The first node keeps the vault and is never a standby, so it can be queried throughout.
     play_with(Parts { hubs: 3, sites: 1, apart: true, ..Parts::default() }, |cluster| {
         let observer = observe(cluster);

@@ -83,7 +83,7 @@ fn after_an_outage_sending_resumes_within_a_second() {
 }
 
 #[test]
-fn a_camera_does_not_make_us_forget_the_line() {
+fn app_limited_traffic_keeps_the_bandwidth_estimate() {
     for rtt_ms in [20.0, 100.0] {
         let live = Load::Live { rate: 125e3, from: 8.0, until: 68.0 };
         let mut flows = [Flow::ours(live, 0.0, 72.0)];

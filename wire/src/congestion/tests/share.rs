@@ -50,7 +50,7 @@ fn beside_bbr() {
 }
 
 #[test]
-fn beside_one_of_us() {
+fn beside_another_holdfast_flow() {
     for (mbit, rtt_ms) in [(100.0, 50.0), (20.0, 50.0), (50.0, 100.0)] {
         let other = Flow::ours(Load::Bulk, 0.0, END).control;
         let (ours, used, _) = share(other, Spec::new(mbit, rtt_ms, 100.0), 5.0, 0.0);

@@ -44,7 +44,7 @@ fn find(ours: &BTreeMap<u64, Head>, theirs: &BTreeMap<u64, Head>) -> (Vec<u64>, 
 }
 
 #[test]
-fn whatever_differs_is_found_and_costs_what_differs() {
+fn all_differences_are_found_at_proportional_cost() {
     let mut random = SmallRng::seed_from_u64(11);
     for round in 0..40 {
         let count = [0, 1, 33, 3000, 20_000][round % 5];
@@ -72,7 +72,7 @@ fn whatever_differs_is_found_and_costs_what_differs() {
 }
 
 #[test]
-fn two_that_have_nothing_in_common_find_it_out_at_less_than_the_offer_costs() {
+fn comparing_disjoint_sets_costs_less_than_a_full_offer() {
     let ours = many(20_000);
     let theirs = (20_000..40_000).map(|n| (n, Head::genesis(&ledger(n)))).collect();
     let (offered, bytes, _) = find(&ours, &theirs);

@@ -298,14 +298,14 @@ fn the_answer_to_an_offer_fits_the_frame_limit() {
         .collect();
     let offer = proto::Offer { last: true, ..Default::default() };
     session.offered((&Scattered, &VaultModel::default()), ledgers.clone(), Vec::new(), &offer).unwrap();
-    let mut told = Vec::new();
+    let mut reported = Vec::new();
     while let Some(hub::Output::Control(message)) = session.poll_output() {
         assert!(message.encoded_len() <= CONTROL_BYTES_MAX / 2, "{} bytes", message.encoded_len());
         let Some(hub_message::Kind::Have(have)) = message.kind else { panic!("{message:?}") };
-        told.extend(reported_ledgers(&have).unwrap());
-        assert_eq!(have.last, told.len() == ledgers.len());
+        reported.extend(reported_ledgers(&have).unwrap());
+        assert_eq!(have.last, reported.len() == ledgers.len());
     }
-    assert_eq!(told, ledgers);
+    assert_eq!(reported, ledgers);
 }
 
 #[test]

@@ -29,7 +29,7 @@ fn lose(world: &mut World, ledger: &LedgerId) {
 }
 
 #[test]
-fn what_is_lost_counts_as_acked_no_more_and_comes_again() {
+fn a_lost_segment_is_unacked_and_resent() {
     let (mut world, ledger) = acked(31);
     lose(&mut world, &ledger);
     let link = world.link.as_mut().unwrap();
@@ -107,7 +107,7 @@ fn what_the_site_has_freed_does_not_come() {
 }
 
 #[test]
-fn what_was_never_told_is_passed_over() {
+fn a_loss_of_unknown_entries_is_ignored() {
     let (mut world, ledger) = acked(35);
     let link = world.link.as_mut().unwrap();
     let lost = crate::proto::Lost { ledger: Some(ledger.to_proto()), seq: 99, segment: 99 };

@@ -39,7 +39,7 @@ fn restart(world: &mut World) {
 }
 
 #[test]
-fn entries_go_and_bytes_stay_and_nobody_waits() {
+fn entries_replicate_without_their_bytes_and_leave_no_backlog() {
     for replicate in [Replicate::OnDemand, Replicate::Never] {
         let (world, ledger) = recorded(replicate, 3);
         world.check_equal();
@@ -51,7 +51,7 @@ fn entries_go_and_bytes_stay_and_nobody_waits() {
 }
 
 #[test]
-fn what_is_asked_for_comes_and_nothing_else() {
+fn only_requested_segments_are_sent() {
     let (mut world, ledger) = recorded(Replicate::OnDemand, 5);
     world.ask(&ledger, 1..3);
     world.settle();
@@ -62,7 +62,7 @@ fn what_is_asked_for_comes_and_nothing_else() {
 }
 
 #[test]
-fn never_is_never_whoever_asks() {
+fn the_never_policy_overrides_requests() {
     let (mut world, ledger) = recorded(Replicate::Never, 2);
     world.ask(&ledger, 0..2);
     world.settle();
@@ -233,7 +233,7 @@ fn backlog(segments: usize, priorities: [u8; 2]) -> (World, [LedgerId; 2]) {
 }
 
 #[test]
-fn what_was_given_a_turn_goes_first_and_the_rest_as_ever() {
+fn explicitly_ordered_segments_are_sent_first() {
     let (mut world, [low, high]) = backlog(6, [10, 200]);
     // The last two never were, or have gone by the time it is their turn.
     let turns = [(&low, 3), (&high, 2), (&low, 1), (&low, 99), (&low, 3)];
@@ -260,7 +260,7 @@ fn the_higher_priority_goes_first_and_equal_ones_take_turns() {
 }
 
 #[test]
-fn what_is_asked_for_overtakes_all_that_waits() {
+fn requested_segments_overtake_the_backlog() {
     let (mut world, [low, high]) = backlog(9, [10, 200]);
     assert_eq!(jobs(&mut world).len(), 4, "no more are under way at once");
     let want = proto::Want { ledger: Some(low.to_proto()), seqs: RangeSet::from(5..8).to_proto() };

@@ -26,7 +26,7 @@ fn resends(world: &World) -> u32 {
 }
 
 #[test]
-fn what_does_not_hash_is_asked_for_again_and_comes() {
+fn a_hash_mismatch_causes_a_resend() {
     let mut world = World::new(11, NO_FAULTS);
     world.connect();
     segment(&mut world, 0);

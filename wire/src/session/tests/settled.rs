@@ -197,7 +197,7 @@ fn what_the_site_has_no_acks_of_is_offered_and_what_only_the_vault_has_is_not_wa
 }
 
 #[test]
-fn the_hub_hears_that_a_site_has_nothing_to_say_to_a_difference() {
+fn the_hub_learns_that_a_site_has_nothing_to_offer_for_a_difference() {
     let mut world = after_runs(60);
     let mut nothing = 0;
     for id in ended(&world).into_iter().take(20) {

@@ -80,7 +80,7 @@ async fn another_node_on_the_port_resets_nothing() {
     let (far, address) = (first.meet(&site).await, first.address());
     first.die();
     let second = Mortal::start(address, &other);
-    let told = tokio::time::timeout(Duration::from_millis(1500), ends(&far)).await;
-    assert!(told.is_err(), "{told:?}");
+    let outcome = tokio::time::timeout(Duration::from_millis(1500), ends(&far)).await;
+    assert!(outcome.is_err(), "{outcome:?}");
     second.die();
 }

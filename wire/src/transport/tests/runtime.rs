@@ -39,6 +39,6 @@ async fn a_blocked_main_runtime_does_not_end_a_connection() {
 }
 
 #[tokio::test]
-async fn without_threads_of_its_own_it_would() {
+async fn a_blocked_shared_runtime_ends_a_connection() {
     assert!(!outlives_a_pause(&here()).await);
 }

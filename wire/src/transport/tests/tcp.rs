@@ -41,8 +41,8 @@ async fn meet(hub: &Identity, site: &Identity) -> (Result<SiteId, TcpError>, Res
 async fn both_sides_know_each_other_by_their_certificates() {
     let authority = Authority::new();
     let (hub, site) = (authority.identity(for_hub("node-1")), authority.identity(for_site("shop-1")));
-    let (came, reached) = meet(&hub, &site).await;
-    assert_eq!(came.unwrap().as_str(), "shop-1");
+    let (at_hub, reached) = meet(&hub, &site).await;
+    assert_eq!(at_hub.unwrap().as_str(), "shop-1");
     assert_eq!(reached.unwrap(), "node-1");
 }
 
@@ -53,14 +53,14 @@ async fn nobody_gets_in_without_a_certificate_of_the_authority_for_a_site() {
     let foreign = other.identity(for_site("shop-1"));
     let node = authority.identity(for_hub("node-2"));
     for stranger in [foreign, node] {
-        let (came, reached) = meet(&hub, &stranger).await;
-        assert!(came.is_err_and(|error| error.is_refusal()), "{stranger:?}");
+        let (at_hub, reached) = meet(&hub, &stranger).await;
+        assert!(at_hub.is_err_and(|error| error.is_refusal()), "{stranger:?}");
         assert!(reached.is_err(), "{stranger:?}");
     }
 }
 
 #[tokio::test]
-async fn a_hub_that_says_nothing_costs_no_longer_than_was_said() {
+async fn a_silent_hub_times_out() {
     let authority = Authority::new();
     let silent = tokio::net::TcpListener::bind(loopback()).await.unwrap();
     let dialer = TcpDialer::new(&authority.identity(for_site("shop-1"))).unwrap();
@@ -69,7 +69,7 @@ async fn a_hub_that_says_nothing_costs_no_longer_than_was_said() {
 }
 
 #[tokio::test]
-async fn a_hub_that_hangs_up_is_told_of_in_plain_words() {
+async fn a_hub_that_disconnects_gives_a_clear_error() {
     let authority = Authority::new();
     let hub = TcpHub::bind(loopback(), &authority.identity(for_hub("node-1"))).unwrap();
     let address = hub.listener.local_addr().unwrap();

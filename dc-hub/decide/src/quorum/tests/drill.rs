@@ -37,7 +37,7 @@ fn a_drilled_recorder_is_taken_over_and_given_back_at_once() {
 }
 
 #[test]
-fn a_drilled_way_activates_nobody_and_the_site_comes_home() {
+fn a_link_drill_activates_no_standby_and_the_site_recovers() {
     for kind in [DrillKind::Wan, DrillKind::Site] {
         let mut world = World::new(1, 2);
         begin(&mut world, kind);
@@ -67,7 +67,7 @@ fn a_new_leader_ends_a_drill_and_gives_back_at_once() {
 
 /// A site that disconnected for a drill would look lost if the hub ended the drill unilaterally.
 #[test]
-fn a_new_leader_lets_a_site_be_that_hears_nothing() {
+fn a_new_leader_does_not_end_the_drill_of_a_disconnected_site() {
     let mut world = World::new(1, 7);
     begin_as(&mut world, DrillKind::Wan, false);
     world.pass(secs(5));
@@ -90,7 +90,7 @@ fn a_recorder_that_dies_in_its_drill_stays_with_its_standby() {
 }
 
 #[test]
-fn a_recorder_that_dies_while_its_way_is_drilled_is_taken_over_afterwards() {
+fn a_recorder_that_dies_in_a_link_drill_is_taken_over_afterwards() {
     let mut world = World::new(1, 5);
     begin(&mut world, DrillKind::Wan);
     world.pass(secs(5));
@@ -101,7 +101,7 @@ fn a_recorder_that_dies_while_its_way_is_drilled_is_taken_over_afterwards() {
 }
 
 #[test]
-fn a_recorder_is_not_kept_still_where_no_camera_answers_the_standby() {
+fn a_drill_does_not_keep_a_recorder_stopped_if_the_standby_reaches_no_camera() {
     let mut world = World::new(1, 6);
     world.places.get_mut(&1).unwrap().cameras.clear();
     world.pass(secs(10));

@@ -179,7 +179,7 @@ fn maintenance_moves_recording_beforehand_and_back_when_it_is_over() {
 }
 
 #[test]
-fn what_a_person_moved_stays_until_a_person_gives_it_back() {
+fn a_manual_takeover_lasts_until_a_manual_failback() {
     let mut world = World::new(1, 10);
     let reason = TakeoverReason::Person { by: "ada".into(), reason: "drill".into() };
     let expected = world.log.epoch(1);
@@ -193,7 +193,7 @@ fn what_a_person_moved_stays_until_a_person_gives_it_back() {
 }
 
 #[test]
-fn a_manual_site_waits_for_its_person_even_when_its_standby_moves() {
+fn manual_failback_stays_manual_when_the_standby_moves() {
     let mut log = Log::fleet(1);
     log.must(Command::SetSite {
         site: site(1),

@@ -100,7 +100,7 @@ fn a_connection_that_closes_while_the_recorder_beats_on_means_nothing() {
 }
 
 #[test]
-fn who_says_goodbye_may_record_on_and_is_stopped_when_it_falls_silent() {
+fn after_a_goodbye_a_recorder_counts_as_stopped_only_once_silent() {
     let mut world = World::new(1, 4);
     set_tier(&mut world, Tier::None);
     world.say_bye(1, origin(1), Goodbye::Shutdown);
@@ -113,7 +113,7 @@ fn who_says_goodbye_may_record_on_and_is_stopped_when_it_falls_silent() {
 }
 
 #[test]
-fn behind_a_cut_line_nobody_knows_and_afterwards_it_was_recorded_all_along() {
+fn recording_is_unknown_during_a_cut_and_continuous_afterwards() {
     let mut world = World::new(1, 5);
     let since = world.camera(1, 1, 1).since;
     let place = world.places.get_mut(&1).unwrap();
@@ -137,7 +137,7 @@ fn behind_a_cut_line_nobody_knows_and_afterwards_it_was_recorded_all_along() {
 }
 
 #[test]
-fn a_standby_that_has_authority_and_records_nothing_records_nothing() {
+fn authority_alone_does_not_count_as_recording() {
     let mut world = World::new(1, 6);
     world.places.get_mut(&1).unwrap().alive = false;
     world.until(secs(10), |world| world.stage(1) == AuthorityStage::Recording);
@@ -273,8 +273,8 @@ fn strike(world: &mut World) -> String {
             let run = origin(place.run);
             // Its kernel tells whoever it can reach. Where no camera answers the hub, a later start behind a cut line is not
             // noticed: see the known limits in `docs/design/recording-state.md`.
-            let told = if place.cameras.is_empty() { Default::default() } else { place.reaches.clone() };
-            for node in told {
+            let notified = if place.cameras.is_empty() { Default::default() } else { place.reaches.clone() };
+            for node in notified {
                 let member = world.members.get_mut(&node).unwrap();
                 member.node.handle_closed(world.now, &site(1), run);
             }

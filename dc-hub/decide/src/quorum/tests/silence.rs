@@ -41,7 +41,7 @@ fn a_site_that_went_dark_and_lost_its_recorder_is_taken_over_when_its_cameras_an
 }
 
 #[test]
-fn heard_by_one_node_is_heard() {
+fn one_node_hearing_the_recorder_prevents_a_takeover() {
     let mut world = World::new(1, 3);
     world.places.get_mut(&1).unwrap().reaches = [3].into();
     world.pass(secs(120));
@@ -98,7 +98,7 @@ fn a_node_that_stood_still_neither_accuses_nor_vetoes() {
 }
 
 #[test]
-fn beats_that_waited_in_a_buffer_are_no_life() {
+fn buffered_heartbeats_do_not_prove_liveness() {
     // Node 3 is stopped; the recorder dies a second later and its site goes dark. Node 3 wakes up with that
     // second's heartbeats in its buffer, and an open round.
     let mut world = World::new(1, 13);
@@ -209,7 +209,7 @@ fn a_site_gets_a_place_only_when_its_cameras_are_known() {
 }
 
 #[test]
-fn a_candidate_that_dies_with_the_recorder_is_replaced_by_who_looked_all_along() {
+fn a_candidate_that_dies_with_the_recorder_is_replaced_by_the_watching_host() {
     for seed in 0..20 {
         let mut world = World::new(1, 100 + seed);
         assert_eq!(world.log.state.backup_prober(&site(1)), Some(&hub(2)));

@@ -33,7 +33,7 @@ fn lost() -> Facts {
 }
 
 #[test]
-fn the_first_line_that_matches() {
+fn the_first_matching_rule_decides() {
     let plan = |goodbye| Some(PlannedOutage::Goodbye { origin: origin(1), goodbye });
     let stalled = BTreeSet::from([camera(&site(1), 1)]);
     let long = Facts { answers: None, long_silence: true, ..lost() };
@@ -110,7 +110,7 @@ fn a_camera_that_stalls_is_recorded_by_the_standby_and_authority_stays() {
 }
 
 #[test]
-fn a_telling_can_be_told() {
+fn a_verdict_report_can_be_serialized() {
     let facts = lost();
     let telling = crate::quorum::VerdictReport { site: site(1), verdict: judge(&facts), facts };
     let text = serde_json::to_string(&telling).unwrap();

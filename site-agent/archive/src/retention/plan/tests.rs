@@ -70,7 +70,7 @@ fn seqs(plan: &Plan) -> Vec<u64> {
 }
 
 #[test]
-fn while_it_is_not_known_what_holds_keep_nothing_goes_for_being_too_much() {
+fn size_limits_wait_until_held_footage_is_measured() {
     let rules = Rules { policy: Policy { bytes_max: Some(0), ..Policy::default() }, ..Rules::default() };
     let segments = [segment(0, 1, 0, 100, 30, true), segment(1, 1, 1, 90, 30, true)];
     let unknown = State { kept: [(camera(0), None)].into(), ..state(&segments, 1000) };
@@ -78,7 +78,7 @@ fn while_it_is_not_known_what_holds_keep_nothing_goes_for_being_too_much() {
 }
 
 #[test]
-fn room_is_made_of_what_is_acked_up_to_the_high_mark_and_of_the_rest_to_the_low_one() {
+fn acked_footage_is_freed_to_the_high_watermark_and_unacked_to_the_low() {
     let segments: Vec<_> = (0..10).map(|n| segment(0, 1, n, 1000 - 10 * n, 30, n >= 4)).collect();
     let plan_with = |free, making_room, segments: &[Segment]| {
         plan(&rules(), &self::making_room(state(segments, free), making_room), segments.to_vec(), 99)
@@ -99,7 +99,7 @@ fn room_is_made_of_what_is_acked_up_to_the_high_mark_and_of_the_rest_to_the_low_
 }
 
 #[test]
-fn a_vault_makes_room_of_copies_that_another_vault_has_and_of_nothing_else() {
+fn a_vault_frees_space_only_from_copies_that_another_vault_has() {
     let segments: Vec<_> = (0..6).map(|n| segment(0, 1, n, 1000 - 10 * n, 30, n >= 4)).collect();
     let vault = Rules { unacked: Unacked::Vaulted, acked_by_hub: false, ..rules() };
     let step = plan(&vault, &state(&segments, 0), segments.to_vec(), 99);
@@ -234,7 +234,7 @@ fn run(
 
 proptest! {
     #[test]
-    fn what_a_hold_names_never_goes(segments in segments(), rules in any_rules(), free in 0u64..500) {
+    fn held_footage_is_never_deleted(segments in segments(), rules in any_rules(), free in 0u64..500) {
         let (plans, ..) = run(&rules, measured(&segments, &rules, free, true), segments, 5);
         for (one, _) in plans.iter().flat_map(|plan| &plan.free) {
             prop_assert!(!rules.keeps(NOW, &one.camera, one.start, one.end));
@@ -290,7 +290,7 @@ proptest! {
     }
 
     #[test]
-    fn nothing_goes_without_a_reason(
+    fn every_deletion_has_a_reason(
         segments in segments(), rules in any_rules(), free in 0u64..500, good in any::<bool>(), most in 1usize..20,
     ) {
         let mut state = measured(&segments, &rules, free, good);

@@ -34,7 +34,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_more_room_gets_more_and_who_is_out_leaves_its_own_to_the_others() {
+    fn disks_are_chosen_by_free_space_and_offline_ones_skipped() {
         let shares_of = shares(&[(0, 1 << 30), (1, 2 << 30)]);
         assert!((900..1100).contains(&shares_of[0]) && shares_of[0] + shares_of[1] == 3000, "{shares_of:?}");
         let three = [(0, 1 << 30), (1, 1 << 30), (2, 1 << 30)];

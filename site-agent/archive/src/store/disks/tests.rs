@@ -133,8 +133,8 @@ fn segments_go_to_every_disk_and_are_found_after_a_restart() {
     scene.mv("second", "was-second");
     let report = verify(&scene.path("first"), |_| {}).unwrap();
     assert!(!report.ok && report.bad[0].contains("is missing"), "{:?}", report.bad);
-    let told = [scene.path("was-second"), scene.path("third")];
-    assert!(verify_with(&scene.path("first"), &told, |_| {}).unwrap().ok);
+    let disk_dirs = [scene.path("was-second"), scene.path("third")];
+    assert!(verify_with(&scene.path("first"), &disk_dirs, |_| {}).unwrap().ok);
     let archive = scene.open_at(&["third", "was-second"]);
     assert!(all(&archive));
     assert!((1..=RUNS).all(|run| archive.open_file(&ledger(run), SegmentNumber(1)).is_ok()));
@@ -207,7 +207,7 @@ fn what_is_on_a_disk_that_is_not_there_is_explained() {
 }
 
 #[test]
-fn what_came_again_meanwhile_is_not_kept_twice() {
+fn segments_received_again_are_not_stored_twice() {
     let scene = Scene::new();
     let archive = scene.open();
     recorded(&archive);
@@ -237,7 +237,7 @@ fn what_came_again_meanwhile_is_not_kept_twice() {
 }
 
 #[test]
-fn what_is_no_disk_of_this_archive_is_said_and_not_touched() {
+fn a_foreign_disk_is_reported_and_left_untouched() {
     let scene = Scene::new();
     drop(scene.open_at(&["second", "third"]));
     let other = Archive::open_with(&scene.path("others-first"), &[scene.place("others")]);
@@ -282,7 +282,7 @@ fn what_is_no_disk_of_this_archive_is_said_and_not_touched() {
 }
 
 #[test]
-fn a_failed_sync_on_a_further_disk_puts_that_out_and_nothing_else() {
+fn a_failed_sync_on_an_extra_disk_disables_only_that_disk() {
     let scene = Scene::new();
     let archive = scene.open_at(&["second"]);
     open_ledger(&archive, &ledger(1));
@@ -351,20 +351,20 @@ fn a_disk_that_was_not_there_when_the_index_was_lost_is_taken_in_later() {
     recorded(&archive);
     let second = number_of(&archive, &scene.path("second"));
     let theirs = runs_on(&archive, second);
-    let told = ledger(theirs[0]);
-    let entries = archive.entries(&told, 0..2).unwrap();
+    let recalled = ledger(theirs[0]);
+    let entries = archive.entries(&recalled, 0..2).unwrap();
     drop(archive);
     fs::remove_dir_all(scene.path("first/index")).unwrap();
     scene.mv("second", "unplugged");
     let archive = scene.open_at(&["second"]);
     archive.recover_unknown(&site(), false).unwrap();
     // Meanwhile, the hub has sent the entries of one ledger.
-    open_ledger(&archive, &told);
-    let change = Change::Entries { site: site(), ledger: told.clone(), first: Seq(0), entries };
+    open_ledger(&archive, &recalled);
+    let change = Change::Entries { site: site(), ledger: recalled.clone(), first: Seq(0), entries };
     archive.submit_blocking(change).unwrap();
     let before = held(&archive);
     scene.mv("unplugged", "second");
     looks(&archive).look().unwrap();
-    assert!(archive.holds(&told, Seq(0)) && archive.holds(&told, Seq(1)));
+    assert!(archive.holds(&recalled, Seq(0)) && archive.holds(&recalled, Seq(1)));
     assert_eq!(held(&archive), before + theirs.len() as u64 * 2, "the others under new names");
 }

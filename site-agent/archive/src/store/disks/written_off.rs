@@ -199,18 +199,18 @@ mod tests {
     }
 
     #[test]
-    fn what_was_on_a_disk_that_is_given_up_can_be_gone_and_the_disk_is_its_cause() {
+    fn segments_on_a_written_off_disk_are_lost_with_that_cause() {
         let scene = Scene::new();
         let (archive, ledger, _looks) = without_second(&scene);
         let second = scene.path("second").display().to_string();
         let placed = archive.damaged(None, 9).unwrap().pop().unwrap();
-        let told = archive.write_off_disk(&second, true).unwrap();
-        assert_eq!((told.segments, told.number), (1, number_of(&archive, &scene.path("second"))));
+        let preview = archive.write_off_disk(&second, true).unwrap();
+        assert_eq!((preview.segments, preview.number), (1, number_of(&archive, &scene.path("second"))));
         assert!(archive.may_come_back(&placed), "that was no more than a question");
         give_up(&archive, OWN, &placed, GapCause::Corrupt).unwrap();
         assert_eq!(archive.damaged(None, 9).unwrap().len(), 1, "nobody says so while it may come back");
 
-        assert_eq!(archive.write_off_disk(&second, false).unwrap(), told);
+        assert_eq!(archive.write_off_disk(&second, false).unwrap(), preview);
         assert!(!archive.may_come_back(&placed));
         assert_eq!(cause(&archive, &ledger), GapCause::DiskLost);
         give_up(&archive, OWN, &placed, archive.cause_of_loss(&placed)).unwrap();
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_was_given_up_is_refused_and_emptied_it_is_a_new_one() {
+    fn a_written_off_disk_is_refused_until_emptied() {
         let scene = Scene::new();
         let (archive, ledger, mut looks) = without_second(&scene);
         let second = scene.path("second");
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_further_disk_that_is_out_is_given_up_and_once() {
+    fn only_an_offline_extra_disk_can_be_written_off_and_only_once() {
         let scene = Scene::new();
         let archive = scene.open_at(&["second"]);
         let say = |which: &str| archive.write_off_disk(which, false).unwrap_err();

@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_are_told_from_complaints() {
+    fn responses_and_faults_are_distinguished() {
         let fault =
             "<Body><Fault><Reason><Text xml:lang=\"en\"> no\nsuch profile </Text></Reason></Fault></Body>";
         assert!(!is_success(fault, Request::Keyframe("p")));

@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_without_recordings_are_those_that_the_old_clock_never_told() {
+    fn gaps_cover_the_times_that_the_old_clock_skipped() {
         let at = UnixMicros;
         let recorded = (at(100), at(130));
         assert_eq!(period_without_entries(recorded, 1000), Some((at(1100), at(1130))));

@@ -26,7 +26,7 @@ fn recorder(dir: &std::path::Path, now: Arrival) -> (Archive, Recorder) {
 }
 
 #[test]
-fn what_a_camera_says_at_too_great_length_is_left_out_and_noted() {
+fn oversized_camera_messages_are_dropped_and_noted() {
     let dir = tempfile::tempdir().unwrap();
     let (archive, mut recorder) = recorder(dir.path(), Arrival { wall: UnixMicros(0), boot_us: 0 });
     let arrival = Arrival { wall: UnixMicros(5), boot_us: 5 };

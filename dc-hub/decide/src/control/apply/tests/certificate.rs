@@ -36,7 +36,7 @@ fn trusts(log: &Log, day: i64) -> bool {
 }
 
 #[test]
-fn certificates_known_so_far_end_and_a_new_one_keeps_what_the_site_has() {
+fn replacing_revoked_certificates_keeps_the_site_state() {
     let mut log = Log::fleet(1);
     log.must(Command::SetVault { site: site(1), node: NodeId(2) });
     log.must(config(100, 7, None));
@@ -56,7 +56,7 @@ fn certificates_known_so_far_end_and_a_new_one_keeps_what_the_site_has() {
 }
 
 #[test]
-fn a_certificate_that_was_shown_is_revoked_whatever_the_clock_said_that_signed_it() {
+fn a_seen_certificate_is_revoked_regardless_of_its_issue_time() {
     let mut log = Log::fleet(1);
     log.must(config(300, 7, None));
     log.must(revoke(200));
@@ -130,7 +130,7 @@ fn passwords_count_as_known_until_they_are_changed_at_the_new_machine() {
 }
 
 #[test]
-fn nobody_uses_the_numbers_up_and_a_new_certificate_begins_a_new_count() {
+fn revisions_cannot_be_exhausted_and_restart_with_a_new_certificate() {
     let mut log = Log::fleet(1);
     log.must(config(100, 7, None));
     let refused = |log: &mut Log, day, revision| match log.apply(config(day, revision, None)) {

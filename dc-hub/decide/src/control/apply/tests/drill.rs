@@ -118,7 +118,7 @@ fn a_drill_begins_only_where_all_is_well() {
 }
 
 #[test]
-fn a_person_ends_early_only_what_the_site_can_hear_of() {
+fn a_drill_can_be_ended_early_only_if_the_site_is_reachable() {
     for (kind, shadow, hears) in [
         (DrillKind::Recorder, false, true),
         (DrillKind::Wan, true, true),
@@ -128,17 +128,17 @@ fn a_person_ends_early_only_what_the_site_can_hear_of() {
         let mut log = Log::fleet(1);
         log.must(drill(kind, shadow));
         let index = running(&log);
-        let came = log.apply(over(index, Some("ada")));
-        assert_eq!(came.is_ok(), hears, "{kind:?} {shadow}");
+        let result = log.apply(over(index, Some("ada")));
+        assert_eq!(result.is_ok(), hears, "{kind:?} {shadow}");
         if !hears {
-            assert_eq!(came, Err(Refusal::SiteCutOff(site(1))));
+            assert_eq!(result, Err(Refusal::SiteCutOff(site(1))));
             log.must(over(index, None));
         }
     }
 }
 
 #[test]
-fn a_drill_that_is_not_meant_is_left_alone_and_a_revoked_site_has_none() {
+fn commands_for_another_drill_are_ignored_and_a_revoked_site_has_none() {
     let mut log = Log::fleet(2);
     log.must(drill(DrillKind::Recorder, true));
     let index = running(&log);
@@ -170,7 +170,7 @@ fn a_drill_through_which_more_than_one_node_led_is_interrupted_and_not_good() {
 }
 
 #[test]
-fn that_nobody_told_of_a_drill_counts_until_somebody_does() {
+fn a_drill_counts_as_unreported_until_its_result_arrives() {
     let mut log = Log::fleet(1);
     log.must(drill(DrillKind::Recorder, true));
     let index = running(&log);
@@ -195,10 +195,10 @@ fn a_sites_operator_refuses_drills_and_the_others_go_on() {
     {
         log.must(allow(allowed));
         for (over_shadow, goes) in [(false, real), (true, shadow)] {
-            let came = log.clone().apply(drill(DrillKind::Recorder, over_shadow));
+            let result = log.clone().apply(drill(DrillKind::Recorder, over_shadow));
             let refused = Err(Refusal::DrillNotAllowed { site: site(1), allowed });
-            assert_eq!(came.is_ok(), goes);
-            assert!(goes || came == refused, "{came:?}");
+            assert_eq!(result.is_ok(), goes);
+            assert!(goes || result == refused, "{result:?}");
         }
         let other = Command::BeginDrill { site: site(2), order: order(DrillKind::Recorder, false) };
         log.clone().must(other);

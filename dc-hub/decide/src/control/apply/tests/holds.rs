@@ -48,7 +48,7 @@ fn holds(log: &Log, n: u64) -> Vec<(u64, HoldStage)> {
 }
 
 #[test]
-fn a_hold_is_pending_until_its_site_has_said_that_it_keeps_it_and_likewise_when_it_is_lifted() {
+fn placing_and_lifting_a_hold_are_pending_until_the_site_confirms() {
     let mut log = Log::fleet(2);
     log.time = second(7);
     let events = log.must(place(1, order("theft")));
@@ -80,7 +80,7 @@ fn a_hold_is_pending_until_its_site_has_said_that_it_keeps_it_and_likewise_when_
 }
 
 #[test]
-fn what_makes_no_sense_is_refused_with_what_to_do() {
+fn invalid_holds_are_refused_with_advice() {
     let mut log = Log::fleet(2);
     let mut refused = |spoil: &dyn Fn(&mut HoldOrder), why: InvalidHold| {
         let mut order = order("theft");
@@ -103,7 +103,7 @@ fn what_makes_no_sense_is_refused_with_what_to_do() {
 }
 
 #[test]
-fn asked_for_twice_it_is_one_and_there_are_no_more_than_may_be() {
+fn holds_are_deduplicated_and_limited() {
     let mut log = Log::fleet(1);
     log.must(place(1, order("0")));
     let first = log.index;
@@ -121,7 +121,7 @@ fn asked_for_twice_it_is_one_and_there_are_no_more_than_may_be() {
 }
 
 #[test]
-fn a_hold_ends_by_no_single_clock() {
+fn a_hold_expires_only_when_the_log_time_agrees() {
     let mut log = Log::fleet(1);
     log.must(place(1, order("theft")));
     let id = log.index;
@@ -147,13 +147,13 @@ fn what_the_hub_has_of_a_revoked_site_can_be_held_and_let_go() {
 }
 
 #[test]
-fn what_a_new_history_tells_stands_above_what_an_earlier_one_told() {
+fn holds_from_a_restored_log_supersede_earlier_ones() {
     let mut log = Log::fleet(1);
     log.must(place(1, order("theft")));
-    let told = |log: &Log| log.state.holds_for_site(log.state.site(&site(1)).unwrap());
-    let before = told(&log);
+    let site_holds = |log: &Log| log.state.holds_for_site(log.state.site(&site(1)).unwrap());
+    let before = site_holds(&log);
     log.must(Command::BeginGeneration { seen: Default::default(), salt: 5 });
-    let after = told(&log);
+    let after = site_holds(&log);
     assert_eq!(after.holds, before.holds);
     assert!(wire::holds::version(&after) > wire::holds::version(&before));
 }
@@ -180,9 +180,9 @@ proptest! {
     /// In any order of events: sites are sent the holds in force, only a confirmation that covers a hold confirms it, every
     /// change raises the revision, and the limits are respected.
     #[test]
-    fn a_site_confirms_only_what_it_was_told(acts in proptest::collection::vec(act(), 1..120)) {
+    fn a_site_confirms_only_holds_that_it_received(acts in proptest::collection::vec(act(), 1..120)) {
         let mut log = Log::fleet(1);
-        let mut told = vec![digest(&log, 1)];
+        let mut sent_digests = vec![digest(&log, 1)];
         let mut revision = 0;
         let mut confirmed_by = BTreeSet::new();
         for act in acts {
@@ -200,7 +200,7 @@ proptest! {
                     log.apply(Command::ExpireHold { site: site(1), hold })
                 }
                 Act::Keep(ago) => {
-                    let word = told[told.len().saturating_sub(1 + ago)];
+                    let word = sent_digests[sent_digests.len().saturating_sub(1 + ago)];
                     let done = log.apply(kept(1, word));
                     prop_assert!(done.is_err() || word == before, "an old word confirmed something");
                     if done.is_ok() {
@@ -219,7 +219,7 @@ proptest! {
             if after != before {
                 prop_assert!(done.is_ok() && tells.revision > revision);
                 revision = tells.revision;
-                told.push(after);
+                sent_digests.push(after);
             }
             for (id, stage) in holds(&log, 1) {
                 prop_assert!(stage != HoldStage::Confirmed || confirmed_by.contains(&id), "hold {id}");

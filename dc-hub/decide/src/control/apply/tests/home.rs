@@ -152,7 +152,7 @@ fn a_site_that_dies_again_while_it_is_given_back_stays_away() {
 }
 
 #[test]
-fn what_a_policy_leaves_to_a_person_needs_one() {
+fn a_manual_policy_requires_an_operator() {
     for policy in [FailbackPolicy::Manual, FailbackPolicy::Never] {
         let mut log = Log::fleet(1);
         log.must(Command::SetSite {
@@ -169,7 +169,7 @@ fn what_a_policy_leaves_to_a_person_needs_one() {
 }
 
 #[test]
-fn what_a_person_moved_only_a_person_gives_back() {
+fn a_manual_takeover_needs_a_manual_failback() {
     let mut log = Log::fleet(1);
     let epoch = log.epoch(1);
     log.must(person(1, epoch, hub(2)));

@@ -205,7 +205,7 @@ fn a_witness_keeps_no_vault() {
 }
 
 #[test]
-fn a_hosts_name_stays_one_machines() {
+fn a_host_name_stays_bound_to_one_machine() {
     let mut log = Log::fleet(1);
     let taken =
         log.apply(Command::SetHost { host: home(1), spec: host_spec(HostKind::Node(NodeId(1)), "dc-1", 9) });
@@ -213,7 +213,7 @@ fn a_hosts_name_stays_one_machines() {
 }
 
 #[test]
-fn only_who_ever_stood_by_for_a_site_brings_what_it_recorded() {
+fn only_current_or_former_standbys_may_forward_footage() {
     let mut log = Log::fleet(2);
     let node = |n: u64| move |kind: &HostKind| *kind == HostKind::Node(NodeId(n));
     let bring = |log: &Log, n: u64| log.state.check_was_standby(&site(1), &hub(n), node(n));
@@ -254,7 +254,7 @@ fn configured(log: &mut Log, n: u64, revision: u64, log_ins_since: Option<u64>) 
 }
 
 #[test]
-fn a_revoked_nodes_word_counts_for_nothing() {
+fn votes_of_a_revoked_node_are_ignored() {
     let mut log = Log::fleet(1);
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, round, 1));
@@ -310,7 +310,7 @@ fn a_witness_never_had_a_password() {
 }
 
 #[test]
-fn a_neighbour_that_the_site_names_brings_too_and_may_stand_by() {
+fn a_declared_colocated_host_may_forward_and_stand_by() {
     let mut log = Log::fleet(2);
     let by_machine = |n: u64| move |kind: &HostKind| *kind == HostKind::Site(site(n));
     let bring = |log: &Log| log.state.check_was_standby(&site(1), &home(2), by_machine(2));

@@ -64,7 +64,7 @@ fn a_site_can_not_use_up_the_generations() {
 }
 
 #[test]
-fn a_restore_above_a_site_that_had_seen_more_is_above_that_too() {
+fn a_restore_exceeds_an_epoch_raised_by_a_site() {
     let mut log = Log::fleet(1);
     let shown = Epoch { generation: Generation { count: 9, salt: 1 }, n: 0 };
     log.must(Command::ReportForeignEpoch { site: site(1), epoch: shown, salt: 2 });
@@ -74,7 +74,7 @@ fn a_restore_above_a_site_that_had_seen_more_is_above_that_too() {
 }
 
 #[test]
-fn a_snapshot_read_back_goes_on_alike() {
+fn a_restored_snapshot_behaves_like_the_original() {
     let mut log = Log::fleet(2);
     activate(&mut log, 1);
     let round = suspect(&mut log, 2);

@@ -31,7 +31,7 @@ fn a_majority_and_answering_cameras_move_authority_and_say_why() {
 }
 
 #[test]
-fn the_proposer_does_not_count_unless_it_said_so() {
+fn the_proposer_counts_only_if_it_voted() {
     let mut log = Log::fleet(1);
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, round, 2));
@@ -42,7 +42,7 @@ fn the_proposer_does_not_count_unless_it_said_so() {
 }
 
 #[test]
-fn a_voter_that_says_it_twice_counts_once() {
+fn a_duplicate_vote_counts_once() {
     let mut log = Log::fleet(1);
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, round, 2));
@@ -69,7 +69,7 @@ fn a_beat_before_the_verdict_wins_and_one_after_it_is_too_late() {
 }
 
 #[test]
-fn words_about_an_earlier_round_do_not_count_in_a_later_one() {
+fn votes_from_an_earlier_round_do_not_count() {
     let mut log = Log::fleet(1);
     let (old, epoch) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, old, 1));
@@ -86,7 +86,7 @@ fn words_about_an_earlier_round_do_not_count_in_a_later_one() {
 }
 
 #[test]
-fn a_round_of_an_earlier_reign_leads_to_nothing() {
+fn a_round_from_an_earlier_term_has_no_effect() {
     let mut log = Log::fleet(1);
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, round, 1));
@@ -134,7 +134,7 @@ fn both_sets_are_asked_while_the_membership_is_joint() {
 }
 
 #[test]
-fn voters_count_as_of_the_verdict_not_as_of_their_word() {
+fn membership_is_evaluated_at_the_verdict_not_at_the_vote() {
     let mut log = Log::fleet(1);
     log.must(Command::AddNode { node: NodeId(4), role: Role::Full });
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
@@ -206,7 +206,7 @@ fn an_armed_host_that_died_is_replaced() {
 }
 
 #[test]
-fn a_dark_site_without_a_host_calls_a_person_once_a_round() {
+fn a_dark_site_without_a_host_alerts_once_per_round() {
     let mut log = Log::fleet(1);
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, round, 1));
