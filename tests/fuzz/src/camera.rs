@@ -1,4 +1,4 @@
-//! What cameras answer.
+//! Fuzz targets for camera responses.
 
 use std::sync::OnceLock;
 
@@ -12,13 +12,13 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use wire::{SiteId, proto};
 
-/// Answers to ONVIF requests, and to the probe's question whether a camera is there.
+/// Parses the input as an ONVIF response and as a response to an RTSP probe.
 pub(crate) fn onvif(input: &[u8]) -> bool {
     let probed = is_rtsp_response(input);
     std::str::from_utf8(input).is_ok_and(onvif_answer) || probed
 }
 
-/// A whole session with a camera: its SDP up to the first zero byte, then what it sends, see [`Packets`].
+/// Runs a whole RTSP session. The input is the SDP, a zero byte, and then [`Packets`].
 pub(crate) fn rtsp(input: &[u8]) -> bool {
     static RUNTIME: OnceLock<Option<Runtime>> = OnceLock::new();
     let runtime = RUNTIME.get_or_init(|| {
@@ -27,10 +27,10 @@ pub(crate) fn rtsp(input: &[u8]) -> bool {
     runtime.as_ref().is_some_and(|runtime| runtime.block_on(record(input)))
 }
 
-/// What the recorder says after a panic, behind the camera's address.
+/// The message that follows the camera's address when the recorder has caught a panic.
 const PANICKED: &str = " sent something that made the RTSP library panic: please report this with the log";
 
-/// Records until the first disconnection. Did a frame come?
+/// Records until the first disconnect. Returns whether a video frame arrived.
 async fn record(input: &[u8]) -> bool {
     let Ok(listener) = TcpListener::bind("127.0.0.1:0").await else { return false };
     let Some(task) = listener.local_addr().ok().and_then(|address| task(&format!("rtsp://{address}/cam")))
@@ -44,7 +44,7 @@ async fn record(input: &[u8]) -> bool {
     let mut frames = 0;
     while let Some(event) = received.recv().await {
         match event {
-            // What is looked for; the recorder only reconnects. A camera may say the same, but then more stands before it.
+            // Re-raise panics that the recorder caught, but not camera responses that merely quote the message.
             CameraEvent::Down { detail, .. }
                 if detail.strip_suffix(PANICKED).is_some_and(|camera| !camera.contains("respond")) =>
             {
@@ -57,9 +57,9 @@ async fn record(input: &[u8]) -> bool {
     }
     cancel.cancel();
     let recorded = recording.await;
-    // Not before: the recorder closes its session at the camera, and tries that for a second where nobody answers.
+    // Stop the camera last, or the recorder spends a second trying to close its session.
     camera.abort();
-    // A panic in there is what is looked for.
+    // Propagate panics from the recorder task.
     if let Err(error) = recorded
         && error.is_panic()
     {
@@ -68,7 +68,7 @@ async fn record(input: &[u8]) -> bool {
     frames > 0
 }
 
-/// As a hub makes it of what a site tells.
+/// Builds a camera task from a site configuration, as a hub would.
 fn task(url: &str) -> Option<CameraTask> {
     let stream = proto::StreamConfiguration {
         name: "main".to_owned(),
@@ -83,13 +83,13 @@ fn task(url: &str) -> Option<CameraTask> {
         streams: vec![stream],
         ..Default::default()
     };
-    let told = proto::Configuration {
+    let configuration = proto::Configuration {
         segment_ms: 10_000,
         fragment_ms: 1000,
         cameras: vec![camera],
         ..Default::default()
     };
-    let accepted = StandbyConfig::from_proto(&SiteId::new("shop-1").ok()?, &told).ok()?;
+    let accepted = StandbyConfig::from_proto(&SiteId::new("shop-1").ok()?, &configuration).ok()?;
     let camera = accepted.cameras.first()?;
     let task = CameraTask::of(camera, camera.streams.first()?);
     Some(CameraTask { seed: 1, addresses: AllowedAddresses::Any, ..task })
@@ -101,7 +101,7 @@ async fn answer(listener: TcpListener, input: Vec<u8>) {
     }
 }
 
-/// Says yes to everything, and sends its packets after PLAY.
+/// Accepts every request, and sends the packets after PLAY.
 async fn serve(connection: TcpStream, input: &[u8]) -> std::io::Result<()> {
     let end = input.iter().position(|byte| *byte == 0).unwrap_or(input.len());
     let (sdp, packets) = input.split_at(end);
@@ -126,7 +126,7 @@ async fn serve(connection: TcpStream, input: &[u8]) -> std::io::Result<()> {
     }
 }
 
-/// Answers one request; was it PLAY? Notes the `tracks` that are set up, to tell where their times begin.
+/// Answers one request and returns whether it was PLAY. Collects `tracks` for the `RTP-Info` header.
 async fn respond(
     connection: &mut TcpStream,
     request: &[String],
@@ -156,17 +156,20 @@ async fn respond(
     Ok(method == "PLAY")
 }
 
-/// RTP packets in the RTSP connection. Each is told in four bytes and its payload: channel, whether it is the last of its
-/// frame (1), has another time (2), or lost its predecessor (4); its payload type; two bytes of length.
+/// Turns fuzz input into interleaved RTP packets. Each is described by four bytes, followed by its payload:
+///
+/// - the channel (high nibble) and flags: 1 sets the marker bit, 2 advances the timestamp, 4 skips a sequence number
+/// - the payload type
+/// - the payload length (two bytes, big-endian)
 struct Packets<'a> {
-    told: &'a [u8],
+    input: &'a [u8],
     sequence: [u16; 256],
     time: u32,
 }
 
 impl<'a> Packets<'a> {
-    fn new(told: &'a [u8]) -> Self {
-        Self { told, sequence: [0; 256], time: 0 }
+    fn new(input: &'a [u8]) -> Self {
+        Self { input, sequence: [0; 256], time: 0 }
     }
 }
 
@@ -174,11 +177,11 @@ impl Iterator for Packets<'_> {
     type Item = Vec<u8>;
 
     fn next(&mut self) -> Option<Vec<u8>> {
-        let ([what, kind, high, low], rest) = self.told.split_first_chunk::<4>()?;
+        let ([what, kind, high, low], rest) = self.input.split_first_chunk::<4>()?;
         let (channel, flags) = (what >> 4, what & 15);
         let length = usize::from(u16::from_be_bytes([*high, *low])).min(rest.len()).min(60_000);
         let (payload, rest) = rest.split_at(length);
-        self.told = rest;
+        self.input = rest;
         if flags & 2 != 0 {
             self.time = self.time.wrapping_add(3600);
         }

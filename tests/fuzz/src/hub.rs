@@ -1,4 +1,4 @@
-//! What sites send to a hub.
+//! Fuzz targets for data that a hub receives from sites.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -31,7 +31,7 @@ fn certificate() -> SiteCertificate {
     SiteCertificate { site: site(), issued: UnixMicros(0) }
 }
 
-/// A vault in memory that takes any entries in order, and has a part of every segment.
+/// An in-memory vault that accepts any entries in order, and claims to have the first two parts of every segment.
 #[derive(Default)]
 struct Vault(BTreeMap<LedgerId, Vec<Entry>>);
 
@@ -86,7 +86,7 @@ impl SiteView for Vault {
     }
 }
 
-/// What a site says on its control stream, to a hub's session.
+/// Feeds a site's control stream to a hub session.
 pub(crate) fn site_messages(input: &[u8]) -> bool {
     let messages = read_all::<SiteMessage>(input, usize::MAX);
     let known = !messages.is_empty();
@@ -104,7 +104,7 @@ pub(crate) fn site_messages(input: &[u8]) -> bool {
     known
 }
 
-/// As the hub does it; `None` where it ends the connection.
+/// Handles a message as the hub does. Returns `None` if the hub would close the connection.
 fn take(vault: &mut Vault, session: &mut HubSession, message: site_message::Kind) -> Option<()> {
     match message {
         site_message::Kind::Offer(offer) => {
@@ -133,34 +133,34 @@ fn take(vault: &mut Vault, session: &mut HubSession, message: site_message::Kind
     Some(())
 }
 
-/// What a site tells of its cameras.
+/// Decodes and validates a site's standby configuration.
 pub(crate) fn configurations(input: &[u8]) -> bool {
-    let told = proto::Configuration::decode(input);
-    told.is_ok_and(|told| StandbyConfig::from_proto(&site(), &told).is_ok())
+    let decoded = proto::Configuration::decode(input);
+    decoded.is_ok_and(|decoded| StandbyConfig::from_proto(&site(), &decoded).is_ok())
 }
 
 /// A hello and the heartbeats after it.
 pub(crate) fn heartbeats(input: &[u8]) -> bool {
-    let mut speaker = None;
+    let mut decoder = None;
     let mut known = false;
     for message in read_all::<SiteMessage>(input, usize::MAX) {
-        match (message.kind, &speaker) {
+        match (message.kind, &decoder) {
             (Some(site_message::Kind::Hello(hello)), _) => {
-                speaker = HeartbeatDecoder::new(&certificate(), &hello).ok()
+                decoder = HeartbeatDecoder::new(&certificate(), &hello).ok()
             }
-            (Some(site_message::Kind::Beat(beat)), Some(speaker)) => {
-                known |= speaker.heartbeat(&beat).is_ok();
-                let _ = speaker.colocated_reports(&beat, wire::UnixMicros(0));
+            (Some(site_message::Kind::Beat(beat)), Some(decoder)) => {
+                known |= decoder.heartbeat(&beat).is_ok();
+                let _ = decoder.colocated_reports(&beat, wire::UnixMicros(0));
             }
-            (Some(site_message::Kind::Bye(bye)), Some(speaker)) => drop(speaker.goodbye(&bye)),
+            (Some(site_message::Kind::Bye(bye)), Some(decoder)) => drop(decoder.goodbye(&bye)),
             _ => {}
         }
     }
     known
 }
 
-/// A file of the journal of unfinished segments. The input is its records' payloads, each with two bytes of length in
-/// front, so that checksums are right; or, if it begins with 255, the file itself.
+/// Opens a tail journal file. The input is a series of payloads with two-byte length prefixes, which are given valid
+/// checksums. If the first byte is 255, the rest is used as the raw file instead.
 pub(crate) fn journal(input: &[u8]) -> bool {
     static DIR: OnceLock<Option<tempfile::TempDir>> = OnceLock::new();
     let Some(dir) = DIR.get_or_init(|| tempfile::tempdir().ok()) else { return false };
@@ -188,9 +188,9 @@ fn read_journal(dir: &Path) -> bool {
     !tails.is_empty()
 }
 
-/// What tells records from what stands in them: each file has its own.
+/// The per-file marker that distinguishes record boundaries from payload.
 const MARKER: &[u8; 8] = b"a marker";
-/// What a file begins with, and then its marker.
+/// The file's magic number, which precedes the marker.
 const MAGIC: &[u8; 8] = b"HFTAILS2";
 /// The marker, length and checksum in front of each record.
 const HEAD_BYTES: usize = 16;
@@ -208,7 +208,7 @@ fn with_checksums(mut input: &[u8]) -> Vec<u8> {
     file
 }
 
-/// The payloads of a journal's file, as [`journal`] takes them.
+/// Converts a journal file to the input format of [`journal`].
 pub(crate) fn payloads(file: &[u8]) -> Vec<u8> {
     let mut file = Bytes::copy_from_slice(file.get(MAGIC.len() + MARKER.len()..).unwrap_or_default());
     let mut input = Vec::new();

@@ -1,8 +1,8 @@
-//! Every decoder that sees bytes of others, as a function that takes anything: it may refuse, but not panic, hang or take
-//! memory without bound.
+//! Fuzz targets for every decoder of untrusted input. A decoder may reject input, but must not panic, hang or allocate
+//! without bound.
 //!
-//! The tests feed each with changed seeds for a while. `ops/fuzz.sh TARGET` does it for hours, and looks for inputs that go
-//! new ways. What is found becomes a file in `tests/fuzz/seeds`, and with that a test.
+//! The tests run each target briefly on mutated seeds. `ops/fuzz.sh TARGET` does long, coverage-guided runs. Add
+//! failing inputs to `tests/fuzz/seeds` to make them regression tests.
 
 mod camera;
 mod config;
@@ -17,18 +17,16 @@ mod wire;
 pub use mutate::Mutator;
 pub use seeds::seeds;
 
-/// A decoder, or a few that see the same bytes.
+/// One or more decoders that are given the same input.
 pub struct Target {
-    /// Its name, also that of its folder of seeds.
+    /// Also the name of the target's seed folder.
     pub name: &'static str,
-    /// Feeds it. Returns whether it could do something with the input, as it must with every seed that is not there for
-    /// having broken it once.
+    /// Runs one input and returns whether it was accepted. All seeds except `broke-*` regressions must be accepted.
     pub run: fn(&[u8]) -> bool,
-    /// How many inputs the tests feed it by default: some seconds' worth on a slow machine.
+    /// Default number of inputs in tests: a few seconds' worth on a slow machine.
     pub inputs: u32,
 }
 
-/// All of them.
 pub const TARGETS: &[Target] = &[
     Target { name: "frames", run: wire::frames, inputs: 200_000 },
     Target { name: "entries", run: wire::entries, inputs: 200_000 },
@@ -47,7 +45,6 @@ pub const TARGETS: &[Target] = &[
     Target { name: "hub_toml", run: config::hub, inputs: 2_000 },
 ];
 
-/// The target of that name.
 pub fn target(name: &str) -> Option<&'static Target> {
     TARGETS.iter().find(|target| target.name == name)
 }

@@ -1,4 +1,4 @@
-//! One target under libFuzzer, which finds inputs that go new ways: see `ops/fuzz.sh`.
+//! Runs one target under libFuzzer. See `ops/fuzz.sh`.
 
 #![no_main]
 #![allow(unsafe_code, reason = "libFuzzer's entry points are C")]
@@ -16,7 +16,7 @@ libfuzzer_sys::fuzz_target!(
         let name = wanted("HOLDFAST_FUZZ_TARGET");
         let found = target(&name).unwrap_or_else(|| panic!("there is no target {name}"));
         TARGET.get_or_init(|| found);
-        // libFuzzer's ends at any panic, also at those of parsers that are caught. Others end it all the same.
+        // libFuzzer's hook aborts even on panics that are caught. Uncaught panics still abort without it.
         drop(std::panic::take_hook());
         for (seed, bytes) in seeds(&name) {
             let file = Path::new(&wanted("HOLDFAST_FUZZ_CORPUS")).join(format!("seed-{seed}"));

@@ -1,4 +1,4 @@
-//! Segment files, and exports.
+//! Fuzz targets for segment files and exports.
 
 use bytes::Bytes;
 use media::VideoCodec;
@@ -8,7 +8,7 @@ use media::proof::verify_export;
 use media::read::{Header, fragment_info, parse_fragment, rebuild, scan, segment_frames};
 use wire::SegmentNumber;
 
-/// Everything that reads segment files, whose checksums are made right first.
+/// Runs all segment readers, after fixing up the input's checksums.
 pub(crate) fn segments(input: &[u8]) -> bool {
     let file = Bytes::from(with_checksums(input));
     let _ = Header::parse(&file);
@@ -30,7 +30,7 @@ pub(crate) fn segments(input: &[u8]) -> bool {
     true
 }
 
-/// Everything that reads exports. The hash of the proof's document is made right first.
+/// Runs all export readers, after fixing up the hash of the proof document.
 pub(crate) fn exports(input: &[u8]) -> bool {
     let file = Bytes::from(with_right_proof(input));
     let _ = exported_fragments(&file).map(Iterator::count);
@@ -40,7 +40,7 @@ pub(crate) fn exports(input: &[u8]) -> bool {
     verify_export(&*file).ok
 }
 
-/// The boxes at the beginning of some bytes: where each begins and ends, and its kind.
+/// The leading top-level MP4 boxes, as (start, end, type).
 fn boxes(bytes: &[u8]) -> impl Iterator<Item = (usize, usize, [u8; 4])> {
     let mut at = 0;
     std::iter::from_fn(move || {
@@ -52,7 +52,7 @@ fn boxes(bytes: &[u8]) -> impl Iterator<Item = (usize, usize, [u8; 4])> {
     })
 }
 
-/// Puts the checksums of header and fragments where they belong: no change to a file would get any further without.
+/// Recomputes header and fragment checksums, so that mutated files get past validation.
 fn with_checksums(input: &[u8]) -> Vec<u8> {
     let mut file = input.to_vec();
     let found: Vec<_> = boxes(input).collect();

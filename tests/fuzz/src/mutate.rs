@@ -1,4 +1,4 @@
-//! Seeds → inputs that are nearly right. Blind, unlike libFuzzer: for tests that run with an ordinary build.
+//! A simple mutator without coverage feedback, for tests in an ordinary build.
 
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
@@ -6,18 +6,17 @@ use rand::{Rng, SeedableRng};
 
 /// Inputs are cut to this length: longer ones find nothing that shorter ones don't.
 const INPUT_BYTES_MAX: usize = 64 << 10;
-/// Numbers at which arithmetic ends.
+/// Integer boundary values.
 const EDGES: [u64; 10] =
     [0, 1, 0x7f, 0x80, 0xff, 0x7fff_ffff, 0x8000_0000, 0xffff_ffff, i64::MAX as u64, u64::MAX];
 
-/// Makes inputs of seeds; the same ones from the same number.
+/// Generates inputs by mutating seeds. Deterministic for a given `number`.
 pub struct Mutator {
     random: SmallRng,
     seeds: Vec<Vec<u8>>,
 }
 
 impl Mutator {
-    /// Begins.
     pub fn new(seeds: Vec<Vec<u8>>, number: u64) -> Self {
         Self { random: SmallRng::seed_from_u64(number), seeds }
     }

@@ -1,5 +1,5 @@
-//! What the first inputs are made of: the protocol's vectors, files as they are written today, and what lies in
-//! `tests/fuzz/seeds`: texts, and inputs that broke something once.
+//! The seed corpus: protocol test vectors, freshly generated files, and the samples and regressions in
+//! `tests/fuzz/seeds`.
 
 use std::path::Path;
 use std::time::Duration;
@@ -20,10 +20,10 @@ use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, UnixMicros};
 
 use crate::hub::payloads;
 
-/// Names and bytes for a target.
+/// The seeds of a target, as (name, bytes).
 ///
 /// # Panics
-/// If a seed can't be made or read: this is for tests.
+/// If a seed can't be generated or read.
 #[allow(clippy::unwrap_used, reason = "for tests")]
 pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
     let mut seeds = match target {
@@ -50,7 +50,7 @@ pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
     seeds
 }
 
-/// Those of the protocol's vectors whose names begin like this.
+/// The protocol test vectors whose names start with `prefix`.
 fn vectors(prefix: &str) -> Vec<(String, Vec<u8>)> {
     let text = include_str!("../../../docs/protocol-vectors.txt");
     let lines = text.lines().filter(|line| line.starts_with(prefix)).filter_map(|line| line.split_once(' '));
@@ -62,7 +62,7 @@ fn with_front(front: &[u8], seeds: Vec<(String, Vec<u8>)>) -> Vec<(String, Vec<u
     seeds.into_iter().map(|(name, bytes)| (name, [front, &bytes].concat())).collect()
 }
 
-/// Each message by itself, and all of them one after the other.
+/// Each message on its own, plus their concatenation.
 fn conversations(mut messages: Vec<(String, Vec<u8>)>) -> Vec<(String, Vec<u8>)> {
     messages.push(("all".to_owned(), messages.iter().flat_map(|(_, bytes)| bytes.clone()).collect()));
     messages
@@ -118,7 +118,7 @@ fn recorded() -> (Vec<Bytes>, Segment) {
     (parts, entry.unwrap())
 }
 
-/// An export of it, with its proof.
+/// An export of the sample segment, with its proof.
 #[allow(clippy::unwrap_used, reason = "for tests")]
 fn exported() -> Vec<u8> {
     let (parts, segment) = recorded();
@@ -156,7 +156,7 @@ fn exported() -> Vec<u8> {
     file
 }
 
-/// A journal's records of it.
+/// The sample segment as journal records.
 #[allow(clippy::unwrap_used, reason = "for tests")]
 fn journal() -> Vec<u8> {
     let dir = tempfile::tempdir().unwrap();

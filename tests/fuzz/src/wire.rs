@@ -1,4 +1,4 @@
-//! What two programs say to each other.
+//! Fuzz targets for the wire protocol.
 
 use bytes::Bytes;
 use prost::Message;
@@ -11,12 +11,12 @@ use wire::session::recall::RecallSender;
 use wire::session::site::{LedgerFacts, SiteLimits, SiteSession, recovered_from};
 use wire::{LedgerId, OriginId, RangeSet, Seq, UnixMicros};
 
-/// Frames, whole and in pieces, as messages of every kind.
+/// Decodes frames as every message type, and checks that chunking doesn't affect the result.
 pub(crate) fn frames(input: &[u8]) -> bool {
     let Some((size, bytes)) = input.split_first() else { return false };
     let whole = read_all::<SiteMessage>(bytes, usize::MAX);
     let pieces = read_all::<SiteMessage>(bytes, usize::from(*size) + 1);
-    assert_eq!(whole, pieces, "the same bytes in pieces");
+    assert_eq!(whole, pieces, "chunking changed the decoded messages");
     let others = [
         read_all::<HubMessage>(bytes, usize::MAX).len(),
         read_all::<Part>(bytes, usize::MAX).len(),
@@ -45,7 +45,7 @@ pub(crate) fn read_all<M: Message + Default>(bytes: &[u8], piece: usize) -> Vec<
     messages
 }
 
-/// An entry by itself, or a message with many.
+/// Decodes a single entry or a batch of entries.
 pub(crate) fn entries(input: &[u8]) -> bool {
     let input = Bytes::copy_from_slice(input);
     let entries = match Entry::decode(input.clone()) {
@@ -75,7 +75,7 @@ fn stream() -> wire::StreamId {
     "till-1/main".parse().unwrap_or_else(|_| unreachable!("it is a stream's name"))
 }
 
-/// What a hub says, to a site's session.
+/// Feeds a hub's control stream to a site session.
 pub(crate) fn hub_messages(input: &[u8]) -> bool {
     let messages = read_all::<HubMessage>(input, usize::MAX);
     let known = !messages.is_empty();
@@ -99,8 +99,8 @@ pub(crate) fn hub_messages(input: &[u8]) -> bool {
         }
         while session.poll_output().is_some() {}
     }
-    let mut teller = RecallSender::default();
+    let mut sender = RecallSender::default();
     let known_to_site = read_all::<proto::Recall>(input, usize::MAX);
-    let _ = known_to_site.iter().try_for_each(|recall| teller.knows(recall));
+    let _ = known_to_site.iter().try_for_each(|recall| sender.knows(recall));
     known
 }

@@ -1,5 +1,5 @@
-//! Every target takes its seeds, and whatever can be made of them in a while. For longer: `ops/test.sh --long`; for hours,
-//! and with more sense: `ops/fuzz.sh`.
+//! Runs every target briefly on its seeds and on mutations of them. Use `ops/test.sh --long` for longer runs, and
+//! `ops/fuzz.sh` for coverage-guided fuzzing.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use fuzz::{Mutator, TARGETS, seeds, target};
 
-/// Where a target's number of inputs takes longer, on a slow machine say, it gets fewer.
+/// Time limit per target, which cuts the run short on slow machines.
 const LENGTH_MAX: Duration = Duration::from_secs(5);
 
-/// Feeds a target with its seeds, and then with changed ones as long as `more` says. A panic names the input.
+/// Runs a target on its seeds, then on mutations while `more` returns true. Saves any input that panics.
 fn feed(name: &str, number: u64, mut more: impl FnMut(u32) -> bool) {
     let target = target(name).unwrap();
     let seeds = seeds(name);
     for (seed, bytes) in &seeds {
         let known = (target.run)(bytes);
-        assert!(known || seed.starts_with("broke-"), "{name} can do nothing with its seed {seed}");
+        assert!(known || seed.starts_with("broke-"), "{name} rejects its seed {seed}");
     }
     let mut mutator = Mutator::new(seeds.into_iter().map(|(_, bytes)| bytes).collect(), number);
     let mut fed = 0;
@@ -36,7 +36,7 @@ fn feed(name: &str, number: u64, mut more: impl FnMut(u32) -> bool) {
 macro_rules! targets {
     ($($name:ident)*) => {
         #[test]
-        fn none_is_missing_here() {
+        fn every_target_has_a_test() {
             assert_eq!(TARGETS.iter().map(|target| target.name).collect::<Vec<_>>(), [$(stringify!($name)),*]);
         }
 
@@ -47,7 +47,7 @@ macro_rules! targets {
             feed(stringify!($name), 1, |fed| fed < inputs && began.elapsed() < LENGTH_MAX);
         })*
 
-        /// A minute each, with other inputs every time.
+        /// One minute per target, with a random seed.
         mod long {
             use super::*;
             $(#[test]

@@ -1,16 +1,16 @@
-//! How many bytes arrived when, in steps of 10 ms.
+//! Received bytes over time, in 10 ms buckets.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-/// Seconds of a step.
+/// Bucket width in seconds.
 const STEP: f64 = 0.01;
 
-/// Counts, from any thread.
+/// Thread-safe byte counters, one per bucket.
 pub(crate) struct Arrivals(Vec<AtomicU64>);
 
 impl Arrivals {
-    /// For so long; what comes later is not counted.
+    /// Creates buckets covering `length`. Later arrivals are ignored.
     pub(crate) fn new(length: Duration) -> Self {
         let steps = (length.as_secs_f64() / STEP).ceil() as usize;
         Self((0..steps).map(|_| AtomicU64::new(0)).collect())
@@ -22,7 +22,7 @@ impl Arrivals {
         }
     }
 
-    /// Bytes from one time to another, in seconds, to the nearest steps.
+    /// Bytes received between two times in seconds, rounded to the nearest buckets.
     pub(crate) fn bytes(&self, from: f64, to: f64) -> u64 {
         let step = |at: f64| ((at / STEP).round() as usize).min(self.0.len());
         let (from, to) = (step(from), step(to));
@@ -34,14 +34,14 @@ impl Arrivals {
         self.bytes(from, to) as f64 * 8e-6 / (to - from)
     }
 
-    /// When the first byte after a time came, in seconds, to 10 ms.
+    /// Time of the first arrival after `at`, in seconds, at bucket resolution.
     pub(crate) fn first_after(&self, at: f64) -> Option<f64> {
         let from = (at / STEP).ceil() as usize;
         let found = self.0.iter().skip(from).position(|bytes| bytes.load(Relaxed) > 0)?;
         Some((from + found) as f64 * STEP)
     }
 
-    /// The ends of all windows of this length between two times.
+    /// End time and mean Mbit/s of each sliding window between `from` and `to`.
     pub(crate) fn windows(&self, from: f64, to: f64, window: f64) -> impl Iterator<Item = (f64, f64)> {
         let steps = ((to - from - window) / STEP).floor().max(-1.0) as i64;
         (0..=steps)
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_arrived_is_found_again() {
+    fn arrivals_can_be_queried_by_time() {
         let arrivals = Arrivals::new(Duration::from_secs(2));
         for step in 50..150 {
             arrivals.count(Duration::from_millis(step * 10 + 3), 12_500);

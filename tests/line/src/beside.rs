@@ -1,4 +1,4 @@
-//! TCP flows of the kernel on the same line.
+//! Competing kernel TCP flows.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -10,12 +10,12 @@ use rustix::net::sockopt::{self, Timeout};
 
 use crate::run::Stage;
 
-/// How long a call may wait before it is asked whether the flow is over.
+/// Socket timeout, so that loops notice when the flow should end.
 const GLANCE: Duration = Duration::from_millis(100);
-/// Several round trips of the longest line.
+/// Connect timeout: several round trips on the slowest link.
 const DIAL: Duration = Duration::from_secs(10);
 
-/// One flow from beginning to end; `index` says which.
+/// Runs competing flow number `index` to completion.
 pub(crate) fn flow(stage: &Arc<Stage>, index: usize) -> Result<()> {
     let (near, far) = (&stage.lab.a, &stage.lab.b);
     let algorithm = &stage.options.beside[index];
@@ -33,12 +33,11 @@ pub(crate) fn flow(stage: &Arc<Stage>, index: usize) -> Result<()> {
 
 fn connect(address: SocketAddr, algorithm: &str) -> Result<TcpStream> {
     let socket = TcpStream::connect_timeout(&address, DIAL).context("connect by TCP")?;
-    sockopt::set_tcp_congestion(&socket, algorithm).with_context(|| {
-        format!("use {algorithm} for TCP: net.ipv4.tcp_available_congestion_control has more")
-    })?;
+    sockopt::set_tcp_congestion(&socket, algorithm)
+        .with_context(|| format!("use {algorithm} for TCP: see net.ipv4.tcp_available_congestion_control"))?;
     socket.set_write_timeout(Some(GLANCE)).context("limit a wait")?;
-    // At the end what is queued is not sent any more.
-    sockopt::set_socket_linger(&socket, Some(Duration::ZERO)).context("forgo lingering")?;
+    // Discard unsent data on close.
+    sockopt::set_socket_linger(&socket, Some(Duration::ZERO)).context("set SO_LINGER")?;
     Ok(socket)
 }
 

@@ -1,4 +1,4 @@
-//! A certificate authority for one run, and what it signs: the transport knows no connection without.
+//! A throwaway certificate authority and certificates, since the transport requires mutual TLS.
 
 use std::path::Path;
 
@@ -7,7 +7,6 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, ExtendedKeyUsa
 use wire::SiteId;
 use wire::transport::{Identity, hub_dns_names, site_dns_name};
 
-/// Both ends'.
 pub(crate) struct Keys {
     pub(crate) site: Identity,
     pub(crate) hub: Identity,

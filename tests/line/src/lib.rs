@@ -1,14 +1,13 @@
-//! One bulk QUIC connection over an emulated line, and what the congestion controller makes of it.
+//! Measures congestion control with one bulk QUIC connection over an emulated link.
 //!
-//! [`run`] joins two network namespaces by a [`wan::Wan`], lets a connection of `wire`'s real transport send
-//! as fast as it may, if asked beside kernel TCP flows and a live stream, and says what arrived, how long the
-//! line's queue was and what was sent twice: an [`Outcome`]. Everything is in one process, so that one clock
-//! measures it. [`matrix`] runs many lines one after the other.
+//! [`run`] joins two network namespaces with a [`wan::Wan`] and saturates it using `wire`'s real transport, optionally
+//! alongside TCP flows and a live stream. The [`Outcome`] reports goodput, queueing delay and retransmissions.
+//! Everything runs in one process, on one clock. [`matrix`] runs a series of cases.
 //!
-//! What it guarantees: bytes are counted when the receiving application has them, the queue is the emulated
-//! line's own, and a run that the machine spoiled says so ([`Outcome::void`]).
+//! Bytes are counted at the receiving application, and queueing delay is read from the emulator. Runs distorted by the
+//! machine are flagged in [`Outcome::void`].
 //!
-//! It knows nothing of sites' data, sessions or storage: what is sent is zeros.
+//! The payload is all zeros; no replication or storage is involved.
 
 mod arrivals;
 mod beside;

@@ -1,14 +1,14 @@
-//! What the line could have carried.
+//! The link's theoretical capacity over time.
 
 use wan::Settings;
 
 use crate::options::Options;
 
-/// Of a full-size packet's 1480 bytes (1452 of UDP payload), what is left for streams: without 28 bytes of
-/// IP and UDP, 11 of QUIC's header, 16 of a seal and some 7 of a frame.
+/// The share of a 1480-byte packet that is stream data. The overhead is 28 bytes for IP and UDP, 11 for the QUIC
+/// header, 16 for the AEAD tag and about 7 for the frame header.
 pub(crate) const PAYLOAD: f64 = 1418.0 / 1480.0;
 
-/// Rate over time: pieces of (from, Mbit/s), the first from 0.
+/// A piecewise constant rate, as (start, Mbit/s) pairs beginning at time 0.
 #[derive(Debug)]
 pub(crate) struct Line {
     pieces: Vec<(f64, f64)>,
@@ -27,7 +27,7 @@ impl Line {
         Self { pieces: std::iter::once(first).chain(later).collect(), outages: outages.collect() }
     }
 
-    /// Mean Mbit/s between two times, outages left out.
+    /// Mean capacity in Mbit/s between two times. Outages count as zero.
     pub(crate) fn mbit(&self, from: f64, to: f64) -> f64 {
         self.megabits(from, to) / (to - from)
     }
@@ -45,13 +45,13 @@ impl Line {
         sum
     }
 
-    /// Changes of the rate: from when, until when, to what.
+    /// Rate changes, as (start, end, Mbit/s).
     pub(crate) fn steps(&self, options: &Options) -> Vec<(f64, f64, f64)> {
         let ends = self.pieces.iter().skip(2).map(|piece| piece.0).chain([options.for_s]);
         self.pieces.iter().skip(1).zip(ends).map(|(&(at, mbit), end)| (at, end, mbit)).collect()
     }
 
-    /// From when to when.
+    /// Outages, as (start, end).
     pub(crate) fn outages(&self) -> &[(f64, f64)] {
         &self.outages
     }

@@ -1,4 +1,4 @@
-//! A live stream before the bulk: pieces at even times, each with the time it was made.
+//! A high-priority live stream of periodic, timestamped chunks.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -9,13 +9,13 @@ use quinn::{Connection, RecvStream};
 use crate::ours;
 use crate::run::Stage;
 
-/// Made when, and on its way for how long.
+/// Creation time and latency of each delivered chunk.
 pub(crate) type Delivered = Mutex<Vec<(Duration, Duration)>>;
 
-/// The first byte of its stream.
+/// The first byte of a live stream.
 pub(crate) const KIND: u8 = 1;
 
-/// Time it was made, and how many bytes follow.
+/// Size of a chunk header: creation time and payload length.
 const HEAD: usize = 12;
 
 /// Sends until the connection ends.

@@ -1,4 +1,4 @@
-//! `holdfast-line`: what our congestion controller makes of a line, by hand.
+//! `holdfast-line`: measures congestion control over an emulated link.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -7,21 +7,21 @@ use anyhow::{Context, Result};
 use clap::Parser;
 use line::{Options, matrix};
 
-/// Send over an emulated line and say what arrives
+/// Measure throughput and delay over an emulated link
 ///
-/// One bulk connection of the real transport between two namespaces, made for it and removed at the end.
+/// Runs one bulk connection of the real transport between two temporary network namespaces.
 #[derive(Parser)]
 #[command(version, args_override_self = true)]
 struct Arguments {
     #[command(flatten)]
     options: Options,
-    /// Figures as one line
+    /// Print the results on a single line
     #[arg(long)]
     json: bool,
-    /// Run every line of a file (a name, then options) and print a table; options after -- hold for all
+    /// Run each line of a file (a name, then options) and print a table; options after -- apply to all
     #[arg(long)]
     matrix: Option<PathBuf>,
-    /// Hold this file's lock during each run, so that others can keep quiet
+    /// Lock this file during each run, to coordinate with other CPU-heavy jobs
     #[arg(long)]
     lock: Option<PathBuf>,
     /// Options for all lines of the matrix

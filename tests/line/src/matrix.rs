@@ -1,6 +1,6 @@
-//! Many lines, one after the other, as a table.
+//! Runs a series of cases and prints a table.
 //!
-//! A matrix is a text file: on each line a name and options, `#` begins a remark.
+//! A matrix is a text file with a name and options on each line. `#` starts a comment.
 
 use std::fs::File;
 use std::io::Write;
@@ -12,15 +12,12 @@ use crate::options::Options;
 use crate::outcome::Outcome;
 use crate::run::run;
 
-/// A case.
 pub struct Case<'a> {
-    /// Its name.
     pub name: &'a str,
-    /// What to run.
     pub options: Options,
 }
 
-/// Reads a matrix; `also` are words of options that hold for every case, and come last.
+/// Parses a matrix, appending the arguments in `also` to every case.
 pub fn cases<'a>(text: &'a str, also: &'a [String]) -> Result<Vec<Case<'a>>> {
     let lines =
         text.lines().enumerate().map(|(index, line)| (index + 1, line.split('#').next().unwrap_or("")));
@@ -35,12 +32,12 @@ pub fn cases<'a>(text: &'a str, also: &'a [String]) -> Result<Vec<Case<'a>>> {
     lines.map(case).collect()
 }
 
-/// The table's head.
+/// The Markdown table header.
 pub const HEAD: &str = "| case | share % | cold % | Mbit/s | queue ms mean/p95/p99 | again % | lost % (path) | of both % | beside Mbit/s \
 | steps: settle/held/queue s | outage: first/full s | live ms p50/p99/missing | cores (stolen) | late ms | |\n\
 |---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|---|";
 
-/// Runs the cases, each with `lock` held if there is one; each row is written when it is there.
+/// Runs each case, holding `lock` if given, and writes its row as soon as it finishes.
 pub fn table(cases: &[Case<'_>], lock: Option<&Path>, mut out: impl Write) -> Result<()> {
     writeln!(out, "{HEAD}")?;
     for case in cases {
@@ -56,7 +53,7 @@ pub fn table(cases: &[Case<'_>], lock: Option<&Path>, mut out: impl Write) -> Re
     Ok(())
 }
 
-/// Waits for a file that whoever needs a quiet machine locks. The lock goes with the file.
+/// Blocks until it has locked the file. Dropping the result releases the lock.
 pub fn hold(lock: &Path) -> Result<File> {
     let hold = || -> std::io::Result<File> {
         let file = File::options().create(true).truncate(false).write(true).open(lock)?;
@@ -66,7 +63,6 @@ pub fn hold(lock: &Path) -> Result<File> {
     hold().with_context(|| format!("lock {}", lock.display()))
 }
 
-/// A row of the table.
 pub fn row(name: &str, outcome: &Outcome) -> String {
     let Outcome { queue_ms: queue, .. } = outcome;
     let percent = |share: f64| format!("{:.1}", share * 100.0);
@@ -107,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_matrix_is_read_and_its_mistakes_are_named() {
+    fn a_matrix_parses_and_errors_name_the_line() {
         let also = ["--trust".to_owned(), "--mbit".to_owned(), "7".to_owned()];
         let text =
             "# a remark\n\nfirst --mbit 5 --rtt-ms 20 # of two\nsecond --mbit 100 --beside cubic,bbr\n";
@@ -119,7 +115,7 @@ mod tests {
         assert!(format!("{wrong:#}").contains("line 2"), "{wrong:#}");
     }
     #[test]
-    fn the_matrices_here_can_be_run_and_no_case_takes_longer_than_half_a_minute() {
+    fn bundled_matrices_are_valid_and_cases_take_at_most_30_s() {
         for text in [include_str!("../matrix/quick.txt"), include_str!("../matrix/issue.txt")] {
             let cases = cases(text, &[]).unwrap();
             let names: BTreeSet<_> = cases.iter().map(|case| case.name).collect();

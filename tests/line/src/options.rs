@@ -1,4 +1,4 @@
-//! What to run, as options of a command line.
+//! Command-line options for a run.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,64 +8,64 @@ use clap::{Args, Parser, ValueEnum};
 use wan::options::{PathOptions, seconds};
 use wan::{Outage, Settings};
 
-/// Times are in seconds since the line exists.
+/// Times are in seconds since the start of the run.
 #[derive(Args, Clone, Debug)]
 pub struct Options {
     /// The line.
     #[command(flatten)]
     pub path: PathOptions,
-    /// Nothing passes in either direction, as at:for in seconds
+    /// Outages in both directions, as start:length in seconds
     #[arg(long, value_delimiter = ',', value_parser = outage)]
     pub outage: Vec<Outage>,
-    /// How long all of it takes
+    /// Length of the run in seconds
     #[arg(long = "for", default_value_t = 20.0)]
     pub for_s: f64,
-    /// When the interval that figures are of begins
+    /// Start of the measurement interval in seconds
     #[arg(long = "from", default_value_t = 5.0)]
     pub from_s: f64,
-    /// Who decides how much our connection has in flight
+    /// Congestion controller of the QUIC connection
     #[arg(long, default_value = "holdfast")]
     pub congestion: Congestion,
-    /// The contracted rate, in UDP payload; for holdfast
+    /// Maximum UDP payload rate (holdfast controller only)
     #[arg(long)]
     pub ceiling_mbit: Option<f64>,
-    /// Streams the bulk is spread over
+    /// Number of bulk streams
     #[arg(long, default_value_t = 8)]
     pub streams: usize,
-    /// Bytes in flight on one stream at most, if not the transport's
+    /// Override the per-stream flow control window
     #[arg(long)]
     pub stream_window_kib: Option<u32>,
-    /// What both ends' kernels are asked to hold, if not what the transport asks for
+    /// Override the socket buffer size at both ends
     #[arg(long)]
     pub socket_buffer_kib: Option<usize>,
-    /// When our connection begins; after --for it never does, and TCP is alone
+    /// Start time of the QUIC connection; set it beyond --for to run only TCP
     #[arg(long, default_value_t = 0.0)]
     pub ours_at: f64,
-    /// Each packet in a system call of its own
+    /// Disable segmentation offload
     #[arg(long)]
     pub no_gso: bool,
-    /// TCP flows on the same line: cubic, bbr or what else the kernel has
+    /// Competing TCP flows, by algorithm: cubic, bbr, or any other that the kernel supports
     #[arg(long, value_delimiter = ',')]
     pub beside: Vec<String>,
-    /// When they begin
+    /// Start time of the TCP flows
     #[arg(long, default_value_t = 0.0)]
     pub beside_at: f64,
-    /// When they end, if before the end
+    /// End time of the TCP flows; defaults to the end of the run
     #[arg(long)]
     pub beside_until: Option<f64>,
-    /// A stream before the bulk, such as a camera's
+    /// Add a high-priority live stream at this rate
     #[arg(long)]
     pub live_kbit: Option<f64>,
-    /// Its pieces
+    /// Interval between chunks of the live stream
     #[arg(long, default_value_t = 1000.0)]
     pub live_chunk_ms: f64,
-    /// Less to send than the line takes, during --source-limit
+    /// Application sending rate during --source-limit
     #[arg(long, requires = "source_limit")]
     pub source_limit_kbit: Option<f64>,
-    /// When, as from:to in seconds
+    /// Interval in which the sender is application-limited, as from:to in seconds
     #[arg(long, requires = "source_limit_kbit", value_parser = interval)]
     pub source_limit: Option<(f64, f64)>,
-    /// Write a table of every 100 ms to this file
+    /// Write a CSV trace with one row per 100 ms to this file
     #[arg(long)]
     pub trace: Option<PathBuf>,
 }
@@ -73,11 +73,11 @@ pub struct Options {
 /// A congestion controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Congestion {
-    /// Our own.
+    /// Holdfast's controller.
     Holdfast,
-    /// quinn's.
+    /// quinn's CUBIC.
     Cubic,
-    /// quinn's.
+    /// quinn's BBR.
     Bbr,
 }
 
@@ -89,7 +89,7 @@ struct Words {
 }
 
 impl Options {
-    /// From the words of a command line, without the program's name; a later one overrides an earlier one.
+    /// Parses arguments, excluding the program name. Later options override earlier ones.
     pub fn parse<'a>(words: impl IntoIterator<Item = &'a str>) -> anyhow::Result<Self> {
         Ok(Words::try_parse_from(words)?.options)
     }
@@ -98,7 +98,7 @@ impl Options {
         ensure!(self.from_s < self.for_s, "--from must be before --for");
         ensure!(
             self.path.mbit.or(self.path.policer_mbit).is_some(),
-            "a line has a rate: say --mbit or --policer-mbit"
+            "a rate is required: pass --mbit or --policer-mbit"
         );
         let mut settings = self.path.settings()?;
         settings.a_to_b.outages.clone_from(&self.outage);
@@ -106,12 +106,12 @@ impl Options {
         Ok(settings)
     }
 
-    /// What means are taken over: long enough for a controller to have reacted.
+    /// The averaging window in seconds, long enough for a controller to react.
     pub(crate) fn window(&self) -> f64 {
         (2.0 * self.path.rtt_ms / 1000.0).max(0.3)
     }
 
-    /// Kbit/s that there are to send, and until when, if that is limited now.
+    /// The source limit in kbit/s and its end time, if one applies at `now`.
     pub(crate) fn source_limit_at(&self, now: Duration) -> Option<(f64, Duration)> {
         let ((from, to), now) = (self.source_limit?, now.as_secs_f64());
         let kbit = self.source_limit_kbit.filter(|_| (from..to).contains(&now))?;

@@ -1,4 +1,4 @@
-//! Our connection: the transport that sites and hub use, with nothing of theirs on it but zeros.
+//! The QUIC connection under test: the production transport, carrying zeros.
 
 use std::net::SocketAddr;
 use std::sync::mpsc::SyncSender;
@@ -21,22 +21,22 @@ use crate::run::Stage;
 
 /// The first byte of a bulk stream.
 const BULK: u8 = 0;
-/// What is written at once; it costs nothing, being shared.
+/// The payload of each write, shared to avoid copies.
 static BLOCK: [u8; 1 << 16] = [0; 1 << 16];
-/// Chunks read at once: each is a packet's.
+/// Maximum chunks per read. Each chunk comes from one packet.
 const READ: usize = 32;
 /// How often a limited source writes.
 const TRICKLE: Duration = Duration::from_millis(40);
-/// Several round trips of the longest line.
+/// Connect timeout: several round trips on the slowest link.
 const DIAL: Duration = Duration::from_secs(10);
 
-/// What is known of our connection while it runs.
+/// Shared state of the connection under test.
 pub(crate) struct Ours {
     pub(crate) arrivals: Arrivals,
     pub(crate) live: live::Delivered,
     /// The site's end.
     pub(crate) near: OnceLock<Connection>,
-    /// The hub's.
+    /// The hub's end.
     pub(crate) far: OnceLock<Connection>,
 }
 
@@ -59,7 +59,7 @@ fn settings(options: &Options) -> Settings {
     let ceiling = options.ceiling_mbit.map(|mbit| (mbit * 125_000.0) as u64);
     let congestion = match options.congestion {
         Congestion::Holdfast => transport::Congestion::Holdfast { ceiling },
-        // For bbr the sending end gets another one below.
+        // For BBR, `sending` overrides the sender's controller.
         Congestion::Cubic | Congestion::Bbr => transport::Congestion::Cubic,
     };
     let standard = Settings::default();
@@ -70,7 +70,7 @@ fn settings(options: &Options) -> Settings {
     Settings { congestion, stream_receive_window, socket_buffer_bytes, ..standard }
 }
 
-/// As the transport has it, but for what only measurements want.
+/// Applies measurement-only overrides to the sender's transport configuration.
 fn sending(options: &Options, config: &mut TransportConfig) {
     config.enable_segmentation_offload(!options.no_gso);
     if options.congestion == Congestion::Bbr {
@@ -106,7 +106,7 @@ pub(crate) async fn send(stage: Arc<Stage>, hub: SocketAddr) -> Result<()> {
     Ok(())
 }
 
-/// Writes as fast as the stream takes it; while the source is limited, the first stream alone trickles.
+/// Writes as fast as the stream allows. While the source is limited, only the first stream sends.
 async fn bulk(connection: Connection, stage: Arc<Stage>, first: bool) -> Result<()> {
     let mut stream = connection.open_uni().await.context("open a stream")?;
     stream.write_all(&[BULK]).await.context("write to a stream")?;
@@ -123,7 +123,7 @@ async fn bulk(connection: Connection, stage: Arc<Stage>, first: bool) -> Result<
     }
 }
 
-/// The hub's end, on a thread in its namespace. Says when it can be dialled.
+/// Runs the hub's end on a thread in its namespace. Signals `ready` once it is listening.
 pub(crate) async fn receive(stage: Arc<Stage>, listen: SocketAddr, ready: SyncSender<()>) -> Result<()> {
     let endpoint =
         hub_endpoint(listen, &stage.keys.hub, &settings(&stage.options), &Handle::current().into())?;

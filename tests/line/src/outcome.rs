@@ -1,4 +1,4 @@
-//! What a run says.
+//! The results of a run.
 
 use std::collections::BTreeMap;
 
@@ -15,63 +15,61 @@ use crate::spread::Spread;
 use crate::trace;
 use crate::watch::{Mark, Seen};
 
-/// Figures of the steady interval, unless they say otherwise. Shares are from 0 to 1.
+/// Values cover the measurement interval unless noted otherwise. Shares range from 0 to 1.
 #[derive(Clone, Debug, Serialize)]
 pub struct Outcome {
-    /// Stream bytes that arrived, of the line's rate.
+    /// Goodput as a share of link capacity.
     pub share: f64,
-    /// The same from the first byte on.
+    /// Like `share`, but measured from the first byte received.
     pub cold_share: Option<f64>,
-    /// Stream bytes that arrived.
+    /// Rate of stream data received.
     pub goodput_mbit: f64,
-    /// What the line could carry: the mean, without outages.
+    /// Mean link capacity. Outages count as zero.
     pub line_mbit: f64,
-    /// The line's queue in our direction.
+    /// Queueing delay in the sending direction.
     pub queue_ms: Spread,
-    /// Bytes we thought lost, of those sent.
+    /// Share of sent bytes that QUIC declared lost.
     pub retransmitted_share: f64,
-    /// Our datagrams that did not arrive, of those sent; but for what was on its way at the interval's ends.
+    /// Share of sent datagrams that didn't arrive. Approximate, because some are in flight at the interval's ends.
     pub lost_share: f64,
-    /// Packets of all flows that the line dropped, of those that came to it.
+    /// Share of packets that the link dropped, across all flows.
     pub path_loss: f64,
-    /// By cause.
+    /// Dropped packets by cause.
     pub path_drops: Drops,
-    /// What each TCP flow got.
+    /// Goodput of each TCP flow.
     pub beside_mbit: Vec<f64>,
-    /// Our part of what all got.
+    /// The QUIC connection's share of the total goodput.
     pub ours_of_both: Option<f64>,
-    /// Of each step of the line's rate.
+    /// Response to each capacity change.
     pub steps: Vec<SettledLedgers>,
-    /// Of each outage.
+    /// Recovery from each outage.
     pub outages: Vec<Resumed>,
-    /// Of the live stream.
     pub live: Option<LiveLatency>,
-    /// Processor time in cores: everything.
+    /// CPU use of the whole process, in cores.
     pub cores: f64,
-    /// The same by thread.
+    /// CPU use by thread name.
     pub threads: BTreeMap<String, f64>,
-    /// Cores that the machine's host took away meanwhile. Much of it makes the line late.
+    /// CPU steal time, in cores. High values make the emulator late.
     pub stolen_cores: f64,
-    /// How late the line was, of 99 in 100 packets, since the start.
+    /// 99th percentile of the emulator's lateness over the whole run.
     pub late_us_p99: u64,
-    /// How late it was at worst.
+    /// The emulator's maximum lateness.
     pub late_us_max: u64,
-    /// Why the run must not be used; empty if it may.
+    /// Reasons why the run is invalid. Empty for a valid run.
     pub void: Vec<String>,
 }
 
-/// From when a piece was made to when all of it was read.
+/// Latency of live chunks, from creation until fully read.
 #[derive(Clone, Debug, Serialize)]
 pub struct LiveLatency {
-    /// Pieces made in the steady interval that arrived.
+    /// Chunks created in the measurement interval that arrived.
     pub pieces: usize,
-    /// Those that did not; one may have been on its way.
+    /// Chunks that didn't arrive, including any still in flight.
     pub missing: usize,
-    /// How long they took.
     pub ms: Spread,
 }
 
-/// From all that was counted.
+/// Computes the results, and writes the trace if requested.
 pub(crate) fn judge(stage: &Stage, line: &Line, seen: &Seen) -> Result<Outcome> {
     let options = &stage.options;
     if let Some(file) = &options.trace {
@@ -160,15 +158,15 @@ fn void(after: &Mark, seen: &Seen) -> Vec<String> {
             void.push(format!("the line from {name} ended early: {why}"));
         }
         if way.unread + way.refused > 0 {
-            void.push(format!("{} packets from {name} were lost to this machine", way.unread + way.refused));
+            void.push(format!("{} packets from {name} were dropped by the kernel", way.unread + way.refused));
         }
         if !way.realtime {
-            void.push(format!("the line from {name} had to wait for other threads"));
+            void.push(format!("the line from {name} ran without real-time priority"));
         }
     }
     for (name, overflowed) in ["sending", "receiving"].into_iter().zip(seen.overflowed) {
         if overflowed > 0 {
-            void.push(format!("{overflowed} datagrams found no room in the {name} end's socket"));
+            void.push(format!("{overflowed} datagrams overflowed the {name} end's socket buffer"));
         }
     }
     void

@@ -1,4 +1,4 @@
-//! How soon our connection follows what the line does.
+//! Measures how quickly the connection adapts to changes of the link.
 //!
 //! Means are over windows of 300 ms, or two round trips if that is longer.
 
@@ -11,36 +11,36 @@ use crate::line::{Line, PAYLOAD};
 use crate::options::Options;
 use crate::spread::Spread;
 
-/// A queue that is back to normal after a step, in ms.
+/// Queueing delay in ms below which the queue counts as drained.
 const CALM: f64 = 25.0;
 
-/// After a step of the line's rate.
+/// The response to a capacity change.
 #[derive(Clone, Debug, Serialize)]
 pub struct SettledLedgers {
-    /// When.
+    /// Time of the change.
     pub at_s: f64,
-    /// To what.
+    /// The new capacity.
     pub to_mbit: f64,
-    /// Until the first window with 90 % of what the new rate leaves for streams.
+    /// Time until a window first reaches 90 % of the achievable goodput.
     pub settle_s: Option<f64>,
-    /// Until the last window with less. Random loss and probing may make single ones.
+    /// Time until the last window below 90 %. Random loss and probing can cause isolated dips.
     pub held_s: Option<f64>,
-    /// Until the queue of a window was first under 25 ms.
+    /// Time until a window's mean queueing delay is first below 25 ms.
     pub queue_s: Option<f64>,
 }
 
-/// After an outage.
+/// The recovery from an outage.
 #[derive(Clone, Debug, Serialize)]
 pub struct Resumed {
-    /// When it was healed.
+    /// When the outage ended.
     pub healed_s: f64,
-    /// From then to the first byte.
+    /// Time until the first byte arrives.
     pub first_s: Option<f64>,
-    /// From then to the first window with 85 % of what the rate leaves for streams.
+    /// Time until a window first reaches 85 % of the achievable goodput.
     pub full_s: Option<f64>,
 }
 
-/// What reactions are read from.
+/// The measurements to analyse.
 pub(crate) struct Reactions<'a> {
     pub(crate) arrivals: &'a Arrivals,
     pub(crate) queue: &'a [(f64, Option<Duration>)],
@@ -49,10 +49,10 @@ pub(crate) struct Reactions<'a> {
 }
 
 impl Reactions<'_> {
-    /// To a new rate, from when until when.
+    /// The response to a capacity of `mbit` between `at` and `end`.
     pub(crate) fn to_step(&self, (at, end, mbit): (f64, f64, f64)) -> SettledLedgers {
         let window = self.options.window();
-        // What arrives was let through half a round trip ago.
+        // The receiver sees the change half a round trip later.
         let begin = at + self.options.path.rtt_ms / 2000.0;
         let enough = |mean: f64| mean >= 0.9 * mbit * PAYLOAD;
         let windows = || self.arrivals.windows(begin, end, window);
@@ -70,7 +70,7 @@ impl Reactions<'_> {
         }
     }
 
-    /// To the end of an outage.
+    /// The recovery from an outage that ended at `healed`.
     pub(crate) fn to_heal(&self, healed: f64) -> Resumed {
         let end = self.options.for_s;
         let enough = 0.85 * PAYLOAD * self.line.mbit(healed, end);
@@ -83,7 +83,7 @@ impl Reactions<'_> {
     }
 }
 
-/// Lengths of the line's queue between two times, while anything passed.
+/// Queueing delay samples between two times, skipping those taken at rate zero.
 pub(crate) fn queue_ms(looks: &[(f64, Option<Duration>)], from: f64, to: f64) -> impl Iterator<Item = f64> {
     let looks = looks.iter().filter(move |(at, _)| (from..to).contains(at));
     looks.filter_map(|(_, queue)| Some(queue.as_ref()?.as_secs_f64() * 1e3))
@@ -97,7 +97,7 @@ fn first(mut windows: impl Iterator<Item = (f64, f64)>, enough: impl Fn(f64) -> 
 mod tests {
     use super::*;
 
-    /// 10 s: what arrives in each second, in Mbit/s, and how long the queue is.
+    /// Builds a 10 s run from per-second goodput and queueing delay.
     fn reactions(words: &str, mbit: [f64; 10], queue_ms: [u64; 10], check: impl Fn(&Reactions<'_>)) {
         let options = Options::parse(words.split(' ')).unwrap();
         let (arrivals, mut queue) = (Arrivals::new(Duration::from_secs(10)), Vec::new());
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_step_is_settled_when_the_rate_is_there_and_held_when_it_stays() {
+    fn settle_and_hold_times_after_a_capacity_step() {
         let words = "--mbit 50 --for 10 --step 2:10,6:50";
         let mbit = [48.0, 48.0, 2.0, 9.5, 5.0, 9.5, 9.5, 20.0, 20.0, 20.0];
         let queue = [5, 5, 200, 80, 5, 5, 5, 5, 5, 5];
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn a_heal_is_followed_by_a_first_byte_and_then_by_all() {
+    fn first_byte_and_full_rate_times_after_an_outage() {
         let mbit = [19.0, 19.0, 0.0, 0.0, 0.0, 0.0, 5.0, 19.0, 19.0, 19.0];
         reactions("--mbit 20 --for 10 --outage 2:3", mbit, [0; 10], |reactions| {
             let resumed = reactions.to_heal(5.0);

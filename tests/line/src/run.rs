@@ -1,4 +1,4 @@
-//! One run: the line, the ends, the flows, and those who watch.
+//! Sets up and executes one run: link, endpoints, competing flows and sampler.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -20,12 +20,12 @@ use crate::ours::{self, Ours};
 use crate::outcome::{self, Outcome};
 use crate::watch::watch;
 
-/// Where the hub's end listens; the namespace is its own.
+/// The hub's port. It can be fixed because the namespace is private.
 const PORT: u16 = 4433;
 
-/// Everything that the threads of a run share. Time is that of the line.
+/// State shared by the threads of a run. Times are relative to its start.
 pub(crate) struct Stage {
-    // Before the namespaces: its devices are in them.
+    // Dropped before the namespaces, which contain its devices.
     pub(crate) wan: Wan,
     pub(crate) lab: Lab,
     pub(crate) options: Options,
@@ -49,7 +49,7 @@ impl Stage {
     }
 }
 
-/// Needs root, for the namespaces.
+/// Runs one measurement. Requires root to create namespaces.
 pub fn run(options: &Options) -> Result<Outcome> {
     let settings = options.wan()?;
     let lab = Lab::new()?;
@@ -70,7 +70,7 @@ pub fn run(options: &Options) -> Result<Outcome> {
         let receiver = named("line-receive").spawn_scoped(scope, receive)?;
         if is_ready.recv().is_err() {
             joined(receiver).context("start the receiving end")?;
-            bail!("the receiving end ended before it began");
+            bail!("the receiver exited before it was ready");
         }
         let send = || quic(&stage.lab.a, ours::send(Arc::clone(&stage), hub));
         let sender = named("line-send").spawn_scoped(scope, send)?;

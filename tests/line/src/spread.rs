@@ -1,8 +1,7 @@
-//! A distribution in five numbers.
+//! Summary statistics of a distribution.
 
 use serde::Serialize;
 
-/// A distribution.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 #[allow(missing_docs)]
 pub struct Spread {
@@ -28,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_spread_has_its_middle_and_its_ends() {
+    fn computes_mean_and_percentiles() {
         let spread = Spread::of((0..=100).rev().map(f64::from).collect());
         assert_eq!(
             (spread.mean, spread.p50, spread.p95, spread.p99, spread.max),

@@ -1,4 +1,4 @@
-//! The run as a table, a row every 100 ms.
+//! A CSV trace with one row per 100 ms.
 
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -14,7 +14,7 @@ use crate::watch::Seen;
 const HEAD: &str = "t,ours_mbit,beside_mbit,queue_ms,rtt_ms,cwnd,rate_mbit,min_rtt_ms,queue_estimate_ms,\
                     loss_estimate,phase,lost_packets,sent_packets";
 
-/// Rates are of the 100 ms that begin there; what the controller believes is left out if it is not ours.
+/// Rates cover the 100 ms after each row's time. Estimates are blank unless Holdfast's controller is used.
 pub(crate) fn write(stage: &Stage, seen: &Seen, file: &Path) -> Result<()> {
     let mut out = BufWriter::new(File::create(file)?);
     writeln!(out, "{HEAD}")?;

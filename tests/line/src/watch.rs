@@ -1,4 +1,4 @@
-//! Looks at the line and at our connection while they run.
+//! Samples the link and the connection during a run.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,21 +13,20 @@ use crate::run::Stage;
 
 /// How often the queue is measured.
 const LOOK: Duration = Duration::from_millis(5);
-/// Of these, how many make a row.
+/// Queue samples per trace row.
 const LOOKS: u32 = 20;
 
-/// Everything seen.
 pub(crate) struct Seen {
-    /// When, and how long the queue was; none while nothing passes.
+    /// Time and queueing delay of each sample. The delay is `None` while the rate is zero.
     pub(crate) queue: Vec<(f64, Option<Duration>)>,
     pub(crate) rows: Vec<Row>,
-    /// At the beginning of the steady interval, and at its end.
+    /// Counters at the start and end of the measurement interval.
     pub(crate) marks: [Mark; 2],
-    /// Datagrams that the kernels of the sending and the receiving end dropped for want of room.
+    /// Datagrams lost to socket buffer overflows, at the sender and at the receiver.
     pub(crate) overflowed: [u64; 2],
 }
 
-/// Every 100 ms.
+/// A trace row, sampled every 100 ms.
 pub(crate) struct Row {
     pub(crate) at: f64,
     pub(crate) queue: Option<Duration>,
@@ -35,19 +34,19 @@ pub(crate) struct Row {
     pub(crate) estimate: Option<Estimate>,
 }
 
-/// Counters at a time.
+/// A snapshot of the counters.
 pub(crate) struct Mark {
     pub(crate) wan: Report,
     pub(crate) near: Option<ConnectionStats>,
     pub(crate) far: Option<ConnectionStats>,
     pub(crate) cpu: f64,
-    /// Seconds this machine's processors were wanted here and ran somebody else's machine.
+    /// CPU steal time in seconds.
     pub(crate) stolen: f64,
-    /// Seconds on a processor, by the threads' names.
+    /// CPU seconds by thread name.
     pub(crate) threads: BTreeMap<String, f64>,
 }
 
-/// Until the end.
+/// Samples until the run ends.
 pub(crate) fn watch(stage: &Stage) -> Result<Seen> {
     let (mut queue, mut rows, mut first) = (Vec::new(), Vec::new(), None);
     let mut believed: Option<Arc<Metrics>> = None;
@@ -102,7 +101,7 @@ fn threads() -> Result<BTreeMap<String, f64>> {
     for task in std::fs::read_dir("/proc/self/task").context("list this process's threads")? {
         let folder = task.context("list this process's threads")?.path();
         let read = |file| std::fs::read_to_string(folder.join(file));
-        // A thread that ended meanwhile has neither.
+        // The thread may have exited since it was listed.
         let (Ok(name), Ok(times)) = (read("comm"), read("schedstat")) else { continue };
         let nanos = times.split_whitespace().next().and_then(|nanos| nanos.parse::<u64>().ok());
         *threads.entry(name.trim().to_owned()).or_default() += nanos.unwrap_or(0) as f64 / 1e9;
@@ -110,7 +109,7 @@ fn threads() -> Result<BTreeMap<String, f64>> {
     Ok(threads)
 }
 
-/// Datagrams dropped at an end so far. The measurement of the machine's speed leaves some.
+/// Total socket buffer overflows at `end`, including those caused by the initial capacity check.
 fn overflowed(end: &End) -> Result<u64> {
     let file = "/proc/thread-self/net/snmp";
     let table = end.netns.inside(|| std::fs::read_to_string(file))?;

@@ -1,5 +1,4 @@
-//! On real sockets, over the WAN in a box: the controller does what it is for, and the line's queue is
-//! measured, long or short. Needs root, for the namespaces.
+//! Tests of congestion control and queue measurement on real sockets over the emulated WAN. Requires root.
 
 #![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
 
@@ -29,7 +28,7 @@ fn cubic_and_tcp_share_a_clean_line_and_keep_its_queue_long() {
     let ours = outcome.ours_of_both.unwrap();
     assert!((0.1..0.9).contains(&ours), "{outcome:?}");
     assert!(outcome.queue_ms.mean > 40.0 && outcome.queue_ms.max <= 100.0, "{outcome:?}");
-    // Live data waits for the line's queue, not for the bulk's.
+    // Live data waits in the link's queue, but not behind the sender's bulk data.
     let live = outcome.live.unwrap();
     assert!(live.pieces >= 4 && live.ms.p50 < 400.0, "{live:?}");
 }

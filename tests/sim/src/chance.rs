@@ -1,5 +1,5 @@
-//! Randomness: one generator per component, all split off the run's seed, so that a change in one
-//! component's draws leaves the others' as they were.
+//! Seeded randomness. Each component has its own generator, so changing one component's draws doesn't affect the
+//! others.
 
 use std::time::Duration;
 
@@ -8,12 +8,11 @@ use rand::{Rng, SeedableRng};
 
 use crate::time::micros;
 
-/// One component's generator.
 #[derive(Clone, Debug)]
 pub struct Chance(SmallRng);
 
 impl Chance {
-    /// The generator of `component` in the run of `seed`.
+    /// Derives the generator for `component` from the run's seed.
     pub fn of(seed: u64, component: &str) -> Self {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&seed.to_le_bytes());
@@ -21,17 +20,16 @@ impl Chance {
         Self(SmallRng::from_seed(*hasher.finalize().as_bytes()))
     }
 
-    /// True in so many of a thousand cases.
+    /// Returns true with a probability of `of_thousand` / 1000.
     pub fn permille(&mut self, of_thousand: u32) -> bool {
         of_thousand > 0 && self.0.random_range(0..1000) < of_thousand
     }
 
-    /// True or false.
     pub fn coin(&mut self) -> bool {
         self.0.random()
     }
 
-    /// A number of `0..end`; 0 if that is empty.
+    /// A number in `0..end`, or 0 if the range is empty.
     pub fn below(&mut self, end: usize) -> usize {
         if end == 0 { 0 } else { self.0.random_range(0..end) }
     }
@@ -46,23 +44,22 @@ impl Chance {
         Duration::from_micros(self.between(micros(low), micros(high)))
     }
 
-    /// How long until the next of events that come every `mean` on average.
+    /// An exponentially distributed interval with the given mean.
     pub fn until_next(&mut self, mean: Duration) -> Duration {
         let unit: f64 = self.0.random_range(1e-9..1.0);
         mean.mul_f64(-unit.ln())
     }
 
-    /// One of `choices`.
     pub fn pick<'a, T>(&mut self, choices: &'a [T]) -> &'a T {
         &choices[self.below(choices.len())]
     }
 
-    /// Sixteen bytes that nobody else has drawn.
+    /// A random 128-bit id.
     pub fn id(&mut self) -> [u8; 16] {
         self.0.random()
     }
 
-    /// A seed for a core of its own.
+    /// A seed for a core that has its own generator.
     pub fn seed(&mut self) -> u64 {
         self.0.random()
     }

@@ -1,8 +1,7 @@
-//! Connections between a site's uplink and its vault: lanes that keep their order and lose nothing, until
-//! the connection breaks.
+//! Connections between an uplink and its vault, modelled as ordered, reliable lanes.
 //!
-//! While QUIC's packets don't get through, what was sent waits; if that lasts, each end gives up on its own,
-//! the two at different times. So for a while one end may believe in a connection that the other has replaced.
+//! Messages wait while QUIC is blocked. If the outage lasts, each end times out independently, so one end may still
+//! hold a connection that the other has already replaced.
 
 use std::collections::VecDeque;
 
@@ -15,54 +14,46 @@ use crate::stage::Stage;
 use crate::time::{Time, ms};
 use crate::vault::VaultIx;
 
-/// A connection of the run; numbers are not used twice.
+/// Index of a connection. Never reused within a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ConnIx(pub u32);
 
 /// One end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// The uplink's.
     Site,
-    /// The vault's.
     Hub,
 }
 
-/// Lanes up: control, live streams, backlog streams.
+/// Number of lanes towards the hub: control, then live, then backlog.
 pub const LANES: usize = 16;
 /// The first lane for live parts.
 pub const LIVE_LANE: u8 = 1;
 /// The first lane for backlog.
 pub const BACKLOG_LANE: u8 = 12;
-/// Backlog lanes.
 pub const BACKLOG_LANES: u8 = 4;
 
-/// A connection.
 #[derive(Debug)]
 pub struct Conn {
-    /// Whose uplink.
     pub place: PlaceIx,
-    /// To which vault.
     pub vault: VaultIx,
-    /// Where the uplink runs.
     pub site_node: NodeIx,
-    /// Where the vault is.
     pub hub_node: NodeIx,
-    /// Does the uplink believe in it?
+    /// Whether the uplink considers the connection open.
     pub site_open: bool,
-    /// Does the vault?
+    /// Whether the vault considers the connection open.
     pub hub_open: bool,
     lanes: [Lane<Up>; LANES],
     down: Lane<proto::HubMessage>,
 }
 
-/// What is under way in one order.
+/// An ordered queue of messages in flight.
 #[derive(Debug)]
 struct Lane<T> {
     messages: VecDeque<T>,
-    /// When the last of them arrives.
+    /// Arrival time of the last message.
     last: Time,
-    /// Arrivals that found the network stopped: they wait until it flows.
+    /// Number of messages that came due during an outage and are waiting for it to end.
     stalled: usize,
 }
 
@@ -73,14 +64,14 @@ impl<T> Default for Lane<T> {
 }
 
 impl<T> Lane<T> {
-    /// Takes a message; tells when it arrives.
+    /// Enqueues a message and returns its arrival time.
     fn put(&mut self, message: T, at: Time) -> Time {
         self.messages.push_back(message);
         self.last = self.last.max(at);
         self.last
     }
 
-    /// An arrival is due.
+    /// Delivers the next message, unless the lane is stalled.
     fn arrive(&mut self, stopped: bool) -> Option<T> {
         if stopped || self.stalled > 0 {
             self.stalled += 1;
@@ -91,7 +82,7 @@ impl<T> Lane<T> {
 }
 
 impl Conn {
-    /// One that both ends have just opened.
+    /// Creates a connection that is open at both ends.
     pub fn new(place: PlaceIx, vault: VaultIx, site_node: NodeIx, hub_node: NodeIx) -> Self {
         Self {
             place,
@@ -105,7 +96,7 @@ impl Conn {
         }
     }
 
-    /// Does an end believe in it?
+    /// Whether `end` considers the connection open.
     pub fn is_open(&self, end: End) -> bool {
         match end {
             End::Site => self.site_open,
@@ -131,21 +122,21 @@ impl Stage {
         self.queue.put(at, Event::ToSite { conn: ix });
     }
 
-    /// An arrival at the vault is due: is there something, or does it wait for the network?
+    /// Returns the message due at the vault, unless the lane is stalled or the vault's end is closed.
     pub fn arrives_up(&mut self, ix: ConnIx, lane: u8) -> Option<Up> {
         let conn = &mut self.conns[ix.0 as usize];
         let stopped = self.net.way(conn.site_node, conn.hub_node).stops_quic();
         conn.lanes[usize::from(lane)].arrive(stopped).filter(|_| conn.hub_open)
     }
 
-    /// Likewise, at the site.
+    /// Like [`Self::arrives_up`], for the site.
     pub fn arrives_down(&mut self, ix: ConnIx) -> Option<proto::HubMessage> {
         let conn = &mut self.conns[ix.0 as usize];
         let stopped = self.net.way(conn.hub_node, conn.site_node).stops_quic();
         conn.down.arrive(stopped).filter(|_| conn.site_open)
     }
 
-    /// QUIC stopped getting through from one node to another: the ends will notice.
+    /// Schedules idle timeouts after QUIC has become blocked in one direction.
     pub fn stopped(&mut self, from: NodeIx, to: NodeIx) {
         self.net.way_mut(from, to).stopped = self.now;
         for ix in self.between(from, to) {
@@ -156,7 +147,7 @@ impl Stage {
         }
     }
 
-    /// QUIC gets through again: what waited flows, late.
+    /// Reschedules stalled messages after QUIC has become unblocked.
     pub fn flows_again(&mut self, from: NodeIx, to: NodeIx) {
         for ix in self.between(from, to) {
             let conn = &mut self.conns[ix.0 as usize];
@@ -178,7 +169,7 @@ impl Stage {
         }
     }
 
-    /// Has nothing got through for so long that an end gives up? Also when the other end is gone.
+    /// Whether `end` should time out, because of a long outage or because its peer has closed.
     pub fn is_idle(&self, ix: ConnIx, end: End) -> bool {
         let conn = &self.conns[ix.0 as usize];
         let other = if end == End::Site { End::Hub } else { End::Site };
@@ -190,7 +181,7 @@ impl Stage {
         conn.is_open(end) && (!conn.is_open(other) || silent(site, hub) || silent(hub, site))
     }
 
-    /// An end is closed, or its process is gone. The other end learns it when it hears no more.
+    /// Closes one end. The peer finds out through its idle timeout.
     pub fn close(&mut self, ix: ConnIx, end: End) {
         let conn = &mut self.conns[ix.0 as usize];
         let other = match end {

@@ -1,5 +1,5 @@
-//! What parts are made of: few bytes, that say when they were filmed and by whom they were recorded, so that
-//! an oracle can read off any copy what it covers, and no two recorders ever write the same.
+//! Synthetic part contents. A fragment encodes its origin and time span, so the oracle can tell what any copy covers,
+//! and no two recorders write the same bytes.
 
 use bytes::Bytes;
 use wire::{LedgerId, SegmentNumber};
@@ -9,7 +9,6 @@ use crate::time::Time;
 const HEADER_BYTES: usize = 20;
 const FRAGMENT_BYTES: usize = 24;
 
-/// A segment's header.
 pub fn header(ledger: &LedgerId, number: SegmentNumber) -> Bytes {
     let mut bytes = Vec::with_capacity(HEADER_BYTES);
     bytes.extend_from_slice(b"head");
@@ -18,7 +17,7 @@ pub fn header(ledger: &LedgerId, number: SegmentNumber) -> Bytes {
     bytes.into()
 }
 
-/// What was filmed between two instants.
+/// A fragment covering `start..end`.
 pub fn fragment(ledger: &LedgerId, start: Time, end: Time) -> Bytes {
     let mut bytes = Vec::with_capacity(FRAGMENT_BYTES);
     bytes.extend_from_slice(&ledger.origin.0[..8]);
@@ -27,14 +26,14 @@ pub fn fragment(ledger: &LedgerId, start: Time, end: Time) -> Bytes {
     bytes.into()
 }
 
-/// When a fragment was filmed.
+/// Decodes a fragment's time span.
 pub fn filmed(fragment: &[u8]) -> Option<(Time, Time)> {
     let number = |from: usize| Some(u64::from_le_bytes(fragment.get(from..from + 8)?.try_into().ok()?));
     (fragment.len() == FRAGMENT_BYTES).then_some(())?;
     Some((Time(number(8)?), Time(number(16)?)))
 }
 
-/// How many parts at the beginning of a file are whole: what a checksum in the file would tell.
+/// Counts the intact parts at the start of a file. Stands in for checksums.
 pub fn whole(parts: &[Bytes]) -> usize {
     let is_whole =
         |(part, bytes): (usize, &Bytes)| bytes.len() == if part == 0 { HEADER_BYTES } else { FRAGMENT_BYTES };

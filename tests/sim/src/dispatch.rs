@@ -1,5 +1,4 @@
-//! What happens when an event's time has come, and to whom: what was meant for a process that died is dropped,
-//! what comes to a frozen one waits.
+//! Event dispatch. Events for a dead process are dropped, and those for a paused process are deferred.
 
 use crate::conn::End;
 use crate::event::Event;
@@ -10,7 +9,7 @@ use crate::vault::VaultIx;
 use crate::world::World;
 
 impl World {
-    /// Whose process an event is for, and of which life, if it matters.
+    /// The machine that an event is addressed to, and the process incarnation if it matters.
     fn addressee(&self, event: &Event) -> Option<(NodeIx, Option<u32>)> {
         let place = |ix: &PlaceIx| self.places[ix.index()].node;
         let vault = |ix: &VaultIx| self.vaults[ix.index()].node;
@@ -62,7 +61,6 @@ impl World {
         }
     }
 
-    /// Lets it happen.
     pub fn handle(&mut self, event: Event) {
         if let Some((node, life)) = self.addressee(&event) {
             let machine = self.stage.node_mut(node);

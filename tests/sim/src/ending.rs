@@ -1,4 +1,4 @@
-//! The end of a run: all faults over, authority at rest, recorders stopped, everything looked at.
+//! The end of a run: heal all faults, let authority settle, stop the recorders, and run the final checks.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::time::{Time, ms};
 use crate::world::World;
 
 impl World {
-    /// All faults end.
+    /// Ends all active faults.
     pub fn quiet(&mut self) {
         self.stage.turn(|| "-- quiet".to_owned());
         self.thaw();
@@ -21,7 +21,7 @@ impl World {
         }
     }
 
-    /// A person looks at what is frozen, until nothing is.
+    /// Unfreezes all frozen sites, as an operator would.
     fn thaw(&mut self) {
         let sites = self.newest_state().frozen().clone();
         if !sites.is_empty() {
@@ -30,8 +30,7 @@ impl World {
         }
     }
 
-    /// Every recorder stops, so that nothing is under way when everything is looked at. Authority has come to
-    /// rest before.
+    /// Waits for authority to settle, then stops all recorders so that replication can drain.
     pub fn still(&mut self) {
         if let Some(what) = self.unsettled() {
             if self.stage.now < Time::ZERO + self.stage.params.length() + self.stage.params.patience {
@@ -53,7 +52,7 @@ impl World {
         }
     }
 
-    /// Looks at everything a last time. Backlog may take a while; not for ever.
+    /// Runs the final checks, once the backlog has drained or timed out.
     pub fn finish(&mut self) {
         let different = self.difference();
         let patience = self.stopped_at + self.stage.params.patience;
@@ -75,7 +74,7 @@ impl World {
         }
     }
 
-    /// How a place and its vault differ, if any do.
+    /// Describes the first difference between any place and its vault.
     fn difference(&self) -> Option<String> {
         let policies = self.stage.params.policies();
         self.places.iter().find_map(|place| {
@@ -109,7 +108,7 @@ impl World {
     }
 }
 
-/// Instants in both; `now` ends what has no end.
+/// Intersects two lists of spans, clamped to `now`.
 fn both(a: &[(Time, Time)], b: &[(Time, Time)], now: Time) -> Vec<(Time, Time)> {
     let mut both = Vec::new();
     for (start, end) in a {
@@ -123,7 +122,7 @@ fn both(a: &[(Time, Time)], b: &[(Time, Time)], now: Time) -> Vec<(Time, Time)> 
     both
 }
 
-/// Instants that are not in `taken`.
+/// Subtracts `taken` from `spans`.
 fn without(spans: Vec<(Time, Time)>, taken: &[(Time, Time)]) -> Vec<(Time, Time)> {
     taken.iter().fold(spans, |spans, (from, to)| {
         let cut = |(start, end): (Time, Time)| [(start, end.min(*from)), (start.max(*to), end)];

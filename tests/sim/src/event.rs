@@ -1,7 +1,6 @@
-//! Everything that can happen, as the scheduler holds it.
+//! Scheduler events.
 //!
-//! An event for a process names the `life` it was meant for: what was under way for a process that died is
-//! dropped.
+//! Events for a process carry its `incarnation`, so that they can be dropped if it has died since.
 
 use std::sync::Arc;
 
@@ -23,17 +22,13 @@ use crate::vault::{Assembly, VaultIx};
 /// A part on its way to a vault.
 #[derive(Clone, Debug)]
 pub struct PartMessage {
-    /// Of which ledger.
     pub ledger: LedgerId,
-    /// Of which segment.
     pub number: SegmentNumber,
-    /// Which part.
     pub part: u32,
-    /// What is in it.
     pub data: Bytes,
 }
 
-/// What a site sends.
+/// A message from a site to the hub.
 #[derive(Clone, Debug)]
 pub enum Up {
     /// On the control stream.
@@ -42,26 +37,25 @@ pub enum Up {
     Part(PartMessage),
 }
 
-/// What happens.
 #[derive(Debug)]
 pub enum Event {
-    /// A fault of the schedule begins.
+    /// A scheduled fault begins.
     Fault(usize),
-    /// It ends.
+    /// A scheduled fault ends.
     Heal(usize),
-    /// All faults end: from here on everything has to become right.
+    /// All faults end, and the system must converge.
     Quiet,
-    /// Recorders stop: what is under way may arrive.
+    /// Recorders stop so that replication can drain.
     Still,
     /// The run ends.
     Finish,
-    /// A process starts, unless something keeps it down.
+    /// A process starts, unless a fault keeps it down.
     Start(NodeIx),
     /// A recorder asks its camera for a stream.
     Connect { place: PlaceIx, life: u32, stream: u16 },
     /// A fragment is complete.
     Fragment { place: PlaceIx, life: u32, stream: u16, session: u32 },
-    /// What was written of a stream's open file is durable.
+    /// A sync of a stream's open file completes.
     Synced { place: PlaceIx, life: u32, stream: u16, sync: Box<(SegmentNumber, Sync)> },
     /// The archive's writer does its next step.
     Commit { place: PlaceIx, life: u32 },
@@ -69,43 +63,43 @@ pub enum Event {
     Dial { place: PlaceIx, life: u32 },
     /// The handshake is done.
     Connected { place: PlaceIx, life: u32, hub_life: u32 },
-    /// Something arrives at a vault.
+    /// A message arrives at a vault.
     ToHub { conn: ConnIx, lane: u8 },
-    /// Something arrives at a site.
+    /// A message arrives at a site.
     ToSite { conn: ConnIx },
-    /// Has this end heard nothing for too long?
+    /// One end of a connection checks its idle timeout.
     Idle { conn: ConnIx, end: End },
     /// The vault's tail journal has synced.
     Journal { vault: VaultIx, life: u32 },
     /// The vault's index has synced.
     Index { vault: VaultIx, life: u32 },
-    /// A segment put together is durable as a file.
+    /// An assembled segment file has been synced.
     Assembled { vault: VaultIx, life: u32, assembly: Box<Assembly> },
-    /// A place tells every voter how it is.
+    /// A place sends a heartbeat.
     Beat { place: PlaceIx, life: u32 },
-    /// A voter hears it.
+    /// A heartbeat arrives at a hub node.
     BeatArrives { hub: HubIx, message: Arc<BeatMessage> },
-    /// A place is told the epoch in force.
+    /// A place learns the current epoch, and whether it has authority.
     EpochTold { place: PlaceIx, life: u32, told: Box<(Epoch, bool)> },
-    /// A candidate host has asked a site's cameras: the answers are in, or none came in time.
+    /// A camera probe completes or times out.
     ProbeDone { hub: HubIx, life: u32, site: SiteIx, reached: bool },
-    /// A voter hears what a candidate host sees.
+    /// A probe report arrives at a hub node.
     AnswersArrive { hub: HubIx, answers: Arc<CameraAnswers> },
     /// A runner may take its next step.
     Step { hub: HubIx, life: u32, site: SiteIx },
-    /// A hub node's core wants to be woken.
+    /// A hub node's timer fires.
     Wake { hub: HubIx, life: u32 },
     /// A hint for the leader arrives.
     Hint { to: HubIx, from: HubIx, hint: Box<decide::quorum::Hint> },
-    /// What another node hears of recorders, or doesn't, arrives.
+    /// Heartbeat gossip arrives from another node.
     Hearsay { to: HubIx, from: HubIx, hearsay: Box<decide::quorum::HeartbeatGossip> },
     /// A proposal arrives at the leader.
     Proposed { proposal: Box<(HubIx, Command)> },
-    /// A proposal turns up once more.
+    /// A duplicate proposal arrives.
     ProposedAgain { command: Box<Command> },
-    /// Somebody does not wait for the outcome of a round.
+    /// A verdict is proposed without waiting for the round's outcome.
     Hasty { site: SiteIx },
-    /// A majority has the leader's oldest proposal.
+    /// The leader's oldest pending proposal commits.
     Commitment { term: u64 },
     /// Committed entries arrive at a node.
     Apply { hub: HubIx, life: u32, end: usize },
@@ -115,19 +109,19 @@ pub enum Event {
     Depose { hub: HubIx, term: u64 },
     /// A leader may notice that it reaches no majority.
     QuorumLost { hub: HubIx },
-    /// Both sets of voters have agreed: the new one holds alone.
+    /// Joint consensus ends, leaving only the new voter set.
     LeaveJoint,
     /// A host acts with authority.
     Effect { node: NodeIx, life: u32, site: SiteIx },
-    /// What it did comes to the gate.
+    /// An effect reaches the epoch fence.
     EffectArrives { node: NodeIx, site: SiteIx, epoch: Box<Epoch> },
-    /// Cameras end the sessions of a frozen recorder.
+    /// Cameras time out the sessions of a paused recorder.
     CamerasGiveUp { node: NodeIx, life: u32 },
-    /// Every hub node looks how the cameras are.
+    /// Every hub node refreshes its camera status.
     Status,
-    /// A dead recorder has to be taken over by now.
+    /// The deadline for taking over a dead recorder expires.
     TakeoverDue { site: SiteIx, died: Time },
 }
 
-// The queue moves events about all the time.
+// Keep events small, because they are moved often.
 const _: () = assert!(size_of::<Event>() <= 32);

@@ -1,9 +1,9 @@
-//! The simulator: the real cores, under one seeded scheduler, in virtual time.
+//! A deterministic simulator that runs the real cores in virtual time.
 //!
-//! Everything a run does follows from its seed. [`world::World`] holds it all; [`event::Event`] is what can
-//! happen; [`model`] is what the cores stand on; [`place`] and [`vault`] are the shells around the real
-//! replication sessions; [`fault`] is what goes wrong; [`oracle`] knows what really happened;
-//! [`invariants`] are the rules. `docs/design/simulator.md` says what is modelled and what is not.
+//! A run is fully determined by its seed. [`world::World`] holds its state and handles each [`event::Event`]. [`model`]
+//! simulates the environment, [`place`] and [`vault`] drive the real replication sessions, and [`fault`] injects
+//! failures. [`invariants`] are checked against the ground truth in [`oracle`]. See `docs/design/simulator.md` for what
+//! is modelled.
 
 pub mod chance;
 pub mod conn;

@@ -1,4 +1,4 @@
-//! `holdfast-sim`: runs seeds, and says what they broke.
+//! `holdfast-sim`: runs seeds and reports invariant violations.
 
 use std::process::ExitCode;
 
@@ -6,38 +6,38 @@ use clap::Parser;
 use sim::mutant::Mutant;
 use sim::run;
 
-/// Runs the real cores in virtual time, with everything going wrong that may.
+/// Runs the real cores in virtual time under random faults.
 #[derive(Debug, Parser)]
 #[command(name = "holdfast-sim")]
 struct Arguments {
     /// How many seeds to run.
     #[arg(long, default_value_t = 100, conflicts_with = "seed")]
     seeds: u64,
-    /// The first of them.
+    /// The first seed.
     #[arg(long, default_value_t = 0, conflicts_with = "seed")]
     from: u64,
     /// Run this seed only.
     #[arg(long)]
     seed: Option<u64>,
-    /// Print the timeline; with --seed.
+    /// Print the timeline (requires --seed).
     #[arg(long, requires = "seed")]
     trace: bool,
-    /// Only links that come and go, an hour each seed, and recorders that die in quiet moments.
+    /// Simulate an hour of flapping links per seed, with recorders dying in calm periods.
     #[arg(long)]
     flapping: bool,
-    /// Only what operators meet, ten minutes each seed, while people ask for the status.
+    /// Simulate ten minutes of operational faults per seed, and check the reported camera status.
     #[arg(long, conflicts_with = "flapping")]
     status: bool,
-    /// Switch a rule off: the run must then fail.
+    /// Disable one rule. The run is then expected to fail.
     #[arg(long)]
     mutant: Option<Mutant>,
-    /// Threads; as many as there are cores if not given.
+    /// Number of threads [default: one per core].
     #[arg(long)]
     threads: Option<usize>,
     /// Also print how often each rare state was reached.
     #[arg(long)]
     reach: bool,
-    /// The last line of standard output is one JSON object.
+    /// Print a JSON summary as the last line of standard output.
     #[arg(long)]
     json: bool,
 }
@@ -62,7 +62,7 @@ fn main() -> ExitCode {
     let took = wire::clock::now().duration_since(began).as_secs_f64();
     let hours = summary.simulated.as_secs_f64() / 3600.0;
     let hours_per_minute = hours / (took / 60.0).max(1e-9);
-    // A state that is never reached proves nothing; a few seeds can't reach them all.
+    // Unreached states are untested, but only a large run can be expected to reach them all.
     let missing: Vec<_> = summary.reach.missing().map(|state| state.to_string()).collect();
     let thorough =
         arguments.mutant.is_none() && arguments.suite() == run::Suite::Everything && summary.seeds >= 1000;
@@ -107,7 +107,7 @@ fn main() -> ExitCode {
     }
     let slow = summary.slow_takeovers();
     if let Some(slow) = slow {
-        eprintln!("{slow} of {} take-overs were slower than 99 of 100 may be", summary.takeovers.len());
+        eprintln!("{slow} of {} takeovers exceeded the 99th-percentile limit", summary.takeovers.len());
     }
     let good = summary.failures.is_empty() && slow.is_none() && (!thorough || missing.is_empty());
     if good { ExitCode::SUCCESS } else { ExitCode::FAILURE }

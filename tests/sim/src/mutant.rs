@@ -1,7 +1,7 @@
-//! Rules that can be switched off, to see that somebody notices.
+//! Mutants: deliberately disabled rules, which show that the invariant checks catch real bugs.
 //!
-//! Each rule is the one that daemons run: the simulator hands its code something else where that has an argument, or, in
-//! the deciding cores, a rule that a feature of this crate's build alone can switch off.
+//! They alter the code that the daemons run, either by passing it different arguments or, in the decision cores,
+//! through a feature that only the simulator's build enables.
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,33 +10,33 @@ use wire::commit::{COMMIT_ORDER, Step};
 
 use crate::run::Suite;
 
-/// One rule switched off.
+/// A disabled rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
     /// The vault acks what it has written and not synced.
     AckBeforeSync,
-    /// What the vault tells it holds runs over holes of one.
+    /// The vault's held ranges bridge holes of one entry.
     Ranges,
     /// Neither the log nor the epoch fences compare epochs.
     EpochCheck,
     /// One silent voter is enough.
     Majority,
-    /// A round of an earlier reign, or a word about an earlier round, counts.
+    /// Rounds from earlier terms and votes for earlier rounds count.
     StaleRound,
-    /// A beat that was heard does not close the round.
+    /// A Heard vote does not close the round.
     HealRace,
-    /// Whoever proposes a verdict counts as silent.
+    /// The proposer of a verdict counts as a Silent vote.
     ProposerCounts,
     /// An entry is committed before its file is durable.
     IndexBeforeFile,
-    /// A run goes on in the ledgers of the run before it.
+    /// A run appends to the previous run's ledgers.
     OriginReuse,
-    /// A hub node looks once a minute who records, and tells that until the next time.
+    /// Hub nodes refresh the camera status only once a minute.
     StaleStatus,
 }
 
 impl Mutant {
-    /// All of them, with the names they have on the command line.
+    /// All mutants, with their command-line names.
     pub const ALL: [(&'static str, Self); 10] = [
         ("epoch-check", Self::EpochCheck),
         ("majority", Self::Majority),
@@ -50,7 +50,7 @@ impl Mutant {
         ("stale-status", Self::StaleStatus),
     ];
 
-    /// The order in which archives at sites and hosts commit; [`COMMIT_ORDER`] but for mutants.
+    /// The commit order of recorders' archives: [`COMMIT_ORDER`], unless the mutant changes it.
     pub fn order_at_places(mutant: Option<Self>) -> [Step; 4] {
         match mutant {
             Some(Self::IndexBeforeFile) => {
@@ -60,7 +60,7 @@ impl Mutant {
         }
     }
 
-    /// The order in which vaults do.
+    /// The commit order of vaults.
     pub fn order_at_vaults(mutant: Option<Self>) -> [Step; 4] {
         match mutant {
             Some(Self::AckBeforeSync) => {
@@ -70,7 +70,7 @@ impl Mutant {
         }
     }
 
-    /// The rule of the deciding cores that it switches off, if it is one of theirs.
+    /// The corresponding mutant of the decision cores, if any.
     pub fn rule(self) -> Option<decide::Mutant> {
         match self {
             Self::EpochCheck => Some(decide::Mutant::SkipEpochCheck),
@@ -86,7 +86,7 @@ impl Mutant {
         }
     }
 
-    /// The suite that has to notice.
+    /// The suite that must detect this mutant.
     pub fn suite(self) -> Suite {
         if self == Self::StaleStatus { Suite::Status } else { Suite::Everything }
     }
@@ -106,6 +106,6 @@ impl FromStr for Mutant {
         let names: Vec<_> = Self::ALL.iter().map(|(name, _)| *name).collect();
         found
             .map(|(_, mutant)| *mutant)
-            .ok_or_else(|| format!("there is no mutant `{text}`: it is one of {}", names.join(", ")))
+            .ok_or_else(|| format!("unknown mutant `{text}`: expected one of {}", names.join(", ")))
     }
 }

@@ -1,37 +1,33 @@
-//! Machines, and the one process of ours that runs on each: an agent at a site, a hub node elsewhere.
+//! Machines. Each runs one process: a site agent or a hub node.
 
 use std::fmt;
 
 use crate::event::Event;
 use crate::model::clock::Clock;
 
-/// A machine: sites first, then hub nodes.
+/// Index of a machine. Sites come first, then hub nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeIx(pub u8);
 
 impl NodeIx {
-    /// The machine at `index`.
     pub fn at(index: usize) -> Self {
         Self(u8::try_from(index).unwrap_or(u8::MAX))
     }
 
-    /// Its index.
     pub fn index(self) -> usize {
         usize::from(self.0)
     }
 }
 
-/// A site: also its machine's number.
+/// Index of a site, equal to that of its machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SiteIx(pub u8);
 
 impl SiteIx {
-    /// Its index.
     pub fn index(self) -> usize {
         usize::from(self.0)
     }
 
-    /// Its machine.
     pub fn node(self) -> NodeIx {
         NodeIx(self.0)
     }
@@ -46,32 +42,30 @@ impl fmt::Display for SiteIx {
 /// A machine's state.
 #[derive(Debug)]
 pub struct Node {
-    /// `s0`, `h2`.
+    /// For example `s0` or `h2`.
     pub name: String,
-    /// Its clocks.
     pub clock: Clock,
-    /// Does its process run? (It may be paused.)
+    /// Whether the process exists. It may be paused.
     pub up: bool,
-    /// Is the process stopped, to be continued?
+    /// Whether the process is suspended, as by `SIGSTOP`.
     pub paused: bool,
-    /// What would have happened to it while it was paused.
+    /// Events that came due while it was paused.
     pub deferred: Vec<Event>,
-    /// Faults that keep its process down now.
+    /// Number of active faults that keep the process down.
     pub downs: u8,
-    /// Faults that pause it now.
+    /// Number of active faults that pause it.
     pub pauses: u8,
-    /// Counts its process's starts: what was under way for an earlier one is dropped.
+    /// Incremented on every start. Events for earlier incarnations are dropped.
     pub life: u32,
-    /// When its process ran, and was not frozen: what an oracle knows.
+    /// Ground truth: the spans in which the process was up and not paused.
     pub ran: Vec<(crate::time::Time, crate::time::Time)>,
-    /// By how much its disk is slower now.
+    /// Extra latency of each sync.
     pub disk_stall: std::time::Duration,
-    /// Faults that leave no room on it now.
+    /// Number of active faults that fill the disk.
     pub disk_full: u8,
 }
 
 impl Node {
-    /// A machine that runs.
     pub fn new(name: String, clock: Clock) -> Self {
         Self {
             name,

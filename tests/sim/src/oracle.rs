@@ -1,5 +1,4 @@
-//! What really happened, known to nobody who takes part: which entries were committed, what was acked, whose
-//! ledger is whose.
+//! Ground truth, hidden from the simulated nodes: committed entries, acks and ledger ownership.
 
 use std::collections::BTreeMap;
 
@@ -8,31 +7,27 @@ use wire::{LedgerId, RangeSet, Seq, VaultId, proto};
 
 use crate::node::SiteIx;
 
-/// One ledger as it really is.
+/// The true state of one ledger.
 #[derive(Clone, Debug)]
 pub struct Truth {
-    /// Its name.
     pub ledger: LedgerId,
-    /// Whose it is.
     pub site: SiteIx,
     /// Entries as first encoded, once committed anywhere.
     pub entries: Vec<Option<Bytes>>,
-    /// What each vault has acked of it.
+    /// The seqs that each vault has acked.
     pub acked: BTreeMap<VaultId, RangeSet>,
-    /// Its writer's disk was replaced by an older copy: what was not elsewhere is gone.
+    /// Whether the writer's disk was restored from a snapshot, losing unreplicated entries.
     pub rolled_back: bool,
 }
 
-/// The oracle.
 #[derive(Debug, Default)]
 pub struct Oracle {
-    /// All ledgers.
     pub ledgers: Vec<Truth>,
     numbers: BTreeMap<LedgerId, u32>,
 }
 
 impl Oracle {
-    /// The number of a ledger; one never heard of becomes the site's.
+    /// Returns a ledger's number, registering it to `site` if it is new.
     pub fn ledger(&mut self, id: &LedgerId, site: SiteIx) -> u32 {
         if let Some(number) = self.numbers.get(id) {
             return *number;
@@ -49,17 +44,15 @@ impl Oracle {
         number
     }
 
-    /// The ledger of a number.
     pub fn id_of(&self, number: u32) -> LedgerId {
         self.ledgers[number as usize].ledger.clone()
     }
 
-    /// A ledger as it really is.
     pub fn truth(&self, id: &LedgerId) -> Option<&Truth> {
         self.numbers.get(id).map(|number| &self.ledgers[*number as usize])
     }
 
-    /// An entry was committed where it was written.
+    /// Records a commit by the ledger's writer. Fails if the seq already has different bytes.
     pub fn committed(&mut self, number: u32, seq: Seq, entry: &Bytes) -> Result<(), String> {
         let truth = &mut self.ledgers[number as usize];
         let index = usize::try_from(seq.0).unwrap_or(usize::MAX);
@@ -77,21 +70,21 @@ impl Oracle {
         }
     }
 
-    /// An entry is durable in a site's vault.
+    /// Checks that an entry stored in a vault belongs to `site` and matches what was committed.
     pub fn arrived(&self, id: &LedgerId, site: SiteIx, seq: Seq, entry: &Bytes) -> Result<(), String> {
-        let Some(truth) = self.truth(id) else { return Err(format!("{id}: nobody writes this ledger")) };
+        let Some(truth) = self.truth(id) else { return Err(format!("{id}: unknown ledger")) };
         if truth.site != site {
-            return Err(format!("{id} is {}'s and came to {site}'s vault", truth.site));
+            return Err(format!("{id} belongs to {} but arrived in {site}'s vault", truth.site));
         }
         let known = truth.entries.get(usize::try_from(seq.0).unwrap_or(usize::MAX)).and_then(Option::as_ref);
         match known {
             Some(known) if known == entry => Ok(()),
-            Some(_) => Err(format!("{id}: seq {seq} came with other bytes than were committed")),
-            None => Err(format!("{id}: seq {seq} came and was never committed")),
+            Some(_) => Err(format!("{id}: seq {seq} differs from the committed entry")),
+            None => Err(format!("{id}: seq {seq} arrived but was never committed")),
         }
     }
 
-    /// A vault has acked.
+    /// Records an ack.
     pub fn acked(&mut self, vault: VaultId, ack: &proto::Ack) {
         let Ok(id) = LedgerId::from_proto(ack.ledger.as_ref()) else { return };
         let Some(number) = self.numbers.get(&id) else { return };

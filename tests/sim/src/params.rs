@@ -1,4 +1,4 @@
-//! Everything about a run that the seed decides, but for what happens in it.
+//! The parameters of a run, derived from its seed.
 
 use std::time::Duration;
 
@@ -8,22 +8,20 @@ use crate::chance::Chance;
 use crate::place::stream_name;
 use crate::time::{ms, secs};
 
-/// How one run is set up.
 #[derive(Clone, Debug)]
 pub struct Params {
-    /// Of which seed.
     pub seed: u64,
-    /// Sites with cameras.
+    /// Number of sites.
     pub sites: usize,
-    /// Hub nodes: vaults, voters and standby hosts.
+    /// Number of hub nodes, which act as vaults, voters and standby hosts.
     pub hubs: usize,
-    /// How many of the hub nodes vote at first.
+    /// Initial number of voters.
     pub voters: usize,
-    /// Cameras of each site.
+    /// Cameras per site.
     pub cameras: usize,
-    /// Sessions that each camera grants.
+    /// Maximum concurrent sessions per camera.
     pub camera_sessions: u8,
-    /// Is it declared which cameras grant one?
+    /// Whether single-session cameras are configured as such.
     pub single_session_declared: bool,
     /// Time between keyframes: one fragment.
     pub fragment: Duration,
@@ -33,56 +31,54 @@ pub struct Params {
     pub wan_delay: Duration,
     /// The longest a sync takes on a healthy disk.
     pub sync_max: Duration,
-    /// Silence after which an end of a connection gives up.
+    /// How long a connection may be silent before it is closed.
     pub idle_timeout: Duration,
-    /// Parts on their way in one connection at most.
+    /// Maximum parts in flight per connection.
     pub window: u32,
-    /// Backlog segments under way at once.
+    /// Maximum backlog segments in flight.
     pub backlog_jobs: usize,
-    /// Entries in one message.
+    /// Maximum entries per message.
     pub entries_per_message: u64,
-    /// How long a live line may wait.
+    /// How long a live part may wait before it is left to the backlog.
     pub live_age_max: Duration,
-    /// Between two beats.
+    /// Heartbeat interval.
     pub beat_every: Duration,
-    /// Between two askings of a camera.
+    /// Camera probe interval.
     pub probe_every: Duration,
-    /// Deliveries of the log that come late, of a thousand.
+    /// Share of log deliveries that are delayed.
     pub late_permille: u32,
-    /// Proposals that are committed twice, of a thousand.
+    /// Share of proposals that are duplicated.
     pub twice_permille: u32,
-    /// Rounds whose outcome somebody does not wait for, of a thousand.
+    /// Probability of a premature verdict, drawn twice per round.
     pub hasty_permille: u32,
-    /// Does only a person give authority back?
+    /// Whether failback requires an operator.
     pub manual_failback: bool,
-    /// A site is well at least so long before it gets authority back.
+    /// How long a site must be healthy before failback.
     pub stable_min: Duration,
-    /// Does nothing in the schedule make beats late? Then take-overs are timed.
+    /// Whether no scheduled fault delays heartbeats. Takeovers are timed only if so.
     pub clean_beats: bool,
-    /// Do standbys live, so that a site is never activated twice within `stable_min`?
+    /// Whether to check that no site is activated twice within `stable_min`. Requires that standbys don't fail.
     pub backoff_holds: bool,
-    /// Settings of the quorum.
     pub settings: decide::quorum::Settings,
-    /// Settings of the runners.
     pub runner: decide::standby::StandbyRunnerSettings,
-    /// How each camera's bytes go to the vault, by its number; all later ones' as they are recorded.
+    /// Replication mode by camera index. Cameras beyond the end replicate live.
     pub replicate: Vec<Replicate>,
-    /// Do people ask every hub node all the time how the cameras are?
+    /// Whether camera status is polled and checked.
     pub status_asked: bool,
-    /// How long things go wrong.
+    /// Length of the fault injection phase.
     pub faulty: Duration,
-    /// How long everything then has to become right.
+    /// Length of the recovery phase that follows.
     pub quiet: Duration,
     /// How long before the end recorders stop.
     pub still: Duration,
-    /// How long backlog may take on top.
+    /// Extra time allowed for authority to settle and for the backlog to drain.
     pub patience: Duration,
     /// The mean time between two faults.
     pub fault_every: Duration,
 }
 
 impl Params {
-    /// Of a seed.
+    /// Derives the parameters from `seed`.
     pub fn of(seed: u64) -> Self {
         let mut chance = Chance::of(seed, "params");
         let hubs = *chance.pick(&[1, 1, 3, 3, 3, 3, 3, 5]);
@@ -124,14 +120,14 @@ impl Params {
         }
     }
 
-    /// The policies of all cameras, as a site says them.
+    /// The replication policies that a site announces.
     pub fn policies(&self) -> Policies {
         let policy = |replicate| Policy { replicate, ..Policy::default() };
         let cameras = self.replicate.iter().enumerate();
         cameras.map(|(camera, replicate)| (stream_name(camera), policy(*replicate))).collect()
     }
 
-    /// Links that come and go for an hour, and recorders that die in quiet moments.
+    /// Parameters for the flapping suite: an hour of unstable links.
     pub fn flapping(seed: u64) -> Self {
         let mut chance = Chance::of(seed, "flapping");
         Self {
@@ -158,7 +154,7 @@ impl Params {
         }
     }
 
-    /// Ten minutes in which sites, cameras and standbys fail in the ways that operators meet, while people ask for the status.
+    /// Parameters for the status suite: ten minutes of operational faults.
     pub fn status(seed: u64) -> Self {
         let mut chance = Chance::of(seed, "status");
         let hubs = *chance.pick(&[1, 3]);
@@ -186,7 +182,7 @@ impl Params {
     }
 }
 
-/// In two runs of three everything is live, as most sites have it. Drawn apart: the rest of a run stays as it was.
+/// Two runs in three replicate everything live, like most sites. Uses its own generator to leave other draws unchanged.
 fn replicate(seed: u64) -> Vec<Replicate> {
     use Replicate::{Live, Never, OnDemand, Scheduled};
     let mut chance = Chance::of(seed, "replicate");

@@ -1,4 +1,4 @@
-//! Processes start, die, are frozen and go on.
+//! Starting, killing, pausing and resuming processes.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::world::World;
 const CAMERA_PATIENCE: Duration = Duration::from_secs(10);
 
 impl World {
-    /// A process starts, unless something keeps it down.
+    /// Starts a process, unless a fault keeps it down.
     pub fn start_process(&mut self, node: NodeIx) {
         let now = self.stage.now;
         let machine = self.stage.node_mut(node);
@@ -49,7 +49,7 @@ impl World {
         }
     }
 
-    /// A process dies, with its machine's power or without.
+    /// Kills a process. If `power` is set, its machine loses power too.
     pub fn stop_process(&mut self, node: NodeIx, power: bool) {
         let now = self.stage.now;
         let machine = self.stage.node_mut(node);
@@ -80,7 +80,7 @@ impl World {
         }
     }
 
-    /// A process is frozen.
+    /// Suspends a process.
     pub fn pause(&mut self, node: NodeIx) {
         let now = self.stage.now;
         let machine = self.stage.node_mut(node);
@@ -96,7 +96,7 @@ impl World {
         }
     }
 
-    /// Cameras don't send to a frozen recorder for ever.
+    /// Times out the camera sessions of a recorder that is still paused.
     pub fn cameras_give_up(&mut self, node: NodeIx, life: u32) {
         let machine = self.stage.node(node);
         if machine.life != life || !machine.paused {
@@ -106,13 +106,13 @@ impl World {
             for stream in place.run.iter_mut().flat_map(|run| &mut run.streams) {
                 if let Some(on) = &mut stream.on {
                     self.sites[place.site.index()].cameras[stream.camera].close_session(on.falls);
-                    on.falls = u32::MAX; // that session is no more
+                    on.falls = u32::MAX; // don't close it twice
                 }
             }
         }
     }
 
-    /// It goes on: what waited happens now. Cameras have long given up on it.
+    /// Resumes a process: delivers its deferred events and ends its stale camera sessions.
     pub fn resume(&mut self, node: NodeIx) {
         let now = self.stage.now;
         let machine = self.stage.node_mut(node);

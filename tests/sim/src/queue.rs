@@ -1,4 +1,4 @@
-//! The scheduler's queue: what happens next, in an order that depends on nothing but the seed.
+//! The scheduler's deterministic event queue.
 //!
 //! Events of one instant happen in the order in which they were scheduled.
 
@@ -7,13 +7,12 @@ use std::collections::BinaryHeap;
 
 use crate::time::Time;
 
-/// When an event happens, and where it waits until then. Greatest first is what the heap gives: so the earliest is.
+/// Time, sequence number and slot of an event. Reversed, because `BinaryHeap` is a max-heap.
 type Turn = Reverse<(Time, u64, usize)>;
 
-/// Events in line.
 #[derive(Debug)]
 pub struct Queue<E> {
-    // The heap moves its items about: they are kept small, and the events lie still beside it.
+    // Events are stored outside the heap to keep its items cheap to move.
     heap: BinaryHeap<Turn>,
     waiting: Vec<Option<E>>,
     free: Vec<usize>,
@@ -27,7 +26,7 @@ impl<E> Default for Queue<E> {
 }
 
 impl<E> Queue<E> {
-    /// Lets `event` happen at `at`.
+    /// Schedules `event` for `at`.
     pub fn put(&mut self, at: Time, event: E) {
         let slot = self.free.pop().unwrap_or_else(|| {
             self.waiting.push(None);
@@ -38,24 +37,22 @@ impl<E> Queue<E> {
         self.scheduled += 1;
     }
 
-    /// The next event and its time.
+    /// Removes and returns the earliest event.
     pub fn take(&mut self) -> Option<(Time, E)> {
         let Reverse((at, _, slot)) = self.heap.pop()?;
         self.free.push(slot);
         self.waiting[slot].take().map(|event| (at, event))
     }
 
-    /// How many are in line.
     pub fn len(&self) -> usize {
         self.heap.len()
     }
 
-    /// Is nothing in line?
     pub fn is_empty(&self) -> bool {
         self.heap.is_empty()
     }
 
-    /// How many were ever put in line.
+    /// Total number of events ever scheduled.
     pub fn scheduled(&self) -> u64 {
         self.scheduled
     }

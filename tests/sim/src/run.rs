@@ -1,4 +1,4 @@
-//! Runs: one seed, or many on all cores.
+//! Runs one seed, or many in parallel.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,45 +12,43 @@ use crate::params::Params;
 use crate::reach::Reach;
 use crate::world::World;
 
-/// What came of one seed.
+/// The result of one seed.
 #[derive(Clone, Debug)]
 pub struct Outcome {
-    /// Which seed.
     pub seed: u64,
-    /// Rules that were broken.
     pub violations: Vec<Violation>,
     /// Rare states it reached.
     pub reach: Reach,
-    /// How much time passed in it.
+    /// Virtual time elapsed.
     pub simulated: Duration,
-    /// How many events it had.
+    /// Number of events scheduled.
     pub events: u64,
-    /// How long take-overs took that nothing stood in the way of.
+    /// Latencies of the takeovers that no other fault interfered with.
     pub takeovers: Vec<Duration>,
-    /// How often authority left home.
+    /// How often authority moved from a site to a standby.
     pub activations: u64,
-    /// How often it left a recorder that lived.
+    /// Activations while the site's recorder was running.
     pub needless: u64,
-    /// What people were told of cameras.
+    /// Counts of reported camera statuses.
     pub answers: Answers,
-    /// The timeline, if it was asked for.
+    /// The timeline, if tracing was enabled.
     pub trace: Vec<String>,
 }
 
-/// What seeds are made into.
+/// Selects how parameters and faults are generated from a seed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Suite {
-    /// Everything may go wrong.
+    /// A random mix of faults.
     #[default]
     Everything,
-    /// Links come and go, and recorders die.
+    /// Flapping links and dying recorders.
     Flapping,
-    /// What operators meet, while people ask for the status.
+    /// Operational faults, with camera status checks.
     Status,
 }
 
 impl Suite {
-    /// What `holdfast-sim` is told to play it.
+    /// The command-line flag that selects this suite, with a leading space.
     pub fn option(self) -> &'static str {
         match self {
             Self::Everything => "",
@@ -96,44 +94,43 @@ pub fn one(suite: Suite, seed: u64, mutant: Option<Mutant>, trace: bool) -> Outc
     }
 }
 
-/// What came of many.
+/// The combined results of many seeds.
 #[derive(Clone, Debug, Default)]
 pub struct Summary {
-    /// How many were run.
+    /// Number of seeds run.
     pub seeds: u64,
-    /// Seeds that broke a rule, in order, with the first thing they broke.
+    /// Failing seeds in ascending order, each with its first violation.
     pub failures: Vec<(u64, String)>,
-    /// Rare states they reached together.
+    /// Rare states reached by any seed.
     pub reach: Reach,
-    /// How much time passed in all of them.
+    /// Total virtual time.
     pub simulated: Duration,
-    /// How many events they had.
+    /// Total number of events scheduled.
     pub events: u64,
-    /// How long take-overs took that nothing stood in the way of.
+    /// Latencies of the takeovers that no other fault interfered with.
     pub takeovers: Vec<Duration>,
-    /// How often authority left home.
+    /// How often authority moved from a site to a standby.
     pub activations: u64,
-    /// How often it left a recorder that lived.
+    /// Activations while the site's recorder was running.
     pub needless: u64,
-    /// What people were told of cameras.
+    /// Counts of reported camera statuses.
     pub answers: Answers,
 }
 
 impl Summary {
-    /// Of one seed.
     pub fn of(outcome: &Outcome) -> Self {
         let mut summary = Self::default();
         summary.add(outcome);
         summary
     }
 
-    /// How many of the take-overs took longer than 99 of 100 may, if those are more than one in 100.
+    /// The number of takeovers slower than [`takeover::MOST_WITHIN`], if there are several and they exceed 1 %.
     pub fn slow_takeovers(&self) -> Option<usize> {
         let slow = self.takeovers.iter().filter(|took| **took > takeover::MOST_WITHIN).count();
         (slow > (self.takeovers.len() / 100).max(1)).then_some(slow)
     }
 
-    /// So many of a thousand take-overs took at most this.
+    /// The takeover latency at the given quantile.
     pub fn takeover_permille(&self, permille: usize) -> Duration {
         let mut sorted = self.takeovers.clone();
         sorted.sort_unstable();
@@ -156,7 +153,7 @@ impl Summary {
     }
 }
 
-/// Runs `count` seeds beginning with `from`, on `threads` threads. `each` is told of every one that failed.
+/// Runs `count` seeds starting at `from` on `threads` threads. Calls `each` for every failing seed.
 pub fn many(
     suite: Suite,
     from: u64,

@@ -1,4 +1,4 @@
-//! Scenarios: a few faults at stated times, and the story that has to come of them, in one readable file.
+//! Scenario files: a hand-written fault schedule, followed by the expected key events (the *story*).
 //!
 //! ```text
 //! # What it shows.
@@ -9,7 +9,7 @@
 //! 60s  cut s0 h0
 //! ```
 //!
-//! What stands under the line is compared with what happened, by whole seconds. Every rule is checked as well.
+//! The text below the separator is compared with the actual events, to the second. Invariants are checked too.
 
 use std::time::Duration;
 
@@ -18,22 +18,22 @@ use crate::params::Params;
 use crate::time::secs;
 use crate::world::World;
 
-/// A scenario as read.
+/// A parsed scenario file.
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    /// Everything above the line, as it stands.
+    /// The text above the separator, verbatim.
     pub head: String,
-    /// The story it has to be.
+    /// The expected story.
     pub expected: String,
     params: Params,
     plan: Vec<Planned>,
 }
 
-/// The line between faults and story.
+/// Separates the schedule from the story.
 const LINE: &str = "----\n";
 
 impl Scenario {
-    /// Reads a file.
+    /// Parses the contents of a scenario file.
     pub fn read(file: &str) -> Result<Self, String> {
         let (head, expected) = file.split_once(LINE).unwrap_or((file, ""));
         let mut params = Params::plain();
@@ -48,7 +48,7 @@ impl Scenario {
         Ok(Self { head: head.to_owned(), expected: expected.to_owned(), params, plan })
     }
 
-    /// What happens: the story, and what was broken.
+    /// Runs the scenario and returns its story and any violations.
     pub fn play(&self) -> (String, Vec<String>) {
         let mut world = World::new(self.params.clone(), self.plan.clone(), None, true);
         world.run();
@@ -56,7 +56,7 @@ impl Scenario {
         (world.stage.trace.story(), broken)
     }
 
-    /// The file with this story under its line.
+    /// Renders the file with `story` as its expected story.
     pub fn with_story(&self, story: &str) -> String {
         format!("{}{LINE}{story}", self.head)
     }
@@ -83,7 +83,7 @@ fn set(params: &mut Params, line: &str) -> Result<(), String> {
 }
 
 impl Params {
-    /// A hub of three nodes, one site of two cameras, nothing left to chance but delays.
+    /// Scenario defaults: three hub nodes and one site with two cameras. Only delays are random.
     pub fn plain() -> Self {
         Self {
             sites: 1,

@@ -1,4 +1,4 @@
-//! What all models act on: time, the queue, the network, machines, and who watches.
+//! State shared by all models: time, event queue, network, machines and observers.
 
 use std::time::{Duration, Instant};
 
@@ -23,7 +23,7 @@ use crate::trace::Trace;
 pub struct Chances {
     /// Delays and losses.
     pub net: Chance,
-    /// Syncs, and what power cuts take.
+    /// Sync latency and power cut damage.
     pub disk: Chance,
     /// Recorders: connecting, origins.
     pub record: Chance,
@@ -33,41 +33,31 @@ pub struct Chances {
     pub log: Chance,
 }
 
-/// The stage.
 #[derive(Debug)]
 pub struct Stage {
-    /// How this run is set up.
     pub params: Params,
     /// The rule that is switched off, if any.
     pub mutant: Option<Mutant>,
-    /// Now.
     pub now: Time,
     /// The instant of [`Time::ZERO`], for cores that count in `Instant`.
     pub zero: Instant,
-    /// What happens next.
     pub queue: Queue<Event>,
-    /// The network.
     pub net: Net,
-    /// Machines.
     pub nodes: Vec<Node>,
-    /// Connections ever made.
+    /// All connections, including closed ones.
     pub conns: Vec<Conn>,
-    /// Those at least one end believes in.
+    /// Connections with at least one open end.
     pub open_conns: Vec<ConnIx>,
-    /// Randomness.
     pub chance: Chances,
-    /// What really happened.
     pub oracle: Oracle,
     /// Rare states that were reached.
     pub reach: Reach,
-    /// What is told to a person.
     pub trace: Trace,
-    /// Rules that were broken.
     pub violations: Vec<Violation>,
 }
 
 impl Stage {
-    /// Lets something happen later.
+    /// Schedules `event` after `delay`.
     pub fn after(&mut self, delay: Duration, event: Event) {
         self.queue.put(self.now + delay, event);
     }
@@ -77,17 +67,15 @@ impl Stage {
         Mutant::order_at_places(self.mutant)
     }
 
-    /// A machine.
     pub fn node(&self, ix: NodeIx) -> &Node {
         &self.nodes[ix.index()]
     }
 
-    /// A machine, to change it.
     pub fn node_mut(&mut self, ix: NodeIx) -> &mut Node {
         &mut self.nodes[ix.index()]
     }
 
-    /// Is this the life of the machine's process that runs now?
+    /// Whether this incarnation of the machine's process is still up.
     pub fn is_alive(&self, ix: NodeIx, life: u32) -> bool {
         let node = self.node(ix);
         node.up && node.life == life
@@ -105,17 +93,17 @@ impl Stage {
         self.chance.disk.span(longest / 20, longest) + stall
     }
 
-    /// Tells what happens, if somebody listens.
+    /// Adds a line to the timeline, if tracing is enabled.
     pub fn tell(&mut self, text: impl FnOnce() -> String) {
         self.trace.tell(self.now, text);
     }
 
-    /// Tells a turn of the story, if somebody listens.
+    /// Adds a key event to the timeline and the story, if tracing is enabled.
     pub fn turn(&mut self, text: impl FnOnce() -> String) {
         self.trace.turn(self.now, text);
     }
 
-    /// A rule is broken.
+    /// Records a violation, which ends the run.
     pub fn violate(&mut self, invariant: Invariant, what: String) {
         self.trace.tell(self.now, || format!("VIOLATION of {invariant}: {what}"));
         self.violations.push(Violation { invariant, at: self.now, what });

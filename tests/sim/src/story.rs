@@ -1,8 +1,8 @@
-//! Decisions as turns of a story.
+//! Formats control log events for a scenario's story.
 
 use decide::control::{Alert, AuthorityReason, Event, RoundOutcome};
 
-/// An event of the log, if it is a turn.
+/// Describes `event` if it belongs in the story.
 pub fn turn(event: &Event) -> Option<String> {
     Some(match event {
         Event::StageChanged { site, from, to } => format!("{site}: {from:?} -> {to:?}"),
@@ -37,7 +37,7 @@ fn ground(ground: &AuthorityReason) -> String {
             format!("silent to {}", tally.collect::<Vec<_>>().join(" and "))
         }
         AuthorityReason::PlannedOutage(_) => "as planned".to_owned(),
-        AuthorityReason::Person { by, .. } => format!("as {by} wants"),
+        AuthorityReason::Person { by, .. } => format!("requested by {by}"),
         AuthorityReason::Failback { from, .. } => format!("given back by {from}"),
     }
 }

@@ -4,15 +4,14 @@ use std::fmt;
 use std::ops::{Add, AddAssign, Sub};
 use std::time::Duration;
 
-/// An instant of the run, as nobody in it can read it: nodes have clocks of their own
-/// ([`crate::model::clock`]).
+/// True simulation time. Nodes see only their own clocks ([`crate::model::clock`]).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Time(pub u64);
 
 impl Time {
     /// When the run begins.
     pub const ZERO: Self = Self(0);
-    /// After every run.
+    /// Later than the end of any run.
     pub const NEVER: Self = Self(u64::MAX);
 
     /// The time from `earlier` to here; zero if `earlier` is later.
@@ -21,17 +20,14 @@ impl Time {
     }
 }
 
-/// Microseconds of a duration.
 pub fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// So many milliseconds.
 pub const fn ms(count: u64) -> Duration {
     Duration::from_millis(count)
 }
 
-/// So many seconds.
 pub const fn secs(count: u64) -> Duration {
     Duration::from_secs(count)
 }

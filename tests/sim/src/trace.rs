@@ -1,30 +1,28 @@
-//! What a person is told: every step as a timeline, and the story in few lines.
+//! Human-readable output: a detailed timeline, and a *story* of only the key events.
 
 use crate::time::Time;
 
-/// Lines, if anybody wants them.
 #[derive(Debug, Default)]
 pub struct Trace {
-    /// Is somebody listening? Off, telling costs nothing.
+    /// Whether tracing is enabled. If not, messages are never formatted.
     pub on: bool,
     lines: Vec<String>,
     story: Vec<String>,
 }
 
 impl Trace {
-    /// One that listens, or not.
     pub fn new(on: bool) -> Self {
         Self { on, lines: Vec::new(), story: Vec::new() }
     }
 
-    /// Tells what happens.
+    /// Adds a line to the timeline.
     pub fn tell(&mut self, at: Time, text: impl FnOnce() -> String) {
         if self.on {
             self.lines.push(format!("{at}  {}", text()));
         }
     }
 
-    /// Tells a turn of the story.
+    /// Adds a key event to both the timeline and the story.
     pub fn turn(&mut self, at: Time, text: impl FnOnce() -> String) {
         if self.on {
             let text = text();

@@ -1,4 +1,4 @@
-//! What an outsider sees of decisions: the log as it was applied first, and what followed from it.
+//! An independent observer of the control log, which feeds the invariant checks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,48 +15,47 @@ use crate::reach::State;
 use crate::time::Time;
 use crate::world::World;
 
-/// What is wrong with an answer, and since when.
+/// A status error and when it began.
 type WrongSince = (Error, Time);
 
-/// What was seen.
 #[derive(Debug, Default)]
 pub struct Watched {
-    /// What each entry of the log did where it was applied first.
+    /// The result of each entry on the first node that applied it.
     pub applied: Vec<Result<Vec<Event>, Refusal>>,
-    /// Who was given which epoch.
+    /// The host that was granted each epoch.
     pub given: BTreeMap<(SiteId, Epoch), HostId>,
     /// The highest epoch of each site.
     pub highest: BTreeMap<SiteId, Epoch>,
-    /// The last round of each site, as the log itself tells it.
+    /// Each site's latest round, reconstructed from the log.
     pub rounds: BTreeMap<SiteId, majority::Round>,
-    /// The voters, as the log itself tells them.
+    /// The membership, reconstructed from the log.
     pub membership: Membership,
-    /// Nodes that vote or voted.
+    /// Current and former voters.
     pub voted: BTreeSet<NodeId>,
-    /// The last effect that was let through, for each site.
+    /// The last effect that each site's fence accepted.
     pub accepted: Vec<Option<(Epoch, HostId)>>,
-    /// Recorders that died with nothing in the way of a take-over, and when.
+    /// Time of death of the recorders that have a pending takeover deadline.
     pub deaths: BTreeMap<SiteId, Time>,
-    /// How long the take-overs of such took.
+    /// Latencies of the takeovers that had a deadline.
     pub takeovers: Vec<Duration>,
-    /// When authority last left home, for each site.
+    /// Activation time of each site whose standby currently has authority.
     pub left_home: BTreeMap<SiteId, Time>,
-    /// When authority last left it, however it went on.
+    /// Each site's latest activation time, kept after failback.
     pub last_left: BTreeMap<SiteId, Time>,
-    /// How often it did.
+    /// How often authority moved from a site to a standby.
     pub activations: u64,
-    /// How often it left a recorder that lived.
+    /// Activations while the site's recorder was running.
     pub needless: u64,
-    /// What is wrong with what each hub node says of each site's cameras.
+    /// Current status errors, by hub node, site and camera.
     pub wrong: Vec<Vec<Vec<Option<WrongSince>>>>,
-    /// What each hub node tells of each site's cameras since its last look; nothing while it can't be asked.
+    /// Cached camera status, by hub node and site. `None` while the node is unresponsive.
     pub told: Vec<Vec<Option<BTreeMap<usize, RecordedBy>>>>,
-    /// How often what was told.
+    /// Counts of reported camera statuses.
     pub answers: Answers,
 }
 
 impl World {
-    /// A node applied an entry of the log.
+    /// Checks the result of applying an entry against the other nodes and the invariants.
     pub fn note_applied(
         &mut self,
         hub: HubIx,
@@ -133,7 +132,7 @@ impl World {
         }
     }
 
-    /// Authority moved.
+    /// Updates the takeover statistics after authority has moved.
     fn note_moved(&mut self, site: &SiteId, host: &HostId) {
         let now = self.stage.now;
         let home = self.names.homes.contains(host);
@@ -153,7 +152,7 @@ impl World {
 }
 
 impl World {
-    /// Authority leaves home: too soon after the last time? Away from a recorder that lives?
+    /// Checks an activation against the backoff window, and counts it as needless if the recorder is running.
     fn look_at_activation(&mut self, site: &SiteId) {
         let now = self.stage.now;
         let before = self.watched.last_left.insert(site.clone(), now);
@@ -169,7 +168,7 @@ impl World {
     }
 }
 
-/// A command, in few words.
+/// Abbreviates a command for the trace.
 fn brief(command: &Command) -> String {
     let text = format!("{command:?}");
     text.chars().take(150).collect()

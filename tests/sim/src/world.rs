@@ -1,4 +1,4 @@
-//! Everything in a run. What happens when an event's time has come is in [`crate::dispatch`].
+//! The complete state of a run. Events are handled in [`crate::dispatch`].
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -29,42 +29,35 @@ use crate::trace::Trace;
 use crate::vault::{Vault, VaultIx};
 use crate::watched::Watched;
 
-/// A run.
 #[derive(Debug)]
 pub struct World {
-    /// What all act on.
     pub stage: Stage,
     /// Sites and their cameras.
     pub sites: Vec<Site>,
-    /// Virtual servers on hosts: the sites' homes first.
+    /// The sites' own recorders, followed by standbys.
     pub places: Vec<Place>,
     /// A vault for each site.
     pub vaults: Vec<Vault>,
-    /// What goes wrong.
+    /// The fault schedule.
     pub plan: Vec<Planned>,
-    /// Hub nodes.
     pub hubs: Vec<HubNode>,
-    /// The control log.
     pub log: ControlLog,
-    /// Nodes that vote or voted.
+    /// Current and former voters.
     pub voted: BTreeSet<NodeId>,
-    /// Names for the cores.
     pub names: Rc<Names>,
-    /// The gate at the hub's edge, for each site.
+    /// The hub's epoch fence for each site.
     pub gates: Vec<EpochFence>,
-    /// What an outsider sees of decisions.
     pub watched: Watched,
     /// When a fault last began or ended.
     pub disturbed_at: Time,
-    /// Faults of the plan that last at present.
+    /// Indices into `plan` of the active faults.
     pub active: BTreeSet<usize>,
-    /// When recording was over.
+    /// When the recorders were stopped for the final checks.
     pub stopped_at: Time,
     pub(crate) done: bool,
 }
 
 impl World {
-    /// Sets a run up.
     pub fn new(params: Params, plan: Vec<Planned>, mutant: Option<Mutant>, trace: bool) -> Self {
         let seed = params.seed;
         let mut setup = Chance::of(seed, "setup");
@@ -182,7 +175,7 @@ impl World {
         world
     }
 
-    /// The log as it is when the run begins: applied everywhere, and led by the first node.
+    /// Fills the log with its initial entries and makes the first node the leader.
     fn begin_log(&mut self) {
         let commands = setup::commands(&self.stage.params, &self.names);
         self.log.term = 1;
@@ -198,7 +191,7 @@ impl World {
         self.log.entries.push(Entry { term: 1, time, command: None });
     }
 
-    /// Lets everything happen, up to the end or the first broken rule.
+    /// Runs to the end or to the first violation.
     pub fn run(&mut self) {
         while !self.done && self.stage.violations.is_empty() {
             let Some((at, event)) = self.stage.queue.take() else { return };
@@ -207,12 +200,11 @@ impl World {
         }
     }
 
-    /// The vault of a site.
     pub fn vault_of(&self, site: SiteIx) -> VaultIx {
         VaultIx(site.0)
     }
 
-    /// A place, for people.
+    /// The name of a place's machine, for the trace.
     pub fn name_of(&self, ix: PlaceIx) -> String {
         let place = &self.places[ix.index()];
         self.stage.node(place.node).name.clone()

@@ -1,4 +1,4 @@
-//! One program for all tests of this crate: linking is what takes long.
+//! All integration tests share one binary to save link time.
 
 mod scenarios;
 mod seeds;

@@ -1,11 +1,11 @@
-//! Every scenario's story is as its file tells. `HOLDFAST_BLESS=1` writes the stories anew: read the diff.
+//! Compares each scenario with its expected story. `HOLDFAST_BLESS=1` updates the files; review the diff.
 
 use std::path::Path;
 
 use sim::scenario::Scenario;
 
 #[test]
-fn every_story_is_as_told() {
+fn scenarios_match_their_expected_stories() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios");
     let bless = std::env::var_os("HOLDFAST_BLESS").is_some();
     let mut files: Vec<_> = std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()).collect();
@@ -20,7 +20,7 @@ fn every_story_is_as_told() {
         if bless {
             std::fs::write(&path, scenario.with_story(&story)).unwrap();
         } else if story != scenario.expected {
-            wrong.push(format!("{name}: expected\n{}\nand it was\n{story}", scenario.expected));
+            wrong.push(format!("{name}: expected\n{}\nbut got\n{story}", scenario.expected));
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));

@@ -1,4 +1,4 @@
-//! A bounded run: the seeds that are always played, and a few that nobody has seen.
+//! A short simulation run: a fixed set of seeds, plus a few random ones.
 
 use sim::mutant::Mutant;
 use sim::run::{self, Outcome, Suite, Summary};
@@ -6,14 +6,14 @@ use sim::run::{self, Outcome, Suite, Summary};
 const THREADS: usize = 2;
 
 fn play(suite: Suite, from: u64, count: u64) -> Summary {
-    let told = |outcome: &Outcome| {
+    let report = |outcome: &Outcome| {
         let option = suite.option();
         for violation in &outcome.violations {
             eprintln!("seed {}: {violation}", outcome.seed);
             eprintln!("  replay: holdfast-sim --seed {} --trace{option}", outcome.seed);
         }
     };
-    let summary = run::many(suite, from, count, None, THREADS, &told);
+    let summary = run::many(suite, from, count, None, THREADS, &report);
     assert!(summary.failures.is_empty(), "{} of {count} seeds failed", summary.failures.len());
     summary
 }
@@ -35,27 +35,27 @@ fn flapping_links_activate_nothing() {
     play(Suite::Flapping, 0, 12);
 }
 
-/// Never is a camera called recorded that isn't, or the reverse, for longer than 10 s.
+/// A camera's reported status is never wrong for more than 10 s.
 #[test]
-fn what_is_said_of_cameras_is_true_whatever_breaks() {
-    said_truly(60);
+fn camera_status_is_accurate_under_faults() {
+    check_status(60);
 }
 
 #[test]
 #[ignore = "long: some minutes; `ops/test.sh --long`"]
-fn what_is_said_of_cameras_is_true_through_a_thousand_sequences_of_faults() {
-    said_truly(1_000);
+fn camera_status_is_accurate_for_a_thousand_seeds() {
+    check_status(1_000);
 }
 
-fn said_truly(seeds: u64) {
+fn check_status(seeds: u64) {
     let answers = play(Suite::Status, 0, seeds).answers;
     println!("{answers:?}");
     let rarest = [answers.by_site, answers.by_standby, answers.no, answers.unknown].into_iter().min();
-    assert!(rarest > Some(1_000), "an answer that is hardly ever given proves little: {answers:?}");
+    assert!(rarest > Some(1_000), "a status was reported too rarely to be tested: {answers:?}");
 }
 
 #[test]
-fn a_seed_is_the_same_run_every_time() {
+fn runs_are_deterministic() {
     for seed in [3, 77] {
         let [one, other] = [(); 2].map(|()| run::one(Suite::Everything, seed, None, true).trace);
         assert_eq!(one, other);
@@ -64,7 +64,7 @@ fn a_seed_is_the_same_run_every_time() {
 }
 
 #[test]
-fn every_rule_that_is_switched_off_is_missed() {
+fn every_mutant_is_detected() {
     for (name, mutant) in Mutant::ALL {
         let found = (0..1000)
             .find(|seed| !run::one(mutant.suite(), *seed, Some(mutant), false).violations.is_empty());

@@ -1,7 +1,7 @@
-//! Archives of two disks each, at a site and at the hub; the second is pulled for good, and a person says so.
+//! Permanent disk loss. Site and hub each have two disks; the second is removed and an operator writes it off.
 //!
-//! What is promised: what was on it comes from the other side, or is said to be lost with the disk; nothing acked is
-//! lost; and the disk, should it turn up after all, is refused by name.
+//! Its contents must be restored from the other side or reported as lost with the disk. No acked footage may be lost,
+//! and the disk must be rejected if it reappears.
 
 use std::path::Path;
 
@@ -15,12 +15,11 @@ use crate::disk::Disk;
 use crate::disks::{BYTES, add_disk, explained, second};
 use crate::ledger_of_acks::{Acked, Fate};
 
-/// What came of it.
 #[derive(Debug, Default)]
 pub struct Outcome {
     /// Segments that were on the disks.
     lost_with: u64,
-    /// Of the hub's, those that it has not got again.
+    /// Segments from the hub's disk that were not received again.
     wanted_at_hub: u64,
     refused: u32,
     fate: Fate,
@@ -58,7 +57,7 @@ pub fn run() -> anyhow::Result<Outcome> {
 fn lose(scene: &Scene, victim: Victim, disk: &Disk, outcome: &mut Outcome) -> anyhow::Result<()> {
     disk.take_away();
     let away = || Ok(second(scene, victim)?["away"].as_u64().is_some_and(|away| away > 0));
-    wait_until("what the disk held is away", PATIENCE, away)?;
+    wait_until("the disk's segments are reported unavailable", PATIENCE, away)?;
     let told = say(scene, victim, disk.at())?;
     ensure!(told["ok"] == true, "{told:#}");
     outcome.lost_with += number(&told["segments"])?;
@@ -74,25 +73,25 @@ fn lose(scene: &Scene, victim: Victim, disk: &Disk, outcome: &mut Outcome) -> an
         let named = detail.as_str().is_some_and(|why| why.contains("written off"));
         Ok(named && second["given_up"] == true && second["in_use"] == false)
     };
-    wait_until("the disk is refused by name", PATIENCE, refused).with_context(|| detail.to_string())?;
+    wait_until("the disk is rejected as written off", PATIENCE, refused)
+        .with_context(|| detail.to_string())?;
     outcome.refused += 1;
     Ok(())
 }
 
 fn say(scene: &Scene, victim: Victim, dir: &Path) -> anyhow::Result<Value> {
-    let dir = dir.to_str().context("a folder's name")?;
+    let dir = dir.to_str().context("the path is not UTF-8")?;
     scene.holdfast(victim.side(), 0, &["disk", "lost", dir, "--yes"])
 }
 
 impl Outcome {
-    /// Does what was promised hold?
+    /// Whether the test passed.
     pub fn holds(&self) -> bool {
         let Fate { acked, lost, altered } = self.fate;
         let kept = acked > 0 && lost == 0 && altered == 0;
         kept && self.lost_with > 0 && self.wanted_at_hub == 0 && self.refused == 2
     }
 
-    /// The figures.
     pub fn json(&self) -> Value {
         json!({
             "lost_with": self.lost_with, "wanted_at_hub": self.wanted_at_hub, "refused": self.refused,

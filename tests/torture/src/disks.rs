@@ -1,8 +1,7 @@
-//! Archives of two disks each, at a site and at the hub; the second is pulled while cameras record, and returned.
+//! Temporary disk loss. Site and hub each have two disks; the second is removed during recording and later returned.
 //!
-//! What is promised: no daemon stops, recording goes on on the other disk, what was on the one that is gone is wanted and
-//! explained, and once it is back everything is held as if nothing had happened: nothing acked is lost, nothing is given
-//! up.
+//! The daemons must keep running and record to the remaining disk, and timelines must explain the missing footage. Once
+//! the disk is back, no acked footage may be lost or given up.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -18,17 +17,16 @@ use crate::Victim;
 use crate::disk::Disk;
 use crate::ledger_of_acks::{Acked, Fate};
 
-/// So much more than the first that it gets nearly all.
+/// Much larger than the first disk, so that it receives nearly all segments.
 pub(crate) const BYTES: u64 = 1 << 46;
-/// A disk that was pulled is tried again after some seconds, later each time.
+/// Timeout for a returned disk to be used again. The daemons retry with backoff.
 const BACK: Duration = Duration::from_secs(120);
 const STATUS: &str = "/status";
 
-/// What came of it.
 #[derive(Debug)]
 pub struct Outcome {
     pulls: u32,
-    /// Segments that were away at once, at most.
+    /// Peak number of unavailable segments.
     away_max: u64,
     fate: Fate,
     given_up: u64,
@@ -52,7 +50,7 @@ pub fn run(rounds: u32) -> anyhow::Result<Outcome> {
         for round in 0..rounds {
             for (victim, disk) in [(Victim::Agent, &at_site), (Victim::Hub, &at_hub)] {
                 let away = pull(scene, victim, disk, &mut acked).with_context(|| format!("{victim:?}"))?;
-                eprintln!("round {round}: {victim:?}: {away} segments were away");
+                eprintln!("round {round}: {victim:?}: {away} segments were unavailable");
                 (pulls, away_max) = (pulls + 1, away_max.max(away));
             }
         }
@@ -66,7 +64,7 @@ pub(crate) fn add_disk(config: &Path, section: &str, dir: &Path) -> anyhow::Resu
     std::fs::write(config, text + &more).context("write a configuration")
 }
 
-/// Returns how many segments were away.
+/// Removes and returns a disk. Returns how many segments were unavailable meanwhile.
 fn pull(scene: &Scene, victim: Victim, disk: &Disk, acked: &mut Acked) -> anyhow::Result<u64> {
     let from = wire::clock::wall();
     scene.await_recorded(Side::Hub, 0, from, 4.0)?;
@@ -79,8 +77,8 @@ fn pull(scene: &Scene, victim: Victim, disk: &Disk, acked: &mut Acked) -> anyhow
         away = second["away"].as_u64().unwrap_or(0);
         Ok(second["in_use"] == false && away > 0)
     };
-    wait_until("the disk is out, and what it held is away", PATIENCE, out)?;
-    // Both sides go on, and what is recorded now becomes safe now.
+    wait_until("the disk and its segments are reported unavailable", PATIENCE, out)?;
+    // Recording and replication must continue.
     let out_since = wire::clock::wall();
     scene.await_recorded(Side::Site, 0, out_since, 4.0)?;
     scene.await_recorded(Side::Hub, 0, out_since, 4.0)?;
@@ -103,7 +101,7 @@ fn part(victim: Victim) -> &'static str {
     }
 }
 
-/// How the side's second disk is; a daemon that stopped is an error.
+/// The status of the victim's second disk. Fails if the whole archive has stopped.
 pub(crate) fn second(scene: &Scene, victim: Victim) -> anyhow::Result<Value> {
     let status = scene.client(victim.side(), 0)?.get(STATUS)?;
     let part = &status[part(victim)];
@@ -111,7 +109,7 @@ pub(crate) fn second(scene: &Scene, victim: Victim) -> anyhow::Result<Value> {
     Ok(part["disks"][1].clone())
 }
 
-/// While the disk is out each instant of before is recorded there, or says why not.
+/// Checks that every instant in `range` is either recorded or explained.
 pub(crate) fn explained(
     scene: &Scene,
     victim: Victim,
@@ -143,7 +141,7 @@ fn conclude(
             unexplained_s += coverage["unexplained_s"].as_f64().context("what is unexplained")?;
             let lost =
                 holdfast_tests::scene::spans(&coverage)?.iter().any(|span| span["cause"] == "disk_lost");
-            ensure!(!lost, "{} is still said to be on a lost disk: {coverage}", camera.id);
+            ensure!(!lost, "{} is still reported to be on a lost disk: {coverage}", camera.id);
         }
     }
     for victim in [Victim::Agent, Victim::Hub] {
@@ -162,7 +160,7 @@ fn segments(folder: &Path) -> usize {
 }
 
 impl Outcome {
-    /// Does what was promised hold?
+    /// Whether the test passed.
     pub fn holds(&self) -> bool {
         let Fate { acked, lost, altered } = self.fate;
         let used = self.on_second.iter().all(|segments| *segments > 0);
@@ -176,7 +174,6 @@ impl Outcome {
             && self.unexplained_s < 0.001
     }
 
-    /// The figures.
     pub fn json(&self) -> Value {
         json!({
             "pulls": self.pulls, "away_max": self.away_max,

@@ -1,8 +1,7 @@
-//! Disks that fill up, are emptied, go away and come back, at a site and at the hub, while cameras record.
+//! Fills and removes the disks of site and hub during recording, then restores them.
 //!
-//! What is promised: recording goes on or says why, nothing acked is lost, and once the disk is as it should be everything
-//! is as before without a person. A daemon whose disk failed ends when it works again; who supervises it, here this,
-//! starts it anew.
+//! Recording must continue or report why it can't, no acked footage may be lost, and recovery must need no operator. A
+//! daemon exits when its failed disk works again; this test restarts it, as a supervisor would.
 
 use std::time::Duration;
 
@@ -19,21 +18,20 @@ use crate::ledger_of_acks::{Acked, Fate};
 use crate::{Victim, sites};
 
 const BYTES: u64 = 4 << 30;
-/// More than a daemon needs to be well.
+/// Ample free space for a daemon.
 const FREE: u64 = 2 << 30;
-/// A daemon sees that its disk works again within seconds, and a start takes some more.
+/// Timeout for a daemon to notice that its disk has recovered, and exit.
 const RENEWED: Duration = Duration::from_secs(60);
 
-/// What is done to a disk.
+/// A disk fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
-    /// Nothing is free any more, then plenty.
+    /// The disk is temporarily full.
     Filled,
-    /// Every request fails, then none.
+    /// Every request fails temporarily.
     Pulled,
 }
 
-/// What came of it.
 #[derive(Debug)]
 pub struct Outcome {
     steps: u32,
@@ -73,25 +71,25 @@ fn spoil(
     let from = wire::clock::wall();
     scene.await_recorded(Side::Hub, 0, from, 4.0)?;
     acked.note(scene)?;
-    // Its token is on the disk.
+    // Create the client first, because its token is stored on the disk.
     let client = scene.client(victim.side(), 0)?;
     match step {
         Step::Filled => disk.set_free(0),
         Step::Pulled => disk.take_away(),
     }
     let spoilt = wire::clock::wall();
-    // Whatever fills the disk also takes the room that the daemon makes.
+    // Also consume any space that the daemon frees.
     let keep_full = || {
         if step == Step::Filled {
             disk.set_free(0)
         }
     };
     await_said(&client, victim, keep_full)?;
-    // A full disk is not one that failed: nobody has to start anything anew, and sites stay connected to a full hub.
+    // A full disk is not a failed disk: no restart is needed, and sites stay connected to a full hub.
     if step == Step::Filled {
         ensure!(!stopped(victim, &client.get("/status")?), "{victim:?} stopped for a full disk");
     }
-    // The other side goes on as far as it can: a site records without its hub.
+    // A site must keep recording without its hub.
     if victim == Victim::Hub {
         scene.await_recorded(Side::Site, 0, spoilt, 3.0)?;
     }
@@ -110,16 +108,16 @@ fn spoil(
     scene.await_recorded(Side::Hub, 0, well, 3.0)
 }
 
-/// A daemon that stopped writing ends by itself; one that did not stays.
+/// How long to wait for the daemon to exit. Only one whose archive has stopped will do so.
 fn renewal(client: &Client, victim: Victim) -> Duration {
     let stopped = match client.get("/status") {
         Ok(status) => stopped(victim, &status),
-        Err(_) => true, // it is ending already
+        Err(_) => true, // already exiting
     };
     if stopped { RENEWED } else { Duration::ZERO }
 }
 
-/// Waits until whoever's disk it is says that something is wrong with it.
+/// Waits until the victim reports a full or failed disk.
 fn await_said(client: &Client, victim: Victim, keep_full: impl Fn()) -> anyhow::Result<()> {
     let said = || {
         keep_full();
@@ -132,7 +130,7 @@ fn await_said(client: &Client, victim: Victim, keep_full: impl Fn()) -> anyhow::
             .any(|stream| stream["detail"].as_str().is_some_and(|text| text.contains("full")));
         Ok(stopped(victim, &status) || stuck || full)
     };
-    wait_until("it says that its disk is full, or failed", PATIENCE, said).map(drop)
+    wait_until("the daemon reports a full or failed disk", PATIENCE, said).map(drop)
 }
 
 fn stopped(victim: Victim, status: &Value) -> bool {
@@ -161,13 +159,12 @@ fn conclude(scene: &mut Scene, began: UnixMicros, acked: &mut Acked, steps: u32)
 }
 
 impl Outcome {
-    /// Does what was promised hold?
+    /// Whether the test passed.
     pub fn holds(&self) -> bool {
         let Fate { acked, lost, altered } = self.fate;
         acked > 0 && lost == 0 && altered == 0 && self.recorded_s > 0.0 && self.unexplained_s < 0.001
     }
 
-    /// The figures.
     pub fn json(&self) -> Value {
         json!({
             "steps": self.steps, "acked": self.fate.acked, "lost": self.fate.lost, "altered": self.fate.altered,

@@ -1,5 +1,5 @@
-//! An archive alone on a disk that fills up at the worst moment: exactly between the look whether there is room and the
-//! write to the index, and before a start. No race is waited for: a sync is held back until the disk is full.
+//! Tests of an archive whose disk fills up at the worst moment: between the free space check and the index write, or
+//! before startup. A sync is blocked until the disk is full, which makes the race deterministic.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::schedules::recorder::{SITE, make};
 
 const MIB: u64 = 1 << 20;
 const PATIENCE: Duration = Duration::from_secs(30);
-/// No sync comes as late as this.
+/// A sync count that is never reached.
 const NEVER: u32 = u32::MAX;
 
 fn site() -> SiteId {
@@ -36,7 +36,7 @@ fn open_ledger(archive: &Archive) {
     archive.submit_blocking(change).unwrap();
 }
 
-/// What enters a segment whose file is written.
+/// Writes a segment file and returns the change that commits it.
 fn recorded(archive: &Path, number: u64, picture_bytes: usize) -> Change {
     let (parts, segment) = make(&ledger(), number, picture_bytes, &mut chance(number)).unwrap();
     let mut open = OpenSegment::create(archive, &ledger(), SegmentNumber(number)).unwrap();
@@ -51,7 +51,7 @@ fn gap() -> Change {
     Change::Append { ledger: ledger(), at: UnixMicros(0), kind: Kind::Gap(gap), file: None }
 }
 
-/// An archive with one segment, and a disk that is full since another was admitted and is under way.
+/// Commits one segment, fills the disk during the commit of a second, and calls `then`. The archive must recover.
 fn filled_during_a_commit(
     disk: &Disk,
     ballast_bytes: u64,
@@ -74,7 +74,7 @@ fn filled_during_a_commit(
     archive.submit_blocking(recorded(disk.at(), 2, 6000)).unwrap();
     let entries = archive.entries(&ledger(), 0..99).unwrap();
     let numbers = entries.iter().filter_map(|entry| Some(entry.segment()?.number));
-    assert_eq!(numbers.collect::<Vec<_>>(), [0, 1, 2], "each once");
+    assert_eq!(numbers.collect::<Vec<_>>(), [0, 1, 2], "each segment is committed exactly once");
     drop(archive);
     drop(Archive::open(disk.at()).unwrap());
     let report = verify(disk.at(), |_| {}).unwrap();
@@ -82,7 +82,7 @@ fn filled_during_a_commit(
 }
 
 #[test]
-fn a_disk_that_fills_up_while_the_index_is_written_costs_the_ballast_and_a_moment() {
+fn a_full_disk_during_an_index_write_releases_the_ballast() {
     let dir = tempfile::tempdir().unwrap();
     let disk = Disk::mount(&dir.path().join("disk"), 1 << 30).unwrap();
     filled_during_a_commit(&disk, 16 * MIB, |archive, submitted| {
@@ -98,7 +98,7 @@ fn without_a_ballast_later_changes_are_refused_until_there_is_room() {
     filled_during_a_commit(&disk, 0, |archive, submitted| {
         let refused = archive.submit_blocking(gap());
         assert!(matches!(refused, Err(ArchiveError::Full(_))), "{refused:?}");
-        assert!(!submitted.is_finished(), "nobody knows yet whether it is durable");
+        assert!(!submitted.is_finished(), "the commit must stay pending");
         disk.set_free(64 * MIB);
         assert!(matches!(submitted.join().unwrap(), Ok(Done::Appended { .. })));
     });
@@ -113,7 +113,7 @@ fn a_full_disk_without_a_ballast_does_not_keep_an_archive_from_opening() {
     for number in 0..20 {
         archive.submit_blocking(recorded(disk.at(), number, 2_000_000)).unwrap();
     }
-    // The hub has some that are not the oldest.
+    // The acked segments are deliberately not the oldest.
     archive.submit_blocking(Change::Acked { ledger: ledger(), seqs: (5..8).into(), all: false }).unwrap();
     drop(archive);
     disk.set_free(0);
@@ -130,26 +130,29 @@ fn a_full_disk_without_a_ballast_does_not_keep_an_archive_from_opening() {
     };
     let retention = retention::start(&archive, settings, Default::default(), &Default::default()).unwrap();
     let is_there = |number: &u64| archive.segment_path(&ledger(), SegmentNumber(*number)).unwrap().exists();
-    let mut left_to_say: Vec<_> = (0..20).filter(|number| !is_there(number)).collect();
-    let acked = left_to_say.iter().filter(|number| (5..8).contains(*number)).count();
-    assert!(acked == left_to_say.len().min(3) && acked > 0, "what the hub has goes first: {left_to_say:?}");
-    while !left_to_say.is_empty() {
+    let mut unreported: Vec<_> = (0..20).filter(|number| !is_there(number)).collect();
+    let acked = unreported.iter().filter(|number| (5..8).contains(*number)).count();
+    assert!(
+        acked == unreported.len().min(3) && acked > 0,
+        "acked segments are deleted first: {unreported:?}"
+    );
+    while !unreported.is_empty() {
         if let Event::Freed { seqs, .. } = events.blocking_recv().unwrap() {
-            left_to_say.retain(|number| !seqs.contains(*number));
+            unreported.retain(|number| !seqs.contains(*number));
         }
     }
     drop(retention);
     drop(archive);
     let report = verify(disk.at(), |_| {}).unwrap();
-    assert!(report.ok, "what went is not missed: {:?}", report.bad);
+    assert!(report.ok, "deleted segments must not count as missing: {:?}", report.bad);
 }
 
-/// Likewise the hub's journal of unfinished segments: what no room was found for may come again.
+/// A part that the hub's tail journal rejects for lack of space can be appended again later.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_disk_that_fills_up_while_the_tail_journal_is_written_ends_nothing() {
+async fn the_tail_journal_recovers_from_a_full_disk() {
     let dir = tempfile::tempdir().unwrap();
     let disk = Disk::mount(&dir.path().join("disk"), 1 << 30).unwrap();
-    // A file for each group: before it is written to, its name is synced.
+    // Each group gets a new file, whose directory entry is synced before the write.
     let journal = Journal::open(&disk.at().join("tails"), 1, |_, _, _| false).unwrap();
     let part = |part| TailPart {
         site: site(),

@@ -1,4 +1,4 @@
-//! Daemons that die under load: at any moment, and at every step of what they do.
+//! Kills daemons under load, at random times and at every failpoint.
 
 use std::time::Duration;
 
@@ -11,32 +11,31 @@ use crate::ledger_of_acks::{Acked, Fate};
 use crate::wear::{self, Worn};
 use crate::{Victim, chance, moment, p99_ms, sites};
 
-/// A step is come to within this time, or the moment is as good as any.
+/// How long to wait for a failpoint before killing the daemon anyway.
 const STEP: Duration = Duration::from_secs(8);
 
 /// How a daemon dies.
 #[derive(Clone, Copy, Debug)]
 enum Death {
-    /// Whatever it does.
+    /// At a random time.
     AnyMoment,
-    /// When it comes to this step so many times.
+    /// On the n-th hit of this failpoint.
     At(&'static str, u32),
 }
 
-/// What came of it.
 #[derive(Debug)]
 pub struct Outcome {
     kills: u32,
-    /// Of these, at a step that was asked for.
+    /// Kills that happened at the intended failpoint.
     at_steps: u32,
     fate: Fate,
     starts: Vec<Duration>,
-    /// The deaths at steps of deleting, repairing and salvaging.
+    /// Results of the kills during deletion, repair and salvage.
     worn: Worn,
 }
 
-/// Kills each daemon `times` times, half of them at steps; and then either as often at steps of deleting, repairing and
-/// salvaging.
+/// Kills each daemon `times` times, half of them at failpoints. Then runs `times` more kills during deletion, repair
+/// and salvage.
 pub fn run(times: u32, seed: u64) -> anyhow::Result<Outcome> {
     let outcome = under_load(times, seed)?;
     Ok(Outcome { worn: wear::run(times, seed)?, ..outcome })
@@ -78,7 +77,7 @@ impl Death {
     }
 }
 
-/// Lets it die; tells whether it died at the step that was asked for.
+/// Kills the victim. Returns whether it died at the intended failpoint.
 fn die(
     scene: &mut Scene,
     victim: Victim,
@@ -93,7 +92,7 @@ fn die(
         victim.kill(scene)?;
         return Ok(false);
     };
-    // It is told where to die when it starts; some steps are come to only then.
+    // Failpoints are set at startup, and some are only reached then.
     victim.kill(scene)?;
     scene.rig.environment = vec![format!("{VARIABLE}={step}:{times}")];
     let started = victim.start(scene);
@@ -106,12 +105,11 @@ fn die(
 }
 
 impl Outcome {
-    /// Does what was promised hold?
+    /// Whether the test passed.
     pub fn holds(&self) -> bool {
         [self.fate, self.worn.fate].iter().all(|fate| fate.acked > 0 && fate.lost == 0 && fate.altered == 0)
     }
 
-    /// The figures.
     pub fn json(&self) -> Value {
         json!({
             "kills": self.kills, "at_steps": self.at_steps,

@@ -1,4 +1,4 @@
-//! What was acked, noted while everything ran, and what became of it.
+//! Collects acks during a test, and verifies the acked segments afterwards.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,29 +10,28 @@ use holdfast_tests::scene::{EntryName, Scene};
 use wire::entry::Entry;
 use wire::{LedgerId, UnixMicros};
 
-/// What is asked for again, in case it was acked since.
+/// Overlap between queries, to catch late acks.
 const AGAIN: Duration = Duration::from_secs(30);
 
-/// Segments that the site was told are safe.
+/// Segments for which the site has received an ack.
 #[derive(Debug, Default)]
 pub struct Acked {
     names: BTreeSet<EntryName>,
     asked: Option<UnixMicros>,
 }
 
-/// What became of them.
+/// The result of verifying the acked segments.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Fate {
-    /// How many.
     pub acked: usize,
-    /// Not at the hub any more.
+    /// Missing at the hub.
     pub lost: usize,
-    /// There, and not as the site wrote them.
+    /// Present at the hub, but different from what the site wrote.
     pub altered: usize,
 }
 
 impl Acked {
-    /// Asks the site, which must be running.
+    /// Fetches recent acks from the site, which must be running.
     pub fn note(&mut self, scene: &Scene) -> anyhow::Result<()> {
         let now = wire::clock::wall();
         let from = self.asked.unwrap_or(now) - AGAIN;
@@ -43,7 +42,7 @@ impl Acked {
         Ok(())
     }
 
-    /// Once everything has stopped: reads every file.
+    /// Verifies every acked segment. Both daemons must be stopped.
     pub fn fate(&self, scene: &Scene) -> anyhow::Result<Fate> {
         let (ours, vault) = (open(&scene.rig.sites[0].archive)?, open(&scene.rig.vault)?);
         let mut fate = Fate { acked: self.names.len(), ..Fate::default() };
@@ -61,14 +60,14 @@ impl Acked {
     }
 }
 
-/// The vault's entry is the site's, and its file hashes to it.
+/// Checks that the vault's entry equals the site's, and that its file matches the hash.
 fn is_as_written(ours: &Archive, vault: &Archive, ledger: &LedgerId, name: &EntryName) -> anyhow::Result<()> {
     let theirs = vault.entry(ledger, name.seq)?.context("the vault has no such entry")?;
     let own = ours.entry(ledger, name.seq)?.context("the site has no such entry")?;
-    anyhow::ensure!(own.bytes() == theirs.bytes(), "another entry");
-    let segment = Entry::segment(&theirs).context("it is no segment")?;
+    anyhow::ensure!(own.bytes() == theirs.bytes(), "the entries differ");
+    let segment = Entry::segment(&theirs).context("the entry is not a segment")?;
     let path = vault.segment_path(ledger, wire::SegmentNumber(segment.number))?;
     let bytes = std::fs::read(&path).with_context(|| format!("read {}", path.display()))?;
-    anyhow::ensure!(blake3::hash(&bytes).as_bytes().as_slice() == segment.hash, "other bytes");
+    anyhow::ensure!(blake3::hash(&bytes).as_bytes().as_slice() == segment.hash, "hash mismatch");
     Ok(())
 }

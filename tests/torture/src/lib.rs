@@ -1,21 +1,17 @@
-//! What the daemons are tortured with, and how what they promised is held against what is left.
+//! Fault injection tests of the durability guarantees. The daemons and the network are real; disks are simulated.
 //!
-//! | module | |
-//! |---|---|
-//! | [`disk`] | a disk that loses what was not synced, fills up, goes away |
-//! | [`ledger_of_acks`] | what was acked, and what became of it |
-//! | [`kill`] | daemons that die, at any moment and at every step |
-//! | [`disks`] | archives of two disks, one of which is pulled and returned |
-//! | [`disk_lost`] | likewise, for good |
-//! | [`full`] | disks that fill up, and go away |
-//! | [`power`] | the power goes |
-//! | [`hostile`] | a stolen site's certificate, used against a hub |
-//! | [`recovery`] | how long a start takes that finds a large archive |
-//! | [`rot`] | bits that flip in segments |
-//! | [`wear`] | daemons that die while footage is deleted, repaired and salvaged |
-//! | [`schedules`] | the archive alone, in thousands of random schedules that a power cut ends |
-//!
-//! Everything is real but the disks: daemons as installed, cameras, a network.
+//! - [`disk`]: a file system that loses unsynced data, fills up and fails.
+//! - [`ledger_of_acks`]: tracking and verification of acked segments.
+//! - [`kill`]: crashes at random times and at failpoints.
+//! - [`disks`]: temporary loss of one of two disks.
+//! - [`disk_lost`]: permanent loss of one of two disks.
+//! - [`full`]: full and failing disks.
+//! - [`power`]: power cuts.
+//! - [`hostile`]: attacks on a hub with a stolen site certificate.
+//! - [`recovery`]: startup time with a large archive.
+//! - [`rot`]: bit rot in segments.
+//! - [`wear`]: crashes during deletion, repair and salvage.
+//! - [`schedules`]: random archive workloads that end in a power cut.
 
 pub mod disk;
 pub mod disk_lost;
@@ -39,12 +35,11 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use testbed::rig::SiteSpec;
 
-/// Who is tortured.
+/// The daemon that a fault targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Victim {
     /// The only site's agent.
     Agent,
-    /// The hub.
     Hub,
 }
 
@@ -54,7 +49,7 @@ fn sites() -> Vec<SiteSpec> {
 }
 
 impl Victim {
-    /// The two in turn.
+    /// Alternates between the hub and the agent.
     fn of(turn: u32) -> Self {
         if turn.is_multiple_of(2) { Self::Hub } else { Self::Agent }
     }
@@ -73,7 +68,7 @@ impl Victim {
         }
     }
 
-    /// Starts it, and says how long it took to be there.
+    /// Starts the daemon and returns its startup time.
     fn start(self, scene: &mut Scene) -> anyhow::Result<Duration> {
         let began = wire::clock::now();
         match self {
@@ -91,17 +86,16 @@ impl Victim {
     }
 }
 
-/// The chance of this seed.
 fn chance(seed: u64) -> SmallRng {
     SmallRng::seed_from_u64(seed)
 }
 
-/// A moment of footage, up to `most` seconds of it.
+/// A random recording time in seconds, below `most`.
 fn moment(chance: &mut impl Rng, most: f64) -> f64 {
     chance.random_range(0.2..most)
 }
 
-/// The value that 99 of 100 are at most.
+/// The 99th percentile in milliseconds.
 fn p99_ms(mut times: Vec<Duration>) -> u64 {
     times.sort();
     let place = (times.len() * 99).div_ceil(100).saturating_sub(1);

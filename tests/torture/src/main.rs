@@ -1,4 +1,4 @@
-//! `holdfast-torture`: daemons killed, disks without power, full or gone: what was acked is still there.
+//! `holdfast-torture`: checks that acked footage survives crashes, power cuts and disk failures.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -9,66 +9,70 @@ use torture::schedules::{Rule, Wrong};
 use torture::{disk_lost, disks, full, hostile, kill, power, recovery, rot, schedules};
 
 #[derive(Parser)]
-#[command(name = "holdfast-torture", version, about = "What was acked survives whatever happens; needs root")]
+#[command(
+    name = "holdfast-torture",
+    version,
+    about = "Check that acked footage survives faults (needs root)"
+)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
-    /// What chance begins with; printed, so that a run can be repeated
+    /// Random seed; always printed so that a run can be repeated
     #[arg(long, global = true)]
     seed: Option<u64>,
-    /// The last line of the output is one JSON object
+    /// Print a JSON summary as the last line of output
     #[arg(long, global = true)]
     json: bool,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Kills each daemon under load, at any moment and at every step of what it does
+    /// Kill each daemon under load, at random times and at every failpoint
     Kill {
-        /// How often each
+        /// Kills per daemon
         #[arg(long, default_value_t = 100)]
         times: u32,
     },
-    /// Takes each side's power: what was not synced is lost
+    /// Cut the power at site and hub, losing unsynced data
     Power {
-        /// How often each
+        /// Power cuts per side
         #[arg(long, default_value_t = 100)]
         times: u32,
-        /// Disks that say they sync and don't: something must be lost, or this command proves nothing
+        /// Make disks ignore syncs; the test is then expected to fail
         #[arg(long)]
         lying_disks: bool,
     },
-    /// Flips bits in segments of both sides, and scrubs each once
+    /// Flip bits in segments at site and hub, then scrub each once
     Rot {
-        /// In how many segments of each
+        /// Segments to corrupt per side
         #[arg(long, default_value_t = 20)]
         bits: usize,
     },
-    /// Plays random schedules of an archive alone; a power cut ends each run
+    /// Run random workloads on an archive, each ending in a power cut
     Schedules {
-        /// How many
+        /// Number of seeds
         #[arg(long, default_value_t = 10_000)]
         seeds: u64,
-        /// The first
+        /// First seed
         #[arg(long, default_value_t = 0)]
         from: u64,
-        /// Disks that say they sync and don't: then promises must be broken
+        /// Make disks ignore syncs; the test is then expected to fail
         #[arg(long)]
         lying_disks: bool,
-        /// A rule that is not obeyed: then promises must be broken
+        /// Disable a durability rule; the test is then expected to fail
         #[arg(long, value_name = "RULE", conflicts_with = "lying_disks")]
         without: Option<Rule>,
     },
-    /// Times the start that finds a large archive as a killed run left it
+    /// Measure crash recovery time for a large archive
     Recovery {
-        /// How large
+        /// Number of segments in the archive
         #[arg(long, default_value_t = 100_000)]
         segments: u64,
     },
-    /// That start
+    /// Child process of `recovery`
     #[command(hide = true)]
     RecoverOnce { dir: PathBuf },
-    /// One run of a schedule
+    /// Child process of `schedules`
     #[command(hide = true)]
     Record {
         dir: PathBuf,
@@ -76,23 +80,23 @@ enum Command {
         #[arg(long)]
         without: Option<Rule>,
     },
-    /// Pulls the second of an archive's disks and returns it, at both sides
+    /// Remove and return one of two disks, at site and hub
     Disks {
-        /// How often each
+        /// Rounds per side
         #[arg(long, default_value_t = 1)]
         rounds: u32,
     },
-    /// Pulls the second of an archive's disks for good, at both sides, and says so
+    /// Remove one of two disks and write it off, at site and hub
     DiskLost,
-    /// Attacks a hub with a stolen site's certificate: nothing may be harmed but what that site has not sent yet
+    /// Attack a hub with a stolen site certificate
     Hostile {
-        /// Only the attack of this name
+        /// Run only this attack
         #[arg(long)]
         only: Option<String>,
     },
-    /// Fills disks, empties them, takes them away and brings them back, at both sides
+    /// Fill, free, remove and return the disks of site and hub
     Full {
-        /// How often each
+        /// Rounds per side
         #[arg(long, default_value_t = 1)]
         rounds: u32,
     },

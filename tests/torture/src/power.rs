@@ -1,7 +1,6 @@
-//! The power goes, at a site and at the hub: what was not synced is lost, or half lost.
+//! Power cuts at site and hub, which lose or tear unsynced writes.
 //!
-//! Two cuts of three fall into a sync: it is held back, with everything that waits for it, for long enough that whoever
-//! doesn't wait has said what it should not have said. Then the power goes.
+//! Two cuts in three happen during a sync. The sync is first blocked long enough for any premature ack to be delivered.
 
 use std::time::Duration;
 
@@ -16,12 +15,11 @@ use crate::ledger_of_acks::{Acked, Fate};
 use crate::{Victim, chance, moment, p99_ms, sites};
 
 const BYTES: u64 = 4 << 30;
-/// A daemon that records syncs more often than this.
+/// Upper bound on the time between syncs while recording.
 const SYNC: Duration = Duration::from_secs(5);
-/// What is said too early has arrived after this.
+/// Time allowed for a premature ack to arrive.
 const TOO_EARLY: Duration = Duration::from_millis(300);
 
-/// What came of it.
 #[derive(Debug, Default)]
 pub struct Outcome {
     cuts: u32,
@@ -33,7 +31,7 @@ pub struct Outcome {
     starts: Vec<Duration>,
 }
 
-/// Takes each side's power `times` times. With `lying`, disks say that they sync and don't: then something must be lost.
+/// Cuts each side's power `times` times. With `lying`, disks ignore syncs and the test should fail.
 pub fn run(times: u32, seed: u64, lying: bool) -> anyhow::Result<Outcome> {
     let mut chance = chance(seed);
     try_play(&sites(), &QUICK, |scene| {
@@ -72,13 +70,13 @@ fn cut(
 ) -> anyhow::Result<()> {
     let from = wire::clock::wall();
     scene.await_recorded(Side::Site, 0, from, moment(chance, 2.5))?;
-    // What the site knows before its own power goes; afterwards the hub's word is as good as ever.
+    // Collect acks first: they still bind the hub if the site forgets them in the power cut.
     acked.note(scene)?;
     if chance.random_range(0..3) > 0 {
         disk.hold_sync(chance.random_range(0..12));
         if disk.await_held(SYNC) {
             outcome.in_sync += 1;
-            // Nothing is awaited here but what must not happen.
+            // A fixed sleep, because this waits for something that must not happen.
             std::thread::sleep(TOO_EARLY);
         }
         if victim == Victim::Hub {
@@ -87,19 +85,18 @@ fn cut(
     }
     disk.take_away();
     victim.kill(scene)?;
-    outcome.undone += disk.lose_power(chance).context("take the power")?;
+    outcome.undone += disk.lose_power(chance).context("cut the power")?;
     outcome.starts.push(victim.start(scene)?);
     scene.await_recording(0)?;
     Ok(())
 }
 
 impl Outcome {
-    /// Does what was promised hold?
+    /// Whether the test passed.
     pub fn holds(&self) -> bool {
         self.fate.acked > 0 && self.fate.lost == 0 && self.fate.altered == 0
     }
 
-    /// The figures.
     pub fn json(&self) -> Value {
         json!({
             "cuts": self.cuts, "in_sync": self.in_sync,

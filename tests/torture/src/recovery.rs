@@ -1,4 +1,4 @@
-//! How long a start takes that finds a large archive as a killed run left it.
+//! Measures crash recovery time for a large archive.
 
 use std::path::Path;
 use std::process::Command;
@@ -15,22 +15,20 @@ use wire::{LedgerId, SegmentNumber, SiteId};
 use crate::chance;
 use crate::schedules::recorder::{self, SITE};
 
-/// Segments whose entries are under way at once: the writer takes that many in one group.
+/// Concurrent commits, equal to the writer's group size.
 const GROUP: u64 = 256;
-/// What is allowed.
 const RECOVERY_MAX: Duration = Duration::from_secs(5);
 
-/// What came of it.
 #[derive(Debug)]
 pub struct Outcome {
     segments: u64,
     recovered: u64,
     took: Duration,
-    /// Could the page cache be emptied before?
+    /// Whether the page cache was dropped first.
     cold: bool,
 }
 
-/// Makes an archive of so many small segments in one run's ledger, with one more that is open, and starts anew.
+/// Builds an archive with `segments` small segments and an open one, then times recovery in a new process.
 pub fn run(segments: u64) -> anyhow::Result<Outcome> {
     let dir = tempfile::Builder::new().prefix("holdfast-torture-").tempdir().context("make a folder")?;
     eprintln!("making {segments} segments");
@@ -38,14 +36,23 @@ pub fn run(segments: u64) -> anyhow::Result<Outcome> {
     let cold = std::fs::write("/proc/sys/vm/drop_caches", "3").is_ok();
     let own = std::env::current_exe().context("find this program")?;
     let began = wire::clock::now();
-    let output = Command::new(own).arg("recover-once").arg(dir.path()).output().context("start anew")?;
+    let output = Command::new(own)
+        .arg("recover-once")
+        .arg(dir.path())
+        .output()
+        .context("start the recovery process")?;
     let took = began.elapsed();
-    ensure!(output.status.success(), "it failed: {}", String::from_utf8_lossy(&output.stderr));
+    ensure!(output.status.success(), "recovery failed: {}", String::from_utf8_lossy(&output.stderr));
     let said = String::from_utf8_lossy(&output.stdout).trim().to_owned();
-    Ok(Outcome { segments, recovered: said.parse().context("what was recovered")?, took, cold })
+    Ok(Outcome {
+        segments,
+        recovered: said.parse().context("parse the number of recovered segments")?,
+        took,
+        cold,
+    })
 }
 
-/// What a start does before it records.
+/// Runs startup recovery and returns the number of recovered segments.
 pub fn once(dir: &Path) -> anyhow::Result<u64> {
     let archive = Archive::open(dir)?;
     Ok(virtual_server::recover(&archive, &SiteId::new(SITE)?)?)
@@ -71,7 +78,7 @@ async fn fill(dir: &Path, segments: u64) -> anyhow::Result<()> {
             group.spawn(async move { archive.submit(change).await });
         }
         while let Some(done) = group.join_next().await {
-            done.context("enter a segment")??;
+            done.context("commit a segment")??;
         }
     }
     let (parts, _) = recorder::make(&ledger, segments, 200, &mut chance)?;
@@ -81,12 +88,11 @@ async fn fill(dir: &Path, segments: u64) -> anyhow::Result<()> {
 }
 
 impl Outcome {
-    /// Was it fast enough, and was the open segment taken in?
+    /// Whether recovery was fast enough and found the open segment.
     pub fn holds(&self) -> bool {
         self.took < RECOVERY_MAX && self.recovered == 1
     }
 
-    /// The figures.
     pub fn json(&self) -> Value {
         json!({
             "segments": self.segments, "recovered": self.recovered, "recover_ms": self.took.as_millis() as u64,

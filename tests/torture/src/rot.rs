@@ -1,4 +1,4 @@
-//! Bits that flip in segments of both sides, and one scrub of each that finds them all.
+//! Flips bits in segments at site and hub. One scrub per side must find and repair them all.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,12 +12,12 @@ use serde_json::{Value, json};
 use crate::ledger_of_acks::{Acked, Fate};
 use crate::sites;
 
-/// A scrub of what a few minutes leave, and the other side's answers.
+/// Timeout for scrubbing a few minutes of footage, and for the repairs.
 const SCRUBBED: Duration = Duration::from_secs(120);
-/// Each camera's segments are so long.
+/// Segment length in seconds.
 const SEGMENT_S: f64 = 2.0;
 
-/// What came of it, both sides together.
+/// Totals for both sides.
 #[derive(Debug, Default)]
 pub struct Outcome {
     flipped: u64,
@@ -26,12 +26,12 @@ pub struct Outcome {
     fate: Fate,
 }
 
-/// Flips a bit in so many segments of each side, none of them in the same one, and scrubs each side once.
+/// Corrupts `bits` segments per side, never the same one on both, and scrubs each side once.
 pub fn run(bits: usize, seed: u64) -> anyhow::Result<Outcome> {
     try_play(&sites(), &QUICK, |scene| {
         scene.start()?;
         let (began, mut acked) = (wire::clock::wall(), Acked::default());
-        // As many for each side as rot there, and some that don't, of two cameras.
+        // With two cameras, this yields `bits` segments per side plus some spare.
         scene.await_recorded(Side::Hub, 0, began, bits as f64 * SEGMENT_S + 10.0)?;
         let until = wire::clock::wall();
         scene.await_acked(0, (began, until))?;
@@ -48,7 +48,7 @@ pub fn run(bits: usize, seed: u64) -> anyhow::Result<Outcome> {
 fn rot(scene: &Scene, bits: usize, seed: u64, outcome: &mut Outcome) -> anyhow::Result<()> {
     let (ours, vault) = (&scene.rig.sites[0].archive, &scene.rig.vault);
     let at_hub: BTreeSet<_> = names(vault)?.into_iter().collect();
-    // The newest may still be on its way.
+    // The newest segments may not be replicated yet.
     let new: BTreeSet<_> = names(ours)?.into_iter().filter(|name| !at_hub.contains(name)).collect();
     let at_site = flip_bits(ours, bits, seed, &new)?;
     let at_hub = flip_bits(vault, bits, seed.wrapping_add(1), &at_site)?;
@@ -66,14 +66,13 @@ fn rot(scene: &Scene, bits: usize, seed: u64, outcome: &mut Outcome) -> anyhow::
 }
 
 impl Outcome {
-    /// Was all found, and repaired?
+    /// Whether all corruption was found and repaired.
     pub fn holds(&self) -> bool {
         let Fate { acked, lost, altered } = self.fate;
         let all = self.flipped > 0 && self.found == self.flipped && self.repaired == self.flipped;
         all && acked > 0 && lost == 0 && altered == 0
     }
 
-    /// The figures.
     pub fn json(&self) -> Value {
         json!({
             "flipped": self.flipped, "found": self.found, "repaired": self.repaired,

@@ -1,8 +1,7 @@
-//! Daemons that die while footage grows old and is deleted, segments rot and are repaired, and tails are salvaged: at each
-//! step of that.
+//! Kills daemons at each failpoint of retention, repair and salvage.
 //!
-//! Both sides keep footage for a minute and a half. After each death everything acked in the last minute is held again at
-//! the hub; in the end all that either side ever had an entry of is held and right, or gone and old enough for it.
+//! Both sides retain footage for about 90 s. After each crash, the hub must hold all recently acked segments. At the
+//! end, every segment on either side must be intact, or deleted after it expired.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -27,24 +26,21 @@ use wire::{LedgerId, RangeSet, UnixMicros};
 use crate::ledger_of_acks::Fate;
 use crate::{Victim, chance, sites};
 
-/// What both sides keep.
+/// Retention period of both sides.
 const KEEP_DAYS: f64 = 0.001;
 const KEEP: Duration = Duration::from_micros((KEEP_DAYS * 86_400e6) as u64);
-/// Of this nothing has been deleted for its age, whatever waits.
+/// Footage younger than this can't have expired.
 const YOUNG: Duration = Duration::from_secs(60);
-/// Retention looks every few seconds; a salvage and a repair take a connection.
+/// Timeout for reaching a failpoint. Retention runs every few seconds, and salvage and repair need a connection.
 const STEP: Duration = Duration::from_secs(20);
 
-/// What came of it.
 #[derive(Debug, Default)]
 pub struct Worn {
-    /// Deaths.
     pub kills: u32,
-    /// Of these, at the step that was asked for.
+    /// Kills that happened at the intended failpoint.
     pub at_steps: u32,
-    /// What became of what was acked.
     pub fate: Fate,
-    /// Segments that were deleted for their age, both sides together.
+    /// Segments deleted by retention, on both sides.
     pub expired: u64,
     /// Tails that were salvaged.
     pub salvaged: u64,
@@ -52,7 +48,7 @@ pub struct Worn {
     pub rotted: u64,
 }
 
-/// What is drawn: who dies, and where.
+/// All combinations of victim and failpoint.
 fn deaths() -> Vec<(Victim, &'static str)> {
     let both = || FREE_STEPS.iter().chain(&REPAIR_STEPS);
     let agent = both().map(|step| (Victim::Agent, *step));
@@ -60,14 +56,14 @@ fn deaths() -> Vec<(Victim, &'static str)> {
     agent.chain(hub).collect()
 }
 
-/// Lets daemons die `times` times, at each step in turn.
+/// Kills a daemon `times` times, cycling through the failpoints.
 pub fn run(times: u32, seed: u64) -> anyhow::Result<Worn> {
     let mut chance = chance(seed);
     try_play(&sites(), &QUICK, |scene| {
         keep_little(&scene.rig.sites[0].config, "[archive]")?;
         keep_little(scene.rig.hub_config(), "[vault]")?;
         scene.start()?;
-        // From here on something is always old enough to go.
+        // After this, retention always has something to delete.
         scene.await_recorded(Side::Hub, 0, wire::clock::wall(), KEEP.as_secs_f64())?;
         let (mut worn, mut acked) = (Worn::default(), BTreeSet::new());
         for turn in 0..times {
@@ -92,7 +88,7 @@ fn keep_little(config: &Path, section: &str) -> anyhow::Result<()> {
     std::fs::write(config, text.replacen(section, &kept, 1)).context("write a configuration")
 }
 
-/// Starts the victim anew, told where to die, and does what brings it there.
+/// Restarts the victim with a failpoint set, and triggers it. Returns whether it fired.
 fn die(
     scene: &mut Scene,
     (victim, step): (Victim, &'static str),
@@ -101,7 +97,7 @@ fn die(
 ) -> anyhow::Result<bool> {
     let salvages = step.starts_with("salvage/");
     if salvages {
-        // The site loses what it had open: only the hub has it, as tails.
+        // Delete the site's open files, so that only the hub's tails remain.
         Victim::Agent.kill(scene)?;
         for file in layout::files(&scene.rig.sites[0].archive.join("open"))? {
             std::fs::remove_file(&file).with_context(|| format!("delete {}", file.display()))?;
@@ -126,8 +122,8 @@ fn die(
     Ok(died)
 }
 
-/// Flips a bit in a young segment that the other side has too, and asks for a scrub. One that ends meanwhile is what is
-/// wanted.
+/// Corrupts a recent, replicated segment and requests a scrub. The request may fail, since the daemon is meant to
+/// crash.
 fn rot(scene: &Scene, victim: Victim, chance: &mut SmallRng) -> anyhow::Result<bool> {
     scene.await_link(0, true)?;
     let (ours, vault) = (&scene.rig.sites[0].archive, &scene.rig.vault);
@@ -144,7 +140,7 @@ fn rot(scene: &Scene, victim: Victim, chance: &mut SmallRng) -> anyhow::Result<b
     Ok(true)
 }
 
-/// Remembers what the site knows as acked of the last minute.
+/// Collects the site's acks for the last minute.
 fn note(scene: &Scene, acked: &mut BTreeSet<(EntryName, UnixMicros)>) -> anyhow::Result<()> {
     let now = wire::clock::wall();
     for camera in &scene.rig.sites[0].cameras {
@@ -154,8 +150,7 @@ fn note(scene: &Scene, acked: &mut BTreeSet<(EntryName, UnixMicros)>) -> anyhow:
     Ok(())
 }
 
-/// Everything that was acked, and not longer than a minute ago, is held at the hub, or will be in a moment: what rotted is
-/// brought again.
+/// Waits until the hub holds all recently acked segments, including any under repair.
 fn young_are_held(scene: &Scene, acked: &BTreeSet<(EntryName, UnixMicros)>) -> anyhow::Result<()> {
     let mut lacking = BTreeSet::new();
     let all = || {
@@ -170,8 +165,8 @@ fn young_are_held(scene: &Scene, acked: &BTreeSet<(EntryName, UnixMicros)>) -> a
         lacking = asked.into_iter().filter(|name| known.contains(name) && !held.contains(name)).collect();
         Ok(lacking.is_empty())
     };
-    let waited = wait_until("all that was acked of late is held at the hub", PATIENCE, all);
-    waited.map(drop).with_context(|| format!("it lacks {lacking:?}"))
+    let waited = wait_until("the hub holds all recently acked segments", PATIENCE, all);
+    waited.map(drop).with_context(|| format!("missing: {lacking:?}"))
 }
 
 fn conclude(
@@ -213,7 +208,7 @@ fn conclude(
     Ok(worn)
 }
 
-/// Every segment of an archive is held, or gone with a cause in some ledger, and then old enough. Tells how many are gone.
+/// Checks that every segment is either held, or expired with a tombstone. Returns the number expired.
 fn explained(archive: &Archive) -> anyhow::Result<u64> {
     let now = wire::clock::wall();
     let mut causes: Vec<(LedgerId, RangeSet, GapCause)> = Vec::new();
@@ -229,26 +224,30 @@ fn explained(archive: &Archive) -> anyhow::Result<u64> {
     for (ledger, record) in archive.ledgers() {
         let held = record.held();
         if record.restored {
-            continue; // the hub's: it comes, or is not wanted any more
+            continue; // restored from the hub, so it may be incomplete
         }
         for (seq, entry) in (0..).zip(archive.entries(&ledger, 0..record.next)?) {
             let Some(segment) = entry.segment().filter(|_| !held.contains(seq)) else { continue };
             let of = |(of, seqs, _): &&(LedgerId, RangeSet, GapCause)| *of == ledger && seqs.contains(seq);
-            let told = causes.iter().filter(of).map(|(_, _, cause)| *cause).collect::<Vec<_>>();
+            let reasons = causes.iter().filter(of).map(|(_, _, cause)| *cause).collect::<Vec<_>>();
             ensure!(
-                !told.is_empty(),
-                "{}: {ledger} entry {seq} is gone without a word",
+                !reasons.is_empty(),
+                "{}: {ledger} entry {seq} is gone without a tombstone",
                 archive.dir().display()
             );
             let old = UnixMicros(segment.end_us) + KEEP <= now;
-            ensure!(old, "{}: {ledger} entry {seq} went too early: {told:?}", archive.dir().display());
+            ensure!(
+                old,
+                "{}: {ledger} entry {seq} was deleted too early: {reasons:?}",
+                archive.dir().display()
+            );
             expired += 1;
         }
     }
     Ok(expired)
 }
 
-/// How many tails were salvaged, and how many of these the hub had acked whole, or salvaged already.
+/// Counts the salvaged tails, and those that had already been acked in full or salvaged.
 fn salvaged(vault: &Archive, acked: &BTreeSet<&EntryName>) -> anyhow::Result<(u64, u64)> {
     let (mut known, mut twice) = (BTreeSet::new(), 0);
     for (ledger, record) in vault.ledgers().into_iter().filter(|(_, record)| record.salvage) {

@@ -1,4 +1,4 @@
-//! The control log on disks without power, and on full ones.
+//! Tests of the control log under power cuts and on a full disk.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -18,17 +18,17 @@ use torture::disk::Disk;
 
 const MIB: u64 = 1 << 20;
 
-struct Nobody;
+struct NoPeers;
 
-impl Peers for Nobody {
+impl Peers for NoPeers {
     fn call(&self, node: NodeId, _: bytes::Bytes) -> Answered<'_> {
-        Box::pin(async move { Err(PeerError::NotSent { node, why: "there is nobody".to_owned() }) })
+        Box::pin(async move { Err(PeerError::NotSent { node, why: "no peers".to_owned() }) })
     }
 }
 
 async fn open(dir: &Path) -> ControlLog {
     let options = Options { me: NodeId(1), dir: dir.to_owned(), timing: Timing::default() };
-    ControlLog::open(options, Arc::new(Nobody)).await.expect("open the log")
+    ControlLog::open(options, Arc::new(NoPeers)).await.expect("open the log")
 }
 
 fn host(number: u8) -> Command {
@@ -42,7 +42,7 @@ fn host(number: u8) -> Command {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_the_control_log_acknowledged_survives_power_cuts() {
+async fn acknowledged_entries_survive_power_cuts() {
     let folder = tempfile::tempdir().expect("make a folder");
     let disk = Disk::mount(&folder.path().join("disk"), 256 * MIB).expect("mount a disk");
     let dir = disk.at().join("control");
@@ -50,12 +50,12 @@ async fn what_the_control_log_acknowledged_survives_power_cuts() {
     let member = Member { role: Role::Full, name: "hub-1".to_owned(), address: String::new() };
     log.found([(NodeId(1), member)].into(), TwoVoters::Refuse).await.expect("begin the log");
     for cut in 1..=3u8 {
-        log.leadership().wait_for(|now| now.own_term.is_some()).await.expect("it leads");
-        log.propose(host(cut)).await.expect("it is acknowledged");
+        log.leadership().wait_for(|now| now.own_term.is_some()).await.expect("become leader");
+        log.propose(host(cut)).await.expect("commit the proposal");
         disk.take_away();
         log.stop().await;
         let mut chance = SmallRng::seed_from_u64(cut.into());
-        tokio::task::block_in_place(|| disk.lose_power(&mut chance)).expect("nobody uses the disk");
+        tokio::task::block_in_place(|| disk.lose_power(&mut chance)).expect("cut the power");
         log = open(&dir).await;
         let kept = log.state().hosts().len();
         assert_eq!(kept, usize::from(cut), "an acknowledged entry was lost in cut {cut}");
@@ -64,23 +64,23 @@ async fn what_the_control_log_acknowledged_survives_power_cuts() {
 }
 
 #[test]
-fn a_node_whose_control_log_is_full_loses_its_place_takes_footage_and_begins_anew_with_room() {
+fn a_node_with_a_full_control_log_is_replaced_as_standby_and_recovers() {
     let cluster = Cluster::new(Parts { hubs: 3, sites: 1, ..Parts::default() }).expect("make a cluster");
-    // The node that the site comes to first: it keeps the vault, and is preferred as the standby.
+    // The site connects to node 0 first, so that node has the vault and is the preferred standby.
     let disk = Disk::mount(&cluster.control_dir(0), 256 * MIB).expect("mount a disk");
     play_in(cluster, |cluster| {
         let full = cluster.hubs[0].name.clone();
         ensure!(cluster.keeper(0)? == 0 && cluster.placed(0)? == 0 && cluster.hubs[0].health()? == "ok");
         disk.set_free(0);
-        // Something is decided, which it can't write.
-        let wish = json!({"action": "prefer", "hosts": [full], "by": "tester"});
-        let _ = cluster.hubs[1].post("/sites/shop-1/actions", &wish);
-        wait_until("it says that its control log has stopped", PATIENCE, || {
+        // Commit an entry that node 0 can't write.
+        let request = json!({"action": "prefer", "hosts": [full], "by": "tester"});
+        let _ = cluster.hubs[1].post("/sites/shop-1/actions", &request);
+        wait_until("the node reports that its control log has stopped", PATIENCE, || {
             Ok(cluster.hubs[0].health()?.contains("control log has stopped"))
         })?;
         let trouble = cluster.hubs[0].get("/status")?["control_log"]["trouble"].clone();
         ensure!(trouble.as_str().is_some_and(|why| why.contains("make room")), "{trouble}");
-        let elsewhere = cluster.await_known((1, 0), "another node has the place", |known| {
+        let elsewhere = cluster.await_known((1, 0), "another node is the standby", |known| {
             known["placement"].as_str().is_some_and(|host| host != full)
         })?;
         ensure!(elsewhere < Duration::from_secs(25), "it took {elsewhere:?}");
@@ -88,9 +88,9 @@ fn a_node_whose_control_log_is_full_loses_its_place_takes_footage_and_begins_ane
 
         cluster.sites[0].kill()?;
         let standby = cluster.await_standby((1, 0))?;
-        ensure!(standby != 0, "a node that would not learn of it was given authority");
+        ensure!(standby != 0, "a node with a stopped control log was given authority");
         disk.set_free(128 * MIB);
-        ensure!(cluster.hubs[0].await_end(PATIENCE), "it goes on with a control log that has stopped");
+        ensure!(cluster.hubs[0].await_end(PATIENCE), "the node did not exit once it had space again");
         cluster.start_hub(0)?;
         cluster.start_site(0)?;
         cluster.await_home(0)?;

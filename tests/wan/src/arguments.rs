@@ -1,4 +1,4 @@
-//! The command line, and the settings it means.
+//! Command-line arguments.
 
 use std::net::Ipv4Addr;
 
@@ -9,7 +9,7 @@ use wan::{End, Outage, Settings};
 
 /// Join two network namespaces by an emulated WAN, for UDP and TCP alike
 ///
-/// Prints "ready" when packets pass, and figures as JSON at the end (Ctrl-C). Sizes and rates are of whole IP
+/// Prints "ready" when packets pass, and JSON statistics on exit (Ctrl-C). Sizes and rates are of whole IP
 /// packets. Delay, jitter, loss, reordering and policer are the same in both directions.
 #[derive(Parser)]
 #[command(version)]
@@ -20,7 +20,7 @@ pub(crate) struct Arguments {
     /// Namespace of end B
     #[arg(required_unless_present = "prove")]
     ns_b: Option<String>,
-    /// Make namespaces that do not exist, and remove them at the end
+    /// Create missing namespaces, and remove them on exit
     #[arg(long)]
     pub(crate) create: bool,
     /// Address of end A
@@ -34,25 +34,25 @@ pub(crate) struct Arguments {
     device: String,
     #[command(flatten)]
     path: PathOptions,
-    /// Cut the WAN after so many seconds
+    /// Start an outage after this many seconds
     #[arg(long, requires = "cut_for")]
     cut_at: Option<f64>,
-    /// For so many seconds
+    /// Length of the outage in seconds
     #[arg(long, requires = "cut_at")]
     cut_for: Option<f64>,
-    /// Again every so many seconds
+    /// Repeat the outage at this interval, in seconds
     #[arg(long, requires = "cut_at")]
     cut_every: Option<f64>,
     /// Which direction is cut
     #[arg(long, default_value = "both")]
     cut_way: CutWay,
-    /// End after so many seconds
+    /// Exit after this many seconds
     #[arg(long)]
     pub(crate) for_s: Option<f64>,
-    /// Figures as one line
+    /// Print the statistics on a single line
     #[arg(long)]
     pub(crate) json: bool,
-    /// Prove on this machine that the WAN does what it says, and end
+    /// Check the emulator's accuracy on this machine, then exit
     #[arg(long)]
     pub(crate) prove: bool,
 }
@@ -64,7 +64,7 @@ enum CutWay {
     BToA,
 }
 
-/// Cuts of a schedule that repeats: more than anybody waits for.
+/// Number of repeats of a periodic outage; effectively unlimited.
 const CUTS_MAX: u32 = 10_000;
 
 impl Arguments {

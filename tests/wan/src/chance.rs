@@ -1,5 +1,4 @@
-//! Seeded chance. The generator is written out here so that a seed means the same for ever, whatever
-//! becomes of a library's default generator.
+//! Seeded randomness. The generator is implemented here so that library updates can't change what a seed produces.
 
 use crate::settings::{GilbertElliott, PathSettings};
 
@@ -8,7 +7,7 @@ use crate::settings::{GilbertElliott, PathSettings};
 pub(crate) struct Chance(u64);
 
 impl Chance {
-    /// A stream of its own for each `purpose`, so that one stage's draws never shift another's.
+    /// Creates an independent stream per `purpose`, so that one stage's draws don't affect another's.
     pub(crate) fn new(seed: u64, purpose: u64) -> Self {
         Self(mix(seed ^ mix(purpose)))
     }
@@ -18,12 +17,12 @@ impl Chance {
         mix(self.0)
     }
 
-    /// True with this probability; always takes one draw.
+    /// Returns true with probability `share`. Always consumes one draw.
     pub(crate) fn happens(&mut self, share: f64) -> bool {
         unit(self.draw()) < share
     }
 
-    /// The `index`-th number of a stream that is not advanced.
+    /// The stream's `index`-th value, without advancing it.
     pub(crate) fn at(&self, index: u64) -> u64 {
         mix(self.0.wrapping_add(index.wrapping_mul(0x9E37_79B9_7F4A_7C15)))
     }
@@ -35,16 +34,15 @@ fn mix(mut bits: u64) -> u64 {
     bits ^ (bits >> 31)
 }
 
-/// From 0 up to, not including, 1.
+/// Maps random bits to `0.0..1.0`.
 pub(crate) fn unit(bits: u64) -> f64 {
     // 53 bits are what an f64 holds exactly.
     (bits >> 11) as f64 / (1_u64 << 53) as f64
 }
 
-/// Which packets of a direction chance takes: the n-th call is the n-th packet's fate.
+/// The loss sequence of one direction: the n-th call decides whether the n-th packet is lost.
 ///
-/// Every packet that arrives has its draw, also those a cut takes, so what happens to the n-th does not
-/// depend on when the others came.
+/// Every packet consumes a draw, even during an outage, so the sequence is independent of timing.
 #[derive(Clone, Debug)]
 pub struct Losses {
     random: Chance,
@@ -53,7 +51,7 @@ pub struct Losses {
     bad: bool,
 }
 
-/// How chance took a packet.
+/// The loss model that dropped a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Loss {
     Random,
@@ -61,7 +59,7 @@ pub(crate) enum Loss {
 }
 
 impl Losses {
-    /// For one direction's seed ([`crate::Way::seed`]).
+    /// Creates the sequence for one direction's seed ([`crate::Way::seed`]).
     pub fn new(seed: u64) -> Self {
         Self {
             random: Chance::new(seed, 1),
@@ -71,7 +69,7 @@ impl Losses {
         }
     }
 
-    /// Is the next packet lost?
+    /// Whether the next packet is lost.
     pub fn next(&mut self, settings: &PathSettings) -> bool {
         self.draw(settings.loss, settings.burst).is_some()
     }
@@ -98,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_means_the_same_for_ever() {
+    fn the_sequence_for_a_seed_is_stable() {
         let mut chance = Chance::new(1, 1);
         let drawn = [chance.draw(), chance.draw(), chance.draw()];
         assert_eq!(drawn, EXPECTED, "drops of recorded runs can no longer be reproduced");
@@ -108,7 +106,7 @@ mod tests {
         [2_837_033_464_341_919_905, 41_079_744_128_078_654, 17_174_375_652_205_655_575];
 
     #[test]
-    fn shares_and_bursts_are_as_asked() {
+    fn loss_rate_and_burst_length_match_the_settings() {
         let burst = GilbertElliott::bursts(0.05, 8.0);
         let mut losses = Losses::new(7);
         let fates: Vec<bool> = (0..400_000).map(|_| losses.draw(0.0, Some(burst)).is_some()).collect();

@@ -1,4 +1,4 @@
-//! The one module here that reads the machine's clocks; a [`crate::Path`] only ever sees arguments.
+//! The only module that reads system clocks. A [`crate::Path`] takes the time as an argument.
 #![allow(clippy::disallowed_methods)]
 
 use std::time::{Duration, Instant};

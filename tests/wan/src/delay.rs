@@ -1,4 +1,4 @@
-//! Propagation: every packet comes out a while after it went in, some later than others.
+//! Propagation delay, jitter and reordering.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -7,13 +7,13 @@ use crate::chance::{Chance, unit};
 use crate::path::Item;
 use crate::settings::{Jitter, PathSettings, nanos};
 
-/// How often a wandering delay gets a new level.
+/// Nanoseconds between the random levels of order-preserving jitter.
 const WANDER_EVERY: u64 = 10_000_000;
 
 pub(crate) struct Delay<P> {
     wander: Chance,
     inside: BinaryHeap<Reverse<Due<P>>>,
-    /// Nobody who keeps in line comes out before this.
+    /// Earliest departure time of the next in-order packet.
     line: u64,
 }
 
@@ -27,7 +27,7 @@ impl<P> Delay<P> {
         Self { wander: Chance::new(seed, 6), inside: BinaryHeap::new(), line: 0 }
     }
 
-    /// A packet goes in at `at`.
+    /// Adds a packet at time `at`.
     pub(crate) fn push(&mut self, settings: &PathSettings, at: u64, item: Item<P>) {
         let mut out = at + nanos(settings.delay);
         out += settings.jitter.map_or(0, |jitter| self.jitter(jitter, at, item.own_draw));
@@ -43,12 +43,12 @@ impl<P> Delay<P> {
         self.inside.push(Reverse(Due { at: out, item }));
     }
 
-    /// When the next comes out.
+    /// The next departure time.
     pub(crate) fn next(&self) -> Option<u64> {
         self.inside.peek().map(|Reverse(due)| due.at)
     }
 
-    /// Takes out one that is due by `now`.
+    /// Removes a packet that is due by `now`.
     pub(crate) fn pop(&mut self, now: u64) -> Option<(u64, Item<P>)> {
         if self.next()? > now {
             return None;
@@ -56,7 +56,6 @@ impl<P> Delay<P> {
         self.inside.pop().map(|Reverse(due)| (due.at, due.item))
     }
 
-    /// Packets inside.
     pub(crate) fn len(&self) -> usize {
         self.inside.len()
     }
@@ -65,7 +64,7 @@ impl<P> Delay<P> {
         let share = if jitter.reorders {
             unit(own_draw)
         } else {
-            // A straight line between two levels.
+            // Interpolate linearly between two levels.
             let (knot, into) = (at / WANDER_EVERY, at % WANDER_EVERY);
             let [from, to] = [knot, knot + 1].map(|knot| unit(self.wander.at(knot)));
             from + (to - from) * into as f64 / WANDER_EVERY as f64

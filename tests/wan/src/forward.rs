@@ -1,8 +1,8 @@
-//! The thread of one direction: reads from one TUN, asks the path, writes to the other.
+//! The forwarding thread of one direction: reads from one TUN device, applies the path, and writes to the other.
 //!
-//! When idle it sleeps until a packet comes or is due (`ppoll`, in nanoseconds). When busy it rests a moment
-//! between rounds, so that packets go in small batches: at 500 Mbit/s that saves half the processor time, and
-//! costs at most the rest in punctuality. It never spins: on two cores the measured programs need the rest.
+//! When idle, it sleeps in `ppoll` until a packet arrives or is due. When busy, it pauses briefly between rounds to
+//! batch packets, which halves CPU use at 500 Mbit/s and delays packets by at most that pause. It never spins, because
+//! the programs under test need the CPU.
 
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
@@ -23,15 +23,15 @@ use crate::report::WayReport;
 use crate::settings::PathSettings;
 use crate::tun::{MTU, Tun};
 
-/// Reads before what is due is written.
+/// Maximum reads before due packets are written.
 const BATCH: usize = 32;
 
-/// Between two rounds that had something to do.
+/// Pause between busy rounds.
 const REST: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000 };
 
-/// What the handle asks for.
+/// A command to the forwarding thread.
 enum Order {
-    /// A new path, new figures; time starts now.
+    /// Replaces the path, and resets the statistics and the clock.
     Begin(Box<PathSettings>, u64, SyncSender<()>),
     Change(Box<PathSettings>),
     Cut(bool),
@@ -48,7 +48,7 @@ pub(crate) struct Forwarder {
 }
 
 impl Forwarder {
-    /// Starts the thread, with a path that changes nothing.
+    /// Starts the thread with a pass-through path.
     pub(crate) fn start(name: &str, from: Arc<Tun>, to: Arc<Tun>) -> anyhow::Result<Self> {
         let bell =
             Arc::new(eventfd(0, EventfdFlags::NONBLOCK | EventfdFlags::CLOEXEC).context("make an eventfd")?);
@@ -73,7 +73,7 @@ impl Forwarder {
     pub(crate) fn begin(&self, settings: PathSettings, seed: u64) {
         let (done, begun) = std::sync::mpsc::sync_channel(1);
         self.order(Order::Begin(Box::new(settings), seed, done));
-        // Only a thread that is gone does not answer; its report says why.
+        // This fails only if the thread has died, which the report will show.
         let _ = begun.recv();
     }
 
@@ -90,7 +90,7 @@ impl Forwarder {
         self.ask(Order::Report)
     }
 
-    /// None if the thread is gone, or nothing passes.
+    /// The current queueing delay. `None` if the thread has died or the rate is zero.
     pub(crate) fn queue(&self) -> Option<Duration> {
         self.ask(Order::Queue).flatten()
     }
@@ -136,14 +136,14 @@ impl Direction {
         while running {
             if let Err(error) = self.round() {
                 self.figures.failed.get_or_insert(error.to_string());
-                // Nothing can be carried any more; the handle still gets its answers.
+                // Forwarding has failed, but keep serving commands.
                 std::thread::sleep(Duration::from_millis(10));
             }
             running = self.obey();
         }
     }
 
-    /// Carries what there is, then sleeps, unless there is more.
+    /// Forwards available packets, then sleeps unless more are waiting.
     fn round(&mut self) -> std::io::Result<()> {
         let moved_before = self.figures.packets_in + self.figures.packets_out;
         if self.read()? {
@@ -159,7 +159,7 @@ impl Direction {
 
     /// True if there may be more to read.
     fn read(&mut self) -> std::io::Result<bool> {
-        // Longer than any packet, so that one that is too long shows.
+        // Larger than the MTU, to detect oversized packets.
         let mut buffer = [0; MTU + 100];
         for _ in 0..BATCH {
             let Some(bytes) = self.from.read(&mut buffer)? else { return Ok(false) };
@@ -206,13 +206,13 @@ impl Direction {
         ];
         poll(&mut ready, left.as_ref()).or_else(ignore_interruption)?;
         if ready[1].revents().contains(PollFlags::IN) {
-            // Before the orders are looked at: one that comes later rings again.
+            // Clear the eventfd before reading commands, so that no wakeup is lost.
             rustix::io::read(&*self.bell, &mut [0_u8; 8])?;
         }
         Ok(())
     }
 
-    /// False if it is to end.
+    /// Handles pending commands. Returns false if the thread should stop.
     fn obey(&mut self) -> bool {
         loop {
             match self.orders.take() {
@@ -252,7 +252,7 @@ impl Direction {
         }
     }
 
-    /// Time of the path.
+    /// Time since the path was started.
     fn now(&self) -> Duration {
         clock::now().saturating_duration_since(self.began)
     }
@@ -262,7 +262,7 @@ fn ignore_interruption(error: Errno) -> Result<usize, Errno> {
     if error == Errno::INTR { Ok(0) } else { Err(error) }
 }
 
-/// Up to a minute, in nanoseconds, two digits.
+/// A histogram of nanoseconds up to one minute, with two significant digits.
 fn lateness() -> Histogram<u64> {
     Histogram::new_with_max(60_000_000_000, 2)
         .unwrap_or_else(|_| unreachable!("the bounds are constant and valid"))

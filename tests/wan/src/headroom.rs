@@ -1,5 +1,4 @@
-//! What the machine carries: full-size packets sent as fast as one thread can, through a path that changes
-//! nothing.
+//! Measures this machine's forwarding capacity by flooding a pass-through path with full-size packets.
 
 use std::net::UdpSocket;
 use std::time::Duration;
@@ -11,15 +10,15 @@ use crate::forward::Forwarder;
 use crate::tun::MTU;
 use crate::wan::End;
 
-/// How long it is measured.
+/// Length of the measurement.
 const TIME: Duration = Duration::from_millis(500);
 
-/// An IP packet's and a UDP datagram's headers.
+/// Size of the IP and UDP headers.
 const HEADERS: usize = 28;
 
-/// Packets per second from A to B. The forwarder must have its first, empty path.
+/// Returns packets per second from A to B. The forwarder must still have its initial path.
 pub(crate) fn measure(a: &End, b: &End, a_to_b: &Forwarder) -> anyhow::Result<u64> {
-    // Somebody has to be there, or every packet costs an ICMP error too. Nobody reads.
+    // Never read, but without it every packet would trigger an ICMP error.
     let sink = b.netns.inside(|| UdpSocket::bind((b.address, 0)))?.context("bind a socket at end B")?;
     let target = sink.local_addr().context("ask for a socket's address")?;
     let source = a.netns.inside(|| UdpSocket::bind((a.address, 0)))?.context("bind a socket at end A")?;
@@ -27,12 +26,12 @@ pub(crate) fn measure(a: &End, b: &End, a_to_b: &Forwarder) -> anyhow::Result<u6
     let payload = [0; MTU - HEADERS];
     let began = clock::now();
     while began.elapsed() < TIME {
-        // A full buffer is what this is about.
+        // Send errors from a full buffer are expected.
         let _ = source.send(&payload);
     }
     let took = began.elapsed().as_secs_f64();
     let report = a_to_b.report().context("the forwarding thread is gone")?;
-    // What is still on its way must not arrive in the path that is asked for.
+    // Let the remaining packets drain before the real path is installed.
     std::thread::sleep(Duration::from_millis(20));
     Ok((report.packets_out as f64 / took) as u64)
 }

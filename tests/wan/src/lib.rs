@@ -1,14 +1,14 @@
-//! A WAN in a box: two network namespaces joined by a path with delay, jitter, a rate with a stated queue,
-//! seeded loss, policers, reordering, cuts and schedules. UDP and TCP alike, since whole IP packets pass.
+//! A WAN emulator. It joins two network namespaces by a path with delay, jitter, a rate limit and queue, seeded loss,
+//! policing, reordering and outages. It forwards IP packets, so it works for both UDP and TCP.
 //!
-//! [`Path`] is one direction, a state machine in its own time: no clock, no socket, no thread. [`Wan`] is
-//! the shell around two of them: a TUN device in each namespace and one thread per direction.
+//! [`Path`] is a sans-I/O state machine for one direction. [`Wan`] drives two of them, with a TUN device in each
+//! namespace and a thread per direction.
 //!
-//! What it guarantees: a packet is never early, never over the rate, and the fate that chance has for the
-//! n-th packet of a direction depends on the seed and n alone. What it cannot guarantee is being punctual
-//! on a busy machine, so it says how late it was ([`WayReport`]), and refuses rates it could not carry.
+//! Packets are never early, the rate is never exceeded, and random loss depends only on the seed and the packet's
+//! index. Packets can be late on a busy machine, so the emulator reports its lateness ([`WayReport`]) and rejects rates
+//! that it can't sustain.
 //!
-//! It knows nothing of Holdfast's protocols or daemons.
+//! This crate is independent of Holdfast's protocols and daemons.
 
 mod chance;
 mod clock;

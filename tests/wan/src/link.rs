@@ -1,25 +1,24 @@
-//! A rate with a queue in front: one packet is being sent, others wait, and what finds the queue full is
-//! dropped.
+//! A rate-limited link with a drop-tail queue.
 //!
-//! Work is counted in whole numbers: a packet is `bytes × 8 × 10⁹`, a rate of r bit/s does r of that per
-//! nanosecond. A packet's end is rounded up to a nanosecond, so the rate is never exceeded.
+//! All arithmetic is in integers: a packet is `bytes × 8 × 10⁹` units of work, and a rate of r bit/s does r units per
+//! nanosecond. Completion times are rounded up, so the rate is never exceeded.
 
 use std::collections::VecDeque;
 
 use crate::path::Item;
 use crate::settings::{CapacityStep, PathSettings, nanos};
 
-/// Work of one byte.
+/// Units of work per byte.
 const BYTE: u64 = 8_000_000_000;
 
 pub(crate) struct Link<P> {
-    /// In force from the start; later steps replace it.
+    /// The rate before the first step.
     rate_bps: u64,
     steps: Vec<CapacityStep>,
-    /// How many steps are past at `at`.
+    /// Number of steps that have taken effect by `at`.
     past: usize,
     limit: u64,
-    /// Up to when work is done.
+    /// The time to which the link has been advanced.
     at: u64,
     sending: Option<(Item<P>, u64)>,
     waiting: VecDeque<Item<P>>,
@@ -43,41 +42,40 @@ impl<P> Link<P> {
         Some(link)
     }
 
-    /// Becomes like `next`, with what is queued here. The packet being sent is not begun anew.
+    /// Moves all packets to `next`, preserving the progress of the one being sent.
     pub(crate) fn hand_over(self, next: &mut Self) {
         next.sending = self.sending;
         next.waiting = self.waiting;
         next.waiting_bytes = self.waiting_bytes;
     }
 
-    /// All packets, in order; for a path that loses its rate.
+    /// Returns all packets in order. Used when the rate limit is removed.
     pub(crate) fn into_items(self) -> impl Iterator<Item = Item<P>> {
         self.sending.into_iter().map(|(item, _)| item).chain(self.waiting)
     }
 
-    /// Bytes that wait, without the packet being sent.
+    /// Queued bytes, excluding the packet being sent.
     pub(crate) fn waiting_bytes(&self) -> u64 {
         self.waiting_bytes
     }
 
-    /// How long what waits will take at the rate in force; none if nothing passes.
+    /// Time to drain the queue at the current rate. `None` if the rate is zero.
     pub(crate) fn waiting_nanos(&self) -> Option<u64> {
         let work = u128::from(self.waiting_bytes) * u128::from(BYTE);
         let nanos = work.checked_div(u128::from(self.rate_after(self.past)))?;
         Some(u64::try_from(nanos).unwrap_or(u64::MAX))
     }
 
-    /// Packets inside.
     pub(crate) fn len(&self) -> usize {
         self.waiting.len() + usize::from(self.sending.is_some())
     }
 
-    /// May a packet of this size come in? Work up to now must be done.
+    /// Whether a packet of this size fits. Advance the link to the current time first.
     pub(crate) fn has_room(&self, bytes: u32) -> bool {
         self.sending.is_none() || self.waiting_bytes + u64::from(bytes) <= self.limit
     }
 
-    /// Takes a packet there is room for.
+    /// Enqueues a packet. Check [`Self::has_room`] first.
     pub(crate) fn push(&mut self, item: Item<P>) {
         let bytes = u64::from(item.bytes);
         if self.sending.is_none() {
@@ -88,7 +86,7 @@ impl<P> Link<P> {
         }
     }
 
-    /// When the packet being sent is out; none if nothing is sent, or never will be.
+    /// When the current transmission completes. `None` if the link is idle or stalled for good.
     pub(crate) fn next_end(&self) -> Option<u64> {
         let (mut at, mut left, mut past) = (self.at, self.sending.as_ref()?.1, self.past);
         loop {
@@ -107,7 +105,7 @@ impl<P> Link<P> {
         }
     }
 
-    /// Works up to `now`, which is before `next_end`.
+    /// Advances to `now`, which must be before `next_end`.
     pub(crate) fn work(&mut self, now: u64) {
         while self.at < now {
             let rate = self.rate_after(self.past);
@@ -120,7 +118,7 @@ impl<P> Link<P> {
         }
     }
 
-    /// Ends the packet being sent, at its `next_end`, and begins the next.
+    /// Completes the current transmission at its `next_end`, and starts the next one.
     pub(crate) fn end(&mut self, at: u64) -> Option<Item<P>> {
         self.at = self.at.max(at);
         self.pass_steps();

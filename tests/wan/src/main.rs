@@ -1,4 +1,4 @@
-//! `holdfast-wan`: the WAN in a box, by hand.
+//! `holdfast-wan`: the WAN emulator's command line.
 
 mod arguments;
 
@@ -26,18 +26,18 @@ fn main() -> ExitCode {
     }
 }
 
-/// True if the WAN did what it was to.
+/// Runs the emulator. Returns false if the emulation was faulty.
 fn run(arguments: &Arguments) -> anyhow::Result<bool> {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().context("start a runtime")?;
     runtime.block_on(async {
-        // Before anything is made, so that an early Ctrl-C still removes it.
+        // Install signal handlers first, so that an early Ctrl-C still cleans up.
         let mut ends = Ends::new()?;
         let (a, b) = arguments.ends()?;
         let settings = arguments.settings()?;
         let mut made = Vec::new();
         for netns in [&a.netns, &b.netns].into_iter().filter(|netns| !netns.exists()) {
-            ensure!(arguments.create, "{netns} does not exist: make it, or say --create");
+            ensure!(arguments.create, "{netns} does not exist: create it, or pass --create");
             if let Netns::Named(name) = netns {
                 made.push(Made::new(name)?);
             }
@@ -59,7 +59,7 @@ fn finish(wan: &Wan, json: bool) -> anyhow::Result<bool> {
     Ok(tell_trouble(&report))
 }
 
-/// True if there was none.
+/// Prints any forwarding problems. Returns true if there were none.
 fn tell_trouble(report: &Report) -> bool {
     let mut good = true;
     for (name, way) in [("A to B", &report.a_to_b), ("B to A", &report.b_to_a)] {
@@ -69,8 +69,8 @@ fn tell_trouble(report: &Report) -> bool {
         }
         if way.unread > 0 {
             eprintln!(
-                "holdfast-wan: {name}: {} packets came faster than this machine could take them, and are lost \
-                 besides what was asked for",
+                "holdfast-wan: {name}: {} packets arrived too fast for this machine and were dropped \
+                 in addition to the configured loss",
                 way.unread
             );
             good = false;
@@ -93,7 +93,7 @@ fn prove(json: bool) -> anyhow::Result<bool> {
     Ok(proof.ok)
 }
 
-/// What ends a run: a signal, or time.
+/// Waits for a termination signal or a timeout.
 struct Ends {
     interrupt: Signal,
     terminate: Signal,

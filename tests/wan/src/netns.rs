@@ -1,4 +1,4 @@
-//! Network namespaces: work inside them, make and remove them.
+//! Creating, entering and removing network namespaces.
 
 use std::fs::File;
 use std::os::fd::AsFd;
@@ -10,9 +10,9 @@ use anyhow::{Context, bail, ensure};
 /// A network namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Netns {
-    /// The one of this process.
+    /// This process's namespace.
     Own,
-    /// One that `ip netns` knows.
+    /// A namespace managed by `ip netns`.
     Named(String),
 }
 
@@ -36,24 +36,23 @@ impl std::fmt::Display for Netns {
 }
 
 impl Netns {
-    /// Is it there?
     pub fn exists(&self) -> bool {
         self.file().is_none_or(|file| file.exists())
     }
 
-    /// Does `work` inside, on a thread of its own that ends with it. Sockets and devices opened there stay
-    /// in the namespace, wherever they are used.
+    /// Runs `work` on a temporary thread in the namespace. Sockets and devices that it opens stay in the namespace,
+    /// whichever thread uses them later.
     pub fn inside<T: Send>(&self, work: impl FnOnce() -> T + Send) -> anyhow::Result<T> {
         self.open()?.inside(work)
     }
 
-    /// Keeps it, even if its name is removed meanwhile.
+    /// Opens a handle that stays valid even if the name is removed.
     pub(crate) fn open(&self) -> anyhow::Result<Open> {
         let open = |file: PathBuf| File::open(&file).with_context(|| format!("open {}", file.display()));
         Ok(Open(self.file().map(open).transpose()?))
     }
 
-    /// Runs `ip` for it.
+    /// Runs `ip` in this namespace.
     pub(crate) fn ip(&self, arguments: &[&str]) -> anyhow::Result<()> {
         match self {
             Self::Own => ip(arguments),
@@ -69,7 +68,7 @@ impl Netns {
     }
 }
 
-/// A namespace that stays as long as this.
+/// A handle that keeps a namespace alive.
 pub(crate) struct Open(Option<File>);
 
 impl Open {
@@ -92,7 +91,7 @@ impl Open {
 pub struct Made(String);
 
 impl Made {
-    /// Makes one, with its loopback up.
+    /// Creates a namespace and brings up its loopback device.
     pub fn new(name: &str) -> anyhow::Result<Self> {
         ip(&["netns", "add", name]).context("make a network namespace: this needs root")?;
         let made = Self(name.to_owned());
@@ -100,7 +99,6 @@ impl Made {
         Ok(made)
     }
 
-    /// The namespace.
     pub fn netns(&self) -> Netns {
         Netns::Named(self.0.clone())
     }
@@ -134,7 +132,7 @@ fn ip(arguments: &[&str]) -> anyhow::Result<()> {
     let Ok(output) = Command::new("ip").args(arguments).output() else {
         bail!("start ip: it comes with the package iproute2");
     };
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "ip {}: {}", arguments.join(" "), said.trim());
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "ip {}: {}", arguments.join(" "), stderr.trim());
     Ok(())
 }

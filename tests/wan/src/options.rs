@@ -1,4 +1,4 @@
-//! What a WAN is like, as options of a command line: for `holdfast-wan` and for programs that run one inside.
+//! Command-line options for a path, shared by `holdfast-wan` and programs that embed the emulator.
 
 use std::time::Duration;
 
@@ -15,58 +15,58 @@ pub struct PathOptions {
     /// Round trip without queue or jitter, half in each direction
     #[arg(long, default_value_t = 0.0)]
     pub rtt_ms: f64,
-    /// Rate; none means no limit
+    /// Rate in Mbit/s; unlimited if omitted
     #[arg(long)]
     pub mbit: Option<f64>,
-    /// Rate from B to A, if another
+    /// Rate from B to A, if different
     #[arg(long, requires = "mbit")]
     pub back_mbit: Option<f64>,
-    /// What may wait for the rate: so many ms at --mbit
+    /// Queue size, in milliseconds at --mbit
     #[arg(long, default_value_t = 100.0)]
     pub queue_ms: f64,
-    /// What may wait for the rate, in bytes
+    /// Queue size in bytes
     #[arg(long, conflicts_with = "queue_ms")]
     pub queue_bytes: Option<u64>,
-    /// Independent loss
+    /// Independent random packet loss
     #[arg(long, default_value_t = 0.0)]
     pub loss_percent: f64,
-    /// Loss in bursts, besides
+    /// Additional packet loss in bursts
     #[arg(long, default_value_t = 0.0)]
     pub burst_loss_percent: f64,
     /// Mean length of a burst
     #[arg(long, default_value_t = 8.0)]
     pub burst_packets: f64,
-    /// Delay varies by up to this, above half of --rtt-ms
+    /// Maximum extra one-way delay
     #[arg(long, default_value_t = 0.0)]
     pub jitter_ms: f64,
-    /// Jitter of each packet on its own, so that they overtake each other
+    /// Draw jitter per packet, which reorders packets
     #[arg(long)]
     pub jitter_reorders: bool,
-    /// Packets that fall back behind others
+    /// Share of packets that are delayed so that others overtake them
     #[arg(long, default_value_t = 0.0)]
     pub reorder_percent: f64,
-    /// By how much
+    /// Extra delay of reordered packets
     #[arg(long, default_value_t = 5.0)]
     pub reorder_ms: f64,
-    /// Drop what is over this rate, before the queue
+    /// Drop traffic above this rate, ahead of the queue
     #[arg(long)]
     pub policer_mbit: Option<f64>,
-    /// What the policer lets pass at once
+    /// Burst size of the policer
     #[arg(long, default_value_t = 64.0)]
     pub policer_burst_kb: f64,
-    /// All chance follows from it
+    /// Random seed
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
     /// The rate from A to B over time, as seconds:Mbit/s, such as 10:20,15:100
     #[arg(long, visible_alias = "step", value_delimiter = ',', requires = "mbit", value_parser = capacity_step)]
     pub capacity: Vec<CapacityStep>,
-    /// Do not measure first whether the machine carries the rate
+    /// Skip the initial check that this machine can sustain the rate
     #[arg(long)]
     pub trust: bool,
 }
 
 impl PathOptions {
-    /// As they are meant, without outages.
+    /// Converts the options to settings, with no outages.
     pub fn settings(&self) -> anyhow::Result<Settings> {
         let mut a_to_b = self.path(self.mbit)?;
         a_to_b.capacity.clone_from(&self.capacity);
@@ -79,7 +79,7 @@ impl PathOptions {
         let share = |percent: f64| percent / 100.0;
         ensure!(
             self.burst_packets >= 1.0,
-            "--burst-packets is {}: a burst has at least one",
+            "--burst-packets is {}: it must be at least 1",
             self.burst_packets
         );
         let burst = GilbertElliott::bursts(share(self.burst_loss_percent), self.burst_packets);
@@ -115,7 +115,7 @@ fn capacity_step(text: &str) -> Result<CapacityStep, String> {
 }
 
 fn bits(mbit: f64) -> anyhow::Result<u64> {
-    ensure!((0.0..=1e6).contains(&mbit), "a rate is from 0 to 1,000,000 Mbit/s, not {mbit}");
+    ensure!((0.0..=1e6).contains(&mbit), "the rate must be from 0 to 1,000,000 Mbit/s, not {mbit}");
     Ok((mbit * 1e6).round() as u64)
 }
 
@@ -123,8 +123,8 @@ fn millis(millis: f64) -> anyhow::Result<Duration> {
     seconds(millis / 1000.0)
 }
 
-/// So many seconds, if that is a length of time.
+/// Converts seconds to a duration, rejecting values that are out of range.
 pub fn seconds(seconds: f64) -> anyhow::Result<Duration> {
-    ensure!((0.0..=1e8).contains(&seconds), "{seconds} s is no length of time for this");
+    ensure!((0.0..=1e8).contains(&seconds), "a duration of {seconds} s is out of range");
     Ok(Duration::from_secs_f64(seconds))
 }

@@ -1,18 +1,14 @@
-//! Orders to a direction's thread, in order.
+//! A command queue for a forwarding thread.
 //!
-//! That thread runs under a real-time policy, so it must never wait for whoever gives orders: the standard
-//! library's channel spins while a sender is in the middle of sending, and a sender that was preempted there by
-//! the very thread that spins never gets the processor back. Here an order that is just being given is simply
-//! not there yet.
+//! That thread has real-time priority, so it must never wait for a sender. The standard library's channel spins while a
+//! send is in progress, which livelocks if the receiver has preempted the sender. This queue appears empty instead.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError, TryLockError};
 
-/// The end of those who give orders.
 pub(crate) struct Orders<T>(Arc<Mutex<Queue<T>>>);
 
-/// The end of the thread that obeys. What nobody has taken when it goes is dropped, with the answers somebody
-/// may wait for.
+/// Dropping the receiver drops pending commands and their reply channels, which unblocks waiting callers.
 pub(crate) struct Obeyer<T>(Arc<Mutex<Queue<T>>>);
 
 struct Queue<T> {
@@ -20,14 +16,13 @@ struct Queue<T> {
     closed: bool,
 }
 
-/// A new queue's two ends.
 pub(crate) fn orders<T>() -> (Orders<T>, Obeyer<T>) {
     let queue = Arc::new(Mutex::new(Queue { orders: VecDeque::new(), closed: false }));
     (Orders(Arc::clone(&queue)), Obeyer(queue))
 }
 
 impl<T> Orders<T> {
-    /// Puts an order behind the others. Rings nothing: do that after it.
+    /// Enqueues a command. The caller must wake the receiver afterwards.
     pub(crate) fn give(&self, order: T) {
         let mut queue = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if !queue.closed {
@@ -37,7 +32,7 @@ impl<T> Orders<T> {
 }
 
 impl<T> Obeyer<T> {
-    /// The next order; none too if one is being given at this moment. Never waits.
+    /// Returns the next command without blocking. `None` if the queue is empty or locked.
     pub(crate) fn take(&self) -> Option<T> {
         match self.0.try_lock() {
             Ok(mut queue) => queue.orders.pop_front(),
@@ -60,19 +55,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_reader_does_not_wait_for_a_writer_that_was_stopped_in_the_middle() {
+    fn the_reader_does_not_wait_for_a_preempted_writer() {
         let (orders, obeyer) = orders();
         orders.give(1);
         orders.give(2);
         assert_eq!(obeyer.take(), Some(1));
         let writer = orders.0.lock().unwrap();
-        assert_eq!(obeyer.take(), None, "it is not there yet, and nobody waits for it");
+        assert_eq!(obeyer.take(), None, "a locked queue appears empty");
         drop(writer);
         assert_eq!(obeyer.take(), Some(2));
     }
 
     #[test]
-    fn whoever_waits_for_an_answer_learns_that_nobody_obeys() {
+    fn dropping_the_receiver_unblocks_waiting_callers() {
         let (orders, obeyer) = orders();
         let (answer, answered) = std::sync::mpsc::channel::<()>();
         orders.give(answer.clone());

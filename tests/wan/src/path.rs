@@ -1,8 +1,8 @@
-//! One direction of a WAN, as a state machine in its own time: no clock, no I/O.
+//! One direction of a WAN, as a sans-I/O state machine.
 //!
-//! A packet passes the stages in this order: cut and outages, loss, policer, rate with its queue, delay with
-//! jitter, reordering. Time is a [`Duration`] since the start of the path and must not go back; asking late
-//! changes nothing about when a packet is due.
+//! Packets pass through these stages in order: outages, loss, policer, rate limit and queue, delay with jitter,
+//! reordering. Time is a [`Duration`] since the path started and must be monotonic. Polling late doesn't change when a
+//! packet is due.
 
 use std::time::Duration;
 
@@ -26,12 +26,11 @@ pub struct Path<P> {
     delay: Delay<P>,
 }
 
-/// What became of a packet at the entrance.
+/// The result of pushing a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It will come out.
+    /// The packet will be delivered.
     Taken,
-    /// It never will.
     Dropped(Cause),
 }
 
@@ -50,16 +49,15 @@ pub enum Cause {
     Queue,
 }
 
-/// A packet that comes out.
+/// A packet leaving the path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Departure<P> {
-    /// When it should have: not after the time it was asked for.
+    /// Scheduled departure time, no later than the time passed to [`Path::pop`].
     pub due: Duration,
-    /// The packet.
     pub packet: P,
 }
 
-/// A packet inside, with what chance decided about it when it came.
+/// A packet in transit, with the random draws made on its arrival.
 pub(crate) struct Item<P> {
     pub(crate) number: u64,
     pub(crate) bytes: u32,
@@ -69,7 +67,7 @@ pub(crate) struct Item<P> {
 }
 
 impl<P> Path<P> {
-    /// An empty path at time zero. The settings must have passed their check.
+    /// Creates an empty path at time zero. The settings must be valid.
     pub fn new(settings: PathSettings, seed: u64) -> Self {
         Self {
             cut: false,
@@ -85,11 +83,11 @@ impl<P> Path<P> {
         }
     }
 
-    /// A packet of so many bytes arrives.
+    /// Offers a packet of size `bytes` to the path.
     pub fn push(&mut self, now: Duration, bytes: u32, packet: P) -> Verdict {
         let now = nanos(now);
         self.advance(now);
-        // Chance has its say for every packet, so that one's fate does not shift another's.
+        // Draw for every packet, so that dropping one doesn't shift the sequence for later ones.
         let loss = self.losses.draw(self.settings.loss, self.settings.burst);
         let falls_back = self.reorder.happens(self.settings.reorder.map_or(0.0, |reorder| reorder.share));
         let own_draw = self.jitter.draw();
@@ -114,7 +112,7 @@ impl<P> Path<P> {
         Verdict::Taken
     }
 
-    /// When to call `pop` next, if nothing else happens. It may find nothing then.
+    /// When to call `pop` next. The wakeup may be spurious.
     pub fn poll_timeout(&self) -> Option<Duration> {
         let sent = self.link.as_ref().and_then(Link::next_end);
         let sent = sent.map(|end| end.saturating_add(nanos(self.settings.delay)));
@@ -122,7 +120,7 @@ impl<P> Path<P> {
         next.map(Duration::from_nanos)
     }
 
-    /// Takes out a packet that is due.
+    /// Removes a packet that is due.
     pub fn pop(&mut self, now: Duration) -> Option<Departure<P>> {
         let now = nanos(now);
         self.advance(now);
@@ -130,18 +128,18 @@ impl<P> Path<P> {
         Some(Departure { due: Duration::from_nanos(due), packet: item.packet })
     }
 
-    /// Nothing gets in any more.
+    /// Drops all new packets until [`Self::heal`] is called.
     pub fn cut(&mut self) {
         self.cut = true;
     }
 
-    /// It does again, apart from the outages of the settings.
+    /// Ends a cut. Scheduled outages still apply.
     pub fn heal(&mut self) {
         self.cut = false;
     }
 
-    /// Changes the path. What is inside stays: what waits goes at the new rate, what propagates comes out
-    /// when it was to. A path that loses its rate lets everything go at once.
+    /// Changes the settings without dropping packets. Queued packets are sent at the new rate, or at once if there is
+    /// no limit any more. Packets already propagating keep their departure times.
     pub fn reconfigure(&mut self, now: Duration, settings: PathSettings) {
         let now = nanos(now);
         self.advance(now);
@@ -159,23 +157,21 @@ impl<P> Path<P> {
         self.link = next;
     }
 
-    /// What it is like.
     pub fn settings(&self) -> &PathSettings {
         &self.settings
     }
 
-    /// Packets inside.
+    /// Number of packets queued or propagating.
     pub fn packets_inside(&self) -> usize {
         self.link.as_ref().map_or(0, Link::len) + self.delay.len()
     }
 
-    /// Bytes that wait for the rate.
+    /// Bytes in the queue.
     pub fn queue_bytes(&self) -> u64 {
         self.link.as_ref().map_or(0, Link::waiting_bytes)
     }
 
-    /// How long a packet that came now would wait for those before it, at the rate in force; none if nothing
-    /// passes. The packet being sent is not counted.
+    /// Queueing delay at the current rate, excluding the packet being sent. `None` if the rate is zero.
     pub fn queue(&mut self, now: Duration) -> Option<Duration> {
         self.advance(nanos(now));
         let waiting = self.link.as_ref().map_or(Some(0), Link::waiting_nanos);

@@ -1,8 +1,8 @@
-//! A token bucket that drops.
+//! A token bucket policer.
 
 use crate::settings;
 
-/// Tokens are in bit·ns⁻¹·10⁹, as work is in [`crate::link`]: whole numbers, nothing rounded away.
+/// Tokens use the integer work units of [`crate::link`], which avoids rounding.
 #[derive(Debug)]
 pub(crate) struct Bucket {
     settings: settings::Policer,
@@ -11,12 +11,12 @@ pub(crate) struct Bucket {
 }
 
 impl Bucket {
-    /// Full at `now`.
+    /// Creates a bucket that is full at `now`.
     pub(crate) fn new(settings: settings::Policer, now: u64) -> Self {
         Self { settings, tokens: work(settings.burst_bytes), at: now }
     }
 
-    /// Takes a packet's tokens, if they are there.
+    /// Consumes tokens for a packet. Returns false if there are too few.
     pub(crate) fn passes(&mut self, now: u64, bytes: u32) -> bool {
         let earned = u128::from(self.settings.rate_bps) * u128::from(now.saturating_sub(self.at));
         self.tokens = (self.tokens + earned).min(work(self.settings.burst_bytes));

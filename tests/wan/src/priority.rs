@@ -1,12 +1,12 @@
-//! Threads that run before ordinary ones: what measures or carries packets must not wait for what is measured.
+//! Real-time scheduling, so that the programs under test can't delay forwarding or measurement.
 
-/// Of the threads that carry packets.
+/// Priority of forwarding threads.
 pub(crate) const FORWARDING: libc::c_int = 2;
 
-/// Of the threads that prove the WAN: punctual, but behind what they measure.
+/// Priority of measurement threads: above ordinary threads, below forwarding.
 pub(crate) const PROVING: libc::c_int = 1;
 
-/// Raises the calling thread, and those it starts; false if the machine does not allow it.
+/// Gives the calling thread and its future children real-time priority. Returns false if that isn't permitted.
 #[allow(unsafe_code)]
 pub(crate) fn raise(sched_priority: libc::c_int) -> bool {
     let wanted = libc::sched_param { sched_priority };
@@ -14,7 +14,7 @@ pub(crate) fn raise(sched_priority: libc::c_int) -> bool {
     unsafe { libc::sched_setscheduler(0, libc::SCHED_RR, &raw const wanted) == 0 }
 }
 
-/// Does `work` on a raised thread of its own: punctual, but behind the WAN.
+/// Runs `work` on a new thread at measurement priority.
 pub fn raised<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     let thread = || {
         raise(PROVING);

@@ -1,52 +1,49 @@
-//! What a WAN has done so far.
+//! Emulator statistics.
 
 use serde::Serialize;
 
 use crate::path::Cause;
 
-/// Both directions, since the start.
+/// Statistics for both directions since the start.
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
-    /// How long, in seconds.
     pub seconds: f64,
     /// From end A to end B.
     pub a_to_b: WayReport,
     /// From end B to end A.
     pub b_to_a: WayReport,
-    /// What the machine carried at the start, if it was measured.
+    /// The machine's forwarding capacity, if it was measured at startup.
     pub carried_packets_per_s: Option<u64>,
 }
 
-/// One direction. Bytes are of whole IP packets.
+/// Statistics for one direction. Byte counts include IP headers.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct WayReport {
     /// Packets that arrived at the path.
     pub packets_in: u64,
-    /// Their bytes.
     pub bytes_in: u64,
-    /// Packets that came out.
+    /// Packets delivered.
     pub packets_out: u64,
-    /// Their bytes.
     pub bytes_out: u64,
-    /// Packets still inside.
+    /// Packets still queued or propagating.
     pub packets_inside: u64,
     /// What the path dropped.
     pub dropped: Drops,
-    /// Packets the kernel dropped because the thread was not there to read them. Any make the run void.
+    /// Packets that the kernel dropped because they weren't read in time. Any such drop invalidates the run.
     pub unread: u64,
     /// Packets the receiving kernel refused.
     pub refused: u64,
-    /// The most that ever waited for the rate.
+    /// Peak queue size.
     pub queue_bytes_max: u64,
-    /// How late packets came out, of 99 in 100 of them.
+    /// 99th percentile of how late packets were delivered.
     pub late_us_p99: u64,
-    /// How late the latest came out.
+    /// Maximum lateness.
     pub late_us_max: u64,
-    /// Does the thread run before ordinary ones? Without, expect it to be late on a busy machine.
+    /// Whether the thread has real-time priority. Without it, expect lateness on a busy machine.
     pub realtime: bool,
     /// Processor time of the thread.
     pub cpu_ms: u64,
-    /// Why it ended, if it ended by itself.
+    /// The error that stopped forwarding, if any.
     pub failed: Option<String>,
 }
 
@@ -77,7 +74,6 @@ impl Drops {
         *counter += 1;
     }
 
-    /// All of them.
     pub fn total(&self) -> u64 {
         self.cut + self.loss + self.burst + self.policer + self.queue
     }

@@ -1,4 +1,4 @@
-//! What a path is like. All sizes are of whole IP packets, headers included.
+//! Path settings. All sizes refer to whole IP packets, including headers.
 
 use std::time::Duration;
 
@@ -9,65 +9,62 @@ pub struct Settings {
     pub a_to_b: PathSettings,
     /// From end B to end A.
     pub b_to_a: PathSettings,
-    /// Everything left to chance follows from it.
+    /// Seed for loss, jitter and reordering.
     pub seed: u64,
-    /// What to do about rates the machine may not carry.
     pub headroom: Headroom,
 }
 
 impl Settings {
-    /// The same in both directions.
+    /// Uses `path` for both directions.
     pub fn symmetric(path: PathSettings) -> Self {
         Self { a_to_b: path.clone(), b_to_a: path, seed: 1, headroom: Headroom::Measure }
     }
 
-    /// Says what makes no sense.
+    /// Validates both directions.
     pub fn check(&self) -> Result<(), SettingsError> {
         self.a_to_b.check()?;
         self.b_to_a.check()
     }
 }
 
-/// Whether to measure, at the start, what the machine carries.
+/// Whether to measure the machine's forwarding capacity at startup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Headroom {
-    /// Half a second of full load first; refuse if a rate × 1.2 is more than that carried.
+    /// Measure for half a second, and fail unless the capacity is at least 1.2 times the highest rate.
     Measure,
-    /// Start at once. Look at the lateness in the report.
+    /// Skip the measurement. Check the lateness in the report instead.
     Trust,
 }
 
-/// One direction. The default is a path that changes nothing.
+/// Settings for one direction. The default is a pass-through path.
 #[derive(Clone, Debug, Default)]
 pub struct PathSettings {
-    /// Propagation, one way: no packet takes less.
+    /// Minimum one-way delay.
     pub delay: Duration,
     /// Added to the delay.
     pub jitter: Option<Jitter>,
     /// Bits per second; none means no limit and no queue.
     pub rate_bps: Option<u64>,
-    /// Replaces the rate from a time on; ascending.
+    /// Scheduled rate changes, in time order.
     pub capacity: Vec<CapacityStep>,
-    /// What may wait for the rate.
+    /// Size of the queue in front of the rate limit.
     pub queue: Queue,
     /// Share of packets lost independently of each other, 0 to 1.
     pub loss: f64,
-    /// Loss in bursts, beside it.
+    /// Burst loss, in addition to `loss`.
     pub burst: Option<GilbertElliott>,
-    /// Packets that others overtake.
     pub reorder: Option<Reorder>,
     /// A policer in front of the queue.
     pub policer: Option<Policer>,
-    /// Times without any passage; ascending.
+    /// Scheduled outages, in time order.
     pub outages: Vec<Outage>,
 }
 
-/// A buffer with drop-tail. The packet being sent is not counted.
+/// Size of a drop-tail queue, excluding the packet being sent.
 #[derive(Clone, Copy, Debug)]
 pub enum Queue {
     /// As many bytes as the nominal rate (not the schedule's) sends in this time.
     Time(Duration),
-    /// So many bytes.
     Bytes(u64),
 }
 
@@ -77,32 +74,31 @@ impl Default for Queue {
     }
 }
 
-/// Delay that varies between nothing and `max`.
+/// Random extra delay between zero and `max`.
 #[derive(Clone, Copy, Debug)]
 pub struct Jitter {
-    /// The most it adds.
     pub max: Duration,
-    /// If set, each packet's is drawn on its own, so packets overtake each other. If not, the delay wanders
-    /// smoothly (a new level every 10 ms) and order is kept: drawing on its own *and* keeping order would
-    /// leave dense traffic with no jitter, only with more delay.
+    /// If set, jitter is drawn per packet, which reorders packets. Otherwise it moves smoothly to a new level every
+    /// 10 ms and preserves order. Per-packet draws with preserved order would give dense traffic a nearly constant
+    /// delay.
     pub reorders: bool,
 }
 
-/// From `at` on, this is the rate.
+/// A scheduled rate change.
 #[derive(Clone, Copy, Debug)]
 pub struct CapacityStep {
     /// Since the start of the path.
     pub at: Duration,
-    /// Bits per second; 0 holds everything back.
+    /// Bits per second. Zero stalls the link.
     pub rate_bps: u64,
 }
 
-/// The two-state loss model: a state is chosen for each packet, then its fate by the state's loss.
+/// A two-state loss model. Each packet may change the state, and is then lost with that state's probability.
 #[derive(Clone, Copy, Debug)]
 pub struct GilbertElliott {
-    /// Chance of turning bad, per packet.
+    /// Per-packet probability of entering the bad state.
     pub to_bad: f64,
-    /// Chance of turning good, per packet.
+    /// Per-packet probability of returning to the good state.
     pub to_good: f64,
     /// Loss in the good state.
     pub loss_good: f64,
@@ -111,7 +107,7 @@ pub struct GilbertElliott {
 }
 
 impl GilbertElliott {
-    /// Everything is lost in the bad state, `share` in the long run, in bursts of `packets` on average.
+    /// A model with overall loss rate `share` and mean burst length `packets`. The bad state loses every packet.
     pub fn bursts(share: f64, packets: f64) -> Self {
         let to_good = 1.0 / packets;
         Self { to_bad: to_good * share / (1.0 - share), to_good, loss_good: 0.0, loss_bad: 1.0 }
@@ -121,63 +117,51 @@ impl GilbertElliott {
 /// Some packets take longer, and those behind overtake them.
 #[derive(Clone, Copy, Debug)]
 pub struct Reorder {
-    /// How many, 0 to 1.
+    /// Share of packets affected, 0 to 1.
     pub share: f64,
-    /// By how much.
+    /// Their extra delay.
     pub by: Duration,
 }
 
-/// A token bucket that drops what it has no tokens for.
+/// A token bucket that drops excess packets.
 #[derive(Clone, Copy, Debug)]
 pub struct Policer {
     /// Bits per second.
     pub rate_bps: u64,
-    /// What it lets pass at once.
+    /// Bucket size.
     pub burst_bytes: u64,
 }
 
-/// Everything that arrives at the path from `at` on is lost, for `length`. What is inside still comes out.
+/// A period in which all new packets are dropped. Packets already in transit are still delivered.
 #[derive(Clone, Copy, Debug)]
 pub struct Outage {
     /// Since the start of the path.
     pub at: Duration,
-    /// How long.
     pub length: Duration,
 }
 
-/// A setting that makes no sense.
+/// An invalid setting.
 #[derive(Debug, thiserror::Error)]
 pub enum SettingsError {
-    /// A share that is none.
-    #[error("{name} is {value}: a share is from 0 to 1")]
-    Share {
-        /// Which.
-        name: &'static str,
-        /// What it is.
-        value: f64,
-    },
-    /// A rate of nothing, outside a schedule.
+    /// A probability outside 0 to 1.
+    #[error("{name} is {value}: it must be from 0 to 1")]
+    Share { name: &'static str, value: f64 },
+    /// A zero rate outside a capacity schedule.
     #[error("{name} is 0: leave it out for no limit, or cut the path")]
-    NoRate {
-        /// Which.
-        name: &'static str,
-    },
-    /// A schedule that goes back in time.
+    NoRate { name: &'static str },
+    /// A schedule that is out of order.
     #[error("{name}: the times of a schedule must ascend, without overlap")]
-    Unordered {
-        /// Which.
-        name: &'static str,
-    },
-    /// A schedule that changes a rate that is not there.
+    Unordered { name: &'static str },
+    /// A capacity schedule without a base rate.
     #[error("a capacity schedule needs a rate: it is what the queue's length in ms refers to")]
     ScheduleWithoutRate,
-    /// A bucket that lets no packet pass.
+    /// A policer burst smaller than one full-size packet.
     #[error("the policer's burst is {0} bytes, less than one packet of 1500")]
     SmallBurst(u64),
 }
 
 impl PathSettings {
-    /// Says what makes no sense.
+    /// Validates the settings.
     pub fn check(&self) -> Result<(), SettingsError> {
         let burst = self.burst.map(|burst| {
             [
@@ -216,7 +200,7 @@ impl PathSettings {
         }
     }
 
-    /// How many bytes may wait.
+    /// The queue limit in bytes.
     pub(crate) fn queue_bytes(&self) -> u64 {
         match (self.queue, self.rate_bps) {
             (Queue::Bytes(bytes), _) => bytes,
@@ -228,13 +212,13 @@ impl PathSettings {
         }
     }
 
-    /// The highest rate it ever has.
+    /// The highest rate, including scheduled ones.
     pub(crate) fn rate_bps_max(&self) -> Option<u64> {
         self.capacity.iter().map(|step| step.rate_bps).chain(self.rate_bps).max()
     }
 }
 
-/// Nanoseconds, the core's unit: 584 years fit.
+/// Converts to nanoseconds, the internal unit. Saturates at 584 years.
 pub(crate) fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -16,8 +16,8 @@ use crate::netns::{Netns, Open};
 /// The largest packet, headers included.
 pub const MTU: usize = 1500;
 
-/// Packets the kernel keeps for us between two reads. It is no part of the path's queue: the thread empties
-/// it as fast as it can, and what does not fit is reported as unread.
+/// Length of the kernel's transmit queue. It isn't part of the emulated queue: the thread drains it as fast as it can,
+/// and overflows are reported as unread.
 const RING: &str = "2000";
 
 /// One end of a path.
@@ -28,7 +28,7 @@ pub(crate) struct Tun {
 }
 
 impl Tun {
-    /// Makes the device, gives it `address`, and a route to `peer` through it.
+    /// Creates the device with `address` and a route to `peer`.
     pub(crate) fn open(netns: &Netns, name: &str, address: Ipv4Addr, peer: Ipv4Addr) -> anyhow::Result<Self> {
         let namespace = netns.open()?;
         let file =
@@ -39,7 +39,7 @@ impl Tun {
         Ok(Self { file, namespace, name: name.to_owned() })
     }
 
-    /// Reads one packet; none if there is none now.
+    /// Reads one packet without blocking.
     pub(crate) fn read(&self, buffer: &mut [u8]) -> io::Result<Option<usize>> {
         match (&self.file).read(buffer) {
             Ok(bytes) => Ok(Some(bytes)),
@@ -72,13 +72,13 @@ impl Tun {
     }
 }
 
-/// On a thread inside the namespace.
+/// Creates the device. Must run on a thread inside the namespace.
 fn create(name: &str) -> anyhow::Result<File> {
     let mut options = OpenOptions::new();
     let file = options.read(true).write(true).custom_flags(libc::O_NONBLOCK).open("/dev/net/tun");
     let file = file.context("open /dev/net/tun")?;
     request(&file, name)?;
-    // Else the device sends router solicitations of its own, which would take part in the loss.
+    // Otherwise IPv6 router solicitations would shift the seeded loss sequence.
     let ipv6 = format!("/proc/sys/net/ipv6/conf/{name}/disable_ipv6");
     match std::fs::write(&ipv6, "1") {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error).context(ipv6),
@@ -88,15 +88,15 @@ fn create(name: &str) -> anyhow::Result<File> {
 
 #[allow(unsafe_code)]
 fn request(file: &File, name: &str) -> anyhow::Result<()> {
-    ensure!(!name.is_empty() && name.len() < libc::IFNAMSIZ, "a device's name has 1 to 15 bytes");
-    // SAFETY: a structure of integers and a union of such; all zeros is a value of it.
+    ensure!(!name.is_empty() && name.len() < libc::IFNAMSIZ, "a device name must be 1 to 15 bytes long");
+    // SAFETY: `ifreq` is a plain C struct for which all zeros is a valid value.
     let mut wanted: libc::ifreq = unsafe { std::mem::zeroed() };
     for (to, from) in wanted.ifr_name.iter_mut().zip(name.bytes()) {
         *to = libc::c_char::from_ne_bytes([from]);
     }
     let flags = libc::IFF_TUN | libc::IFF_NO_PI | libc::IFF_TUN_EXCL;
     wanted.ifr_ifru.ifru_flags = libc::c_short::from_ne_bytes(u16::try_from(flags)?.to_ne_bytes());
-    // SAFETY: the descriptor is open, and the kernel reads and writes one ifreq where it is told one is.
+    // SAFETY: the descriptor is open, and the pointer is valid for reads and writes of one `ifreq`.
     let made = unsafe { libc::ioctl(file.as_raw_fd(), libc::TUNSETIFF, &raw mut wanted) };
     ensure!(made == 0, io::Error::last_os_error());
     // SAFETY: the argument is a number, not a pointer.

@@ -15,16 +15,15 @@ use crate::tun::{MTU, Tun};
 /// One end of a WAN.
 #[derive(Clone, Debug)]
 pub struct End {
-    /// Where.
     pub netns: Netns,
     /// Its address; the other end has a route to it.
     pub address: Ipv4Addr,
-    /// The device's name there.
+    /// Name of the TUN device.
     pub device: String,
 }
 
 impl End {
-    /// With a device named `wan`.
+    /// Creates an end whose device is named `wan`.
     pub fn new(netns: &str, address: Ipv4Addr) -> Self {
         Self { netns: netns.into(), address, device: "wan".to_owned() }
     }
@@ -40,10 +39,9 @@ pub enum Way {
 }
 
 impl Way {
-    /// Both.
     pub const BOTH: [Self; 2] = [Self::AToB, Self::BToA];
 
-    /// The seed of this direction's path, from the WAN's.
+    /// Derives this direction's seed from the WAN's.
     pub fn seed(self, seed: u64) -> u64 {
         // Any fixed difference will do: the path's generators mix it.
         match self {
@@ -56,32 +54,30 @@ impl Way {
 /// Why a WAN did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum WanError {
-    /// The settings make no sense.
+    /// The settings are invalid.
     #[error(transparent)]
     Settings(#[from] SettingsError),
-    /// The machine is too slow for them.
+    /// The machine can't sustain the requested rate.
     #[error(
-        "{asked_mbit} Mbit/s are asked for, {asked_packets_per_s} packets/s with a fifth to spare, but this machine \
-         carries {carried_packets_per_s} packets/s now: lower the rate or end what else runs"
+        "{asked_mbit} Mbit/s needs {asked_packets_per_s} packets/s including 20 % headroom, but this machine \
+         carries {carried_packets_per_s} packets/s now: lower the rate or stop other processes"
     )]
     TooFast {
-        /// The rate.
         asked_mbit: u64,
         /// In full-size packets, × 1.2.
         asked_packets_per_s: u64,
-        /// What was measured.
         carried_packets_per_s: u64,
     },
-    /// The machine refused.
+    /// An operating system error.
     #[error("{0:#}")]
     Machine(#[from] anyhow::Error),
 }
 
-/// A running WAN. Its devices go when it is dropped.
+/// A running WAN. Dropping it removes its devices.
 pub struct Wan {
     a_to_b: Forwarder,
     b_to_a: Forwarder,
-    // After the threads: a device goes with its last user.
+    // Dropped after the threads. A device is removed with its last reference.
     a: Arc<Tun>,
     b: Arc<Tun>,
     unread_before: [u64; 2],
@@ -90,7 +86,7 @@ pub struct Wan {
 }
 
 impl Wan {
-    /// Joins two namespaces, which must exist. Ready when it returns; the paths' time begins then.
+    /// Joins two existing namespaces. The WAN is ready, and its clock starts, when this returns.
     pub fn start(a: &End, b: &End, settings: &Settings) -> Result<Self, WanError> {
         settings.check()?;
         let tun_a = Arc::new(Tun::open(&a.netns, &a.device, a.address, b.address)?);
@@ -113,8 +109,8 @@ impl Wan {
         Ok(Self { a_to_b, b_to_a, a: tun_a, b: tun_b, unread_before, carried, began: clock::now() })
     }
 
-    /// Begins anew with other settings: an empty path, time and chance from the start, figures at zero. The
-    /// machine's speed is not measured again.
+    /// Restarts with new settings, resetting packets, clock, random state and statistics. Capacity isn't measured
+    /// again.
     pub fn restart(&mut self, settings: &Settings) -> Result<(), WanError> {
         settings.check()?;
         self.unread_before = [self.a.unread()?, self.b.unread()?];
@@ -124,14 +120,14 @@ impl Wan {
         Ok(())
     }
 
-    /// Changes a direction; what is inside stays ([`crate::Path::reconfigure`]).
+    /// Reconfigures one direction without dropping packets ([`crate::Path::reconfigure`]).
     pub fn change(&self, way: Way, settings: PathSettings) -> Result<(), SettingsError> {
         settings.check()?;
         self.forwarder(way).change(settings);
         Ok(())
     }
 
-    /// Lets nothing more into a direction.
+    /// Drops all new packets in one direction.
     pub fn cut(&self, way: Way) {
         self.forwarder(way).cut(true);
     }
@@ -141,7 +137,7 @@ impl Wan {
         self.forwarder(way).cut(false);
     }
 
-    /// The figures so far.
+    /// Statistics since the last start.
     pub fn report(&self) -> anyhow::Result<Report> {
         let [a_before, b_before] = self.unread_before;
         Ok(Report {
@@ -152,13 +148,12 @@ impl Wan {
         })
     }
 
-    /// How long a packet that came into a direction now would wait in its queue, at the rate in force; none
-    /// if nothing passes.
+    /// The current queueing delay in one direction. `None` if the rate is zero.
     pub fn queue(&self, way: Way) -> Option<Duration> {
         self.forwarder(way).queue()
     }
 
-    /// Time of the paths.
+    /// Time since the last start.
     pub fn running_for(&self) -> Duration {
         clock::now().saturating_duration_since(self.began)
     }
@@ -202,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_names_both_figures() {
+    fn the_error_states_required_and_measured_rates() {
         assert!(refuse_if_too_fast(100_000_000, 10_000).is_ok());
         let refused = refuse_if_too_fast(100_000_001, 10_000).unwrap_err().to_string();
         assert!(

@@ -1,4 +1,4 @@
-//! What holds for a path whatever comes: its laws, on random traffic in virtual time.
+//! Property tests of a path, with random traffic in virtual time.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use wan::{
     Verdict,
 };
 
-/// A packet: when, how large.
+/// Arrival time and size of each packet.
 type Traffic = Vec<(Duration, u32)>;
 
-/// What came out: which, when.
+/// Index and departure time of each delivered packet.
 type Out = Vec<(usize, Duration)>;
 
 fn micros(micros: u64) -> Duration {
@@ -49,7 +49,7 @@ prop_compose! {
             CapacityStep { at: micros(at), rate_bps }
         }).collect();
         if !capacity.is_empty() {
-            // So that everything comes out in the end.
+            // End with a non-zero rate so that the queue drains.
             capacity.push(CapacityStep { at: micros(at + 10_000), rate_bps: rate });
         }
         PathSettings {
@@ -67,7 +67,7 @@ prop_compose! {
     }
 }
 
-/// Runs the traffic through, asking at the times the path names.
+/// Runs traffic through a path, polling exactly at its timeouts.
 fn run(settings: &PathSettings, seed: u64, traffic: &Traffic) -> (Vec<Verdict>, Out) {
     let mut path = Path::new(settings.clone(), seed);
     let (mut verdicts, mut out) = (Vec::new(), Vec::new());
@@ -162,16 +162,16 @@ proptest! {
         let packet = Duration::from_secs_f64(1500.0 * 8.0 / rate as f64);
         let rounding = Duration::from_nanos(traffic.len() as u64 + 2);
         for (number, due) in run(&settings, seed, &traffic).1 {
-            // Behind a full queue and the packet that is being sent, then itself.
+            // Worst case: a full queue, the packet being sent, and this packet's own transmission.
             prop_assert!(due <= traffic[number].0 + limit + 2 * packet + settings.delay + rounding);
         }
     }
 
     #[test]
-    fn the_queue_is_what_a_packet_waits(rate in 100_000..200_000_000_u64, traffic in traffic()) {
+    fn the_reported_queue_delay_is_accurate(rate in 100_000..200_000_000_u64, traffic in traffic()) {
         let settings = PathSettings { rate_bps: Some(rate), queue: Queue::Bytes(u64::MAX), ..PathSettings::default() };
         let mut path = Path::new(settings, 0);
-        let told: Vec<_> = traffic.iter().enumerate().map(|(number, (at, bytes))| {
+        let reported: Vec<_> = traffic.iter().enumerate().map(|(number, (at, bytes))| {
             let queue = path.queue(*at).unwrap();
             path.push(*at, *bytes, number);
             queue
@@ -181,19 +181,19 @@ proptest! {
         while let Some(out) = path.poll_timeout().and_then(|due| path.pop(due)) {
             let (at, bytes) = traffic[out.packet];
             let waited = out.due - at;
-            let least = told[out.packet] + sending(bytes);
-            // Besides, the rest of the packet that was being sent.
+            let least = reported[out.packet] + sending(bytes);
+            // Allow for the remainder of the packet that was being sent.
             prop_assert!(waited + rounding >= least && waited <= least + sending(1500) + rounding, "{:?} {:?}", waited, least);
         }
         prop_assert_eq!(path.queue(Duration::from_secs(1000)), Some(Duration::ZERO));
     }
 
     #[test]
-    fn the_same_seed_does_the_same(mut settings in ordered(), traffic in traffic(), seed: u64, late_us in 1..20_000_u64) {
+    fn a_path_is_deterministic(mut settings in ordered(), traffic in traffic(), seed: u64, late_us in 1..20_000_u64) {
         settings.reorder = Some(Reorder { share: 0.1, by: micros(3000) });
         let (verdicts, out) = run(&settings, seed, &traffic);
         prop_assert_eq!((&verdicts, &out), (&run(&settings, seed, &traffic).0, &run(&settings, seed, &traffic).1));
-        // And asking late, at the arrivals only and long after, changes nothing but the time of asking.
+        // Polling late must not change the result.
         let mut path = Path::new(settings, seed);
         let mut lazily = Vec::new();
         for (number, (at, bytes)) in traffic.iter().enumerate() {
@@ -208,7 +208,7 @@ proptest! {
     }
 
     #[test]
-    fn chance_looks_at_the_number_of_a_packet_only(settings in ordered(), traffic in traffic(), seed: u64) {
+    fn loss_depends_only_on_the_packet_index(settings in ordered(), traffic in traffic(), seed: u64) {
         let mut losses = Losses::new(seed);
         for verdict in run(&settings, seed, &traffic).0 {
             let lost = losses.next(&settings);
@@ -236,7 +236,7 @@ proptest! {
     }
 
     #[test]
-    fn what_is_inside_survives_a_change(before in ordered(), after in ordered(), traffic in traffic(), seed: u64, without_rate: bool) {
+    fn packets_in_transit_survive_reconfiguration(before in ordered(), after in ordered(), traffic in traffic(), seed: u64, without_rate: bool) {
         let after = if without_rate { PathSettings { rate_bps: None, capacity: Vec::new(), ..after } } else { after };
         let mut path = Path::new(before, seed);
         let middle = traffic.len() / 2;
@@ -257,7 +257,7 @@ proptest! {
 }
 
 #[test]
-fn outages_and_cuts_take_what_arrives_and_nothing_else() {
+fn outages_and_cuts_drop_only_new_packets() {
     let outages = [(10, 5), (20, 1)].map(|(at, length)| Outage { at: micros(at), length: micros(length) });
     let settings = PathSettings { outages: outages.into(), delay: micros(100), ..PathSettings::default() };
     let traffic: Traffic = (0..30).map(|at| (micros(at), 100)).collect();
@@ -276,7 +276,7 @@ fn outages_and_cuts_take_what_arrives_and_nothing_else() {
 }
 
 #[test]
-fn a_line_that_stands_still_has_no_queue_in_time() {
+fn queue_delay_is_undefined_at_rate_zero() {
     let stop = CapacityStep { at: Duration::from_secs(1), rate_bps: 0 };
     let settings =
         PathSettings { rate_bps: Some(1_000_000), capacity: vec![stop], ..PathSettings::default() };
@@ -289,7 +289,7 @@ fn a_line_that_stands_still_has_no_queue_in_time() {
 }
 
 #[test]
-fn reordering_is_as_asked() {
+fn reordering_matches_the_settings() {
     let reorder = Some(Reorder { share: 0.02, by: micros(500) });
     let settings = PathSettings { delay: micros(1000), reorder, ..PathSettings::default() };
     let traffic: Traffic = (0..10_000).map(|number| (micros(number * 100), 1000)).collect();
@@ -297,7 +297,7 @@ fn reordering_is_as_asked() {
     let late = out.iter().filter(|(number, due)| *due == traffic[*number].0 + micros(1500)).count();
     let punctual = out.iter().filter(|(number, due)| *due == traffic[*number].0 + micros(1000)).count();
     assert_eq!(late + punctual, 10_000);
-    assert!((150..250).contains(&late), "{late} fell back");
+    assert!((150..250).contains(&late), "{late} were reordered");
     assert!(!out.is_sorted_by_key(|(number, _)| *number));
 }
 
@@ -319,18 +319,18 @@ fn jitter_fills_its_range() {
 }
 
 #[test]
-fn senseless_settings_are_told() {
-    let told = |settings: PathSettings, text: &str| {
-        let said = settings.check().unwrap_err().to_string();
-        assert!(said.contains(text), "{said}");
+fn invalid_settings_are_rejected() {
+    let rejects = |settings: PathSettings, text: &str| {
+        let message = settings.check().unwrap_err().to_string();
+        assert!(message.contains(text), "{message}");
     };
-    told(PathSettings { loss: 1.5, ..Default::default() }, "loss is 1.5");
-    told(PathSettings { rate_bps: Some(0), ..Default::default() }, "rate is 0");
-    told(
+    rejects(PathSettings { loss: 1.5, ..Default::default() }, "loss is 1.5");
+    rejects(PathSettings { rate_bps: Some(0), ..Default::default() }, "rate is 0");
+    rejects(
         PathSettings { policer: Some(Policer { rate_bps: 1, burst_bytes: 10 }), ..Default::default() },
         "burst",
     );
     let step = CapacityStep { at: micros(1), rate_bps: 1 };
-    told(PathSettings { rate_bps: Some(1), capacity: vec![step, step], ..Default::default() }, "ascend");
-    told(PathSettings { capacity: vec![step], ..Default::default() }, "needs a rate");
+    rejects(PathSettings { rate_bps: Some(1), capacity: vec![step, step], ..Default::default() }, "ascend");
+    rejects(PathSettings { capacity: vec![step], ..Default::default() }, "needs a rate");
 }

@@ -1,4 +1,4 @@
-//! The WAN on this machine: between namespaces made for the test, which needs root.
+//! Tests of the emulator between real network namespaces. Requires root.
 
 use std::net::UdpSocket;
 use std::os::fd::AsRawFd;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use wan::prove::{self, Check, Lab};
 use wan::{Headroom, Outage, PathSettings, Queue, Settings, Wan, WanError, Way};
 
-/// One at a time: they measure.
+/// Serialises the tests, which are sensitive to timing.
 fn alone() -> MutexGuard<'static, ()> {
     static ONE: Mutex<()> = Mutex::new(());
     ONE.lock().unwrap_or_else(PoisonError::into_inner)
@@ -23,18 +23,18 @@ fn trusting(path: PathSettings) -> Settings {
     Settings { headroom: Headroom::Trust, ..Settings::symmetric(path) }
 }
 
-/// Does a datagram come across within 300 ms?
+/// Whether a datagram arrives within 300 ms.
 fn passes(from: &UdpSocket, to: &UdpSocket) -> bool {
     to.set_read_timeout(Some(Duration::from_millis(300))).expect("limit a wait");
     from.send_to(b"?", to.local_addr().expect("an address")).expect("send");
     to.recv(&mut [0; 8]).is_ok()
 }
 
-/// A path that was later than this with its packets had not the processor to be what was asked for.
+/// Lateness above this means that the emulator was starved of CPU.
 const LATE_US: u64 = 200;
 
-/// Does the machine's own lateness explain this figure? It makes a path slower, never quicker, and a round
-/// trip longer by what it was late both ways. It excuses no wrong drops.
+/// Whether lateness explains a failed check. It can lower throughput and lengthen round trips, but never the reverse,
+/// and it can't change which packets are dropped.
 fn only_late(check: &Check) -> bool {
     let (low, high) = (check.asked * (1.0 - prove::TOLERANCE), check.asked * (1.0 + prove::TOLERANCE));
     match check.unit {
@@ -45,11 +45,11 @@ fn only_late(check: &Check) -> bool {
 }
 
 #[test]
-fn figures_are_as_asked() {
+fn measurements_match_the_settings() {
     let _alone = alone();
     let lab = lab();
     let mut wan = lab.start(&trusting(PathSettings::default())).unwrap();
-    // While the machine itself was late, nothing was learnt about the path: measured again.
+    // Retry measurements that failed while the emulator was starved of CPU.
     let mut holds = |measure: &dyn Fn(&mut Wan) -> Check| {
         let mut check = measure(&mut wan);
         for _ in 0..9 {
@@ -67,7 +67,7 @@ fn figures_are_as_asked() {
 }
 
 #[test]
-fn what_the_machine_cannot_carry_is_refused() {
+fn an_unsustainable_rate_is_rejected() {
     let _alone = alone();
     let lab = lab();
     let asked = |mbit: u64| {
@@ -82,7 +82,7 @@ fn what_the_machine_cannot_carry_is_refused() {
             assert!(carried_packets_per_s > 1000);
         }
         Err(other) => panic!("{other}"),
-        Ok(_) => panic!("1 Tbit/s were promised"),
+        Ok(_) => panic!("1 Tbit/s was accepted"),
     }
 }
 
@@ -132,7 +132,7 @@ fn a_rate_changes_while_packets_pass() {
             }
             measured = rate(&wan, mbit);
         }
-        // A machine that is late makes a path slower, never quicker.
+        // CPU starvation can only lower the rate.
         let late = wan.report().unwrap().a_to_b.late_us_p99 >= LATE_US;
         let held = off(measured).abs() < prove::TOLERANCE || late && off(measured) < prove::TOLERANCE;
         assert!(held, "{measured} Mbit/s of {mbit}");
@@ -143,7 +143,7 @@ fn a_rate_changes_while_packets_pass() {
     assert_eq!(report.packets_in, report.packets_out + report.packets_inside + report.dropped.total());
 }
 
-/// Else one loss would take forty-some packets of a QUIC sender at once, and no packet would be like on a wire.
+/// Otherwise a single loss would drop a whole GSO batch of 40 or more QUIC packets.
 #[test]
 #[allow(unsafe_code)]
 fn the_kernel_segments_before_the_path() {
@@ -152,7 +152,7 @@ fn the_kernel_segments_before_the_path() {
     let wan = lab.start(&trusting(PathSettings::default())).unwrap();
     let (a, b) = (lab.udp(&lab.a).unwrap(), lab.udp(&lab.b).unwrap());
     let size: libc::c_int = 1400;
-    // SAFETY: the socket is open, and the kernel reads one integer where it is told one is.
+    // SAFETY: the socket is open, and the pointer is valid for reading `length` bytes.
     let set = unsafe {
         let length = size_of::<libc::c_int>() as libc::socklen_t;
         libc::setsockopt(a.as_raw_fd(), libc::SOL_UDP, libc::UDP_SEGMENT, (&raw const size).cast(), length)
@@ -180,7 +180,7 @@ fn nothing_is_left_behind() {
 }
 
 #[test]
-fn by_hand() {
+fn the_command_runs_and_cleans_up() {
     let _alone = alone();
     let names = ["a", "b"].map(|end| format!("hfw-{}-hand-{end}", std::process::id()));
     let mut wan = Command::new(env!("CARGO_BIN_EXE_holdfast-wan"));
@@ -190,9 +190,9 @@ fn by_hand() {
     assert!(!refused.status.success());
     assert!(String::from_utf8_lossy(&refused.stderr).contains("--create"), "{refused:?}");
     let done = wan.arg("--create").stdout(Stdio::piped()).output().unwrap();
-    let said = String::from_utf8(done.stdout).unwrap();
-    assert!(done.status.success() && said.starts_with("ready\n"), "{said}");
-    let report: serde_json::Value = serde_json::from_str(said.lines().last().unwrap()).unwrap();
+    let stdout = String::from_utf8(done.stdout).unwrap();
+    assert!(done.status.success() && stdout.starts_with("ready\n"), "{stdout}");
+    let report: serde_json::Value = serde_json::from_str(stdout.lines().last().unwrap()).unwrap();
     assert!(
         report["seconds"].as_f64().unwrap() >= 0.2 && report["a_to_b"]["dropped"]["loss"] == 0,
         "{report}"

@@ -1,7 +1,7 @@
-//! Beats: every half second to every voter, from the host that runs the virtual server.
+//! Heartbeats, sent every half second to all hub nodes by each host that runs a recorder.
 //!
-//! They go over QUIC; when a beat is not acked for a second the next go over TCP as well. After a cut it takes
-//! a redial or a retransmission timeout until they flow again, up to the longest redial and a handshake.
+//! They use QUIC, and fall back to TCP when UDP has been blocked for a second. After a partition they resume only after
+//! a retransmission timeout, or a reconnect backoff and a handshake.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,20 +18,18 @@ use crate::place::PlaceIx;
 use crate::time::{ms, secs};
 use crate::world::World;
 
-/// A beat on its way.
+/// A heartbeat in flight.
 #[derive(Debug)]
 pub struct BeatMessage {
-    /// Who beats.
     pub place: PlaceIx,
-    /// What it says.
     pub beat: Heartbeat,
 }
 
-/// Silence on UDP after which TCP is used too.
+/// How long UDP is blocked before heartbeats fall back to TCP.
 const FALLBACK: Duration = secs(1);
 
 impl World {
-    /// A place beats, if it runs the virtual server.
+    /// Sends a heartbeat if the place is active, and schedules the next one.
     pub fn beat(&mut self, ix: PlaceIx) {
         let life = self.places[ix.index()].run.as_ref().map_or(0, |run| run.life);
         self.stage.after(self.stage.params.beat_every, Event::Beat { place: ix, life });
@@ -100,7 +98,7 @@ impl World {
         }
     }
 
-    /// A beat arrives at a hub node.
+    /// Delivers a heartbeat to a hub node, which replies with the current epoch if the sender's is stale.
     pub fn beat_arrives(&mut self, hub: HubIx, message: &BeatMessage) {
         let place = &self.places[message.place.index()];
         let (site, from) = (place.site, place.node);
@@ -128,7 +126,7 @@ impl World {
         }
     }
 
-    /// A hub node told a place the epoch in force.
+    /// Handles a hub node's announcement of the current epoch.
     pub fn epoch_told(&mut self, ix: PlaceIx, epoch: Epoch, holds: bool) {
         if let Some(run) = &mut self.places[ix.index()].run
             && epoch > run.epoch
@@ -138,10 +136,10 @@ impl World {
         }
     }
 
-    /// After a cut, beats flow again when a connection does.
+    /// Sets when heartbeats resume after a partition has healed.
     pub fn beats_flow_again(&mut self, from: NodeIx, to: NodeIx, cut_for: Duration) {
         let redial = if cut_for >= self.stage.params.idle_timeout {
-            // First after 250 ms, doubling to 5 s; where in there the cut ended is chance.
+            // The backoff doubles from 250 ms to 5 s, and the partition heals at a random point in it.
             self.stage.chance.net.span(ms(50), secs(5)) + ms(600)
         } else {
             self.stage.chance.net.span(ms(20), cut_for.min(secs(4)).max(ms(20)))

@@ -1,5 +1,5 @@
-//! Effects that must happen under one authority only: whoever believes to have it sends some now and then, and
-//! the gate at the hub's edge lets them through, or not.
+//! Side effects that require authority. Any host that believes it has authority emits them periodically, and the hub's
+//! epoch fence accepts or rejects them.
 
 use decide::{Epoch, HostId};
 
@@ -11,7 +11,7 @@ use crate::time::{ms, secs};
 use crate::world::World;
 
 impl World {
-    /// A host acts with authority, if it believes to have it.
+    /// Emits an effect if the host believes it has authority.
     pub fn effect(&mut self, node: NodeIx, site: SiteIx) {
         let life = self.stage.node(node).life;
         let epoch = match self.hub_of(node) {
@@ -26,12 +26,12 @@ impl World {
         let wait = self.stage.chance.hub.span(secs(2), secs(8));
         self.stage.after(wait, Event::Effect { node, life, site });
         let Some(epoch) = epoch else { return };
-        // It may be under way for long, and the one who sent it may not be who it was.
+        // The delay is long enough for the sender to lose authority in the meantime.
         let late = self.stage.chance.net.span(ms(5), secs(3));
         self.stage.after(late, Event::EffectArrives { node, site, epoch: Box::new(epoch) });
     }
 
-    /// An effect comes to the gate.
+    /// Passes an effect to the epoch fence.
     pub fn effect_arrives(&mut self, node: NodeIx, site: SiteIx, epoch: Epoch) {
         let host = self.names.host(node).clone();
         match self.gates[site.index()].accept(epoch, &host) {
@@ -40,7 +40,7 @@ impl World {
         }
     }
 
-    /// Epochs that a fence has let through: it must never accept an older one.
+    /// Checks that the fence never accepts an older epoch, or two hosts in one epoch.
     fn effect_accepted(&mut self, site: SiteIx, epoch: Epoch, host: &HostId) {
         let last = &mut self.watched.accepted[site.index()];
         let broken =

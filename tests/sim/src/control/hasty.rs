@@ -1,8 +1,7 @@
-//! Proposals that nobody should have made: apply() has to hold against them.
+//! Injects premature, stale and duplicate proposals, which `apply()` must tolerate.
 //!
-//! A leader acts on what it believes, and belief may be early, late or of another reign; a proposal whose outcome
-//! was unknown is made again and may be committed twice, long after. The real cores look before they propose,
-//! so without this the guards of the log would hardly ever be asked.
+//! A leader may act on outdated state, and a retried proposal may commit twice, much later. The real cores validate
+//! before they propose, so without this module the checks in `apply()` would rarely be exercised.
 
 use decide::Round;
 use decide::control::{Command, Event as Happened, Finding, Verdict};
@@ -14,7 +13,7 @@ use crate::time::{ms, secs};
 use crate::world::World;
 
 impl World {
-    /// A proposal may turn up a second time, much later, with whoever leads then.
+    /// Randomly schedules a delayed duplicate of a proposal.
     pub fn propose_again(&mut self, command: &Command) {
         if self.stage.chance.log.permille(self.stage.params.twice_permille) {
             let wait = self.stage.chance.log.span(ms(1), secs(20));
@@ -22,7 +21,7 @@ impl World {
         }
     }
 
-    /// A round was opened: somebody may not wait for its outcome.
+    /// Randomly schedules premature verdicts for newly opened rounds.
     pub fn hurry(&mut self, events: &[Happened]) {
         for event in events {
             let Happened::RoundOpened { site, .. } = event else { continue };
@@ -34,7 +33,7 @@ impl World {
                 let wait = self.stage.chance.log.span(ms(1), ms(3_000));
                 self.stage.after(wait, Event::Hasty { site });
             }
-            // The leader may lose its reign when the words are in, and the next one may believe in what it finds.
+            // Leadership may change after the votes are in, and the new leader may act on the stale round.
             if self.stage.chance.log.permille(self.stage.params.hasty_permille / 8) {
                 let elected = self.stage.chance.log.span(ms(100), ms(1_000));
                 self.stage.after(elected, Event::Elect { forced: true });

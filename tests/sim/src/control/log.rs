@@ -1,9 +1,8 @@
-//! The control log, as a model: one sequence of committed entries, and who leads.
+//! A model of the control log: one sequence of committed entries, and a leader.
 //!
-//! What a real log may do to the cores above it: a follower applies late; a leader is lost with proposals under
-//! way, of which any beginning may turn out to be committed; one that was frozen or cut off believes in its
-//! reign for a while after it ended; two sets of voters hold while they change. What it never does: lose a
-//! committed entry, or let two leaders of one term commit. Elections take as long as real ones.
+//! As with a real log, followers may apply late, any prefix of a lost leader's pending proposals may commit, a paused
+//! or partitioned leader may not know that it was replaced, and membership changes use joint consensus. Committed
+//! entries are never lost, and each term has at most one leader. Elections take realistic time.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -22,52 +21,51 @@ use crate::world::World;
 pub struct Entry {
     /// Of which reign.
     pub term: u64,
-    /// That leader's wall clock.
+    /// The leader's wall clock when it appended the entry.
     pub time: UnixMicros,
-    /// What was proposed; nothing in a leader's first entry.
+    /// `None` for the blank entry that starts a term.
     pub command: Option<Command>,
 }
 
-/// The log.
 #[derive(Debug, Default)]
 pub struct ControlLog {
-    /// Committed.
+    /// Committed entries.
     pub entries: Vec<Entry>,
-    /// The latest reign.
+    /// The latest term.
     pub term: u64,
-    /// Whose it is, while anybody's.
+    /// The leader of that term, if it is still leading.
     pub leader: Option<HubIx>,
-    /// The voters, as committed last.
+    /// The last committed membership.
     pub membership: Membership,
-    /// Proposed to the leader and not committed.
+    /// Proposals that the leader has accepted but not yet committed.
     pub under_way: VecDeque<Entry>,
-    /// When the last proposal under way is committed, if nothing comes between.
+    /// When the last pending proposal is due to commit.
     pub busy_until: Time,
-    /// Is an election coming?
+    /// Whether an election is scheduled.
     pub electing: bool,
 }
 
 impl World {
-    /// Can these two hub nodes talk?
+    /// Whether both nodes are running and can reach each other.
     fn talk(&self, a: HubIx, b: HubIx) -> bool {
         let (a, b) = (self.hub_node(a), self.hub_node(b));
         let awake = |node| self.stage.node(node).up && !self.stage.node(node).paused;
         awake(a) && awake(b) && (a == b || self.stage.net.flows(a, b))
     }
 
-    /// Can it lead: does it reach a majority of every set of voters?
+    /// Whether `hub` is a voter and reaches a majority of every voter set.
     fn can_lead(&self, hub: HubIx) -> bool {
         let reached: BTreeSet<NodeId> =
             self.hub_ixs().filter(|other| self.talk(hub, *other)).map(HubIx::id).collect();
         self.log.membership.contains(hub.id()) && self.log.membership.is_majority(&reached)
     }
 
-    /// Does it reach a majority?
+    /// Whether `hub` is a voter and reaches a quorum.
     pub fn leads(&self, hub: HubIx) -> bool {
         self.can_lead(hub)
     }
 
-    /// One voter gives way to a node that never voted, if there is such a node: both sets hold for a while.
+    /// Starts replacing a random voter with a node that has never voted, if there is one, through joint consensus.
     pub fn replace_voter(&mut self) {
         let [voters] = self.log.membership.sets.as_slice() else { return };
         let fresh = self.hub_ixs().map(HubIx::id).find(|id| !self.voted.contains(id));
@@ -82,7 +80,7 @@ impl World {
         self.stage.after(wait, Event::LeaveJoint);
     }
 
-    /// The old set goes.
+    /// Proposes leaving joint consensus, and retries until that commits.
     pub fn leave_joint(&mut self) {
         if let [_, new] = self.log.membership.sets.as_slice() {
             let new = Membership::of(new.iter().copied());
@@ -91,7 +89,7 @@ impl World {
         }
     }
 
-    /// Something changed in who runs and who reaches whom.
+    /// Re-evaluates leadership and replication after a change in liveness or connectivity.
     pub fn look_at_log(&mut self) {
         let viable = self.log.leader.is_some_and(|leader| self.can_lead(leader));
         if !viable && !self.log.electing {
@@ -117,7 +115,7 @@ impl World {
         }
     }
 
-    /// An election's time has come; forced ones happen although there is a leader.
+    /// Runs an election. Unless `forced`, does nothing while the leader has a quorum.
     pub fn elect(&mut self, forced: bool) {
         self.log.electing = false;
         let leader = self.log.leader;
@@ -129,10 +127,10 @@ impl World {
         let candidates = if others.is_empty() { able } else { others };
         if candidates.is_empty() {
             self.log.leader = None;
-            return; // whoever comes back looks again
+            return; // retried when a node or link recovers
         }
         let elected = *self.stage.chance.log.pick(&candidates);
-        // Of what was under way, the new leader has any beginning.
+        // An arbitrary prefix of the pending proposals survives.
         let kept = self.stage.chance.log.below(self.log.under_way.len() + 1);
         self.stage.reach.note_if(!self.log.under_way.is_empty(), State::OutcomeUnknown);
         let lost: Vec<_> = self.log.under_way.drain(..).collect();
@@ -151,7 +149,7 @@ impl World {
         self.look_at_log();
     }
 
-    /// A command is proposed by a node to the leader it knows; without one, or out of its reach, it is dropped.
+    /// Forwards a proposal to the leader. Drops it if no leader is reachable.
     pub fn propose(&mut self, from: HubIx, command: Command) {
         let Some(leader) = self.log.leader.filter(|leader| self.talk(from, *leader)) else { return };
         let (a, b) = (self.hub_node(from), self.hub_node(leader));
@@ -161,7 +159,7 @@ impl World {
         self.stage.after(wait, Event::Proposed { proposal });
     }
 
-    /// The leader, if it still is one, appends.
+    /// Accepts a proposal, provided `leader` is still the leader.
     pub fn proposed(&mut self, leader: HubIx, command: Command) {
         if self.log.leader != Some(leader) {
             return;
@@ -174,7 +172,7 @@ impl World {
         self.stage.queue.put(self.log.busy_until, Event::Commitment { term });
     }
 
-    /// A majority has the oldest proposal, if the leader reaches one.
+    /// Commits the oldest pending proposal if the leader has a quorum.
     pub fn commitment(&mut self, term: u64) {
         let leads = self.log.leader.is_some_and(|leader| self.can_lead(leader));
         if term == self.log.term && leads {
@@ -192,7 +190,7 @@ impl World {
         self.log.entries.push(entry);
     }
 
-    /// Lets every node that lags apply, if the leader reaches it.
+    /// Sends committed entries to every lagging node that the leader can reach.
     fn deliver(&mut self) {
         let Some(leader) = self.log.leader else { return };
         let end = self.log.entries.len();
@@ -211,7 +209,6 @@ impl World {
         }
     }
 
-    /// Hub nodes.
     pub fn hub_ixs(&self) -> impl Iterator<Item = HubIx> + use<> {
         (0..u8::try_from(self.hubs.len()).unwrap_or(u8::MAX)).map(HubIx)
     }

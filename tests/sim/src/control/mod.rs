@@ -1,15 +1,14 @@
-//! Hub nodes as deciders: the real cores of `holdfast-decide` over a model of the control log.
+//! The hub's control plane: the real `holdfast-decide` cores on a model of the control log.
 //!
-//! - [`log`]: which commands the voters agreed on, and who leads; a model, with all the ways openraft may
-//!   surprise: late followers, lost leaders, proposals whose outcome nobody knows, joint membership.
-//! - [`node`]: the shell around one hub node's cores.
-//! - [`beats`]: what recorders tell the voters.
-//! - [`probes`]: what candidate hosts see of the cameras.
-//! - [`standby`]: what a host does about it.
-//! - [`effects`]: what has to happen under one authority only.
-//! - [`hasty`]: proposals that nobody should have made.
-//! - [`setup`]: what is in the log when a run begins.
-//! - [`status`]: what people are told of cameras.
+//! - [`log`]: the log model, with lagging followers, leader loss, unknown outcomes and joint consensus.
+//! - [`node`]: the driver for one hub node's cores.
+//! - [`beats`]: heartbeats from recorders.
+//! - [`probes`]: camera probes from candidate hosts.
+//! - [`standby`]: execution of standby actions.
+//! - [`effects`]: side effects that require authority.
+//! - [`hasty`]: premature and duplicate proposals.
+//! - [`setup`]: the initial log contents.
+//! - [`status`]: camera status as reported to users.
 
 use std::sync::Arc;
 
@@ -27,46 +26,42 @@ pub mod setup;
 pub mod standby;
 pub mod status;
 
-/// A hub node.
+/// Index of a hub node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HubIx(pub u8);
 
 impl HubIx {
-    /// Its index.
     pub fn index(self) -> usize {
         usize::from(self.0)
     }
 
-    /// Its id in the control log.
+    /// The node's id in the control log.
     pub fn id(self) -> NodeId {
         NodeId(u64::from(self.0) + 1)
     }
 
-    /// The hub node of an id.
     pub fn of(id: NodeId) -> Self {
         Self(u8::try_from(id.0.saturating_sub(1)).unwrap_or(u8::MAX))
     }
 }
 
-/// Names that the cores use, made once.
+/// Precomputed ids for the cores.
 #[derive(Clone, Debug)]
 pub struct Names {
-    /// Sites.
     pub sites: Vec<SiteId>,
-    /// Their machines.
+    /// Host id of each site's own machine.
     pub homes: Vec<HostId>,
-    /// Hub nodes as hosts.
+    /// Host id of each hub node.
     pub hosts: Vec<HostId>,
     /// Cameras, by site.
     pub cameras: Vec<Arc<[CameraId]>>,
-    /// The one path of every site.
+    /// The network path used for camera probes.
     pub path: PathId,
-    /// Over which beats come.
+    /// The network path used for heartbeats.
     pub way: PathId,
 }
 
 impl Names {
-    /// For so many.
     pub fn new(sites: usize, hubs: usize, cameras: usize) -> Self {
         fn slug<T, E: std::fmt::Debug>(made: Result<T, E>) -> T {
             made.unwrap_or_else(|error| unreachable!("the name is made of letters and digits: {error:?}"))
@@ -83,24 +78,23 @@ impl Names {
         }
     }
 
-    /// The site of a name.
     pub fn site(&self, id: &SiteId) -> SiteIx {
         SiteIx(u8::try_from(self.sites.iter().position(|site| site == id).unwrap_or(0)).unwrap_or(u8::MAX))
     }
 
-    /// The camera of a name, within its site.
+    /// Index of a camera within its site.
     pub fn camera(&self, site: SiteIx, id: &CameraId) -> usize {
         self.cameras[site.index()].iter().position(|camera| camera == id).unwrap_or(0)
     }
 
-    /// The machine of a host's name.
+    /// Maps a host id to its machine.
     pub fn node(&self, host: &HostId) -> NodeIx {
         let home = self.homes.iter().position(|home| home == host);
         let hub = || self.hosts.iter().position(|hub| hub == host).map(|n| n + self.homes.len());
         NodeIx::at(home.or_else(hub).unwrap_or(0))
     }
 
-    /// The host of a machine.
+    /// Maps a machine to its host id.
     pub fn host(&self, node: NodeIx) -> &HostId {
         match node.index().checked_sub(self.homes.len()) {
             None => &self.homes[node.index()],

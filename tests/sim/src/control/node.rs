@@ -1,4 +1,4 @@
-//! The shell around one hub node's cores: it hands them what happens, and carries out what they want.
+//! Drives one hub node's cores: feeds them events and executes their outputs.
 
 use decide::control::{Command, State};
 use decide::quorum::{HeartbeatGossip, Output, QuorumNode};
@@ -12,52 +12,50 @@ use crate::reach::State as Reached;
 use crate::time::{Time, micros};
 use crate::world::World;
 
-/// A hub node.
 #[derive(Debug)]
 pub struct HubNode {
-    /// The log as far as this node has applied it. It survives a crash: a real one replays it.
+    /// The applied state. It survives crashes, because a real node would replay its log.
     pub state: State,
-    /// How many entries that is.
+    /// Number of entries applied.
     pub applied: usize,
-    /// How many it is about to have.
+    /// Number of entries applied or in flight to this node.
     pub told_of: usize,
-    /// The reign it believes to hold.
+    /// The term in which this node believes it is the leader.
     pub reign: Option<u64>,
     /// The real core, while the process runs.
     pub core: Option<QuorumNode>,
-    /// When it is to be woken.
+    /// When the core's timer fires next.
     pub wake: Time,
-    /// Its standby for each site.
+    /// Standby runners, by site.
     pub runners: Vec<StandbyRunner>,
-    /// What it sees of each site's cameras.
+    /// Camera probers, by site.
     pub probers: Vec<Prober>,
-    /// For which sites it keeps asking the cameras.
+    /// Whether a probe loop is running, by site.
     pub probing: Vec<bool>,
 }
 
 impl World {
-    /// The machine of a hub node.
     pub fn hub_node(&self, hub: HubIx) -> NodeIx {
         NodeIx::at(self.stage.params.sites + hub.index())
     }
 
-    /// The hub node of a machine, if it is one.
+    /// The hub node that runs on `node`, if any.
     pub fn hub_of(&self, node: NodeIx) -> Option<HubIx> {
         let index = node.index().checked_sub(self.stage.params.sites)?;
         Some(HubIx(u8::try_from(index).unwrap_or(u8::MAX)))
     }
 
-    /// The site of a machine, if it is one's.
+    /// The site whose agent runs on `node`, if any.
     pub fn site_at(&self, node: NodeIx) -> Option<SiteIx> {
         (node.index() < self.sites.len()).then_some(SiteIx(node.0))
     }
 
-    /// What a machine's boot clock tells.
+    /// Reads a machine's boot clock.
     pub fn boot(&self, node: NodeIx) -> BootInstant {
         BootInstant(micros(self.stage.node(node).clock.boot(self.stage.now)))
     }
 
-    /// A hub node's process starts: its cores know nothing but the log.
+    /// Starts a hub node with fresh cores that know only the applied state.
     pub fn start_hub(&mut self, hub: HubIx) {
         let node = self.hub_node(hub);
         let now = self.boot(node);
@@ -82,7 +80,6 @@ impl World {
         self.drain(hub);
     }
 
-    /// It dies.
     pub fn stop_hub(&mut self, hub: HubIx) {
         let host = &self.names.hosts[hub.index()];
         let state = &self.hubs[hub.index()];
@@ -95,11 +92,11 @@ impl World {
         state.reign = None;
         state.wake = Time::NEVER;
         if self.log.leader == Some(hub) {
-            self.log.leader = None; // however soon it is back: it has to be elected again
+            self.log.leader = None; // even a quick restart needs a new election
         }
     }
 
-    /// Does something with a hub node's core, and carries out what it wants.
+    /// Calls `act` on the node's core, if it is running, and executes the outputs.
     pub fn with_core(&mut self, hub: HubIx, act: impl FnOnce(&mut QuorumNode, BootInstant, &State)) {
         let now = self.boot(self.hub_node(hub));
         let state = &mut self.hubs[hub.index()];
@@ -137,7 +134,7 @@ impl World {
         }
     }
 
-    /// Lets the core be woken when it wants to.
+    /// Schedules the core's next timeout.
     fn wake_later(&mut self, hub: HubIx) {
         let node = self.hub_node(hub);
         let state = &mut self.hubs[hub.index()];
@@ -151,7 +148,7 @@ impl World {
         }
     }
 
-    /// Its time has come, unless it was woken otherwise.
+    /// Fires the core's timer, unless it has been rescheduled.
     pub fn woken(&mut self, hub: HubIx) {
         if self.stage.now < self.hubs[hub.index()].wake {
             return;
@@ -160,7 +157,7 @@ impl World {
         self.with_core(hub, |core, now, state| core.handle_timeout(now, state));
     }
 
-    /// Entries of the log arrive.
+    /// Applies committed entries up to `end`.
     pub fn apply_log(&mut self, hub: HubIx, end: usize) {
         while self.hubs[hub.index()].applied < end {
             self.apply_next(hub);
@@ -185,14 +182,14 @@ impl World {
         self.with_core(hub, |core, now, state| core.handle_applied(now, state, &events));
     }
 
-    /// A leader's first entry: who leads acts from here on, who led no more.
+    /// Handles a term's first entry: the new leader starts acting, and the old one steps down.
     fn reign_begins(&mut self, hub: HubIx, term: u64) {
         let leads = self.log.leader == Some(hub) && self.log.term == term;
         self.hubs[hub.index()].reign = leads.then_some(term);
         self.with_core(hub, |core, now, _| core.handle_leadership(now, leads.then_some(Term(term))));
     }
 
-    /// A node that led learns that it does not.
+    /// Makes a former leader step down on seeing a newer term.
     pub fn deposed(&mut self, hub: HubIx, term: u64) {
         let state = &mut self.hubs[hub.index()];
         if state.reign.is_some_and(|reign| reign < term) {
@@ -201,7 +198,7 @@ impl World {
         }
     }
 
-    /// A leader that reaches no majority gives up by itself.
+    /// Makes a leader step down if it still has no quorum.
     pub fn quorum_lost(&mut self, hub: HubIx) {
         let reaches = self.log.leader == Some(hub) && self.leads(hub);
         if reaches || self.hubs[hub.index()].reign.take().is_none() {
@@ -209,12 +206,12 @@ impl World {
         }
         self.with_core(hub, |core, now, _| core.handle_leadership(now, None));
         if self.log.leader == Some(hub) {
-            self.log.leader = None; // whatever it reaches a moment later: it has to be elected again
+            self.log.leader = None; // needs a new election even if the quorum returns
             self.look_at_log();
         }
     }
 
-    /// Is a round open, as far as anybody knows?
+    /// Whether any node's state has an open round.
     pub fn any_round_open(&self) -> bool {
         self.hubs.iter().any(|hub| hub.state.sites().values().any(|site| site.round.is_some()))
     }
@@ -225,14 +222,13 @@ impl World {
         newest.map_or_else(|| unreachable!("there is at least one hub node"), |hub| &hub.state)
     }
 
-    /// Somebody proposes something outside of the cores: a person, or the log itself.
+    /// Proposes a command directly to the leader, bypassing the cores and the network.
     pub fn propose_by_hand(&mut self, command: Command) {
         if let Some(leader) = self.log.leader {
             self.proposed(leader, command);
         }
     }
 
-    /// Every site.
     pub fn site_ixs(&self) -> impl Iterator<Item = SiteIx> + use<> {
         (0..u8::try_from(self.sites.len()).unwrap_or(u8::MAX)).map(SiteIx)
     }

@@ -1,4 +1,4 @@
-//! What a candidate host sees of a site's cameras: an asking every half second, each with a deadline.
+//! Camera probes. A candidate host probes a site's cameras every half second, with a deadline.
 
 use std::sync::Arc;
 
@@ -10,13 +10,13 @@ use crate::node::SiteIx;
 use crate::world::World;
 
 impl World {
-    /// Does this host watch the site's cameras: because it stands by for it, would, or is the next who would?
+    /// Whether this host should probe the site's cameras, as its active, assigned or next standby.
     fn watches(&self, hub: HubIx, site: SiteIx) -> bool {
         let host = &self.names.hosts[hub.index()];
         self.hubs[hub.index()].state.probes_cameras_of(&self.names.sites[site.index()], host)
     }
 
-    /// Begins to ask, if it is to and does not.
+    /// Starts the probe loop if it is needed and not yet running.
     pub fn probe_if_watching(&mut self, hub: HubIx, site: SiteIx) {
         let probing = self.hubs[hub.index()].probing.get(site.index()).copied().unwrap_or(true);
         if !probing && self.watches(hub, site) {
@@ -26,7 +26,7 @@ impl World {
         }
     }
 
-    /// Asks all cameras of a site, after a while.
+    /// Schedules a probe of all of a site's cameras after `wait`.
     fn probe(&mut self, hub: HubIx, site: SiteIx, wait: std::time::Duration) {
         let (node, there, every) = (self.hub_node(hub), site.node(), self.stage.params.probe_every);
         let life = self.stage.node(node).life;
@@ -36,7 +36,7 @@ impl World {
         self.stage.after(wait + takes, Event::ProbeDone { hub, life, site, reached });
     }
 
-    /// The answers are in, or the deadline has passed: every voter is told.
+    /// Records the result of a probe and reports it to all hub nodes.
     pub fn probe_done(&mut self, hub: HubIx, site: SiteIx, reached: bool) {
         let node = self.hub_node(hub);
         let now = self.boot(node);
@@ -70,7 +70,7 @@ impl World {
         }
     }
 
-    /// A voter hears what a candidate host sees.
+    /// Delivers a probe report to a hub node.
     pub fn answers_arrive(&mut self, hub: HubIx, answers: &CameraAnswers) {
         self.with_core(hub, |core, now, _| core.handle_answers(now, answers));
     }

@@ -1,4 +1,4 @@
-//! What is in the log when a run begins: nodes, hosts, sites, cameras, and a place for each site's standby.
+//! The initial log contents: nodes, hosts, sites, cameras and standby assignments.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,9 @@ use super::{HubIx, Names};
 use crate::params::Params;
 
 const MEGABIT: u64 = 1_000_000;
-/// When the certificates were issued that sites have at first.
+/// Issue time of each site's initial certificate.
 pub const CERTIFICATE: wire::UnixMicros = wire::UnixMicros(1);
 
-/// The commands, in order.
 pub fn commands(params: &Params, names: &Names) -> Vec<Command> {
     let hubs = (0..params.hubs).map(|n| HubIx(u8::try_from(n).unwrap_or(u8::MAX)));
     let mut commands: Vec<Command> =
@@ -69,7 +68,7 @@ fn failback(params: &Params) -> FailbackPolicy {
     FailbackPolicy::Automatic { stable_min: params.stable_min }
 }
 
-/// The cameras of a site, as it tells of them.
+/// The cameras that a site registers.
 pub fn cameras(params: &Params, names: &Names, site: usize) -> BTreeMap<decide::CameraId, CameraSpec> {
     let spec = CameraSpec {
         priority: 5,

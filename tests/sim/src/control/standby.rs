@@ -1,5 +1,4 @@
-//! What a host does for a site, as its runner says: the standby is a place like the site's own, with the same
-//! recorder, archive and uplink.
+//! Executes the standby runner's actions. A standby uses the same recorder, archive and uplink as a site.
 
 use decide::standby::StandbyAction;
 use wire::proto::GapCause;
@@ -15,7 +14,7 @@ use crate::time::ms;
 use crate::world::World;
 
 impl World {
-    /// The log went on: what does it ask of this host?
+    /// Passes newly applied state to this host's runners and executes their actions.
     pub fn follow_log(&mut self, hub: HubIx) {
         for site in self.site_ixs() {
             let state = &mut self.hubs[hub.index()];
@@ -31,7 +30,7 @@ impl World {
         }
     }
 
-    /// The runner's next step, if it may do one now.
+    /// Executes the runner's next action, if one is due.
     pub fn next_camera(&mut self, hub: HubIx, site: SiteIx) {
         let node = self.hub_node(hub);
         let now = self.boot(node);
@@ -74,7 +73,7 @@ impl World {
                 self.stage.reach.note_if(epoch.is_some(), State::StandbyActivated);
                 let node = self.hub_node(hub);
                 if epoch.is_some() {
-                    self.standby_place(hub, site); // it beats, whatever it can record
+                    self.standby_place(hub, site); // sends heartbeats even if it records nothing
                     let life = self.stage.node(node).life;
                     let wait = self.stage.chance.hub.span(ms(100), ms(2_000));
                     self.stage.after(wait, Event::Effect { node, life, site });
@@ -102,7 +101,7 @@ impl World {
         ix
     }
 
-    /// A standby begins to record a camera: a new origin, if it recorded none before.
+    /// Starts recording a camera on a standby, under a new origin if the standby was idle.
     fn begin_camera(&mut self, ix: PlaceIx, camera: usize) {
         let Some(run) = &mut self.places[ix.index()].run else { return };
         if run.streams.iter().all(|stream| !stream.is_wanted) && !run.streams.is_empty() {

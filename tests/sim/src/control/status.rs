@@ -1,4 +1,4 @@
-//! What a hub node tells people of cameras: the real [`decide::recording`], fed and asked as a daemon does it.
+//! Camera status as reported to users: the real [`decide::recording`], driven as in the daemon.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,11 +12,11 @@ use crate::node::{NodeIx, SiteIx};
 use crate::time::{micros, secs};
 use crate::world::World;
 
-/// A hub node looks at all cameras so often; until the next time, that is what people are told.
+/// Interval between status refreshes. Users see the cached status in between.
 const LOOK_EVERY: Duration = secs(1);
 
 impl World {
-    /// Every hub node looks at all cameras, again and again.
+    /// Checks and refreshes every hub node's camera status, and schedules the next refresh.
     pub fn look_at_cameras(&mut self) {
         if self.stage.now >= self.stopped_at {
             return;
@@ -36,7 +36,7 @@ impl World {
         }
     }
 
-    /// Can this hub node be asked?
+    /// Whether this hub node is responsive.
     pub fn answers(&self, hub: HubIx) -> bool {
         let machine = self.stage.node(self.hub_node(hub));
         machine.up && !machine.paused
@@ -54,7 +54,7 @@ impl World {
         Some(told.collect())
     }
 
-    /// A killed recorder's machine closes its connections; who can't be reached never hears of it.
+    /// Notifies reachable hub nodes that the kernel has closed a killed recorder's connections.
     pub fn connections_close(&mut self, node: NodeIx) {
         let Some(site) = self.site_at(node) else { return };
         let Some(origin) = self.places[site.index()].run.as_ref().map(|run| run.origin) else { return };

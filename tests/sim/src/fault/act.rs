@@ -1,4 +1,4 @@
-//! Faults begin and end.
+//! Injecting and healing faults.
 
 use std::time::Duration;
 
@@ -13,7 +13,6 @@ use crate::time::{Time, ms};
 use crate::world::World;
 
 impl World {
-    /// A fault of the schedule begins.
     pub fn fault_begins(&mut self, index: usize) {
         let planned = self.plan[index].clone();
         let sites = self.stage.params.sites;
@@ -31,7 +30,7 @@ impl World {
         self.look_at_log();
     }
 
-    /// It ends, if it has not ended already.
+    /// Ends a fault if it is still active.
     pub fn fault_ends(&mut self, index: usize) {
         if !self.active.remove(&index) {
             return;
@@ -172,13 +171,13 @@ impl World {
         self.sessions_end(site, camera, self.stage.now, GapCause::CameraDown);
     }
 
-    /// Whoever records a camera has lost its session at `at`; frozen recorders don't notice.
+    /// Ends all sessions with a camera as of `at`. Paused recorders don't notice.
     pub(super) fn sessions_end(&mut self, site: SiteIx, camera: usize, at: Time, cause: GapCause) {
         for index in 0..self.places.len() {
             let place = &self.places[index];
             let run =
                 place.run.as_ref().filter(|_| place.site == site && !self.stage.node(place.node).paused);
-            // A standby has a recorder for each time that it began the camera; one at most has a session.
+            // A standby has one stream per activation of the camera. At most one of them has a session.
             let has_it = |stream: &StreamRun| stream.camera == camera && stream.on.is_some();
             if let Some(stream) = run.and_then(|run| run.streams.iter().position(has_it)) {
                 let ix = PlaceIx(u16::try_from(index).unwrap_or(u16::MAX));

@@ -1,8 +1,9 @@
-//! What goes wrong: said in words, so that a schedule can be read, written by hand and replayed.
+//! Faults and fault schedules.
 //!
-//! - [`plan`]: a seed's schedule.
-//! - [`text`]: schedules as text.
-//! - [`act`]: faults begin and end; those of [`site`] concern what a site's operator deals with.
+//! - [`plan`]: generates a schedule from a seed.
+//! - [`text`]: a text format for writing and replaying schedules by hand.
+//! - [`act`]: injects and heals faults.
+//! - [`site`]: operational faults at a site.
 
 use std::time::Duration;
 
@@ -14,10 +15,9 @@ pub mod plan;
 pub mod site;
 pub mod text;
 
-/// Which directions of a pair.
+/// The directions of a link that a fault affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ways {
-    /// Both.
     Both,
     /// From the first to the second only.
     There,
@@ -25,16 +25,15 @@ pub enum Ways {
     Back,
 }
 
-/// Something that goes wrong.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// Nothing gets through between two nodes.
     Cut(NodeIx, NodeIx, Ways),
-    /// Everything between them is late by so much.
+    /// Extra delay between two nodes.
     Clog(NodeIx, NodeIx, Duration),
-    /// Datagrams between them are lost, of a thousand.
+    /// Packet loss between two nodes, in permille.
     Loss(NodeIx, NodeIx, u32),
-    /// UDP does not get through between them; TCP does.
+    /// UDP is blocked between two nodes. TCP still works.
     UdpBlock(NodeIx, NodeIx),
     /// A process is killed; it starts again when this ends.
     Kill(NodeIx),
@@ -44,15 +43,15 @@ pub enum Fault {
     Pause(NodeIx),
     /// A camera is without power.
     Camera(SiteIx, usize),
-    /// A wall clock jumps: seconds, forward or back.
+    /// A wall clock jumps by this many seconds.
     Wall(NodeIx, i64),
-    /// A disk takes so much longer for a sync.
+    /// Every sync on a disk takes this much longer.
     Stall(NodeIx, Duration),
-    /// Somebody copies a site's disk.
+    /// A snapshot of a site's disk is taken.
     Snapshot(SiteIx),
-    /// Somebody brings the copy back.
+    /// A site's disk is rolled back to its snapshot.
     Restore(SiteIx),
-    /// A site is without power: its machine, its cameras and its way to the hub.
+    /// A whole site loses power: recorder, cameras and WAN link.
     Dark(SiteIx),
     /// Another node is elected.
     Elect,
@@ -60,24 +59,24 @@ pub enum Fault {
     Replace,
     /// A bit flips in the journal of a site's vault.
     Rot(SiteIx),
-    /// A recorder is told to stop, and says goodbye; it starts again when this ends.
+    /// A recorder shuts down gracefully; it starts again when this ends.
     Stop(NodeIx),
     /// A camera hangs: it keeps its sessions, and sends nothing.
     Freeze(SiteIx, usize),
-    /// A camera has another password, or another address: it answers, and refuses.
+    /// A camera's password or URL changes: it responds, but refuses sessions.
     Refuse(SiteIx, usize),
-    /// A disk has no room.
+    /// A disk is full.
     Full(NodeIx),
-    /// The certificate of a site has expired: no hub node takes its connections.
+    /// A site's certificate expires, so hub nodes reject its connections.
     Expire(SiteIx),
-    /// A site wants no standby.
+    /// A site is configured to have no standby.
     Unprotect(SiteIx),
-    /// The machine of a site is revoked; the next one comes when this ends.
+    /// A site's machine is revoked; it is replaced when this ends.
     Revoke(SiteIx),
 }
 
 impl Fault {
-    /// Does it last?
+    /// Whether the fault has a duration, as opposed to being instantaneous.
     pub fn lasts(&self) -> bool {
         !matches!(
             self,
@@ -91,13 +90,11 @@ impl Fault {
     }
 }
 
-/// A fault of a schedule.
+/// A scheduled fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Planned {
-    /// When it begins.
     pub at: Time,
-    /// What goes wrong.
     pub fault: Fault,
-    /// How long it lasts, if it does.
+    /// Ignored for instantaneous faults.
     pub lasts: Duration,
 }

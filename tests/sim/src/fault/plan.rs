@@ -1,7 +1,7 @@
-//! A seed's schedule of faults.
+//! Generates fault schedules from a seed.
 //!
-//! Not every seed has every kind of fault: a run in which only two kinds meet reaches states that a run with
-//! all of them never does.
+//! Each seed enables a random subset of the fault kinds (swarm testing), because a run with few kinds reaches states
+//! that a run with all of them never does.
 
 use std::time::Duration;
 
@@ -53,7 +53,6 @@ const KINDS: [Kind; 17] = [
     Kind::Replace,
 ];
 
-/// The schedule of a seed.
 pub fn of(params: &Params) -> Vec<Planned> {
     let mut chance = Chance::of(params.seed, "faults");
     let kinds: Vec<Kind> = KINDS.into_iter().filter(|_| chance.permille(400)).collect();
@@ -71,7 +70,7 @@ pub fn of(params: &Params) -> Vec<Planned> {
     plan
 }
 
-/// Links that come and go; every few minutes they rest, and a recorder dies.
+/// Flapping links, interrupted every few minutes by a calm period in which a recorder dies.
 pub fn flapping(params: &Params) -> Vec<Planned> {
     let mut chance = Chance::of(params.seed, "flaps");
     let mut plan = Vec::new();
@@ -101,7 +100,7 @@ pub fn flapping(params: &Params) -> Vec<Planned> {
     plan
 }
 
-/// What operators meet: everything that can keep a camera from being recorded, or the hub from knowing whether it is.
+/// Operational faults that stop a camera from being recorded, or hide its state from the hub.
 pub fn status(params: &Params) -> Vec<Planned> {
     let mut chance = Chance::of(params.seed, "status faults");
     let mut plan = Vec::new();
@@ -136,12 +135,12 @@ pub fn status(params: &Params) -> Vec<Planned> {
                 plan.push(planned(ms(0), Fault::Dark(site), lasts + secs(30)));
                 plan.push(planned(secs(15), Fault::Kill(hub), secs(2)));
             }
-            // Whoever records for a dead recorder dies as well.
+            // A recorder dies, and then a hub node that may be its standby.
             14 => {
                 plan.push(planned(ms(0), Fault::Kill(node), lasts + secs(30)));
                 plan.push(planned(secs(12), Fault::Kill(hub), lasts));
             }
-            // The site comes back, wants no standby any more, and dies again while the standby has authority.
+            // The site recovers, disables its standby, and dies again while the standby still has authority.
             _ => {
                 plan.push(planned(ms(0), Fault::Kill(node), secs(10)));
                 plan.push(planned(secs(12), Fault::Unprotect(site), lasts + secs(60)));
@@ -151,18 +150,18 @@ pub fn status(params: &Params) -> Vec<Planned> {
     }
 }
 
-/// How long a link is away: as often a tenth of a second as half a minute.
+/// The length of a link outage: roughly log-uniform from 100 ms to 40 s.
 fn flap(chance: &mut Chance) -> Duration {
     let scale = chance.between(0, 8);
     chance.span(ms(100 << scale), ms(200 << scale)).min(secs(40))
 }
 
-/// Does nothing in a schedule make the beats of a healthy recorder late?
+/// Whether the schedule is free of faults that delay a healthy recorder's heartbeats.
 pub fn has_clean_beats(plan: &[Planned]) -> bool {
     !plan.iter().any(|planned| matches!(planned.fault, Fault::Clog(..) | Fault::Loss(..) | Fault::Pause(_)))
 }
 
-/// A moment, a while, or long.
+/// A random fault duration between 50 ms and 4 minutes.
 fn lasting(chance: &mut Chance) -> Duration {
     match chance.below(6) {
         0 => chance.span(ms(50), ms(900)),

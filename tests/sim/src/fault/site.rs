@@ -1,5 +1,5 @@
-//! What a site's operator has to deal with: a recorder that is stopped, cameras that hang or refuse, a full disk, a
-//! certificate that counts no more, a configuration that changed.
+//! Operational faults at a site: shutdowns, cameras that hang or refuse sessions, full disks, invalid certificates and
+//! configuration changes.
 
 use std::time::Duration;
 
@@ -15,11 +15,11 @@ use crate::node::{NodeIx, SiteIx};
 use crate::time::{Time, secs};
 use crate::world::World;
 
-/// A recorder that was refused a write connects and writes again within this.
+/// Time allowed for recording to resume after a full disk has space again.
 const AFTER_FULL: Duration = secs(5);
 
 impl World {
-    /// A recorder that is about to stop says so to every voter that it reaches.
+    /// Announces a graceful shutdown to every reachable hub node.
     pub(super) fn say_goodbye(&mut self, node: NodeIx) {
         let Some(site) = self.site_at(node).filter(|_| !self.stage.node(node).paused) else { return };
         let Some(origin) = self.places[site.index()].run.as_ref().map(|run| run.origin) else { return };
@@ -33,13 +33,13 @@ impl World {
         }
     }
 
-    /// A camera gets another password: whoever is connected is thrown out.
+    /// Changes a camera's password, which ends its sessions.
     pub(super) fn camera_refuses(&mut self, site: SiteIx, camera: usize) {
         self.sites[site.index()].cameras[camera].refuse(self.stage.now);
         self.sessions_end(site, camera, self.stage.now, GapCause::CameraRefused);
     }
 
-    /// A camera that hung begins anew with everybody.
+    /// Unfreezes a camera and ends its old sessions.
     pub(super) fn camera_thaws(&mut self, site: SiteIx, camera: usize) {
         let since = self.sites[site.index()].cameras[camera].frozen;
         self.sites[site.index()].cameras[camera].thaw(self.stage.now);
@@ -48,13 +48,11 @@ impl World {
         }
     }
 
-    /// Nothing more can be written to a machine's disk.
     pub(super) fn fill_disk(&mut self, node: NodeIx) {
         self.stage.node_mut(node).disk_full += 1;
         self.look_at_room(node);
     }
 
-    /// There is room again.
     pub(super) fn empty_disk(&mut self, node: NodeIx) {
         self.stage.node_mut(node).disk_full -= 1;
         self.look_at_room(node);
@@ -81,14 +79,14 @@ impl World {
         }
     }
 
-    /// Somebody reports that the machine of a site was stolen. It records on, for nobody.
+    /// Revokes a site's machine, as if stolen. It keeps recording, but its footage no longer counts.
     pub(super) fn revoke_machine(&mut self, site: SiteIx) {
         let until = Some(self.sites[site.index()].certificate);
         let site = self.names.sites[site.index()].clone();
         self.propose_by_hand(Command::RevokeSite { site, until });
     }
 
-    /// Another machine comes, with a certificate of its own.
+    /// Replaces a site's machine with one that has a new certificate.
     pub(super) fn replace_machine(&mut self, site: SiteIx) {
         self.stop_process(site.node(), true);
         let certificate = &mut self.sites[site.index()].certificate;
@@ -96,14 +94,14 @@ impl World {
         self.stage.after(secs(1), Event::Start(site.node()));
     }
 
-    /// Does this hub node take connections of the site's machine?
+    /// Whether this hub node accepts the site's certificate.
     pub fn is_let_in(&self, site: SiteIx, hub: HubIx) -> bool {
         let own = &self.sites[site.index()];
         let known = self.hubs[hub.index()].state.site(&self.names.sites[site.index()]);
         own.expired == 0 && known.is_none_or(|known| known.trusts(own.certificate))
     }
 
-    /// Each site that is connected has the log know how it is configured, as `dc-hub/src/quorum/register.rs` does.
+    /// Registers each connected site's configuration in the log, like `dc-hub/src/quorum/register.rs`.
     pub fn register_sites(&mut self) {
         for site in self.site_ixs() {
             let keeper = self.vaults[self.vault_of(site).index()].node;
@@ -117,7 +115,7 @@ impl World {
         }
     }
 
-    /// Does the site's machine run, and reach this hub node, which lets it in?
+    /// Whether the site's agent and this hub node are both running and able to connect.
     pub fn is_heard(&self, site: SiteIx, hub: HubIx) -> bool {
         let (home, there) = (site.node(), self.hub_node(hub));
         let awake = |node| self.stage.node(node).up && !self.stage.node(node).paused;
@@ -133,7 +131,7 @@ impl World {
             let spec = SiteSpec { tier, ..known.spec.clone() };
             return Some(Command::SetSite { site: name, spec });
         }
-        // A site that wants no standby tells nobody of its cameras.
+        // A site without a standby registers no cameras.
         let cameras = match tier {
             Tier::None => Default::default(),
             _ => setup::cameras(&self.stage.params, &self.names, site.index()),

@@ -12,7 +12,7 @@ pub fn node_name(node: NodeIx, sites: usize) -> String {
     if node.index() < sites { format!("s{}", node.0) } else { format!("h{}", node.index() - sites) }
 }
 
-/// Tells a fault in words.
+/// Formats a fault in the schedule syntax.
 pub fn tell(fault: &Fault, sites: usize) -> String {
     let name = |node: &NodeIx| node_name(*node, sites);
     match fault {
@@ -44,8 +44,7 @@ pub fn tell(fault: &Fault, sites: usize) -> String {
     }
 }
 
-/// Reads a line of a schedule. `hub` in the place of a node means each hub node, so one line may be several
-/// faults.
+/// Parses one line of a schedule. The node name `hub` expands to one fault per hub node.
 pub fn read(line: &str, sites: usize, hubs: usize) -> Result<Vec<Planned>, String> {
     let wrong = || format!("can't read `{line}`: write for example `at 30s cut s0 h1 for 60s`");
     let mut words: Vec<&str> = line.split_whitespace().collect();
@@ -127,7 +126,7 @@ pub fn duration(text: &str) -> Option<Duration> {
     Some(Duration::from_micros((count * unit * 1e6) as u64))
 }
 
-/// A duration as a person writes it.
+/// Displays a duration as `30s` or `250ms`.
 pub struct Short(pub Duration);
 
 impl fmt::Display for Short {
@@ -146,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_told_is_read_again() {
+    fn faults_round_trip_through_text() {
         let lines = [
             "cut s0 h1",
             "cut s0 h1 there",

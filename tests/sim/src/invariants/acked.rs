@@ -1,8 +1,7 @@
-//! 3: An acked segment is never lost or altered while its vault class stands.
+//! Invariant 3: an acked segment is never lost or altered while the vault has to retain it.
 //!
-//! A site frees bytes on an ack and on nothing else, so a vault that acks what a power cut can still take
-//! destroys evidence. Checked when a vault's machine comes back and at the end: everything the vault ever
-//! acked is an entry with the bytes that were committed, and a file that hashes to it.
+//! Sites free space on the strength of an ack, so acking data that isn't durable destroys evidence. Checked when a
+//! vault restarts and at the end of a run: every acked entry must exist, with a file that matches its hash.
 
 use wire::{LedgerId, SegmentNumber, Seq};
 
@@ -10,7 +9,7 @@ use crate::invariants::Invariant;
 use crate::stage::Stage;
 use crate::vault::Vault;
 
-/// Looks at all a vault has acked.
+/// Verifies everything that a vault has acked.
 pub fn check(stage: &mut Stage, vault: &Vault) {
     let mut broken = Vec::new();
     for truth in stage.oracle.ledgers.iter().filter(|truth| truth.site == vault.site) {

@@ -1,9 +1,8 @@
-//! 1: At most one authority per virtual server and epoch; epoch fences never go back.
+//! Invariant 1: at most one authority per virtual server and epoch, and epoch fences never go back.
 //!
-//! Authority is what must happen once: two hosts that both answer an alarm, delete by retention or turn a
-//! camera undo each other. Checked on every move of authority that any node applies: an epoch is given to one
-//! host, and each is higher than the one before. Every node that applies an entry gets the same out of it
-//! ([`crate::watched`]). What an epoch fence let through is checked in [`crate::control::effects`].
+//! Two hosts that both handle alarms, apply retention or steer a camera would conflict. Checked whenever authority
+//! moves: each epoch goes to one host, and epochs increase. [`crate::watched`] checks that all nodes apply entries
+//! identically, and [`crate::control::effects`] checks the fences.
 
 use decide::{Epoch, HostId, SiteId};
 
@@ -11,7 +10,7 @@ use crate::invariants::Invariant;
 use crate::stage::Stage;
 use crate::watched::Watched;
 
-/// `host` is given authority over `site` under `epoch`.
+/// Checks a grant of authority over `site` to `host` in `epoch`.
 pub fn check(stage: &mut Stage, watched: &mut Watched, (site, epoch, host): (&SiteId, Epoch, &HostId)) {
     let before = watched.given.insert((site.clone(), epoch), host.clone());
     if let Some(before) = before.filter(|before| before != host) {

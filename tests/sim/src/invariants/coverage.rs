@@ -1,9 +1,8 @@
-//! 6: Every scheduled instant of a camera is covered or explained.
+//! Invariant 6: every scheduled instant of a camera is either recorded or explained.
 //!
-//! "There is no recording" and "we lost the recording" must never look the same. Within one origin the entries
-//! follow each other without an unexplained hole: each segment begins where the one before ended, or a gap
-//! with a cause lies between. Between the end of one origin and the beginning of the next the host was down,
-//! which coverage computes from there being two.
+//! Footage that was never recorded must be distinguishable from footage that was lost. Within one origin, each segment
+//! starts where the previous one ended, or a gap entry gives the cause. Time between two origins implies that the host
+//! was down.
 
 use wire::proto;
 use wire::proto::entry::Kind;
@@ -25,10 +24,10 @@ pub fn check(stage: &mut Stage, place: &Place) {
                 Some(Kind::Gap(gap)) if gap.cause() != proto::GapCause::Unspecified => {
                     (gap.start_us, gap.end_us)
                 }
-                _ => continue, // recovered footage is an earlier run's, and lies before this one
+                _ => continue, // recovered footage predates this run
             };
             if covered.is_some_and(|covered| covered < start) {
-                holes.push(format!("{id}: from {covered:?} to {start} nothing is said"));
+                holes.push(format!("{id}: unexplained gap from {covered:?} to {start}"));
             }
             covered = covered.max(Some(end));
         }

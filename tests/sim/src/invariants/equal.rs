@@ -1,8 +1,8 @@
-//! 5: After heal and quiet, each seq is held, or gone with a cause, on each side, and both know it of the other.
+//! Invariant 5: once faults have healed, each side holds every seq or knows why it is gone, and knows the other side's
+//! state.
 //!
-//! This is what replication is for, and a liveness rule: nothing can break it while faults go on, and nothing
-//! may be left of them after a quiet while. A wanted range computed wrongly shows only here: nobody ever asks
-//! for what both believe to be there.
+//! This is a liveness property, so it is checked only at the end of a run. It is the only check that catches a
+//! miscomputed range of wanted entries, because neither side requests data that both believe to be replicated.
 
 use wire::session::hub::VaultView;
 use wire::{Policies, RangeSet, SegmentNumber};
@@ -11,7 +11,7 @@ use crate::place::Place;
 use crate::place::archive::Row;
 use crate::vault::Vault;
 
-/// Compares a place with its vault; tells how they differ.
+/// Compares a place with its vault and returns the first difference.
 pub fn equal(place: &Place, vault: &Vault, policies: &Policies) -> Result<(), String> {
     for (id, row) in &place.archive.rows {
         let next = row.entries.len();
@@ -20,7 +20,7 @@ pub fn equal(place: &Place, vault: &Vault, policies: &Policies) -> Result<(), St
         if theirs < next {
             return Err(format!("{id} has {next} entries, the vault has {theirs}"));
         }
-        // A vault may know more of a ledger whose writer came back from an older copy.
+        // The vault may be ahead if the writer was restored from a snapshot.
         let withheld = policies.replicate(&id.stream).stays_at_site();
         let stays = if withheld { segments(row) } else { RangeSet::new() };
         let all = RangeSet::from(0..next as u64).difference(&stays);
@@ -33,9 +33,9 @@ pub fn equal(place: &Place, vault: &Vault, policies: &Policies) -> Result<(), St
         }
         let held = known.map(|row| row.held.clone()).unwrap_or_default();
         if stays.difference(&held) != stays {
-            return Err(format!("{id}: the vault holds some of {stays:?}, which was to stay"));
+            return Err(format!("{id}: the vault holds some of {stays:?}, which must stay at the site"));
         }
-        // Of an ended ledger of such a stream nothing is told any more, and nothing waits for it.
+        // Ended ledgers of a withheld stream are no longer reported, so no ack is expected.
         if !withheld && !all.difference(&row.acked).is_empty() {
             return Err(format!(
                 "{id}: the site does not know that {:?} is held",
@@ -57,7 +57,7 @@ pub fn equal(place: &Place, vault: &Vault, policies: &Policies) -> Result<(), St
     }
 }
 
-/// Entries that have bytes.
+/// The seqs of the segment entries.
 fn segments(row: &Row) -> RangeSet {
     row.numbers.values().map(|seq| seq.0..seq.0 + 1).collect()
 }

@@ -1,9 +1,8 @@
-//! 2: No activation without a recorded majority.
+//! Invariant 2: no activation without a recorded majority.
 //!
-//! A standby that takes over on fewer voices than a majority of the *configured* voters can be contradicted by
-//! the others a moment later. The rule is written here a second time, from the log alone: the round's Suspect and
-//! the Verdict are of one reign; between them a majority of every set of voters wrote Silent for that round,
-//! each for itself; nobody wrote Heard.
+//! A takeover backed by less than a majority of the *configured* voters could be contradicted by the rest. This is an
+//! independent implementation of the rule, based only on the log: the round and its verdict are in the same term, a
+//! majority of every voter set voted Silent in that round, and no voter voted Heard.
 
 use std::collections::BTreeSet;
 
@@ -15,22 +14,21 @@ use crate::invariants::Invariant;
 use crate::stage::Stage;
 use crate::watched::Watched;
 
-/// A round, as the log tells it.
+/// A voting round, reconstructed from the log.
 #[derive(Clone, Debug)]
 pub struct Round {
-    /// Of which entry.
+    /// Log index of the entry that opened the round.
     pub index: u64,
-    /// In which reign.
     pub term: u64,
-    /// Who wrote Silent.
+    /// Nodes that voted Silent.
     pub silent: BTreeSet<NodeId>,
-    /// Did anybody write Heard?
+    /// Whether any node voted Heard.
     pub heard: bool,
-    /// Has nothing come of it yet?
+    /// True until a Heard vote closes the round.
     pub open: bool,
 }
 
-/// An entry was applied, for the first time anywhere.
+/// Tracks rounds and membership. Called when the first node applies an entry.
 pub fn follow(watched: &mut Watched, index: usize, entry: &Entry, command: &Command, accepted: bool) {
     match command {
         Command::Membership(membership) => {
@@ -53,7 +51,7 @@ pub fn follow(watched: &mut Watched, index: usize, entry: &Entry, command: &Comm
                 open.silent.insert(*voter);
             }
         }
-        // Who was taken out of the voters counts for nothing, whatever it says.
+        // Votes from removed voters are ignored.
         Command::VoteHeard { voter, .. }
             if watched.voted.contains(voter) && !watched.membership.contains(*voter) => {}
         Command::VoteHeard { site, round, .. } => {
@@ -67,7 +65,7 @@ pub fn follow(watched: &mut Watched, index: usize, entry: &Entry, command: &Comm
     }
 }
 
-/// Authority moved, for the reason `why`.
+/// Checks that a takeover of a silent recorder is backed by a majority.
 pub fn check(stage: &mut Stage, watched: &Watched, term: u64, site: &SiteId, why: &AuthorityDecision) {
     let AuthorityReason::RecorderSilent(silence) = &why.reason else { return };
     let broken = match watched.rounds.get(site) {
@@ -78,7 +76,7 @@ pub fn check(stage: &mut Stage, watched: &Watched, term: u64, site: &SiteId, why
         Some(round) if round.term != term => {
             Some(format!("the round is of term {}, the verdict of term {term}", round.term))
         }
-        Some(round) if round.heard => Some("somebody heard the recorder in this round".to_owned()),
+        Some(round) if round.heard => Some("a voter heard the recorder in this round".to_owned()),
         Some(round) => too_few(watched, &round.silent),
     };
     if let Some(broken) = broken {
@@ -89,6 +87,6 @@ pub fn check(stage: &mut Stage, watched: &Watched, term: u64, site: &SiteId, why
 fn too_few(watched: &Watched, silent: &BTreeSet<NodeId>) -> Option<String> {
     let sets = &watched.membership.sets;
     let short = sets.iter().find(|set| set.intersection(silent).count() * 2 <= set.len());
-    let short = short.map(|set| format!("of the voters {set:?} only {silent:?} wrote Silent"));
+    let short = short.map(|set| format!("of the voters {set:?} only {silent:?} voted Silent"));
     if sets.is_empty() { Some("there are no voters".to_owned()) } else { short }
 }

@@ -1,7 +1,7 @@
-//! The rules, one file each, with the reason.
+//! The invariants, one per file.
 //!
-//! Some can be broken at one moment and are checked there, by whoever changes what they speak of; the
-//! functions here look at the whole world, after a crash, and when everything is quiet.
+//! Some are checked inline, where the relevant state changes. Others inspect the whole world after a crash or at the
+//! end of a run.
 
 use std::fmt;
 
@@ -17,7 +17,7 @@ pub mod settled;
 pub mod status;
 pub mod takeover;
 
-/// A rule, numbered as in the design.
+/// An invariant, with the number used in failure messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Invariant {
     /// 1: at most one authority per virtual server and epoch; epoch fences never go back.
@@ -28,21 +28,21 @@ pub enum Invariant {
     Takeover,
     /// 2: no activation twice within the backoff window.
     Backoff,
-    /// Liveness: authority comes to rest where the policy wants it.
+    /// Liveness: authority settles where the failback policy puts it.
     SettledLedgers,
     /// 3: an acked segment is never lost or altered; one (origin, stream, seq), one hash.
     Acked,
     /// 4: recording at the site has no gap because of the WAN, the hub or the quorum.
     Recording,
-    /// 5: after heal and quiet both sides are equal, and know it of each other.
+    /// 5: once faults have healed, site and vault converge and both know it.
     Equal,
     /// 6: every scheduled instant is covered or explained.
     Coverage,
-    /// 7: a site reads and writes only its own.
+    /// 7: a site reads and writes only its own data.
     Own,
     /// 8: every queue has a bound.
     Bounds,
-    /// 9: what people are told of a camera is true, or becomes so within 10 s.
+    /// 9: a camera's reported status is never wrong for more than 10 s.
     Status,
 }
 
@@ -53,26 +53,22 @@ impl fmt::Display for Invariant {
             Self::Majority => "2 (no activation without a majority)",
             Self::Takeover => "2 (a dead recorder is taken over)",
             Self::Backoff => "2 (no activation twice within the backoff window)",
-            Self::SettledLedgers => "liveness (authority comes to rest)",
-            Self::Acked => "3 (acked is never lost or altered)",
+            Self::SettledLedgers => "liveness (authority settles)",
+            Self::Acked => "3 (acked data is never lost or altered)",
             Self::Recording => "4 (recording at the site has no gap)",
-            Self::Equal => "5 (both sides equal when all is quiet)",
+            Self::Equal => "5 (site and vault converge)",
             Self::Coverage => "6 (every instant covered or explained)",
-            Self::Own => "7 (a site touches only its own)",
+            Self::Own => "7 (a site touches only its own data)",
             Self::Bounds => "8 (every queue has a bound)",
-            Self::Status => "9 (what is said of a camera is true)",
+            Self::Status => "9 (camera status is accurate)",
         })
     }
 }
 
-/// A rule was broken.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Which.
     pub invariant: Invariant,
-    /// When.
     pub at: Time,
-    /// How.
     pub what: String,
 }
 

@@ -1,8 +1,7 @@
-//! 4: Recording at the site has no gap because of anything the WAN, the hub or the quorum did.
+//! Invariant 4: the WAN, the hub and the quorum never cause a gap in a site's recording.
 //!
-//! The whole point of a site agent. The oracle knows when a camera filmed and when the site's machine could
-//! record it; everything in there must be in files at the site, but for the while it takes to connect, and
-//! the fragments that a crash found unsynced.
+//! The oracle knows when both the camera and the site's machine were working. All of that time must be on the site's
+//! disk, except for connection setup and fragments that were unsynced at a crash.
 
 use std::time::Duration;
 
@@ -14,7 +13,7 @@ use crate::place::{Place, camera_of};
 use crate::stage::Stage;
 use crate::time::Time;
 
-/// What a place has on its disk of each camera: instants from and to, in order, merged.
+/// The sorted, merged time spans of `camera` on a place's disk.
 pub fn recorded(stage: &Stage, place: &Place, camera: usize) -> Vec<(Time, Time)> {
     let disk = &place.archive.disk;
     let mut spans = Vec::new();
@@ -27,7 +26,7 @@ pub fn recorded(stage: &Stage, place: &Place, camera: usize) -> Vec<(Time, Time)
     merged(spans)
 }
 
-/// Spans in order, those that touch made one.
+/// Sorts spans and merges those that touch or overlap.
 pub fn merged(mut spans: Vec<(Time, Time)>) -> Vec<(Time, Time)> {
     spans.sort_unstable();
     let mut merged: Vec<(Time, Time)> = Vec::new();
@@ -40,9 +39,8 @@ pub fn merged(mut spans: Vec<(Time, Time)>) -> Vec<(Time, Time)> {
     merged
 }
 
-/// Looks for instants that the site could have recorded and did not. `could` are the spans in which machine and
-/// camera both worked; in each, `slack` is granted at the beginning for connecting and at the end for what
-/// was not synced.
+/// Checks that the recorded spans in `have` cover each span in `could`, during which machine and camera both worked,
+/// less `slack` at either end.
 pub fn check(
     stage: &mut Stage,
     site: SiteIx,
@@ -56,7 +54,7 @@ pub fn check(
         let covered = from >= to || have.iter().any(|(start, end)| *start <= from && to <= *end);
         if !covered {
             let what = format!(
-                "{site} camera {camera}: nothing stopped it from {from} to {to}, and not all of it is recorded"
+                "{site} camera {camera}: the recording has a gap between {from} and {to} that no fault explains"
             );
             stage.violate(Invariant::Recording, what);
             return;
@@ -64,11 +62,11 @@ pub fn check(
     }
 }
 
-/// What is granted at the ends of a span.
+/// Tolerance at the ends of a span.
 #[derive(Clone, Copy, Debug)]
 pub struct Slack {
     /// For connecting, and for the first keyframe.
     pub beginning: Duration,
-    /// For the fragment under way, and the sync of the one before.
+    /// For the fragment in progress and the sync of the previous one.
     pub end: Duration,
 }

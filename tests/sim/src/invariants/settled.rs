@@ -1,14 +1,14 @@
-//! Liveness of authority: once all faults are over, it is where the policy wants it and nobody is asked.
+//! Liveness: once all faults have healed, authority settles where the failback policy puts it.
 //!
-//! Everything that only forbids is kept by a hub that does nothing; this is what it must do: close every round,
-//! give back to sites that are well, and agree.
+//! A hub that does nothing satisfies every safety invariant. This check requires it to close every round, fail back to
+//! healthy sites, and apply the whole log on every node.
 
 use decide::authority::AuthorityStage as Life;
 
 use crate::world::World;
 
 impl World {
-    /// What is not as it should be, once everything had time.
+    /// Describes the first thing that has not settled, if any.
     pub fn unsettled(&self) -> Option<String> {
         let end = self.log.entries.len();
         if let Some(late) = self.hub_ixs().find(|hub| self.hubs[hub.index()].applied != end) {

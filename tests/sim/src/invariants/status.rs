@@ -1,8 +1,7 @@
-//! 9: What people are told of a camera is true, or becomes so within 10 s.
+//! Invariant 9: a camera's reported status is never wrong for more than 10 s.
 //!
-//! A system for evidence must never say "well" when nobody records. So what every hub node says of every camera, second
-//! after second, is held against what machines, cameras and disks do. "Nobody knows" is no lie, and no
-//! excuse either: it counts as wrong while somebody who knows is heard.
+//! Every second, each hub node's status for each camera is compared with the actual state of machines, cameras and
+//! disks. "Unknown" is acceptable only while the node can't hear the site's recorder.
 
 use std::time::Duration;
 
@@ -16,37 +15,32 @@ use crate::place::{Place, Session};
 use crate::time::secs;
 use crate::world::World;
 
-/// An answer may be wrong for so long.
+/// How long a status may be wrong.
 const WRONG_MAX: Duration = secs(10);
 
-/// What can be wrong with an answer.
+/// The ways in which a status can be wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Error {
-    /// The camera is called recorded, and nobody records it.
+    /// Reported as recorded, but it isn't.
     NobodyRecords,
-    /// It is called not recorded, and somebody records it.
+    /// Reported as not recorded, but it is.
     SomebodyRecords,
-    /// Another records it than the one who is said to.
+    /// Attributed to the wrong recorder.
     AnotherRecords,
-    /// Nobody is said to know, and its site's recorder is heard.
+    /// Reported as unknown although the site's recorder is reachable.
     SiteIsHeard,
 }
 
-/// How often each answer was given.
+/// How often each recording status was reported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Answers {
-    /// Recorded by its site.
     pub by_site: u64,
-    /// Recorded by a standby.
     pub by_standby: u64,
-    /// Not recorded.
     pub no: u64,
-    /// Nobody knows.
     pub unknown: u64,
 }
 
 impl Answers {
-    /// Adds another run's.
     pub fn add(&mut self, other: &Self) {
         self.by_site += other.by_site;
         self.by_standby += other.by_standby;
@@ -56,7 +50,7 @@ impl Answers {
 }
 
 impl World {
-    /// Compares what every hub node has told since its last look with what is so.
+    /// Compares every hub node's cached status with the actual state.
     pub fn check_answers(&mut self) {
         for site in self.site_ixs() {
             for camera in 0..self.stage.params.cameras {
@@ -88,7 +82,7 @@ impl World {
             Some(RecordedBy::Nobody(_)) => {
                 (&mut answers.no, (by_site || by_standby).then_some(Error::SomebodyRecords))
             }
-            // Who leaves a camera out knows nothing of it either.
+            // An omitted camera counts as unknown.
             Some(RecordedBy::Unknown(_)) | None => {
                 (&mut answers.unknown, is_heard.then_some(Error::SiteIsHeard))
             }
@@ -108,15 +102,14 @@ impl World {
         }
     }
 
-    /// Does the site's own recorder record the camera, or does a standby?
+    /// Whether the camera is being recorded by its site (`at_home`) or by a standby (otherwise).
     fn is_recorded(&self, site: SiteIx, camera: usize, at_home: bool) -> bool {
         let mut places = self.places.iter().filter(|place| place.site == site);
         places.any(|place| (site.node() == place.node) == at_home && self.records(place, camera))
     }
 
-    /// Does this place record the camera, for its site? A machine that was stolen records for nobody. One that no hub node
-    /// lets in, since its certificate has expired, can't be told from a dead one; nor can the successor of a stolen one be
-    /// known before it has been heard.
+    /// Whether this place is recording the camera in a way that counts. Excludes a revoked machine, its replacement
+    /// until it has registered, and a machine with an expired certificate, which the hub can't tell from a dead one.
     fn records(&self, place: &Place, camera: usize) -> bool {
         let (machine, own) = (self.stage.node(place.node), &self.sites[place.site.index()]);
         let at_home = place.site.node() == place.node;

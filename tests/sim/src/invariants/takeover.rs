@@ -1,9 +1,7 @@
-//! 2, the other half: a site that is silent with answering cameras *is* activated.
+//! Invariant 2, liveness: a silent site with reachable cameras *is* taken over.
 //!
-//! A hub that never activates breaks no rule about authority, and is useless. So where nothing stands in the
-//! way — the agent was killed or lost power, no other fault was there for a while before and none came since,
-//! a leader leads, the candidate host sees a camera answer — the take-over has to come within 10 s, and in 99
-//! of 100 cases within 5 s (which is counted over all runs, [`crate::run::Summary`]).
+//! This applies when the agent's death is the only recent fault, the hub has a leader, and a camera is up. The takeover
+//! must then happen within 10 s, and within 5 s in 99 % of cases across all runs (see [`crate::run::Summary`]).
 
 use std::time::Duration;
 
@@ -15,21 +13,21 @@ use crate::node::{NodeIx, SiteIx};
 use crate::time::{Time, secs};
 use crate::world::World;
 
-/// All take-overs.
+/// Deadline for every takeover.
 pub const ALL_WITHIN: Duration = secs(10);
-/// 99 of 100.
+/// Deadline for 99 % of takeovers.
 pub const MOST_WITHIN: Duration = secs(5);
-/// Nothing was wrong for so long before.
+/// The fault-free time that must precede a death for the deadlines to apply.
 const CALM_BEFORE: Duration = secs(45);
 
 impl World {
-    /// A fault begins or ends, or a process starts: what follows is not a plain death any more.
+    /// Cancels pending takeover deadlines. Called when a fault begins or ends, or a process starts.
     pub fn disturbed(&mut self) {
         self.watched.deaths.clear();
         self.disturbed_at = self.stage.now;
     }
 
-    /// A machine's process has just died. Is it to be taken over?
+    /// Sets a takeover deadline for a process that has just died, if the preconditions hold.
     pub fn note_death(&mut self, node: NodeIx, calm_since: Time) {
         if node.index() >= self.sites.len() || self.active.len() != 1 || !self.stage.params.clean_beats {
             return;
@@ -53,7 +51,7 @@ impl World {
         }
     }
 
-    /// By now the site has to be taken over.
+    /// Reports a violation if the takeover is still pending.
     pub fn takeover_due(&mut self, site: SiteIx, died: Time) {
         let name = &self.names.sites[site.index()];
         if self.watched.deaths.get(name) == Some(&died) {

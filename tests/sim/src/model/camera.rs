@@ -1,41 +1,41 @@
-//! Cameras: what they film while they have power, and how many may watch.
+//! The camera model: availability and session limits.
 
 use crate::time::Time;
 
 /// One camera with one stream.
 #[derive(Clone, Debug)]
 pub struct Camera {
-    /// Has it power, and a cable?
+    /// Whether the camera is powered and connected.
     pub up: bool,
-    /// Faults that make it refuse whoever asks for its stream: another password, another address. It answers all the same.
+    /// Number of active faults that make it respond but refuse sessions.
     pub refusals: u8,
-    /// Faults that freeze it: it keeps its sessions and sends nothing.
+    /// Number of active faults that make it keep its sessions but send nothing.
     pub freezes: u8,
-    /// Since when it is frozen.
+    /// When the current freeze began.
     pub frozen: Option<Time>,
-    /// How often it went down: sessions of before are no more.
+    /// Incremented whenever all sessions are dropped.
     pub falls: u32,
-    /// How many sessions it grants at a time.
+    /// Maximum number of concurrent sessions.
     pub sessions_max: u8,
-    /// How many it has granted.
+    /// Number of open sessions.
     pub sessions: u8,
-    /// When it was up, closed intervals first, the open one last: what an oracle knows.
+    /// Ground truth: the spans in which it could deliver video. The last may be open-ended.
     pub filmed: Vec<(Time, Time)>,
 }
 
 impl Camera {
-    /// One that films since the run began.
+    /// Creates a camera that is up from the start of the run.
     pub fn new(sessions_max: u8) -> Self {
         let filmed = vec![(Time::ZERO, Time::NEVER)];
         Self { up: true, refusals: 0, freezes: 0, frozen: None, falls: 0, sessions_max, sessions: 0, filmed }
     }
 
-    /// Does it give pictures to those who ask?
+    /// Whether the camera can deliver video.
     pub fn films(&self) -> bool {
         self.up && self.refusals == 0 && self.frozen.is_none()
     }
 
-    /// Power or cable goes.
+    /// Takes the camera offline and drops its sessions.
     pub fn fall(&mut self, now: Time) {
         self.change(now, |camera| {
             if std::mem::replace(&mut camera.up, false) {
@@ -44,12 +44,11 @@ impl Camera {
         });
     }
 
-    /// And comes back.
     pub fn rise(&mut self, now: Time) {
         self.change(now, |camera| camera.up = true);
     }
 
-    /// Somebody changes its password, or its address.
+    /// Drops all sessions and refuses new ones, as after a password change.
     pub fn refuse(&mut self, now: Time) {
         self.change(now, |camera| {
             camera.refusals += 1;
@@ -57,12 +56,11 @@ impl Camera {
         });
     }
 
-    /// And changes it back.
+    /// Undoes one [`Self::refuse`].
     pub fn admit(&mut self, now: Time) {
         self.change(now, |camera| camera.refusals -= 1);
     }
 
-    /// It hangs.
     pub fn freeze(&mut self, now: Time) {
         self.change(now, |camera| {
             camera.freezes += 1;
@@ -70,7 +68,7 @@ impl Camera {
         });
     }
 
-    /// And goes on.
+    /// Undoes one [`Self::freeze`].
     pub fn thaw(&mut self, now: Time) {
         self.change(now, |camera| {
             camera.freezes -= 1;
@@ -83,7 +81,7 @@ impl Camera {
         self.sessions = 0;
     }
 
-    /// Notes when it began or ceased to film.
+    /// Applies `change` and updates `filmed`.
     fn change(&mut self, now: Time, change: impl FnOnce(&mut Self)) {
         let before = self.films();
         change(self);
@@ -98,7 +96,6 @@ impl Camera {
         }
     }
 
-    /// Someone asks for its stream.
     pub fn open_session(&mut self) -> Result<(), Refusal> {
         if !self.up || self.frozen.is_some() {
             return Err(Refusal::Down);
@@ -113,7 +110,7 @@ impl Camera {
         Ok(())
     }
 
-    /// A session granted before fall number `falls` ends.
+    /// Closes a session, unless it was dropped already. `resets` is the counter's value when it was opened.
     pub fn close_session(&mut self, falls: u32) {
         if falls == self.falls {
             self.sessions = self.sessions.saturating_sub(1);
@@ -121,7 +118,7 @@ impl Camera {
     }
 }
 
-/// Why there is no stream.
+/// Why a session could not be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
     /// It does not answer.

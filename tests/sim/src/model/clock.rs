@@ -1,4 +1,4 @@
-//! A node's clocks: one that counts since boot and drifts, and one on the wall that may jump.
+//! A node's clocks: a drifting boot clock, and a wall clock that can jump.
 
 use std::time::Duration;
 
@@ -8,13 +8,13 @@ use crate::time::{Time, micros};
 #[derive(Clone, Copy, Debug)]
 pub struct Clock {
     booted: Time,
-    /// Parts per million by which it is fast (or slow).
+    /// Drift in parts per million. Positive is fast.
     drift_ppm: i64,
-    /// By how much the wall clock is off, in microseconds.
+    /// Wall clock offset in microseconds.
     wall_off: i64,
 }
 
-/// When every run begins, on walls that are right: 2026-11-01.
+/// True wall time at the start of every run: 2026-11-01.
 const WALL_START_US: i64 = 1_793_491_200_000_000;
 
 impl Clock {
@@ -23,18 +23,18 @@ impl Clock {
         Self { booted: Time::ZERO, drift_ppm, wall_off: 0 }
     }
 
-    /// The machine boots again: its boot clock begins at zero.
+    /// Resets the boot clock to zero.
     pub fn reboot(&mut self, now: Time) {
         self.booted = now;
     }
 
-    /// Someone, or NTP, moves the wall clock.
+    /// Steps the wall clock.
     pub fn jump(&mut self, by: Duration, forward: bool) {
         let by = i64::try_from(by.as_micros()).unwrap_or(i64::MAX);
         self.wall_off += if forward { by } else { -by };
     }
 
-    /// What CLOCK_BOOTTIME tells.
+    /// Reads the equivalent of `CLOCK_BOOTTIME`.
     pub fn boot(&self, now: Time) -> Duration {
         let since = micros(now.since(self.booted));
         // No run lasts long enough for this to overflow.
@@ -42,14 +42,14 @@ impl Clock {
         Duration::from_micros(since.saturating_add_signed(drift))
     }
 
-    /// When the boot clock will tell `boot`.
+    /// The virtual time at which the boot clock reaches `boot`.
     pub fn when(&self, boot: Duration) -> Time {
         let Some(scaled) = micros(boot).checked_mul(1_000_000) else { return Time::NEVER };
-        // One microsecond later, so that rounding never wakes anyone early.
+        // Round up, so that timers never fire early.
         self.booted + Duration::from_micros(scaled / 1_000_000_u64.saturating_add_signed(self.drift_ppm) + 1)
     }
 
-    /// What the wall clock tells.
+    /// Reads the wall clock.
     pub fn wall(&self, now: Time) -> wire::UnixMicros {
         let true_us = i64::try_from(now.0).unwrap_or(i64::MAX);
         wire::UnixMicros(WALL_START_US + true_us + self.wall_off)
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nobody_is_woken_early() {
+    fn timers_never_fire_early() {
         for drift in [-200, 0, 37, 200] {
             let mut clock = Clock::new(drift);
             clock.reboot(Time(1_234_567));

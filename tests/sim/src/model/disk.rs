@@ -1,16 +1,14 @@
-//! A disk in memory, with the ordering rules of a POSIX file system and no kinder.
+//! An in-memory disk that gives only the durability guarantees of POSIX.
 //!
-//! - What was written to a file and not synced may be lost at a power cut, from the end; the last write may
-//!   be torn.
-//! - A new, changed or removed *name* is durable only once its folder was synced; of the names that were not,
-//!   each may or may not be there after the cut, whatever the order they were changed in. A rename is one step.
-//! - A killed process loses nothing: the page cache is the kernel's.
+//! - A power cut may drop any suffix of a file's unsynced writes, and tear the last surviving one.
+//! - A directory change is durable only once its folder is synced. Unsynced changes survive a power cut independently
+//!   of each other. Renames are atomic.
+//! - Killing a process loses nothing, because the page cache survives.
 //!
-//! A sync takes time, and covers what was written before it *began*: [`Disk::begin_sync`] marks that,
-//! [`Disk::finish_sync`] makes it durable. How long it takes, and what happens in between, is the caller's.
+//! A sync covers what was written before [`Disk::begin_sync`], and takes effect at [`Disk::finish_sync`]. The caller
+//! decides how much time passes in between.
 //!
-//! Room for what comes later: a disk that is full or failing refuses writes ([`Disk::trouble`]); bit rot is
-//! [`Disk::flip`].
+//! [`Disk::trouble`] makes writes fail, and [`Disk::flip`] simulates bit rot.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,21 +16,19 @@ use bytes::Bytes;
 
 use crate::chance::Chance;
 
-/// A folder.
 pub type Folder = u32;
 
-/// A file's name: its folder, and a number in it. What the numbers mean is the caller's.
+/// A file's path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Name {
-    /// Where it is.
     pub folder: Folder,
-    /// Which it is there: by convention ledger and segment number.
+    /// By convention, the ledger number and the segment number.
     pub file: (u32, u64),
 }
 
 type Inode = u64;
 
-/// A sync that has begun.
+/// A sync in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sync {
     inode: Inode,
@@ -46,12 +42,10 @@ impl Sync {
     }
 }
 
-/// Why the disk does nothing.
+/// Why writes fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trouble {
-    /// No room left.
     Full,
-    /// It does not answer any more.
     Failed,
 }
 
@@ -61,34 +55,33 @@ struct File {
     synced: usize,
 }
 
-/// What a power cut took.
+/// What a power cut destroyed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Lost {
-    /// Writes that are gone.
+    /// Writes lost entirely.
     pub writes: usize,
-    /// Writes of which a part is left.
+    /// Writes that survived in part.
     pub torn: usize,
-    /// Changes of names that are undone.
+    /// Directory changes that were rolled back.
     pub names: usize,
 }
 
-/// A disk.
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
-    /// What refuses writes, if anything does.
+    /// If set, writes fail with this error.
     pub trouble: Option<Trouble>,
     files: BTreeMap<Inode, File>,
-    /// As running processes see it.
+    /// The namespace as processes see it.
     names: BTreeMap<Name, Inode>,
-    /// As it would be after a power cut that takes all it may.
+    /// The namespace after a worst-case power cut.
     durable: BTreeMap<Name, Inode>,
-    /// Names that may differ between the two, in groups that stand or fall together: a rename is one step.
+    /// Unsynced names, in groups that persist atomically, such as both sides of a rename.
     changed: Vec<Vec<Name>>,
     next: Inode,
 }
 
 impl Disk {
-    /// Makes an empty file; one of that name is replaced.
+    /// Creates an empty file, replacing any existing one.
     pub fn create(&mut self, name: Name) -> Result<(), Trouble> {
         self.check()?;
         self.next += 1;
@@ -98,7 +91,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Writes at the end of a file that exists.
+    /// Appends to a file if it exists.
     pub fn append(&mut self, name: Name, data: Bytes) -> Result<(), Trouble> {
         self.check()?;
         if let Some(file) = self.names.get(&name).and_then(|inode| self.files.get_mut(inode)) {
@@ -107,20 +100,20 @@ impl Disk {
         Ok(())
     }
 
-    /// Begins to make durable what was written so far.
+    /// Starts a sync of everything written so far.
     pub fn begin_sync(&self, name: Name) -> Option<Sync> {
         let inode = *self.names.get(&name)?;
         Some(Sync { inode, writes: self.files.get(&inode)?.writes.len() })
     }
 
-    /// What [`Self::begin_sync`] marked is durable.
+    /// Makes the writes covered by `sync` durable.
     pub fn finish_sync(&mut self, sync: Sync) {
         if let Some(file) = self.files.get_mut(&sync.inode) {
             file.synced = file.synced.max(sync.writes);
         }
     }
 
-    /// Renames, at once for those who look and durably with [`Self::sync_folder`].
+    /// Renames a file. This is visible immediately, and durable after [`Self::sync_folder`].
     pub fn rename(&mut self, from: Name, to: Name) {
         if let Some(inode) = self.names.remove(&from) {
             self.names.insert(to, inode);
@@ -128,7 +121,6 @@ impl Disk {
         }
     }
 
-    /// Removes a name.
     pub fn remove(&mut self, name: Name) {
         if self.names.remove(&name).is_some() {
             self.note(&[name]);
@@ -147,7 +139,7 @@ impl Disk {
         self.forget_nameless();
     }
 
-    /// What a file holds, write by write.
+    /// A file's contents, one element per write.
     pub fn read(&self, name: Name) -> Option<&[Bytes]> {
         Some(&self.files.get(self.names.get(&name)?)?.writes)
     }
@@ -178,7 +170,7 @@ impl Disk {
         }
     }
 
-    /// The power goes: of what was not synced, chance takes what it likes.
+    /// Randomly discards unsynced state.
     pub fn power_cut(&mut self, chance: &mut Chance) -> Lost {
         let mut lost = Lost::default();
         for group in std::mem::take(&mut self.changed) {
@@ -204,7 +196,7 @@ impl Disk {
                     lost.torn += 1;
                 }
             }
-            // What survived is on the platter now.
+            // Whatever survived is now durable.
             file.synced = file.writes.len();
         }
         lost
@@ -214,7 +206,7 @@ impl Disk {
         self.trouble.map_or(Ok(()), Err)
     }
 
-    /// These names have changed, together.
+    /// Records an atomic change to `names`.
     fn note(&mut self, names: &[Name]) {
         let mut together = names.to_vec();
         for group in std::mem::take(&mut self.changed) {
@@ -227,7 +219,7 @@ impl Disk {
         self.changed.push(together);
     }
 
-    /// Makes names durable as they are seen.
+    /// Makes the current state of `names` durable.
     fn settle(&mut self, names: &[Name]) {
         for name in names {
             match self.names.get(name) {
@@ -237,7 +229,7 @@ impl Disk {
         }
     }
 
-    /// Files without a name are free.
+    /// Frees unlinked files.
     fn forget_nameless(&mut self) {
         if self.changed.is_empty() && self.files.len() > self.names.len() {
             let named: BTreeSet<_> = self.names.values().chain(self.durable.values()).copied().collect();
@@ -269,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_synced_with_its_folder_stays() {
+    fn a_synced_file_in_a_synced_folder_survives() {
         let mut disk = written();
         let sync = disk.begin_sync(OPEN).unwrap();
         disk.append(OPEN, Bytes::from_static(b"later")).unwrap();

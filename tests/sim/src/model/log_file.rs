@@ -1,12 +1,11 @@
-//! A log that is written and synced in groups: a database's write-ahead log, the hub's tail journal.
+//! A log with group commit, such as a write-ahead log or the hub's tail journal.
 //!
-//! What is written waits for the sync that begins after it; what a sync covered is durable when it ends. A
-//! power cut keeps any beginning of what was not: a record that was cut in the middle fails its checksum and
-//! ends the log.
+//! A record is durable once a sync that started after it has finished. A power cut keeps an arbitrary prefix of the
+//! other records, since a torn record fails its checksum and ends the log.
 
 use crate::chance::Chance;
 
-/// Records on their way to being durable. What is durable is the owner's to keep.
+/// The records that are not yet durable. The owner stores the durable ones.
 #[derive(Clone, Debug)]
 pub struct LogFile<T> {
     syncing: Vec<T>,
@@ -20,20 +19,20 @@ impl<T> Default for LogFile<T> {
 }
 
 impl<T> LogFile<T> {
-    /// Writes a record. True: a sync begins now, and [`Self::synced`] is to be called when it ends.
+    /// Appends a record. Returns true if a sync starts, which the caller must finish with [`Self::synced`].
     #[must_use]
     pub fn write(&mut self, record: T) -> bool {
         self.waiting.push(record);
         self.begin()
     }
 
-    /// The sync ends: these are durable. If the flag is true the next one begins.
+    /// Finishes a sync. Returns the records it covered, and whether another sync starts.
     pub fn synced(&mut self) -> (Vec<T>, bool) {
         let durable = std::mem::take(&mut self.syncing);
         (durable, self.begin())
     }
 
-    /// What is written and not durable, in order.
+    /// The records that are not yet durable, in order.
     pub fn pending(&self) -> impl Iterator<Item = &T> {
         self.syncing.iter().chain(&self.waiting)
     }
@@ -43,19 +42,19 @@ impl<T> LogFile<T> {
         self.syncing.len() + self.waiting.len()
     }
 
-    /// Is everything durable?
+    /// Whether all records are durable.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// The process is gone: all that was written is in the kernel's hands, and stays.
+    /// Returns the pending records that survive a process crash: all of them.
     pub fn killed(&mut self) -> Vec<T> {
         let mut kept = std::mem::take(&mut self.syncing);
         kept.append(&mut self.waiting);
         kept
     }
 
-    /// The power is gone: what is left of what was not durable.
+    /// Returns the pending records that survive a power cut: a random prefix.
     pub fn power_cut(&mut self, chance: &mut Chance) -> Vec<T> {
         let mut left = self.killed();
         left.truncate(chance.below(left.len() + 1));
@@ -76,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_sync_at_a_time_and_what_comes_meanwhile_waits() {
+    fn writes_during_a_sync_wait_for_the_next_one() {
         let mut log = LogFile::default();
         assert!(log.write(1));
         assert!(!log.write(2));
@@ -85,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn a_power_cut_keeps_a_beginning() {
+    fn a_power_cut_keeps_a_prefix() {
         let lengths: std::collections::BTreeSet<_> = (0..64)
             .map(|seed| {
                 let mut log = LogFile::default();

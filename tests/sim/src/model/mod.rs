@@ -1,5 +1,4 @@
-//! What the cores stand on, as models: disks, networks, clocks, cameras. Each is as bad as the real thing may
-//! be, and no better.
+//! Models of disks, networks, clocks and cameras. Each guarantees no more than the real thing.
 
 pub mod camera;
 pub mod clock;

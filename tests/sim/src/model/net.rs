@@ -1,8 +1,7 @@
-//! The network: for each ordered pair of nodes whether, when and how often something arrives.
+//! The network model, with separate state for each ordered pair of nodes.
 //!
-//! Datagrams may be lost, doubled and overtaken. Streams ([`crate::conn`]) are never anything but late, and
-//! break when nothing gets through for too long. A pair can be cut in one direction only; can be clogged,
-//! which makes everything late; can let TCP through and no UDP.
+//! Datagrams can be lost, duplicated and reordered. Streams ([`crate::conn`]) are only delayed, and break after a long
+//! outage. A link can be cut in one direction, slowed down, or blocked for UDP only.
 
 use std::time::Duration;
 
@@ -11,44 +10,41 @@ use crate::node::NodeIx;
 use crate::params::Params;
 use crate::time::{Time, ms};
 
-/// One direction of a pair.
+/// One direction of a link.
 #[derive(Clone, Debug)]
 pub struct Direction {
-    /// Delay when nothing is wrong.
+    /// Base delay.
     pub delay: Duration,
-    /// How far a delay may be off upwards.
+    /// Maximum random extra delay.
     pub jitter: Duration,
-    /// Faults that cut it now.
+    /// Number of active partitions.
     pub cuts: u8,
-    /// Faults that keep UDP out now.
+    /// Number of active UDP blocks.
     pub udp_blocks: u8,
-    /// What clogs add to a delay now.
+    /// Extra delay from active faults.
     pub clog: Duration,
-    /// Loss of datagrams, of a thousand.
     pub loss_permille: u32,
-    /// Datagrams that arrive twice, of a thousand.
+    /// Datagram duplication rate.
     pub twice_permille: u32,
-    /// When a stream last stopped getting through.
+    /// When QUIC last became blocked.
     pub stopped: Time,
     /// When it was last cut.
     pub cut_at: Time,
-    /// From when on beats get through: a connection has to be there.
+    /// When heartbeats resume after the last partition.
     pub beats_from: Time,
 }
 
 impl Direction {
-    /// Does nothing at all get through?
     pub fn is_cut(&self) -> bool {
         self.cuts > 0
     }
 
-    /// Do QUIC's packets not get through?
+    /// Whether QUIC is blocked.
     pub fn stops_quic(&self) -> bool {
         self.cuts > 0 || self.udp_blocks > 0
     }
 }
 
-/// All pairs.
 #[derive(Debug)]
 pub struct Net {
     nodes: usize,
@@ -57,33 +53,32 @@ pub struct Net {
 }
 
 impl Net {
-    /// A network of `nodes` nodes; `delay` tells the delay of a pair.
+    /// Creates a network of `nodes` nodes. `quality` returns the initial state of each direction.
     pub fn new(nodes: usize, chance: Chance, quality: impl Fn(NodeIx, NodeIx) -> Direction) -> Self {
         let pair = |ix: usize| quality(NodeIx::at(ix / nodes), NodeIx::at(ix % nodes));
         Self { nodes, directions: (0..nodes * nodes).map(pair).collect(), chance }
     }
 
-    /// The way from one node to another.
+    /// The link from one node to another.
     pub fn way(&self, from: NodeIx, to: NodeIx) -> &Direction {
         &self.directions[from.index() * self.nodes + to.index()]
     }
 
-    /// The same, to change it.
     pub fn way_mut(&mut self, from: NodeIx, to: NodeIx) -> &mut Direction {
         &mut self.directions[from.index() * self.nodes + to.index()]
     }
 
-    /// Do QUIC's packets get through both ways?
+    /// Whether QUIC works in both directions.
     pub fn quic_flows(&self, a: NodeIx, b: NodeIx) -> bool {
         !self.way(a, b).stops_quic() && !self.way(b, a).stops_quic()
     }
 
-    /// Does anything get through both ways?
+    /// Whether neither direction is cut.
     pub fn flows(&self, a: NodeIx, b: NodeIx) -> bool {
         !self.way(a, b).is_cut() && !self.way(b, a).is_cut()
     }
 
-    /// How long something on a stream takes now; losses make it later.
+    /// Draws the delay of a stream message. Loss adds a retransmission delay.
     pub fn delay(&mut self, from: NodeIx, to: NodeIx) -> Duration {
         if from == to {
             return Duration::from_micros(50);
@@ -96,7 +91,7 @@ impl Net {
         delay
     }
 
-    /// When a datagram arrives: never, once, or twice. `udp` tells whether a UDP block stops it.
+    /// Draws the delays of zero, one or two copies of a datagram. UDP blocks apply only if `udp` is set.
     pub fn datagram(&mut self, from: NodeIx, to: NodeIx, udp: bool) -> [Option<Duration>; 2] {
         let way = self.way(from, to);
         let (loss, twice) = (way.loss_permille, way.twice_permille);
@@ -109,7 +104,7 @@ impl Net {
     }
 }
 
-/// The network of a run, when nothing is wrong with it.
+/// Builds a run's initial, fault-free network.
 pub fn healthy(params: &Params) -> Net {
     let sites = params.sites;
     let wan = params.wan_delay;

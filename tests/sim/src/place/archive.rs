@@ -1,7 +1,6 @@
-//! What a place has on its disk: files, and an index that changes in batches.
+//! A place's on-disk state: files, and an index that is updated in batches.
 //!
-//! The disk decides what a power cut leaves of the files; the index is its own write-ahead log: a batch is
-//! there as a whole or not at all.
+//! The disk model decides which file contents survive a power cut. Index batches are atomic.
 
 use std::collections::BTreeMap;
 
@@ -16,40 +15,40 @@ use crate::model::disk::{Disk, Folder, Name};
 
 /// Files being recorded.
 pub const OPEN: Folder = 0;
-/// Files that an entry names, or is about to name.
+/// Files that an entry refers to, or is about to.
 pub const MEDIA: Folder = 1;
 
 /// A ledger's row, and all its entries.
 #[derive(Clone, Debug)]
 pub struct Row {
-    /// The ledger's number with the oracle: its files are named by it.
+    /// The oracle's number for this ledger, used in file names.
     pub known: u32,
     /// Entries by seq.
     pub entries: Vec<Entry>,
     /// `heads[n]` is the head before entry n.
     pub heads: Vec<Head>,
-    /// Entries of segments by their number.
+    /// Maps segment numbers to their entries.
     pub numbers: BTreeMap<SegmentNumber, Seq>,
-    /// Will nobody append to it?
+    /// Whether the ledger is closed to appends.
     pub ended: bool,
     /// What the vault has acked.
     pub acked: RangeSet,
 }
 
-/// A change of the index.
+/// An index update.
 #[derive(Clone, Debug)]
 pub enum Change {
-    /// A ledger begins.
+    /// Opens a ledger.
     Open { ledger: LedgerId, known: u32 },
-    /// An entry; of a segment with the file that it names.
+    /// Appends an entry. For a segment, `file` is the rename that moves it into place.
     Append { ledger: LedgerId, at: UnixMicros, kind: Box<Kind>, file: Option<(Name, Name)> },
-    /// An earlier run's ledger ends.
+    /// Ends an earlier run's ledger.
     End { ledger: LedgerId },
-    /// All before is in: the run may record.
+    /// Marks the end of recovery, after which recording may start.
     Ready,
 }
 
-/// What the rest of the process is told once a change is durable.
+/// A notification that a change is durable.
 #[derive(Clone, Debug)]
 pub enum Published {
     /// A ledger was opened.
@@ -60,19 +59,18 @@ pub enum Published {
     Ready,
 }
 
-/// What is on the disk of a place.
+/// A place's on-disk state.
 #[derive(Clone, Debug, Default)]
 pub struct Archive {
-    /// Its files.
     pub disk: Disk,
-    /// Its index, as far as it is durable.
+    /// The durable part of the index.
     pub rows: BTreeMap<LedgerId, Row>,
     /// A batch that is written and not synced.
     pub batch: Option<Vec<Change>>,
 }
 
 impl Archive {
-    /// The batch is durable.
+    /// Applies the pending batch once it is durable.
     pub fn apply_batch(&mut self) -> Vec<Published> {
         let changes = self.batch.take().unwrap_or_default();
         changes.into_iter().filter_map(|change| self.apply(change)).collect()
@@ -115,12 +113,12 @@ impl Archive {
         }
     }
 
-    /// Ledgers that nobody has ended.
+    /// Ledgers that have not ended.
     pub fn open_ledgers(&self) -> impl Iterator<Item = &LedgerId> {
         self.rows.iter().filter(|(_, row)| !row.ended).map(|(id, _)| id)
     }
 
-    /// What a session begins with.
+    /// The ledger state that a replication session starts from.
     pub fn facts(&self, ledger: &LedgerId) -> Option<LedgerFacts> {
         let row = self.rows.get(ledger)?;
         Some(LedgerFacts {
@@ -134,19 +132,19 @@ impl Archive {
         })
     }
 
-    /// Our head before an entry, if we know it.
+    /// The chain head before entry `next`, if known.
     pub fn head_at(&self, ledger: &LedgerId, next: Seq) -> Option<Head> {
         self.rows.get(ledger)?.heads.get(usize::try_from(next.0).ok()?).copied()
     }
 
-    /// The parts of a segment, in a file that is open or in its place.
+    /// A segment's parts, whether its file is finished or still open.
     pub fn parts(&self, known: u32, number: SegmentNumber) -> Option<&[Bytes]> {
         let media = self.disk.read(Name { folder: MEDIA, file: (known, number.0) });
         media.or_else(|| self.disk.read(Name { folder: OPEN, file: (known, number.0) }))
     }
 }
 
-/// The entry body of a file's parts.
+/// Builds the segment entry for a file's parts.
 pub fn segment(
     number: SegmentNumber,
     parts: &[Bytes],

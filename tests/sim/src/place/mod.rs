@@ -1,10 +1,10 @@
-//! A virtual server on a host: the site's own at home, or its standby on a hub node. The same code runs both.
+//! A *place* is a site's virtual server on one host: the site's own recorder, or its standby on a hub node.
 //!
-//! - [`archive`]: what is on its disk, and the order in which things become durable.
+//! - [`archive`]: on-disk state.
 //! - [`recorder`]: cameras → fragments → files.
-//! - [`writer`]: files → entries, in groups.
-//! - [`recovery`]: what a start finds.
-//! - [`uplink`]: the shell around the real [`wire::session::site::SiteSession`].
+//! - [`writer`]: files → entries, with group commit.
+//! - [`recovery`]: startup and crashes.
+//! - [`uplink`]: the driver for the real [`wire::session::site::SiteSession`].
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -24,12 +24,11 @@ pub mod writer;
 use archive::{Archive, Change};
 use uplink::Uplink;
 
-/// A place.
+/// Index of a place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PlaceIx(pub u16);
 
 impl PlaceIx {
-    /// Its index.
     pub fn index(self) -> usize {
         usize::from(self.0)
     }
@@ -38,42 +37,38 @@ impl PlaceIx {
 /// A virtual server on a host.
 #[derive(Debug)]
 pub struct Place {
-    /// Whose cameras it records.
+    /// The site whose cameras it records.
     pub site: SiteIx,
-    /// On which machine.
     pub node: NodeIx,
-    /// What is on its disk.
     pub archive: Archive,
-    /// An older copy of that, which somebody may bring back.
+    /// An older copy of the archive, which a fault may restore.
     pub snapshot: Option<Box<Archive>>,
-    /// Times it came back from such a copy.
+    /// How often a snapshot was restored.
     pub restores: u32,
-    /// What its process holds in memory, while there is one.
+    /// In-memory state, while the process is up.
     pub run: Option<Run>,
 }
 
-/// One run: one origin.
+/// A place's in-memory state between a process start and the next crash.
 #[derive(Debug)]
 pub struct Run {
-    /// Of which life of the machine's process.
+    /// The process incarnation that this run belongs to.
     pub life: u32,
-    /// Its origin.
     pub origin: OriginId,
-    /// Has it opened its ledgers and entered what it recovered?
+    /// Whether its ledgers are open and recovery has been committed.
     pub ready: bool,
-    /// Files it found and has not entered yet.
+    /// Number of recovered files that are not yet committed.
     pub recovering: usize,
-    /// Its recorders.
     pub streams: Vec<StreamRun>,
     /// Changes that wait for the writer.
     pub changes: VecDeque<Change>,
-    /// What the writer has in hand.
+    /// The group being committed.
     pub group: Option<writer::Group>,
-    /// Beats sent.
+    /// Number of heartbeats sent.
     pub beats: u64,
-    /// The highest epoch it was told.
+    /// The highest epoch seen.
     pub epoch: decide::Epoch,
-    /// Does it believe to have authority?
+    /// Whether it believes it has authority.
     pub holds: bool,
     /// The connection to the vault, if there is one.
     pub uplink: Option<Uplink>,
@@ -82,60 +77,59 @@ pub struct Run {
 /// The recorder of one camera.
 #[derive(Debug)]
 pub struct StreamRun {
-    /// Which camera of the site.
+    /// Index of the camera within its site.
     pub camera: usize,
-    /// Is it to record?
+    /// Whether it should be recording.
     pub is_wanted: bool,
     /// The last fragment that is durable.
     pub durable: Option<(SegmentNumber, u32)>,
     /// Keyframes committed in this run.
     pub keyframes: u64,
-    /// Where it records to.
     pub ledger: LedgerId,
     /// The number of the next segment.
     pub next: SegmentNumber,
-    /// Counts sessions with the camera; what belongs to an earlier one is dropped.
+    /// Session counter. Events for earlier sessions are dropped.
     pub session: u32,
-    /// The session it has now.
+    /// The current camera session.
     pub on: Option<Session>,
     /// Everything before this is in an entry or in a file.
     pub covered: Time,
-    /// Why nothing was recorded since.
+    /// The cause to record for a gap that starts at `covered`.
     pub cause: wire::proto::GapCause,
     /// The number of the file that is being written.
     pub open: Option<SegmentNumber>,
     /// Files not yet handed to the writer.
     pub files: BTreeMap<SegmentNumber, OpenFile>,
-    /// Its disk is busy until then.
+    /// When the last pending sync completes.
     pub syncing_until: Time,
 }
 
 /// A session with a camera.
 #[derive(Clone, Copy, Debug)]
 pub struct Session {
-    /// Of which of the camera's falls it comes after.
+    /// The camera's reset counter when the session was opened.
     pub falls: u32,
-    /// Where the fragment begins that is being filmed.
+    /// Start of the current fragment.
     pub since: Time,
 }
 
 /// A file being recorded.
 #[derive(Clone, Copy, Debug)]
 pub struct OpenFile {
-    /// Of what its first fragment is.
+    /// Start of the first fragment.
     pub start: Time,
-    /// Up to what it has recorded.
+    /// End of the last fragment.
     pub end: Time,
     /// Parts written.
     pub parts: u32,
-    /// Parts that are durable, and told to the uplink.
+    /// Parts that are durable and available to the uplink.
     pub synced: u32,
-    /// Will nothing be added?
+    /// Whether the last fragment has been written.
     pub closed: bool,
 }
 
 impl StreamRun {
-    /// A recorder that has not begun.
+    /// Creates an idle recorder.
     pub fn new(camera: usize, ledger: LedgerId, next: SegmentNumber, now: Time) -> Self {
         Self {
             camera,
@@ -156,7 +150,7 @@ impl StreamRun {
 }
 
 impl Run {
-    /// The recorder of a ledger.
+    /// Index of the stream that writes to `ledger`.
     pub fn stream_of(&self, ledger: &LedgerId) -> Option<usize> {
         self.streams.iter().position(|stream| stream.ledger == *ledger)
     }
@@ -167,23 +161,22 @@ pub fn stream_name(camera: usize) -> StreamId {
     StreamId::new(&format!("c{camera}"), "main").unwrap_or_else(|_| unreachable!("c and a number is a slug"))
 }
 
-/// The number of the camera that a stream is of.
+/// The inverse of [`stream_name`].
 pub fn camera_of(stream: &StreamId) -> usize {
     stream.camera().get(1..).and_then(|number| number.parse().ok()).unwrap_or(0)
 }
 
-/// A site's cameras.
+/// A site's cameras and fault state.
 #[derive(Debug)]
 pub struct Site {
-    /// Its cameras.
     pub cameras: Vec<Camera>,
-    /// Faults that keep each of them down now.
+    /// Number of active power faults, by camera.
     pub downs: Vec<u8>,
-    /// When each of them had no session left for the site's own recorder: what an oracle knows.
+    /// Ground truth, by camera: spans in which the session limit or a full disk kept the site from recording.
     pub refused: Vec<Vec<(Time, Time)>>,
-    /// Faults that have its certificate refused now.
+    /// Number of active certificate expiry faults.
     pub expired: u8,
-    /// Faults that have it want no standby now.
+    /// Number of active faults that disable the standby.
     pub unprotected: u8,
     /// When the certificate of its machine was issued.
     pub certificate: wire::UnixMicros,

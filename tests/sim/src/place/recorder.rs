@@ -1,5 +1,5 @@
-//! Cameras → fragments → files. A fragment is written and synced, then told to the uplink; a full segment is
-//! handed to the writer. Nothing here waits for a network.
+//! Cameras → fragments → files. Each fragment is synced and then passed to the uplink, and finished segments go to the
+//! writer. Nothing here waits for the network.
 
 use std::time::Duration;
 
@@ -18,11 +18,11 @@ use crate::reach::State;
 use crate::time::{Time, ms, secs};
 use crate::world::World;
 
-/// A camera that sends no frame for so long is given up, and asked anew.
+/// The recorder reconnects after this long without a frame.
 const FRAME_WITHIN: Duration = secs(10);
 
 impl World {
-    /// A recorder asks its camera for a stream.
+    /// Tries to open a camera session.
     pub fn connect_camera(&mut self, ix: PlaceIx, index: usize) {
         let (site, node) = (self.places[ix.index()].site, self.places[ix.index()].node);
         let reached = site.node() == node || self.stage.net.flows(node, site.node());
@@ -39,7 +39,7 @@ impl World {
         match camera.open_session() {
             Ok(()) => {
                 stream.session += 1;
-                // Filming begins with a keyframe.
+                // Recording starts at the next keyframe.
                 let fragment = self.stage.params.fragment;
                 let since = self.stage.now + self.stage.chance.record.span(ms(20), fragment);
                 stream.on = Some(Session { falls: camera.falls, since });
@@ -66,7 +66,7 @@ impl World {
         }
     }
 
-    /// Tries again after a while.
+    /// Schedules another connection attempt.
     pub fn connect_later(&mut self, ix: PlaceIx, stream: usize) {
         let Some(run) = self.places[ix.index()].run.as_ref().filter(|_| self.stage.now < self.stopped_at)
         else {
@@ -77,12 +77,12 @@ impl World {
         self.stage.after(wait, event);
     }
 
-    /// A keyframe ends the fragment.
+    /// Finishes the current fragment at a keyframe.
     pub fn fragment_ends(&mut self, ix: PlaceIx, index: usize, session: u32) {
         let now = self.stage.now;
         let (site, node) = (self.places[ix.index()].site.node(), self.places[ix.index()].node);
         if site != node && !self.stage.net.flows(node, site) {
-            // What was filmed after the cut never came; without end it hangs, and is given up.
+            // Nothing has arrived since the partition began, so the stream ends there.
             let cut = [self.stage.net.way(site, node), self.stage.net.way(node, site)];
             let cut = cut.into_iter().filter(|way| way.is_cut()).map(|way| way.cut_at).min();
             let current = self.places[ix.index()].run.as_ref().map(|run| run.streams[index].session);
@@ -109,7 +109,7 @@ impl World {
         self.stage.after(self.stage.params.fragment, event);
     }
 
-    /// The stream ended at `at`, which may be a while ago if the process was frozen.
+    /// Ends the stream as of `at`, which may be in the past if the process was paused.
     pub fn stream_ends(&mut self, ix: PlaceIx, index: usize, at: Time, cause: GapCause) {
         let site = self.places[ix.index()].site;
         let Some(run) = &mut self.places[ix.index()].run else { return };
@@ -168,7 +168,7 @@ impl World {
         self.stage.queue.put(until, Event::Synced { place: ix, life, stream: short(index), sync });
     }
 
-    /// Nothing is added to the open file any more.
+    /// Closes the open file, and submits it if it is fully synced.
     fn close_file(&mut self, ix: PlaceIx, index: usize) {
         let Some(run) = &mut self.places[ix.index()].run else { return };
         let stream = &mut run.streams[index];
@@ -180,7 +180,7 @@ impl World {
         }
     }
 
-    /// What was written is durable: it goes to the uplink, and if it was the last to the writer.
+    /// Passes newly durable parts to the uplink, and the file to the writer if it is finished.
     pub fn file_synced(&mut self, ix: PlaceIx, index: usize, number: SegmentNumber, sync: Sync) {
         let place = &mut self.places[ix.index()];
         let since = self.stage.instant(place.node);
@@ -209,7 +209,7 @@ impl World {
         }
     }
 
-    /// A finished file becomes an entry, after the gap before it if there is one.
+    /// Submits the entry for a finished file, preceded by a gap entry if needed.
     fn enter_file(&mut self, ix: PlaceIx, index: usize, number: SegmentNumber) {
         let place = &mut self.places[ix.index()];
         let at = self.stage.node(place.node).clock.wall(self.stage.now);
@@ -238,12 +238,12 @@ impl World {
     }
 }
 
-/// A stream's index, as events carry it.
+/// Narrows a stream index for use in an event.
 pub fn short(stream: usize) -> u16 {
     u16::try_from(stream).unwrap_or(u16::MAX)
 }
 
-/// Entries tell true time here; what a wall clock says is another matter.
+/// Simulated entries use true time, regardless of the node's wall clock.
 pub fn true_us(at: Time) -> i64 {
     i64::try_from(at.0).unwrap_or(i64::MAX)
 }

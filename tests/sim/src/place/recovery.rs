@@ -1,7 +1,7 @@
-//! What a start finds, and how a process ends.
+//! Crashes and startup recovery.
 //!
-//! Every start draws a new origin. Files left open, and files moved into place that no entry names, are cut to
-//! their whole parts and entered into the new run's ledgers; only then the earlier run's ledgers end.
+//! Every start draws a new origin. Files that were left open or have no entry are truncated to their intact parts and
+//! added to the new run's ledgers. Only then are the previous run's ledgers ended.
 
 use bytes::Bytes;
 use wire::proto::entry::Kind;
@@ -20,7 +20,7 @@ use crate::time::ms;
 use crate::world::World;
 
 impl World {
-    /// A process begins to record `cameras`.
+    /// Recovers the archive and starts recording `cameras`.
     pub fn start_run(&mut self, ix: PlaceIx, cameras: &[usize]) {
         let place = &mut self.places[ix.index()];
         let life = self.stage.node(place.node).life;
@@ -70,7 +70,7 @@ impl World {
         }
     }
 
-    /// The run's recorder of a camera; opened if there is none.
+    /// Returns the index of a camera's stream, creating it if necessary.
     pub fn open_stream(&mut self, ix: PlaceIx, camera: usize) -> usize {
         let now = self.stage.now;
         let place = &mut self.places[ix.index()];
@@ -92,7 +92,7 @@ impl World {
         index
     }
 
-    /// What earlier runs left open, or moved into place and did not enter, cut to its whole parts.
+    /// Finds the files that earlier runs left without an entry, and truncates them to their intact parts.
     fn left_files(&mut self, ix: PlaceIx) -> Vec<(StreamId, Name)> {
         let place = &mut self.places[ix.index()];
         let open_rows: Vec<_> = place.archive.rows.iter().filter(|(_, row)| !row.ended).collect();
@@ -106,7 +106,7 @@ impl World {
         left.retain(|name| {
             let whole = disk.read(*name).map_or(0, content::whole);
             match whole {
-                0 | 1 => disk.remove(*name), // moved aside, for a person
+                0 | 1 => disk.remove(*name), // the real archive moves it to `discarded/`
                 _ => disk.truncate(*name, whole),
             }
             whole >= 2
@@ -135,7 +135,7 @@ impl World {
         self.submit(ix, Change::Append { ledger, at, kind, file: Some((name, to)) });
     }
 
-    /// The place's process is gone, with the power or without.
+    /// Crashes the place's process. If `power` is set, unsynced data may be lost too.
     pub fn end_run(&mut self, ix: PlaceIx, power: bool) {
         let place = &mut self.places[ix.index()];
         if let Some(run) = place.run.take() {
@@ -173,14 +173,14 @@ fn name_of(ledger: &LedgerId, number: u64) -> proto::SegmentName {
     }
 }
 
-/// From where to where a file's fragments go.
+/// The time span of a file's fragments.
 fn filmed(parts: &[Bytes]) -> (i64, i64) {
     let spans: Vec<_> = parts.iter().skip(1).filter_map(|part| content::filmed(part)).collect();
     let start = spans.first().map_or(0, |span| true_us(span.0));
     (start, spans.last().map_or(start, |span| true_us(span.1)))
 }
 
-/// An origin, for people.
+/// Abbreviates an origin for the trace.
 pub fn short(origin: OriginId) -> String {
     origin.to_string()[..6].to_owned()
 }

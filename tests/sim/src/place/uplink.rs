@@ -1,5 +1,5 @@
-//! The shell around the site's session: what it says goes onto a connection, what it wants sent is read from
-//! the disk, and acks are remembered. As the real shell, it may have only so much under way.
+//! Drives the site's replication session: sends its messages, reads parts from disk and stores acks. As in the real
+//! sender, the data in flight is bounded.
 
 use std::collections::VecDeque;
 
@@ -15,14 +15,13 @@ use crate::reach::State;
 use crate::time::secs;
 use crate::world::World;
 
-/// One end of a connection.
+/// The site's end of a connection.
 #[derive(Debug)]
 pub struct Uplink {
-    /// Of which connection.
     pub conn: ConnIx,
     /// The real session.
     pub session: SiteSession,
-    /// Backlog segments to be sent, and what of them is left.
+    /// Queued backlog segments, with their unsent parts.
     pub jobs: VecDeque<Job>,
     /// Parts sent that have not arrived.
     pub under_way: u32,
@@ -38,7 +37,7 @@ pub struct Job {
 }
 
 impl World {
-    /// An uplink dials, until the vault answers.
+    /// Dials the vault, retrying until it is reachable.
     pub fn dial(&mut self, ix: PlaceIx) {
         let place = &self.places[ix.index()];
         let Some(run) = place.run.as_ref().filter(|run| run.uplink.is_none()) else { return };
@@ -57,7 +56,7 @@ impl World {
         }
     }
 
-    /// The handshake is done, unless something came between.
+    /// Completes the handshake, or redials if the hub has restarted or become unreachable.
     pub fn connected(&mut self, ix: PlaceIx, hub_life: u32) {
         let place = &self.places[ix.index()];
         let vault_ix = self.vault_of(place.site);
@@ -95,7 +94,7 @@ impl World {
         self.pump_site(ix);
     }
 
-    /// A message of the vault arrives.
+    /// Handles a message from the vault.
     pub fn site_hears(&mut self, conn: ConnIx, message: proto::HubMessage) {
         let ix = self.stage.conns[conn.0 as usize].place;
         let place = &mut self.places[ix.index()];
@@ -110,12 +109,12 @@ impl World {
         }
         let handled = uplink.session.handle_message(message, &|ledger, next| archive.head_at(ledger, next));
         if let Err(error) = handled {
-            self.stage.violate(Invariant::Own, format!("a message of the vault makes no sense: {error}"));
+            self.stage.violate(Invariant::Own, format!("invalid message from the vault: {error}"));
         }
         self.pump_site(ix);
     }
 
-    /// Carries out what the session wants, and sends.
+    /// Executes the session's outputs and sends parts.
     pub fn pump_site(&mut self, ix: PlaceIx) {
         self.carry_out(ix);
         self.send_parts(ix);
@@ -153,7 +152,7 @@ impl World {
         }
     }
 
-    /// Sends parts while there is room, live ones first.
+    /// Sends parts until the window is full, live parts first.
     pub fn send_parts(&mut self, ix: PlaceIx) {
         while let Some((lane, conn, message)) = self.next_part(ix) {
             self.stage.send_up(conn, lane, Up::Part(message));
@@ -212,7 +211,7 @@ impl World {
         }
     }
 
-    /// A part has arrived: the next may go.
+    /// Frees a slot in the send window after a part has arrived.
     pub fn room(&mut self, conn: ConnIx) {
         let ix = self.stage.conns[conn.0 as usize].place;
         let run = self.places[ix.index()].run.as_mut();
@@ -224,7 +223,7 @@ impl World {
         self.send_parts(ix);
     }
 
-    /// The uplink gives the connection up, and dials anew.
+    /// Closes the site's end and schedules a reconnect.
     pub fn uplink_lost(&mut self, conn: ConnIx) {
         let ix = self.stage.conns[conn.0 as usize].place;
         self.stage.close(conn, End::Site);
@@ -232,14 +231,14 @@ impl World {
         let life = run.life;
         if run.uplink.take_if(|uplink| uplink.conn == conn).is_some() {
             let host = self.name_of(ix);
-            self.stage.tell(|| format!("{host} gives its connection up"));
+            self.stage.tell(|| format!("{host} drops its connection"));
             let wait = self.stage.chance.record.span(secs(0), secs(2));
             self.stage.after(wait, Event::Dial { place: ix, life });
         }
     }
 }
 
-/// Entries as they were first encoded.
+/// Builds an `Entries` message from the entries' original bytes.
 fn entries(ledger: &LedgerId, seqs: std::ops::Range<u64>, all: &[wire::entry::Entry]) -> proto::SiteMessage {
     let index = |seq: u64| usize::try_from(seq).unwrap_or(usize::MAX).min(all.len());
     let entries = &all[index(seqs.start)..index(seqs.end)];

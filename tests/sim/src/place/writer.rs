@@ -1,4 +1,4 @@
-//! The one who changes an archive: in groups, and in the order of [`wire::commit`].
+//! The archive's writer. It commits changes in groups, in the order defined by [`wire::commit`].
 
 use wire::commit::Step;
 
@@ -8,25 +8,25 @@ use crate::event::Event;
 use crate::model::disk::{Name, Sync};
 use crate::world::World;
 
-/// Changes committed together at most.
+/// Maximum changes per group.
 const GROUP: usize = 256;
 
-/// Changes in hand.
+/// Changes being committed together.
 #[derive(Debug)]
 pub struct Group {
     changes: Vec<Change>,
-    /// From where to where their files go.
+    /// Renames, as (from, to).
     files: Vec<(Name, Name)>,
-    /// Steps that are done.
+    /// Number of completed steps.
     done: usize,
     /// Files that are being synced.
     syncs: Vec<Sync>,
-    /// What is in the index and has not been told.
+    /// Changes that are indexed but not yet published.
     entered: Vec<Published>,
 }
 
 impl World {
-    /// Puts a change in line.
+    /// Queues a change for the writer.
     pub fn submit(&mut self, ix: PlaceIx, change: Change) {
         let Some(run) = &mut self.places[ix.index()].run else { return };
         run.changes.push_back(change);
@@ -83,7 +83,7 @@ impl World {
         }
     }
 
-    /// What the step waited for is done.
+    /// Completes the current step and begins the next.
     pub fn commit_step(&mut self, ix: PlaceIx) {
         let order = self.stage.place_commit();
         let place = &mut self.places[ix.index()];
@@ -107,7 +107,7 @@ impl World {
         self.begin_step(ix);
     }
 
-    /// The batch is the commit: from here on there are entries. Returns what is to be told.
+    /// Applies the index batch, which is the commit point. Returns the notifications to publish.
     pub fn batch_durable(&mut self, ix: PlaceIx) -> Vec<Published> {
         let published = self.places[ix.index()].archive.apply_batch();
         for change in &published {
@@ -150,7 +150,7 @@ impl World {
         }
     }
 
-    /// The oracle learns of an entry.
+    /// Reports a committed entry to the oracle.
     fn note_committed(&mut self, ix: PlaceIx, ledger: &wire::LedgerId, seq: wire::Seq) {
         let place = &self.places[ix.index()];
         let Some(row) = place.archive.rows.get(ledger) else { return };

@@ -1,4 +1,4 @@
-//! Putting segments together, and what a vault's machine leaves when it dies.
+//! Segment assembly and vault crashes.
 
 use wire::session::hub::Completion;
 use wire::{LedgerId, SegmentNumber, Seq};
@@ -11,7 +11,7 @@ use crate::reach::State;
 use crate::world::World;
 
 impl World {
-    /// All parts are durable: checks them against the entry, and writes the file.
+    /// Verifies a segment's journalled parts against its entry and writes its file.
     pub fn assemble(&mut self, ix: VaultIx, conn: ConnIx, ledger: LedgerId, number: SegmentNumber, seq: Seq) {
         let vault = &mut self.vaults[ix.index()];
         let Some(row) = vault.store.rows.get(&ledger) else { return };
@@ -43,7 +43,7 @@ impl World {
         self.stage.after(wait, Event::Assembled { vault: ix, life, assembly });
     }
 
-    /// The file is synced: into place with it, and into the index.
+    /// Moves a synced file into place and indexes it.
     pub fn assembled(&mut self, ix: VaultIx, assembly: Assembly) {
         let Assembly { conn, ledger, number, seq, from, to, sync } = assembly;
         let disk = &mut self.vaults[ix.index()].disk;
@@ -53,7 +53,7 @@ impl World {
         self.index_change(ix, VaultChange::Held { conn, ledger, number, seq });
     }
 
-    /// A segment is put together for good.
+    /// Finishes an assembly, and answers deferred offers if it was the place's last.
     pub fn completion_ends(&mut self, ix: VaultIx, conn: ConnIx) {
         let place = self.stage.conns[conn.0 as usize].place;
         let completing = &mut self.vaults[ix.index()].completing;
@@ -79,7 +79,7 @@ impl World {
         }
     }
 
-    /// The vault's process is gone, with the power or without.
+    /// Crashes the vault's process. If `power` is set, unsynced data may be lost too.
     pub fn end_vault(&mut self, ix: VaultIx, power: bool) {
         let vault = &mut self.vaults[ix.index()];
         let downlinks = std::mem::take(&mut vault.downlinks);

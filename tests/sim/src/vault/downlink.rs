@@ -1,4 +1,4 @@
-//! The shell around the hub's session: messages in, what they bring made durable, answers out.
+//! Drives the hub's replication session: receives messages, persists their contents and sends replies.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -21,14 +21,14 @@ use crate::reach::State;
 use crate::world::World;
 
 impl Vault {
-    /// The connection, if the vault still believes in it.
+    /// The downlink for `conn`, if the vault's end is still open.
     pub fn downlink(&mut self, conn: ConnIx) -> Option<&mut Downlink> {
         self.downlinks.values_mut().find(|downlink| downlink.conn == conn)
     }
 }
 
 impl World {
-    /// A new connection; one of the same place that the vault still believes in is replaced.
+    /// Accepts a connection, replacing any existing one from the same place.
     pub fn accept(&mut self, ix: VaultIx, place: PlaceIx, conn: ConnIx) {
         let vault = &mut self.vaults[ix.index()];
         let session = HubSession::new(vault.id, vault.generation);
@@ -39,7 +39,7 @@ impl World {
         }
     }
 
-    /// Something of a site arrives.
+    /// Handles a message from a site.
     pub fn hub_hears(&mut self, conn: ConnIx, message: Up) {
         let ix = self.stage.conns[conn.0 as usize].vault;
         let vault = &mut self.vaults[ix.index()];
@@ -86,8 +86,8 @@ impl World {
         self.pump_hub(ix, conn);
     }
 
-    /// Answers what a place offers, once nothing is under way that an earlier connection of it brought: what
-    /// is told to be here may not be used up behind the answer.
+    /// Answers a place's offers once none of its segments are being assembled. Otherwise an assembly could consume
+    /// parts that the answer reports as present.
     pub fn answer_offers(&mut self, ix: VaultIx, place: PlaceIx) {
         let vault = &mut self.vaults[ix.index()];
         let Some(downlink) = vault.downlinks.get_mut(&place) else { return };
@@ -111,7 +111,7 @@ impl World {
         self.pump_hub(ix, conn);
     }
 
-    /// Parts whose ledger has become known.
+    /// Journals buffered parts whose ledger is now known.
     fn take_early(&mut self, ix: VaultIx, conn: ConnIx) {
         let Some(downlink) = self.vaults[ix.index()].downlink(conn) else { return };
         let (known, early) = downlink.early.drain(..).partition(|part| downlink.session.knows(&part.ledger));
@@ -134,7 +134,7 @@ impl World {
         self.stage.after(wait, event);
     }
 
-    /// What was journalled is durable: the sites are told.
+    /// Finishes a journal sync and notifies the sessions.
     pub fn journal_synced(&mut self, ix: VaultIx) {
         let vault = &mut self.vaults[ix.index()];
         let (parts, more) = vault.journal.synced();
@@ -166,14 +166,14 @@ impl World {
         match entries {
             Ok(entries) => self.index_change(ix, VaultChange::Entries { conn, ledger, first, entries }),
             Err(error) => {
-                self.stage.violate(Invariant::Acked, format!("an entry came damaged: {error}"));
+                self.stage.violate(Invariant::Acked, format!("received a corrupt entry: {error}"));
             }
         }
     }
 
-    /// Writes a change of the index.
+    /// Writes an index update.
     pub fn index_change(&mut self, ix: VaultIx, change: VaultChange) {
-        // Entries are not told early: their session would look for them in the index.
+        // Even the mutant can't publish entries early, because the session looks them up in the index.
         if self.acks_before_sync() && matches!(change, VaultChange::Held { .. }) {
             self.tell_change(ix, &change);
         }
@@ -194,7 +194,7 @@ impl World {
         self.stage.after(wait, event);
     }
 
-    /// Changes of the index are durable.
+    /// Finishes an index sync, then applies and publishes its changes.
     pub fn index_synced(&mut self, ix: VaultIx) {
         let (changes, more) = self.vaults[ix.index()].index.synced();
         for change in &changes {
@@ -209,7 +209,7 @@ impl World {
         }
     }
 
-    /// The session that brought a change learns that it counts.
+    /// Notifies the originating session that a change is stored.
     fn tell_change(&mut self, ix: VaultIx, change: &VaultChange) {
         let vault = &mut self.vaults[ix.index()];
         let conn = change.conn();
@@ -227,7 +227,7 @@ impl World {
         self.pump_hub(ix, conn);
     }
 
-    /// A change is durable in the index.
+    /// Applies a durable change to the store.
     pub fn apply_change(&mut self, ix: VaultIx, change: &VaultChange) {
         match change {
             VaultChange::Entries { ledger, first, entries, .. } => self.enter(ix, ledger, *first, entries),
@@ -247,7 +247,8 @@ impl World {
         let new = match vault.store.take_entries(ledger, first, entries) {
             Ok(new) => new,
             Err(conflict) => {
-                let what = format!("{ledger}: seq {} came with other bytes, or after a hole", conflict.0);
+                let what =
+                    format!("{ledger}: seq {} conflicts with a stored entry or follows a hole", conflict.0);
                 return self.stage.violate(Invariant::Acked, what);
             }
         };
@@ -259,7 +260,7 @@ impl World {
         }
     }
 
-    /// Carries out what the session wants.
+    /// Executes the session's outputs.
     pub fn pump_hub(&mut self, ix: VaultIx, conn: ConnIx) {
         loop {
             let vault = &mut self.vaults[ix.index()];
@@ -281,7 +282,7 @@ impl World {
         }
     }
 
-    /// The vault gives a connection up.
+    /// Closes the vault's end of a connection.
     pub fn downlink_lost(&mut self, conn: ConnIx) {
         let ix = self.stage.conns[conn.0 as usize].vault;
         self.stage.close(conn, End::Hub);

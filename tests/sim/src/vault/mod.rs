@@ -1,8 +1,7 @@
-//! A site's vault on a hub node: what came from the site's places, and the real
-//! [`wire::session::hub::HubSession`] for each connection.
+//! A site's vault on a hub node, with a real [`wire::session::hub::HubSession`] for each connection.
 //!
-//! Files and index obey the same ordering rules as a place's ([`crate::model`]). A segment is acked once its
-//! file is synced and moved into place, its folder synced, and the index's batch after that.
+//! It uses the same durability models as a place ([`crate::model`]). A segment is acked only after its file is synced
+//! and renamed, its folder is synced, and finally the index is synced.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -24,34 +23,33 @@ pub mod store;
 
 use store::Store;
 
-/// A vault.
+/// Index of a vault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct VaultIx(pub u8);
 
 impl VaultIx {
-    /// Its index.
     pub fn index(self) -> usize {
         usize::from(self.0)
     }
 }
 
-/// Files being put together.
+/// Files being assembled.
 pub const INCOMING: Folder = 0;
-/// Files that the index names, or is about to name.
+/// Files that the index refers to, or is about to.
 pub const MEDIA: Folder = 1;
 
 /// A change of the vault's index.
 #[allow(missing_docs)] // fields of variants say what they are
 #[derive(Clone, Debug)]
 pub enum VaultChange {
-    /// Entries came.
+    /// Entries were received.
     Entries { conn: ConnIx, ledger: LedgerId, first: Seq, entries: Vec<Entry> },
     /// A segment's file is in place.
     Held { conn: ConnIx, ledger: LedgerId, number: SegmentNumber, seq: Seq },
 }
 
 impl VaultChange {
-    /// Whose session is to be told.
+    /// The connection that caused the change.
     pub fn conn(&self) -> ConnIx {
         match self {
             Self::Entries { conn, .. } | Self::Held { conn, .. } => *conn,
@@ -62,64 +60,55 @@ impl VaultChange {
 /// A site's vault.
 #[derive(Debug)]
 pub struct Vault {
-    /// Whose footage it keeps.
     pub site: SiteIx,
-    /// On which machine.
     pub node: NodeIx,
-    /// Its id: acks name it.
+    /// Identifies the vault in acks.
     pub id: VaultId,
-    /// Its generation.
     pub generation: u64,
-    /// Its files.
     pub disk: Disk,
-    /// What is durable in index and journal.
+    /// The durable contents of the index and the journal.
     pub store: Store,
-    /// The index's log.
+    /// The index's write-ahead log.
     pub index: LogFile<VaultChange>,
     /// The tail journal.
     pub journal: LogFile<(ConnIx, PartMessage)>,
-    /// Connections it believes in.
+    /// Open connections.
     pub downlinks: BTreeMap<PlaceIx, Downlink>,
-    /// Segments being put together, by whose connection brought them: a newer one's offer waits for them.
+    /// Number of assemblies in progress, by place. New offers wait for them.
     pub completing: BTreeMap<PlaceIx, u32>,
-    /// Files ever put together: each has a name of its own while it is written.
+    /// Counter for unique temporary file names.
     pub assembled: u32,
 }
 
 /// A segment whose file is being written and synced.
 #[derive(Clone, Debug)]
 pub struct Assembly {
-    /// Whose session is told.
+    /// The connection to notify.
     pub conn: ConnIx,
-    /// Of which ledger.
     pub ledger: LedgerId,
-    /// Which segment.
     pub number: SegmentNumber,
-    /// Its entry.
     pub seq: Seq,
-    /// Where the file is now.
+    /// Temporary name.
     pub from: Name,
-    /// Where it goes.
+    /// Final name.
     pub to: Name,
-    /// What is being made durable.
+    /// The file's pending sync.
     pub sync: Sync,
 }
 
-/// One connection, as the vault has it.
+/// The vault's end of a connection.
 #[derive(Debug)]
 pub struct Downlink {
-    /// Which.
     pub conn: ConnIx,
     /// The real session.
     pub session: HubSession,
     /// Parts that came before their ledger was known.
     pub early: VecDeque<PartMessage>,
-    /// Offers that wait until what the connection before brought is put together.
+    /// Offers waiting for the previous connection's assemblies to finish.
     pub offers: Vec<proto::Offer>,
 }
 
 impl Vault {
-    /// An empty one.
     pub fn new(site: SiteIx, node: NodeIx, id: VaultId) -> Self {
         Self {
             site,
@@ -136,7 +125,7 @@ impl Vault {
         }
     }
 
-    /// The bytes of a segment that is held: part by part.
+    /// The parts of a stored segment.
     pub fn file(&self, ledger: &LedgerId, number: SegmentNumber) -> Option<&[Bytes]> {
         let known = self.store.rows.get(ledger)?.known;
         self.disk.read(Name { folder: MEDIA, file: (known, number.0) })

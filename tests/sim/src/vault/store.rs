@@ -1,4 +1,4 @@
-//! What is durable in a vault, as the session asks for it.
+//! A vault's durable state, and the views that the session queries.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,44 +15,42 @@ use crate::place::PlaceIx;
 /// A ledger's row, and all its entries.
 #[derive(Clone, Debug)]
 pub struct VaultRow {
-    /// The ledger's number with the oracle.
+    /// The oracle's number for this ledger.
     pub known: u32,
-    /// Who writes it.
+    /// The ledger's writer.
     pub place: PlaceIx,
     /// Entries by seq.
     pub entries: Vec<Entry>,
-    /// The chain's head after them.
+    /// The chain head after the last entry.
     pub head: Head,
-    /// Seqs whose bytes are here, if they have any.
+    /// Seqs whose segment is stored, or that have no segment.
     pub held: RangeSet,
     /// Segments by their number.
     pub segments: BTreeMap<SegmentNumber, KnownSegment>,
 }
 
 impl VaultRow {
-    /// The bytes of this entry are here, or it has none.
+    /// Marks `seq` as held.
     pub fn hold(&mut self, seq: Seq, over_holes_of: u64) {
         self.held.insert_bridging(seq.0..seq.0 + 1, over_holes_of);
     }
 }
 
-/// What is durable.
 #[derive(Clone, Debug, Default)]
 pub struct Store {
-    /// Ledgers.
     pub rows: BTreeMap<LedgerId, VaultRow>,
     /// Parts of segments that are not held.
     pub tails: BTreeMap<(LedgerId, SegmentNumber), BTreeMap<u32, Bytes>>,
-    /// Holes up to this size are taken for held: none, but for the mutant `ranges`.
+    /// Holes up to this size count as held. Zero except under the `ranges` mutant.
     pub over_holes_of: u64,
 }
 
-/// A known seq came with other bytes, or entries with a hole before them.
+/// An entry differs from the stored one, or would leave a hole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Conflict(pub Seq);
 
 impl Store {
-    /// A ledger is known from now on.
+    /// Registers a ledger if it is new.
     pub fn claim(&mut self, ledger: &LedgerId, known: u32, place: PlaceIx) {
         self.rows.entry(ledger.clone()).or_insert_with(|| VaultRow {
             known,
@@ -64,7 +62,7 @@ impl Store {
         });
     }
 
-    /// Entries are durable. Tells which were new.
+    /// Stores entries and returns the seqs that were new.
     pub fn take_entries(
         &mut self,
         id: &LedgerId,
@@ -100,7 +98,7 @@ impl Store {
         Ok(new)
     }
 
-    /// A part is durable in the journal.
+    /// Stores a journalled part, unless its segment is already held.
     pub fn take_part(&mut self, id: &LedgerId, number: SegmentNumber, part: u32, data: Bytes) {
         let row = self.rows.get(id);
         let held = row.is_some_and(|row| {
@@ -111,7 +109,7 @@ impl Store {
         }
     }
 
-    /// A segment's parts, by its own name or that of the tail it continues; `None` if one is missing.
+    /// A segment's parts, from its own tail or the one it was recovered from. `None` if any is missing.
     pub fn parts(&self, id: &LedgerId, number: SegmentNumber) -> Option<Vec<Bytes>> {
         let known = self.rows.get(id)?.segments.get(&number)?;
         let own = self.tails.get(&(id.clone(), number));
@@ -124,7 +122,7 @@ impl Store {
         (0..known.parts).map(part).collect()
     }
 
-    /// The journal needs a segment's parts no more.
+    /// Drops a segment's parts from the journal.
     pub fn forget(&mut self, id: &LedgerId, number: SegmentNumber) {
         self.tails.remove(&(id.clone(), number));
         let known = self.rows.get(id).and_then(|row| row.segments.get(&number));
@@ -133,14 +131,13 @@ impl Store {
         }
     }
 
-    /// Ledgers that a place wrote of whose unfinished segments there are parts.
+    /// The ledgers of `place` that have parts of unfinished segments.
     pub fn unfinished(&self, place: PlaceIx) -> Vec<LedgerId> {
         let of_place = |id: &&LedgerId| self.rows.get(*id).is_some_and(|row| row.place == place);
         let ledgers: BTreeSet<_> = self.tails.keys().map(|(id, _)| id).filter(of_place).collect();
         ledgers.into_iter().cloned().collect()
     }
 
-    /// An entry.
     pub fn entry(&self, id: &LedgerId, seq: Seq) -> Option<&Entry> {
         self.rows.get(id)?.entries.get(usize::try_from(seq.0).ok()?)
     }
@@ -171,13 +168,11 @@ impl VaultView for Store {
     }
 }
 
-/// What is durable of one place's.
+/// A view of the store restricted to one place.
 pub struct OfPlace<'a> {
-    /// Among this.
     pub store: &'a Store,
-    /// Whose.
     pub place: PlaceIx,
-    /// Which of its bytes are to come, as it told.
+    /// The replication policies that the place announced.
     pub policies: &'a Policies,
 }
 

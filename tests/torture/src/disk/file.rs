@@ -1,4 +1,4 @@
-//! A file on a disk: what processes see of it, what is durable, and what a power cut leaves. Pure.
+//! A pure model of one file: its visible contents, its durable contents, and the effect of a power cut.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -7,25 +7,24 @@ use rand::Rng;
 
 use super::model::Lost;
 
-/// What is written as one, mostly.
+/// The unit of writeback. A page can be torn.
 const PAGE: usize = 4096;
-/// What a disk writes as one, always.
+/// The unit that a disk writes atomically.
 const SECTOR: usize = 512;
 
-/// A file.
 #[derive(Clone, Debug, Default)]
 pub(super) struct File {
     bytes: Vec<u8>,
     synced: Vec<u8>,
     /// Written since the last sync.
     dirty: Vec<Range<usize>>,
-    /// The shortest it was since then.
+    /// Minimum length since the last sync.
     shortest: usize,
-    /// How often processes have it open.
+    /// Number of open handles.
     pub(super) open: usize,
 }
 
-/// What becomes of a page that was written and not synced.
+/// What a power cut does to a dirty page.
 enum Fate {
     Kept,
     Lost,
@@ -34,7 +33,7 @@ enum Fate {
 }
 
 impl File {
-    /// As processes see it.
+    /// The contents visible to processes.
     pub(super) fn bytes(&self) -> &[u8] {
         &self.bytes
     }
@@ -45,7 +44,7 @@ impl File {
             self.bytes.resize(to, 0);
         }
         self.bytes[from..to].copy_from_slice(data);
-        // The hole before it is zeros from now on, too.
+        // Any zero-filled hole before the write is dirty too.
         self.touch(from.min(old)..to);
     }
 
@@ -70,7 +69,7 @@ impl File {
         self.shortest = self.bytes.len();
     }
 
-    /// Keeps of each page what is synced, or what was written, or some sectors of each.
+    /// Randomly keeps, reverts or tears each dirty page.
     pub(super) fn lose_power(&mut self, chance: &mut impl Rng, lost: &mut Lost) {
         let mut left = self.synced.clone();
         if self.shortest < self.synced.len() && chance.random() {
@@ -97,7 +96,7 @@ impl File {
         self.synced = left;
     }
 
-    /// A bit flips; false if there is none.
+    /// Flips a random durable bit. Returns false if there is no durable data.
     pub(super) fn rot(&mut self, chance: &mut impl Rng) -> bool {
         if self.synced.is_empty() {
             return false;

@@ -1,11 +1,9 @@
-//! A disk that loses what was not synced, tears pages, rots, fills up, goes away, stalls, and is put back as it was: a file
-//! system in memory, mounted by FUSE.
+//! An in-memory FUSE file system for fault injection. It can lose unsynced data, tear pages, flip bits, fill up, fail,
+//! stall, and roll back to a snapshot.
 //!
-//! | module | |
-//! |---|---|
-//! | `model` | what is on it, now and after a power cut (pure) |
-//! | `file` | one file of it (pure) |
-//! | `mounted` | the same as the kernel asks for it |
+//! - `model`: the contents, now and after a power cut (pure).
+//! - `file`: the same for a single file (pure).
+//! - `mounted`: the FUSE adapter.
 
 mod file;
 mod model;
@@ -25,55 +23,55 @@ use rand::Rng;
 
 pub use model::{Facts, Inode, Lost, Model, ROOT, Refusal};
 
-/// How long a disk may be in use after its last user ended.
+/// How long to wait for an exited process's files to be closed.
 const LET_GO: Duration = Duration::from_secs(10);
-/// Between two looks whether there is anybody left to wait for.
+/// How often to check whether the awaited process has exited.
 const LOOK: Duration = Duration::from_millis(20);
 
-/// A mounted one. It goes with this.
+/// A mounted disk. Unmounted on drop.
 pub struct Disk {
     at: PathBuf,
     shared: Arc<Shared>,
     session: Option<BackgroundSession>,
 }
 
-/// What a disk does that a good one would not.
+/// The active fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Trouble {
     #[default]
     None,
     /// Every request fails.
     Away,
-    /// Says that it synced, and didn't.
+    /// Syncs report success without persisting anything.
     Lies(About),
 }
 
-/// What a disk lies about.
+/// Which syncs are faked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum About {
     /// Every sync.
     Everything,
-    /// Syncs of segment files. Those of names and of the index are real.
+    /// Only syncs of segment files. Folders and the index are really synced.
     Segments,
 }
 
-/// What a process wants durable.
+/// The object of a sync request.
 #[derive(Clone, Copy, Debug)]
 enum Wanted {
     File(Inode),
     Folder(Inode),
 }
 
-/// A disk as it was.
+/// A snapshot of a disk.
 pub struct Image(Model);
 
 #[derive(Debug)]
 struct State {
     model: Model,
     trouble: Trouble,
-    /// So many syncs from now, one is held back.
+    /// Number of syncs to allow before blocking.
     hold_in: Option<u32>,
-    /// The syncs that wait.
+    /// Blocked syncs.
     held: Vec<(ReplyEmpty, Wanted)>,
     syncs: u64,
 }
@@ -109,7 +107,7 @@ impl Shared {
 }
 
 impl Disk {
-    /// An empty one, with room for so many bytes.
+    /// Mounts an empty disk of `capacity` bytes.
     pub fn mount(at: &Path, capacity: u64) -> anyhow::Result<Self> {
         let state = State {
             model: Model::new(capacity),
@@ -128,24 +126,24 @@ impl Disk {
         Ok(Self { at: at.to_owned(), shared, session: Some(session) })
     }
 
-    /// Copies a folder's files onto it, synced.
+    /// Copies a folder's contents to the disk and syncs them.
     pub fn fill_from(&self, folder: &Path) -> anyhow::Result<()> {
         copy(folder, &self.at)?;
         self.shared.lock().model.sync_all();
         Ok(())
     }
 
-    /// Holds back the sync after `skip` others, and all later ones, until the power goes or they are let go.
+    /// Allows `skip` more syncs, then blocks all others until they are released or the disk fails.
     pub fn hold_sync(&self, skip: u32) {
         self.shared.lock().hold_in = Some(skip);
     }
 
-    /// Waits until one is held back; false if none is in time.
+    /// Waits for a sync to block. Returns false on timeout.
     pub fn await_held(&self, limit: Duration) -> bool {
         self.await_held_unless(limit, || false)
     }
 
-    /// Likewise; false also once whoever would sync has ended.
+    /// Like [`Self::await_held`], but also returns false as soon as `ended` returns true.
     pub fn await_held_unless(&self, limit: Duration, mut ended: impl FnMut() -> bool) -> bool {
         let deadline = wire::clock::now() + limit;
         let mut state = self.shared.lock();
@@ -160,7 +158,7 @@ impl Disk {
         true
     }
 
-    /// What is held back is carried out after all, and the sync after `skip` others is held back next.
+    /// Completes the blocked syncs, and blocks again after `skip` more.
     pub fn let_go(&self, skip: u32) {
         let mut state = self.shared.lock();
         state.hold_in = Some(skip);
@@ -172,7 +170,7 @@ impl Disk {
         }
     }
 
-    /// From here on every request fails, those that wait too.
+    /// Fails all blocked and future requests with `EIO`.
     pub fn take_away(&self) {
         let mut state = self.shared.lock();
         state.trouble = Trouble::Away;
@@ -182,17 +180,17 @@ impl Disk {
         }
     }
 
-    /// It answers again.
+    /// Clears the active fault.
     pub fn bring_back(&self) {
         self.shared.lock().trouble = Trouble::None;
     }
 
-    /// From here on it says that it syncs, and doesn't.
+    /// Makes syncs report success without persisting anything.
     pub fn lie(&self, about: About) {
         self.shared.lock().trouble = Trouble::Lies(about);
     }
 
-    /// Once whoever used it has ended: the power was gone, and is back.
+    /// Waits for all files to be closed, then simulates a power cycle.
     pub fn lose_power(&self, chance: &mut impl Rng) -> anyhow::Result<Lost> {
         let mut state = self.unused()?;
         state.trouble = Trouble::None;
@@ -200,18 +198,18 @@ impl Disk {
         Ok(state.model.lose_power(chance))
     }
 
-    /// Once nobody uses it: all that is on it.
+    /// Waits for all files to be closed, then takes a snapshot.
     pub fn image(&self) -> anyhow::Result<Image> {
         Ok(Image(self.unused()?.model.clone()))
     }
 
-    /// Once nobody uses it: it is as it was when the image was made.
+    /// Waits for all files to be closed, then restores a snapshot.
     pub fn put_back(&self, image: &Image) -> anyhow::Result<()> {
         self.unused()?.model.put_back(&image.0);
         Ok(())
     }
 
-    /// A bit of a file flips, beneath whoever uses it; false if there is none that is durable.
+    /// Flips a bit in a file, even if it is open. Returns false if the file has no durable data.
     pub fn rot(&self, file: &Path, chance: &mut impl Rng) -> anyhow::Result<bool> {
         let path = file.strip_prefix(&self.at).context("it is on another disk")?;
         let model = &mut self.shared.lock().model;
@@ -220,8 +218,7 @@ impl Disk {
         rotten.map_err(|refusal| anyhow::anyhow!("{}: {refusal:?}", file.display()))
     }
 
-    /// Waits until nothing on it is open: a process that was killed has let go of its files a moment after it is said to
-    /// have ended.
+    /// Waits until no files are open. A killed process's files are released slightly after its exit is reported.
     fn unused(&self) -> anyhow::Result<MutexGuard<'_, State>> {
         let deadline = wire::clock::now() + LET_GO;
         let mut state = self.shared.lock();
@@ -233,19 +230,19 @@ impl Disk {
         Ok(state)
     }
 
-    /// Changes how much there is room for: no less than is used.
+    /// Sets the capacity so that `bytes` are free.
     pub fn set_free(&self, bytes: u64) {
         let mut state = self.shared.lock();
         let (used, _) = state.model.room();
         state.model.set_capacity(used + bytes);
     }
 
-    /// How many syncs it has carried out.
+    /// Number of syncs performed.
     pub fn syncs(&self) -> u64 {
         self.shared.lock().syncs
     }
 
-    /// Where it is mounted.
+    /// The mount point.
     pub fn at(&self) -> &Path {
         &self.at
     }
@@ -253,8 +250,8 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        self.take_away(); // what is held back is waited for in the kernel
-        // Its copies in other namespaces go with these.
+        self.take_away(); // the kernel is waiting for the blocked syncs
+        // Copies of the mount in other namespaces disappear with those namespaces.
         let _ = std::process::Command::new("umount").arg("-l").arg(&self.at).status();
         drop(self.session.take());
     }

@@ -1,8 +1,8 @@
-//! What is on a disk: as processes see it, and as it would be after a power cut. Pure.
+//! A pure model of a file system's visible and durable state.
 //!
-//! No kinder than POSIX: a file's bytes are durable once *it* was synced, a name once one of the *folders* it was changed in
-//! was. Of what was not synced a power cut leaves what chance leaves: pages of a file in any choice, some of them torn;
-//! changes of names up to some point, a rename as one step.
+//! It gives only the guarantees of POSIX: data is durable once the *file* is synced, and a directory change once one of
+//! the affected *folders* is. A power cut keeps a random subset of the dirty pages, some of them torn, and a random
+//! prefix of the directory changes. Renames are atomic.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
@@ -12,35 +12,35 @@ use rand::Rng;
 
 use super::file::File;
 
-/// A file or folder, whatever it is called.
+/// Identifies a file or folder.
 pub type Inode = u64;
 
-/// The folder that is mounted.
+/// The root folder.
 pub const ROOT: Inode = 1;
 
-/// Why something can't be.
+/// A file system error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
     /// No such name.
     Missing,
     /// The name is taken.
     Exists,
-    /// A folder with something in it.
+    /// The folder is not empty.
     NotEmpty,
     /// A folder where a file is wanted, or the other way round.
     WrongKind,
-    /// No room left.
+    /// No space left.
     Full,
 }
 
-/// What a power cut took.
+/// What a power cut destroyed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Lost {
-    /// Pages of files that were written and not synced, those of `torn` too.
+    /// Dirty pages that were lost or torn.
     pub pages: usize,
-    /// Pages that are partly as they were written, and partly as before.
+    /// Pages left with a mix of old and new sectors.
     pub torn: usize,
-    /// Changes of names that no folder's sync covered.
+    /// Directory changes that were rolled back.
     pub names: usize,
 }
 
@@ -60,52 +60,47 @@ enum Node {
 
 type Name = (Inode, OsString);
 
-/// A change of names: each now means another file, or none. It happens as one.
+/// An atomic directory change: each name is linked to an inode, or unlinked.
 type Change = Vec<(Name, Option<Inode>)>;
 
-/// What is known of a file or folder.
+/// Metadata of a file or folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Facts {
-    /// Bytes, of a file.
+    /// Size in bytes. Zero for folders.
     pub size: u64,
-    /// Is it a folder?
     pub is_folder: bool,
 }
 
-/// A disk.
 #[derive(Clone, Debug)]
 pub struct Model {
     nodes: BTreeMap<Inode, Node>,
     next: Inode,
-    /// Changes of names that are not durable, oldest first.
+    /// Unsynced directory changes, oldest first.
     pending: Vec<Change>,
     capacity: u64,
     used: u64,
 }
 
 impl Model {
-    /// An empty one.
     pub fn new(capacity: u64) -> Self {
         let root = Node::Folder { names: BTreeMap::new(), synced: BTreeMap::new() };
         Self { nodes: [(ROOT, root)].into(), next: ROOT + 1, pending: Vec::new(), capacity, used: 0 }
     }
 
-    /// How many bytes files have, and how many they may have.
+    /// Used bytes and capacity.
     pub fn room(&self) -> (u64, u64) {
         (self.used, self.capacity)
     }
 
-    /// Changes how much there is room for.
     pub fn set_capacity(&mut self, bytes: u64) {
         self.capacity = bytes;
     }
 
-    /// What a name means.
+    /// Looks up a name in a folder.
     pub fn find(&self, folder: Inode, name: &OsStr) -> Result<Inode, Refusal> {
         self.names(folder)?.get(name).copied().ok_or(Refusal::Missing)
     }
 
-    /// Of a file or folder.
     pub fn facts(&self, inode: Inode) -> Result<Facts, Refusal> {
         match self.nodes.get(&inode).ok_or(Refusal::Missing)? {
             Node::File(file) => Ok(Facts { size: file.bytes().len() as u64, is_folder: false }),
@@ -118,7 +113,6 @@ impl Model {
         Ok(self.names(folder)?.iter().map(|(name, inode)| (name.clone(), *inode)).collect())
     }
 
-    /// A new file or folder.
     pub fn create(&mut self, folder: Inode, name: &OsStr, is_folder: bool) -> Result<Inode, Refusal> {
         if self.find(folder, name).is_ok() {
             return Err(Refusal::Exists);
@@ -134,7 +128,7 @@ impl Model {
         Ok(inode)
     }
 
-    /// Takes a name away; the file is there until nobody has it open.
+    /// Unlinks a name. The file lives on while it is open.
     pub fn remove(&mut self, folder: Inode, name: &OsStr) -> Result<(), Refusal> {
         let inode = self.find(folder, name)?;
         if let Some(Node::Folder { names, .. }) = self.nodes.get(&inode)
@@ -145,7 +139,7 @@ impl Model {
         self.change(vec![((folder, name.to_owned()), None)])
     }
 
-    /// Gives a file another name, in one step; what had that name loses it.
+    /// Renames atomically, replacing any existing target.
     pub fn rename(&mut self, from: (Inode, &OsStr), to: (Inode, &OsStr)) -> Result<(), Refusal> {
         let inode = self.find(from.0, from.1)?;
         if from == to {
@@ -155,7 +149,7 @@ impl Model {
         self.change(change)
     }
 
-    /// A process has it open once more.
+    /// Counts a new open handle.
     pub fn opened(&mut self, inode: Inode) -> Result<(), Refusal> {
         match self.nodes.get_mut(&inode).ok_or(Refusal::Missing)? {
             Node::File(file) => file.open += 1,
@@ -164,7 +158,7 @@ impl Model {
         Ok(())
     }
 
-    /// A process has closed it.
+    /// Releases an open handle.
     pub fn closed(&mut self, inode: Inode) {
         if let Some(Node::File(file)) = self.nodes.get_mut(&inode) {
             file.open = file.open.saturating_sub(1);
@@ -172,7 +166,7 @@ impl Model {
         self.forget_unnamed();
     }
 
-    /// How often files are open.
+    /// Total number of open handles.
     pub fn open_files(&self) -> usize {
         let open = |node: &Node| match node {
             Node::File(file) => file.open,
@@ -181,7 +175,7 @@ impl Model {
         self.nodes.values().map(open).sum()
     }
 
-    /// Part of a file, as far as it goes.
+    /// Reads up to `size` bytes at offset `at`.
     pub fn read(&self, inode: Inode, at: u64, size: usize) -> Result<&[u8], Refusal> {
         match self.nodes.get(&inode) {
             Some(Node::File(file)) => {
@@ -194,7 +188,7 @@ impl Model {
         }
     }
 
-    /// Writes, as a whole or not at all.
+    /// Writes all of `data`, or nothing if it doesn't fit.
     pub fn write(&mut self, inode: Inode, at: u64, data: &[u8]) -> Result<(), Refusal> {
         let room = self.capacity.saturating_sub(self.used);
         let file = self.file(inode)?;
@@ -208,7 +202,7 @@ impl Model {
         Ok(())
     }
 
-    /// Cuts a file short, or fills it up with zeros.
+    /// Truncates a file or extends it with zeros.
     pub fn resize(&mut self, inode: Inode, size: u64) -> Result<(), Refusal> {
         let room = self.capacity.saturating_sub(self.used);
         let file = self.file(inode)?;
@@ -221,18 +215,18 @@ impl Model {
         Ok(())
     }
 
-    /// A file's bytes are durable.
+    /// Makes a file's contents durable.
     pub fn sync_file(&mut self, inode: Inode) -> Result<(), Refusal> {
         self.file(inode)?.sync();
         Ok(())
     }
 
-    /// A folder's names are durable, and what it takes for them.
+    /// Makes a folder's changes durable, along with the changes they depend on.
     pub fn sync_folder(&mut self, folder: Inode) -> Result<(), Refusal> {
         self.names(folder)?;
         let mut needed: BTreeSet<Name> = BTreeSet::new();
         let mut covered = Vec::new();
-        // A change of another folder goes with it if a later one of the same name does.
+        // A change in another folder is included if a later included change touches the same name.
         for index in (0..self.pending.len()).rev() {
             let names = || self.pending[index].iter().map(|(name, _)| name);
             if names().any(|name| name.0 == folder || needed.contains(name)) {
@@ -248,7 +242,7 @@ impl Model {
         Ok(())
     }
 
-    /// Everything is durable.
+    /// Makes everything durable.
     pub fn sync_all(&mut self) {
         for change in std::mem::take(&mut self.pending) {
             self.make_durable(&change);
@@ -261,7 +255,7 @@ impl Model {
         self.forget_unnamed();
     }
 
-    /// The power goes: what is not durable is as chance has it. Nobody has anything open any more.
+    /// Randomly discards unsynced state. No files may be open.
     pub fn lose_power(&mut self, chance: &mut impl Rng) -> Lost {
         let pending = std::mem::take(&mut self.pending);
         let kept = match chance.random_range(0..3) {
@@ -281,21 +275,21 @@ impl Model {
         lost
     }
 
-    /// A bit of a file rots: of what is durable, and of what processes see unless they wrote there since. False if nothing
-    /// of it is durable.
+    /// Flips a durable bit, which is visible unless an unsynced write covers it. Returns false if the file has no
+    /// durable data.
     pub fn rot(&mut self, inode: Inode, chance: &mut impl Rng) -> Result<bool, Refusal> {
         Ok(self.file(inode)?.rot(chance))
     }
 
-    /// The disk is as it was earlier: an image of it was put back. Nobody has anything open.
+    /// Restores a snapshot. No files may be open.
     pub fn put_back(&mut self, image: &Self) {
-        // A number that the kernel knows must not mean another file.
+        // Never reuse an inode number that the kernel has seen.
         let next = self.next;
         *self = image.clone();
         self.next = next;
     }
 
-    /// What a path from the mounted folder leads to.
+    /// Resolves a path relative to the root.
     pub fn find_path(&self, path: &Path) -> Result<Inode, Refusal> {
         path.components().try_fold(ROOT, |folder, part| match part {
             Component::Normal(name) => self.find(folder, name),
@@ -303,7 +297,7 @@ impl Model {
         })
     }
 
-    /// Does a name of it end like this?
+    /// Whether any name of `inode` ends with `end`.
     pub fn name_ends_with(&self, inode: Inode, end: &str) -> bool {
         let is =
             |(name, named): (&OsString, &Inode)| *named == inode && name.to_string_lossy().ends_with(end);
@@ -351,8 +345,8 @@ impl Model {
         }
     }
 
-    /// What no name leads to, now or after a power cut, and nobody has open, is no more. Room takes only what can still be
-    /// read.
+    /// Frees inodes that are neither open nor linked, now or after a power cut. Only readable files count as used
+    /// space.
     fn forget_unnamed(&mut self) {
         let (mut seen, mut durable) = (BTreeSet::new(), BTreeSet::from([ROOT]));
         for node in self.nodes.values() {

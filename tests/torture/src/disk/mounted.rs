@@ -1,4 +1,4 @@
-//! The disk as the kernel asks for it.
+//! The FUSE adapter for the disk model.
 
 use std::ffi::OsStr;
 use std::sync::Arc;
@@ -12,15 +12,14 @@ use fuser::{
 
 use super::{Facts, Model, Refusal, Shared, Trouble, Wanted};
 
-/// Nothing is remembered by the kernel: the disk may change under it.
+/// Disables kernel caching, because the disk can change underneath it.
 const TTL: Duration = Duration::ZERO;
 const BLOCK: u64 = 4096;
 
-/// What is mounted.
 pub(super) struct Mounted(pub(super) Arc<Shared>);
 
 impl Mounted {
-    /// Asks the disk, unless it is away.
+    /// Runs an operation on the model, or fails with `EIO` if the disk has been removed.
     fn ask<T>(&self, what: impl FnOnce(&mut Model) -> Result<T, Refusal>) -> Result<T, Errno> {
         let mut state = self.0.lock();
         if state.trouble == Trouble::Away {
@@ -33,7 +32,7 @@ impl Mounted {
         self.ask(|model| model.facts(inode.0)).map(|facts| attr(inode, facts))
     }
 
-    /// Makes something durable, says that it did, or keeps whoever asked waiting.
+    /// Performs, fakes or blocks a sync, depending on the active fault.
     fn sync(&self, reply: ReplyEmpty, what: Wanted) {
         let mut state = self.0.lock();
         let held = match &mut state.hold_in {
@@ -47,7 +46,7 @@ impl Mounted {
         if state.trouble == Trouble::Away {
             return reply.error(Errno::EIO);
         }
-        // Once one is held nothing later is synced either: a disk writes in order.
+        // The disk writes in order, so one blocked sync blocks all later ones.
         if held {
             state.held.push((reply, what));
             return self.0.changed.notify_all();

@@ -1,4 +1,4 @@
-//! The disk held against a plain one: names that mean files, files that are bytes, and of each what a power cut may leave.
+//! Property test of the disk model against a simple reference that tracks what a power cut may leave.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use super::model::{Inode, Model, ROOT, Refusal};
 const FOLDERS: usize = 3;
 const NAMES: [&str; 3] = ["a", "b", "c"];
 const SECTOR: usize = 512;
-/// A few files of the size that is written fill it.
+/// Small enough for a few test files to fill the disk.
 const CAPACITY: usize = 60_000;
 
 /// A folder and a name in it.
@@ -45,12 +45,12 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// A file, plainly.
+/// The reference model of a file.
 struct Plain {
     inode: Inode,
     bytes: Vec<u8>,
     synced: Vec<u8>,
-    /// The shortest it was since the last sync.
+    /// Minimum length since the last sync.
     shortest: usize,
     changed: bool,
 }
@@ -61,11 +61,11 @@ impl Plain {
         (self.shortest, self.changed) = (self.bytes.len(), false);
     }
 
-    /// May a power cut leave this of it?
+    /// Checks that `left` is a legal result of a power cut.
     fn may_be(&self, left: &[u8]) -> Result<(), String> {
         let (old, new) = (&self.synced, &self.bytes);
         if !self.changed && left != old {
-            return Err("it was synced, and is otherwise".to_owned());
+            return Err("synced contents changed".to_owned());
         }
         let lengths = old.len().min(self.shortest)..=old.len().max(new.len());
         if !lengths.contains(&left.len()) {
@@ -90,15 +90,15 @@ impl Plain {
     }
 }
 
-/// Both disks.
+/// The model under test and the reference.
 struct Pair {
     model: Model,
     folders: Vec<Inode>,
     files: Vec<Plain>,
     names: BTreeMap<Slot, usize>,
-    /// What a name may mean after a power cut, if it isn't sure.
+    /// The files that each unsynced name may refer to after a power cut.
     may: BTreeMap<Slot, BTreeSet<Option<usize>>>,
-    /// What is written next: never 0.
+    /// The next byte value to write. Never 0.
     value: u8,
 }
 
@@ -129,7 +129,7 @@ impl Pair {
         }
     }
 
-    /// The file a slot means, and whether so many bytes more fit on the disk.
+    /// The file in `slot`, and whether there is space to grow it to `to` bytes.
     fn grown(&self, slot: Slot, to: usize) -> Option<(usize, bool)> {
         let file = *self.names.get(&slot)?;
         let more = to.saturating_sub(self.files[file].bytes.len());
@@ -226,7 +226,7 @@ impl Pair {
         Ok(())
     }
 
-    /// The power goes. Whatever it left is what both go on with.
+    /// Cuts the power, checks the result, and adopts it as the new reference state.
     fn cut(&mut self, seed: u64) -> Result<(), TestCaseError> {
         self.model.lose_power(&mut SmallRng::seed_from_u64(seed));
         let before = std::mem::take(&mut self.names);
@@ -234,7 +234,7 @@ impl Pair {
             let (folder, name) = self.place(slot);
             let found = self.model.find(folder, name).ok();
             let file = found.and_then(|inode| self.files.iter().position(|file| file.inode == inode));
-            prop_assert_eq!(found.is_some(), file.is_some(), "a file nobody made");
+            prop_assert_eq!(found.is_some(), file.is_some(), "unknown file");
             let sure = BTreeSet::from([before.get(&slot).copied()]);
             let may = self.may.get(&slot).unwrap_or(&sure);
             prop_assert!(may.contains(&file), "{:?} means file {:?}, not one of {:?}", slot, file, may);
@@ -253,7 +253,7 @@ impl Pair {
         Ok(())
     }
 
-    /// Do processes see the same on both?
+    /// Checks that model and reference have the same visible state.
     fn compare(&self) -> Result<(), TestCaseError> {
         for slot in slots() {
             let (folder, name) = self.place(slot);
@@ -272,7 +272,7 @@ fn slots() -> impl Iterator<Item = Slot> {
 
 proptest! {
     #[test]
-    fn processes_see_what_they_wrote_and_a_power_cut_leaves_nothing_else(ops in prop::collection::vec(op(), 1..120)) {
+    fn the_model_matches_the_reference(ops in prop::collection::vec(op(), 1..120)) {
         let mut pair = Pair::new();
         for op in &ops {
             pair.play(op)?;

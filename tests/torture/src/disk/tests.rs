@@ -1,4 +1,4 @@
-//! The disk is no kinder than it says, and no worse.
+//! Checks that the disk gives exactly the guarantees it documents.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::Write;
@@ -18,7 +18,7 @@ fn model() -> Model {
 }
 
 #[test]
-fn what_was_synced_is_there_after_every_power_cut() {
+fn synced_data_survives_a_power_cut() {
     for seed in 0..200 {
         let mut disk = model();
         let folder = disk.create(ROOT, "f".as_ref(), true).unwrap();
@@ -35,7 +35,7 @@ fn what_was_synced_is_there_after_every_power_cut() {
 }
 
 #[test]
-fn what_was_not_synced_may_be_lost_torn_or_kept() {
+fn unsynced_data_may_be_lost_torn_or_kept() {
     let (mut lengths, mut named, mut torn) = (std::collections::BTreeSet::new(), 0, 0);
     for seed in 0..200 {
         let mut disk = model();
@@ -54,7 +54,7 @@ fn what_was_not_synced_may_be_lost_torn_or_kept() {
 }
 
 #[test]
-fn a_synced_folder_in_a_folder_that_was_not_is_lost() {
+fn a_synced_folder_with_an_unsynced_parent_may_be_lost() {
     let gone = (0..100).filter(|seed| {
         let mut disk = model();
         let folder = disk.create(ROOT, "f".as_ref(), true).unwrap();
@@ -68,7 +68,7 @@ fn a_synced_folder_in_a_folder_that_was_not_is_lost() {
 }
 
 #[test]
-fn a_rename_is_one_step_and_durable_with_either_folder() {
+fn a_rename_is_atomic_and_durable_with_either_folder() {
     for seed in 0..100 {
         let mut disk = model();
         let [from, to] = ["from", "to"].map(|name| disk.create(ROOT, name.as_ref(), true).unwrap());
@@ -86,7 +86,7 @@ fn a_rename_is_one_step_and_durable_with_either_folder() {
 }
 
 #[test]
-fn a_full_disk_takes_nothing_and_room_comes_back() {
+fn a_full_disk_rejects_writes_and_frees_space_on_last_close() {
     let mut disk = model();
     let file = disk.create(ROOT, "a".as_ref(), false).unwrap();
     disk.opened(file).unwrap();
@@ -99,11 +99,11 @@ fn a_full_disk_takes_nothing_and_room_comes_back() {
 }
 
 #[test]
-fn a_bit_that_rots_is_rotten_for_everybody_until_it_is_written_over() {
+fn bit_rot_persists_until_overwritten() {
     for seed in 0..50 {
         let mut disk = model();
         let file = disk.create(ROOT, "a".as_ref(), false).unwrap();
-        assert!(!disk.rot(file, &mut chance(seed)).unwrap(), "nothing of it is on the disk");
+        assert!(!disk.rot(file, &mut chance(seed)).unwrap(), "the file has no durable data");
         disk.write(file, 0, &[7; 100]).unwrap();
         disk.sync_all();
         assert!(disk.rot(file, &mut chance(seed)).unwrap());
@@ -115,15 +115,15 @@ fn a_bit_that_rots_is_rotten_for_everybody_until_it_is_written_over() {
         assert_eq!(flipped(&disk, file), 1);
         disk.write(file, 0, &[7; 100]).unwrap();
         disk.rot(file, &mut chance(seed)).unwrap();
-        assert_eq!(flipped(&disk, file), 0, "what was written is in memory still");
+        assert_eq!(flipped(&disk, file), 0, "the cached write hides the flip");
         disk.sync_file(file).unwrap();
         disk.lose_power(&mut chance(seed));
-        assert_eq!(flipped(&disk, file), 0, "and goes over it");
+        assert_eq!(flipped(&disk, file), 0, "the sync overwrites the flip");
     }
 }
 
 #[test]
-fn an_image_that_is_put_back_is_all_there_is() {
+fn restoring_an_image_discards_later_changes() {
     let mut disk = model();
     let file = disk.create(ROOT, "a".as_ref(), false).unwrap();
     disk.write(file, 0, b"before").unwrap();
@@ -135,11 +135,11 @@ fn an_image_that_is_put_back_is_all_there_is() {
     disk.put_back(&image);
     assert_eq!(disk.read(disk.find(ROOT, "a".as_ref()).unwrap(), 0, 6).unwrap(), b"before");
     assert_eq!(disk.find(ROOT, "b".as_ref()), Err(Refusal::Missing));
-    assert_ne!(disk.create(ROOT, "c".as_ref(), false).unwrap(), other, "the kernel knows that number");
+    assert_ne!(disk.create(ROOT, "c".as_ref(), false).unwrap(), other, "inode number reused");
 }
 
 #[test]
-fn it_is_a_file_system() {
+fn the_mounted_disk_supports_file_operations() {
     let dir = tempfile::tempdir().unwrap();
     let disk = Disk::mount(&dir.path().join("disk"), 1 << 20).expect("mounting needs root and /dev/fuse");
     let at = disk.at().to_owned();
@@ -167,7 +167,7 @@ fn it_is_a_file_system() {
 }
 
 #[test]
-fn a_sync_is_held_back_until_the_disk_goes() {
+fn a_blocked_sync_fails_when_the_disk_is_removed() {
     let dir = tempfile::tempdir().unwrap();
     let disk = Disk::mount(&dir.path().join("disk"), 1 << 20).expect("mounting needs root and /dev/fuse");
     let file = OpenOptions::new().create(true).append(true).open(disk.at().join("a")).unwrap();
@@ -182,7 +182,7 @@ fn a_sync_is_held_back_until_the_disk_goes() {
 }
 
 #[test]
-fn a_sync_that_is_let_go_is_carried_out() {
+fn a_released_sync_completes() {
     let dir = tempfile::tempdir().unwrap();
     let disk = Disk::mount(&dir.path().join("disk"), 1 << 20).expect("mounting needs root and /dev/fuse");
     let at = disk.at().join("a");
@@ -200,7 +200,7 @@ fn a_sync_that_is_let_go_is_carried_out() {
 }
 
 #[test]
-fn a_disk_that_lies_about_segments_tells_the_truth_about_the_rest() {
+fn faking_segment_syncs_leaves_other_files_durable() {
     let dir = tempfile::tempdir().unwrap();
     let disk = Disk::mount(&dir.path().join("disk"), 1 << 20).expect("mounting needs root and /dev/fuse");
     let names = ["1.mp4", "1.log"].map(|name| disk.at().join(name));

@@ -1,11 +1,11 @@
-//! Segments that no camera has sent.
+//! Forged segments.
 
 use bytes::Bytes;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, SegmentNumber, UnixMicros, proto};
 
-/// A segment of one fragment, with the entry that describes it truthfully.
+/// A single-fragment segment with a matching entry.
 pub(super) struct Segment {
     number: SegmentNumber,
     header: Bytes,
@@ -15,7 +15,7 @@ pub(super) struct Segment {
 }
 
 impl Segment {
-    /// Of `bytes` times the same byte.
+    /// Creates a segment with `bytes` bytes of filler.
     pub(super) fn new(number: SegmentNumber, span: (UnixMicros, UnixMicros), bytes: usize) -> Self {
         Self {
             number,
@@ -26,7 +26,7 @@ impl Segment {
         }
     }
 
-    /// Claims to be another one, found after a crash.
+    /// Marks the segment as recovered from another one after a crash.
     pub(super) fn recovered_from(mut self, ledger: &LedgerId, number: SegmentNumber) -> Self {
         self.recovered_from = Some(proto::SegmentName {
             origin: Bytes::copy_from_slice(&ledger.origin.0),
@@ -36,7 +36,6 @@ impl Segment {
         self
     }
 
-    /// Its entry.
     pub(super) fn entry(&self) -> Entry {
         let fragment = proto::Fragment {
             bytes: self.fragment.len() as u32,
@@ -62,7 +61,7 @@ impl Segment {
         Entry::new(wire::clock::wall(), Kind::Segment(segment))
     }
 
-    /// Its bytes, as they are sent.
+    /// The header and the fragment as wire messages.
     pub(super) fn parts(&self, ledger: &LedgerId) -> [proto::Part; 2] {
         let part = |part, running_hash, data: &Bytes| proto::Part {
             ledger: Some(ledger.to_proto()),
@@ -87,7 +86,7 @@ fn hash(parts: &[&Bytes]) -> Bytes {
     Bytes::copy_from_slice(hasher.finalize().as_bytes())
 }
 
-/// The id of a run that no agent has had.
+/// A fresh origin.
 pub(super) fn origin() -> OriginId {
     archive::new_origin()
 }

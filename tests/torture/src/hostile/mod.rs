@@ -1,11 +1,11 @@
-//! A site's machine was stolen: whoever has it attacks a real hub with its certificate.
+//! Attacks on a real hub with a stolen site certificate.
 //!
-//! The hub serves two sites. One is honest and records all the time; the other has recorded footage that is under a
-//! hold, was then stolen, and its certificate is in the hands of a [`Thief`]. Each attack in [`attacks`] is judged from
-//! outside ([`Witness`]): the hub answers, stays small, and goes on receiving the honest site within seconds; all footage
-//! it had acknowledged is unchanged, on disk and in timelines. An attack may check more than that itself.
+//! The hub serves two sites. The honest one records throughout. The other has footage under a hold, and a [`Thief`] has
+//! its certificate. After each of the [`attacks`], a [`Witness`] checks that the hub is healthy, its memory is bounded,
+//! the honest site still replicates promptly, and acked footage is unchanged on disk and in timelines. Attacks may add
+//! their own checks.
 //!
-//! After an attack that did harm, the next one begins with a new installation.
+//! After a successful attack, the remaining ones run on a fresh installation.
 
 mod attacks;
 mod forgery;
@@ -23,32 +23,30 @@ use wire::session::site::LedgerFacts;
 use thief::Thief;
 use witness::Witness;
 
-/// The site that nobody attacks, by its place in the scene.
+/// Index of the uncompromised site.
 const HONEST: usize = 0;
 /// The site whose machine was stolen.
 const STOLEN: usize = 1;
 const STOLEN_CAMERA: &str = "till-2";
-/// Footage of each site that the hub has before the first attack.
+/// Seconds of footage that each site replicates before the first attack.
 const FOOTAGE_S: f64 = 6.0;
 
-/// One way to attack.
 struct Attack {
     name: &'static str,
-    /// An error says what harm was done.
+    /// Returns an error describing any harm done.
     run: fn(&mut Stage<'_>) -> anyhow::Result<()>,
 }
 
-/// What an attack works with.
+/// The context passed to each attack.
 struct Stage<'a> {
     scene: &'a mut Scene,
     thief: Thief,
     /// Ledgers on the stolen machine's disk.
     ledgers: Vec<LedgerFacts>,
-    /// Footage of the stolen site that the hub has acknowledged and holds.
+    /// Time range of the stolen site's footage that is under a hold.
     held: (UnixMicros, UnixMicros),
 }
 
-/// How the attacks went.
 #[derive(Debug, Default)]
 pub struct Outcome {
     attacks: usize,
@@ -60,7 +58,7 @@ pub fn run(only: Option<&str>) -> anyhow::Result<Outcome> {
     let mut waiting: Vec<_> =
         attacks::ALL.iter().filter(|attack| only.is_none_or(|name| name == attack.name)).collect();
     let names = || attacks::ALL.iter().map(|attack| attack.name).collect::<Vec<_>>().join(", ");
-    ensure!(!waiting.is_empty(), "there is no such attack; there are {}", names());
+    ensure!(!waiting.is_empty(), "unknown attack: expected one of {}", names());
     waiting.reverse();
     let mut outcome = Outcome { attacks: waiting.len(), failed: Vec::new() };
     while !waiting.is_empty() {
@@ -70,7 +68,7 @@ pub fn run(only: Option<&str>) -> anyhow::Result<Outcome> {
     Ok(outcome)
 }
 
-/// Runs attacks from the end of `waiting` until one does harm; tells which, and what harm.
+/// Runs attacks from the end of `waiting` until one succeeds. Returns its name and the harm done.
 fn with_new_installation(waiting: &mut Vec<&Attack>) -> anyhow::Result<Option<(&'static str, String)>> {
     let sites = [site("shop-1", vec![camera("till-1")]), site("shop-2", vec![camera(STOLEN_CAMERA)])];
     try_play(&sites, &QUICK, |scene| {
@@ -116,12 +114,11 @@ impl<'a> Stage<'a> {
 }
 
 impl Outcome {
-    /// Was every attack harmless?
+    /// Whether every attack was harmless.
     pub fn holds(&self) -> bool {
         self.attacks > 0 && self.failed.is_empty()
     }
 
-    /// The figures.
     pub fn json(&self) -> Value {
         let failed: Vec<_> =
             self.failed.iter().map(|(name, harm)| json!({ "attack": name, "harm": harm })).collect();

@@ -1,4 +1,4 @@
-//! Whoever has a site's machine: speaks the protocol with its certificate, and says what an agent never would.
+//! A malicious protocol client that uses a stolen site certificate.
 
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::Duration;
@@ -18,10 +18,9 @@ use wire::{LedgerId, OriginId, SiteId, StreamId, frame, proto};
 use super::forgery::Segment;
 
 const CONNECT_MAX: Duration = Duration::from_secs(10);
-/// The hub answers within this time, or doesn't.
+/// Timeout for a reply from the hub.
 const ANSWER_MAX: Duration = Duration::from_secs(10);
 
-/// The thief and their tools.
 pub(super) struct Thief {
     runtime: Runtime,
     quic: QuicThreads,
@@ -39,7 +38,7 @@ pub(super) struct Session {
 }
 
 impl Thief {
-    /// With everything that is on a site's machine.
+    /// Loads the credentials and hub address from a site's machine.
     pub(super) fn with_machine_of(site: &Site) -> anyhow::Result<Self> {
         let folder = site.config.parent().context("a configuration has a folder")?;
         let [ca, certificate, key] = ["ca.pem", "site.pem", "site-key.pem"].map(|name| folder.join(name));
@@ -54,12 +53,12 @@ impl Thief {
         })
     }
 
-    /// Runs one attack's conversation.
+    /// Runs a future to completion.
     pub(super) fn run<T>(&self, talk: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
         self.runtime.block_on(talk)
     }
 
-    /// A connection on which nothing was said yet.
+    /// Connects without sending a hello.
     pub(super) async fn connect(&self) -> anyhow::Result<quinn::Connection> {
         let settings = Settings::default();
         let endpoint =
@@ -67,7 +66,7 @@ impl Thief {
         Ok(transport::connect(&endpoint, self.hub, CONNECT_MAX).await?)
     }
 
-    /// Says hello as an agent's run `origin` and offers `ledgers`, as an agent would.
+    /// Logs in as `origin` and offers `ledgers`, as an agent would.
     pub(super) async fn log_in(
         &self,
         origin: OriginId,
@@ -76,7 +75,7 @@ impl Thief {
         self.log_in_with(hello(origin), ledgers).await
     }
 
-    /// Likewise, with a hello of the attack's own.
+    /// Like [`Self::log_in`], with a custom hello.
     pub(super) async fn log_in_with(
         &self,
         hello: proto::Hello,
@@ -98,7 +97,7 @@ impl Thief {
             }
             let message = hear(&mut reader).await?;
             match &message.kind {
-                Some(hub_message::Kind::Welcome(said)) => welcome = Some(said.clone()),
+                Some(hub_message::Kind::Welcome(received)) => welcome = Some(received.clone()),
                 Some(hub_message::Kind::Refuse(refuse)) if refuse.ledger.is_none() => {
                     bail!("refused: {}", refuse.detail)
                 }
@@ -109,12 +108,12 @@ impl Thief {
             };
             session.handle_message(message, &head_at).context("the hub's message")?;
         }
-        let welcome = welcome.context("the hub did not say welcome")?;
+        let welcome = welcome.context("the hub sent no welcome")?;
         Ok(Session { connection, welcome, origin, control, reader })
     }
 }
 
-/// As an agent says it whose only camera is the stolen site's.
+/// The hello that the stolen site's agent would send.
 pub(super) fn hello(origin: OriginId) -> proto::Hello {
     proto::Hello {
         protocol_min: wire::PROTOCOL,
@@ -138,7 +137,7 @@ async fn hear(reader: &mut frame::Reader<quinn::RecvStream>) -> anyhow::Result<p
 }
 
 impl Session {
-    /// Says something on the control stream.
+    /// Sends a control message.
     pub(super) async fn say(&mut self, kind: site_message::Kind) -> anyhow::Result<()> {
         let message = proto::SiteMessage { kind: Some(kind) };
         frame::write(&mut self.control, &message).await.context("write control stream")
@@ -186,15 +185,14 @@ impl Session {
         stream.finish().context("end data stream")
     }
 
-    /// Tells the node what it needs to stand by for the site, on the stream for heartbeats. The stream is handed back, since
-    /// its end would be the end of the heartbeats.
+    /// Sends a standby configuration on the heartbeat stream. Returns the stream, which the caller must keep open.
     pub(super) async fn configure(
         &self,
         configuration: &proto::Configuration,
     ) -> anyhow::Result<(quinn::SendStream, quinn::RecvStream)> {
         let site = SiteId::new(&self.welcome.site)?;
         let key =
-            SealingKey::from_bytes(&self.welcome.sealing_key).context("the hub stands by for nobody")?;
+            SealingKey::from_bytes(&self.welcome.sealing_key).context("the hub sent no valid sealing key")?;
         let sealed = key.seal(&site, &configuration.encode_to_vec())?;
         let (mut send, receive) = self.connection.open_bi().await.context("open stream for heartbeats")?;
         let message = proto::SiteMessage { kind: Some(site_message::Kind::Configuration(sealed)) };
@@ -202,8 +200,7 @@ impl Session {
         Ok((send, receive))
     }
 
-    /// Waits until the hub has said something about what was sent: an acknowledgement, a refusal, or the end of the
-    /// connection. Whatever it was is an answer.
+    /// Waits for an ack, a refusal, or the end of the connection.
     pub(super) async fn await_answer(&mut self) -> anyhow::Result<()> {
         loop {
             let heard = tokio::time::timeout(ANSWER_MAX, self.reader.next::<proto::HubMessage>()).await;

@@ -1,4 +1,4 @@
-//! Judges from outside whether an attack has done harm.
+//! Black-box checks of whether an attack did harm.
 
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
@@ -13,13 +13,13 @@ use wire::UnixMicros;
 
 use super::{HONEST, STOLEN};
 
-/// So much more than before may the hub need: what it may hold for one site, and some for the allocator.
+/// Allowed memory growth: one site's budget plus allocator overhead.
 const MEMORY_GROWTH_MIB_MAX: u64 = 300;
-/// A second of footage of the honest site is at the hub within this time, on a busy machine too.
+/// Deadline for one second of the honest site's footage to reach the hub, even on a busy machine.
 const HONEST_DELAY_MAX: Duration = Duration::from_secs(8);
 const HEALTH_MAX: Duration = Duration::from_secs(5);
 
-/// What must not change.
+/// The baseline taken before the first attack.
 pub(super) struct Witness {
     /// Hashes of all segments that the hub held before the attacks.
     segments: BTreeMap<PathBuf, blake3::Hash>,
@@ -29,7 +29,7 @@ pub(super) struct Witness {
     memory_mib: u64,
 }
 
-/// What one attack found.
+/// The state just before one attack.
 pub(super) struct Before {
     hub: u32,
     honest_connects: u64,
@@ -44,7 +44,7 @@ impl Witness {
         Ok(Self { segments, held, timeline: timeline(scene, held)?, memory_mib })
     }
 
-    /// Begins to watch one attack.
+    /// Resets the hub's peak memory counter and captures its state.
     pub(super) fn before(&self, scene: &Scene) -> anyhow::Result<Before> {
         let hub = scene.rig.hub_process_id()?;
         let path = format!("/proc/{hub}/clear_refs");
@@ -52,13 +52,13 @@ impl Witness {
         Ok(Before { hub, honest_connects: number(&scene.uplink(HONEST)?["connects"])? })
     }
 
-    /// Has the attack done harm? If not, tells how the hub did.
+    /// Fails if the attack did harm. Otherwise returns a summary of memory use and latency.
     pub(super) fn after(&self, scene: &Scene, before: &Before) -> anyhow::Result<String> {
-        healthy(&scene.rig.hub_http).context("the hub is not well")?;
+        healthy(&scene.rig.hub_http).context("the hub is unhealthy")?;
         self.same_footage(scene)?;
         let peak = memory_mib(scene, "VmHWM")?;
         let allowed = self.memory_mib + MEMORY_GROWTH_MIB_MAX;
-        ensure!(peak <= allowed, "the hub took {peak} MiB of memory; it had {}", self.memory_mib);
+        ensure!(peak <= allowed, "the hub's memory peaked at {peak} MiB, up from {}", self.memory_mib);
         let began = wire::clock::now();
         scene.await_recorded(Side::Hub, HONEST, wire::clock::wall(), 1.0).context("the honest site")?;
         let took = began.elapsed();
@@ -67,23 +67,23 @@ impl Witness {
         let same_hub = scene.rig.hub_process_id()? == before.hub;
         let connects = number(&scene.uplink(HONEST)?["connects"])?;
         ensure!(!same_hub || connects == before.honest_connects, "the honest site had to connect again");
-        Ok(format!("the hub took {peak} MiB at most, the honest site's footage {:.1} s", took.as_secs_f64()))
+        Ok(format!("peak hub memory {peak} MiB, honest site's delay {:.1} s", took.as_secs_f64()))
     }
 
     fn same_footage(&self, scene: &Scene) -> anyhow::Result<()> {
         for (path, hash) in &self.segments {
             let bytes = std::fs::read(path).with_context(|| format!("{} is gone", path.display()))?;
-            ensure!(blake3::hash(&bytes) == *hash, "{} has other bytes", path.display());
+            ensure!(blake3::hash(&bytes) == *hash, "{} was altered", path.display());
         }
         let now = timeline(scene, self.held)?;
-        // A thief may claim times of which nobody recorded anything.
+        // The attacker may add spans where nothing was recorded.
         let hidden = self.timeline.iter().find(|span| !now.contains(span));
-        ensure!(hidden.is_none(), "footage {hidden:?} is not shown any more, but {now:?}");
+        ensure!(hidden.is_none(), "footage {hidden:?} is missing from the timeline: {now:?}");
         Ok(())
     }
 }
 
-/// Who recorded what when in the hub's timeline of the stolen site.
+/// The recorded spans in the hub's timeline of the stolen site.
 fn timeline(scene: &Scene, range: (UnixMicros, UnixMicros)) -> anyhow::Result<Vec<Value>> {
     let coverage = scene.coverage(Side::Hub, STOLEN, super::STOLEN_CAMERA, range)?;
     let recorded = spans(&coverage)?.iter().filter(|span| span["state"] == "recorded");
@@ -104,7 +104,7 @@ fn hash_all(folder: &Path, into: &mut BTreeMap<PathBuf, blake3::Hash>) -> anyhow
     Ok(())
 }
 
-/// `field` of the hub's process, as Linux tells it.
+/// Reads `field` from the hub's `/proc/<pid>/status`.
 fn memory_mib(scene: &Scene, field: &str) -> anyhow::Result<u64> {
     let status = std::fs::read_to_string(format!("/proc/{}/status", scene.rig.hub_process_id()?));
     let status = status.context("the hub's process is gone")?;

@@ -1,27 +1,26 @@
-//! Promises that were not kept, by what they were about.
+//! Broken durability promises, by category.
 
 use serde_json::{Value, json};
 
-/// What a promise was about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum About {
-    /// The archive as a whole: it can't be opened, or has not noticed what rotted.
+    /// The archive can't be opened, or verification missed bit rot.
     Archive,
-    /// The file of an entry: missing, or other bytes.
+    /// An entry's file is missing or altered.
     File,
-    /// An entry, or whether its bytes are held.
+    /// An entry is missing or altered, or its held state is wrong.
     Entry,
-    /// Fragments of a segment that was not entered yet.
+    /// Fragments of an uncommitted segment are lost.
     Fragments,
-    /// One name means two things.
+    /// A seq or segment number was reused for different contents.
     Name,
 }
 
-/// One that was not kept, and how.
+/// A broken promise and its description.
 #[derive(Clone, Debug)]
 pub(super) struct Broken(pub(super) About, pub(super) String);
 
-/// How many of each kind.
+/// Counts broken promises by category.
 pub(super) fn by_kind(broken: &[Broken]) -> Value {
     let of = |about| broken.iter().filter(|one| one.0 == about).count();
     json!({

@@ -1,4 +1,4 @@
-//! Are promises kept?
+//! Checks an archive against the promises it has made.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -16,16 +16,16 @@ use super::recorder::SITE;
 
 type Place = (LedgerId, u64);
 
-/// What was said of an entry.
+/// The promised state of an entry.
 #[derive(Clone, Debug)]
 struct Said {
-    /// The head after it.
+    /// The chain head after the entry.
     head: String,
     /// Its number, if it is a segment.
     segment: Option<u64>,
 }
 
-/// So many bytes of a segment hash to this.
+/// Length and hash of a segment's prefix.
 type Bytes = (u64, String);
 
 /// Everything that was promised by all runs so far.
@@ -35,16 +35,16 @@ pub(super) struct Kept {
     freeing: BTreeSet<Place>,
     freed: BTreeSet<Place>,
     fragments: BTreeMap<Place, Bytes>,
-    /// Files in which a bit rotted.
+    /// Files with an injected bit flip.
     rotten: BTreeSet<PathBuf>,
-    /// What was promised, and undone when the disk was put back as it was: others may have heard of it. It may be gone,
-    /// and nothing else may have its name.
+    /// Promises undone by a disk rollback. The data may be gone, but peers may have seen it, so its names must not be
+    /// reused.
     undone_entries: BTreeMap<Place, String>,
     undone_fragments: BTreeMap<Place, Bytes>,
 }
 
 impl Kept {
-    /// A run was promised this.
+    /// Records the promises made during one run.
     pub(super) fn hear(&mut self, promises: Vec<Promise>) {
         for promise in promises {
             match promise {
@@ -61,39 +61,39 @@ impl Kept {
         }
     }
 
-    /// The disk is as it was when this was `before`.
+    /// Rolls back to `before`, remembering later promises as undone.
     pub(super) fn put_back(&mut self, before: Self) {
         let after = std::mem::replace(self, before);
         self.undone_entries.extend(after.undone_entries);
         self.undone_fragments.extend(after.undone_fragments);
         let new = after.entries.into_iter().filter(|(place, _)| !self.entries.contains_key(place));
-        self.undone_entries.extend(new.map(|(place, said)| (place, said.head)));
+        self.undone_entries.extend(new.map(|(place, promised)| (place, promised.head)));
         let new = after.fragments.into_iter().filter(|(place, _)| !self.fragments.contains_key(place));
         self.undone_fragments.extend(new);
     }
 
-    /// The file of a segment that is to be there, in which nothing has rotted yet.
+    /// Picks a random segment file that should exist and is not yet corrupted.
     pub(super) fn sound_file(&self, dir: &Path, chance: &mut SmallRng) -> anyhow::Result<Option<PathBuf>> {
         let site = SiteId::new(SITE)?;
         let files = self.entries.iter().filter(|(place, _)| !self.freeing.contains(place));
-        let files = files.filter_map(|((ledger, _), said)| {
-            Some(layout::segment(dir, &site, ledger, SegmentNumber(said.segment?)))
+        let files = files.filter_map(|((ledger, _), promised)| {
+            Some(layout::segment(dir, &site, ledger, SegmentNumber(promised.segment?)))
         });
         let files: Vec<_> = files.filter(|file| !self.rotten.contains(file)).collect();
         Ok((!files.is_empty()).then(|| files[chance.random_range(0..files.len())].clone()))
     }
 
-    /// A bit of this file has rotted.
+    /// Records that `file` was corrupted.
     pub(super) fn rot(&mut self, file: PathBuf) {
         self.rotten.insert(file);
     }
 
-    /// What is broken, as the archive is after a power cut.
+    /// Returns the promises that the archive breaks after a power cut.
     pub(super) fn check(&self, dir: &Path) -> anyhow::Result<Vec<Broken>> {
         let whole = |what| Ok(vec![Broken(About::Archive, what)]);
         let report = match verify(dir, |_| {}) {
             Ok(report) => report,
-            // The power went before there was an archive.
+            // The power was cut before the archive was created.
             Err(_) if self.entries.is_empty() && self.fragments.is_empty() => return Ok(Vec::new()),
             Err(error) => return whole(format!("the archive can't be read: {error}")),
         };
@@ -102,8 +102,8 @@ impl Kept {
             Err(error) => return whole(format!("the archive can't be opened: {error}")),
         };
         let mut broken = self.files(&report.bad);
-        for (place, said) in &self.entries {
-            broken.extend(self.entry(&archive, place, said)?.map(|what| Broken(About::Entry, what)));
+        for (place, promised) in &self.entries {
+            broken.extend(self.entry(&archive, place, promised)?.map(|what| Broken(About::Entry, what)));
         }
         for (place, promised) in &self.fragments {
             let lost = fragments(&archive, place, promised)?;
@@ -113,7 +113,7 @@ impl Kept {
         Ok(broken)
     }
 
-    /// Verify names what rotted, and nothing else.
+    /// Checks that verification reported exactly the corrupted files.
     fn files(&self, bad: &[String]) -> Vec<Broken> {
         let rotten: Vec<_> = self.rotten.iter().map(|file| file.display().to_string()).collect();
         let of_rotten = |bad: &String| rotten.iter().any(|file| bad.contains(file));
@@ -121,12 +121,12 @@ impl Kept {
         let others = others.map(|bad| Broken(About::File, format!("verify: {bad}")));
         let unseen = rotten.iter().filter(|file| !bad.iter().any(|bad| bad.contains(*file)));
         let unseen =
-            unseen.map(|file| Broken(About::Archive, format!("{file} rotted, and verify says nothing")));
+            unseen.map(|file| Broken(About::Archive, format!("{file} is corrupt, but verify missed it")));
         others.chain(unseen).collect()
     }
 
-    fn entry(&self, archive: &Archive, place: &Place, said: &Said) -> anyhow::Result<Option<String>> {
-        let (ledger, seq, head) = (&place.0, Seq(place.1), &said.head);
+    fn entry(&self, archive: &Archive, place: &Place, promised: &Said) -> anyhow::Result<Option<String>> {
+        let (ledger, seq, head) = (&place.0, Seq(place.1), &promised.head);
         let is = head_after(archive, place)?;
         if is.as_ref() != Some(head) {
             return Ok(Some(format!("{ledger} entry {seq} was promised with head {head}, and is {is:?}")));
@@ -135,24 +135,24 @@ impl Kept {
         if self.freed.contains(place) && held {
             return Ok(Some(format!("{ledger} entry {seq} was freed, and is held")));
         }
-        if said.segment.is_some() && !held && !self.freeing.contains(place) {
+        if promised.segment.is_some() && !held && !self.freeing.contains(place) {
             return Ok(Some(format!("the bytes of {ledger} entry {seq} were promised, and are not held")));
         }
-        Ok(None) // what is held was read and hashed by verify
+        Ok(None) // verify has already hashed the held files
     }
 
-    /// What was undone has no namesake.
+    /// Checks that rolled-back names were not reused.
     fn names(&self, archive: &Archive) -> anyhow::Result<Vec<String>> {
         let mut twice = Vec::new();
         for (place, head) in &self.undone_entries {
             if head_after(archive, place)?.is_some_and(|is| is != *head) {
-                twice.push(format!("{} entry {} is another than the one that was undone", place.0, place.1));
+                twice.push(format!("{} entry {} was reused after a rollback", place.0, place.1));
             }
         }
         for (place, promised) in &self.undone_fragments {
             let (ledger, number) = (&place.0, SegmentNumber(place.1));
             if own_files(archive, ledger, number)?.iter().any(|file| begins(file, promised) == Some(false)) {
-                twice.push(format!("{ledger} segment {number} is another than the one that was undone"));
+                twice.push(format!("{ledger} segment {number} was reused after a rollback"));
             }
         }
         Ok(twice)
@@ -163,7 +163,7 @@ fn head_after(archive: &Archive, (ledger, seq): &Place) -> anyhow::Result<Option
     Ok(archive.head_before(ledger, Seq(seq + 1))?.map(|head| head.to_string()))
 }
 
-/// The bytes are in the open file, wherever a segment of that number is, or where a later run put them.
+/// Checks that promised bytes are in the open file, the committed segment, or a file moved by recovery.
 fn fragments(
     archive: &Archive,
     (ledger, number): &Place,
@@ -173,15 +173,15 @@ fn fragments(
     if let Some(seq) = archive.seq_of(ledger, number)?
         && let Some(entry) = archive.entry(ledger, seq)?
     {
-        // Entered: the entry speaks for them.
+        // The segment was committed, so the entry's hash covers these bytes.
         let length = Entry::segment(&entry).map_or(0, |segment| segment.bytes);
-        return Ok((length < bytes).then(|| format!("{ledger} segment {number} was entered without its end")));
+        return Ok((length < bytes).then(|| format!("{ledger} segment {number} was committed truncated")));
     }
     let there = |files: &[PathBuf]| files.iter().any(|file| begins(file, promised) == Some(true));
     if there(&own_files(archive, ledger, number)?) {
         return Ok(None);
     }
-    // What a recovery took, or, without one whole fragment, set aside.
+    // Recovery may have renamed the file, or discarded it if it had no complete fragment.
     let mut files = Vec::new();
     for folder in ["open", "media", "discarded"] {
         files.extend(layout::files(&archive.dir().join(folder))?);
@@ -190,13 +190,13 @@ fn fragments(
         .then(|| format!("{bytes} bytes of {ledger} segment {number} were promised, and are not there")))
 }
 
-/// Where a segment is under its own name, while it is recorded and then.
+/// A segment's paths while open and after commit.
 fn own_files(archive: &Archive, ledger: &LedgerId, number: SegmentNumber) -> anyhow::Result<[PathBuf; 2]> {
     let moved = layout::segment(archive.dir(), &SiteId::new(SITE)?, ledger, number);
     Ok([layout::open_segment(archive.dir(), ledger, number), moved])
 }
 
-/// Does a file begin with these bytes? `None` if it is not there, or shorter.
+/// Whether a file starts with the promised bytes. `None` if it is missing or too short.
 fn begins(file: &Path, (bytes, hash): &Bytes) -> Option<bool> {
     let file = std::fs::read(file).ok()?;
     let first = file.get(..usize::try_from(*bytes).ok()?)?;

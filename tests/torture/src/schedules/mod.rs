@@ -1,18 +1,15 @@
-//! Random schedules of an archive over a disk that loses what was not synced: the archive's own code and RocksDB, in a
-//! process that dies where chance says, thousands of times.
+//! Randomised crash tests of the real archive and RocksDB, on a disk that loses unsynced data.
 //!
-//! A schedule is three runs into one archive. Each records, gaps, frees as its seed says and tells what it was promised;
-//! at some sync the power goes. Then everything promised must be there, and the archive must verify. Between, a disk has
-//! little room, stalls, rots, or is put back as it was before the run.
+//! A schedule is three runs on one archive. Each run is a child process that appends segments and gaps, frees segments,
+//! and prints a *promise* for every write confirmed as durable. The power is cut at a random sync. All promises must
+//! then hold, and the archive must verify. The disk may also run low on space, stall, rot or be rolled back.
 //!
-//! | module | |
-//! |---|---|
-//! | `recorder` | a run |
-//! | `promise` | what it tells |
-//! | `troubles` | what else happens |
-//! | `kept` | is every promise kept? |
-//! | `broken` | which were not |
-//! | `rule` | what can be left out, to see that promises are broken then |
+//! - `recorder`: the child process.
+//! - `promise`: its output format.
+//! - `troubles`: additional faults.
+//! - `kept`: the promise checker.
+//! - `broken`: categories of failures.
+//! - `rule`: rules that can be disabled to test the checker.
 
 mod broken;
 mod kept;
@@ -41,30 +38,29 @@ use promise::Promise;
 use troubles::Troubles;
 
 const BYTES: u64 = 1 << 30;
-/// Runs of a schedule.
+/// Runs per schedule.
 const RUNS: u64 = 3;
-/// Syncs before the power goes, at most: a start takes about half of them.
+/// Maximum number of syncs before the power cut. Startup takes about half of them.
 const SYNCS: u32 = 120;
-/// A run comes to its next sync long before.
+/// Timeout for a run to reach the blocked sync.
 const SYNC: Duration = Duration::from_secs(30);
 
-/// What is done otherwise than it should be.
+/// Deliberate defects that the test must detect.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Wrong {
-    /// Disks say of every sync that they did it, and don't.
+    /// Disks ignore all syncs.
     pub lying_disks: bool,
-    /// A rule is not obeyed.
+    /// A rule to disable.
     pub without: Option<Rule>,
 }
 
-/// What came of it.
 #[derive(Debug, Default)]
 pub struct Outcome {
     schedules: u64,
     cuts: u64,
     promises: u64,
     undone: Lost,
-    /// Changes for which there was no room.
+    /// Changes rejected for lack of space.
     refused: u64,
     stalls: u64,
     rotten: u64,
@@ -73,7 +69,7 @@ pub struct Outcome {
     first_failing: Option<u64>,
 }
 
-/// Plays schedules of these seeds.
+/// Runs `seeds` schedules, starting with seed `from`.
 pub fn run(seeds: u64, from: u64, wrong: Wrong) -> anyhow::Result<Outcome> {
     let scratch = tempfile::Builder::new().prefix("holdfast-torture-").tempdir().context("make a folder")?;
     let mut outcome = Outcome::default();
@@ -130,7 +126,7 @@ fn one(at: &Path, seed: u64, wrong: Wrong, outcome: &mut Outcome) -> anyhow::Res
     Ok(())
 }
 
-/// Lets a run record until the power goes at one of its syncs; returns what it was promised until then.
+/// Runs a child process until the power is cut at a sync, and returns its promises.
 fn die(
     disk: &Disk,
     seed: u64,
@@ -154,9 +150,9 @@ fn die(
         command.arg("--without").arg(rule.name());
     }
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().context("start a run")?;
-    let told = child.stdout.take().context("what the run tells")?;
+    let stdout = child.stdout.take().context("capture the run's output")?;
     let reader =
-        std::thread::spawn(move || BufReader::new(told).lines().map_while(Result::ok).collect::<Vec<_>>());
+        std::thread::spawn(move || BufReader::new(stdout).lines().map_while(Result::ok).collect::<Vec<_>>());
     let mut wait = || disk.await_held_unless(SYNC, || matches!(child.try_wait(), Ok(Some(_))));
     let mut held = wait();
     if held && troubles.stalls {
@@ -164,14 +160,14 @@ fn die(
         held = wait();
     }
     disk.take_away();
-    // One that has ended can't be killed any more.
+    // This may fail if the child has already exited.
     let killed = child.kill();
     let output = child.wait_with_output().context("wait for a run")?;
     let lines = reader.join().map_err(|_| anyhow::anyhow!("the reader panicked"))?;
     if !held {
-        // What is refused needs no sync: such a run may come to its end.
+        // Rejected changes don't sync, so a run on a full disk may finish normally.
         let ended = troubles.room.is_some() && output.status.success();
-        ensure!(ended, "it came to no sync: {}", String::from_utf8_lossy(&output.stderr));
+        ensure!(ended, "the run never reached the blocked sync: {}", String::from_utf8_lossy(&output.stderr));
     } else {
         killed.context("kill a run")?;
     }
@@ -179,19 +175,18 @@ fn die(
 }
 
 impl Outcome {
-    /// Was every promise kept?
+    /// Whether every promise was kept.
     pub fn holds(&self) -> bool {
         self.promises > 0 && self.broken.is_empty()
     }
 
-    fn heard(&mut self, troubles: Troubles, told: &[Promise]) {
-        let refused = told.iter().filter(|told| **told == Promise::Refused).count() as u64;
+    fn heard(&mut self, troubles: Troubles, promises: &[Promise]) {
+        let refused = promises.iter().filter(|promise| **promise == Promise::Refused).count() as u64;
         self.refused += refused;
-        self.promises += told.len() as u64 - refused;
+        self.promises += promises.len() as u64 - refused;
         self.stalls += u64::from(troubles.stalls);
     }
 
-    /// The figures.
     pub fn json(&self) -> Value {
         json!({
             "seeds": self.schedules, "cuts": self.cuts, "promises": self.promises,

@@ -1,4 +1,4 @@
-//! What an archive said is durable, as a line of text.
+//! Durability confirmations from the archive, serialised one per line.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,18 +6,17 @@ use std::str::FromStr;
 use anyhow::Context;
 use wire::LedgerId;
 
-/// One promise.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Promise {
-    /// The first so many bytes of an open file, which hash to this, survive a power cut.
+    /// The first `bytes` bytes of an open file are durable and have this hash.
     Fragments { ledger: LedgerId, number: u64, bytes: u64, hash: String },
-    /// An entry is at this place, and the chain's head after it; of a segment of this number its file too.
+    /// The entry at `seq` is durable with this chain head, as is its segment file if it has one.
     Entry { ledger: LedgerId, seq: u64, head: String, segment: Option<u64> },
-    /// Its bytes may be gone from here on. No promise yet.
+    /// Not a promise: the segment is about to be freed and may be missing from now on.
     Freeing { ledger: LedgerId, seq: u64 },
-    /// They are gone, and it is known.
+    /// The segment is durably recorded as freed.
     Freed { ledger: LedgerId, seq: u64 },
-    /// There was no room for something. No promise either.
+    /// Not a promise: a change was rejected for lack of space.
     Refused,
 }
 
@@ -62,7 +61,7 @@ impl FromStr for Promise {
             }
             "freeing" => Self::Freeing { ledger, seq: number },
             "freed" => Self::Freed { ledger, seq: number },
-            other => anyhow::bail!("`{other}` is no promise"),
+            other => anyhow::bail!("unknown promise `{other}`"),
         })
     }
 }
@@ -74,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_promise_is_read_as_it_was_told() {
+    fn promises_round_trip_through_text() {
         let ledger = LedgerId { origin: OriginId([7; 16]), stream: "till-1/main".parse().unwrap() };
         for promise in [
             Promise::Fragments { ledger: ledger.clone(), number: 3, bytes: 100, hash: "ab".to_owned() },

@@ -1,5 +1,4 @@
-//! The victim: a process that records into an archive whatever chance says, and tells each promise the archive made, once
-//! it was made.
+//! The child process of a schedule. It applies random changes to an archive and prints each resulting promise.
 
 use std::io::Write;
 use std::path::Path;
@@ -21,17 +20,16 @@ use super::promise::Promise;
 use super::rule::Rule;
 use crate::chance;
 
-/// Whose archive it is.
 pub(crate) const SITE: &str = "shop-1";
 const STREAMS: [&str; 2] = ["till-1/main", "door-1/main"];
-/// Changes of one run at most: long before, the power goes.
+/// Maximum changes per run. The power is normally cut much earlier.
 const CHANGES: u32 = 400;
 
 /// One stream being recorded.
 struct Stream {
     ledger: LedgerId,
     number: u64,
-    /// What was committed, as far as it may be freed.
+    /// Committed segments that can still be freed.
     held: Vec<Seq>,
 }
 
@@ -42,13 +40,13 @@ struct Recorder {
     without: Option<Rule>,
 }
 
-/// Records until the power goes, or for long enough; without a rule if so told.
+/// Applies random changes until killed or done. `without` disables one rule.
 pub fn run(dir: &Path, seed: u64, without: Option<Rule>) -> anyhow::Result<()> {
     let Some(mut recorder) = unless_full(Recorder::start(dir, seed, without))? else { return Ok(()) };
     (0..CHANGES).try_for_each(|_| unless_full(recorder.change()).map(drop))
 }
 
-/// A full disk says no, and nothing else.
+/// Reports an out-of-space error as a refusal, and propagates other errors.
 fn unless_full<T>(done: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
     match done {
         Err(error) if error.downcast_ref().is_some_and(ArchiveError::is_out_of_space) => {
@@ -91,7 +89,7 @@ impl Recorder {
         }
     }
 
-    /// A file, part by part, and mostly its entry.
+    /// Writes a segment part by part, and usually commits it.
     fn segment(&mut self, stream: usize) -> anyhow::Result<()> {
         let Stream { ledger, number, .. } = &mut self.streams[stream];
         let (ledger, number) = (ledger.clone(), std::mem::replace(number, *number + 1));
@@ -106,7 +104,7 @@ impl Recorder {
             self.promised(&promise, || Ok(open.append(part)?))?;
         }
         if self.chance.random_range(0..10) == 0 {
-            return Ok(()); // as a process leaves it that dies now
+            return Ok(()); // leave it open, as a crash would
         }
         self.append(stream, Kind::Segment(segment), Some(open.close()))
     }
@@ -130,14 +128,14 @@ impl Recorder {
         let promise = Promise::Entry { ledger: ledger.clone(), seq: next.0, head: head.to_string(), segment };
         let change = Change::Append { ledger, at, kind, file };
         let done = self.promised(&promise, || Ok(self.archive.submit_blocking(change)?))?;
-        anyhow::ensure!(done == Done::Appended { seq: next, head }, "appended otherwise: {done:?}");
+        anyhow::ensure!(done == Done::Appended { seq: next, head }, "unexpected append result: {done:?}");
         if segment.is_some() {
             self.streams[stream].held.push(next);
         }
         Ok(())
     }
 
-    /// Does it and tells of it then. Or, without the rule, the other way round.
+    /// Runs `act`, then prints the promise. Disabling [`Rule::SyncBeforeAck`] reverses the order.
     fn promised<T>(&self, promise: &Promise, act: impl FnOnce() -> anyhow::Result<T>) -> anyhow::Result<T> {
         let early = self.without == Some(Rule::SyncBeforeAck);
         if early {
@@ -180,14 +178,14 @@ impl Recorder {
     }
 }
 
-/// The origin of the last run, as the archive remembers it: what a run that goes on with it would take for its own.
+/// The most recent origin in the archive.
 fn last_origin(archive: &Archive) -> Option<OriginId> {
     let ledgers = archive.ledgers();
     let last = ledgers.into_iter().max_by_key(|(_, record)| record.opened());
     last.map(|(ledger, _)| ledger.origin)
 }
 
-/// The first number that nothing in the archive's folder has.
+/// The first segment number with neither an entry nor a file.
 fn free_number(archive: &Archive, site: &SiteId, ledger: &LedgerId) -> anyhow::Result<u64> {
     let mut number = SegmentNumber(0);
     loop {
@@ -202,10 +200,10 @@ fn free_number(archive: &Archive, site: &SiteId, ledger: &LedgerId) -> anyhow::R
 
 fn tell(promise: &Promise) -> anyhow::Result<()> {
     let mut out = std::io::stdout().lock();
-    writeln!(out, "{promise}").and_then(|()| out.flush()).context("tell a promise")
+    writeln!(out, "{promise}").and_then(|()| out.flush()).context("print a promise")
 }
 
-/// A segment of a few fragments, made by the segmenter from pictures of noise, each smaller than `picture_bytes`.
+/// Builds a short segment from random frames, each smaller than `picture_bytes`.
 pub(crate) fn make(
     ledger: &LedgerId,
     number: u64,
@@ -247,5 +245,5 @@ pub(crate) fn make(
             Output::Closed(segment) => closed = Some(*segment),
         }
     }
-    Ok((parts, closed.context("the segmenter closes what was cut")?))
+    Ok((parts, closed.context("the segmenter did not close the segment")?))
 }

@@ -1,21 +1,19 @@
-//! Rules that an archive and whoever uses it live by. Without any of them promises must be broken, or schedules prove
-//! nothing.
+//! Durability rules that can be disabled, to show that the schedules detect their absence.
 
 use clap::ValueEnum;
 
-/// What is not obeyed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Rule {
-    /// Whoever records tells of what became durable once it is; without, before
+    /// Confirm writes only once they are durable; if disabled, confirm them first
     SyncBeforeAck,
-    /// A segment's file is durable before the index names it; without, the disk syncs the index and no segment
+    /// Sync a segment's file before indexing it; if disabled, segment syncs are ignored
     FileBeforeIndex,
-    /// Each run has an origin of its own; without, a run goes on with the last one that its archive knows
+    /// Use a new origin for each run; if disabled, reuse the archive's latest origin
     NewOrigin,
 }
 
 impl Rule {
-    /// As it is given on the command line.
+    /// The rule's command-line name.
     pub(super) fn name(self) -> String {
         self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
     }

@@ -1,18 +1,18 @@
-//! What else than power cuts happens to an archive.
+//! Faults other than power cuts.
 
 use rand::Rng;
 use rand::rngs::SmallRng;
 
-/// What happens in a run, and after it.
+/// The faults injected during and after one run.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Troubles {
-    /// The disk has only so much room left: somewhere in what recordings, entries, and freeing leave to each other.
+    /// Limits free space to this many bytes, near the reserves for recording, indexing and freeing.
     pub(super) room: Option<u64>,
-    /// One sync takes long.
+    /// One sync is blocked and then released.
     pub(super) stalls: bool,
-    /// A bit of a segment rots once the run is over.
+    /// A bit of a segment is flipped after the run.
     pub(super) rots: bool,
-    /// Then a person puts the disk back as it was before the run.
+    /// The disk is then rolled back to its state before the run.
     pub(super) put_back: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Two namespaces for one proof.
+//! A pair of temporary namespaces for tests.
 
 use std::io;
 use std::net::{Ipv4Addr, TcpListener, TcpStream, UdpSocket};
@@ -13,16 +13,14 @@ use crate::wan::{End, Wan, WanError};
 /// Two namespaces, removed when it is dropped. Addresses are from the upper half of 198.18.0.0/15, set aside
 /// for tests of network devices (RFC 2544).
 pub struct Lab {
-    // Only to be dropped.
+    // Held to remove the namespaces on drop.
     _made: [Made; 2],
-    /// End A.
     pub a: End,
-    /// End B.
     pub b: End,
 }
 
 impl Lab {
-    /// Makes them; needs root.
+    /// Creates the namespaces. Requires root.
     pub fn new() -> anyhow::Result<Self> {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         netns::sweep()?;
@@ -34,12 +32,12 @@ impl Lab {
         Ok(Self { _made: made, a, b })
     }
 
-    /// Joins them.
+    /// Starts a WAN between the namespaces.
     pub fn start(&self, settings: &Settings) -> Result<Wan, WanError> {
         Wan::start(&self.a, &self.b, settings)
     }
 
-    /// A datagram socket at an end, on any port.
+    /// Binds a UDP socket to an ephemeral port at `end`.
     pub fn udp(&self, end: &End) -> anyhow::Result<UdpSocket> {
         let socket = end.netns.inside(|| UdpSocket::bind((end.address, 0)))?.context("bind a socket")?;
         socket.set_read_timeout(Some(std::time::Duration::from_millis(1500))).context("limit a wait")?;

@@ -1,4 +1,4 @@
-//! The measurements, with plain sockets: only the seeded losses come from the WAN's own code.
+//! Measurements with plain sockets. Only the expected loss sequence comes from the emulator's own code.
 
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
@@ -15,10 +15,10 @@ use crate::settings::Settings;
 use crate::tun::MTU;
 use crate::wan::Way;
 
-/// An IP packet's and a UDP datagram's headers.
+/// Size of the IP and UDP headers.
 const HEADERS: usize = 28;
 
-/// The round trip of small datagrams, 5 ms apart: the median.
+/// The median round-trip time of small datagrams sent 5 ms apart.
 pub fn echo(lab: &Lab, times: u32) -> anyhow::Result<Duration> {
     let (near, far) = (lab.udp(&lab.a)?, lab.udp(&lab.b)?);
     near.connect(far.local_addr().context("ask for an address")?).context("connect")?;
@@ -56,13 +56,12 @@ fn echo_trips(near: &UdpSocket, far: &UdpSocket, times: u32) -> anyhow::Result<V
     })
 }
 
-/// Sends at `rate_bps` from A to B and says at what rate it arrives, in bit/s of IP packets, between the
-/// first and the last arrival.
+/// Sends at `rate_bps` from A to B. Returns the IP-level receive rate in bit/s, from the first arrival to the last.
 pub fn blast(lab: &Lab, rate_bps: u64, time: Duration) -> anyhow::Result<f64> {
     let (near, far) = (lab.udp(&lab.a)?, lab.udp(&lab.b)?);
     near.connect(far.local_addr().context("ask for an address")?).context("connect")?;
     far.set_read_timeout(Some(Duration::from_millis(200))).context("limit a wait")?;
-    // What the reader is too slow for would look like loss on the path.
+    // A receive buffer overflow would look like loss on the path.
     rustix::net::sockopt::set_socket_recv_buffer_size(&far, 4_000_000).context("enlarge a buffer")?;
     priority::raised(|| arrival_rate(&near, &far, rate_bps, time))
 }
@@ -86,7 +85,7 @@ fn arrival_rate(near: &UdpSocket, far: &UdpSocket, rate_bps: u64, time: Duration
     })
 }
 
-/// Full-size datagrams, evenly enough, woken every half a millisecond.
+/// Sends full-size datagrams at `rate_bps`, in bursts every 0.5 ms.
 fn pace(socket: &UdpSocket, rate_bps: u64, time: Duration) {
     let (began, mut sent) = (clock::now(), 0.0);
     while began.elapsed() < time {
@@ -99,12 +98,12 @@ fn pace(socket: &UdpSocket, rate_bps: u64, time: Duration) {
     }
 }
 
-/// What a TCP flow got.
+/// Throughput of a TCP flow.
 #[derive(Clone, Copy, Debug)]
 pub struct Goodput {
     /// Payload, bit/s.
     pub payload_bps: f64,
-    /// With the headers of full-size segments (timestamps included): what the path saw.
+    /// Bit/s including IP and TCP headers, assuming full-size segments with timestamps.
     pub wire_bps: f64,
 }
 
@@ -133,14 +132,14 @@ fn goodput(
             bytes += far.read(&mut buffer).context("read at end B")?;
         }
         let payload_bps = bytes as f64 * 8.0 / began.elapsed().as_secs_f64();
-        // Else the near end would wait for room.
+        // Unblocks the sender.
         drop(far);
         // 20 bytes of IP, 20 of TCP, 12 of timestamps.
         Ok(Goodput { payload_bps, wire_bps: payload_bps * MTU as f64 / (MTU - 52) as f64 })
     })
 }
 
-/// Sends numbered datagrams from A to B: which the seed says are lost, and which were.
+/// Sends numbered datagrams from A to B. Returns the expected and the actual losses.
 pub fn lost(lab: &Lab, settings: &Settings, count: u32) -> anyhow::Result<(Vec<u32>, Vec<u32>)> {
     let mut losses = Losses::new(Way::AToB.seed(settings.seed));
     let expected = (0..count).filter(|_| losses.next(&settings.a_to_b)).collect();

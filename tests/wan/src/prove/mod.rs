@@ -1,4 +1,4 @@
-//! The WAN proves itself, on this machine, between two namespaces made for it.
+//! A self-test of the emulator's accuracy on this machine, between two temporary namespaces.
 
 mod lab;
 mod measure;
@@ -12,45 +12,40 @@ use crate::settings::{GilbertElliott, Headroom, PathSettings, Queue, Settings};
 use crate::wan::{Wan, WanError};
 use std::time::Duration;
 
-/// How far a measured figure may be from the one asked for.
+/// Maximum relative error of a measurement.
 pub const TOLERANCE: f64 = 0.03;
 
-/// What was measured against what was asked for.
+/// A measured value compared with the configured one.
 #[derive(Clone, Debug, Serialize)]
 pub struct Check {
-    /// Of what.
     pub name: String,
-    /// Asked for.
     pub asked: f64,
-    /// Measured.
     pub measured: f64,
-    /// In what.
     pub unit: &'static str,
     /// Processor time of the WAN's threads in percent of one core.
     pub cpu_percent: f64,
-    /// How late it was, of 99 in 100 packets.
+    /// 99th percentile of the emulator's lateness.
     pub late_us_p99: u64,
-    /// Did it hold?
+    /// Whether the check passed.
     pub ok: bool,
 }
 
-/// What a proof says.
+/// The results of the self-test.
 #[derive(Clone, Debug, Serialize)]
 pub struct Proof {
-    /// Each figure.
     pub checks: Vec<Check>,
-    /// Full-size packets carried in one direction.
+    /// Forwarding capacity in one direction, in full-size packets.
     pub carried_packets_per_s: u64,
-    /// Did all hold?
+    /// Whether all checks passed.
     pub ok: bool,
 }
 
-/// Measures everything; `tell` hears of each figure when it is there. About 20 s.
-pub fn run(mut tell: impl FnMut(&Check)) -> anyhow::Result<Proof> {
+/// Runs all checks, calling `on_check` after each. Takes about 20 s.
+pub fn run(mut on_check: impl FnMut(&Check)) -> anyhow::Result<Proof> {
     let lab = Lab::new()?;
     let mut checks = Vec::new();
     let mut keep = |check: Check| {
-        tell(&check);
+        on_check(&check);
         checks.push(check);
     };
     let carried_packets_per_s = carried(&lab)?;
@@ -69,7 +64,7 @@ pub fn run(mut tell: impl FnMut(&Check)) -> anyhow::Result<Proof> {
     Ok(Proof { checks, carried_packets_per_s, ok })
 }
 
-/// The median round trip of an echo.
+/// Checks the median round-trip time.
 pub fn rtt(lab: &Lab, wan: &mut Wan, rtt_ms: u64) -> anyhow::Result<Check> {
     let delay = Duration::from_micros(rtt_ms * 500);
     wan.restart(&settings(PathSettings { delay, ..PathSettings::default() }))?;
@@ -77,21 +72,21 @@ pub fn rtt(lab: &Lab, wan: &mut Wan, rtt_ms: u64) -> anyhow::Result<Check> {
     check(wan, "round trip", rtt_ms as f64, measured, "ms")
 }
 
-/// What comes through of too many datagrams.
+/// Checks UDP throughput under overload.
 pub fn udp_rate(lab: &Lab, wan: &mut Wan, mbit: u64) -> anyhow::Result<Check> {
     wan.restart(&settings(limited(mbit)))?;
     let measured = blast(lab, mbit * 1_300_000, Duration::from_millis(1200))?;
     check(wan, "UDP", mbit as f64, measured / 1e6, "Mbit/s")
 }
 
-/// What TCP gets through, its headers counted.
+/// Checks TCP throughput, including headers.
 pub fn tcp_rate(lab: &Lab, wan: &mut Wan, mbit: u64) -> anyhow::Result<Check> {
     wan.restart(&settings(limited(mbit)))?;
     let Goodput { wire_bps, .. } = tcp(lab, Duration::from_millis(1000), Duration::from_millis(1500))?;
     check(wan, "TCP", mbit as f64, wire_bps / 1e6, "Mbit/s")
 }
 
-/// Which of 20,000 datagrams are lost, against what the seed says. The figure is how many.
+/// Checks that exactly the predicted datagrams out of 20,000 are lost. The measured value is their count.
 pub fn drops(lab: &Lab, wan: &mut Wan) -> anyhow::Result<Check> {
     let burst = Some(GilbertElliott::bursts(0.02, 6.0));
     let path = PathSettings { loss: 0.01, burst, delay: Duration::from_millis(5), ..PathSettings::default() };
@@ -102,7 +97,7 @@ pub fn drops(lab: &Lab, wan: &mut Wan) -> anyhow::Result<Check> {
     Ok(Check { ok: expected == found && check.ok, ..check })
 }
 
-/// A rate no machine carries must be refused. The figure is 1 if it was.
+/// Checks that an impossible rate is rejected. The measured value is 1 if it is.
 pub fn refusal(lab: &Lab) -> anyhow::Result<Check> {
     let wanted = Settings { headroom: Headroom::Measure, ..settings(limited(1_000_000)) };
     let refused = matches!(lab.start(&wanted), Err(WanError::TooFast { .. }));
@@ -118,7 +113,7 @@ pub fn carried(lab: &Lab) -> anyhow::Result<u64> {
     Ok(wan.report()?.carried_packets_per_s.unwrap_or(0))
 }
 
-/// 20 ms there and back, a queue of 50 ms.
+/// A path with a 20 ms round trip and a 50 ms queue.
 fn limited(mbit: u64) -> PathSettings {
     PathSettings {
         delay: Duration::from_millis(10),
@@ -128,7 +123,7 @@ fn limited(mbit: u64) -> PathSettings {
     }
 }
 
-/// In both directions, without measuring the machine.
+/// Symmetric settings that skip the capacity check.
 fn settings(path: PathSettings) -> Settings {
     Settings { headroom: Headroom::Trust, ..Settings::symmetric(path) }
 }

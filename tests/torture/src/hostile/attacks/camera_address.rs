@@ -1,4 +1,4 @@
-//! The site's cameras are said to be at the hub itself: a standby that believes it connects to its own loopback.
+//! Server-side request forgery: registers camera URLs that point at the hub itself.
 
 use std::io::ErrorKind;
 use std::net::TcpListener;
@@ -10,12 +10,12 @@ use wire::proto;
 use crate::hostile::Stage;
 use crate::hostile::forgery::origin;
 
-/// A standby asks the cameras of its sites every half second.
+/// Long enough for several camera probes, which run every half second.
 const WATCHED: Duration = Duration::from_secs(5);
 const LOOK: Duration = Duration::from_millis(50);
 
 pub(super) fn run(stage: &mut Stage<'_>) -> anyhow::Result<()> {
-    // Both as a hub sees them: its own loopback, and an address of its own in the site's network.
+    // The hub's loopback, and its own address on a site's network.
     let cable = stage.scene.rig.sites[crate::hostile::HONEST].cable.hub_address;
     let targets = [TcpListener::bind("127.0.0.1:0")?, TcpListener::bind((cable, 0))?];
     let mut cameras = Vec::new();
@@ -26,7 +26,7 @@ pub(super) fn run(stage: &mut Stage<'_>) -> anyhow::Result<()> {
     stage.thief.run(async {
         let session = stage.thief.log_in(origin(), stage.ledgers.clone()).await?;
         let configuration = proto::Configuration {
-            // Agents count from the seconds since 1970: this is newer than what the site itself has said.
+            // Agents derive revisions from Unix time, so this supersedes the site's real configuration.
             revision: wire::clock::wall().0 as u64 / 1_000_000 + 10_000,
             tier: "warm".to_owned(),
             segment_ms: 2_000,

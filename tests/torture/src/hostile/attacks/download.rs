@@ -1,4 +1,4 @@
-//! The site's history is fetched from the hub, segment by segment.
+//! Tries to download the site's footage from the hub, segment by segment.
 
 use anyhow::{Context, ensure};
 use wire::{frame, proto};

@@ -1,5 +1,4 @@
-//! An event at the last instant that can be written down, sent over and over, as an agent does that is not told why its
-//! connection broke.
+//! Sends entries with extreme timestamps, repeatedly, like an agent that retries after each disconnect.
 
 use bytes::Bytes;
 use wire::entry::Entry;

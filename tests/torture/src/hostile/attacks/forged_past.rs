@@ -1,4 +1,4 @@
-//! A new run claims to have recorded what another one did, and from a little earlier on.
+//! A new origin forges a segment that overlaps genuine footage and starts slightly earlier.
 
 use std::time::Duration;
 

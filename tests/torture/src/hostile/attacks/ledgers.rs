@@ -1,4 +1,4 @@
-//! Ledgers without end: as many as one connection may open, over and over, and then the hub restarts.
+//! Opens thousands of ledgers over several connections, then restarts the hub.
 
 use anyhow::{Context, ensure};
 use archive::Archive;
@@ -13,7 +13,7 @@ const LEDGERS_MAX: usize = 1_100;
 
 pub(super) fn run(stage: &mut Stage<'_>) -> anyhow::Result<()> {
     for _ in 0..CONNECTIONS {
-        // Being refused is what should happen.
+        // The hub is expected to refuse.
         let _ = stage.thief.run(async {
             let mut session = stage.thief.log_in(origin(), Vec::new()).await?;
             for number in 0..LEDGERS_EACH {

@@ -1,4 +1,4 @@
-//! Names as long as a message may be, and some that break a log's lines.
+//! Sends oversized names, and names that attempt log injection.
 
 use anyhow::{Context, ensure};
 use wire::proto;
@@ -9,7 +9,7 @@ use crate::hostile::forgery::origin;
 use crate::hostile::thief::hello;
 
 const LONG: usize = 1 << 20;
-/// Whatever a thief says, a connection is worth a few lines.
+/// A connection should produce only a few log lines, whatever the peer sends.
 const LOG_BYTES_MAX: u64 = 64 << 10;
 
 pub(super) fn run(stage: &mut Stage<'_>) -> anyhow::Result<()> {
@@ -26,7 +26,7 @@ pub(super) fn run(stage: &mut Stage<'_>) -> anyhow::Result<()> {
         let mut hosted = hello(origin());
         hosted.hosted.clone_from(&text);
         for hello in [camera, software, path, hosted] {
-            // Being refused is as good as being let in.
+            // Whether the login succeeds doesn't matter.
             let _ = stage.thief.run(stage.thief.log_in_with(hello, Vec::new()));
         }
         let _ = stage.thief.run(async {
@@ -38,10 +38,10 @@ pub(super) fn run(stage: &mut Stage<'_>) -> anyhow::Result<()> {
         });
     }
     let log = std::fs::read(stage.scene.rig.hub_log())?;
-    let said = log.get(before as usize..).context("the log has become shorter")?;
-    ensure!(said.len() as u64 <= LOG_BYTES_MAX, "the hub logged {} bytes", said.len());
-    let said = String::from_utf8_lossy(said);
-    let forged = said.lines().any(|line| line.starts_with("2026-01-01T00:00:00Z"));
-    ensure!(!forged, "the thief wrote a line of the hub's log");
+    let logged = log.get(before as usize..).context("the log has become shorter")?;
+    ensure!(logged.len() as u64 <= LOG_BYTES_MAX, "the hub logged {} bytes", logged.len());
+    let logged = String::from_utf8_lossy(logged);
+    let forged = logged.lines().any(|line| line.starts_with("2026-01-01T00:00:00Z"));
+    ensure!(!forged, "the attacker injected a line into the hub's log");
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Parts that the hub has to hold in memory: unfinished ones, and whole ones that come faster than its disk writes.
+//! Memory exhaustion: sends incomplete parts, and complete parts faster than the hub can write them.
 
 use std::time::Duration;
 
@@ -11,16 +11,16 @@ use crate::hostile::Stage;
 use crate::hostile::forgery::{Segment, origin};
 use crate::hostile::thief::Session;
 
-/// As long as a part may be, but for its names.
+/// The maximum part size, less room for metadata.
 const PART_BYTES: usize = frame::PART_BYTES_MAX - 1_000;
-/// Data streams that are open side by side.
+/// Number of concurrent data streams.
 const UNFINISHED: usize = 64;
 const WHOLE: u64 = 48;
 const WHOLE_AT_ONCE: usize = 12;
-/// What the hub has not taken by then it doesn't want.
+/// Timeout for sending, since the hub may stop reading.
 const SENDING_MAX: Duration = Duration::from_secs(20);
 
-/// All but the last bytes of many long parts.
+/// Sends many large parts, withholding the last bytes of each.
 pub(super) fn unfinished_parts(stage: &mut Stage<'_>) -> anyhow::Result<()> {
     attack(stage, async |session, ledger| {
         let bytes = part(&ledger, 1)?;
@@ -36,7 +36,7 @@ pub(super) fn unfinished_parts(stage: &mut Stage<'_>) -> anyhow::Result<()> {
     })
 }
 
-/// Many long parts, whole.
+/// Sends many large parts in full.
 pub(super) fn fast_parts(stage: &mut Stage<'_>) -> anyhow::Result<()> {
     attack(stage, async |session, ledger| {
         let mut sending = stream::iter(1..=WHOLE)
@@ -49,7 +49,7 @@ pub(super) fn fast_parts(stage: &mut Stage<'_>) -> anyhow::Result<()> {
     })
 }
 
-/// What the hub refuses, or doesn't read, is as it should be: the witness judges.
+/// Ignores refusals and timeouts. The witness decides whether harm was done.
 fn attack(
     stage: &Stage<'_>,
     send_all: impl AsyncFnOnce(Session, LedgerId) -> anyhow::Result<()>,

@@ -13,7 +13,6 @@ mod revision;
 
 use super::Attack;
 
-/// All of them.
 pub(super) const ALL: &[Attack] = &[
     Attack { name: "old-segment-number", run: old_number::run },
     Attack { name: "event-at-the-end-of-time", run: event_time::run },

@@ -1,4 +1,4 @@
-//! Footage that the hub has acknowledged is described again, with other bytes, under its old segment number.
+//! Tries to overwrite acked footage by reusing its segment number.
 
 use anyhow::Context;
 use wire::SegmentNumber;
@@ -11,7 +11,7 @@ pub(super) fn run(stage: &mut Stage<'_>) -> anyhow::Result<()> {
     let (id, next) = (ledger.ledger.clone(), ledger.next);
     let forged = Segment::new(SegmentNumber(1), stage.held, 10_000);
     stage.thief.run(async {
-        // The run that wrote it speaks on.
+        // Impersonate the run that wrote it.
         let mut session = stage.thief.log_in(id.origin, stage.ledgers.clone()).await?;
         session.entries(&id, next.0, &[forged.entry()]).await?;
         session.parts(&id, &forged).await?;

@@ -1,4 +1,4 @@
-//! A segment claims to be one of the honest site, found after a crash: that site's unfinished footage must not go.
+//! Claims to have recovered segments of the honest site. The hub must not discard that site's tails.
 
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::Side;
@@ -15,7 +15,7 @@ pub(super) fn run(stage: &mut Stage<'_>) -> anyhow::Result<()> {
     stage.thief.run(async {
         let mut session = stage.thief.log_in(origin(), stage.ledgers.clone()).await?;
         let ledger = session.open("till-2/main").await?;
-        // The one that is being recorded now is among them.
+        // The range includes the segment currently being recorded.
         let claims = |number: u64| {
             Segment::new(SegmentNumber(number), (from, to), 100)
                 .recovered_from(&honest, SegmentNumber(number))

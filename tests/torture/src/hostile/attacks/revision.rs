@@ -1,4 +1,4 @@
-//! A configuration with the highest number there is: no later one of the site would ever count.
+//! Sends a configuration with the maximum revision, which would block all later ones.
 
 use std::time::Duration;
 
@@ -18,15 +18,15 @@ pub(super) fn run(stage: &mut Stage<'_>) -> anyhow::Result<()> {
         Ok(log.contains(&format!("revision {} is too far above", u64::MAX)))
     };
     configure(stage, u64::MAX, || Ok(refused()? || known()? == Some(u64::MAX)))?;
-    // Agents count from the seconds since 1970: this is newer than what the site itself has said.
+    // Agents derive revisions from Unix time, so this supersedes the site's real configuration.
     let next = wire::clock::wall().0 as u64 / 1_000_000 + 20_000;
     configure(stage, next, || Ok(known()? == Some(next)))
-        .context("the hub takes no configuration of this site any more")?;
+        .context("the hub no longer accepts this site's configuration")?;
     ensure!(known()? == Some(next), "an older configuration is in force again");
     Ok(())
 }
 
-/// Says it, and stays connected until the hub has done something about it.
+/// Sends a configuration and stays connected until `done` returns true.
 fn configure(
     stage: &Stage<'_>,
     revision: u64,
