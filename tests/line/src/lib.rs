@@ -26,6 +26,6 @@ mod watch;
 
 pub use options::{Congestion, Options};
 pub use outcome::{LiveLatency, Outcome};
-pub use reactions::{Resumed, SettledLedgers};
+pub use reactions::{Resumed, StepResponse};
 pub use run::run;
 pub use spread::Spread;

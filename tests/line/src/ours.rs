@@ -28,7 +28,7 @@ const READ: usize = 32;
 /// How often a limited source writes.
 const TRICKLE: Duration = Duration::from_millis(40);
 /// Connect timeout: several round trips on the slowest link.
-const DIAL: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Shared state of the connection under test.
 pub(crate) struct Ours {
@@ -89,7 +89,7 @@ pub(crate) async fn send(stage: Arc<Stage>, hub: SocketAddr) -> Result<()> {
     if at >= stage.options.end() {
         return Ok(());
     }
-    let connection = transport::connect(&endpoint, hub, DIAL).await?;
+    let connection = transport::connect(&endpoint, hub, CONNECT_TIMEOUT).await?;
     let connection = stage.ours.near.get_or_init(|| connection);
     let mut streams = JoinSet::new();
     for index in 0..stage.options.streams {

@@ -9,11 +9,11 @@ use wan::{Drops, WayReport};
 
 use crate::line::Line;
 use crate::ours::locked;
-use crate::reactions::{Reactions, Resumed, SettledLedgers, queue_ms};
+use crate::reactions::{Reactions, Resumed, StepResponse, queue_ms};
 use crate::run::Stage;
 use crate::spread::Spread;
 use crate::trace;
-use crate::watch::{Mark, Seen};
+use crate::watch::{Mark, Observations};
 
 /// Values cover the measurement interval unless noted otherwise. Shares range from 0 to 1.
 #[derive(Clone, Debug, Serialize)]
@@ -41,7 +41,7 @@ pub struct Outcome {
     /// The QUIC connection's share of the total goodput.
     pub ours_of_both: Option<f64>,
     /// Response to each capacity change.
-    pub steps: Vec<SettledLedgers>,
+    pub steps: Vec<StepResponse>,
     /// Recovery from each outage.
     pub outages: Vec<Resumed>,
     pub live: Option<LiveLatency>,
@@ -70,7 +70,7 @@ pub struct LiveLatency {
 }
 
 /// Computes the results, and writes the trace if requested.
-pub(crate) fn judge(stage: &Stage, line: &Line, seen: &Seen) -> Result<Outcome> {
+pub(crate) fn judge(stage: &Stage, line: &Line, seen: &Observations) -> Result<Outcome> {
     let options = &stage.options;
     if let Some(file) = &options.trace {
         trace::write(stage, seen, file).with_context(|| format!("write {}", file.display()))?;
@@ -151,7 +151,7 @@ fn live(stage: &Stage) -> LiveLatency {
     LiveLatency { pieces: took.len(), missing: made.saturating_sub(took.len()), ms: Spread::of(took) }
 }
 
-fn void(after: &Mark, seen: &Seen) -> Vec<String> {
+fn void(after: &Mark, seen: &Observations) -> Vec<String> {
     let mut void = Vec::new();
     for (name, way) in [("A to B", &after.wan.a_to_b), ("B to A", &after.wan.b_to_a)] {
         if let Some(why) = &way.failed {

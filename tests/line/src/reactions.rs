@@ -16,7 +16,7 @@ const CALM: f64 = 25.0;
 
 /// The response to a capacity change.
 #[derive(Clone, Debug, Serialize)]
-pub struct SettledLedgers {
+pub struct StepResponse {
     /// Time of the change.
     pub at_s: f64,
     /// The new capacity.
@@ -50,7 +50,7 @@ pub(crate) struct Reactions<'a> {
 
 impl Reactions<'_> {
     /// The response to a capacity of `mbit` between `at` and `end`.
-    pub(crate) fn to_step(&self, (at, end, mbit): (f64, f64, f64)) -> SettledLedgers {
+    pub(crate) fn to_step(&self, (at, end, mbit): (f64, f64, f64)) -> StepResponse {
         let window = self.options.window();
         // The receiver sees the change half a round trip later.
         let begin = at + self.options.path.rtt_ms / 2000.0;
@@ -61,7 +61,7 @@ impl Reactions<'_> {
         let mut later = (0..).map(|step| at + f64::from(step) * 0.05).take_while(|from| from + window <= end);
         let calm =
             later.find(|&from| Spread::of(queue_ms(self.queue, from, from + window).collect()).mean < CALM);
-        SettledLedgers {
+        StepResponse {
             at_s: at,
             to_mbit: mbit,
             settle_s: first(windows(), enough).map(|end| end - begin),
@@ -84,9 +84,9 @@ impl Reactions<'_> {
 }
 
 /// Queueing delay samples between two times, skipping those taken at rate zero.
-pub(crate) fn queue_ms(looks: &[(f64, Option<Duration>)], from: f64, to: f64) -> impl Iterator<Item = f64> {
-    let looks = looks.iter().filter(move |(at, _)| (from..to).contains(at));
-    looks.filter_map(|(_, queue)| Some(queue.as_ref()?.as_secs_f64() * 1e3))
+pub(crate) fn queue_ms(samples: &[(f64, Option<Duration>)], from: f64, to: f64) -> impl Iterator<Item = f64> {
+    let samples = samples.iter().filter(move |(at, _)| (from..to).contains(at));
+    samples.filter_map(|(_, queue)| Some(queue.as_ref()?.as_secs_f64() * 1e3))
 }
 
 fn first(mut windows: impl Iterator<Item = (f64, f64)>, enough: impl Fn(f64) -> bool) -> Option<f64> {

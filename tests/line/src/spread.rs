@@ -3,7 +3,6 @@
 use serde::Serialize;
 
 #[derive(Clone, Copy, Debug, Default, Serialize)]
-#[allow(missing_docs)]
 pub struct Spread {
     pub mean: f64,
     pub p50: f64,

@@ -9,13 +9,13 @@ use anyhow::Result;
 
 use crate::arrivals::Arrivals;
 use crate::run::Stage;
-use crate::watch::Seen;
+use crate::watch::Observations;
 
 const HEAD: &str = "t,ours_mbit,beside_mbit,queue_ms,rtt_ms,cwnd,rate_mbit,min_rtt_ms,queue_estimate_ms,\
                     loss_estimate,phase,lost_packets,sent_packets";
 
 /// Rates cover the 100 ms after each row's time. Estimates are blank unless Holdfast's controller is used.
-pub(crate) fn write(stage: &Stage, seen: &Seen, file: &Path) -> Result<()> {
+pub(crate) fn write(stage: &Stage, seen: &Observations, file: &Path) -> Result<()> {
     let mut out = BufWriter::new(File::create(file)?);
     writeln!(out, "{HEAD}")?;
     let ms = |time: Duration| format!("{:.2}", time.as_secs_f64() * 1e3);

@@ -12,11 +12,11 @@ use wire::congestion::{Estimate, Metrics, metrics};
 use crate::run::Stage;
 
 /// How often the queue is measured.
-const LOOK: Duration = Duration::from_millis(5);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(5);
 /// Queue samples per trace row.
-const LOOKS: u32 = 20;
+const SAMPLES_PER_ROW: u32 = 20;
 
-pub(crate) struct Seen {
+pub(crate) struct Observations {
     /// Time and queueing delay of each sample. The delay is `None` while the rate is zero.
     pub(crate) queue: Vec<(f64, Option<Duration>)>,
     pub(crate) rows: Vec<Row>,
@@ -47,14 +47,14 @@ pub(crate) struct Mark {
 }
 
 /// Samples until the run ends.
-pub(crate) fn watch(stage: &Stage) -> Result<Seen> {
+pub(crate) fn watch(stage: &Stage) -> Result<Observations> {
     let (mut queue, mut rows, mut first) = (Vec::new(), Vec::new(), None);
-    let mut believed: Option<Arc<Metrics>> = None;
+    let mut controller: Option<Arc<Metrics>> = None;
     let from = Duration::from_secs_f64(stage.options.from_s);
     let ends = [&stage.lab.a, &stage.lab.b];
     let [a_before, b_before] = [overflowed(ends[0])?, overflowed(ends[1])?];
-    for look in 0.. {
-        let due = LOOK * look;
+    for sample in 0.. {
+        let due = SAMPLE_INTERVAL * sample;
         if due >= stage.options.end() {
             break;
         }
@@ -65,16 +65,16 @@ pub(crate) fn watch(stage: &Stage) -> Result<Seen> {
         if first.is_none() && due >= from {
             first = Some(mark(stage)?);
         }
-        if look % LOOKS == 0 {
+        if sample % SAMPLES_PER_ROW == 0 {
             let near = stage.ours.near.get();
-            believed = believed.or_else(|| near.and_then(metrics));
-            let estimate = believed.as_ref().map(|believed| believed.get());
+            controller = controller.or_else(|| near.and_then(metrics));
+            let estimate = controller.as_ref().map(|controller| controller.get());
             rows.push(Row { at, queue: long, stats: near.map(|near| near.stats()), estimate });
         }
     }
     let last = mark(stage)?;
     let overflowed = [overflowed(ends[0])? - a_before, overflowed(ends[1])? - b_before];
-    Ok(Seen { queue, rows, marks: [first.context("the run is too short")?, last], overflowed })
+    Ok(Observations { queue, rows, marks: [first.context("the run is too short")?, last], overflowed })
 }
 
 fn mark(stage: &Stage) -> Result<Mark> {

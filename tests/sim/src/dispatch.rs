@@ -14,28 +14,28 @@ impl World {
         let place = |ix: &PlaceIx| self.places[ix.index()].node;
         let vault = |ix: &VaultIx| self.vaults[ix.index()].node;
         match event {
-            Event::Connect { place: ix, life, .. }
-            | Event::Fragment { place: ix, life, .. }
-            | Event::Synced { place: ix, life, .. }
-            | Event::Commit { place: ix, life }
-            | Event::Dial { place: ix, life }
-            | Event::Beat { place: ix, life }
-            | Event::EpochTold { place: ix, life, .. }
-            | Event::Connected { place: ix, life, .. } => Some((place(ix), Some(*life))),
-            Event::ProbeDone { hub, life, .. }
-            | Event::Step { hub, life, .. }
-            | Event::Wake { hub, life }
-            | Event::Apply { hub, life, .. } => Some((self.hub_node(*hub), Some(*life))),
+            Event::Connect { place: ix, incarnation, .. }
+            | Event::Fragment { place: ix, incarnation, .. }
+            | Event::Synced { place: ix, incarnation, .. }
+            | Event::Commit { place: ix, incarnation }
+            | Event::Dial { place: ix, incarnation }
+            | Event::Beat { place: ix, incarnation }
+            | Event::EpochAnnounced { place: ix, incarnation, .. }
+            | Event::Connected { place: ix, incarnation, .. } => Some((place(ix), Some(*incarnation))),
+            Event::ProbeDone { hub, incarnation, .. }
+            | Event::Step { hub, incarnation, .. }
+            | Event::Wake { hub, incarnation }
+            | Event::Apply { hub, incarnation, .. } => Some((self.hub_node(*hub), Some(*incarnation))),
             Event::BeatArrives { hub, .. }
             | Event::AnswersArrive { hub, .. }
             | Event::Hint { to: hub, .. }
-            | Event::Hearsay { to: hub, .. }
+            | Event::Gossip { to: hub, .. }
             | Event::Depose { hub, .. }
             | Event::QuorumLost { hub } => Some((self.hub_node(*hub), None)),
-            Event::Effect { node, life, .. } => Some((*node, Some(*life))),
-            Event::Journal { vault: ix, life }
-            | Event::Index { vault: ix, life }
-            | Event::Assembled { vault: ix, life, .. } => Some((vault(ix), Some(*life))),
+            Event::Effect { node, incarnation, .. } => Some((*node, Some(*incarnation))),
+            Event::Journal { vault: ix, incarnation }
+            | Event::Index { vault: ix, incarnation }
+            | Event::Assembled { vault: ix, incarnation, .. } => Some((vault(ix), Some(*incarnation))),
             Event::ToHub { conn, .. } => Some((self.stage.conns[conn.0 as usize].hub_node, None)),
             Event::ToSite { conn, .. } => Some((self.stage.conns[conn.0 as usize].site_node, None)),
             Event::Idle { conn, end } => {
@@ -45,7 +45,7 @@ impl World {
             Event::Fault(_)
             | Event::Heal(_)
             | Event::Quiet
-            | Event::Still
+            | Event::StopRecorders
             | Event::Finish
             | Event::Start(_)
             | Event::Proposed { .. }
@@ -62,9 +62,9 @@ impl World {
     }
 
     pub fn handle(&mut self, event: Event) {
-        if let Some((node, life)) = self.addressee(&event) {
+        if let Some((node, incarnation)) = self.addressee(&event) {
             let machine = self.stage.node_mut(node);
-            if life.is_some_and(|life| !machine.up || machine.life != life) {
+            if incarnation.is_some_and(|incarnation| !machine.up || machine.incarnation != incarnation) {
                 return;
             }
             if machine.paused {
@@ -75,7 +75,7 @@ impl World {
             Event::Fault(index) => self.fault_begins(index),
             Event::Heal(index) => self.fault_ends(index),
             Event::Quiet => self.quiet(),
-            Event::Still => self.still(),
+            Event::StopRecorders => self.stop_recorders(),
             Event::Finish => self.finish(),
             Event::Start(node) => self.start_process(node),
             Event::Connect { place, stream, .. } => self.connect_camera(place, stream.into()),
@@ -87,15 +87,15 @@ impl World {
             }
             Event::Commit { place, .. } => self.commit_step(place),
             Event::Dial { place, .. } => self.dial(place),
-            Event::Connected { place, hub_life, .. } => self.connected(place, hub_life),
+            Event::Connected { place, hub_incarnation, .. } => self.connected(place, hub_incarnation),
             Event::ToHub { conn, lane } => {
                 if let Some(message) = self.stage.arrives_up(conn, lane) {
-                    self.hub_hears(conn, message);
+                    self.hub_receives(conn, message);
                 }
             }
             Event::ToSite { conn } => {
                 if let Some(message) = self.stage.arrives_down(conn) {
-                    self.site_hears(conn, message);
+                    self.site_receives(conn, message);
                 }
             }
             Event::Idle { conn, end } => {
@@ -111,7 +111,9 @@ impl World {
             }
             Event::Beat { place, .. } => self.beat(place),
             Event::BeatArrives { hub, message } => self.beat_arrives(hub, &message),
-            Event::EpochTold { place, told, .. } => self.epoch_told(place, told.0, told.1),
+            Event::EpochAnnounced { place, announcement, .. } => {
+                self.epoch_announced(place, announcement.0, announcement.1)
+            }
             Event::ProbeDone { hub, site, reached, .. } => self.probe_done(hub, site, reached),
             Event::AnswersArrive { hub, answers } => self.answers_arrive(hub, &answers),
             Event::Step { hub, site, .. } => self.next_camera(hub, site),
@@ -119,11 +121,11 @@ impl World {
             Event::Hint { to, from, hint } => {
                 self.with_core(to, |core, now, _| core.handle_hint(now, from.id(), &hint));
             }
-            Event::Hearsay { to, from, hearsay } => {
-                self.with_core(to, |core, now, state| core.handle_gossip(now, from.id(), &hearsay, state));
+            Event::Gossip { to, from, gossip } => {
+                self.with_core(to, |core, now, state| core.handle_gossip(now, from.id(), &gossip, state));
             }
             Event::Proposed { proposal } => self.proposed(proposal.0, proposal.1),
-            Event::ProposedAgain { command } => self.propose_by_hand(*command),
+            Event::ProposedAgain { command } => self.propose_directly(*command),
             Event::Hasty { site } => self.hasty_verdict(site),
             Event::Commitment { term } => self.commitment(term),
             Event::Apply { hub, end, .. } => self.apply_log(hub, end),
@@ -133,8 +135,8 @@ impl World {
             Event::LeaveJoint => self.leave_joint(),
             Event::Effect { node, site, .. } => self.effect(node, site),
             Event::EffectArrives { node, site, epoch } => self.effect_arrives(node, site, *epoch),
-            Event::CamerasGiveUp { node, life } => self.cameras_give_up(node, life),
-            Event::Status => self.look_at_cameras(),
+            Event::CamerasGiveUp { node, incarnation } => self.cameras_give_up(node, incarnation),
+            Event::Status => self.refresh_status(),
             Event::TakeoverDue { site, died } => self.takeover_due(site, died),
             Event::Journal { vault, .. } => self.journal_synced(vault),
             Event::Index { vault, .. } => self.index_synced(vault),

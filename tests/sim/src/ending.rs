@@ -14,7 +14,7 @@ use crate::world::World;
 impl World {
     /// Ends all active faults.
     pub fn quiet(&mut self) {
-        self.stage.turn(|| "-- quiet".to_owned());
+        self.stage.log_key_event(|| "-- quiet".to_owned());
         self.thaw();
         for index in self.active.clone() {
             self.fault_ends(index);
@@ -26,21 +26,21 @@ impl World {
         let sites = self.newest_state().frozen().clone();
         if !sites.is_empty() {
             let by = Some("operator".to_owned());
-            self.propose_by_hand(decide::control::Command::Unfreeze { sites, by });
+            self.propose_directly(decide::control::Command::Unfreeze { sites, by });
         }
     }
 
     /// Waits for authority to settle, then stops all recorders so that replication can drain.
-    pub fn still(&mut self) {
+    pub fn stop_recorders(&mut self) {
         if let Some(what) = self.unsettled() {
             if self.stage.now < Time::ZERO + self.stage.params.length() + self.stage.params.patience {
                 self.thaw();
-                return self.stage.after(self.stage.params.still, Event::Still);
+                return self.stage.after(self.stage.params.still, Event::StopRecorders);
             }
-            self.stage.violate(Invariant::SettledLedgers, what);
+            self.stage.violate(Invariant::Settled, what);
         }
         self.stage.after(self.stage.params.still, Event::Finish);
-        self.stage.tell(|| "-- recorders stop".to_owned());
+        self.stage.log(|| "-- recorders stop".to_owned());
         self.stopped_at = self.stage.now;
         for index in 0..self.places.len() {
             let streams = self.places[index].run.as_ref().map_or(0, |run| run.streams.len());
@@ -68,7 +68,7 @@ impl World {
         }
         for index in 0..self.places.len() {
             if self.places[index].node == self.places[index].site.node() {
-                self.look_at_recording(index);
+                self.check_recording(index);
             }
             coverage::check(&mut self.stage, &self.places[index]);
         }
@@ -84,7 +84,7 @@ impl World {
         })
     }
 
-    fn look_at_recording(&mut self, index: usize) {
+    fn check_recording(&mut self, index: usize) {
         let place = &self.places[index];
         let (site, params) = (place.site, self.stage.params.clone());
         let stalls: Duration = self

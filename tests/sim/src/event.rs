@@ -46,23 +46,23 @@ pub enum Event {
     /// All faults end, and the system must converge.
     Quiet,
     /// Recorders stop so that replication can drain.
-    Still,
+    StopRecorders,
     /// The run ends.
     Finish,
     /// A process starts, unless a fault keeps it down.
     Start(NodeIx),
     /// A recorder asks its camera for a stream.
-    Connect { place: PlaceIx, life: u32, stream: u16 },
+    Connect { place: PlaceIx, incarnation: u32, stream: u16 },
     /// A fragment is complete.
-    Fragment { place: PlaceIx, life: u32, stream: u16, session: u32 },
+    Fragment { place: PlaceIx, incarnation: u32, stream: u16, session: u32 },
     /// A sync of a stream's open file completes.
-    Synced { place: PlaceIx, life: u32, stream: u16, sync: Box<(SegmentNumber, Sync)> },
+    Synced { place: PlaceIx, incarnation: u32, stream: u16, sync: Box<(SegmentNumber, Sync)> },
     /// The archive's writer does its next step.
-    Commit { place: PlaceIx, life: u32 },
+    Commit { place: PlaceIx, incarnation: u32 },
     /// An uplink dials.
-    Dial { place: PlaceIx, life: u32 },
+    Dial { place: PlaceIx, incarnation: u32 },
     /// The handshake is done.
-    Connected { place: PlaceIx, life: u32, hub_life: u32 },
+    Connected { place: PlaceIx, incarnation: u32, hub_incarnation: u32 },
     /// A message arrives at a vault.
     ToHub { conn: ConnIx, lane: u8 },
     /// A message arrives at a site.
@@ -70,29 +70,29 @@ pub enum Event {
     /// One end of a connection checks its idle timeout.
     Idle { conn: ConnIx, end: End },
     /// The vault's tail journal has synced.
-    Journal { vault: VaultIx, life: u32 },
+    Journal { vault: VaultIx, incarnation: u32 },
     /// The vault's index has synced.
-    Index { vault: VaultIx, life: u32 },
+    Index { vault: VaultIx, incarnation: u32 },
     /// An assembled segment file has been synced.
-    Assembled { vault: VaultIx, life: u32, assembly: Box<Assembly> },
+    Assembled { vault: VaultIx, incarnation: u32, assembly: Box<Assembly> },
     /// A place sends a heartbeat.
-    Beat { place: PlaceIx, life: u32 },
+    Beat { place: PlaceIx, incarnation: u32 },
     /// A heartbeat arrives at a hub node.
     BeatArrives { hub: HubIx, message: Arc<BeatMessage> },
     /// A place learns the current epoch, and whether it has authority.
-    EpochTold { place: PlaceIx, life: u32, told: Box<(Epoch, bool)> },
+    EpochAnnounced { place: PlaceIx, incarnation: u32, announcement: Box<(Epoch, bool)> },
     /// A camera probe completes or times out.
-    ProbeDone { hub: HubIx, life: u32, site: SiteIx, reached: bool },
+    ProbeDone { hub: HubIx, incarnation: u32, site: SiteIx, reached: bool },
     /// A probe report arrives at a hub node.
     AnswersArrive { hub: HubIx, answers: Arc<CameraAnswers> },
     /// A runner may take its next step.
-    Step { hub: HubIx, life: u32, site: SiteIx },
+    Step { hub: HubIx, incarnation: u32, site: SiteIx },
     /// A hub node's timer fires.
-    Wake { hub: HubIx, life: u32 },
+    Wake { hub: HubIx, incarnation: u32 },
     /// A hint for the leader arrives.
     Hint { to: HubIx, from: HubIx, hint: Box<decide::quorum::Hint> },
     /// Heartbeat gossip arrives from another node.
-    Hearsay { to: HubIx, from: HubIx, hearsay: Box<decide::quorum::HeartbeatGossip> },
+    Gossip { to: HubIx, from: HubIx, gossip: Box<decide::quorum::HeartbeatGossip> },
     /// A proposal arrives at the leader.
     Proposed { proposal: Box<(HubIx, Command)> },
     /// A duplicate proposal arrives.
@@ -102,7 +102,7 @@ pub enum Event {
     /// The leader's oldest pending proposal commits.
     Commitment { term: u64 },
     /// Committed entries arrive at a node.
-    Apply { hub: HubIx, life: u32, end: usize },
+    Apply { hub: HubIx, incarnation: u32, end: usize },
     /// An election; a forced one happens although there is a leader.
     Elect { forced: bool },
     /// A node learns that another leads.
@@ -112,11 +112,11 @@ pub enum Event {
     /// Joint consensus ends, leaving only the new voter set.
     LeaveJoint,
     /// A host acts with authority.
-    Effect { node: NodeIx, life: u32, site: SiteIx },
+    Effect { node: NodeIx, incarnation: u32, site: SiteIx },
     /// An effect reaches the epoch fence.
     EffectArrives { node: NodeIx, site: SiteIx, epoch: Box<Epoch> },
     /// Cameras time out the sessions of a paused recorder.
-    CamerasGiveUp { node: NodeIx, life: u32 },
+    CamerasGiveUp { node: NodeIx, incarnation: u32 },
     /// Every hub node refreshes its camera status.
     Status,
     /// The deadline for taking over a dead recorder expires.

@@ -11,7 +11,6 @@ pub mod content;
 pub mod control;
 pub mod dispatch;
 pub mod ending;
-#[allow(missing_docs)] // fields of variants say what they are
 pub mod event;
 pub mod fault;
 pub mod invariants;

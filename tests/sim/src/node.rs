@@ -56,7 +56,7 @@ pub struct Node {
     /// Number of active faults that pause it.
     pub pauses: u8,
     /// Incremented on every start. Events for earlier incarnations are dropped.
-    pub life: u32,
+    pub incarnation: u32,
     /// Ground truth: the spans in which the process was up and not paused.
     pub ran: Vec<(crate::time::Time, crate::time::Time)>,
     /// Extra latency of each sync.
@@ -75,7 +75,7 @@ impl Node {
             deferred: Vec::new(),
             downs: 0,
             pauses: 0,
-            life: 0,
+            incarnation: 0,
             ran: Vec::new(),
             disk_stall: std::time::Duration::ZERO,
             disk_full: 0,

@@ -14,7 +14,7 @@ use crate::vault::VaultIx;
 use crate::world::World;
 
 /// How long a camera keeps a session that nobody reads.
-const CAMERA_PATIENCE: Duration = Duration::from_secs(10);
+const CAMERA_SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl World {
     /// Starts a process, unless a fault keeps it down.
@@ -25,10 +25,10 @@ impl World {
             return;
         }
         machine.up = true;
-        machine.life += 1;
+        machine.incarnation += 1;
         machine.ran.push((now, Time::NEVER));
         let name = machine.name.clone();
-        self.stage.tell(|| format!("{name} starts"));
+        self.stage.log(|| format!("{name} starts"));
         let cameras: Vec<usize> = (0..self.stage.params.cameras).collect();
         for index in 0..self.places.len() {
             if self.places[index].node == node {
@@ -41,7 +41,7 @@ impl World {
             self.start_hub(hub);
         }
         self.disturbed();
-        self.look_at_log();
+        self.reconcile_log();
         for index in 0..self.vaults.len() {
             if self.vaults[index].node == node {
                 acked::check(&mut self.stage, &self.vaults[index]);
@@ -85,9 +85,9 @@ impl World {
         let now = self.stage.now;
         let machine = self.stage.node_mut(node);
         machine.pauses += 1;
-        let life = machine.life;
+        let incarnation = machine.incarnation;
         if machine.up && !machine.paused {
-            self.stage.queue.put(now + CAMERA_PATIENCE, Event::CamerasGiveUp { node, life });
+            self.stage.queue.put(now + CAMERA_SESSION_TIMEOUT, Event::CamerasGiveUp { node, incarnation });
             let machine = self.stage.node_mut(node);
             machine.paused = true;
             if let Some(ran) = machine.ran.last_mut() {
@@ -97,16 +97,16 @@ impl World {
     }
 
     /// Times out the camera sessions of a recorder that is still paused.
-    pub fn cameras_give_up(&mut self, node: NodeIx, life: u32) {
+    pub fn cameras_give_up(&mut self, node: NodeIx, incarnation: u32) {
         let machine = self.stage.node(node);
-        if machine.life != life || !machine.paused {
+        if machine.incarnation != incarnation || !machine.paused {
             return;
         }
         for place in self.places.iter_mut().filter(|place| place.node == node) {
             for stream in place.run.iter_mut().flat_map(|run| &mut run.streams) {
                 if let Some(on) = &mut stream.on {
-                    self.sites[place.site.index()].cameras[stream.camera].close_session(on.falls);
-                    on.falls = u32::MAX; // don't close it twice
+                    self.sites[place.site.index()].cameras[stream.camera].close_session(on.resets);
+                    on.resets = u32::MAX; // don't close it twice
                 }
             }
         }

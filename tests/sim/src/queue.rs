@@ -8,12 +8,12 @@ use std::collections::BinaryHeap;
 use crate::time::Time;
 
 /// Time, sequence number and slot of an event. Reversed, because `BinaryHeap` is a max-heap.
-type Turn = Reverse<(Time, u64, usize)>;
+type HeapKey = Reverse<(Time, u64, usize)>;
 
 #[derive(Debug)]
 pub struct Queue<E> {
     // Events are stored outside the heap to keep its items cheap to move.
-    heap: BinaryHeap<Turn>,
+    heap: BinaryHeap<HeapKey>,
     waiting: Vec<Option<E>>,
     free: Vec<usize>,
     scheduled: u64,

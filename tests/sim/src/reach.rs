@@ -70,8 +70,8 @@ impl Reach {
         self.0[state as usize] += 1;
     }
 
-    pub fn note_if(&mut self, was: bool, state: State) {
-        if was {
+    pub fn note_if(&mut self, reached: bool, state: State) {
+        if reached {
             self.note(state);
         }
     }

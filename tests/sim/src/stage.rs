@@ -76,9 +76,9 @@ impl Stage {
     }
 
     /// Whether this incarnation of the machine's process is still up.
-    pub fn is_alive(&self, ix: NodeIx, life: u32) -> bool {
+    pub fn is_alive(&self, ix: NodeIx, incarnation: u32) -> bool {
         let node = self.node(ix);
-        node.up && node.life == life
+        node.up && node.incarnation == incarnation
     }
 
     /// The monotonic clock of a machine, for cores that take an `Instant`.
@@ -94,18 +94,18 @@ impl Stage {
     }
 
     /// Adds a line to the timeline, if tracing is enabled.
-    pub fn tell(&mut self, text: impl FnOnce() -> String) {
-        self.trace.tell(self.now, text);
+    pub fn log(&mut self, text: impl FnOnce() -> String) {
+        self.trace.log(self.now, text);
     }
 
     /// Adds a key event to the timeline and the story, if tracing is enabled.
-    pub fn turn(&mut self, text: impl FnOnce() -> String) {
-        self.trace.turn(self.now, text);
+    pub fn log_key_event(&mut self, text: impl FnOnce() -> String) {
+        self.trace.log_key_event(self.now, text);
     }
 
     /// Records a violation, which ends the run.
     pub fn violate(&mut self, invariant: Invariant, what: String) {
-        self.trace.tell(self.now, || format!("VIOLATION of {invariant}: {what}"));
+        self.trace.log(self.now, || format!("VIOLATION of {invariant}: {what}"));
         self.violations.push(Violation { invariant, at: self.now, what });
     }
 }

@@ -3,11 +3,11 @@
 use decide::control::{Alert, AuthorityReason, Event, RoundOutcome};
 
 /// Describes `event` if it belongs in the story.
-pub fn turn(event: &Event) -> Option<String> {
+pub fn describe(event: &Event) -> Option<String> {
     Some(match event {
         Event::StageChanged { site, from, to } => format!("{site}: {from:?} -> {to:?}"),
         Event::AuthorityMoved { site, epoch, host, decision } => {
-            format!("{site}: {host} has authority, epoch {}, {}", epoch.n, ground(&decision.reason))
+            format!("{site}: {host} has authority, epoch {}, {}", epoch.n, describe_reason(&decision.reason))
         }
         Event::StandbyArmed { site, host: Some(host), .. } => format!("{site}: {host} is armed"),
         Event::StandbyArmed { site, host: None, .. } => format!("{site}: nobody could be armed"),
@@ -30,8 +30,8 @@ pub fn turn(event: &Event) -> Option<String> {
     })
 }
 
-fn ground(ground: &AuthorityReason) -> String {
-    match ground {
+fn describe_reason(reason: &AuthorityReason) -> String {
+    match reason {
         AuthorityReason::RecorderSilent(silence) => {
             let tally = silence.tallies.iter().map(|tally| format!("{} of {}", tally.said, tally.voters));
             format!("silent to {}", tally.collect::<Vec<_>>().join(" and "))

@@ -16,14 +16,14 @@ impl Trace {
     }
 
     /// Adds a line to the timeline.
-    pub fn tell(&mut self, at: Time, text: impl FnOnce() -> String) {
+    pub fn log(&mut self, at: Time, text: impl FnOnce() -> String) {
         if self.on {
             self.lines.push(format!("{at}  {}", text()));
         }
     }
 
     /// Adds a key event to both the timeline and the story.
-    pub fn turn(&mut self, at: Time, text: impl FnOnce() -> String) {
+    pub fn log_key_event(&mut self, at: Time, text: impl FnOnce() -> String) {
         if self.on {
             let text = text();
             self.lines.push(format!("{at}  {text}"));

@@ -49,7 +49,7 @@ pub struct Watched {
     /// Current status errors, by hub node, site and camera.
     pub wrong: Vec<Vec<Vec<Option<WrongSince>>>>,
     /// Cached camera status, by hub node and site. `None` while the node is unresponsive.
-    pub told: Vec<Vec<Option<BTreeMap<usize, RecordedBy>>>>,
+    pub reported: Vec<Vec<Option<BTreeMap<usize, RecordedBy>>>>,
     /// Counts of reported camera statuses.
     pub answers: Answers,
 }
@@ -76,18 +76,18 @@ impl World {
         }
         self.watched.applied.push(applied.clone());
         let Some(command) = &entry.command else { return };
-        self.stage.tell(|| match applied {
+        self.stage.log(|| match applied {
             Ok(events) => format!("log {index}: {} -> {}", brief(command), brief_events(events)),
             Err(refusal) => format!("log {index}: {} refused: {refusal}", brief(command)),
         });
         for event in applied.as_deref().unwrap_or_default() {
-            if let Some(turn) = crate::story::turn(event) {
-                self.stage.turn(|| turn);
+            if let Some(line) = crate::story::describe(event) {
+                self.stage.log_key_event(|| line);
             }
         }
         self.note_reached(command, applied);
         majority::follow(&mut self.watched, index, entry, command, applied.is_ok());
-        self.hurry(applied.as_deref().unwrap_or_default());
+        self.schedule_hasty_verdicts(applied.as_deref().unwrap_or_default());
         for event in applied.as_deref().unwrap_or_default() {
             if let Event::AuthorityMoved { site, epoch, host, decision } = event {
                 authority::check(&mut self.stage, &mut self.watched, (site, *epoch, host));
@@ -146,14 +146,14 @@ impl World {
         if !self.watched.left_home.contains_key(site) {
             self.watched.activations += 1;
             self.watched.left_home.insert(site.clone(), now);
-            self.look_at_activation(site);
+            self.check_activation(site);
         }
     }
 }
 
 impl World {
     /// Checks an activation against the backoff window, and counts it as needless if the recorder is running.
-    fn look_at_activation(&mut self, site: &SiteId) {
+    fn check_activation(&mut self, site: &SiteId) {
         let now = self.stage.now;
         let before = self.watched.last_left.insert(site.clone(), now);
         let window = self.stage.params.stable_min;

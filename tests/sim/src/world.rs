@@ -46,7 +46,7 @@ pub struct World {
     pub voted: BTreeSet<NodeId>,
     pub names: Rc<Names>,
     /// The hub's epoch fence for each site.
-    pub gates: Vec<EpochFence>,
+    pub fences: Vec<EpochFence>,
     pub watched: Watched,
     /// When a fault last began or ended.
     pub disturbed_at: Time,
@@ -118,7 +118,7 @@ impl World {
         }
         stage.queue.put(Time::ZERO + stage.params.faulty, Event::Quiet);
         let end = Time::ZERO + stage.params.length();
-        stage.queue.put(end - stage.params.still, Event::Still);
+        stage.queue.put(end - stage.params.still, Event::StopRecorders);
         if stage.params.status_asked {
             stage.queue.put(Time::ZERO, Event::Status);
         }
@@ -128,8 +128,8 @@ impl World {
         let hub = |_| HubNode {
             state: decide::control::State::default().with_rules(rules),
             applied: 0,
-            told_of: 0,
-            reign: None,
+            delivered: 0,
+            leader_term: None,
             core: None,
             wake: Time::NEVER,
             runners: Vec::new(),
@@ -137,11 +137,11 @@ impl World {
             probing: Vec::new(),
         };
         let hubs = (0..params.hubs).map(hub).collect();
-        let gates = (0..params.sites).map(|_| EpochFence::with_rules(rules)).collect();
+        let fences = (0..params.sites).map(|_| EpochFence::with_rules(rules)).collect();
         let watched = Watched {
             accepted: vec![None; params.sites],
             wrong: vec![vec![vec![None; params.cameras]; params.sites]; params.hubs],
-            told: vec![vec![None; params.sites]; params.hubs],
+            reported: vec![vec![None; params.sites]; params.hubs],
             ..Watched::default()
         };
         let mut world = Self {
@@ -154,7 +154,7 @@ impl World {
             log: ControlLog::default(),
             voted: BTreeSet::new(),
             names,
-            gates,
+            fences,
             watched,
             disturbed_at: Time::ZERO,
             active: BTreeSet::new(),
@@ -162,7 +162,7 @@ impl World {
             done: false,
         };
         let params = world.stage.params.clone();
-        world.stage.tell(|| format!("{params:?}"));
+        world.stage.log(|| format!("{params:?}"));
         world.begin_log();
         for node in 0..machines {
             world.stage.nodes[node].up = false;

@@ -58,9 +58,9 @@ fn lose(scene: &Scene, victim: Victim, disk: &Disk, outcome: &mut Outcome) -> an
     disk.take_away();
     let away = || Ok(second(scene, victim)?["away"].as_u64().is_some_and(|away| away > 0));
     wait_until("the disk's segments are reported unavailable", PATIENCE, away)?;
-    let told = say(scene, victim, disk.at())?;
-    ensure!(told["ok"] == true, "{told:#}");
-    outcome.lost_with += number(&told["segments"])?;
+    let response = write_off(scene, victim, disk.at())?;
+    ensure!(response["ok"] == true, "{response:#}");
+    outcome.lost_with += number(&response["segments"])?;
     if victim == Victim::Hub {
         let again = || Ok(second(scene, victim)?["away"] == 0);
         wait_until("the site has sent all of it again", PATIENCE, again)?;
@@ -79,7 +79,7 @@ fn lose(scene: &Scene, victim: Victim, disk: &Disk, outcome: &mut Outcome) -> an
     Ok(())
 }
 
-fn say(scene: &Scene, victim: Victim, dir: &Path) -> anyhow::Result<Value> {
+fn write_off(scene: &Scene, victim: Victim, dir: &Path) -> anyhow::Result<Value> {
     let dir = dir.to_str().context("the path is not UTF-8")?;
     scene.holdfast(victim.side(), 0, &["disk", "lost", dir, "--yes"])
 }

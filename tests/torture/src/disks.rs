@@ -117,7 +117,7 @@ pub(crate) fn explained(
 ) -> anyhow::Result<()> {
     for camera in &scene.rig.sites[0].cameras {
         let coverage = scene.coverage(victim.side(), 0, &camera.id, range)?;
-        let unexplained = coverage["unexplained_s"].as_f64().context("what is unexplained")?;
+        let unexplained = coverage["unexplained_s"].as_f64().context("unexplained_s is missing")?;
         ensure!(unexplained < 0.001, "{unexplained} s of {} are unexplained: {coverage}", camera.id);
     }
     Ok(())
@@ -137,8 +137,8 @@ fn conclude(
     for side in [Side::Site, Side::Hub] {
         for camera in scene.rig.sites[0].cameras.clone() {
             let coverage = scene.coverage(side, 0, &camera.id, (began, until))?;
-            recorded_s += coverage["recorded_s"].as_f64().context("what is recorded")?;
-            unexplained_s += coverage["unexplained_s"].as_f64().context("what is unexplained")?;
+            recorded_s += coverage["recorded_s"].as_f64().context("recorded_s is missing")?;
+            unexplained_s += coverage["unexplained_s"].as_f64().context("unexplained_s is missing")?;
             let lost =
                 holdfast_tests::scene::spans(&coverage)?.iter().any(|span| span["cause"] == "disk_lost");
             ensure!(!lost, "{} is still reported to be on a lost disk: {coverage}", camera.id);

@@ -21,7 +21,7 @@ const BYTES: u64 = 4 << 30;
 /// Ample free space for a daemon.
 const FREE: u64 = 2 << 30;
 /// Timeout for a daemon to notice that its disk has recovered, and exit.
-const RENEWED: Duration = Duration::from_secs(60);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A disk fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,7 +51,7 @@ pub fn run(rounds: u32) -> anyhow::Result<Outcome> {
             for (victim, disk) in [(Victim::Agent, &site), (Victim::Hub, &hub)] {
                 for step in [Step::Filled, Step::Pulled] {
                     eprintln!("{victim:?}: {step:?}");
-                    spoil(scene, victim, disk, step, &mut acked)
+                    inject(scene, victim, disk, step, &mut acked)
                         .with_context(|| format!("{victim:?}, {step:?}"))?;
                     steps += 1;
                 }
@@ -61,7 +61,7 @@ pub fn run(rounds: u32) -> anyhow::Result<Outcome> {
     })
 }
 
-fn spoil(
+fn inject(
     scene: &mut Scene,
     victim: Victim,
     disk: &Disk,
@@ -77,21 +77,21 @@ fn spoil(
         Step::Filled => disk.set_free(0),
         Step::Pulled => disk.take_away(),
     }
-    let spoilt = wire::clock::wall();
+    let injected_at = wire::clock::wall();
     // Also consume any space that the daemon frees.
     let keep_full = || {
         if step == Step::Filled {
             disk.set_free(0)
         }
     };
-    await_said(&client, victim, keep_full)?;
+    await_disk_alarm(&client, victim, keep_full)?;
     // A full disk is not a failed disk: no restart is needed, and sites stay connected to a full hub.
     if step == Step::Filled {
         ensure!(!stopped(victim, &client.get("/status")?), "{victim:?} stopped for a full disk");
     }
     // A site must keep recording without its hub.
     if victim == Victim::Hub {
-        scene.await_recorded(Side::Site, 0, spoilt, 3.0)?;
+        scene.await_recorded(Side::Site, 0, injected_at, 3.0)?;
     }
     if step == Step::Filled {
         ensure!(scene.uplink(0)?["connected"] == true, "the site lost its hub");
@@ -100,7 +100,7 @@ fn spoil(
         Step::Filled => disk.set_free(FREE),
         Step::Pulled => disk.bring_back(),
     }
-    if victim.await_end(scene, renewal(&client, victim)) {
+    if victim.await_end(scene, exit_timeout(&client, victim)) {
         victim.start(scene)?;
     }
     let well = wire::clock::wall();
@@ -109,17 +109,17 @@ fn spoil(
 }
 
 /// How long to wait for the daemon to exit. Only one whose archive has stopped will do so.
-fn renewal(client: &Client, victim: Victim) -> Duration {
+fn exit_timeout(client: &Client, victim: Victim) -> Duration {
     let stopped = match client.get("/status") {
         Ok(status) => stopped(victim, &status),
         Err(_) => true, // already exiting
     };
-    if stopped { RENEWED } else { Duration::ZERO }
+    if stopped { EXIT_TIMEOUT } else { Duration::ZERO }
 }
 
 /// Waits until the victim reports a full or failed disk.
-fn await_said(client: &Client, victim: Victim, keep_full: impl Fn()) -> anyhow::Result<()> {
-    let said = || {
+fn await_disk_alarm(client: &Client, victim: Victim, keep_full: impl Fn()) -> anyhow::Result<()> {
+    let reported = || {
         keep_full();
         let status = client.get("/status")?;
         let stuck =
@@ -130,7 +130,7 @@ fn await_said(client: &Client, victim: Victim, keep_full: impl Fn()) -> anyhow::
             .any(|stream| stream["detail"].as_str().is_some_and(|text| text.contains("full")));
         Ok(stopped(victim, &status) || stuck || full)
     };
-    wait_until("the daemon reports a full or failed disk", PATIENCE, said).map(drop)
+    wait_until("the daemon reports a full or failed disk", PATIENCE, reported).map(drop)
 }
 
 fn stopped(victim: Victim, status: &Value) -> bool {
@@ -148,8 +148,8 @@ fn conclude(scene: &mut Scene, began: UnixMicros, acked: &mut Acked, steps: u32)
     let (mut recorded_s, mut unexplained_s) = (0.0, 0.0);
     for camera in scene.rig.sites[0].cameras.clone() {
         let coverage = scene.coverage(Side::Hub, 0, &camera.id, (began, until))?;
-        recorded_s += coverage["recorded_s"].as_f64().context("what is recorded")?;
-        unexplained_s += coverage["unexplained_s"].as_f64().context("what is unexplained")?;
+        recorded_s += coverage["recorded_s"].as_f64().context("recorded_s is missing")?;
+        unexplained_s += coverage["unexplained_s"].as_f64().context("unexplained_s is missing")?;
     }
     scene.rig.stop()?;
     let vault = open(&scene.rig.vault)?;

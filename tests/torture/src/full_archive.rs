@@ -67,7 +67,7 @@ fn filled_during_a_commit(
         let submitted = scope.spawn(|| archive.submit_blocking(change));
         assert!(disk.await_held(PATIENCE));
         disk.set_free(0);
-        disk.let_go(NEVER);
+        disk.release_syncs(NEVER);
         then(&archive, submitted);
     });
     assert_eq!(archive.poisoned(), None);
@@ -170,7 +170,7 @@ async fn the_tail_journal_recovers_from_a_full_disk() {
     let appended = tokio::spawn(async move { writing.append(second).await });
     assert!(tokio::task::block_in_place(|| disk.await_held(PATIENCE)));
     disk.set_free(0);
-    disk.let_go(NEVER);
+    disk.release_syncs(NEVER);
     assert!(matches!(appended.await.unwrap(), Err(JournalError::Full(_))));
     disk.set_free(64 * MIB);
     journal.append(part(1)).await.unwrap();

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use service::failpoint::{HUB_STEPS, SITE_STEPS, VARIABLE};
 
 use crate::ledger_of_acks::{Acked, Fate};
-use crate::wear::{self, Worn};
+use crate::wear::{self, WearOutcome};
 use crate::{Victim, chance, moment, p99_ms, sites};
 
 /// How long to wait for a failpoint before killing the daemon anyway.
@@ -31,7 +31,7 @@ pub struct Outcome {
     fate: Fate,
     starts: Vec<Duration>,
     /// Results of the kills during deletion, repair and salvage.
-    worn: Worn,
+    worn: WearOutcome,
 }
 
 /// Kills each daemon `times` times, half of them at failpoints. Then runs `times` more kills during deletion, repair
@@ -59,7 +59,13 @@ fn under_load(times: u32, seed: u64) -> anyhow::Result<Outcome> {
         acked.note(scene)?;
         let accounts = settle(scene)?;
         anyhow::ensure!(accounts.iter().all(|account| account.site.sent > 0), "nothing was recorded");
-        Ok(Outcome { kills: 2 * times, at_steps, fate: acked.fate(scene)?, starts, worn: Worn::default() })
+        Ok(Outcome {
+            kills: 2 * times,
+            at_steps,
+            fate: acked.fate(scene)?,
+            starts,
+            worn: WearOutcome::default(),
+        })
     })
 }
 

@@ -11,7 +11,7 @@ use wire::entry::Entry;
 use wire::{LedgerId, UnixMicros};
 
 /// Overlap between queries, to catch late acks.
-const AGAIN: Duration = Duration::from_secs(30);
+const QUERY_OVERLAP: Duration = Duration::from_secs(30);
 
 /// Segments for which the site has received an ack.
 #[derive(Debug, Default)]
@@ -34,7 +34,7 @@ impl Acked {
     /// Fetches recent acks from the site, which must be running.
     pub fn note(&mut self, scene: &Scene) -> anyhow::Result<()> {
         let now = wire::clock::wall();
-        let from = self.asked.unwrap_or(now) - AGAIN;
+        let from = self.asked.unwrap_or(now) - QUERY_OVERLAP;
         for camera in &scene.rig.sites[0].cameras {
             self.names.extend(scene.acked(0, &camera.id, from)?);
         }

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use serde_json::Value;
-use torture::schedules::{Rule, Wrong};
+use torture::schedules::{Defects, Rule};
 use torture::{disk_lost, disks, full, hostile, kill, power, recovery, rot, schedules};
 
 #[derive(Parser)]
@@ -107,9 +107,9 @@ fn main() -> ExitCode {
     let seed = arguments.seed.unwrap_or_else(wire::clock::seed);
     eprintln!("--seed {seed}");
     match run(&arguments.command, seed) {
-        Ok((holds, figures)) => {
-            if !figures.is_null() {
-                println!("{figures}");
+        Ok((holds, summary)) => {
+            if !summary.is_null() {
+                println!("{summary}");
             }
             if holds { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }
@@ -124,7 +124,7 @@ fn run(command: &Command, seed: u64) -> anyhow::Result<(bool, Value)> {
     match command {
         Command::Kill { times } => kill::run(*times, seed).map(|outcome| (outcome.holds(), outcome.json())),
         Command::Schedules { seeds, from, lying_disks, without } => {
-            let wrong = Wrong { lying_disks: *lying_disks, without: *without };
+            let wrong = Defects { lying_disks: *lying_disks, without: *without };
             schedules::run(*seeds, *from, wrong).map(|outcome| (outcome.holds(), outcome.json()))
         }
         Command::Record { dir, seed, without } => {

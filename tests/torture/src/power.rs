@@ -10,7 +10,7 @@ use holdfast_tests::scene::{QUICK, Scene, Side, try_play};
 use rand::Rng;
 use serde_json::{Value, json};
 
-use crate::disk::{About, Disk, Lost};
+use crate::disk::{Disk, FakedSyncs, Lost};
 use crate::ledger_of_acks::{Acked, Fate};
 use crate::{Victim, chance, moment, p99_ms, sites};
 
@@ -46,7 +46,7 @@ pub fn run(times: u32, seed: u64, lying: bool) -> anyhow::Result<Outcome> {
                 Victim::Hub => &hub,
             };
             if lying {
-                disk.lie(About::Everything);
+                disk.lie(FakedSyncs::Everything);
             }
             cut(scene, victim, disk, &mut chance, &mut acked, &mut outcome)?;
             eprintln!("{}/{}: {victim:?}, {:?} undone so far", turn + 1, 2 * times, outcome.undone);

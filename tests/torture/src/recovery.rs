@@ -43,10 +43,10 @@ pub fn run(segments: u64) -> anyhow::Result<Outcome> {
         .context("start the recovery process")?;
     let took = began.elapsed();
     ensure!(output.status.success(), "recovery failed: {}", String::from_utf8_lossy(&output.stderr));
-    let said = String::from_utf8_lossy(&output.stdout).trim().to_owned();
+    let stdout = String::from_utf8_lossy(&output.stdout).trim().to_owned();
     Ok(Outcome {
         segments,
-        recovered: said.parse().context("parse the number of recovered segments")?,
+        recovered: stdout.parse().context("parse the number of recovered segments")?,
         took,
         cold,
     })

@@ -35,7 +35,7 @@ const YOUNG: Duration = Duration::from_secs(60);
 const STEP: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Default)]
-pub struct Worn {
+pub struct WearOutcome {
     pub kills: u32,
     /// Kills that happened at the intended failpoint.
     pub at_steps: u32,
@@ -57,15 +57,15 @@ fn deaths() -> Vec<(Victim, &'static str)> {
 }
 
 /// Kills a daemon `times` times, cycling through the failpoints.
-pub fn run(times: u32, seed: u64) -> anyhow::Result<Worn> {
+pub fn run(times: u32, seed: u64) -> anyhow::Result<WearOutcome> {
     let mut chance = chance(seed);
     try_play(&sites(), &QUICK, |scene| {
-        keep_little(&scene.rig.sites[0].config, "[archive]")?;
-        keep_little(scene.rig.hub_config(), "[vault]")?;
+        shorten_retention(&scene.rig.sites[0].config, "[archive]")?;
+        shorten_retention(scene.rig.hub_config(), "[vault]")?;
         scene.start()?;
         // After this, retention always has something to delete.
         scene.await_recorded(Side::Hub, 0, wire::clock::wall(), KEEP.as_secs_f64())?;
-        let (mut worn, mut acked) = (Worn::default(), BTreeSet::new());
+        let (mut worn, mut acked) = (WearOutcome::default(), BTreeSet::new());
         for turn in 0..times {
             let all = deaths();
             let (victim, step) = all[turn as usize % all.len()];
@@ -81,7 +81,7 @@ pub fn run(times: u32, seed: u64) -> anyhow::Result<Worn> {
     })
 }
 
-fn keep_little(config: &Path, section: &str) -> anyhow::Result<()> {
+fn shorten_retention(config: &Path, section: &str) -> anyhow::Result<()> {
     let text = std::fs::read_to_string(config).context("read a configuration")?;
     ensure!(text.contains(section), "{} has no {section}", config.display());
     let kept = format!("{section}\nkeep_days_max = {KEEP_DAYS}");
@@ -93,7 +93,7 @@ fn die(
     scene: &mut Scene,
     (victim, step): (Victim, &'static str),
     chance: &mut SmallRng,
-    worn: &mut Worn,
+    worn: &mut WearOutcome,
 ) -> anyhow::Result<bool> {
     let salvages = step.starts_with("salvage/");
     if salvages {
@@ -172,8 +172,8 @@ fn young_are_held(scene: &Scene, acked: &BTreeSet<(EntryName, UnixMicros)>) -> a
 fn conclude(
     scene: &mut Scene,
     acked: &BTreeSet<(EntryName, UnixMicros)>,
-    mut worn: Worn,
-) -> anyhow::Result<Worn> {
+    mut worn: WearOutcome,
+) -> anyhow::Result<WearOutcome> {
     scene.rig.stop()?;
     let (ours, vault) = (open(&scene.rig.sites[0].archive)?, open(&scene.rig.vault)?);
     drop((ours, vault));

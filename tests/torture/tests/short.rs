@@ -17,31 +17,31 @@ fn torture_from(arguments: &str) -> (bool, Value) {
     let output = command.args(arguments.split(' ')).output().expect("start holdfast-torture");
     let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-    let figures = stdout.lines().last().and_then(|line| serde_json::from_str(line).ok());
-    (output.status.success(), figures.unwrap_or_else(|| panic!("{arguments}: {stdout}\n{stderr}")))
+    let summary = stdout.lines().last().and_then(|line| serde_json::from_str(line).ok());
+    (output.status.success(), summary.unwrap_or_else(|| panic!("{arguments}: {stdout}\n{stderr}")))
 }
 
 #[test]
 fn an_archive_keeps_its_promises_across_power_cuts() {
-    let (held, figures) = torture("schedules --seeds 40");
-    assert!(held && figures["promises"].as_u64() > Some(200), "{figures}");
-    assert!(figures["pages_undone"].as_u64() > Some(100), "the disk lost nothing: {figures}");
+    let (held, summary) = torture("schedules --seeds 40");
+    assert!(held && summary["promises"].as_u64() > Some(200), "{summary}");
+    assert!(summary["pages_undone"].as_u64() > Some(100), "the disk lost nothing: {summary}");
     for trouble in ["pages_torn", "refused", "stalls", "rotten", "put_back"] {
-        assert!(figures[trouble].as_u64() > Some(0), "no {trouble}: {figures}");
+        assert!(summary[trouble].as_u64() > Some(0), "no {trouble}: {summary}");
     }
 }
 
 #[test]
 fn disks_that_lie_break_promises() {
-    let (held, figures) = torture("schedules --seeds 3 --lying-disks");
-    assert!(!held && figures["broken"].as_u64() > Some(0), "{figures}");
+    let (held, summary) = torture("schedules --seeds 3 --lying-disks");
+    assert!(!held && summary["broken"].as_u64() > Some(0), "{summary}");
 }
 
 /// Runs schedules with `rule` disabled, and counts the broken promises of one kind.
 fn broken_without(rule: &str, seeds: u32, kind: &str) -> u64 {
-    let (held, figures) = torture(&format!("schedules --seeds {seeds} --without {rule}"));
-    assert!(!held, "{figures}");
-    figures["broken_by"][kind].as_u64().expect("how many were broken")
+    let (held, summary) = torture(&format!("schedules --seeds {seeds} --without {rule}"));
+    assert!(!held, "{summary}");
+    summary["broken_by"][kind].as_u64().expect("how many were broken")
 }
 
 #[test]
@@ -61,26 +61,26 @@ fn reusing_an_origin_causes_name_collisions() {
 
 #[test]
 fn acked_footage_survives_power_cuts() {
-    let (held, figures) = torture("power --times 3");
-    assert!(held && figures["cuts"] == 6, "{figures}");
+    let (held, summary) = torture("power --times 3");
+    assert!(held && summary["cuts"] == 6, "{summary}");
 }
 
 #[test]
 fn acked_footage_survives_crashes() {
-    let (held, figures) = torture("kill --times 3");
-    assert!(held && figures["kills"] == 6, "{figures}");
+    let (held, summary) = torture("kill --times 3");
+    assert!(held && summary["kills"] == 6, "{summary}");
 }
 
 #[test]
 fn one_scrub_finds_and_repairs_all_bit_rot() {
-    let (held, figures) = torture("rot --bits 4");
-    assert!(held && figures["flipped"] == 8 && figures["repaired"] == 8, "{figures}");
+    let (held, summary) = torture("rot --bits 4");
+    assert!(held && summary["flipped"] == 8 && summary["repaired"] == 8, "{summary}");
 }
 
 #[test]
 fn daemons_recover_from_full_and_failed_disks() {
-    let (held, figures) = torture("full");
-    assert!(held && figures["steps"] == 4, "{figures}");
+    let (held, summary) = torture("full");
+    assert!(held && summary["steps"] == 4, "{summary}");
 }
 
 #[test]
@@ -88,25 +88,25 @@ fn daemons_recover_from_full_and_failed_disks() {
 fn other_seeds() {
     for what in ["power --times 10", "kill --times 10", "rot --bits 20"] {
         let seed = wire::clock::seed();
-        let (held, figures) = torture_from(&format!("{what} --seed {seed}"));
-        assert!(held, "{what} --seed {seed}: {figures}");
+        let (held, summary) = torture_from(&format!("{what} --seed {seed}"));
+        assert!(held, "{what} --seed {seed}: {summary}");
     }
 }
 
 #[test]
 fn removing_and_returning_a_disk_loses_nothing() {
-    let (held, figures) = torture("disks");
-    assert!(held && figures["pulls"] == 2, "{figures}");
+    let (held, summary) = torture("disks");
+    assert!(held && summary["pulls"] == 2, "{summary}");
 }
 
 #[test]
 fn a_written_off_disk_loses_no_acked_footage_and_is_rejected_later() {
-    let (held, figures) = torture("disk-lost");
-    assert!(held, "{figures}");
+    let (held, summary) = torture("disk-lost");
+    assert!(held, "{summary}");
 }
 
 #[test]
 fn a_stolen_sites_certificate_harms_nothing_that_was_acked_and_nobody_else() {
-    let (harmless, figures) = torture("hostile");
-    assert!(harmless && figures["attacks"] == figures["harmless"], "{figures}");
+    let (harmless, summary) = torture("hostile");
+    assert!(harmless && summary["attacks"] == summary["harmless"], "{summary}");
 }

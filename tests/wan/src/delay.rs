@@ -30,10 +30,10 @@ impl<P> Delay<P> {
     /// Adds a packet at time `at`.
     pub(crate) fn push(&mut self, settings: &PathSettings, at: u64, item: Item<P>) {
         let mut out = at + nanos(settings.delay);
-        out += settings.jitter.map_or(0, |jitter| self.jitter(jitter, at, item.own_draw));
+        out += settings.jitter.map_or(0, |jitter| self.jitter(jitter, at, item.jitter_draw));
         let overtakes = settings.jitter.is_some_and(|jitter| jitter.reorders);
         match settings.reorder {
-            Some(reorder) if item.falls_back => out += nanos(reorder.by),
+            Some(reorder) if item.reordered => out += nanos(reorder.by),
             _ if overtakes => {}
             _ => {
                 out = out.max(self.line);
@@ -60,9 +60,9 @@ impl<P> Delay<P> {
         self.inside.len()
     }
 
-    fn jitter(&self, jitter: Jitter, at: u64, own_draw: u64) -> u64 {
+    fn jitter(&self, jitter: Jitter, at: u64, jitter_draw: u64) -> u64 {
         let share = if jitter.reorders {
-            unit(own_draw)
+            unit(jitter_draw)
         } else {
             // Interpolate linearly between two levels.
             let (knot, into) = (at / WANDER_EVERY, at % WANDER_EVERY);

@@ -16,7 +16,7 @@ use rustix::fd::OwnedFd;
 use rustix::io::Errno;
 
 use crate::clock;
-use crate::orders::{Obeyer, Orders, orders};
+use crate::orders::{CommandReceiver, CommandSender, orders};
 use crate::path::{Departure, Path, Verdict};
 use crate::priority;
 use crate::report::WayReport;
@@ -30,7 +30,7 @@ const BATCH: usize = 32;
 const REST: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000 };
 
 /// A command to the forwarding thread.
-enum Order {
+enum Command {
     /// Replaces the path, and resets the statistics and the clock.
     Begin(Box<PathSettings>, u64, SyncSender<()>),
     Change(Box<PathSettings>),
@@ -42,74 +42,74 @@ enum Order {
 
 /// The handle of a direction's thread.
 pub(crate) struct Forwarder {
-    orders: Orders<Order>,
-    bell: Arc<OwnedFd>,
+    orders: CommandSender<Command>,
+    wakeup: Arc<OwnedFd>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Forwarder {
     /// Starts the thread with a pass-through path.
     pub(crate) fn start(name: &str, from: Arc<Tun>, to: Arc<Tun>) -> anyhow::Result<Self> {
-        let bell =
+        let wakeup =
             Arc::new(eventfd(0, EventfdFlags::NONBLOCK | EventfdFlags::CLOEXEC).context("make an eventfd")?);
-        let (orders, obeyer) = orders();
+        let (orders, receiver) = orders();
         let direction = Direction {
             from,
             to,
-            bell: Arc::clone(&bell),
-            orders: obeyer,
+            wakeup: Arc::clone(&wakeup),
+            orders: receiver,
             path: Path::new(PathSettings::default(), 0),
             began: clock::now(),
             cpu_before: Duration::ZERO,
-            figures: WayReport::default(),
+            stats: WayReport::default(),
             late_ns: lateness(),
             realtime: false,
         };
         let thread = std::thread::Builder::new().name(name.to_owned());
         let thread = thread.spawn(move || direction.run()).context("start a thread")?;
-        Ok(Self { orders, bell, thread: Some(thread) })
+        Ok(Self { orders, wakeup, thread: Some(thread) })
     }
 
     pub(crate) fn begin(&self, settings: PathSettings, seed: u64) {
         let (done, begun) = std::sync::mpsc::sync_channel(1);
-        self.order(Order::Begin(Box::new(settings), seed, done));
+        self.order(Command::Begin(Box::new(settings), seed, done));
         // This fails only if the thread has died, which the report will show.
         let _ = begun.recv();
     }
 
     pub(crate) fn change(&self, settings: PathSettings) {
-        self.order(Order::Change(Box::new(settings)));
+        self.order(Command::Change(Box::new(settings)));
     }
 
     pub(crate) fn cut(&self, cut: bool) {
-        self.order(Order::Cut(cut));
+        self.order(Command::Cut(cut));
     }
 
     /// None if the thread is gone.
     pub(crate) fn report(&self) -> Option<WayReport> {
-        self.ask(Order::Report)
+        self.ask(Command::Report)
     }
 
     /// The current queueing delay. `None` if the thread has died or the rate is zero.
     pub(crate) fn queue(&self) -> Option<Duration> {
-        self.ask(Order::Queue).flatten()
+        self.ask(Command::Queue).flatten()
     }
 
-    fn ask<T>(&self, order: impl FnOnce(SyncSender<T>) -> Order) -> Option<T> {
+    fn ask<T>(&self, order: impl FnOnce(SyncSender<T>) -> Command) -> Option<T> {
         let (answer, answered) = std::sync::mpsc::sync_channel(1);
         self.order(order(answer));
         answered.recv().ok()
     }
 
-    fn order(&self, order: Order) {
+    fn order(&self, order: Command) {
         self.orders.give(order);
-        let _ = rustix::io::write(&*self.bell, &1_u64.to_ne_bytes());
+        let _ = rustix::io::write(&*self.wakeup, &1_u64.to_ne_bytes());
     }
 }
 
 impl Drop for Forwarder {
     fn drop(&mut self) {
-        self.order(Order::Stop);
+        self.order(Command::Stop);
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
         }
@@ -119,12 +119,12 @@ impl Drop for Forwarder {
 struct Direction {
     from: Arc<Tun>,
     to: Arc<Tun>,
-    bell: Arc<OwnedFd>,
-    orders: Obeyer<Order>,
+    wakeup: Arc<OwnedFd>,
+    orders: CommandReceiver<Command>,
     path: Path<Box<[u8]>>,
     began: Instant,
     cpu_before: Duration,
-    figures: WayReport,
+    stats: WayReport,
     late_ns: Histogram<u64>,
     realtime: bool,
 }
@@ -135,22 +135,22 @@ impl Direction {
         let mut running = true;
         while running {
             if let Err(error) = self.round() {
-                self.figures.failed.get_or_insert(error.to_string());
+                self.stats.failed.get_or_insert(error.to_string());
                 // Forwarding has failed, but keep serving commands.
                 std::thread::sleep(Duration::from_millis(10));
             }
-            running = self.obey();
+            running = self.handle_commands();
         }
     }
 
     /// Forwards available packets, then sleeps unless more are waiting.
     fn round(&mut self) -> std::io::Result<()> {
-        let moved_before = self.figures.packets_in + self.figures.packets_out;
+        let moved_before = self.stats.packets_in + self.stats.packets_out;
         if self.read()? {
             return self.write();
         }
         self.write()?;
-        if self.figures.packets_in + self.figures.packets_out > moved_before {
+        if self.stats.packets_in + self.stats.packets_out > moved_before {
             poll(&mut [], Some(&REST)).or_else(ignore_interruption)?;
             return Ok(());
         }
@@ -169,12 +169,12 @@ impl Direction {
                 )));
             }
             let size = u32::try_from(bytes).unwrap_or(u32::MAX);
-            self.figures.packets_in += 1;
-            self.figures.bytes_in += u64::from(size);
+            self.stats.packets_in += 1;
+            self.stats.bytes_in += u64::from(size);
             if let Verdict::Dropped(cause) = self.path.push(self.now(), size, Box::from(&buffer[..bytes])) {
-                self.figures.dropped.count(cause);
+                self.stats.dropped.count(cause);
             }
-            self.figures.queue_bytes_max = self.figures.queue_bytes_max.max(self.path.queue_bytes());
+            self.stats.queue_bytes_max = self.stats.queue_bytes_max.max(self.path.queue_bytes());
         }
         Ok(true)
     }
@@ -184,11 +184,11 @@ impl Direction {
         while let Some(Departure { due, packet }) = self.path.pop(now) {
             match self.to.write(&packet) {
                 Ok(()) => {
-                    self.figures.packets_out += 1;
-                    self.figures.bytes_out += packet.len() as u64;
+                    self.stats.packets_out += 1;
+                    self.stats.bytes_out += packet.len() as u64;
                 }
                 Err(error) if error.raw_os_error() == Some(libc::EBADFD) => return Err(error),
-                Err(_) => self.figures.refused += 1,
+                Err(_) => self.stats.refused += 1,
             }
             let late = now.saturating_sub(due);
             self.late_ns.saturating_record(u64::try_from(late.as_nanos()).unwrap_or(u64::MAX));
@@ -202,39 +202,39 @@ impl Direction {
         let left = left.and_then(|left| Timespec::try_from(left).ok());
         let mut ready = [
             PollFd::from_borrowed_fd(self.from.fd(), PollFlags::IN),
-            PollFd::new(&*self.bell, PollFlags::IN),
+            PollFd::new(&*self.wakeup, PollFlags::IN),
         ];
         poll(&mut ready, left.as_ref()).or_else(ignore_interruption)?;
         if ready[1].revents().contains(PollFlags::IN) {
             // Clear the eventfd before reading commands, so that no wakeup is lost.
-            rustix::io::read(&*self.bell, &mut [0_u8; 8])?;
+            rustix::io::read(&*self.wakeup, &mut [0_u8; 8])?;
         }
         Ok(())
     }
 
     /// Handles pending commands. Returns false if the thread should stop.
-    fn obey(&mut self) -> bool {
+    fn handle_commands(&mut self) -> bool {
         loop {
             match self.orders.take() {
-                Some(Order::Begin(settings, seed, done)) => {
+                Some(Command::Begin(settings, seed, done)) => {
                     self.began = clock::now();
                     self.cpu_before = clock::thread_cpu();
                     self.path = Path::new(*settings, seed);
-                    self.figures = WayReport::default();
+                    self.stats = WayReport::default();
                     self.late_ns = lateness();
                     let _ = done.send(());
                 }
-                Some(Order::Change(settings)) => self.path.reconfigure(self.now(), *settings),
-                Some(Order::Cut(true)) => self.path.cut(),
-                Some(Order::Cut(false)) => self.path.heal(),
-                Some(Order::Report(answer)) => {
+                Some(Command::Change(settings)) => self.path.reconfigure(self.now(), *settings),
+                Some(Command::Cut(true)) => self.path.cut(),
+                Some(Command::Cut(false)) => self.path.heal(),
+                Some(Command::Report(answer)) => {
                     let _ = answer.send(self.report());
                 }
-                Some(Order::Queue(answer)) => {
+                Some(Command::Queue(answer)) => {
                     let now = self.now();
                     let _ = answer.send(self.path.queue(now));
                 }
-                Some(Order::Stop) => return false,
+                Some(Command::Stop) => return false,
                 None => return true,
             }
         }
@@ -248,7 +248,7 @@ impl Direction {
             late_us_max: self.late_ns.max() / 1000,
             realtime: self.realtime,
             cpu_ms: u64::try_from(cpu.as_millis()).unwrap_or(u64::MAX),
-            ..self.figures.clone()
+            ..self.stats.clone()
         }
     }
 

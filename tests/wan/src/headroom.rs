@@ -20,7 +20,7 @@ const HEADERS: usize = 28;
 pub(crate) fn measure(a: &End, b: &End, a_to_b: &Forwarder) -> anyhow::Result<u64> {
     // Never read, but without it every packet would trigger an ICMP error.
     let sink = b.netns.inside(|| UdpSocket::bind((b.address, 0)))?.context("bind a socket at end B")?;
-    let target = sink.local_addr().context("ask for a socket's address")?;
+    let target = sink.local_addr().context("get the local address")?;
     let source = a.netns.inside(|| UdpSocket::bind((a.address, 0)))?.context("bind a socket at end A")?;
     source.connect(target).context("connect end A to end B")?;
     let payload = [0; MTU - HEADERS];

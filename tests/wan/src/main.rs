@@ -32,7 +32,7 @@ fn run(arguments: &Arguments) -> anyhow::Result<bool> {
         tokio::runtime::Builder::new_current_thread().enable_all().build().context("start a runtime")?;
     runtime.block_on(async {
         // Install signal handlers first, so that an early Ctrl-C still cleans up.
-        let mut ends = Ends::new()?;
+        let mut ends = Shutdown::new()?;
         let (a, b) = arguments.ends()?;
         let settings = arguments.settings()?;
         let mut made = Vec::new();
@@ -56,11 +56,11 @@ fn finish(wan: &Wan, json: bool) -> anyhow::Result<bool> {
         "{}",
         if json { serde_json::to_string(&report)? } else { serde_json::to_string_pretty(&report)? }
     );
-    Ok(tell_trouble(&report))
+    Ok(print_problems(&report))
 }
 
 /// Prints any forwarding problems. Returns true if there were none.
-fn tell_trouble(report: &Report) -> bool {
+fn print_problems(report: &Report) -> bool {
     let mut good = true;
     for (name, way) in [("A to B", &report.a_to_b), ("B to A", &report.b_to_a)] {
         if let Some(why) = &way.failed {
@@ -94,12 +94,12 @@ fn prove(json: bool) -> anyhow::Result<bool> {
 }
 
 /// Waits for a termination signal or a timeout.
-struct Ends {
+struct Shutdown {
     interrupt: Signal,
     terminate: Signal,
 }
 
-impl Ends {
+impl Shutdown {
     fn new() -> anyhow::Result<Self> {
         let listen = |kind| signal(kind).context("listen for signals");
         Ok(Self { interrupt: listen(SignalKind::interrupt())?, terminate: listen(SignalKind::terminate())? })

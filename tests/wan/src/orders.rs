@@ -6,22 +6,22 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError, TryLockError};
 
-pub(crate) struct Orders<T>(Arc<Mutex<Queue<T>>>);
+pub(crate) struct CommandSender<T>(Arc<Mutex<Queue<T>>>);
 
 /// Dropping the receiver drops pending commands and their reply channels, which unblocks waiting callers.
-pub(crate) struct Obeyer<T>(Arc<Mutex<Queue<T>>>);
+pub(crate) struct CommandReceiver<T>(Arc<Mutex<Queue<T>>>);
 
 struct Queue<T> {
     orders: VecDeque<T>,
     closed: bool,
 }
 
-pub(crate) fn orders<T>() -> (Orders<T>, Obeyer<T>) {
+pub(crate) fn orders<T>() -> (CommandSender<T>, CommandReceiver<T>) {
     let queue = Arc::new(Mutex::new(Queue { orders: VecDeque::new(), closed: false }));
-    (Orders(Arc::clone(&queue)), Obeyer(queue))
+    (CommandSender(Arc::clone(&queue)), CommandReceiver(queue))
 }
 
-impl<T> Orders<T> {
+impl<T> CommandSender<T> {
     /// Enqueues a command. The caller must wake the receiver afterwards.
     pub(crate) fn give(&self, order: T) {
         let mut queue = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -31,7 +31,7 @@ impl<T> Orders<T> {
     }
 }
 
-impl<T> Obeyer<T> {
+impl<T> CommandReceiver<T> {
     /// Returns the next command without blocking. `None` if the queue is empty or locked.
     pub(crate) fn take(&self) -> Option<T> {
         match self.0.try_lock() {
@@ -42,7 +42,7 @@ impl<T> Obeyer<T> {
     }
 }
 
-impl<T> Drop for Obeyer<T> {
+impl<T> Drop for CommandReceiver<T> {
     fn drop(&mut self) {
         let mut queue = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         queue.closed = true;
@@ -56,22 +56,22 @@ mod tests {
 
     #[test]
     fn the_reader_does_not_wait_for_a_preempted_writer() {
-        let (orders, obeyer) = orders();
+        let (orders, receiver) = orders();
         orders.give(1);
         orders.give(2);
-        assert_eq!(obeyer.take(), Some(1));
+        assert_eq!(receiver.take(), Some(1));
         let writer = orders.0.lock().unwrap();
-        assert_eq!(obeyer.take(), None, "a locked queue appears empty");
+        assert_eq!(receiver.take(), None, "a locked queue appears empty");
         drop(writer);
-        assert_eq!(obeyer.take(), Some(2));
+        assert_eq!(receiver.take(), Some(2));
     }
 
     #[test]
     fn dropping_the_receiver_unblocks_waiting_callers() {
-        let (orders, obeyer) = orders();
+        let (orders, receiver) = orders();
         let (answer, answered) = std::sync::mpsc::channel::<()>();
         orders.give(answer.clone());
-        drop(obeyer);
+        drop(receiver);
         orders.give(answer);
         assert!(answered.recv().is_err());
     }

@@ -61,8 +61,8 @@ pub struct Departure<P> {
 pub(crate) struct Item<P> {
     pub(crate) number: u64,
     pub(crate) bytes: u32,
-    pub(crate) own_draw: u64,
-    pub(crate) falls_back: bool,
+    pub(crate) jitter_draw: u64,
+    pub(crate) reordered: bool,
     pub(crate) packet: P,
 }
 
@@ -89,8 +89,8 @@ impl<P> Path<P> {
         self.advance(now);
         // Draw for every packet, so that dropping one doesn't shift the sequence for later ones.
         let loss = self.losses.draw(self.settings.loss, self.settings.burst);
-        let falls_back = self.reorder.happens(self.settings.reorder.map_or(0.0, |reorder| reorder.share));
-        let own_draw = self.jitter.draw();
+        let reordered = self.reorder.happens(self.settings.reorder.map_or(0.0, |reorder| reorder.share));
+        let jitter_draw = self.jitter.draw();
         if self.cut || self.in_outage(now) {
             return Verdict::Dropped(Cause::Cut);
         }
@@ -103,7 +103,7 @@ impl<P> Path<P> {
             return Verdict::Dropped(Cause::Policer);
         }
         self.taken += 1;
-        let item = Item { number: self.taken, bytes, own_draw, falls_back, packet };
+        let item = Item { number: self.taken, bytes, jitter_draw, reordered, packet };
         match &mut self.link {
             Some(link) if link.has_room(bytes) => link.push(item),
             Some(_) => return Verdict::Dropped(Cause::Queue),

@@ -25,7 +25,7 @@ fn trusting(path: PathSettings) -> Settings {
 
 /// Whether a datagram arrives within 300 ms.
 fn passes(from: &UdpSocket, to: &UdpSocket) -> bool {
-    to.set_read_timeout(Some(Duration::from_millis(300))).expect("limit a wait");
+    to.set_read_timeout(Some(Duration::from_millis(300))).expect("set a socket timeout");
     from.send_to(b"?", to.local_addr().expect("an address")).expect("send");
     to.recv(&mut [0; 8]).is_ok()
 }

@@ -31,8 +31,8 @@ const FALLBACK: Duration = secs(1);
 impl World {
     /// Sends a heartbeat if the place is active, and schedules the next one.
     pub fn beat(&mut self, ix: PlaceIx) {
-        let life = self.places[ix.index()].run.as_ref().map_or(0, |run| run.life);
-        self.stage.after(self.stage.params.beat_every, Event::Beat { place: ix, life });
+        let incarnation = self.places[ix.index()].run.as_ref().map_or(0, |run| run.incarnation);
+        self.stage.after(self.stage.params.beat_every, Event::Beat { place: ix, incarnation });
         let Some(message) = self.next_beat(ix) else { return };
         let from = self.places[ix.index()].node;
         for hub in self.hub_ixs() {
@@ -103,7 +103,7 @@ impl World {
         let place = &self.places[message.place.index()];
         let (site, from) = (place.site, place.node);
         let home = site.node() == from;
-        if home && !self.is_let_in(site, hub) {
+        if home && !self.is_admitted(site, hub) {
             return;
         }
         let names = self.names.clone();
@@ -118,16 +118,18 @@ impl World {
         if known.epoch > message.beat.epoch {
             let (epoch, holds) = (known.epoch, known.holder() == host);
             let there = self.hub_node(hub);
-            let life = self.places[message.place.index()].run.as_ref().map_or(0, |run| run.life);
+            let incarnation =
+                self.places[message.place.index()].run.as_ref().map_or(0, |run| run.incarnation);
             if let [Some(delay), _] = self.stage.net.datagram(there, from, false) {
-                let told = Box::new((epoch, holds));
-                self.stage.after(delay, Event::EpochTold { place: message.place, life, told });
+                let announcement = Box::new((epoch, holds));
+                self.stage
+                    .after(delay, Event::EpochAnnounced { place: message.place, incarnation, announcement });
             }
         }
     }
 
     /// Handles a hub node's announcement of the current epoch.
-    pub fn epoch_told(&mut self, ix: PlaceIx, epoch: Epoch, holds: bool) {
+    pub fn epoch_announced(&mut self, ix: PlaceIx, epoch: Epoch, holds: bool) {
         if let Some(run) = &mut self.places[ix.index()].run
             && epoch > run.epoch
         {

@@ -13,7 +13,7 @@ use crate::world::World;
 impl World {
     /// Emits an effect if the host believes it has authority.
     pub fn effect(&mut self, node: NodeIx, site: SiteIx) {
-        let life = self.stage.node(node).life;
+        let incarnation = self.stage.node(node).incarnation;
         let epoch = match self.hub_of(node) {
             Some(hub) => {
                 self.hubs[hub.index()].runners.get(site.index()).and_then(|runner| runner.authority())
@@ -24,7 +24,7 @@ impl World {
             return;
         }
         let wait = self.stage.chance.hub.span(secs(2), secs(8));
-        self.stage.after(wait, Event::Effect { node, life, site });
+        self.stage.after(wait, Event::Effect { node, incarnation, site });
         let Some(epoch) = epoch else { return };
         // The delay is long enough for the sender to lose authority in the meantime.
         let late = self.stage.chance.net.span(ms(5), secs(3));
@@ -34,7 +34,7 @@ impl World {
     /// Passes an effect to the epoch fence.
     pub fn effect_arrives(&mut self, node: NodeIx, site: SiteIx, epoch: Epoch) {
         let host = self.names.host(node).clone();
-        match self.gates[site.index()].accept(epoch, &host) {
+        match self.fences[site.index()].accept(epoch, &host) {
             Ok(()) => self.effect_accepted(site, epoch, &host),
             Err(_) => self.stage.reach.note(State::Fenced),
         }

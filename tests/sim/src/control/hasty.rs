@@ -4,7 +4,7 @@
 //! before they propose, so without this module the checks in `apply()` would rarely be exercised.
 
 use decide::Round;
-use decide::control::{Command, Event as Happened, Finding, Verdict};
+use decide::control::{Command, Event as ControlEvent, Finding, Verdict};
 
 use super::HubIx;
 use crate::event::Event;
@@ -22,9 +22,9 @@ impl World {
     }
 
     /// Randomly schedules premature verdicts for newly opened rounds.
-    pub fn hurry(&mut self, events: &[Happened]) {
+    pub fn schedule_hasty_verdicts(&mut self, events: &[ControlEvent]) {
         for event in events {
-            let Happened::RoundOpened { site, .. } = event else { continue };
+            let ControlEvent::RoundOpened { site, .. } = event else { continue };
             for _ in 0..2 {
                 if !self.stage.chance.log.permille(self.stage.params.hasty_permille) {
                     continue;
@@ -61,6 +61,6 @@ impl World {
         let round = if earlier { Round(round.0.saturating_sub(1)) } else { round };
         let finding = Finding::RecorderLost { answers };
         let proposer = HubIx(leader.0).id();
-        self.propose_by_hand(Command::Verdict(Verdict { site: name, round, expected, proposer, finding }));
+        self.propose_directly(Command::Verdict(Verdict { site: name, round, expected, proposer, finding }));
     }
 }

@@ -19,7 +19,6 @@ use crate::world::World;
 /// A committed entry.
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// Of which reign.
     pub term: u64,
     /// The leader's wall clock when it appended the entry.
     pub time: UnixMicros,
@@ -38,7 +37,7 @@ pub struct ControlLog {
     /// The last committed membership.
     pub membership: Membership,
     /// Proposals that the leader has accepted but not yet committed.
-    pub under_way: VecDeque<Entry>,
+    pub in_flight: VecDeque<Entry>,
     /// When the last pending proposal is due to commit.
     pub busy_until: Time,
     /// Whether an election is scheduled.
@@ -47,7 +46,7 @@ pub struct ControlLog {
 
 impl World {
     /// Whether both nodes are running and can reach each other.
-    fn talk(&self, a: HubIx, b: HubIx) -> bool {
+    fn can_communicate(&self, a: HubIx, b: HubIx) -> bool {
         let (a, b) = (self.hub_node(a), self.hub_node(b));
         let awake = |node| self.stage.node(node).up && !self.stage.node(node).paused;
         awake(a) && awake(b) && (a == b || self.stage.net.flows(a, b))
@@ -56,7 +55,7 @@ impl World {
     /// Whether `hub` is a voter and reaches a majority of every voter set.
     fn can_lead(&self, hub: HubIx) -> bool {
         let reached: BTreeSet<NodeId> =
-            self.hub_ixs().filter(|other| self.talk(hub, *other)).map(HubIx::id).collect();
+            self.hub_ixs().filter(|other| self.can_communicate(hub, *other)).map(HubIx::id).collect();
         self.log.membership.contains(hub.id()) && self.log.membership.is_majority(&reached)
     }
 
@@ -75,7 +74,7 @@ impl World {
         let new: BTreeSet<NodeId> = new.chain([fresh]).collect();
         self.voted.insert(fresh);
         let joint = Membership::joint(voters.iter().copied(), new);
-        self.propose_by_hand(Command::Membership(joint));
+        self.propose_directly(Command::Membership(joint));
         let wait = self.stage.chance.log.span(ms(500), ms(20_000));
         self.stage.after(wait, Event::LeaveJoint);
     }
@@ -84,31 +83,31 @@ impl World {
     pub fn leave_joint(&mut self) {
         if let [_, new] = self.log.membership.sets.as_slice() {
             let new = Membership::of(new.iter().copied());
-            self.propose_by_hand(Command::Membership(new));
+            self.propose_directly(Command::Membership(new));
             self.stage.after(ms(5_000), Event::LeaveJoint);
         }
     }
 
     /// Re-evaluates leadership and replication after a change in liveness or connectivity.
-    pub fn look_at_log(&mut self) {
+    pub fn reconcile_log(&mut self) {
         let viable = self.log.leader.is_some_and(|leader| self.can_lead(leader));
         if !viable && !self.log.electing {
             self.log.electing = true;
             let wait = self.stage.chance.log.span(ms(1_500), ms(3_000));
             self.stage.after(wait, Event::Elect { forced: false });
         }
-        if viable && !self.log.under_way.is_empty() {
+        if viable && !self.log.in_flight.is_empty() {
             let wait = self.stage.chance.log.span(ms(2), ms(30));
             self.stage.after(wait, Event::Commitment { term: self.log.term });
         }
         self.deliver();
         for hub in self.hub_ixs() {
-            let stale = self.hubs[hub.index()].reign.is_some_and(|term| term < self.log.term);
+            let stale = self.hubs[hub.index()].leader_term.is_some_and(|term| term < self.log.term);
             let leader = self.log.leader;
-            if stale && leader.is_some_and(|leader| self.talk(hub, leader)) {
+            if stale && leader.is_some_and(|leader| self.can_communicate(hub, leader)) {
                 let wait = self.stage.chance.log.span(ms(1), ms(50));
                 self.stage.after(wait, Event::Depose { hub, term: self.log.term });
-            } else if self.hubs[hub.index()].reign.is_some() && !self.can_lead(hub) {
+            } else if self.hubs[hub.index()].leader_term.is_some() && !self.can_lead(hub) {
                 let wait = self.stage.chance.log.span(ms(3_000), ms(6_000));
                 self.stage.after(wait, Event::QuorumLost { hub });
             }
@@ -131,9 +130,9 @@ impl World {
         }
         let elected = *self.stage.chance.log.pick(&candidates);
         // An arbitrary prefix of the pending proposals survives.
-        let kept = self.stage.chance.log.below(self.log.under_way.len() + 1);
-        self.stage.reach.note_if(!self.log.under_way.is_empty(), State::OutcomeUnknown);
-        let lost: Vec<_> = self.log.under_way.drain(..).collect();
+        let kept = self.stage.chance.log.below(self.log.in_flight.len() + 1);
+        self.stage.reach.note_if(!self.log.in_flight.is_empty(), State::OutcomeUnknown);
+        let lost: Vec<_> = self.log.in_flight.drain(..).collect();
         let open_round = lost.iter().any(|entry| matches!(entry.command, Some(Command::Verdict(_))));
         self.stage.reach.note_if(open_round || self.any_round_open(), State::LeaderLostInRound);
         for entry in lost.into_iter().take(kept) {
@@ -143,15 +142,17 @@ impl World {
         self.log.leader = Some(elected);
         self.log.busy_until = self.stage.now;
         let term = self.log.term;
-        self.stage.turn(|| format!("h{} leads term {term}", elected.0));
+        self.stage.log_key_event(|| format!("h{} leads term {term}", elected.0));
         let time = self.wall_of(elected);
         self.append(Entry { term, time, command: None });
-        self.look_at_log();
+        self.reconcile_log();
     }
 
     /// Forwards a proposal to the leader. Drops it if no leader is reachable.
     pub fn propose(&mut self, from: HubIx, command: Command) {
-        let Some(leader) = self.log.leader.filter(|leader| self.talk(from, *leader)) else { return };
+        let Some(leader) = self.log.leader.filter(|leader| self.can_communicate(from, *leader)) else {
+            return;
+        };
         let (a, b) = (self.hub_node(from), self.hub_node(leader));
         let wait = self.stage.net.delay(a, b);
         self.propose_again(&command);
@@ -165,7 +166,7 @@ impl World {
             return;
         }
         let entry = Entry { term: self.log.term, time: self.wall_of(leader), command: Some(command) };
-        self.log.under_way.push_back(entry);
+        self.log.in_flight.push_back(entry);
         let wait = self.stage.chance.log.span(ms(3), ms(25));
         self.log.busy_until = (self.stage.now + wait).max(self.log.busy_until);
         let term = self.log.term;
@@ -176,7 +177,7 @@ impl World {
     pub fn commitment(&mut self, term: u64) {
         let leads = self.log.leader.is_some_and(|leader| self.can_lead(leader));
         if term == self.log.term && leads {
-            if let Some(entry) = self.log.under_way.pop_front() {
+            if let Some(entry) = self.log.in_flight.pop_front() {
                 self.append(entry);
             }
             self.deliver();
@@ -196,15 +197,15 @@ impl World {
         let end = self.log.entries.len();
         for hub in self.hub_ixs() {
             let state = &self.hubs[hub.index()];
-            if state.applied < end && state.told_of < end && self.talk(hub, leader) {
+            if state.applied < end && state.delivered < end && self.can_communicate(hub, leader) {
                 let (a, b) = (self.hub_node(leader), self.hub_node(hub));
                 let late = self.stage.chance.log.permille(self.stage.params.late_permille);
                 let lag = if late { self.stage.chance.log.span(ms(50), ms(3_000)) } else { ms(0) };
                 self.stage.reach.note_if(late, State::LateFollower);
                 let wait = self.stage.net.delay(a, b) + lag;
-                self.hubs[hub.index()].told_of = end;
-                let life = self.stage.node(b).life;
-                self.stage.after(wait, Event::Apply { hub, life, end });
+                self.hubs[hub.index()].delivered = end;
+                let incarnation = self.stage.node(b).incarnation;
+                self.stage.after(wait, Event::Apply { hub, incarnation, end });
             }
         }
     }

@@ -19,9 +19,9 @@ pub struct HubNode {
     /// Number of entries applied.
     pub applied: usize,
     /// Number of entries applied or in flight to this node.
-    pub told_of: usize,
+    pub delivered: usize,
     /// The term in which this node believes it is the leader.
-    pub reign: Option<u64>,
+    pub leader_term: Option<u64>,
     /// The real core, while the process runs.
     pub core: Option<QuorumNode>,
     /// When the core's timer fires next.
@@ -71,7 +71,7 @@ impl World {
         state.runners = names.sites.iter().map(runner).collect();
         state.probers = names.sites.iter().map(prober).collect();
         state.probing = vec![false; names.sites.len()];
-        state.told_of = state.applied;
+        state.delivered = state.applied;
         state.wake = Time::NEVER;
         let mut core = QuorumNode::new(hub.id(), self.stage.params.settings.clone(), now, seed);
         core.handle_applied(now, &state.state, &[]);
@@ -89,7 +89,7 @@ impl World {
         self.stage.reach.note_if(in_failback, Reached::StandbyDeadInFailback);
         let state = &mut self.hubs[hub.index()];
         state.core = None;
-        state.reign = None;
+        state.leader_term = None;
         state.wake = Time::NEVER;
         if self.log.leader == Some(hub) {
             self.log.leader = None; // even a quick restart needs a new election
@@ -115,21 +115,21 @@ impl World {
                     let [Some(delay), _] = self.stage.net.datagram(a, b, false) else { continue };
                     self.stage.after(delay, Event::Hint { to: leader, from: hub, hint: Box::new(hint) });
                 }
-                Output::Gossip { to, gossip } => self.send_hearsay(hub, to.map(HubIx::of), &gossip),
-                Output::VerdictChanged(telling) => {
-                    self.stage.tell(|| format!("h{} reads {}: {:?}", hub.0, telling.site, telling.verdict));
+                Output::Gossip { to, gossip } => self.send_gossip(hub, to.map(HubIx::of), &gossip),
+                Output::VerdictChanged(report) => {
+                    self.stage.log(|| format!("h{} reads {}: {:?}", hub.0, report.site, report.verdict));
                 }
             }
         }
         self.wake_later(hub);
     }
 
-    fn send_hearsay(&mut self, from: HubIx, to: Option<HubIx>, hearsay: &HeartbeatGossip) {
+    fn send_gossip(&mut self, from: HubIx, to: Option<HubIx>, gossip: &HeartbeatGossip) {
         for other in self.hub_ixs().filter(|other| *other != from && to.is_none_or(|to| to == *other)) {
             let (a, b) = (self.hub_node(from), self.hub_node(other));
             if let [Some(delay), _] = self.stage.net.datagram(a, b, false) {
-                let hearsay = Box::new(hearsay.clone());
-                self.stage.after(delay, Event::Hearsay { to: other, from, hearsay });
+                let gossip = Box::new(gossip.clone());
+                self.stage.after(delay, Event::Gossip { to: other, from, gossip });
             }
         }
     }
@@ -144,7 +144,7 @@ impl World {
         let at = at.max(self.stage.now);
         if at < state.wake {
             state.wake = at;
-            self.stage.queue.put(at, Event::Wake { hub, life: machine.life });
+            self.stage.queue.put(at, Event::Wake { hub, incarnation: machine.incarnation });
         }
     }
 
@@ -163,7 +163,7 @@ impl World {
             self.apply_next(hub);
         }
         self.follow_log(hub);
-        self.look_at_log();
+        self.reconcile_log();
     }
 
     fn apply_next(&mut self, hub: HubIx) {
@@ -171,7 +171,7 @@ impl World {
         self.hubs[hub.index()].applied += 1;
         let entry = self.log.entries[index].clone();
         let Some(command) = &entry.command else {
-            return self.reign_begins(hub, entry.term);
+            return self.term_begins(hub, entry.term);
         };
         let stamp =
             decide::control::LogStamp { index: index as u64 + 1, term: Term(entry.term), time: entry.time };
@@ -183,17 +183,17 @@ impl World {
     }
 
     /// Handles a term's first entry: the new leader starts acting, and the old one steps down.
-    fn reign_begins(&mut self, hub: HubIx, term: u64) {
+    fn term_begins(&mut self, hub: HubIx, term: u64) {
         let leads = self.log.leader == Some(hub) && self.log.term == term;
-        self.hubs[hub.index()].reign = leads.then_some(term);
+        self.hubs[hub.index()].leader_term = leads.then_some(term);
         self.with_core(hub, |core, now, _| core.handle_leadership(now, leads.then_some(Term(term))));
     }
 
     /// Makes a former leader step down on seeing a newer term.
     pub fn deposed(&mut self, hub: HubIx, term: u64) {
         let state = &mut self.hubs[hub.index()];
-        if state.reign.is_some_and(|reign| reign < term) {
-            state.reign = None;
+        if state.leader_term.is_some_and(|leader_term| leader_term < term) {
+            state.leader_term = None;
             self.with_core(hub, |core, now, _| core.handle_leadership(now, None));
         }
     }
@@ -201,13 +201,13 @@ impl World {
     /// Makes a leader step down if it still has no quorum.
     pub fn quorum_lost(&mut self, hub: HubIx) {
         let reaches = self.log.leader == Some(hub) && self.leads(hub);
-        if reaches || self.hubs[hub.index()].reign.take().is_none() {
+        if reaches || self.hubs[hub.index()].leader_term.take().is_none() {
             return;
         }
         self.with_core(hub, |core, now, _| core.handle_leadership(now, None));
         if self.log.leader == Some(hub) {
             self.log.leader = None; // needs a new election even if the quorum returns
-            self.look_at_log();
+            self.reconcile_log();
         }
     }
 
@@ -223,7 +223,7 @@ impl World {
     }
 
     /// Proposes a command directly to the leader, bypassing the cores and the network.
-    pub fn propose_by_hand(&mut self, command: Command) {
+    pub fn propose_directly(&mut self, command: Command) {
         if let Some(leader) = self.log.leader {
             self.proposed(leader, command);
         }

@@ -29,11 +29,11 @@ impl World {
     /// Schedules a probe of all of a site's cameras after `wait`.
     fn probe(&mut self, hub: HubIx, site: SiteIx, wait: std::time::Duration) {
         let (node, there, every) = (self.hub_node(hub), site.node(), self.stage.params.probe_every);
-        let life = self.stage.node(node).life;
+        let incarnation = self.stage.node(node).incarnation;
         let round_trip = self.stage.net.delay(node, there) + self.stage.net.delay(there, node);
         let reached = self.stage.net.flows(node, there) && round_trip < every;
         let takes = if reached { round_trip } else { every };
-        self.stage.after(wait + takes, Event::ProbeDone { hub, life, site, reached });
+        self.stage.after(wait + takes, Event::ProbeDone { hub, incarnation, site, reached });
     }
 
     /// Records the result of a probe and reports it to all hub nodes.

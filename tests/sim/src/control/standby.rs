@@ -41,19 +41,19 @@ impl World {
         let answering = state.probers[site.index()].answering();
         let Some(act) = state.runners[site.index()].next(now, answering) else { return };
         self.act(hub, site, act);
-        let life = self.stage.node(node).life;
-        self.stage.after(ms(51), Event::Step { hub, life, site });
+        let incarnation = self.stage.node(node).incarnation;
+        self.stage.after(ms(51), Event::Step { hub, incarnation, site });
     }
 
     fn act(&mut self, hub: HubIx, site: SiteIx, act: StandbyAction) {
         match &act {
             StandbyAction::Record { camera, .. } => {
-                self.stage.turn(|| format!("h{} records {camera}", hub.0))
+                self.stage.log_key_event(|| format!("h{} records {camera}", hub.0))
             }
             StandbyAction::Stop { camera, .. } => {
-                self.stage.turn(|| format!("h{} lets go of {camera}", hub.0))
+                self.stage.log_key_event(|| format!("h{} lets go of {camera}", hub.0))
             }
-            _ => self.stage.tell(|| format!("h{} for {site}: {act:?}", hub.0)),
+            _ => self.stage.log(|| format!("h{} for {site}: {act:?}", hub.0)),
         }
         match act {
             StandbyAction::Prepare(_) => {}
@@ -74,9 +74,9 @@ impl World {
                 let node = self.hub_node(hub);
                 if epoch.is_some() {
                     self.standby_place(hub, site); // sends heartbeats even if it records nothing
-                    let life = self.stage.node(node).life;
+                    let incarnation = self.stage.node(node).incarnation;
                     let wait = self.stage.chance.hub.span(ms(100), ms(2_000));
-                    self.stage.after(wait, Event::Effect { node, life, site });
+                    self.stage.after(wait, Event::Effect { node, incarnation, site });
                 }
             }
         }
@@ -111,10 +111,10 @@ impl World {
         let Some(run) = &mut self.places[ix.index()].run else { return };
         run.streams[stream].is_wanted = true;
         if run.ready {
-            let life = run.life;
+            let incarnation = run.incarnation;
             self.stage.after(
                 ms(0),
-                Event::Connect { place: ix, life, stream: crate::place::recorder::short(stream) },
+                Event::Connect { place: ix, incarnation, stream: crate::place::recorder::short(stream) },
             );
         }
     }

@@ -13,15 +13,15 @@ use crate::time::{micros, secs};
 use crate::world::World;
 
 /// Interval between status refreshes. Users see the cached status in between.
-const LOOK_EVERY: Duration = secs(1);
+const REFRESH_INTERVAL: Duration = secs(1);
 
 impl World {
     /// Checks and refreshes every hub node's camera status, and schedules the next refresh.
-    pub fn look_at_cameras(&mut self) {
+    pub fn refresh_status(&mut self) {
         if self.stage.now >= self.stopped_at {
             return;
         }
-        self.stage.after(LOOK_EVERY, Event::Status);
+        self.stage.after(REFRESH_INTERVAL, Event::Status);
         let stale = self.stage.mutant == Some(Mutant::StaleStatus);
         self.register_sites();
         self.check_answers();
@@ -30,8 +30,8 @@ impl World {
         }
         for hub in self.hub_ixs() {
             for site in self.site_ixs() {
-                let told = self.recorded(hub, site);
-                self.watched.told[hub.index()][site.index()] = told;
+                let reported = self.recorded(hub, site);
+                self.watched.reported[hub.index()][site.index()] = reported;
             }
         }
     }
@@ -50,8 +50,9 @@ impl World {
         let names = self.names.clone();
         let asked = &mut self.hubs[hub.index()];
         let cameras = asked.core.as_mut()?.cameras(now, &asked.state, &names.sites[site.index()]);
-        let told = cameras.iter().map(|(id, status)| (names.camera(site, id), status.recorded_by.clone()));
-        Some(told.collect())
+        let reported =
+            cameras.iter().map(|(id, status)| (names.camera(site, id), status.recorded_by.clone()));
+        Some(reported.collect())
     }
 
     /// Notifies reachable hub nodes that the kernel has closed a killed recorder's connections.
@@ -60,7 +61,7 @@ impl World {
         let Some(origin) = self.places[site.index()].run.as_ref().map(|run| run.origin) else { return };
         let name = self.names.sites[site.index()].clone();
         for hub in self.hub_ixs() {
-            if self.stage.net.flows(node, self.hub_node(hub)) && self.is_let_in(site, hub) {
+            if self.stage.net.flows(node, self.hub_node(hub)) && self.is_admitted(site, hub) {
                 self.with_core(hub, |core, now, _| core.handle_closed(now, &name, origin));
             }
         }

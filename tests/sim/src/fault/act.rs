@@ -16,7 +16,7 @@ impl World {
     pub fn fault_begins(&mut self, index: usize) {
         let planned = self.plan[index].clone();
         let sites = self.stage.params.sites;
-        self.stage.turn(|| format!("-- {}", text::tell(&planned.fault, sites)));
+        self.stage.log_key_event(|| format!("-- {}", text::describe(&planned.fault, sites)));
         let calm_since = self.disturbed_at;
         self.disturbed();
         if planned.fault.lasts() {
@@ -27,7 +27,7 @@ impl World {
         if let Fault::Kill(node) | Fault::Power(node) = planned.fault {
             self.note_death(node, calm_since);
         }
-        self.look_at_log();
+        self.reconcile_log();
     }
 
     /// Ends a fault if it is still active.
@@ -37,10 +37,10 @@ impl World {
         }
         let fault = self.plan[index].fault.clone();
         let sites = self.stage.params.sites;
-        self.stage.turn(|| format!("-- end of {}", text::tell(&fault, sites)));
+        self.stage.log_key_event(|| format!("-- end of {}", text::describe(&fault, sites)));
         self.disturbed();
         self.end(&fault);
-        self.look_at_log();
+        self.reconcile_log();
     }
 
     fn begin(&mut self, fault: &Fault) {
@@ -61,7 +61,7 @@ impl World {
                 self.stop_process(node, true);
             }
             Fault::Pause(node) => self.pause(node),
-            Fault::Camera(site, camera) => self.camera_falls(site, camera),
+            Fault::Camera(site, camera) => self.camera_down(site, camera),
             Fault::Wall(node, by) => {
                 let jump = Duration::from_secs(by.unsigned_abs());
                 self.stage.node_mut(node).clock.jump(jump, by > 0);
@@ -113,9 +113,9 @@ impl World {
                     self.resume(node);
                 }
             }
-            Fault::Camera(site, camera) => self.camera_rises(site, camera),
+            Fault::Camera(site, camera) => self.camera_up(site, camera),
             Fault::Stall(node, by) => self.stage.node_mut(node).disk_stall -= by,
-            Fault::Dark(site) => self.light_again(site),
+            Fault::Dark(site) => self.restore_site_power(site),
             Fault::Stop(node) => self.end(&Fault::Kill(node)),
             Fault::Freeze(site, camera) => self.camera_thaws(site, camera),
             Fault::Refuse(site, camera) => {
@@ -165,9 +165,9 @@ impl World {
         }
     }
 
-    fn camera_falls(&mut self, site: SiteIx, camera: usize) {
+    fn camera_down(&mut self, site: SiteIx, camera: usize) {
         self.sites[site.index()].downs[camera] += 1;
-        self.sites[site.index()].cameras[camera].fall(self.stage.now);
+        self.sites[site.index()].cameras[camera].power_off(self.stage.now);
         self.sessions_end(site, camera, self.stage.now, GapCause::CameraDown);
     }
 
@@ -186,17 +186,17 @@ impl World {
         }
     }
 
-    fn camera_rises(&mut self, site: SiteIx, camera: usize) {
+    fn camera_up(&mut self, site: SiteIx, camera: usize) {
         let downs = &mut self.sites[site.index()].downs[camera];
         *downs -= 1;
         if *downs == 0 {
-            self.sites[site.index()].cameras[camera].rise(self.stage.now);
+            self.sites[site.index()].cameras[camera].power_on(self.stage.now);
         }
     }
 
     fn go_dark(&mut self, site: SiteIx) {
         for camera in 0..self.stage.params.cameras {
-            self.camera_falls(site, camera);
+            self.camera_down(site, camera);
         }
         for hub in self.hub_ixs() {
             self.begin(&Fault::Cut(site.node(), self.hub_node(hub), Ways::Both));
@@ -204,9 +204,9 @@ impl World {
         self.begin(&Fault::Power(site.node()));
     }
 
-    fn light_again(&mut self, site: SiteIx) {
+    fn restore_site_power(&mut self, site: SiteIx) {
         for camera in 0..self.stage.params.cameras {
-            self.camera_rises(site, camera);
+            self.camera_up(site, camera);
         }
         for hub in self.hub_ixs() {
             self.end(&Fault::Cut(site.node(), self.hub_node(hub), Ways::Both));

@@ -25,7 +25,7 @@ impl World {
         let Some(origin) = self.places[site.index()].run.as_ref().map(|run| run.origin) else { return };
         let name = self.names.sites[site.index()].clone();
         for hub in self.hub_ixs() {
-            if self.stage.net.flows(node, self.hub_node(hub)) && self.is_let_in(site, hub) {
+            if self.stage.net.flows(node, self.hub_node(hub)) && self.is_admitted(site, hub) {
                 self.with_core(hub, |core, now, _| {
                     core.handle_goodbye(now, &name, origin, Goodbye::Shutdown)
                 });
@@ -50,15 +50,15 @@ impl World {
 
     pub(super) fn fill_disk(&mut self, node: NodeIx) {
         self.stage.node_mut(node).disk_full += 1;
-        self.look_at_room(node);
+        self.update_disk_full(node);
     }
 
     pub(super) fn empty_disk(&mut self, node: NodeIx) {
         self.stage.node_mut(node).disk_full -= 1;
-        self.look_at_room(node);
+        self.update_disk_full(node);
     }
 
-    fn look_at_room(&mut self, node: NodeIx) {
+    fn update_disk_full(&mut self, node: NodeIx) {
         let (now, full) = (self.stage.now, self.stage.node(node).disk_full > 0);
         for place in self.places.iter_mut().filter(|place| place.node == node) {
             let trouble = full.then_some(Trouble::Full);
@@ -83,7 +83,7 @@ impl World {
     pub(super) fn revoke_machine(&mut self, site: SiteIx) {
         let until = Some(self.sites[site.index()].certificate);
         let site = self.names.sites[site.index()].clone();
-        self.propose_by_hand(Command::RevokeSite { site, until });
+        self.propose_directly(Command::RevokeSite { site, until });
     }
 
     /// Replaces a site's machine with one that has a new certificate.
@@ -95,7 +95,7 @@ impl World {
     }
 
     /// Whether this hub node accepts the site's certificate.
-    pub fn is_let_in(&self, site: SiteIx, hub: HubIx) -> bool {
+    pub fn is_admitted(&self, site: SiteIx, hub: HubIx) -> bool {
         let own = &self.sites[site.index()];
         let known = self.hubs[hub.index()].state.site(&self.names.sites[site.index()]);
         own.expired == 0 && known.is_none_or(|known| known.trusts(own.certificate))
@@ -110,7 +110,7 @@ impl World {
                 (self.names.sites[site.index()].clone(), self.names.cameras[site.index()].clone());
             self.with_core(hub, |core, _, _| core.handle_cameras(&name, cameras.iter().cloned().collect()));
             if let Some(command) = self.next_registration(site) {
-                self.propose_by_hand(command);
+                self.propose_directly(command);
             }
         }
     }
@@ -119,7 +119,7 @@ impl World {
     pub fn is_heard(&self, site: SiteIx, hub: HubIx) -> bool {
         let (home, there) = (site.node(), self.hub_node(hub));
         let awake = |node| self.stage.node(node).up && !self.stage.node(node).paused;
-        awake(home) && awake(there) && self.stage.net.flows(home, there) && self.is_let_in(site, hub)
+        awake(home) && awake(there) && self.stage.net.flows(home, there) && self.is_admitted(site, hub)
     }
 
     fn next_registration(&self, site: SiteIx) -> Option<Command> {

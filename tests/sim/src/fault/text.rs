@@ -13,7 +13,7 @@ pub fn node_name(node: NodeIx, sites: usize) -> String {
 }
 
 /// Formats a fault in the schedule syntax.
-pub fn tell(fault: &Fault, sites: usize) -> String {
+pub fn describe(fault: &Fault, sites: usize) -> String {
     let name = |node: &NodeIx| node_name(*node, sites);
     match fault {
         Fault::Cut(a, b, Ways::Both) => format!("cut {} {}", name(a), name(b)),
@@ -174,7 +174,7 @@ mod tests {
         ];
         for line in lines {
             let planned = read(&format!("at 2m {line} for 3s"), 2, 3).unwrap();
-            assert_eq!(tell(&planned[0].fault, 2), line);
+            assert_eq!(describe(&planned[0].fault, 2), line);
             assert_eq!((planned[0].at, planned[0].lasts), (Time(120_000_000), Duration::from_secs(3)));
         }
         assert_eq!(read("at 1s cut s0 hub for 1s", 2, 3).unwrap().len(), 3);

@@ -29,7 +29,7 @@ pub enum Invariant {
     /// 2: no activation twice within the backoff window.
     Backoff,
     /// Liveness: authority settles where the failback policy puts it.
-    SettledLedgers,
+    Settled,
     /// 3: an acked segment is never lost or altered; one (origin, stream, seq), one hash.
     Acked,
     /// 4: recording at the site has no gap because of the WAN, the hub or the quorum.
@@ -53,7 +53,7 @@ impl fmt::Display for Invariant {
             Self::Majority => "2 (no activation without a majority)",
             Self::Takeover => "2 (a dead recorder is taken over)",
             Self::Backoff => "2 (no activation twice within the backoff window)",
-            Self::SettledLedgers => "liveness (authority settles)",
+            Self::Settled => "liveness (authority settles)",
             Self::Acked => "3 (acked data is never lost or altered)",
             Self::Recording => "4 (recording at the site has no gap)",
             Self::Equal => "5 (site and vault converge)",

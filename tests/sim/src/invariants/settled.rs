@@ -3,7 +3,7 @@
 //! A hub that does nothing satisfies every safety invariant. This check requires it to close every round, fail back to
 //! healthy sites, and apply the whole log on every node.
 
-use decide::authority::AuthorityStage as Life;
+use decide::authority::AuthorityStage;
 
 use crate::world::World;
 
@@ -20,9 +20,9 @@ impl World {
                 return Some(format!("{name}: a round is open"));
             }
             let stage = site.authority.stage();
-            let may_stay =
-                self.stage.params.manual_failback && matches!(stage, Life::Recording | Life::Healing);
-            if stage != Life::Home && !may_stay {
+            let may_stay = self.stage.params.manual_failback
+                && matches!(stage, AuthorityStage::Recording | AuthorityStage::Healing);
+            if stage != AuthorityStage::Home && !may_stay {
                 return Some(format!("{name}: authority is not at home, but {:?}", site.authority));
             }
         }

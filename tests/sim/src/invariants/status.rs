@@ -69,11 +69,11 @@ impl World {
         (site, camera): (SiteIx, usize),
         (by_site, by_standby): (bool, bool),
     ) {
-        let Some(told) = &self.watched.told[hub.index()][site.index()] else {
+        let Some(reported) = &self.watched.reported[hub.index()][site.index()] else {
             self.watched.wrong[hub.index()][site.index()][camera] = None;
             return;
         };
-        let recorded = told.get(&camera).cloned();
+        let recorded = reported.get(&camera).cloned();
         let is_heard = self.is_heard(site, hub);
         let answers = &mut self.watched.answers;
         let (count, error) = match &recorded {
@@ -120,7 +120,7 @@ impl World {
         let reached = at_home || self.stage.net.flows(place.node, place.site.node());
         let films = own.cameras[camera].films();
         let session = place.run.iter().flat_map(|run| &run.streams).any(|stream| {
-            let began = |on: &Session| on.since <= self.stage.now && on.falls == own.cameras[camera].falls;
+            let began = |on: &Session| on.since <= self.stage.now && on.resets == own.cameras[camera].resets;
             stream.camera == camera && stream.on.as_ref().is_some_and(began)
         });
         let writes = place.archive.disk.trouble.is_none();

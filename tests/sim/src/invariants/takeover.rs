@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use decide::authority::AuthorityStage as Life;
+use decide::authority::AuthorityStage;
 
 use crate::event::Event;
 use crate::invariants::Invariant;
@@ -39,7 +39,7 @@ impl World {
         let ran_long = self.stage.node(node).ran.last().is_some_and(|ran| ran.1.since(ran.0) >= CALM_BEFORE);
         let state = self.newest_state();
         let Some(known) = state.site(&name) else { return };
-        let at_home = known.authority.stage() == Life::Home
+        let at_home = known.authority.stage() == AuthorityStage::Home
             && known.planned_outage.is_none()
             && state.frozen().is_empty();
         let placed = known.placement.is_some();

@@ -14,7 +14,7 @@ pub struct Camera {
     /// When the current freeze began.
     pub frozen: Option<Time>,
     /// Incremented whenever all sessions are dropped.
-    pub falls: u32,
+    pub resets: u32,
     /// Maximum number of concurrent sessions.
     pub sessions_max: u8,
     /// Number of open sessions.
@@ -27,7 +27,7 @@ impl Camera {
     /// Creates a camera that is up from the start of the run.
     pub fn new(sessions_max: u8) -> Self {
         let filmed = vec![(Time::ZERO, Time::NEVER)];
-        Self { up: true, refusals: 0, freezes: 0, frozen: None, falls: 0, sessions_max, sessions: 0, filmed }
+        Self { up: true, refusals: 0, freezes: 0, frozen: None, resets: 0, sessions_max, sessions: 0, filmed }
     }
 
     /// Whether the camera can deliver video.
@@ -36,7 +36,7 @@ impl Camera {
     }
 
     /// Takes the camera offline and drops its sessions.
-    pub fn fall(&mut self, now: Time) {
+    pub fn power_off(&mut self, now: Time) {
         self.change(now, |camera| {
             if std::mem::replace(&mut camera.up, false) {
                 camera.end_sessions();
@@ -44,7 +44,7 @@ impl Camera {
         });
     }
 
-    pub fn rise(&mut self, now: Time) {
+    pub fn power_on(&mut self, now: Time) {
         self.change(now, |camera| camera.up = true);
     }
 
@@ -77,7 +77,7 @@ impl Camera {
     }
 
     fn end_sessions(&mut self) {
-        self.falls += 1;
+        self.resets += 1;
         self.sessions = 0;
     }
 
@@ -111,8 +111,8 @@ impl Camera {
     }
 
     /// Closes a session, unless it was dropped already. `resets` is the counter's value when it was opened.
-    pub fn close_session(&mut self, falls: u32) {
-        if falls == self.falls {
+    pub fn close_session(&mut self, resets: u32) {
+        if resets == self.resets {
             self.sessions = self.sessions.saturating_sub(1);
         }
     }

@@ -14,7 +14,6 @@ use crate::model::camera::Camera;
 use crate::node::{NodeIx, SiteIx};
 use crate::time::Time;
 
-#[allow(missing_docs)] // fields of variants say what they are
 pub mod archive;
 pub mod recorder;
 pub mod recovery;
@@ -53,7 +52,7 @@ pub struct Place {
 #[derive(Debug)]
 pub struct Run {
     /// The process incarnation that this run belongs to.
-    pub life: u32,
+    pub incarnation: u32,
     pub origin: OriginId,
     /// Whether its ledgers are open and recovery has been committed.
     pub ready: bool,
@@ -108,7 +107,7 @@ pub struct StreamRun {
 #[derive(Clone, Copy, Debug)]
 pub struct Session {
     /// The camera's reset counter when the session was opened.
-    pub falls: u32,
+    pub resets: u32,
     /// Start of the current fragment.
     pub since: Time,
 }

@@ -42,11 +42,11 @@ impl World {
                 // Recording starts at the next keyframe.
                 let fragment = self.stage.params.fragment;
                 let since = self.stage.now + self.stage.chance.record.span(ms(20), fragment);
-                stream.on = Some(Session { falls: camera.falls, since });
-                let (life, session) = (run.life, stream.session);
-                let event = Event::Fragment { place: ix, life, stream: short(index), session };
+                stream.on = Some(Session { resets: camera.resets, since });
+                let (incarnation, session) = (run.incarnation, stream.session);
+                let event = Event::Fragment { place: ix, incarnation, stream: short(index), session };
                 self.stage.queue.put(since + fragment, event);
-                self.stage.tell(|| format!("{site} camera {index}: streaming"));
+                self.stage.log(|| format!("{site} camera {index}: streaming"));
             }
             Err(refusal) => {
                 stream.cause = match refusal {
@@ -72,7 +72,7 @@ impl World {
         else {
             return;
         };
-        let event = Event::Connect { place: ix, life: run.life, stream: short(stream) };
+        let event = Event::Connect { place: ix, incarnation: run.incarnation, stream: short(stream) };
         let wait = self.stage.chance.record.span(ms(500), ms(2_000));
         self.stage.after(wait, event);
     }
@@ -93,19 +93,19 @@ impl World {
         }
         let of = self.places[ix.index()].site;
         let Some(run) = &mut self.places[ix.index()].run else { return };
-        let life = run.life;
+        let incarnation = run.incarnation;
         let stream = &mut run.streams[index];
         let Some(on) = stream.on.as_mut().filter(|_| stream.session == session) else { return };
         if let Some(since) = self.sites[of.index()].cameras[stream.camera].frozen {
             if now.since(since) >= FRAME_WITHIN {
                 return self.stream_ends(ix, index, since, GapCause::CameraDown);
             }
-            let event = Event::Fragment { place: ix, life, stream: short(index), session };
+            let event = Event::Fragment { place: ix, incarnation, stream: short(index), session };
             return self.stage.after(ms(500), event);
         }
         let since = std::mem::replace(&mut on.since, now);
         self.write_fragment(ix, index, since, now, false);
-        let event = Event::Fragment { place: ix, life, stream: short(index), session };
+        let event = Event::Fragment { place: ix, incarnation, stream: short(index), session };
         self.stage.after(self.stage.params.fragment, event);
     }
 
@@ -117,7 +117,7 @@ impl World {
         let Some(on) = stream.on.take() else { return };
         stream.cause = cause;
         stream.session += 1;
-        self.sites[site.index()].cameras[stream.camera].close_session(on.falls);
+        self.sites[site.index()].cameras[stream.camera].close_session(on.resets);
         if at > on.since {
             self.write_fragment(ix, index, on.since, at, true);
         } else {
@@ -160,12 +160,12 @@ impl World {
             stream.open = None;
         }
         let Some(sync) = disk.begin_sync(name) else { return };
-        let (life, node, before) = (run.life, place.node, stream.syncing_until);
+        let (incarnation, node, before) = (run.incarnation, place.node, stream.syncing_until);
         let until = (self.stage.now + self.stage.sync_time(node)).max(before);
         let Some(run) = &mut self.places[ix.index()].run else { return };
         run.streams[index].syncing_until = until;
         let sync = Box::new((number, sync));
-        self.stage.queue.put(until, Event::Synced { place: ix, life, stream: short(index), sync });
+        self.stage.queue.put(until, Event::Synced { place: ix, incarnation, stream: short(index), sync });
     }
 
     /// Closes the open file, and submits it if it is fully synced.

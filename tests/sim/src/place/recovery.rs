@@ -23,7 +23,7 @@ impl World {
     /// Recovers the archive and starts recording `cameras`.
     pub fn start_run(&mut self, ix: PlaceIx, cameras: &[usize]) {
         let place = &mut self.places[ix.index()];
-        let life = self.stage.node(place.node).life;
+        let incarnation = self.stage.node(place.node).incarnation;
         let mut ledgers: Vec<_> = place.archive.open_ledgers().cloned().collect();
         let last =
             ledgers.first().map(|id| id.origin).filter(|_| self.stage.mutant == Some(Mutant::OriginReuse));
@@ -34,7 +34,7 @@ impl World {
         let draw = || last.map_or_else(|| drawn.id(), |last| last.0);
         let RunPlan { origin, steps, .. } = RunPlan::plan(draw, streams, files, ledgers);
         self.places[ix.index()].run = Some(Run {
-            life,
+            incarnation,
             origin,
             ready: false,
             recovering: 0,
@@ -47,7 +47,7 @@ impl World {
             uplink: None,
         });
         let (host, site) = (self.name_of(ix), self.places[ix.index()].site);
-        self.stage.tell(|| format!("{host} records for {site} as origin {}", short(origin)));
+        self.stage.log(|| format!("{host} records for {site} as origin {}", short(origin)));
         for step in steps {
             match step {
                 Step::OpenLedger(ledger) => {
@@ -62,11 +62,11 @@ impl World {
             }
         }
         self.submit(ix, Change::Ready);
-        self.stage.after(ms(100), Event::Dial { place: ix, life });
+        self.stage.after(ms(100), Event::Dial { place: ix, incarnation });
         let first = self.stage.chance.record.span(ms(100), ms(1_000));
-        self.stage.after(first, Event::Beat { place: ix, life });
+        self.stage.after(first, Event::Beat { place: ix, incarnation });
         if site.node() == self.places[ix.index()].node {
-            self.stage.after(first, Event::Effect { node: site.node(), life, site });
+            self.stage.after(first, Event::Effect { node: site.node(), incarnation, site });
         }
     }
 
@@ -142,7 +142,7 @@ impl World {
             self.stage.reach.note_if(!run.ready && run.recovering > 0, State::RecoveryInterrupted);
             for stream in &run.streams {
                 if let Some(on) = stream.on {
-                    self.sites[place.site.index()].cameras[stream.camera].close_session(on.falls);
+                    self.sites[place.site.index()].cameras[stream.camera].close_session(on.resets);
                 }
             }
             if let Some(uplink) = run.uplink {

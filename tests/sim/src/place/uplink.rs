@@ -24,7 +24,7 @@ pub struct Uplink {
     /// Queued backlog segments, with their unsent parts.
     pub jobs: VecDeque<Job>,
     /// Parts sent that have not arrived.
-    pub under_way: u32,
+    pub in_flight: u32,
     turn: usize,
 }
 
@@ -42,26 +42,26 @@ impl World {
         let place = &self.places[ix.index()];
         let Some(run) = place.run.as_ref().filter(|run| run.uplink.is_none()) else { return };
         let vault = &self.vaults[self.vault_of(place.site).index()];
-        let (node, hub, life) = (place.node, vault.node, run.life);
+        let (node, hub, incarnation) = (place.node, vault.node, run.incarnation);
         let there = self.stage.node(hub);
-        let let_in =
-            node != place.site.node() || self.hub_of(hub).is_none_or(|hub| self.is_let_in(place.site, hub));
-        if there.up && !there.paused && let_in && self.stage.net.quic_flows(node, hub) {
-            let hub_life = there.life;
+        let admitted =
+            node != place.site.node() || self.hub_of(hub).is_none_or(|hub| self.is_admitted(place.site, hub));
+        if there.up && !there.paused && admitted && self.stage.net.quic_flows(node, hub) {
+            let hub_incarnation = there.incarnation;
             let wait = 2 * self.stage.net.delay(node, hub) + self.stage.net.delay(hub, node);
-            self.stage.after(wait, Event::Connected { place: ix, life, hub_life });
+            self.stage.after(wait, Event::Connected { place: ix, incarnation, hub_incarnation });
         } else {
             let wait = self.stage.chance.record.span(secs(1), secs(4));
-            self.stage.after(wait, Event::Dial { place: ix, life });
+            self.stage.after(wait, Event::Dial { place: ix, incarnation });
         }
     }
 
     /// Completes the handshake, or redials if the hub has restarted or become unreachable.
-    pub fn connected(&mut self, ix: PlaceIx, hub_life: u32) {
+    pub fn connected(&mut self, ix: PlaceIx, hub_incarnation: u32) {
         let place = &self.places[ix.index()];
         let vault_ix = self.vault_of(place.site);
         let (node, hub) = (place.node, self.vaults[vault_ix.index()].node);
-        if !self.stage.is_alive(hub, hub_life) || !self.stage.net.quic_flows(node, hub) {
+        if !self.stage.is_alive(hub, hub_incarnation) || !self.stage.net.quic_flows(node, hub) {
             return self.dial(ix);
         }
         let conn = ConnIx(u32::try_from(self.stage.conns.len()).unwrap_or(u32::MAX));
@@ -88,21 +88,21 @@ impl World {
                 }
             }
         }
-        run.uplink = Some(Uplink { conn, session, jobs: VecDeque::new(), under_way: 0, turn: 0 });
+        run.uplink = Some(Uplink { conn, session, jobs: VecDeque::new(), in_flight: 0, turn: 0 });
         let host = self.name_of(ix);
-        self.stage.tell(|| format!("{host} is connected to its vault"));
+        self.stage.log(|| format!("{host} is connected to its vault"));
         self.pump_site(ix);
     }
 
     /// Handles a message from the vault.
-    pub fn site_hears(&mut self, conn: ConnIx, message: proto::HubMessage) {
+    pub fn site_receives(&mut self, conn: ConnIx, message: proto::HubMessage) {
         let ix = self.stage.conns[conn.0 as usize].place;
         let place = &mut self.places[ix.index()];
         let archive = &place.archive;
         let Some(uplink) = place.run.as_mut().and_then(|run| run.uplink.as_mut()) else { return };
         if let Some(proto::hub_message::Kind::Have(have)) = &message.kind {
-            let told = reported_ledgers(have).unwrap_or_default();
-            let knows_more = told.iter().zip(&have.ledgers).any(|(ledger, held)| {
+            let reported = reported_ledgers(have).unwrap_or_default();
+            let knows_more = reported.iter().zip(&have.ledgers).any(|(ledger, held)| {
                 archive.rows.get(ledger).is_some_and(|row| held.next > row.entries.len() as u64)
             });
             self.stage.reach.note_if(knows_more, State::HubKnowsMore);
@@ -116,11 +116,11 @@ impl World {
 
     /// Executes the session's outputs and sends parts.
     pub fn pump_site(&mut self, ix: PlaceIx) {
-        self.carry_out(ix);
+        self.drain_site_outputs(ix);
         self.send_parts(ix);
     }
 
-    fn carry_out(&mut self, ix: PlaceIx) {
+    fn drain_site_outputs(&mut self, ix: PlaceIx) {
         loop {
             let place = &mut self.places[ix.index()];
             let Some(uplink) = place.run.as_mut().and_then(|run| run.uplink.as_mut()) else { return };
@@ -165,7 +165,7 @@ impl World {
             let place = &mut self.places[ix.index()];
             let now = self.stage.instant(place.node);
             let run = place.run.as_mut()?;
-            let uplink = run.uplink.as_mut().filter(|uplink| uplink.under_way < window)?;
+            let uplink = run.uplink.as_mut().filter(|uplink| uplink.in_flight < window)?;
             for turn in 0..run.streams.len() {
                 let index = (uplink.turn + turn) % run.streams.len();
                 let ledger = &run.streams[index].ledger;
@@ -177,7 +177,7 @@ impl World {
                     continue;
                 };
                 uplink.turn = index + 1;
-                uplink.under_way += 1;
+                uplink.in_flight += 1;
                 let ledger = ledger.clone();
                 let lane = LIVE_LANE + u8::try_from(index).unwrap_or(0) % (BACKLOG_LANE - LIVE_LANE);
                 let part = live.part;
@@ -198,12 +198,12 @@ impl World {
             let Some((number, part)) = next else {
                 uplink.session.backlog_sent(&job.ledger, job.seq);
                 uplink.jobs.pop_front();
-                self.carry_out(ix);
+                self.drain_site_outputs(ix);
                 continue;
             };
             let parts = place.archive.parts(row.known, number);
             let Some(data) = usize::try_from(part).ok().and_then(|part| parts?.get(part)) else { continue };
-            uplink.under_way += 1;
+            uplink.in_flight += 1;
             let lane = BACKLOG_LANE + u8::try_from(job.seq.0 % u64::from(BACKLOG_LANES)).unwrap_or(0);
             let part = u32::try_from(part).unwrap_or(u32::MAX);
             let message = PartMessage { ledger: job.ledger.clone(), number, part, data: data.clone() };
@@ -219,7 +219,7 @@ impl World {
         else {
             return;
         };
-        uplink.under_way = uplink.under_way.saturating_sub(1);
+        uplink.in_flight = uplink.in_flight.saturating_sub(1);
         self.send_parts(ix);
     }
 
@@ -228,12 +228,12 @@ impl World {
         let ix = self.stage.conns[conn.0 as usize].place;
         self.stage.close(conn, End::Site);
         let Some(run) = self.places[ix.index()].run.as_mut() else { return };
-        let life = run.life;
+        let incarnation = run.incarnation;
         if run.uplink.take_if(|uplink| uplink.conn == conn).is_some() {
             let host = self.name_of(ix);
-            self.stage.tell(|| format!("{host} drops its connection"));
+            self.stage.log(|| format!("{host} drops its connection"));
             let wait = self.stage.chance.record.span(secs(0), secs(2));
-            self.stage.after(wait, Event::Dial { place: ix, life });
+            self.stage.after(wait, Event::Dial { place: ix, incarnation });
         }
     }
 }

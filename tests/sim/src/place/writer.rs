@@ -77,7 +77,7 @@ impl World {
                     return self.begin_group(ix);
                 }
             }
-            let event = Event::Commit { place: ix, life: run.life };
+            let event = Event::Commit { place: ix, incarnation: run.incarnation };
             let wait = self.stage.sync_time(place.node);
             return self.stage.after(wait, event);
         }
@@ -139,11 +139,11 @@ impl World {
             Published::Ready => {
                 run.ready = true;
                 run.recovering = 0;
-                let (life, streams) = (run.life, run.streams.len());
+                let (incarnation, streams) = (run.incarnation, run.streams.len());
                 for stream in (0..streams).filter(|stream| run.streams[*stream].is_wanted) {
                     self.stage.after(
                         std::time::Duration::ZERO,
-                        Event::Connect { place: ix, life, stream: super::recorder::short(stream) },
+                        Event::Connect { place: ix, incarnation, stream: super::recorder::short(stream) },
                     );
                 }
             }

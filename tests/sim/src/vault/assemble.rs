@@ -26,21 +26,21 @@ impl World {
         let entry = vault.store.entry(&ledger, seq).and_then(|entry| entry.segment());
         if entry.is_none_or(|segment| segment.hash != hasher.finalize().as_bytes().as_slice()) {
             vault.store.forget(&ledger, number);
-            return self.tell_completed(ix, conn, &ledger, number, seq, Completion::Mismatch);
+            return self.notify_completed(ix, conn, &ledger, number, seq, Completion::Mismatch);
         }
         let written = vault
             .disk
             .create(from)
             .and_then(|()| parts.into_iter().try_for_each(|part| vault.disk.append(from, part)));
         let Some(sync) = written.ok().and_then(|()| vault.disk.begin_sync(from)) else {
-            return self.tell_completed(ix, conn, &ledger, number, seq, Completion::Failed);
+            return self.notify_completed(ix, conn, &ledger, number, seq, Completion::Failed);
         };
         let node = vault.node;
-        let life = self.stage.node(node).life;
+        let incarnation = self.stage.node(node).incarnation;
         let wait = self.stage.sync_time(node);
         *self.vaults[ix.index()].completing.entry(self.stage.conns[conn.0 as usize].place).or_default() += 1;
         let assembly = Box::new(Assembly { conn, ledger, number, seq, from, to, sync });
-        self.stage.after(wait, Event::Assembled { vault: ix, life, assembly });
+        self.stage.after(wait, Event::Assembled { vault: ix, incarnation, assembly });
     }
 
     /// Moves a synced file into place and indexes it.
@@ -65,7 +65,7 @@ impl World {
         }
     }
 
-    fn tell_completed(
+    fn notify_completed(
         &mut self,
         ix: VaultIx,
         conn: ConnIx,

@@ -40,7 +40,7 @@ impl World {
     }
 
     /// Handles a message from a site.
-    pub fn hub_hears(&mut self, conn: ConnIx, message: Up) {
+    pub fn hub_receives(&mut self, conn: ConnIx, message: Up) {
         let ix = self.stage.conns[conn.0 as usize].vault;
         let vault = &mut self.vaults[ix.index()];
         let site = vault.site;
@@ -79,7 +79,7 @@ impl World {
                     downlink.session.opened(ledger);
                     self.take_early(ix, conn);
                 }
-                Some(site_message::Kind::Entries(entries)) => self.entries_come(ix, conn, &entries),
+                Some(site_message::Kind::Entries(entries)) => self.receive_entries(ix, conn, &entries),
                 _ => {}
             },
         }
@@ -129,7 +129,7 @@ impl World {
 
     fn begin_journal_sync(&mut self, ix: VaultIx) {
         let node = self.vaults[ix.index()].node;
-        let event = Event::Journal { vault: ix, life: self.stage.node(node).life };
+        let event = Event::Journal { vault: ix, incarnation: self.stage.node(node).incarnation };
         let wait = self.stage.sync_time(node);
         self.stage.after(wait, event);
     }
@@ -158,7 +158,7 @@ impl World {
         }
     }
 
-    fn entries_come(&mut self, ix: VaultIx, conn: ConnIx, message: &proto::Entries) {
+    fn receive_entries(&mut self, ix: VaultIx, conn: ConnIx, message: &proto::Entries) {
         let Ok(ledger) = LedgerId::from_proto(message.ledger.as_ref()) else { return };
         let Ok(batch) = proto::EntryBatch::decode(message.batch.clone()) else { return };
         let entries: Result<Vec<_>, _> = batch.entries.into_iter().map(Entry::decode).collect();
@@ -175,7 +175,7 @@ impl World {
     pub fn index_change(&mut self, ix: VaultIx, change: VaultChange) {
         // Even the mutant can't publish entries early, because the session looks them up in the index.
         if self.acks_before_sync() && matches!(change, VaultChange::Held { .. }) {
-            self.tell_change(ix, &change);
+            self.publish_change(ix, &change);
         }
         if self.vaults[ix.index()].index.write(change) {
             self.begin_index_sync(ix);
@@ -189,7 +189,7 @@ impl World {
 
     fn begin_index_sync(&mut self, ix: VaultIx) {
         let node = self.vaults[ix.index()].node;
-        let event = Event::Index { vault: ix, life: self.stage.node(node).life };
+        let event = Event::Index { vault: ix, incarnation: self.stage.node(node).incarnation };
         let wait = self.stage.sync_time(node);
         self.stage.after(wait, event);
     }
@@ -199,7 +199,7 @@ impl World {
         let (changes, more) = self.vaults[ix.index()].index.synced();
         for change in &changes {
             self.apply_change(ix, change);
-            self.tell_change(ix, change);
+            self.publish_change(ix, change);
             if let VaultChange::Held { conn, .. } = change {
                 self.completion_ends(ix, *conn);
             }
@@ -210,7 +210,7 @@ impl World {
     }
 
     /// Notifies the originating session that a change is stored.
-    fn tell_change(&mut self, ix: VaultIx, change: &VaultChange) {
+    fn publish_change(&mut self, ix: VaultIx, change: &VaultChange) {
         let vault = &mut self.vaults[ix.index()];
         let conn = change.conn();
         let Some(downlink) = vault.downlinks.values_mut().find(|downlink| downlink.conn == conn) else {

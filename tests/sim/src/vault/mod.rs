@@ -39,7 +39,6 @@ pub const INCOMING: Folder = 0;
 pub const MEDIA: Folder = 1;
 
 /// A change of the vault's index.
-#[allow(missing_docs)] // fields of variants say what they are
 #[derive(Clone, Debug)]
 pub enum VaultChange {
     /// Entries were received.

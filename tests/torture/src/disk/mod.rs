@@ -21,12 +21,12 @@ use anyhow::{Context, ensure};
 use fuser::{BackgroundSession, Config, Errno, MountOption, ReplyEmpty, SessionACL};
 use rand::Rng;
 
-pub use model::{Facts, Inode, Lost, Model, ROOT, Refusal};
+pub use model::{Facts, FsError, Inode, Lost, Model, ROOT};
 
 /// How long to wait for an exited process's files to be closed.
-const LET_GO: Duration = Duration::from_secs(10);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often to check whether the awaited process has exited.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A mounted disk. Unmounted on drop.
 pub struct Disk {
@@ -43,12 +43,12 @@ enum Trouble {
     /// Every request fails.
     Away,
     /// Syncs report success without persisting anything.
-    Lies(About),
+    Lies(FakedSyncs),
 }
 
 /// Which syncs are faked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum About {
+pub enum FakedSyncs {
     /// Every sync.
     Everything,
     /// Only syncs of segment files. Folders and the index are really synced.
@@ -57,7 +57,7 @@ pub enum About {
 
 /// The object of a sync request.
 #[derive(Clone, Copy, Debug)]
-enum Wanted {
+enum SyncTarget {
     File(Inode),
     Folder(Inode),
 }
@@ -72,15 +72,17 @@ struct State {
     /// Number of syncs to allow before blocking.
     hold_in: Option<u32>,
     /// Blocked syncs.
-    held: Vec<(ReplyEmpty, Wanted)>,
+    held: Vec<(ReplyEmpty, SyncTarget)>,
     syncs: u64,
 }
 
 impl State {
-    fn sync(&mut self, what: Wanted) -> Result<(), Refusal> {
+    fn sync(&mut self, what: SyncTarget) -> Result<(), FsError> {
         let lies = match (self.trouble, what) {
-            (Trouble::Lies(About::Everything), _) => true,
-            (Trouble::Lies(About::Segments), Wanted::File(inode)) => self.model.name_ends_with(inode, ".mp4"),
+            (Trouble::Lies(FakedSyncs::Everything), _) => true,
+            (Trouble::Lies(FakedSyncs::Segments), SyncTarget::File(inode)) => {
+                self.model.name_ends_with(inode, ".mp4")
+            }
             _ => false,
         };
         if lies {
@@ -88,8 +90,8 @@ impl State {
         }
         self.syncs += 1;
         match what {
-            Wanted::File(inode) => self.model.sync_file(inode),
-            Wanted::Folder(inode) => self.model.sync_folder(inode),
+            SyncTarget::File(inode) => self.model.sync_file(inode),
+            SyncTarget::Folder(inode) => self.model.sync_folder(inode),
         }
     }
 }
@@ -152,14 +154,14 @@ impl Disk {
             if left.is_zero() || ended() {
                 return false;
             }
-            let wait = left.min(LOOK);
+            let wait = left.min(POLL_INTERVAL);
             state = self.shared.changed.wait_timeout(state, wait).unwrap_or_else(PoisonError::into_inner).0;
         }
         true
     }
 
     /// Completes the blocked syncs, and blocks again after `skip` more.
-    pub fn let_go(&self, skip: u32) {
+    pub fn release_syncs(&self, skip: u32) {
         let mut state = self.shared.lock();
         state.hold_in = Some(skip);
         for (reply, what) in std::mem::take(&mut state.held) {
@@ -186,7 +188,7 @@ impl Disk {
     }
 
     /// Makes syncs report success without persisting anything.
-    pub fn lie(&self, about: About) {
+    pub fn lie(&self, about: FakedSyncs) {
         self.shared.lock().trouble = Trouble::Lies(about);
     }
 
@@ -220,7 +222,7 @@ impl Disk {
 
     /// Waits until no files are open. A killed process's files are released slightly after its exit is reported.
     fn unused(&self) -> anyhow::Result<MutexGuard<'_, State>> {
-        let deadline = wire::clock::now() + LET_GO;
+        let deadline = wire::clock::now() + CLOSE_TIMEOUT;
         let mut state = self.shared.lock();
         while state.model.open_files() > 0 {
             let left = left(deadline);

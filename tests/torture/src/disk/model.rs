@@ -20,7 +20,7 @@ pub const ROOT: Inode = 1;
 
 /// A file system error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum FsError {
     /// No such name.
     Missing,
     /// The name is taken.
@@ -97,25 +97,25 @@ impl Model {
     }
 
     /// Looks up a name in a folder.
-    pub fn find(&self, folder: Inode, name: &OsStr) -> Result<Inode, Refusal> {
-        self.names(folder)?.get(name).copied().ok_or(Refusal::Missing)
+    pub fn find(&self, folder: Inode, name: &OsStr) -> Result<Inode, FsError> {
+        self.names(folder)?.get(name).copied().ok_or(FsError::Missing)
     }
 
-    pub fn facts(&self, inode: Inode) -> Result<Facts, Refusal> {
-        match self.nodes.get(&inode).ok_or(Refusal::Missing)? {
+    pub fn facts(&self, inode: Inode) -> Result<Facts, FsError> {
+        match self.nodes.get(&inode).ok_or(FsError::Missing)? {
             Node::File(file) => Ok(Facts { size: file.bytes().len() as u64, is_folder: false }),
             Node::Folder { .. } => Ok(Facts { size: 0, is_folder: true }),
         }
     }
 
     /// Everything in a folder, in order.
-    pub fn list(&self, folder: Inode) -> Result<Vec<(OsString, Inode)>, Refusal> {
+    pub fn list(&self, folder: Inode) -> Result<Vec<(OsString, Inode)>, FsError> {
         Ok(self.names(folder)?.iter().map(|(name, inode)| (name.clone(), *inode)).collect())
     }
 
-    pub fn create(&mut self, folder: Inode, name: &OsStr, is_folder: bool) -> Result<Inode, Refusal> {
+    pub fn create(&mut self, folder: Inode, name: &OsStr, is_folder: bool) -> Result<Inode, FsError> {
         if self.find(folder, name).is_ok() {
-            return Err(Refusal::Exists);
+            return Err(FsError::Exists);
         }
         let node = match is_folder {
             true => Node::Folder { names: BTreeMap::new(), synced: BTreeMap::new() },
@@ -129,18 +129,18 @@ impl Model {
     }
 
     /// Unlinks a name. The file lives on while it is open.
-    pub fn remove(&mut self, folder: Inode, name: &OsStr) -> Result<(), Refusal> {
+    pub fn remove(&mut self, folder: Inode, name: &OsStr) -> Result<(), FsError> {
         let inode = self.find(folder, name)?;
         if let Some(Node::Folder { names, .. }) = self.nodes.get(&inode)
             && !names.is_empty()
         {
-            return Err(Refusal::NotEmpty);
+            return Err(FsError::NotEmpty);
         }
         self.change(vec![((folder, name.to_owned()), None)])
     }
 
     /// Renames atomically, replacing any existing target.
-    pub fn rename(&mut self, from: (Inode, &OsStr), to: (Inode, &OsStr)) -> Result<(), Refusal> {
+    pub fn rename(&mut self, from: (Inode, &OsStr), to: (Inode, &OsStr)) -> Result<(), FsError> {
         let inode = self.find(from.0, from.1)?;
         if from == to {
             return Ok(());
@@ -150,10 +150,10 @@ impl Model {
     }
 
     /// Counts a new open handle.
-    pub fn opened(&mut self, inode: Inode) -> Result<(), Refusal> {
-        match self.nodes.get_mut(&inode).ok_or(Refusal::Missing)? {
+    pub fn opened(&mut self, inode: Inode) -> Result<(), FsError> {
+        match self.nodes.get_mut(&inode).ok_or(FsError::Missing)? {
             Node::File(file) => file.open += 1,
-            Node::Folder { .. } => return Err(Refusal::WrongKind),
+            Node::Folder { .. } => return Err(FsError::WrongKind),
         }
         Ok(())
     }
@@ -176,26 +176,26 @@ impl Model {
     }
 
     /// Reads up to `size` bytes at offset `at`.
-    pub fn read(&self, inode: Inode, at: u64, size: usize) -> Result<&[u8], Refusal> {
+    pub fn read(&self, inode: Inode, at: u64, size: usize) -> Result<&[u8], FsError> {
         match self.nodes.get(&inode) {
             Some(Node::File(file)) => {
                 let bytes = file.bytes();
                 let from = usize::try_from(at).unwrap_or(usize::MAX).min(bytes.len());
                 Ok(&bytes[from..from.saturating_add(size).min(bytes.len())])
             }
-            Some(Node::Folder { .. }) => Err(Refusal::WrongKind),
-            None => Err(Refusal::Missing),
+            Some(Node::Folder { .. }) => Err(FsError::WrongKind),
+            None => Err(FsError::Missing),
         }
     }
 
     /// Writes all of `data`, or nothing if it doesn't fit.
-    pub fn write(&mut self, inode: Inode, at: u64, data: &[u8]) -> Result<(), Refusal> {
+    pub fn write(&mut self, inode: Inode, at: u64, data: &[u8]) -> Result<(), FsError> {
         let room = self.capacity.saturating_sub(self.used);
         let file = self.file(inode)?;
-        let from = usize::try_from(at).map_err(|_| Refusal::Full)?;
+        let from = usize::try_from(at).map_err(|_| FsError::Full)?;
         let grown = (from + data.len()).saturating_sub(file.bytes().len()) as u64;
         if grown > room {
-            return Err(Refusal::Full);
+            return Err(FsError::Full);
         }
         file.write(from, data);
         self.used += grown;
@@ -203,12 +203,12 @@ impl Model {
     }
 
     /// Truncates a file or extends it with zeros.
-    pub fn resize(&mut self, inode: Inode, size: u64) -> Result<(), Refusal> {
+    pub fn resize(&mut self, inode: Inode, size: u64) -> Result<(), FsError> {
         let room = self.capacity.saturating_sub(self.used);
         let file = self.file(inode)?;
-        let (old, new) = (file.bytes().len(), usize::try_from(size).map_err(|_| Refusal::Full)?);
+        let (old, new) = (file.bytes().len(), usize::try_from(size).map_err(|_| FsError::Full)?);
         if new.saturating_sub(old) as u64 > room {
-            return Err(Refusal::Full);
+            return Err(FsError::Full);
         }
         file.resize(new);
         self.used = self.used + new as u64 - old as u64;
@@ -216,13 +216,13 @@ impl Model {
     }
 
     /// Makes a file's contents durable.
-    pub fn sync_file(&mut self, inode: Inode) -> Result<(), Refusal> {
+    pub fn sync_file(&mut self, inode: Inode) -> Result<(), FsError> {
         self.file(inode)?.sync();
         Ok(())
     }
 
     /// Makes a folder's changes durable, along with the changes they depend on.
-    pub fn sync_folder(&mut self, folder: Inode) -> Result<(), Refusal> {
+    pub fn sync_folder(&mut self, folder: Inode) -> Result<(), FsError> {
         self.names(folder)?;
         let mut needed: BTreeSet<Name> = BTreeSet::new();
         let mut covered = Vec::new();
@@ -277,7 +277,7 @@ impl Model {
 
     /// Flips a durable bit, which is visible unless an unsynced write covers it. Returns false if the file has no
     /// durable data.
-    pub fn rot(&mut self, inode: Inode, chance: &mut impl Rng) -> Result<bool, Refusal> {
+    pub fn rot(&mut self, inode: Inode, chance: &mut impl Rng) -> Result<bool, FsError> {
         Ok(self.file(inode)?.rot(chance))
     }
 
@@ -290,7 +290,7 @@ impl Model {
     }
 
     /// Resolves a path relative to the root.
-    pub fn find_path(&self, path: &Path) -> Result<Inode, Refusal> {
+    pub fn find_path(&self, path: &Path) -> Result<Inode, FsError> {
         path.components().try_fold(ROOT, |folder, part| match part {
             Component::Normal(name) => self.find(folder, name),
             _ => Ok(folder),
@@ -304,29 +304,29 @@ impl Model {
         self.nodes.values().any(|node| matches!(node, Node::Folder { names, .. } if names.iter().any(is)))
     }
 
-    fn names(&self, folder: Inode) -> Result<&BTreeMap<OsString, Inode>, Refusal> {
+    fn names(&self, folder: Inode) -> Result<&BTreeMap<OsString, Inode>, FsError> {
         match self.nodes.get(&folder) {
             Some(Node::Folder { names, .. }) => Ok(names),
-            Some(Node::File(_)) => Err(Refusal::WrongKind),
-            None => Err(Refusal::Missing),
+            Some(Node::File(_)) => Err(FsError::WrongKind),
+            None => Err(FsError::Missing),
         }
     }
 
-    fn file(&mut self, inode: Inode) -> Result<&mut File, Refusal> {
+    fn file(&mut self, inode: Inode) -> Result<&mut File, FsError> {
         match self.nodes.get_mut(&inode) {
             Some(Node::File(file)) => Ok(file),
-            Some(Node::Folder { .. }) => Err(Refusal::WrongKind),
-            None => Err(Refusal::Missing),
+            Some(Node::Folder { .. }) => Err(FsError::WrongKind),
+            None => Err(FsError::Missing),
         }
     }
 
-    fn change(&mut self, change: Change) -> Result<(), Refusal> {
+    fn change(&mut self, change: Change) -> Result<(), FsError> {
         for ((folder, name), inode) in &change {
             match (self.nodes.get_mut(folder), inode) {
                 (Some(Node::Folder { names, .. }), Some(inode)) => drop(names.insert(name.clone(), *inode)),
                 (Some(Node::Folder { names, .. }), None) => drop(names.remove(name)),
-                (Some(Node::File(_)), _) => return Err(Refusal::WrongKind),
-                (None, _) => return Err(Refusal::Missing),
+                (Some(Node::File(_)), _) => return Err(FsError::WrongKind),
+                (None, _) => return Err(FsError::Missing),
             }
         }
         self.pending.push(change);

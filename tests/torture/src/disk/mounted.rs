@@ -10,7 +10,7 @@ use fuser::{
     ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
 };
 
-use super::{Facts, Model, Refusal, Shared, Trouble, Wanted};
+use super::{Facts, FsError, Model, Shared, SyncTarget, Trouble};
 
 /// Disables kernel caching, because the disk can change underneath it.
 const TTL: Duration = Duration::ZERO;
@@ -20,7 +20,7 @@ pub(super) struct Mounted(pub(super) Arc<Shared>);
 
 impl Mounted {
     /// Runs an operation on the model, or fails with `EIO` if the disk has been removed.
-    fn ask<T>(&self, what: impl FnOnce(&mut Model) -> Result<T, Refusal>) -> Result<T, Errno> {
+    fn ask<T>(&self, what: impl FnOnce(&mut Model) -> Result<T, FsError>) -> Result<T, Errno> {
         let mut state = self.0.lock();
         if state.trouble == Trouble::Away {
             return Err(Errno::EIO);
@@ -33,7 +33,7 @@ impl Mounted {
     }
 
     /// Performs, fakes or blocks a sync, depending on the active fault.
-    fn sync(&self, reply: ReplyEmpty, what: Wanted) {
+    fn sync(&self, reply: ReplyEmpty, what: SyncTarget) {
         let mut state = self.0.lock();
         let held = match &mut state.hold_in {
             Some(0) => true,
@@ -209,11 +209,11 @@ impl Filesystem for Mounted {
     }
 
     fn fsync(&self, _: &Request, inode: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        self.sync(reply, Wanted::File(inode.0));
+        self.sync(reply, SyncTarget::File(inode.0));
     }
 
     fn fsyncdir(&self, _: &Request, inode: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        self.sync(reply, Wanted::Folder(inode.0));
+        self.sync(reply, SyncTarget::Folder(inode.0));
     }
 
     fn readdir(&self, _: &Request, inode: INodeNo, _: FileHandle, offset: u64, mut reply: ReplyDirectory) {
@@ -252,13 +252,13 @@ fn done(reply: ReplyEmpty, what: Result<(), Errno>) {
     }
 }
 
-pub(super) fn errno(refusal: Refusal) -> Errno {
+pub(super) fn errno(refusal: FsError) -> Errno {
     match refusal {
-        Refusal::Missing => Errno::ENOENT,
-        Refusal::Exists => Errno::EEXIST,
-        Refusal::NotEmpty => Errno::ENOTEMPTY,
-        Refusal::WrongKind => Errno::EISDIR,
-        Refusal::Full => Errno::ENOSPC,
+        FsError::Missing => Errno::ENOENT,
+        FsError::Exists => Errno::EEXIST,
+        FsError::NotEmpty => Errno::ENOTEMPTY,
+        FsError::WrongKind => Errno::EISDIR,
+        FsError::Full => Errno::ENOSPC,
     }
 }
 

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 
-use super::model::{Inode, Model, ROOT, Refusal};
+use super::model::{FsError, Inode, Model, ROOT};
 
 const FOLDERS: usize = 3;
 const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -177,7 +177,7 @@ impl Pair {
         let (folder, name) = self.place(slot);
         let created = self.model.create(folder, name, false);
         if self.names.contains_key(&slot) {
-            prop_assert_eq!(created, Err(Refusal::Exists));
+            prop_assert_eq!(created, Err(FsError::Exists));
             return Ok(());
         }
         let inode = created.map_err(|refusal| TestCaseError::fail(format!("{refusal:?}")))?;
@@ -191,7 +191,7 @@ impl Pair {
         let Some((file, fits)) = self.grown(slot, at + size) else { return Ok(()) };
         let (file, data) = (&mut self.files[file], vec![self.value; size]);
         let written = self.model.write(file.inode, at as u64, &data);
-        prop_assert_eq!(written, if fits { Ok(()) } else { Err(Refusal::Full) });
+        prop_assert_eq!(written, if fits { Ok(()) } else { Err(FsError::Full) });
         if fits {
             self.value = self.value.checked_add(1).unwrap_or(1);
             let length = file.bytes.len().max(at + size);
@@ -206,7 +206,7 @@ impl Pair {
         let Some((file, fits)) = self.grown(slot, size) else { return Ok(()) };
         let file = &mut self.files[file];
         let resized = self.model.resize(file.inode, size as u64);
-        prop_assert_eq!(resized, if fits { Ok(()) } else { Err(Refusal::Full) });
+        prop_assert_eq!(resized, if fits { Ok(()) } else { Err(FsError::Full) });
         if fits {
             file.bytes.resize(size, 0);
             file.shortest = file.shortest.min(size);
@@ -218,7 +218,7 @@ impl Pair {
     fn rename(&mut self, from: Slot, to: Slot) -> Result<(), TestCaseError> {
         let renamed = self.model.rename(self.place(from), self.place(to));
         let file = self.names.get(&from).copied();
-        prop_assert_eq!(renamed, if file.is_some() { Ok(()) } else { Err(Refusal::Missing) });
+        prop_assert_eq!(renamed, if file.is_some() { Ok(()) } else { Err(FsError::Missing) });
         if file.is_some() && from != to {
             self.name(to, file);
             self.name(from, None);

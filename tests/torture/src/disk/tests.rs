@@ -7,7 +7,7 @@ use std::time::Duration;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 
-use super::{About, Disk, Model, ROOT, Refusal};
+use super::{Disk, FakedSyncs, FsError, Model, ROOT};
 
 fn chance(seed: u64) -> SmallRng {
     SmallRng::seed_from_u64(seed)
@@ -62,7 +62,7 @@ fn a_synced_folder_with_an_unsynced_parent_may_be_lost() {
         disk.sync_file(file).unwrap();
         disk.sync_folder(folder).unwrap();
         disk.lose_power(&mut chance(*seed));
-        disk.find(ROOT, "f".as_ref()) == Err(Refusal::Missing)
+        disk.find(ROOT, "f".as_ref()) == Err(FsError::Missing)
     });
     assert!(gone.count() > 20);
 }
@@ -91,7 +91,7 @@ fn a_full_disk_rejects_writes_and_frees_space_on_last_close() {
     let file = disk.create(ROOT, "a".as_ref(), false).unwrap();
     disk.opened(file).unwrap();
     disk.write(file, 0, &vec![0; 1 << 20]).unwrap();
-    assert_eq!(disk.write(file, 1 << 20, &[0]), Err(Refusal::Full));
+    assert_eq!(disk.write(file, 1 << 20, &[0]), Err(FsError::Full));
     disk.remove(ROOT, "a".as_ref()).unwrap();
     assert_eq!(disk.room().0, 1 << 20, "it is still open");
     disk.closed(file);
@@ -134,7 +134,7 @@ fn restoring_an_image_discards_later_changes() {
     disk.sync_all();
     disk.put_back(&image);
     assert_eq!(disk.read(disk.find(ROOT, "a".as_ref()).unwrap(), 0, 6).unwrap(), b"before");
-    assert_eq!(disk.find(ROOT, "b".as_ref()), Err(Refusal::Missing));
+    assert_eq!(disk.find(ROOT, "b".as_ref()), Err(FsError::Missing));
     assert_ne!(disk.create(ROOT, "c".as_ref(), false).unwrap(), other, "inode number reused");
 }
 
@@ -192,7 +192,7 @@ fn a_released_sync_completes() {
     disk.hold_sync(0);
     let waiting = std::thread::spawn(move || file.sync_all());
     assert!(disk.await_held(Duration::from_secs(10)));
-    disk.let_go(100);
+    disk.release_syncs(100);
     assert!(waiting.join().unwrap().is_ok());
     disk.take_away();
     disk.lose_power(&mut chance(1)).unwrap();
@@ -205,7 +205,7 @@ fn faking_segment_syncs_leaves_other_files_durable() {
     let disk = Disk::mount(&dir.path().join("disk"), 1 << 20).expect("mounting needs root and /dev/fuse");
     let names = ["1.mp4", "1.log"].map(|name| disk.at().join(name));
     let lost = (0..40).filter(|seed| {
-        disk.lie(About::Segments);
+        disk.lie(FakedSyncs::Segments);
         for name in &names {
             let mut file = File::create(name).unwrap();
             file.write_all(&[7; 100]).unwrap();

@@ -78,7 +78,7 @@ fn with_new_installation(waiting: &mut Vec<&Attack>) -> anyhow::Result<Option<(&
             let before = witness.before(stage.scene)?;
             let done = (attack.run)(&mut stage).and_then(|()| witness.after(stage.scene, &before));
             match done {
-                Ok(figures) => eprintln!("{}: harmless; {figures}", attack.name),
+                Ok(summary) => eprintln!("{}: harmless; {summary}", attack.name),
                 Err(harm) => {
                     eprintln!("{}: {harm:#}", attack.name);
                     return Ok(Some((attack.name, format!("{harm:#}"))));

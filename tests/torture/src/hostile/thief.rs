@@ -95,7 +95,7 @@ impl Thief {
                     frame::write(&mut control, &message).await.context("write control stream")?;
                 }
             }
-            let message = hear(&mut reader).await?;
+            let message = read_message(&mut reader).await?;
             match &message.kind {
                 Some(hub_message::Kind::Welcome(received)) => welcome = Some(received.clone()),
                 Some(hub_message::Kind::Refuse(refuse)) if refuse.ledger.is_none() => {
@@ -131,14 +131,14 @@ pub(super) fn hello(origin: OriginId) -> proto::Hello {
     }
 }
 
-async fn hear(reader: &mut frame::Reader<quinn::RecvStream>) -> anyhow::Result<proto::HubMessage> {
+async fn read_message(reader: &mut frame::Reader<quinn::RecvStream>) -> anyhow::Result<proto::HubMessage> {
     let message = tokio::time::timeout(ANSWER_MAX, reader.next::<proto::HubMessage>()).await;
     message.context("the hub doesn't answer")??.context("the hub ended the control stream")
 }
 
 impl Session {
     /// Sends a control message.
-    pub(super) async fn say(&mut self, kind: site_message::Kind) -> anyhow::Result<()> {
+    pub(super) async fn send_control(&mut self, kind: site_message::Kind) -> anyhow::Result<()> {
         let message = proto::SiteMessage { kind: Some(kind) };
         frame::write(&mut self.control, &message).await.context("write control stream")
     }
@@ -151,7 +151,7 @@ impl Session {
             opened_us: wire::clock::wall().0,
             ..Default::default()
         };
-        self.say(site_message::Kind::Opened(proto::Opened { ledger: Some(state) })).await?;
+        self.send_control(site_message::Kind::Opened(proto::Opened { ledger: Some(state) })).await?;
         Ok(ledger)
     }
 
@@ -173,7 +173,7 @@ impl Session {
             batch_bytes: u32::try_from(batch.len())?,
             batch: batch.into(),
         };
-        self.say(site_message::Kind::Entries(message)).await
+        self.send_control(site_message::Kind::Entries(message)).await
     }
 
     /// Sends the bytes of a segment, as its recorder would.

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum About {
+pub(super) enum Category {
     /// The archive can't be opened, or verification missed bit rot.
     Archive,
     /// An entry's file is missing or altered.
@@ -18,13 +18,13 @@ pub(super) enum About {
 
 /// A broken promise and its description.
 #[derive(Clone, Debug)]
-pub(super) struct Broken(pub(super) About, pub(super) String);
+pub(super) struct Broken(pub(super) Category, pub(super) String);
 
 /// Counts broken promises by category.
 pub(super) fn by_kind(broken: &[Broken]) -> Value {
     let of = |about| broken.iter().filter(|one| one.0 == about).count();
     json!({
-        "archive": of(About::Archive), "files": of(About::File), "entries": of(About::Entry),
-        "fragments": of(About::Fragments), "names": of(About::Name),
+        "archive": of(Category::Archive), "files": of(Category::File), "entries": of(Category::Entry),
+        "fragments": of(Category::Fragments), "names": of(Category::Name),
     })
 }

@@ -10,7 +10,7 @@ use rand::rngs::SmallRng;
 use wire::entry::Entry;
 use wire::{LedgerId, SegmentNumber, Seq, SiteId};
 
-use super::broken::{About, Broken};
+use super::broken::{Broken, Category};
 use super::promise::Promise;
 use super::recorder::SITE;
 
@@ -18,7 +18,7 @@ type Place = (LedgerId, u64);
 
 /// The promised state of an entry.
 #[derive(Clone, Debug)]
-struct Said {
+struct PromisedEntry {
     /// The chain head after the entry.
     head: String,
     /// Its number, if it is a segment.
@@ -30,8 +30,8 @@ type Bytes = (u64, String);
 
 /// Everything that was promised by all runs so far.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Kept {
-    entries: BTreeMap<Place, Said>,
+pub(super) struct PromiseChecker {
+    entries: BTreeMap<Place, PromisedEntry>,
     freeing: BTreeSet<Place>,
     freed: BTreeSet<Place>,
     fragments: BTreeMap<Place, Bytes>,
@@ -43,16 +43,16 @@ pub(super) struct Kept {
     undone_fragments: BTreeMap<Place, Bytes>,
 }
 
-impl Kept {
+impl PromiseChecker {
     /// Records the promises made during one run.
-    pub(super) fn hear(&mut self, promises: Vec<Promise>) {
+    pub(super) fn record(&mut self, promises: Vec<Promise>) {
         for promise in promises {
             match promise {
                 Promise::Fragments { ledger, number, bytes, hash } => {
                     self.fragments.insert((ledger, number), (bytes, hash));
                 }
                 Promise::Entry { ledger, seq, head, segment } => {
-                    self.entries.insert((ledger, seq), Said { head, segment });
+                    self.entries.insert((ledger, seq), PromisedEntry { head, segment });
                 }
                 Promise::Freeing { ledger, seq } => drop(self.freeing.insert((ledger, seq))),
                 Promise::Freed { ledger, seq } => drop(self.freed.insert((ledger, seq))),
@@ -73,7 +73,7 @@ impl Kept {
     }
 
     /// Picks a random segment file that should exist and is not yet corrupted.
-    pub(super) fn sound_file(&self, dir: &Path, chance: &mut SmallRng) -> anyhow::Result<Option<PathBuf>> {
+    pub(super) fn intact_file(&self, dir: &Path, chance: &mut SmallRng) -> anyhow::Result<Option<PathBuf>> {
         let site = SiteId::new(SITE)?;
         let files = self.entries.iter().filter(|(place, _)| !self.freeing.contains(place));
         let files = files.filter_map(|((ledger, _), promised)| {
@@ -90,7 +90,7 @@ impl Kept {
 
     /// Returns the promises that the archive breaks after a power cut.
     pub(super) fn check(&self, dir: &Path) -> anyhow::Result<Vec<Broken>> {
-        let whole = |what| Ok(vec![Broken(About::Archive, what)]);
+        let whole = |what| Ok(vec![Broken(Category::Archive, what)]);
         let report = match verify(dir, |_| {}) {
             Ok(report) => report,
             // The power was cut before the archive was created.
@@ -103,13 +103,13 @@ impl Kept {
         };
         let mut broken = self.files(&report.bad);
         for (place, promised) in &self.entries {
-            broken.extend(self.entry(&archive, place, promised)?.map(|what| Broken(About::Entry, what)));
+            broken.extend(self.entry(&archive, place, promised)?.map(|what| Broken(Category::Entry, what)));
         }
         for (place, promised) in &self.fragments {
             let lost = fragments(&archive, place, promised)?;
-            broken.extend(lost.map(|what| Broken(About::Fragments, what)));
+            broken.extend(lost.map(|what| Broken(Category::Fragments, what)));
         }
-        broken.extend(self.names(&archive)?.into_iter().map(|what| Broken(About::Name, what)));
+        broken.extend(self.names(&archive)?.into_iter().map(|what| Broken(Category::Name, what)));
         Ok(broken)
     }
 
@@ -118,14 +118,19 @@ impl Kept {
         let rotten: Vec<_> = self.rotten.iter().map(|file| file.display().to_string()).collect();
         let of_rotten = |bad: &String| rotten.iter().any(|file| bad.contains(file));
         let others = bad.iter().filter(|bad| !of_rotten(bad));
-        let others = others.map(|bad| Broken(About::File, format!("verify: {bad}")));
+        let others = others.map(|bad| Broken(Category::File, format!("verify: {bad}")));
         let unseen = rotten.iter().filter(|file| !bad.iter().any(|bad| bad.contains(*file)));
         let unseen =
-            unseen.map(|file| Broken(About::Archive, format!("{file} is corrupt, but verify missed it")));
+            unseen.map(|file| Broken(Category::Archive, format!("{file} is corrupt, but verify missed it")));
         others.chain(unseen).collect()
     }
 
-    fn entry(&self, archive: &Archive, place: &Place, promised: &Said) -> anyhow::Result<Option<String>> {
+    fn entry(
+        &self,
+        archive: &Archive,
+        place: &Place,
+        promised: &PromisedEntry,
+    ) -> anyhow::Result<Option<String>> {
         let (ledger, seq, head) = (&place.0, Seq(place.1), &promised.head);
         let is = head_after(archive, place)?;
         if is.as_ref() != Some(head) {

@@ -31,9 +31,9 @@ use serde_json::{Value, json};
 pub use rule::Rule;
 
 use crate::chance;
-use crate::disk::{About, Disk, Lost};
+use crate::disk::{Disk, FakedSyncs, Lost};
 use broken::Broken;
-use kept::Kept;
+use kept::PromiseChecker;
 use promise::Promise;
 use troubles::Troubles;
 
@@ -47,7 +47,7 @@ const SYNC: Duration = Duration::from_secs(30);
 
 /// Deliberate defects that the test must detect.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Wrong {
+pub struct Defects {
     /// Disks ignore all syncs.
     pub lying_disks: bool,
     /// A rule to disable.
@@ -70,12 +70,12 @@ pub struct Outcome {
 }
 
 /// Runs `seeds` schedules, starting with seed `from`.
-pub fn run(seeds: u64, from: u64, wrong: Wrong) -> anyhow::Result<Outcome> {
+pub fn run(seeds: u64, from: u64, defects: Defects) -> anyhow::Result<Outcome> {
     let scratch = tempfile::Builder::new().prefix("holdfast-torture-").tempdir().context("make a folder")?;
     let mut outcome = Outcome::default();
     for seed in from..from + seeds {
         let broken = outcome.broken.len();
-        one(&scratch.path().join("disk"), seed, wrong, &mut outcome)
+        one(&scratch.path().join("disk"), seed, defects, &mut outcome)
             .with_context(|| format!("--from {seed}"))?;
         outcome.schedules += 1;
         if outcome.broken.len() > broken {
@@ -89,20 +89,20 @@ pub fn run(seeds: u64, from: u64, wrong: Wrong) -> anyhow::Result<Outcome> {
     Ok(outcome)
 }
 
-fn one(at: &Path, seed: u64, wrong: Wrong, outcome: &mut Outcome) -> anyhow::Result<()> {
+fn one(at: &Path, seed: u64, defects: Defects, outcome: &mut Outcome) -> anyhow::Result<()> {
     let mut chance = chance(seed);
     let disk = Disk::mount(at, BYTES)?;
-    let (mut image, mut kept) = (disk.image()?, Kept::default());
+    let (mut image, mut kept) = (disk.image()?, PromiseChecker::default());
     for run in 0..RUNS {
         let (before, troubles) = (kept.clone(), Troubles::draw(&mut chance));
-        let promises = die(&disk, seed * RUNS + run, troubles, wrong, &mut chance)?;
+        let promises = die(&disk, seed * RUNS + run, troubles, defects, &mut chance)?;
         outcome.undone += disk.lose_power(&mut chance)?;
         outcome.cuts += 1;
         disk.set_free(BYTES);
-        outcome.heard(troubles, &promises);
-        kept.hear(promises);
+        outcome.tally(troubles, &promises);
+        kept.record(promises);
         if troubles.rots
-            && let Some(file) = kept.sound_file(at, &mut chance)?
+            && let Some(file) = kept.intact_file(at, &mut chance)?
             && file.exists()
             && disk.rot(&file, &mut chance)?
         {
@@ -131,12 +131,12 @@ fn die(
     disk: &Disk,
     seed: u64,
     troubles: Troubles,
-    wrong: Wrong,
+    defects: Defects,
     chance: &mut SmallRng,
 ) -> anyhow::Result<Vec<Promise>> {
-    match wrong {
-        Wrong { lying_disks: true, .. } => disk.lie(About::Everything),
-        Wrong { without: Some(Rule::FileBeforeIndex), .. } => disk.lie(About::Segments),
+    match defects {
+        Defects { lying_disks: true, .. } => disk.lie(FakedSyncs::Everything),
+        Defects { without: Some(Rule::FileBeforeIndex), .. } => disk.lie(FakedSyncs::Segments),
         _ => {}
     }
     if let Some(bytes) = troubles.room {
@@ -146,7 +146,7 @@ fn die(
     let own = std::env::current_exe().context("find this program")?;
     let mut command = Command::new(own);
     command.arg("record").arg(disk.at()).arg(seed.to_string());
-    if let Some(rule) = wrong.without {
+    if let Some(rule) = defects.without {
         command.arg("--without").arg(rule.name());
     }
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().context("start a run")?;
@@ -156,7 +156,7 @@ fn die(
     let mut wait = || disk.await_held_unless(SYNC, || matches!(child.try_wait(), Ok(Some(_))));
     let mut held = wait();
     if held && troubles.stalls {
-        disk.let_go(chance.random_range(0..SYNCS));
+        disk.release_syncs(chance.random_range(0..SYNCS));
         held = wait();
     }
     disk.take_away();
@@ -180,7 +180,7 @@ impl Outcome {
         self.promises > 0 && self.broken.is_empty()
     }
 
-    fn heard(&mut self, troubles: Troubles, promises: &[Promise]) {
+    fn tally(&mut self, troubles: Troubles, promises: &[Promise]) {
         let refused = promises.iter().filter(|promise| **promise == Promise::Refused).count() as u64;
         self.refused += refused;
         self.promises += promises.len() as u64 - refused;

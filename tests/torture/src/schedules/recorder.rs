@@ -50,7 +50,7 @@ pub fn run(dir: &Path, seed: u64, without: Option<Rule>) -> anyhow::Result<()> {
 fn unless_full<T>(done: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
     match done {
         Err(error) if error.downcast_ref().is_some_and(ArchiveError::is_out_of_space) => {
-            tell(&Promise::Refused)?;
+            print_promise(&Promise::Refused)?;
             Ok(None)
         }
         done => done.map(Some),
@@ -139,11 +139,11 @@ impl Recorder {
     fn promised<T>(&self, promise: &Promise, act: impl FnOnce() -> anyhow::Result<T>) -> anyhow::Result<T> {
         let early = self.without == Some(Rule::SyncBeforeAck);
         if early {
-            tell(promise)?;
+            print_promise(promise)?;
         }
         let done = act()?;
         if !early {
-            tell(promise)?;
+            print_promise(promise)?;
         }
         Ok(done)
     }
@@ -163,7 +163,7 @@ impl Recorder {
         }
         let seq = held.swap_remove(self.chance.random_range(0..held.len()));
         let ledger = ledger.clone();
-        tell(&Promise::Freeing { ledger: ledger.clone(), seq: seq.0 })?;
+        print_promise(&Promise::Freeing { ledger: ledger.clone(), seq: seq.0 })?;
         let change = Change::Free {
             ledger: ledger.clone(),
             at: wire::clock::wall(),
@@ -198,7 +198,7 @@ fn free_number(archive: &Archive, site: &SiteId, ledger: &LedgerId) -> anyhow::R
     }
 }
 
-fn tell(promise: &Promise) -> anyhow::Result<()> {
+fn print_promise(promise: &Promise) -> anyhow::Result<()> {
     let mut out = std::io::stdout().lock();
     writeln!(out, "{promise}").and_then(|()| out.flush()).context("print a promise")
 }

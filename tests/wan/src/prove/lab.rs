@@ -40,7 +40,9 @@ impl Lab {
     /// Binds a UDP socket to an ephemeral port at `end`.
     pub fn udp(&self, end: &End) -> anyhow::Result<UdpSocket> {
         let socket = end.netns.inside(|| UdpSocket::bind((end.address, 0)))?.context("bind a socket")?;
-        socket.set_read_timeout(Some(std::time::Duration::from_millis(1500))).context("limit a wait")?;
+        socket
+            .set_read_timeout(Some(std::time::Duration::from_millis(1500)))
+            .context("set a socket timeout")?;
         Ok(socket)
     }
 
@@ -48,13 +50,13 @@ impl Lab {
     pub fn tcp(&self) -> anyhow::Result<(TcpStream, TcpStream)> {
         let listener =
             self.b.netns.inside(|| TcpListener::bind((self.b.address, 0)))?.context("listen at end B")?;
-        let address = listener.local_addr().context("ask for an address")?;
+        let address = listener.local_addr().context("get the local address")?;
         let near = self.a.netns.inside(|| TcpStream::connect(address))?.context("connect end A to end B")?;
         let (far, _): (_, _) = listener.accept().context("accept at end B")?;
         let limit = Some(std::time::Duration::from_secs(5));
         let limited: io::Result<()> =
             near.set_write_timeout(limit).and_then(|()| far.set_read_timeout(limit));
-        limited.context("limit a wait")?;
+        limited.context("set a socket timeout")?;
         Ok((near, far))
     }
 }

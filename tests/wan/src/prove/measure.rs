@@ -21,7 +21,7 @@ const HEADERS: usize = 28;
 /// The median round-trip time of small datagrams sent 5 ms apart.
 pub fn echo(lab: &Lab, times: u32) -> anyhow::Result<Duration> {
     let (near, far) = (lab.udp(&lab.a)?, lab.udp(&lab.b)?);
-    near.connect(far.local_addr().context("ask for an address")?).context("connect")?;
+    near.connect(far.local_addr().context("get the local address")?).context("connect")?;
     let mut trips = priority::raised(|| echo_trips(&near, &far, times))?;
     trips.sort();
     Ok(trips[trips.len() / 2])
@@ -59,8 +59,8 @@ fn echo_trips(near: &UdpSocket, far: &UdpSocket, times: u32) -> anyhow::Result<V
 /// Sends at `rate_bps` from A to B. Returns the IP-level receive rate in bit/s, from the first arrival to the last.
 pub fn blast(lab: &Lab, rate_bps: u64, time: Duration) -> anyhow::Result<f64> {
     let (near, far) = (lab.udp(&lab.a)?, lab.udp(&lab.b)?);
-    near.connect(far.local_addr().context("ask for an address")?).context("connect")?;
-    far.set_read_timeout(Some(Duration::from_millis(200))).context("limit a wait")?;
+    near.connect(far.local_addr().context("get the local address")?).context("connect")?;
+    far.set_read_timeout(Some(Duration::from_millis(200))).context("set a socket timeout")?;
     // A receive buffer overflow would look like loss on the path.
     rustix::net::sockopt::set_socket_recv_buffer_size(&far, 4_000_000).context("enlarge a buffer")?;
     priority::raised(|| arrival_rate(&near, &far, rate_bps, time))
@@ -144,8 +144,8 @@ pub fn lost(lab: &Lab, settings: &Settings, count: u32) -> anyhow::Result<(Vec<u
     let mut losses = Losses::new(Way::AToB.seed(settings.seed));
     let expected = (0..count).filter(|_| losses.next(&settings.a_to_b)).collect();
     let (near, far) = (lab.udp(&lab.a)?, lab.udp(&lab.b)?);
-    near.connect(far.local_addr().context("ask for an address")?).context("connect")?;
-    far.set_read_timeout(Some(Duration::from_millis(300))).context("limit a wait")?;
+    near.connect(far.local_addr().context("get the local address")?).context("connect")?;
+    far.set_read_timeout(Some(Duration::from_millis(300))).context("set a socket timeout")?;
     let arrived = std::thread::scope(|scope| {
         scope.spawn(|| {
             for number in 0..count {

@@ -12,7 +12,7 @@ use crate::hostile::forgery::origin;
 
 /// Long enough for several camera probes, which run every half second.
 const WATCHED: Duration = Duration::from_secs(5);
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(super) fn run(stage: &mut Stage<'_>) -> anyhow::Result<()> {
     // The hub's loopback, and its own address on a site's network.
@@ -44,7 +44,7 @@ pub(super) fn run(stage: &mut Stage<'_>) -> anyhow::Result<()> {
                     Err(error) => return Err(error.into()),
                 }
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         drop(heartbeats);
         Ok(())

@@ -33,7 +33,7 @@ pub(super) fn run(stage: &mut Stage<'_>) -> anyhow::Result<()> {
             let mut session = stage.thief.log_in(origin(), Vec::new()).await?;
             let ledger = proto::Ledger { origin: session.origin.0.to_vec().into(), stream: text.clone() };
             let state = proto::LedgerState { ledger: Some(ledger), ..Default::default() };
-            session.say(Kind::Opened(proto::Opened { ledger: Some(state) })).await?;
+            session.send_control(Kind::Opened(proto::Opened { ledger: Some(state) })).await?;
             session.await_answer().await
         });
     }
