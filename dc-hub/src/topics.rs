@@ -23,6 +23,8 @@ pub(crate) fn all(log: &ControlLog, fetches: Arc<FetchRequests>) -> Vec<(&'stati
         ("drill", from_log(|log| drills(&log.state()))),
         ("hold", from_log(|log| holds::by_id(&log.state()))),
         ("fetch", Arc::new(move || fetch_requests::http::by_id(&fetches))),
+        ("camera_settings", from_log(|log| camera_settings(&log.state()))),
+        ("join_token", from_log(|log| join_tokens(&log.state()))),
         ("node", from_log(nodes)),
         ("user", from_log(|log| users(&log.state()))),
         ("token", from_log(|log| tokens(&log.state()))),
@@ -73,4 +75,22 @@ fn users(state: &State) -> ById {
 fn tokens(state: &State) -> ById {
     let tokens = state.accounts().tokens().iter();
     tokens.map(|(name, token)| (name.to_string(), json!({ "grants": token.grants }))).collect()
+}
+
+fn camera_settings(state: &State) -> ById {
+    let sites = state.camera_catalogs().iter().map(|(site, mirror)| {
+        let (revision, waiting) = (mirror.catalog.revision(), mirror.waiting.len());
+        (site.to_string(), json!({ "site": site, "revision": revision, "waiting": waiting }))
+    });
+    sites.collect()
+}
+
+/// The latest token of each site or node.
+fn join_tokens(state: &State) -> ById {
+    let tokens = state.joins().tokens.iter().map(|token| {
+        let value =
+            json!({ "expires_us": token.expires, "used_us": token.used, "cancelled": token.cancelled });
+        (token.invitation.name().to_owned(), value)
+    });
+    tokens.collect()
 }

@@ -39,3 +39,7 @@ def no_secret(context, response, case):
     answer = response.content + repr(response.headers).encode()
     for secret in SECRETS:
         assert secret.encode() not in answer, f"the answer contains the secret {secret}"
+
+    if response.status_code == 200:
+        with open("answered.txt", "a") as answered:
+            print(case.operation.label, file=answered)

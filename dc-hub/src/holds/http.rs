@@ -9,14 +9,14 @@ use archive::coverage::{SpanKind, Viewpoint};
 use archive::retention::{Availability, availability};
 use archive::tails::Tails;
 use archive::timeline::{Present, timeline};
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use control_log::ProposeError;
 use decide::control::{Command, HoldId, HoldOrder, Refusal, State as LogState};
 use decide::{CameraId, SiteId};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use serve::{ApiError, AuditNote, ErrorKind, cause_name};
+use serve::{ApiError, AuditNote, ErrorKind, PageQuery, cause_name};
 use tokio::sync::Semaphore;
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
@@ -64,13 +64,21 @@ pub fn operations() -> OpenApiRouter<Arc<Shared>> {
 #[derive(Serialize, ToSchema)]
 pub(crate) struct HoldList {
     holds: Vec<HoldView>,
+    /// The `cursor` of the next page.
+    next: Option<String>,
 }
 
 /// The holds of all sites that you may see
-#[utoipa::path(get, path = "/holds", tag = "holds", responses((status = 200, body = HoldList)))]
-async fn list_holds(State(shared): App, Extension(caller): Extension<Caller>) -> Json<HoldList> {
+#[utoipa::path(get, path = "/holds", tag = "holds", params(PageQuery), responses((status = 200, body = HoldList)))]
+async fn list_holds(
+    State(shared): App,
+    Extension(caller): Extension<Caller>,
+    Query(page): Query<PageQuery>,
+) -> Result<Json<HoldList>, ApiError> {
     let state = shared.parts.quorum.log().state();
-    Json(HoldList { holds: view::list(&state, |site| caller.may(Right::View, site), wire::clock::wall()) })
+    let holds = view::list(&state, |site| caller.may(Right::View, site), wire::clock::wall());
+    let (holds, next) = page.take(holds, HoldView::position)?;
+    Ok(Json(HoldList { holds, next }))
 }
 
 /// The holds of a site
@@ -78,7 +86,7 @@ async fn list_holds(State(shared): App, Extension(caller): Extension<Caller>) ->
 async fn list_site_holds(State(shared): App, Path(site): Path<String>) -> Result<Json<HoldList>, ApiError> {
     let (site, state) = (named(&site)?, shared.parts.quorum.log().state());
     known(&state, &site)?;
-    Ok(Json(HoldList { holds: view::list(&state, |other| *other == site, wire::clock::wall()) }))
+    Ok(Json(HoldList { holds: view::list(&state, |other| *other == site, wire::clock::wall()), next: None }))
 }
 
 /// Which footage to keep, until when, and why.

@@ -47,6 +47,11 @@ pub(crate) struct HoldView {
 }
 
 impl HoldView {
+    /// Sorts like [`list`].
+    pub(super) fn position(&self) -> String {
+        format!("{} {:020}", self.site, self.hold)
+    }
+
     fn new(name: &SiteId, site: &Site, (id, hold): (HoldId, &Hold), now: UnixMicros) -> Self {
         let order = &hold.order;
         Self {

@@ -50,7 +50,7 @@ pub(super) struct NodeTokenRequest {
 #[derive(Serialize, ToSchema)]
 pub(super) struct CreatedJoinToken {
     pub name: String,
-    /// Shown only this once.
+    /// Shown only this once. Empty for a dry run.
     pub token: String,
     pub url: String,
     /// To be run as root on the new machine.

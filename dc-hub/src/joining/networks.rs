@@ -2,19 +2,19 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Path, State};
-use axum::{Extension, Json};
+use axum::Json;
+use axum::extract::{Path, Query, State};
 use control_log::ControlLog;
 use decide::control::join::{JoinCommand, Joins};
 use recorder::camera::AddressRange;
 use serde::{Deserialize, Serialize};
-use serve::{ApiError, AuditNote};
+use serve::{ApiError, DryRun, Outcome};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::SiteId;
 
-use super::registrar::{App, Registrar, refused};
+use super::registrar::{App, Registrar};
 use crate::config::RunningConfig;
 use crate::standby::{AcceptedConfigs, CameraAddresses};
 
@@ -46,15 +46,18 @@ async fn get_camera_networks(
     path = "/camera-networks/{site}",
     tag = "hub",
     request_body = CameraNetworks,
-    responses((status = 200, body = CameraNetworks)),
+    params(DryRun),
+    responses((status = 200, body = Outcome<CameraNetworks>)),
 )]
 async fn set_camera_networks(
     State(registrar): App,
     Path(site): Path<String>,
+    Query(dry_run): Query<DryRun>,
     Json(body): Json<CameraNetworks>,
-) -> Result<(Extension<AuditNote>, Json<CameraNetworks>), ApiError> {
-    registrar.commit(set_command(site_id(&site)?, &body.networks)?).await?.map_err(refused)?;
-    Ok((Extension(AuditNote::new(body.networks.join(", "))), Json(body)))
+) -> Result<Outcome<CameraNetworks>, ApiError> {
+    registrar.commit_unless(dry_run, set_command(site_id(&site)?, &body.networks)?).await?;
+    let message = format!("the camera networks of {site} become [{}]", body.networks.join(", "));
+    Ok(dry_run.outcome(body, message))
 }
 
 pub(super) fn site_id(text: &str) -> Result<SiteId, ApiError> {

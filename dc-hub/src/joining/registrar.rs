@@ -10,9 +10,9 @@ use anyhow::ensure;
 use control_log::{ControlLog, Member};
 use decide::NodeId;
 use decide::control::join::JoinCommand;
-use decide::control::{Command, Refusal, State};
+use decide::control::{Command, LogStamp, Refusal, State};
 use enroll::authority::{Authority, ISSUER_FILES};
-use serve::{ApiError, ErrorKind};
+use serve::{ApiError, DryRun, ErrorKind};
 use wire::text::with_causes;
 
 use super::address::NodeAddress;
@@ -89,6 +89,23 @@ impl Registrar {
             }
         }
         Err(ApiError::new(ErrorKind::NotDecided, "this node has lost contact with the other hub nodes"))
+    }
+
+    /// Like [`Self::commit`]. A dry run applies the command to a copy of the state.
+    pub(super) async fn commit_unless(
+        &self,
+        dry_run: DryRun,
+        command: JoinCommand,
+    ) -> Result<Arc<State>, ApiError> {
+        if !dry_run.is_set() {
+            return self.commit(command).await?.map_err(refused);
+        }
+        let mut copy = State::clone(&self.log().state());
+        let last =
+            copy.at().ok_or_else(|| ApiError::new(ErrorKind::NotDecided, "the control log is empty"))?;
+        let stamp = LogStamp { index: last.index + 1, time: wire::clock::wall(), ..last };
+        copy.apply(stamp, &Command::Join(command)).map_err(refused)?;
+        Ok(Arc::new(copy))
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use access::Caller;
 use anyhow::anyhow;
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, Uri, header};
 use axum::{Extension, Json};
 use decide::HostId;
@@ -16,7 +16,7 @@ use decide::control::join::{
 use enroll::authority::check_https_name;
 use enroll::client::HubUrl;
 use enroll::token::Token;
-use serve::{ApiError, AuditNote, Client};
+use serve::{ApiError, AuditNote, Client, DryRun, Outcome};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::id::check_slug;
@@ -48,11 +48,22 @@ async fn list_join_tokens(State(registrar): App) -> Json<JoinTokenList> {
 }
 
 /// Cancel the unused join token of a site or hub node
-#[utoipa::path(delete, path = "/join-tokens/{name}", tag = "hub", responses((status = 200, body = JoinTokenList)))]
-async fn cancel_join_token(State(registrar): App, Path(name): Path<String>) -> Done<JoinTokenList> {
+#[utoipa::path(
+    delete,
+    path = "/join-tokens/{name}",
+    tag = "hub",
+    params(DryRun),
+    responses((status = 200, body = Outcome<JoinTokenList>)),
+)]
+async fn cancel_join_token(
+    State(registrar): App,
+    Path(name): Path<String>,
+    Query(dry_run): Query<DryRun>,
+) -> Result<Outcome<JoinTokenList>, ApiError> {
     check_slug(&name).map_err(|error| ApiError::invalid("name", error))?;
-    let state = registrar.commit(JoinCommand::CancelToken { name: name.clone() }).await?.map_err(refused)?;
-    Ok((Extension(AuditNote::new(name)), Json(JoinTokenList::of(state.joins()))))
+    let message = format!("the join token of {name} stops working");
+    let state = registrar.commit_unless(dry_run, JoinCommand::CancelToken { name }).await?;
+    Ok(dry_run.outcome(JoinTokenList::of(state.joins()), message))
 }
 
 /// Create the command with which a machine joins as a new site, or replaces a site's machine
@@ -63,12 +74,14 @@ async fn cancel_join_token(State(registrar): App, Path(name): Path<String>) -> D
     path = "/join-tokens",
     tag = "hub",
     request_body = SiteTokenRequest,
+    params(DryRun),
     responses((status = 200, body = CreatedJoinToken)),
 )]
 async fn create_site_token(
     State(registrar): App,
     Extension(caller): Extension<Caller>,
     origin: Origin,
+    Query(dry_run): Query<DryRun>,
     Json(request): Json<SiteTokenRequest>,
 ) -> Done<CreatedJoinToken> {
     let invitation = site_invitation(&registrar, &request)?;
@@ -77,7 +90,7 @@ async fn create_site_token(
     let draft = Draft::new(&registrar, &request.options, &caller, &origin)?;
     let mut notes = Vec::new();
     if request.stolen {
-        notes.push(revoke(&registrar, &site, &draft.by).await?);
+        notes.push(revoke(&registrar, &site, &draft.by, dry_run).await?);
     } else if request.replace {
         notes.push(format!("The present machine of {site} is revoked when the new one joins."));
     }
@@ -92,9 +105,9 @@ async fn create_site_token(
             "For a standby, allow the hub to connect to its cameras: `holdfast site allow {site} RANGE`."
         ));
     }
-    let created = draft.commit(&registrar, Invitation::Site(invitation), notes).await?;
+    let created = draft.commit(&registrar, dry_run, Invitation::Site(invitation), notes).await?;
     if !request.camera_networks.is_empty() {
-        registrar.commit(set_networks).await?.map_err(refused)?;
+        registrar.commit_unless(dry_run, set_networks).await?;
     }
     Ok(created)
 }
@@ -117,13 +130,13 @@ fn site_invitation(registrar: &Registrar, request: &SiteTokenRequest) -> Result<
     Ok(SiteInvitation { site, replace: request.replace, restore: request.restore, https_names })
 }
 
-async fn revoke(registrar: &Registrar, site: &SiteId, by: &str) -> Result<String, ApiError> {
+async fn revoke(registrar: &Registrar, site: &SiteId, by: &str, dry_run: DryRun) -> Result<String, ApiError> {
     let state = registrar.log().state();
     if state.site(site).is_none_or(|known| known.trusts(state.newest_certificate(site))) {
         let body = SiteRequestBody {
             request: SiteRequest::Revoke { for_ever: false },
             by: by.to_owned(),
-            dry_run: false,
+            dry_run: dry_run.is_set(),
         };
         registrar.quorum.handle_site_request(site, body).await.map_err(refused)?;
     }
@@ -136,12 +149,14 @@ async fn revoke(registrar: &Registrar, site: &SiteId, by: &str) -> Result<String
     path = "/node-tokens",
     tag = "hub",
     request_body = NodeTokenRequest,
+    params(DryRun),
     responses((status = 200, body = CreatedJoinToken)),
 )]
 async fn create_node_token(
     State(registrar): App,
     Extension(caller): Extension<Caller>,
     origin: Origin,
+    Query(dry_run): Query<DryRun>,
     Json(request): Json<NodeTokenRequest>,
 ) -> Done<CreatedJoinToken> {
     check_slug(&request.name).map_err(|error| ApiError::invalid("name", error))?;
@@ -162,7 +177,7 @@ async fn create_node_token(
     let role = if request.witness { Role::Witness } else { Role::Full };
     let invitation = Invitation::Node(NodeInvitation { name, address: address.to_string(), role });
     Draft::new(&registrar, &request.options, &caller, &origin)?
-        .commit(&registrar, invitation, Vec::new())
+        .commit(&registrar, dry_run, invitation, Vec::new())
         .await
 }
 
@@ -200,6 +215,7 @@ impl Draft {
     async fn commit(
         self,
         registrar: &Registrar,
+        dry_run: DryRun,
         invitation: Invitation,
         mut notes: Vec<String>,
     ) -> Done<CreatedJoinToken> {
@@ -207,11 +223,15 @@ impl Draft {
         let name = invitation.name().to_owned();
         let program = if matches!(invitation, Invitation::Site(_)) { "site-agent" } else { "dc-hub" };
         let stored = JoinToken { hash: token.hash(), invitation, expires, by, used: None, cancelled: false };
-        registrar.commit(JoinCommand::CreateToken(Box::new(stored))).await?.map_err(refused)?;
+        registrar.commit_unless(dry_run, JoinCommand::CreateToken(Box::new(stored))).await?;
+        if dry_run.is_set() {
+            notes.insert(0, format!("would: create a join token for {name}."));
+        }
         if url.is_loopback() {
             notes.push(format!("Other machines can't reach {url}: replace it with the hub's HTTPS address."));
         }
-        let (token, message) = (token.reveal(), notes.join(" "));
+        let token = if dry_run.is_set() { String::new() } else { token.reveal() };
+        let message = notes.join(" ");
         let note = AuditNote::new(format!("For {name}. {message}"));
         let command = format!("{program} join {url} {token}");
         let created =

@@ -107,6 +107,9 @@ impl Holds {
                     self.site.as_ref().map_or("/holds".to_owned(), |site| format!("/sites/{site}/holds"));
                 let target = self.target.open()?;
                 let mut answer = target.get(&path)?;
+                if answer["next"].is_string() {
+                    answer = json!({ "holds": target.list(&path, "holds")? });
+                }
                 let held = answer["holds"]
                     .as_array()
                     .cloned()

@@ -50,6 +50,7 @@ pub(crate) struct Change {
 pub(crate) enum Audience {
     Everybody,
     Viewers(SiteId),
+    SiteAdministrators(SiteId),
     ViewersOfAllSites,
     Exporter { site: SiteId, by: String },
     Administrators,
@@ -124,6 +125,7 @@ impl Audience {
             ("site" | "camera" | "problem" | "hold" | "fetch" | "drill" | "authority", Some(site)) => {
                 Self::Viewers(site)
             }
+            ("camera_settings", Some(site)) => Self::SiteAdministrators(site),
             ("export", Some(site)) => {
                 Self::Exporter { site, by: value["by"].as_str().unwrap_or_default().to_owned() }
             }
@@ -136,6 +138,7 @@ impl Audience {
     pub(crate) fn includes(&self, caller: &Caller) -> bool {
         match self {
             Self::Everybody => true,
+            Self::SiteAdministrators(site) => caller.may(Right::Administer, site),
             Self::Viewers(site) => caller.may(Right::View, site),
             Self::ViewersOfAllSites => caller.may_everywhere(Right::View),
             Self::Exporter { site, by } => may_have_export(caller, site, by),

@@ -96,7 +96,7 @@ fn problems(shared: &Shared) -> Vec<((&'static str, String), Value)> {
 /// Everything that changes, as server-sent events
 ///
 /// The name of an event is what has changed: `site`, `camera`, `problem` or `export`; at a hub also `authority`, `drill`,
-/// `hold`, `fetch`, `node`, `user` or `token`. Its data are `{"id", "value"}`;
+/// `hold`, `fetch`, `node`, `user`, `token`, `join_token` or `camera_settings`. Its data are `{"id", "value"}`;
 /// `value` is null if it is gone. First comes `ready`: load the lists then. With `Last-Event-ID`, which browsers send by
 /// themselves, the stream continues where it was. If that isn't possible it begins with `reset`: load the lists anew.
 #[utoipa::path(

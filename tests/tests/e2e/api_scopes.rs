@@ -110,8 +110,17 @@ fn dry_runs_change_nothing() {
         let export = format!("/exports/{}", export["export"]["id"].as_str().context("no id")?);
         let fetch = hub.post("/sites/shop-1/cameras/till-1/fetch", &range("till-1"))?;
         hub.post("/admin-link", &json!({}))?;
-        let accounts = || anyhow::Ok(hub.get("/control/export")?["state"]["accounts"].take());
-        let before = accounts()?;
+        hub.post("/join-tokens", &json!({ "site": "shop-2" }))?;
+        let is_registered = || Ok(scene.why(0).is_ok());
+        wait_until("the site is in the control log", PATIENCE, is_registered)?;
+        let settings = || {
+            let state = hub.get("/control/export")?["state"].take();
+            anyhow::Ok(
+                [&state["accounts"], &state["joins"], &state["sites"]["shop-1"]["revoked_until"]]
+                    .map(Value::clone),
+            )
+        };
+        let before = settings()?;
         for answer in [
             hub.post("/users?dry_run=true", &account("ada"))?,
             hub.post("/tokens?dry_run=true", &account("ada"))?,
@@ -124,6 +133,12 @@ fn dry_runs_change_nothing() {
             hub.delete(&format!("{export}?dry_run=true"))?,
             hub.delete(&format!("/fetches/{}?dry_run=true", fetch["id"]))?,
             hub.post("/sites/shop-1/cameras/till-1/fetch?dry_run=true", &range("till-1"))?,
+            hub.post(
+                "/join-tokens?dry_run=true",
+                &json!({ "site": "shop-1", "replace": true, "stolen": true }),
+            )?,
+            hub.delete("/join-tokens/shop-2?dry_run=true")?,
+            hub.put("/camera-networks/shop-1?dry_run=true", &json!({ "networks": ["10.7.1.0/24"] }))?,
             hub.post("/scrub?dry_run=true", &json!({}))?,
             hub.post("/sites/shop-1/scrub?dry_run=true", &json!({}))?,
         ] {
@@ -138,7 +153,9 @@ fn dry_runs_change_nothing() {
         ] {
             ensure!(misplaced.is_err_and(|error| error.to_string().starts_with("dry_run: ")));
         }
-        ensure!(before.is_object() && accounts()? == before && hub.get(&export).is_ok());
+        ensure!(
+            before[..2].iter().all(Value::is_object) && settings()? == before && hub.get(&export).is_ok()
+        );
         let fetches = hub.get("/fetches")?;
         ensure!(fetches["fetches"][0]["id"] == fetch["id"] && fetches["fetches"][1].is_null(), "{fetches:#}");
         scene.rig.stop()

@@ -39,6 +39,11 @@ fn run(at_hub: &[&str], at_site: &[&str]) {
             schemathesis(scene, side, &names, options)?;
             scene.ensure_no_secret("the metrics", &scene.client(side, 0)?.metrics()?)?;
         }
+        // Errors match the description too, so a run with nothing else would pass.
+        let answered = std::fs::read_to_string(scene.file("answered.txt"))?;
+        for path in ["/status", "/control", "/drills/{id}", "/sites/{site}/why", "/sites/{site}/reconcile"] {
+            ensure!(answered.contains(&format!("GET {path}\n")), "{path} was never answered");
+        }
         scene.rig.stop()
     };
     network.netns().inside(|| play(&[site("shop-1", vec![camera])], &STANDBY, story)).unwrap();
