@@ -197,7 +197,8 @@ impl Site {
             state: proto::RecordingState::Recording.into(),
             last_durable_us: wire::clock::wall().0,
             segment: age.as_secs() / 10,
-            fragment: (age.as_millis() / FRAGMENT.as_millis() % 10) as u32,
+            // 0 would mean that nothing is on disk.
+            fragment: 1 + (age.as_millis() / FRAGMENT.as_millis() % 10) as u32,
             keyframes: age.as_secs(),
             ..Default::default()
         };
