@@ -30,7 +30,12 @@ pub(super) struct HubProvisioner {
 impl HubProvisioner {
     async fn known_cameras(&self, site: &SiteId) -> Result<SiteCameras, ApiError> {
         let connected = self.links.is_connected(site);
-        if !connected && self.mirrors.log.state().site(site).is_none() {
+        let is_revoked = self.mirrors.log.state().site(site).map(|known| known.revoked);
+        if !connected && is_revoked == Some(true) {
+            let detail = format!("site {site} is out of service: see `holdfast why {site}`");
+            return Err(ApiError::new(ErrorKind::Refused, detail));
+        }
+        if !connected && is_revoked.is_none() {
             let detail = format!(
                 "site {site} has never connected to this hub: check the name, and that its agent runs"
             );
