@@ -1,6 +1,6 @@
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::Side::{Hub, Site};
-use holdfast_tests::scene::{STANDBY, play, site};
+use holdfast_tests::scene::{STANDBY, Scene, play, site};
 use serde_json::json;
 use testbed::rig::Rig;
 
@@ -58,8 +58,21 @@ fn cameras_are_found_and_added_from_the_hub_and_a_wrong_login_is_tried_once() {
         ensure!(audit.contains("addCameras") && audit.contains("(add yard)"), "{audit}");
         scene.rig.sites[0].cameras.retain(|camera| camera.id != "till-small");
         scene.await_protected(0)?;
+        a_burst_of_changes_causes_no_takeover(scene)?;
         stop_and_search_for_passwords(scene)
     });
+}
+
+/// Each change makes the site reconnect, which interrupts its heartbeats.
+fn a_burst_of_changes_causes_no_takeover(scene: &Scene) -> anyhow::Result<()> {
+    let (client, moves) = (api(&scene.rig, Site)?, scene.moves(0)?);
+    let began = wire::clock::now();
+    for number in (0..1000).take_while(|_| began.elapsed().as_secs() < 4) {
+        client.patch("/sites/shop-1/cameras/yard", &json!({ "name": format!("Yard {number}") }))?;
+    }
+    scene.await_protected(0)?;
+    ensure!(scene.moves(0)? == moves, "the hub took the changes for a failure");
+    Ok(())
 }
 
 fn failed_logins(rig: &Rig, camera: &str) -> anyhow::Result<usize> {

@@ -31,6 +31,7 @@ fn a_wrong_password_a_rival_and_an_offline_site_end_as_announced() {
         changes_wait_for_an_offline_site(scene)?;
         a_lost_catalog_comes_back_from_the_hub(scene)?;
         the_file_wins(scene, &with_cameras)?;
+        a_site_with_a_new_key_asks_for_the_passwords(scene)?;
         stop_and_search_for_passwords(scene)
     });
 }
@@ -72,8 +73,10 @@ fn changes_wait_for_an_offline_site(scene: &mut Scene) -> anyhow::Result<()> {
     scene.rig.start_hub()?;
     let rig = &scene.rig;
     wait_until("the hub has a leader", PATIENCE, || {
-        Ok(api(rig, Hub)?.get("/control")?["log"]["leadership"]["own_term"].is_number())
+        let leads = api(rig, Hub)?.get("/control")?["log"]["leadership"]["own_term"].is_number();
+        Ok(leads && listed(rig, Hub, "till").is_ok())
     })?;
+    await_agreement(rig)?;
     fails(holdfast(rig, Hub, "find shop-1", ""), "is not connected")?;
     let add = format!("add shop-1 yard --url {}", url(rig, "yard"));
     says(holdfast(rig, Hub, &format!("{add} --dry-run"), ""), "would wait at the hub")?;
@@ -125,6 +128,22 @@ fn the_file_wins(scene: &mut Scene, with_cameras: &str) -> anyhow::Result<()> {
     scene.rig.start_agent(0)?;
     ensure!(listed(&scene.rig, Site, "till")?["name"] == "till");
     await_streams(&scene.rig, &["till/main", "yard/own"])
+}
+
+/// An empty catalog with another key is what a replacement machine starts with.
+fn a_site_with_a_new_key_asks_for_the_passwords(scene: &mut Scene) -> anyhow::Result<()> {
+    scene.rig.kill_agent(0)?;
+    let empty = json!({ "sealing_key": "", "cameras": {}, "in_file": {}, "history": [] });
+    let stored = json!({ "format": 1, "secret": vec![7; 32], "catalog": empty });
+    std::fs::write(scene.rig.sites[0].archive.join("camera-catalog"), stored.to_string())?;
+    scene.rig.start_hub()?;
+    scene.rig.start_agent(0)?;
+    let rig = &scene.rig;
+    wait_until("the hub asks for the password", PATIENCE, || {
+        Ok(listed(rig, Hub, "till").is_ok_and(|camera| camera["needs_password"] == true))
+    })?;
+    says(holdfast(rig, Hub, "set shop-1 till --user admin", PASSWORD), "was applied")?;
+    await_streams(rig, &["till/main", "yard/own"])
 }
 
 #[test]
