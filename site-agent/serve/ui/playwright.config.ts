@@ -20,6 +20,9 @@ export default defineConfig({
     // A site's certificate is signed by the installation's own authority.
     ignoreHTTPSErrors: true,
     screenshot: 'only-on-failure',
-    launchOptions: { executablePath: '/usr/bin/chromium', args: ['--no-proxy-server', '--disable-gpu'] },
+    launchOptions: {
+      executablePath: '/usr/bin/chromium',
+      args: ['--no-proxy-server', '--disable-gpu', '--font-render-hinting=none'],
+    },
   },
 });

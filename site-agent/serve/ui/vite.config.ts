@@ -32,7 +32,7 @@ export default defineConfig({
     target: ['chrome123', 'firefox125', 'safari17.5'],
     license: { fileName: 'licenses.txt' },
     reportCompressedSize: false,
-rolldownOptions: { checks: { bundlerTimings: false } },
+    rolldownOptions: { checks: { bundlerTimings: false } },
     // hls.js, which only the timeline loads.
     chunkSizeWarningLimit: 700,
   },

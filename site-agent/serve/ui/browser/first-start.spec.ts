@@ -30,10 +30,10 @@ function joinAndRun(command: string) {
   });
 }
 
-async function startCameras(passwords: Record<string, string>) {
-  const cameras = Object.entries(passwords).map(
-    ([id, password]) =>
-      `--camera=${id}=size=384x216,fps=10,gop=10,kbit=300,scene=${id},onvif=wsse,user=admin,password=${password}`,
+async function startCameras(users: Record<string, string>) {
+  const cameras = Object.entries(users).map(
+    ([id, user]) =>
+      `--camera=${id}=size=384x216,fps=10,gop=10,kbit=300,scene=${id},onvif=wsse,user=${user},password=${user}-secret`,
   );
   const server = ['/usr/bin/python3', '../../../tests/testbed/camera/camera_server.py', '--discovery'];
   const log = startAtSite('cameras', [
@@ -46,7 +46,9 @@ async function startCameras(passwords: Record<string, string>) {
 }
 
 test('the JavaScript without hls.js is under 250 kB as it is served', async ({ request }) => {
-  const scripts = readdirSync('dist/web/assets').filter((name) => name.endsWith('.js') && !name.startsWith('hls'));
+  const scripts = readdirSync(join(process.env.HOLDFAST_UI_DIR ?? 'dist/web', 'assets')).filter(
+    (name) => name.endsWith('.js') && !name.startsWith('hls'),
+  );
   let bytes = 0;
   for (const name of scripts) {
     const headers = (await request.get(`/assets/${name}`)).headers();
@@ -83,7 +85,7 @@ test('the link in the log creates the first administrator, once', async ({ page 
 });
 
 test('a site joins, and its cameras are found and recorded', async ({ page }) => {
-  await startCameras({ till: 'common-secret', entrance: 'common-secret', yard: 'another-secret' });
+  await startCameras({ till: 'admin', entrance: 'admin', yard: 'installer' });
   await signIn(page);
   await page.goto('/');
   await fill(page, { 'Site ID': 'shop-1', 'Camera networks (optional)': `${network.address}/32` });
@@ -93,14 +95,14 @@ test('a site joins, and its cameras are found and recorded', async ({ page }) =>
   joinAndRun(await page.locator('.command code').innerText());
   await page.getByRole('link', { name: 'Add cameras' }).click();
 
-  await fill(page, { 'User name': 'admin', Password: 'common-secret' });
+  await fill(page, { 'User name': 'admin', Password: 'admin-secret' });
   await expect(page.getByText('Changes apply at once')).toBeVisible();
   await press(page, 'Search');
   await expect(page.getByText('3 new cameras found')).toBeVisible();
   await expect(page.getByAltText('Picture of')).toHaveCount(2);
   await review(page, 'cameras');
   const locked = page.getByRole('listitem').filter({ hasText: 'This one has another password' });
-  await fill(locked, { Password: 'another-secret' });
+  await fill(locked, { 'User name': 'installer', Password: 'installer-secret' });
   await press(locked, 'Try again');
   await press(page, 'Record 3 cameras');
   await expect(page.locator('.cameras img')).toHaveCount(3);
@@ -118,7 +120,7 @@ test('a wrong camera password changes nothing, and a removal can be undone', asy
   await press(dialog, 'Test and save');
   await expect(dialog.getByRole('alert')).toContainText(/password|login/);
   await review(page);
-  await fill(dialog, { Password: 'common-secret' });
+  await fill(dialog, { Password: 'admin-secret' });
   await press(dialog, 'Test and save');
   await expect(page.locator('.cameras')).toContainText('Till 1');
 
@@ -128,6 +130,23 @@ test('a wrong camera password changes nothing, and a removal can be undone', asy
   await page.getByRole('button', { name: 'Restore' }).first().click();
   await press(dialog, 'Restore');
   await expect(page.locator('.cameras tbody tr')).toHaveCount(3);
+});
+
+test('a camera is added by its address', async ({ page }) => {
+  await signIn(page);
+  await page.goto('/sites/shop-1/cameras');
+  const dialog = page.getByRole('dialog');
+  await press(page, 'Remove entrance');
+  await press(dialog, 'Remove');
+  await press(page, 'Add by address');
+  await fill(dialog, {
+    'Camera ID': 'door',
+    'Stream address': `rtsp://${network.address}:8554/entrance`,
+    'User name': 'admin',
+    Password: 'admin-secret',
+  });
+  await press(dialog, 'Test and save');
+  await expect(page.locator('.cameras')).toContainText('door');
 });
 
 test('an administrator manages accounts and tokens, and the audit log shows it', async ({ page, request }) => {

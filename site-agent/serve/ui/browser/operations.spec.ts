@@ -6,6 +6,7 @@ import type { Page } from '@playwright/test';
 import { expect, fill, headline, press, review, rig, screenshot, signIn, test } from './harness';
 
 const HOSTILE = '<img src=x onerror=alert(1)>';
+let killedUs = 0;
 
 function configure(site: number, change: (text: string) => string) {
   const { config } = rig.sites[site];
@@ -31,10 +32,7 @@ test('sites appear as they connect, and are reached by keyboard', async ({ page 
     configure(site, (text) =>
       text
         .replace(/^#time_zone.*/m, 'time_zone = "Africa/Lagos"')
-        .replace(
-          /(?<=^id = .*\nname = ")./gm,
-          (first) => first.toUpperCase(),
-        ),
+        .replace(/(?<=^id = .*\nname = ")./gm, (first) => first.toUpperCase()),
     );
     await rig.do('start-cameras', site);
     await rig.do('start-agent', site);
@@ -74,14 +72,17 @@ test('a drill is run, and its report prints on one page', async ({ page }) => {
   await expect(page.locator('.rehearsed tbody tr')).toHaveCount(4);
   await review(page, 'drill');
 
-  await page.evaluate(() => addEventListener('beforeprint', () => (document.body.dataset.printed = 'yes')));
-  await press(page, 'Print');
-  await expect(page.locator('body')).toHaveAttribute('data-printed', 'yes');
   const pdf = await page.pdf({ format: 'A4', path: test.info().outputPath('drill.pdf') });
   expect(pdf.toString('latin1').match(/\/Type \/Page\b/g)).toHaveLength(1);
   await page.getByRole('navigation').getByRole('link', { name: 'Drills' }).click();
   await expect(headline(page)).toHaveText('The latest drill passed.');
   await review(page, 'drills');
+
+  // Last, since nothing can close the print dialog.
+  await page.locator('.past .name').click();
+  await page.evaluate(() => addEventListener('beforeprint', () => (document.body.dataset.printed = 'yes')));
+  await press(page, 'Print');
+  await expect(page.locator('body')).toHaveAttribute('data-printed', 'yes');
 });
 
 test('a killed recorder and dead cameras are shown and explained', async ({ page }) => {
@@ -89,10 +90,11 @@ test('a killed recorder and dead cameras are shown and explained', async ({ page
   await rig.do('await-protected');
   await page.goto('/');
   await expect(headline(page)).toHaveText('Both sites are recording.');
+  killedUs = Date.now() * 1000;
   await rig.do('kill-agent');
   await expect(headline(page)).toContainText('Harbour Road is on standby.');
   await expect(page.locator('.picture.standby img')).toHaveCount(4);
-  await expect(page.locator('.bar .gap').first()).toBeVisible();
+  await expect(page.locator('.bar .standby').first()).toBeVisible();
   await review(page, 'sites');
 
   await headline(page).getByRole('link').click();
@@ -108,7 +110,7 @@ test('a killed recorder and dead cameras are shown and explained', async ({ page
   await page.goto('/problems');
   await expect(headline(page)).toContainText('2 cameras are not being recorded.');
   await expect(page.getByRole('article').first()).toContainText('Mill Street');
-  await expect(page.getByRole('row', { name: /Harbour Road/ }).first()).toBeVisible();
+  await expect(page.getByRole('row', { name: /Mill Street.*and counting/ }).first()).toBeVisible();
   await review(page, 'problems');
   await rig.do('start-agent');
 });
@@ -139,7 +141,7 @@ test('an action changes nothing until its preview is confirmed', async ({ page }
 
 test('an export across the failover passes both checkers', async ({ page }) => {
   await signIn(page);
-  const { gaps } = await rig.api('GET', `/gaps?site=shop-1&camera=till&from=${(Date.now() - 3_600_000) * 1000}`);
+  const { gaps } = await rig.api('GET', `/gaps?site=shop-1&camera=till&min_ms=0&from=${killedUs - 5e6}`);
   const gap = gaps.find((gap: { cause: string }) => gap.cause === 'host_down');
   await page.goto(`/exports/new?site=shop-1&cameras=till&from=${gap.from_us - 8e6}&to=${gap.to_us + 3e6}`);
   await page.getByLabel('Entrance').check();
@@ -199,32 +201,6 @@ test('an operator releases a hold', async ({ page }) => {
   await expect(page.getByRole('heading', { name: 'Holds' })).toBeHidden();
 });
 
-test('a hostile camera name is shown as text everywhere', async ({ page }) => {
-  await rig.do('kill-agent');
-  configure(0, (text) => text.replace('name = "Till"', `name = "${HOSTILE}"`));
-  await rig.do('start-agent');
-  await rig.do('await-recording');
-  await rig.api('PUT', '/sites/shop-2/labels', { name: HOSTILE });
-  await signIn(page);
-  const [drill] = (await rig.api('GET', '/drills')).drills;
-  for (const path of [
-    '/',
-    '/sites/shop-1',
-    '/sites/shop-1/cameras',
-    '/problems',
-    '/live',
-    '/timeline',
-    '/exports',
-    `/drills/${drill.id}`,
-  ]) {
-    await page.goto(`${path}?site=shop-1`);
-    await expect(page.getByRole('main').getByText(HOSTILE).filter({ visible: true }).first(), path).toBeVisible();
-    await expect(page.locator('img[onerror]')).toHaveCount(0);
-  }
-  await page.keyboard.type('/onerror till');
-  await expect(page.getByRole('option')).toContainText(HOSTILE);
-});
-
 test('with an access code, a site shows its cameras while its line is cut', async ({ page, request }) => {
   await signIn(page);
   await page.goto('/sites/shop-1');
@@ -251,4 +227,31 @@ test('with an access code, a site shows its cameras while its line is cut', asyn
   await expect(headline(page)).toHaveText('Sign in');
   const reused = await request.get(`${url}/api/v1/session`, { headers: { Cookie: `${cookie.name}=${cookie.value}` } });
   expect(reused.status()).toBe(401);
+  await rig.do('heal');
+});
+
+test('a hostile camera name is shown as text everywhere', async ({ page }) => {
+  await rig.do('kill-agent');
+  configure(0, (text) => text.replace('name = "Till"', `name = "${HOSTILE}"`));
+  await rig.do('start-agent');
+  await rig.do('await-recording');
+  await rig.api('PUT', '/sites/shop-2/labels', { name: HOSTILE });
+  await signIn(page);
+  const [drill] = (await rig.api('GET', '/drills')).drills;
+  for (const path of [
+    '/',
+    '/sites/shop-1',
+    '/sites/shop-1/cameras',
+    '/problems',
+    '/live',
+    '/timeline',
+    '/exports',
+    `/drills/${drill.id}`,
+  ]) {
+    await page.goto(`${path}?site=shop-1`);
+    await expect(page.getByRole('main').getByText(HOSTILE).filter({ visible: true }).first(), path).toBeVisible();
+    await expect(page.locator('img[onerror]')).toHaveCount(0);
+  }
+  await page.keyboard.type('/onerror till');
+  await expect(page.getByRole('option')).toContainText(HOSTILE);
 });

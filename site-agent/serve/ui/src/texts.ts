@@ -283,7 +283,7 @@ export const t = {
   sites: {
     title: 'Sites',
     headline: (recording: number, all: number) => {
-      if (all === 0) return 'There are no sites to show.';
+      if (all === 0) return 'No site has cameras yet.';
       if (recording < all)
         return `${number(recording)} of ${count(all, 'site')} ${recording === 1 ? 'is' : 'are'} fully recorded.`;
       return (
@@ -301,11 +301,12 @@ export const t = {
     recorded: (bySite: number, byStandby: number, all: number) =>
       `${number(bySite + byStandby)} of ${count(all, 'camera')} recorded right now${byStandby ? `, ${number(byStandby)} of them by a standby` : ''}.`,
     seeProblems: (n: number) => (n ? `See ${count(n, 'problem')}` : 'See the last 24 hours'),
+    none: 'There are no sites to show.',
     groupBy: 'Group by',
     worstFirst: 'Site, worst first',
     delay: 'Delay',
     backlog: 'Backlog',
-    storage: 'Storage',
+    storage: 'Storage left',
     standby: 'Standby',
     assigned: 'Assigned',
     ready: 'Ready',
@@ -395,12 +396,19 @@ export const t = {
       (unrecorded ? ` ${count(unrecorded, 'camera is', 'cameras are')} not being recorded.` : ''),
     sorted: 'The most urgent come first.',
     allWell: 'A problem appears here within seconds, with what to do about it.',
+    /** Other kinds are shown with the server's summary. */
+    titles: {
+      not_recorded: (site, n) => `${site}: ${count(n, 'camera is', 'cameras are')} not recorded`,
+      unknown: (site, n) => `${site}: no word of ${count(n, 'camera')}`,
+      standby_records: (site, n) => `${site}: the standby records ${count(n, 'camera')}`,
+      standby_fails: (site, n) => `${site}: no standby for ${count(n, 'camera')}`,
+      site_away: (site) => `${site} is not connected`,
+    } as Partial<Record<string, (site: string, cameras: number) => string>>,
     meaning: 'What happened',
     consequence: 'If nothing is done',
     advice: 'What to do',
     open: (site: string) => `Open ${site}`,
-    also: (cameras: string[]) =>
-      `Also ${cameras.length > 3 ? count(cameras.length, 'other camera') : cameras.join(', ')}`,
+    cameras: (ids: string[]) => ids.slice(0, 4).join(', ') + (ids.length > 4 ? ` and ${ids.length - 4} more` : ''),
   },
 
   gaps: {
@@ -409,7 +417,7 @@ export const t = {
     cause: 'Cause',
     unexplained: 'The cause is not known.',
     ongoing: 'and counting',
-    none: (cameras: number) => `No gaps found in ${count(cameras, 'camera')}.`,
+    none: (cameras: number) => `No known gaps in ${count(cameras, 'camera')}.`,
     shorter: (n: number, length: string) => `${count(n, 'very short gap')} not listed, ${length} in all.`,
     unknown: 'Some of this time has not been reported yet.',
     elsewhere: (sites: string[]) =>
@@ -556,10 +564,15 @@ export const t = {
   audit: {
     title: 'Audit log',
     text: 'Who changed something, saw footage or was refused. The newest come first.',
-    day: 'Day', preview: 'Preview only',
+    day: 'Day',
+    preview: 'Preview only',
     action: 'Action',
     outcomes: { done: 'Done', refused: 'Refused', failed: 'Failed' } as Record<string, string>,
-    describe: (operation: string) => operation.replace(/[A-Z]/g, ' $&').toLowerCase().replace(/^./, (first) => first.toUpperCase()),
+    describe: (operation: string) =>
+      operation
+        .replace(/[A-Z]/g, ' $&')
+        .toLowerCase()
+        .replace(/^./, (first) => first.toUpperCase()),
     broken: (records: string[]) =>
       `The log was altered: these records were changed or follow a removed one: ${records.join(', ')}.`,
   },

@@ -1,11 +1,11 @@
 <!-- @component A form that shows the server's dry run of a request, and can only send what was previewed. -->
 <script lang="ts" generics="Request, Answer extends { message: string }">
   import type { Snippet } from 'svelte';
-  import { sentence } from '../lib/api';
   import { Resource } from '../lib/resource.svelte';
   import { t } from '../texts';
   import Form from './Form.svelte';
   import Loaded from './Loaded.svelte';
+  import Prose from './Prose.svelte';
 
   interface Props {
     label: string;
@@ -40,7 +40,7 @@
       <Loaded of={preview}>
         {#snippet children(answer)}
           <p class="weak">{t.common.preview}</p>
-          {#each answer?.message.split('\n') ?? [] as line}<p>{sentence(line.replace(/^would: /, ''))}</p>{/each}
+          {#each answer?.message.split('\n') ?? [] as line}<p><Prose text={line.replace(/^would: /, '')} /></p>{/each}
         {/snippet}
       </Loaded>
     </div>

@@ -22,5 +22,5 @@ test('an old strip does not show a dark site as recording', () => {
 
 test('the window grows with the footage, up to a day', () => {
   const cameras = [{ first: '1970-01-01T00:00:00Z' }, {}];
-  expect([3 * MINUTE, 30 * DAY].map((now) => windowFor(cameras, now))).toEqual([4 * MINUTE, DAY]);
+  expect([3.5 * MINUTE, 30 * DAY].map((now) => windowFor(cameras, now))).toEqual([4 * MINUTE, DAY]);
 });

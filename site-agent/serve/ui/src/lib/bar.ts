@@ -48,8 +48,9 @@ export function overlay(bars: BarSpan[][]): BarSpan[] {
 /** How far an overview looks back: a day, or less in a new installation, whose footage would be a sliver of it. */
 export function windowFor(cameras: { first?: string | null }[], nowUs: number): number {
   const ages = cameras.map(({ first }) => (first ? nowUs - Date.parse(first) * 1000 : 0));
-  const lengths = [MINUTE, 2 * MINUTE, 4 * MINUTE, 10 * MINUTE, 30 * MINUTE, 2 * HOUR, 8 * HOUR];
-  return lengths.find((length) => ages.every((age) => age <= length)) ?? DAY;
+  const age = Math.max(MINUTE, ...ages);
+  const step = age < HOUR ? MINUTE : HOUR;
+  return Math.min(DAY, Math.ceil(age / step) * step);
 }
 
 const PRESENT: Record<Schemas['SiteState'], BarSpan['state'] | undefined> = {

@@ -1,5 +1,7 @@
-import { api, ok, ApiError, type Schemas } from './api';
+import { api, ok, ApiError, sentence, type Schemas } from './api';
 
+import { t } from '../texts';
+import { fleet } from './fleet.svelte';
 import { groupBy } from './format';
 
 export type Problem = Schemas['StatusProblem'];
@@ -29,3 +31,9 @@ class Problems {
 }
 
 export const problems = new Problems();
+
+/** One line for a group of problems. */
+export function titleOf(group: Problem[]): string {
+  const [{ site, kind, summary }] = group;
+  return (site && t.problems.titles[kind]?.(fleet.name(site), group.length)) || sentence(summary).slice(0, -1);
+}

@@ -94,6 +94,7 @@ export function formatLength(us: number): string {
 
 /** `19 Nov 2026, 02:10:00 – 02:20:00 UTC+01:00` */
 export function formatRange(fromUs: number, toUs: number, zone: string): string {
+  if (fromUs === toUs) return formatInstant(fromUs, zone);
   const agree = [formatDate, formatOffset].every((format) => format(fromUs, zone) === format(toUs, zone));
   if (!agree) return `${formatInstant(fromUs, zone)} – ${formatInstant(toUs, zone)}`;
   return `${formatDate(fromUs, zone)}, ${formatTime(fromUs, zone)} – ${formatTime(toUs, zone)} ${formatOffset(toUs, zone)}`;

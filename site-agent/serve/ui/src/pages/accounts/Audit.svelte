@@ -21,7 +21,8 @@
     return ok(api.GET('/audit', { params: { query: { who, site, outcome, cursor, from, to, limit: 50 } } }));
   });
   const set = (name: string, value: string) => router.setQuery({ [name]: value, cursor: null });
-const isPreview = ({ outcome, detail }: Schemas['AuditRecord']) => outcome === 'done' && /^(would|dry run:)/.test(detail);
+  const isPreview = ({ outcome, detail }: Schemas['AuditRecord']) =>
+    outcome === 'done' && /^(would[: ]|dry run:)/.test(detail);
   const all = ['', t.common.all] as const;
 </script>
 

@@ -17,7 +17,7 @@
   const name = device.name || device.address;
 
   async function retry() {
-    const [found] = await search(site, other, device.address);
+    const [found] = await search(site, other, device.service);
     if (!found?.chosen) throw new ApiError(409, sentence(found?.device.detail || t.cameras.noneFound));
     candidate = found;
   }

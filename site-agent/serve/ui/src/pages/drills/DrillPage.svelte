@@ -67,7 +67,7 @@
         {#each Object.entries(drill.elsewhere) as [site, remote] (site)}
           <p>
             <DrillResult passed={remote.ok} />
-            {t.drills.elsewhere(fleet.name(site), remote.unreported ? null : remote.node)}
+            {t.drills.elsewhere(fleet.name(site), remote.untold ? null : remote.node)}
           </p>
         {/each}
         {#if past.value}<section>

@@ -3,7 +3,7 @@
   import Head from '../../components/Head.svelte';
   import Icon from '../../components/Icon.svelte';
   import Prose from '../../components/Prose.svelte';
-  import { listCameras, type Schemas } from '../../lib/api';
+  import { listCameras, sentence, type Schemas } from '../../lib/api';
   import { type BarSpan } from '../../lib/bar';
   import { fleet } from '../../lib/fleet.svelte';
   import { Resource } from '../../lib/resource.svelte';
@@ -103,6 +103,6 @@
   </table>
   <p class="small soft note">
     {#if report.frames_compared}{t.drills.method(report.frames_compared)}{/if}
-    {report.notes.map(sentence).join(' ')}
+    {report.notes?.map(sentence).join(' ')}
   </p>
 </section>

@@ -1,7 +1,6 @@
 <script lang="ts">
-  import type { Problem } from '../../lib/problems.svelte';
+  import { titleOf, type Problem } from '../../lib/problems.svelte';
   import Prose from '../../components/Prose.svelte';
-  import { sentence } from '../../lib/api';
   import { clock } from '../../lib/clock.svelte';
   import { fleet } from '../../lib/fleet.svelte';
   import { formatLength, formatRecent } from '../../lib/time';
@@ -11,16 +10,17 @@
 
   const { site, kind, severity, summary, message, since_us, consequence, advice } = $derived(group[0]);
   const isStandby = $derived(kind === 'standby_records' || kind === 'standby_has_authority');
+  const reason = $derived((isStandby && fleet.get(site ?? '')?.description) || message.replace(`${summary}: `, ''));
 </script>
 
 <article class="problem">
   <div>
     <h2>
       <span class={['state', { standby: isStandby, loses: !isStandby && severity === 'critical' }]}>
-        {sentence(summary).slice(0, -1)}
+        {titleOf(group)}
       </span>
     </h2>
-    {#if group.length > 1}<p class="since">{t.problems.also(group.slice(1).map(({ camera }) => camera ?? ''))}</p>{/if}
+    {#if group[0].camera}<p class="since">{t.problems.cameras(group.map(({ camera }) => camera ?? ''))}</p>{/if}
     {#if since_us}<p class="since">
         {t.common.since(formatRecent(since_us, clock.tickUs, fleet.zone(site)))} · {formatLength(
           clock.tickUs - since_us,
@@ -29,7 +29,7 @@
   </div>
   <dl>
     <dt>{t.problems.meaning}</dt>
-    <dd><Prose text={message.replace(`${summary}: `, '')} /></dd>
+    <dd><Prose text={reason} /></dd>
   </dl>
   <dl>
     <dt>{t.problems.consequence}</dt>

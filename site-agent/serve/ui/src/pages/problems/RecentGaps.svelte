@@ -1,4 +1,6 @@
 <script lang="ts">
+  import { untrack } from 'svelte';
+  import { problems } from '../../lib/problems.svelte';
   import Loaded from '../../components/Loaded.svelte';
   import Prose from '../../components/Prose.svelte';
   import { api, ok } from '../../lib/api';
@@ -16,9 +18,14 @@
   const ROWS = 20;
   let limit = $state(ROWS);
   const gaps = new Resource(
-    () => ok(api.GET('/gaps', { params: { query: { site, from: String(clock.nowUs() - DAY) } } })),
+    () => ok(api.GET('/gaps', { params: { query: { site, min_ms: 100, from: String(clock.nowUs() - DAY) } } })),
     { everyMs: 30_000 },
   );
+  // A problem that begins or ends usually opens or closes a gap.
+  const troubles = $derived(problems.value?.total);
+  $effect(() => {
+    if (troubles !== undefined && untrack(() => gaps.value)) void gaps.reload();
+  });
   const rows = $derived(incidents(gaps.value?.gaps ?? []));
 </script>
 

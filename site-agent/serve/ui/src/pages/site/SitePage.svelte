@@ -9,7 +9,7 @@
   import { fleet } from '../../lib/fleet.svelte';
   import { formatBytes } from '../../lib/format';
   import { href } from '../../lib/links';
-  import { problems } from '../../lib/problems.svelte';
+  import { problems, titleOf } from '../../lib/problems.svelte';
   import { Resource } from '../../lib/resource.svelte';
   import { session } from '../../lib/session.svelte';
   import { formatTime, formatDay, formatOffset, formatRecent } from '../../lib/time';
@@ -58,7 +58,7 @@
       <p>
         {sentence(summary.description)}
         {#if summary.since_us}{t.common.since(formatRecent(summary.since_us, clock.tickUs, zone))}.{/if}
-        {sentence(summary.late ?? '')}
+        {#if state === 'recording'}{sentence(summary.late ?? '')}{/if}
       </p>
     </div>
     <div class="row">
@@ -110,17 +110,14 @@
         <section>
           <h2>{t.problems.title}</h2>
           <ul class="notices">
-            {#each troubles as [problem, ...others]}
-              <li>
-                <Prose text={problem.message} />
-                {#if others.length}{t.problems.also(others.map(({ camera }) => camera ?? ''))}.{/if}
-                <p class="soft"><Prose text={problem.advice} /></p>
-              </li>
-            {/each}
+            {#each troubles as group}<li>
+                <a href="/problems">{titleOf(group)}</a>
+                <p class="soft"><Prose text={group[0].advice} /></p>
+              </li>{/each}
           </ul>
         </section>
       {/if}
-      {#key state}<RecentGaps {site} />{/key}
+      <RecentGaps {site} />
       {#if session.isHub && why.value}<Holds {site} />{/if}
     </div>
     {#if session.isHub}

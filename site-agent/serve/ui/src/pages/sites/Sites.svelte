@@ -21,7 +21,9 @@
   const FEW = 6;
 
   const sites = $derived(fleet.sites ?? []);
-  const worst = $derived(sites.find(({ state }) => state !== 'recording'));
+  // Leaves out sites that are being set up, and removed ones whose footage is kept.
+  const inService = $derived(sites.filter(({ cameras }) => cameras.total));
+  const worst = $derived(inService.find(({ state }) => state !== 'recording'));
   const byState = $derived(groupBy(sites, ({ state }) => state));
   const labels = $derived(
     [...new Set(sites.flatMap((site) => Object.keys(site.labels)))].filter((name) => name !== 'name').sort(),
@@ -47,7 +49,7 @@
   <div class="head">
     <div>
       <h1>
-        {t.sites.headline(countRecording(sites), sites.length)}
+        {sites.length ? t.sites.headline(countRecording(inService), inService.length) : t.sites.none}
         {#if worst}<a class={worst.state} href="/sites/{worst.site}">{fleet.name(worst.site)}</a>
           {t.sites.worst[worst.state]}{/if}
       </h1>
