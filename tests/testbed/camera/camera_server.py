@@ -48,6 +48,7 @@ DEFAULTS = {
 ANONYMOUS = "anonymous"
 METADATA_PT = 107
 CLOCK_BITS = 20
+CLOCK_ROWS = 6
 
 
 def fail(message):
@@ -160,7 +161,8 @@ class Spec:
         if self.scene:
             # Noise shows through the picture, so frames stay distinct.
             encoder = (
-                f'gdkpixbufoverlay location="{self.scene}" alpha=0.93 '
+                f'gdkpixbufoverlay location="{self.scene}" alpha={1 if self.clock else 0.93} '
+                f"offset-y={CLOCK_ROWS if self.clock else 0} "
                 f"overlay-width={self.width} overlay-height={self.height} ! {encoder}"
             )
         # The colour bars scroll, and the noise patch makes every frame distinct within a

@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use anyhow::Context;
 use holdfast_tests::browser;
 use holdfast_tests::play::{decodes, vlc_plays_address};
 use holdfast_tests::scene::{STANDBY, Side, play, site};
@@ -15,10 +16,10 @@ fn camera(id: &str, spec: &str) -> CameraPlan {
 #[test]
 fn a_failover_is_watched_live_and_played_back() {
     let cameras = vec![
-        camera("clock", "clock=1,audio=alaw"),
-        camera("door", "bframes=2,audio=aac"),
-        camera("yard", "codec=h265"),
-        camera("till", "codec=h265,size=352x198"),
+        camera("clock", "scene=forecourt,clock=1,audio=alaw"),
+        camera("door", "scene=entrance,bframes=2,audio=aac"),
+        camera("yard", "scene=yard,codec=h265,fps=4,gop=4,kbit=60"),
+        camera("till", "scene=till,codec=h265,fps=2,gop=2,kbit=60,size=352x198"),
     ];
     // Both record until the test asks for the failback.
     let settings = Settings { failback_s: 600, ..STANDBY };
@@ -40,7 +41,7 @@ fn a_failover_is_watched_live_and_played_back() {
         let gaps = scene.rig.hub()?.get(&format!("/gaps?camera=door&from={}", began.0))?;
         let outage = gaps["gaps"].as_array().into_iter().flatten().find(|gap| gap["cause"] == "host_down");
         let range = outage.and_then(|gap| gap["from_us"].as_i64().zip(gap["to_us"].as_i64()));
-        let (from, to) = anyhow::Context::context(range, "the failover has left no gap")?;
+        let (from, to) = range.context("the failover has left no gap")?;
         let path = format!(
             "{}/hls.m3u8?from={}&to={}",
             scene.camera_path(0, "door"),

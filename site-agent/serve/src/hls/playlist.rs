@@ -51,7 +51,7 @@ pub(super) struct Segment {
     pub(super) duration_90k: i64,
     pub(super) is_discontinuous: bool,
     pub(super) frames_lost: Vec<(UnixMicros, UnixMicros)>,
-    last: Fragment,
+    pub(super) last: Fragment,
 }
 
 #[derive(Clone, Debug)]

@@ -34,8 +34,9 @@ pub(super) fn render(playlist: &Playlist, query: &str) -> String {
             );
         }
         let seconds = segment.duration_90k as f64 / SECOND_90K as f64;
-        let title = if segment.file.by_standby { "standby" } else { "" };
-        text += &format!("#EXTINF:{seconds:.6},{title}\n");
+        // The timeline page reads the title. Frames don't arrive evenly, so the end doesn't follow from the duration.
+        let recorder = if segment.file.by_standby { "standby" } else { "site" };
+        text += &format!("#EXTINF:{seconds:.6},{recorder} until {}\n", rfc3339(segment.last.end));
         text += &format!("{file}.m4s?{query}&fragments={}&position_90k={position}\n", segment.fragments);
         position += segment.duration_90k;
     }

@@ -71,6 +71,7 @@ struct Tile {
 
 struct Shown {
     source: Source,
+    is_fallback: bool,
     pieces: Pieces,
     transcoder: Option<Transcoder>,
 }
@@ -147,14 +148,17 @@ impl Tile {
         let shown = self.shown.as_ref().map(|shown| &shown.source);
         let is_due = self.outage.as_ref().is_none_or(|outage| now >= outage.reported + RETRY);
         match self.sources.best(shown.map(|shown| &shown.ledger), now) {
-            Some(best) if Some(best) != shown => {
+            Some(best) => {
                 let fallback = self.sources.fallback(best, now);
-                if is_due || fallback != Some(LiveFallback::Transcoded) {
+                // The H.265 stream may become known after the sub stream that replaces it.
+                let is_announced = |shown: &Shown| shown.is_fallback || fallback.is_none();
+                let is_new = Some(best) != shown || !self.shown.as_ref().is_some_and(is_announced);
+                if is_new && (is_due || fallback != Some(LiveFallback::Transcoded)) {
                     self.show(best.clone(), fallback).await;
                 }
             }
             None if is_due => self.report_outage().await,
-            _ => {}
+            None => {}
         }
         let recorders = self.sources.recorders(now);
         if recorders != self.recorders {
@@ -181,7 +185,8 @@ impl Tile {
         open.retain(|part| part.ledger == source.ledger);
         let keyframe = open.iter().rposition(|part| part.key).unwrap_or(open.len());
         let (ledger, mut mp4) = (source.ledger.clone(), vec![init_segment(&source.track, None)]);
-        self.shown = Some(Shown { source, pieces: Pieces::default(), transcoder });
+        self.shown =
+            Some(Shown { source, is_fallback: fallback.is_some(), pieces: Pieces::default(), transcoder });
         self.forward(&ledger, |pieces| {
             mp4.extend(open.iter().skip(keyframe).filter_map(|part| pieces.handle_fragment(part)));
             Some(mp4.concat().into())

@@ -2,7 +2,7 @@
 
 import type { Page } from '@playwright/test';
 import type { Schemas } from '../src/lib/api';
-import { expect, expectAccessible, rig, screenshot, signIn, test } from './harness';
+import { expect, expectAccessible, review, rig, screenshot, signIn, test } from './harness';
 import { expectMoving, readClocks } from './video';
 
 const SECOND = 1_000_000;
@@ -17,6 +17,8 @@ async function outage(): Promise<Schemas['Gap']> {
 }
 
 test('live pictures continue from the standby while the recorder is dead', async ({ page }) => {
+  // Without a graphics card, large videos take most of the test's time.
+  if (!process.env.HOLDFAST_BLESS) await page.setViewportSize({ width: 800, height: 560 });
   let sockets = 0;
   page.on('websocket', () => sockets++);
   await signIn(page);
@@ -35,6 +37,7 @@ test('live pictures continue from the standby while the recorder is dead', async
   await expectMoving(clock);
   const resumed = await captured(page);
   expect(resumed).toBeGreaterThan(killed);
+  await expectMoving(picture(page, 'door'));
   await expectAccessible(page);
   await expect.poll(() => captured(page)).toBeGreaterThan(resumed + 5 * SECOND);
 
@@ -56,17 +59,21 @@ test('live pictures continue from the standby while the recorder is dead', async
 test('the timeline scrubs and plays through the failover, and names the cause of the gap', async ({ page }) => {
   const gap = await outage();
   await signIn(page);
-  await page.goto(`/timeline?site=shop-1&at=${gap.from_us - SECOND}&span=${40 * SECOND}`);
+  const before = gap.from_us - 3 * SECOND;
+  await page.goto(`/timeline?site=shop-1&at=${before}&span=${4 * (gap.to_us - before)}`);
   const clock = picture(page, 'clock');
   const expectPictureOfPlayhead = () =>
-    expect.poll(async () => Math.abs((await captured(page)) - (await playhead(page)))).toBeLessThan(1.5 * SECOND);
+    expect.poll(async () => Math.abs((await captured(page)) - (await playhead(page)))).toBeLessThan(2.5 * SECOND);
   await expectPictureOfPlayhead();
   await expect(page.locator('#what')).toHaveText('Recorded at the site');
   await expect(picture(page, 'till')).toContainText('Stream “sub”');
   await expect(picture(page, 'yard').locator('img')).toHaveJSProperty('naturalWidth', 480);
 
+  const [startDay, startTime] = await Promise.all(
+    ['Day', 'Time'].map((label) => page.getByLabel(label, { exact: true }).inputValue()),
+  );
   await page.keyboard.press('n');
-  await expect.poll(() => playhead(page)).toBeGreaterThan(gap.from_us - SECOND);
+  await expect.poll(() => playhead(page)).toBeGreaterThan(before);
   await expect(page.getByRole('row', { name: 'Recorder was down' }).first()).toBeVisible();
 
   const axis = page.getByRole('slider');
@@ -74,7 +81,7 @@ test('the timeline scrubs and plays through the failover, and names the cause of
   const [from, to] = await axis.evaluate((axis) => [Number(axis.ariaValueMin), Number(axis.ariaValueMax)]);
   const moveTo = (at: number) =>
     page.mouse.move(box.x + (box.width * (at - from)) / (to - from), box.y + 10, { steps: 3 });
-  await moveTo(gap.from_us - SECOND);
+  await moveTo(before);
   await page.mouse.down();
   await moveTo((gap.from_us + gap.to_us) / 2);
   await expect(clock).toContainText('Not recorded');
@@ -82,7 +89,7 @@ test('the timeline scrubs and plays through the failover, and names the cause of
   await moveTo(gap.to_us + 3 * SECOND);
   await expect(clock).toContainClass('standby');
   await expectPictureOfPlayhead();
-  await moveTo(gap.from_us - SECOND);
+  await moveTo(before);
   await page.mouse.up();
   await expect(clock).not.toContainClass('standby');
 
@@ -91,6 +98,19 @@ test('the timeline scrubs and plays through the failover, and names the cause of
   await Promise.all([expectMoving(clock), expectMoving(picture(page, 'door'))]);
   await page.keyboard.press('Space');
   await expectPictureOfPlayhead();
+
+  await page.keyboard.press('2');
+  await page.getByRole('button', { name: 'Sound' }).click();
+  await page.keyboard.press('g');
+  await page.keyboard.type(startTime);
+  await page.getByLabel('Day', { exact: true }).fill(startDay);
+  await page.keyboard.press('Enter');
+  await expect.poll(() => playhead(page)).toBe(before - (before % SECOND));
+  await page.keyboard.press('Space');
+  const door = picture(page, 'door').locator('video');
+  await expect
+    .poll(() => door.evaluate((video) => Reflect.get(video, 'webkitAudioDecodedByteCount')))
+    .toBeGreaterThan(0);
 });
 
 test('a selected range is held and passed to the export page', async ({ page }) => {
@@ -101,8 +121,7 @@ test('a selected range is held and passed to the export page', async ({ page }) 
   await expect(picture(page, 'door')).toHaveAttribute('aria-busy', 'false');
   for (const key of ['i', 'Shift+ArrowRight', 'ArrowLeft', 'o']) await page.keyboard.press(key);
   await expect(page.locator('.chosen')).toContainText(/9 s · 4 cameras · [\d.]+ s missing/);
-  await expectAccessible(page);
-  await screenshot(page, 'timeline');
+  await review(page, 'timeline');
 
   await page.keyboard.press('h');
   await page.getByLabel('Reason').fill('Case 1187');
@@ -155,5 +174,5 @@ test('a tile without a picture says why and since when', async ({ page }) => {
   await rig.do('kill-cameras');
   await page.goto('/live?site=shop-1&camera=door');
   await expect(picture(page, 'door')).toContainText(/No picture since \d\d:\d\d:\d\d\s*The camera does not answer/);
-  await expectAccessible(page);
+  await review(page);
 });

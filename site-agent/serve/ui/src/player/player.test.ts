@@ -38,19 +38,19 @@ describe('live edge', () => {
 
 describe('following the playhead', () => {
   const segments = [
-    { start: 0, duration: 4, programDateTime: 100_000, cc: 0, title: null },
-    { start: 4, duration: 4, programDateTime: 104_100, cc: 0, title: null },
-    { start: 8, duration: 4, programDateTime: 120_000, cc: 1, title: 'standby' },
+    { start: 0, duration: 4, programDateTime: 100_000, title: 'site until 1970-01-01T00:01:44.000000Z' },
+    { start: 4, duration: 4, programDateTime: 104_000, title: 'site until 1970-01-01T00:01:52.000000Z' },
+    { start: 8, duration: 4, programDateTime: 120_000, title: 'standby until 1970-01-01T00:02:04.000000Z' },
   ];
 
   test('a gap has no position, and takes no time in the video', () => {
-    for (const at of [99, 109, 124]) expect(locate(segments, at * SECOND)).toBeUndefined();
+    for (const at of [99, 113, 124]) expect(locate(segments, at * SECOND)).toBeUndefined();
     expect(locate(segments, 101 * SECOND)).toEqual({ positionS: 1, standby: false });
     expect(locate(segments, 121 * SECOND)).toEqual({ positionS: 9, standby: true });
   });
 
-  test('network jitter between segments is no gap', () => {
-    expect(locate(segments, 104.05 * SECOND)?.positionS).toBeCloseTo(4, 1);
+  test('footage that arrived slowly leaves no gap', () => {
+    expect(locate(segments, 110 * SECOND)?.positionS).toBe(7);
   });
 
   test('drift is corrected by speed, and a paused picture is exact', () => {

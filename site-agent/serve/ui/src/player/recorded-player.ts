@@ -2,7 +2,7 @@ import type Hls from 'hls.js';
 import type { ErrorData, LevelDetails } from 'hls.js';
 import { href } from '../lib/links';
 import { MINUTE, SECOND } from '../lib/time';
-import { correct, locate } from './sync';
+import { correct, endMs, locate } from './sync';
 
 export type PictureState = 'loading' | 'site' | 'standby' | 'absent' | 'failed' | 'undecodable';
 
@@ -54,7 +54,7 @@ export class RecordedPlayer {
     if (this.#problem || !this.#playlist) return this.#problem ?? 'loading';
     const place = locate(this.#playlist.fragments, atUs);
     if (!place) {
-      const beyond = atUs - (this.#playlist.fragments.at(-1)?.endProgramDateTime ?? 0) * 1000;
+      const beyond = atUs - endMs(this.#playlist.fragments.at(-1)) * 1000;
       return isExpected && this.#playlist.live && beyond >= 0 && beyond < LISTED_WITHIN ? 'loading' : 'absent';
     }
     if (!this.#hls?.loadingEnabled) this.#hls?.startLoad(place.positionS);

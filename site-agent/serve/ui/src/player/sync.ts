@@ -7,8 +7,7 @@ export interface Segment {
   duration: number;
   /** Unix milliseconds. */
   programDateTime: number | null;
-  /** The number of discontinuities before it. */
-  cc: number;
+  /** `site until TIME` or `standby until TIME`. */
   title: string | null;
 }
 
@@ -17,13 +16,20 @@ const LAST_FRAME_S = 0.02;
 
 /** Where a time of day is in the video, if it was recorded. */
 export function locate(segments: Segment[], atUs: number): { positionS: number; standby: boolean } | undefined {
-  const index = segments.findLastIndex((segment) => (segment.programDateTime ?? Infinity) <= atUs / 1000);
-  if (index < 0) return undefined;
-  const { start, duration, programDateTime, cc, title } = segments[index];
-  const offsetS = (atUs / 1000 - programDateTime!) / 1000;
-  // Times of day are arrival times, so segments that follow each other don't meet exactly.
-  if (offsetS >= duration && segments[index + 1]?.cc !== cc) return undefined;
-  return { positionS: start + Math.max(0, Math.min(offsetS, duration - LAST_FRAME_S)), standby: title === 'standby' };
+  const atMs = atUs / 1000;
+  const segment = segments.findLast(({ programDateTime }) => (programDateTime ?? Infinity) <= atMs);
+  if (!segment || atMs >= endMs(segment)) return undefined;
+  const { start, duration, programDateTime, title } = segment;
+  // Times of day are arrival times. After a delay in the network, a segment takes more or less of them than it plays.
+  const offsetS = ((atMs - programDateTime!) / (endMs(segment) - programDateTime!)) * duration;
+  return {
+    positionS: start + Math.max(0, Math.min(offsetS, duration - LAST_FRAME_S)),
+    standby: !!title?.startsWith('standby'),
+  };
+}
+
+export function endMs(segment?: Segment): number {
+  return Date.parse(segment?.title?.split(' until ')[1] ?? '') || 0;
 }
 
 /** The playback rate for a video that is `behindS` behind the playhead, or `seek`. `speed` is 0 while paused. */

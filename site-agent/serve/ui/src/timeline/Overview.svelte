@@ -1,5 +1,6 @@
 <!-- @component The day around the view, for all cameras together. -->
 <script lang="ts">
+  import { BAR_CLASSES, type BarSpan } from '../lib/bar';
   import { t } from '../texts';
   import type { Coverage } from './coverage.svelte';
   import { drag, shareAt } from './drag';
@@ -12,7 +13,13 @@
   let lane: HTMLElement;
   const { view, overview } = $derived(timeline);
   const loaded = $derived(coverage.overview.loaded);
-  const spans = $derived([...(loaded?.value.values() ?? [])].flat());
+  // A camera that was added or removed must not blank out the recordings of the others.
+  const spans = $derived.by(() => {
+    const isOff = (span: BarSpan) => BAR_CLASSES[span.state] === 'off';
+    const timeOff = (spans: BarSpan[]) => spans.filter(isOff).reduce((sum, span) => sum + span.to_us - span.from_us, 0);
+    const [fullest = [], ...others] = [...(loaded?.value.values() ?? [])].sort((a, b) => timeOff(a) - timeOff(b));
+    return [...fullest, ...others.flat().filter((span) => !isOff(span))];
+  });
 
   function move(event: PointerEvent) {
     const from = clamp(

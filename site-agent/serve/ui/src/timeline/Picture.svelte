@@ -21,11 +21,12 @@
 
   let player: RecordedPlayer | undefined;
   let shown = $state<PictureState>('loading');
-  let unusable = $state(0);
+  let undecodable = $state(0);
+  let stills = $state(false);
   const streams = $derived(
     camera.streams.map(({ stream }) => stream).sort((a, b) => +(b === 'main') - +(a === 'main')),
   );
-  const stream = $derived<string | undefined>(moment.gap?.recorded_instead ?? streams[unusable]);
+  const stream = $derived<string | undefined>(moment.gap?.recorded_instead ?? streams[undecodable]);
   const isRecorded = $derived(moment.state === 'recorded' || moment.state === 'standby');
   const empty = $derived(shown === 'absent' || shown === 'failed' || shown === 'undecodable');
   const mute = $derived(sound ? undefined : 1);
@@ -33,8 +34,11 @@
 
   export function follow(speed: number): PictureState {
     const ofStill = isRecorded ? (moment.state === 'standby' ? 'standby' : 'site') : 'absent';
-    shown = player?.follow(at, speed, isRecorded || moment.state === 'unknown') ?? ofStill;
-    if (isRecorded && (shown === 'undecodable' || (unusable && shown === 'absent'))) unusable++;
+    const ofVideo = player?.follow(at, speed, isRecorded || moment.state === 'unknown');
+    if (isRecorded && ofVideo === 'undecodable') undecodable++;
+    // A standby records only one of the streams.
+    stills = !ofVideo || (undecodable > 0 && ofVideo === 'absent');
+    shown = ofVideo && !stills ? ofVideo : ofStill;
     return shown;
   }
 
@@ -56,8 +60,9 @@
   onclick={onpick}
 >
   {#if stream}
-    <video muted={!sound} playsinline aria-hidden="true" {@attach play}></video>
-  {:else if isRecorded}
+    <video hidden={stills} muted={!sound} playsinline aria-hidden="true" {@attach play}></video>
+  {/if}
+  {#if stills && isRecorded}
     <Still url={href(url('still'), { at, stream: streams[0], width: big ? 1280 : 480 })} />
   {/if}
   <span class="mark">{t.live.recorders.standby}</span>
@@ -70,7 +75,7 @@
   <figcaption>
     <span>{nameOf(camera)}</span>
     {#if stream !== streams[0]}<span class="far">
-        {stream ? t.timeline.otherStream(stream) : t.timeline.stills}
+        {stream && !stills ? t.timeline.otherStream(stream) : t.timeline.stills}
       </span>{/if}
     <time>{formatTime(at, zone)}</time>
   </figcaption>
