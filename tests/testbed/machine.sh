@@ -27,5 +27,7 @@ mount -t tmpfs tmpfs tmp
 mount --rbind /dev dev
 # Containers have it, so that packages start no services. Machines don't.
 rm -f usr/sbin/policy-rc.d
+# It has no network, and apt would spend most of its time indexing these.
+rm -f var/lib/apt/lists/*_Packages* var/lib/man-db/auto-update
 exec chroot . env --ignore-environment container=other PATH=/usr/sbin:/usr/bin:/sbin:/bin \
     /lib/systemd/systemd --unit=multi-user.target
