@@ -99,7 +99,7 @@ pub async fn run(
         let networks = AllowedNetworks::load(node.config.clone(), log.clone(), accepted.clone()).await;
         workers.spawn_until_shutdown("camera networks", |_| networks.follow());
     }
-    let standby = accepted.map(|accepted| node.start_standbys(accepted)).transpose()?;
+    let standby = accepted.clone().map(|accepted| node.start_standbys(accepted)).transpose()?;
     let (marks, marked) = mpsc::channel(drills::DRILL_UPDATES_MAX);
     let drills = node.start_drills(&log, marked);
     let parts = quorum::Parts {
@@ -121,7 +121,8 @@ pub async fn run(
 
     let certificates = Certificates::new(identity, &downlink.sites, &log, config.control.node);
     certificates.clone().watch(workers);
-    let registrar = Arc::new(Registrar::new(node.config.clone(), quorum.clone(), node.standings.clone()));
+    let registrar =
+        Arc::new(Registrar::new(node.config.clone(), quorum.clone(), node.standings.clone(), accepted));
     joining::start(&registrar, identity, quic, workers);
     let parts = (quorum, drills, forwarder.watched(), registrar.clone());
     let statuses = (node.retention.clone(), node.retention_rules(), node.scrub.clone());

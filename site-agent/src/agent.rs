@@ -156,9 +156,13 @@ impl Agent {
         let (running, identity) = (RunningConfig::new(config.clone()), hub.as_ref().map(|hub| &hub.identity));
         let camera_store =
             Arc::new(CameraStore::open(running.clone(), replication.clone(), logins, identity));
+        let cameras = CameraService::new(camera_store.clone());
+        if hub.is_some() {
+            cameras.accept_handover().await?;
+        }
         Ok(Self {
             replication,
-            cameras: CameraService::new(camera_store.clone()),
+            cameras,
             camera_store,
             access_codes: Arc::new(AccessCodes::load(&config.archive.dir)),
             hosted: config.hosts.iter().map(HostedSite::new).collect(),

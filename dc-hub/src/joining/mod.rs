@@ -5,12 +5,14 @@
 //! | `registrar` | what the others share: the issuing authority and the control log |
 //! | `tokens` | the API with which administrators create tokens |
 //! | `redeem` | the API with which machines use them |
+//! | `handover` | the cameras and passwords that a site's next machine gets |
 //! | `renewal` | who may renew, and this node's own certificates |
 //! | `voters` | makes nodes that have joined voters |
 //! | [`networks`] | the address ranges of cameras that administrators have allowed |
 
 mod address;
 mod bodies;
+mod handover;
 pub mod networks;
 mod redeem;
 mod registrar;

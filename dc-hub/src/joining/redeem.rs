@@ -18,6 +18,7 @@ use utoipa_axum::routes;
 use wire::transport::Holder;
 
 use super::address::NodeAddress;
+use super::handover::Handover;
 use super::registrar::{App, Registrar, refused};
 
 /// Operations for which nobody has to be signed in.
@@ -53,7 +54,13 @@ async fn join(
     let (issuer, _) = registrar.issuer().map_err(refused)?;
     let state =
         registrar.commit(JoinCommand::UseToken(hash)).await?.map_err(|why| reject(why.to_string()))?;
-    let joined = registrar.sign(&issuer, &state, &token, &key).map_err(refused)?;
+    let mut joined = registrar.sign(&issuer, &state, &token, &key).map_err(refused)?;
+    if let (Invitation::Site(invited), Some(key)) = (&token.invitation, &request.sealing_key)
+        && invited.replace
+        && let Some(handover) = Handover::load(&registrar, &invited.site).await
+    {
+        joined.cameras = Some(serde_json::to_string(&handover.sealed_to(key)).map_err(ApiError::internal)?);
+    }
     tracing::info!(name = joined.name, from = %client.address(), "a machine has joined");
     let note =
         AuditNote { who: Some(who), ..AuditNote::new(format!("the token was created by {}", token.by)) };
@@ -129,6 +136,7 @@ impl Registrar {
             hub_host: own.map(|own| own.host),
             serves_https: !https_names.is_empty(),
             restore: matches!(&token.invitation, Invitation::Site(invited) if invited.restore),
+            cameras: None,
             nodes,
         })
     }

@@ -19,6 +19,7 @@ use super::address::NodeAddress;
 use super::voters;
 use crate::config::RunningConfig;
 use crate::quorum::{Quorum, Standings};
+use crate::standby::AcceptedConfigs;
 
 /// Time for a committed entry to reach this node.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -27,6 +28,8 @@ pub struct Registrar {
     pub(super) config: RunningConfig,
     pub(super) quorum: Quorum,
     pub(super) standings: Arc<Standings>,
+    /// `None` on a witness.
+    pub(super) accepted: Option<Arc<AcceptedConfigs>>,
     /// Refused tokens, by address.
     pub(super) attempts: Mutex<FailedAttempts>,
 }
@@ -34,8 +37,13 @@ pub struct Registrar {
 pub(super) type App = axum::extract::State<Arc<Registrar>>;
 
 impl Registrar {
-    pub fn new(config: RunningConfig, quorum: Quorum, standings: Arc<Standings>) -> Self {
-        Self { config, quorum, standings, attempts: Mutex::default() }
+    pub fn new(
+        config: RunningConfig,
+        quorum: Quorum,
+        standings: Arc<Standings>,
+        accepted: Option<Arc<AcceptedConfigs>>,
+    ) -> Self {
+        Self { config, quorum, standings, accepted, attempts: Mutex::default() }
     }
 
     pub(super) fn log(&self) -> &ControlLog {

@@ -24,6 +24,7 @@ use wire::{SiteId, UnixMicros};
 
 use super::address::NodeAddress;
 use super::bodies::{CreatedJoinToken, JoinTokenList, JoinTokenOptions, NodeTokenRequest, SiteTokenRequest};
+use super::handover::Handover;
 use super::networks::{self, site_id};
 use super::registrar::{App, Registrar, refused};
 use crate::quorum::{SiteRequest, SiteRequestBody};
@@ -93,6 +94,11 @@ async fn create_site_token(
         notes.push(revoke(&registrar, &site, &draft.by, dry_run).await?);
     } else if request.replace {
         notes.push(format!("The present machine of {site} is revoked when the new one joins."));
+    }
+    if request.replace
+        && let Some(handover) = Handover::load(&registrar, &site).await
+    {
+        notes.extend(handover.notes());
     }
     if request.restore {
         notes.push("The new machine may fetch the site's footage from the hub for 7 days.".to_owned());

@@ -175,12 +175,14 @@ impl Registration {
         }
         let (have, reported) = (known.config_version(), facts.version);
         let newest = known.trusts(reported.certificate) && have <= reported;
+        // A new machine that lacks the exposed passwords is no sign that they were changed.
+        let still_exposed = known.exposed_passwords.is_some() && !known.trusts(known.certificate);
         let config = || Command::SetSiteConfig {
             site: facts.site.clone(),
             revision: reported.revision,
             certificate: reported.certificate,
             cameras: facts.cameras.clone(),
-            log_ins_since: facts.log_ins_since,
+            log_ins_since: facts.log_ins_since.or(still_exposed.then_some(0)),
         };
         if known.revoked {
             // A new certificate puts a removed site back into service.

@@ -43,7 +43,7 @@ pub fn init(config: &Path, address: &NodeAddress, offline: &Path) -> Result<Stri
 pub fn join(config: &Path, url: &str, token: &str) -> Result<String> {
     let (url, token) = (url.parse()?, token.parse()?);
     let mut installer = installer(config)?;
-    let (credentials, joined) = client::join(&url, &token, MachineKind::Node, None)?;
+    let (credentials, joined) = client::join(&url, &token, MachineKind::Node, None, None)?;
     installer.add_identity(&credentials, &joined.certificates)?;
     let daemon = installer.finish(&new_config(&joined.name, &joined.nodes)?)?;
     let next = match joined.nodes.len() {

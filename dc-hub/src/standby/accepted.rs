@@ -196,6 +196,11 @@ impl AcceptedConfigs {
         self.lock().get(site).map(|kept| kept.accepted.clone())
     }
 
+    /// With the addresses that the cameras have at the site. Reads a file.
+    pub(crate) fn as_sent(&self, site: &SiteId) -> Option<StandbyConfig> {
+        read(&self.key, site, &self.dir.join(site.as_str())).ok().map(|(_, config)| config)
+    }
+
     /// Sites whose cameras this node may not connect to, with the missing configuration.
     pub fn without_addresses(&self) -> BTreeMap<SiteId, String> {
         let (kept, addresses) = (self.lock(), self.addresses());

@@ -15,7 +15,7 @@ use ureq::{Agent, Body};
 use url::Url;
 
 use crate::install::Credentials;
-use crate::messages::{JoinRequest, Joined, MESSAGE_BYTES_MAX, MachineKind, RootCertificate};
+use crate::messages::{JOINED_BYTES_MAX, JoinRequest, Joined, MachineKind, RootCertificate};
 use crate::token::Token;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -61,6 +61,7 @@ pub fn join(
     token: &Token,
     kind: MachineKind,
     name: Option<String>,
+    sealing_key: Option<String>,
 ) -> Result<(Credentials, Joined)> {
     let offered = get_root(&agent(None), hub).with_context(|| format!("can't join the hub at {hub}"))?;
     let root = token.root_in(&offered).with_context(|| {
@@ -69,7 +70,7 @@ pub fn join(
     let agent = authenticate(hub, &root)?;
     let key = KeyPair::generate().context("create a key")?;
     let signing_request = CertificateParams::default().serialize_request(&key)?.pem()?;
-    let request = JoinRequest { token: token.reveal(), kind, name, signing_request };
+    let request = JoinRequest { token: token.reveal(), kind, name, signing_request, sealing_key };
     let joined =
         agent.post(format!("{hub}/api/v1/join")).send_json(&request).map_err(Into::into).and_then(read);
     Ok((Credentials { root, key }, joined.with_context(|| format!("can't join the hub at {hub}"))?))
@@ -105,7 +106,7 @@ fn agent(roots: Option<RootCerts>) -> Agent {
 
 fn read<T: DeserializeOwned>(response: Response<Body>) -> Result<T> {
     let status = response.status();
-    let body = response.into_body().into_with_config().limit(MESSAGE_BYTES_MAX as u64).read_to_vec()?;
+    let body = response.into_body().into_with_config().limit(JOINED_BYTES_MAX as u64).read_to_vec()?;
     if status.is_success() {
         return serde_json::from_slice(&body).context("the answer is not that of a Holdfast hub");
     }

@@ -3,8 +3,10 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The size of any of these messages.
+/// The size of any of these messages, except [`Joined`].
 pub const MESSAGE_BYTES_MAX: usize = 64 << 10;
+/// Leaves room for a camera catalog.
+pub const JOINED_BYTES_MAX: usize = 4 << 20;
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct RootCertificate {
@@ -26,6 +28,8 @@ pub struct JoinRequest {
     pub name: Option<String>,
     /// PKCS #10. Only its public key is used.
     pub signing_request: String,
+    /// For a site: the public key with which the passwords in `cameras` of the answer are encrypted.
+    pub sealing_key: Option<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
@@ -39,6 +43,8 @@ pub struct Joined {
     pub serves_https: bool,
     /// Whether a site may fetch what its earlier machines recorded.
     pub restore: bool,
+    /// For a machine that replaces another: the site's camera catalog, in the agent's own format.
+    pub cameras: Option<String>,
     /// For a hub node: all nodes, including itself.
     pub nodes: Vec<HubMember>,
 }

@@ -3,17 +3,20 @@
 //! The camera's host is encrypted along with the password, and the site sends the password to no other. So
 //! changing a camera's URL, even with full control of the hub, doesn't send its password elsewhere.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use catalog::SealedPassword;
+use catalog::{CameraSettings, Catalog, SealedPassword};
 use prost::Message;
 use serde::{Deserialize, Serialize};
 use service::config::Secret;
 use utoipa::ToSchema;
 use wire::seal::{OpeningKey, SealingKey};
 use wire::{SiteId, proto};
+
+use crate::settings::host;
 
 /// Never part of an answer.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -58,6 +61,29 @@ pub fn open(key: &OpeningKey, site: &SiteId, host: &str, sealed: &SealedPassword
     let text = String::from_utf8(key.open(site, &decode(sealed)?).ok()?).ok()?;
     let (entered_for, password) = text.split_once('\n')?;
     (entered_for == host).then(|| Secret::new(password))
+}
+
+/// Encrypts the present passwords for another key, also where the history repeats them. Those that `password_of`
+/// doesn't know stay unreadable.
+pub fn reseal(
+    catalog: &mut Catalog,
+    key: &str,
+    site: &SiteId,
+    password_of: impl Fn(&str, &CameraSettings) -> Option<Secret>,
+) {
+    let resealed = catalog.cameras.iter().filter_map(|(id, settings)| {
+        let password = CameraPassword(password_of(id, settings)?.reveal().to_owned());
+        Some((settings.login.as_ref()?.password.0.clone(), seal(key, site, &host(settings), &password)?))
+    });
+    let resealed: BTreeMap<_, _> = resealed.collect();
+    let edits = catalog.history.iter_mut().flat_map(|revision| &mut revision.change.edits);
+    let earlier = edits.flat_map(|edit| edit.before.iter_mut().chain(&mut edit.after));
+    for login in catalog.cameras.values_mut().chain(earlier).filter_map(|settings| settings.login.as_mut()) {
+        if let Some(password) = resealed.get(&login.password.0) {
+            login.password = password.clone();
+        }
+    }
+    key.clone_into(&mut catalog.sealing_key);
 }
 
 pub(crate) fn is_sealed_to(key: &str, sealed: &SealedPassword) -> bool {

@@ -3,6 +3,7 @@
 //! Changes are made one at a time: the cameras are tried, the catalog is saved, and only then does the recorder
 //! get the new settings.
 
+mod handover;
 mod hub_requests;
 mod search;
 mod store;
@@ -15,9 +16,11 @@ use catalog::{Catalog, Change, Mirror, Revision};
 use provision::messages::{Request, Response, digest};
 use provision::{Answer, Provisioner, SiteCameras, Submitted, rejected};
 use serve::{ApiError, ErrorKind};
+use service::state_file::StateFile;
 use tokio::sync::{Mutex, Semaphore};
 use wire::SiteId;
 
+pub(crate) use handover::Handover;
 pub(crate) use hub_requests::serve_hub;
 pub use store::CameraStore;
 use store::NotSaved;
@@ -37,6 +40,23 @@ pub struct CameraService {
 impl CameraService {
     pub fn new(store: Arc<CameraStore>) -> Self {
         Self { store, changing: Arc::default(), inspections: Arc::new(Semaphore::new(INSPECTIONS_MAX)) }
+    }
+
+    /// Takes over the cameras of the machine that this one replaces, unless it has a catalog already. Call it before
+    /// connecting to the hub: a configuration without these cameras would stop the standby that records them.
+    pub async fn accept_handover(&self) -> anyhow::Result<()> {
+        let config = self.store.config.now();
+        let file = StateFile::<Handover>::new(config.identity.certificate.with_file_name(Handover::FILE));
+        let lost = "the passwords of the cameras have to be entered again";
+        let Some(handover) = file.load_or_set_aside(lost) else { return Ok(()) };
+        let catalog = handover.sealed_to(&self.store.catalog().sealing_key, &config.site.id);
+        if let Response::Failed(why) = self.clone().restore(catalog).await {
+            anyhow::bail!(why);
+        }
+        if let Err(error) = std::fs::remove_file(file.path()) {
+            tracing::warn!(%error, file = %file.path().display(), "Can't delete a file that is no longer needed");
+        }
+        Ok(())
     }
 
     async fn answer(&self, request: Request) -> Response {

@@ -10,6 +10,8 @@ use serde_json::{Value, json};
 use service::config::loader;
 use wire::discover::HubAddress;
 
+use crate::cameras::Handover;
+
 const CERTIFICATE: &str = "certificates/site.pem";
 const HTTPS_SECTION: &str = r#"
 [http]
@@ -30,8 +32,15 @@ pub fn join(config: &Path, url: &str, token: &str, site: Option<String>) -> Resu
             config.display()
         );
     }
-    let (credentials, joined) = client::join(&url, &token, MachineKind::Site, configured.or(site))?;
+    let mut handover = Handover::with_new_key();
+    let (credentials, joined) =
+        client::join(&url, &token, MachineKind::Site, configured.or(site), Some(handover.sealing_key()))?;
     installer.add_identity(&credentials, &joined.certificates)?;
+    if let Some(cameras) = &joined.cameras {
+        handover.catalog = serde_json::from_str(cameras).context("read the cameras that the hub has sent")?;
+        installer
+            .add(Path::new(CERTIFICATE).with_file_name(Handover::FILE), &serde_json::to_string(&handover)?)?;
+    }
     let daemon = installer.finish(&new_config(&joined, &url))?;
     Ok(format!("This machine has joined as site {}. {daemon}", joined.name))
 }

@@ -13,11 +13,11 @@ use ops::client::Client;
 use serde_json::Value;
 use testbed::rig::{CameraPlan, Rig, programs, wait_until};
 
-const PASSWORD: &str = "first-camera-secret";
+pub(super) const PASSWORD: &str = "first-camera-secret";
 const WRONG_PASSWORD: &str = "mistyped-camera-secret";
 
 /// A camera that costs next to nothing.
-fn small(id: &str, spec: &str) -> CameraPlan {
+pub(super) fn small(id: &str, spec: &str) -> CameraPlan {
     CameraPlan::new(id, format!("size=64x48,fps=5,gop=5,kbit=32,{spec}"))
 }
 
@@ -36,7 +36,7 @@ fn start(scene: &mut Scene) -> anyhow::Result<()> {
     api(&scene.rig, Side::Hub)?.get("/sites/shop-1/camera-settings").map(drop)
 }
 
-fn url(rig: &Rig, camera: &str) -> String {
+pub(super) fn url(rig: &Rig, camera: &str) -> String {
     format!("rtsp://{}:8554/{camera}", rig.sites[0].cable.site_address)
 }
 
@@ -54,7 +54,7 @@ fn api(rig: &Rig, side: Side) -> anyhow::Result<Client> {
 }
 
 /// Runs `holdfast camera`. Returns its output, or its error message as the error.
-fn holdfast(rig: &Rig, side: Side, arguments: &str, password: &str) -> anyhow::Result<String> {
+pub(super) fn holdfast(rig: &Rig, side: Side, arguments: &str, password: &str) -> anyhow::Result<String> {
     let (at, token) = endpoint(rig, side);
     let mut command = Command::new(programs::beside_this("holdfast")?);
     command.arg("camera").args(arguments.split(' ')).args(["--at", &at]).arg("--token-file").arg(token);
@@ -84,7 +84,7 @@ fn fails(outcome: anyhow::Result<String>, expected: &str) -> anyhow::Result<()> 
 }
 
 /// Null if the camera isn't listed.
-fn listed(rig: &Rig, side: Side, id: &str) -> anyhow::Result<Value> {
+pub(super) fn listed(rig: &Rig, side: Side, id: &str) -> anyhow::Result<Value> {
     let list = api(rig, side)?.get("/sites/shop-1/camera-settings")?;
     let cameras = list["cameras"].as_array().context("no cameras")?;
     Ok(cameras.iter().find(|camera| camera["id"] == id).cloned().unwrap_or_default())
@@ -108,7 +108,7 @@ fn await_agreement(rig: &Rig) -> anyhow::Result<()> {
 }
 
 /// Stops everything and searches the control log, both archives, the audit logs and the daemons' logs.
-fn stop_and_search_for_passwords(scene: &mut Scene) -> anyhow::Result<()> {
+pub(super) fn stop_and_search_for_passwords(scene: &mut Scene) -> anyhow::Result<()> {
     scene.rig.stop()?;
     let found = Command::new("grep").args(["-rl", "camera-secret"]).arg(scene.rig.dir()).output()?;
     ensure!(found.status.code() == Some(1), "a password is in {}", String::from_utf8_lossy(&found.stdout));

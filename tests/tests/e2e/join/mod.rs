@@ -2,6 +2,7 @@
 
 mod nodes;
 mod renewal;
+mod replacement;
 mod sites;
 
 use std::path::Path;

@@ -114,7 +114,7 @@ fn segment_files(scene: &Scene, machine: &str) -> anyhow::Result<Vec<Vec<u8>>> {
     Ok(String::from_utf8(found.stdout)?.lines().flat_map(std::fs::read).collect())
 }
 
-fn await_protection(hub: &Client, expected: bool) -> anyhow::Result<()> {
+pub(super) fn await_protection(hub: &Client, expected: bool) -> anyhow::Result<()> {
     let matches = || {
         let why = hub.get("/sites/shop-1/why").unwrap_or_default();
         let protection = &why["protection"]["shop-1/till-1"];
