@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use archive::Archive;
 use archive::live::Live;
 use archive::scrub;
 use archive::tails::Tails;
+use archive::{Archive, Footage};
 use audit::AuditLog;
 use axum::extract::State;
 use daemon_status::Status;
@@ -18,6 +18,7 @@ use crate::camera_info::Cameras;
 use crate::change_log::Changes;
 use crate::error::ApiError;
 use crate::export_jobs::Exports;
+use crate::footage_cache::FootageCache;
 use crate::picture_cache::PictureCache;
 
 /// Whose cameras are served.
@@ -59,6 +60,7 @@ pub struct Shared {
     /// Separate from `queries`, so that the status never waits for footage.
     pub(crate) statuses: Arc<Semaphore>,
     pub(crate) strips: Strips,
+    pub(crate) footage: FootageCache,
     pub(crate) stills: PictureCache,
     pub(crate) exports: Arc<Exports>,
     pub(crate) changes: Arc<Changes>,
@@ -76,4 +78,13 @@ pub(super) async fn blocking<T: Send + 'static>(
     let _turn = shared.queries.acquire().await.map_err(ApiError::internal)?;
     let shared = Arc::clone(shared);
     tokio::task::spawn_blocking(move || work(&shared)).await.map_err(ApiError::internal)?
+}
+
+impl Role {
+    pub(crate) fn footage(&self) -> Footage {
+        match self {
+            Self::Site(_) => Footage::Held,
+            Self::Hub => Footage::HeldOrAtSite,
+        }
+    }
 }

@@ -27,6 +27,7 @@ pub mod export;
 mod export_jobs;
 mod exports;
 mod ffmpeg;
+mod footage_cache;
 mod gaps;
 mod hls;
 mod holdings;

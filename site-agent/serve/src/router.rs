@@ -23,6 +23,7 @@ use crate::client::Listener;
 use crate::describe::{DESCRIPTION_PATH, describe, operation_names};
 use crate::error::{ApiError, ErrorKind, READERS_MAX};
 use crate::export_jobs::Exports;
+use crate::footage_cache::FootageCache;
 use crate::token::Token;
 use crate::{
     audit_query, audit_trail, auth, bars, cameras, changes, client, coverage, disks, dry_run, error, events,
@@ -91,6 +92,7 @@ pub fn router(served: Served, extras: Extras) -> Router {
     let exports = Arc::new(Exports::load(served.archive.dir()));
     let shared = Arc::new(Shared {
         exports,
+        footage: FootageCache::new(served.role.footage()),
         served,
         audit: extras.audit.clone(),
         readers: Arc::new(Semaphore::new(READERS_MAX)),

@@ -2,6 +2,8 @@
 //!
 //! The index and the HTTP server are real. They run in this process, because there are no segment files and a daemon would
 //! start to repair that. Each camera has segments of 10 s.
+//!
+//! The first request is reported separately. A daemon keeps the last 24 hours cached, but reads older days on demand.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -55,16 +57,22 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let (from, end, to) =
         (archives::time(6), archives::time(SEGMENTS_PER_DAY), archives::time(SEGMENTS_PER_DAY + 6));
     let path = format!("/coverage?cameras={}&from={}&to={}", names.join(","), from.0, to.0);
+    let began = wire::clock::now();
+    client.get(&path)?;
+    let first_ms = began.elapsed().as_secs_f64() * 1000.0;
     let latency = Latency::of(|| {
         let bars = client.get(&path)?;
         let is_right = |camera: usize| bars["cameras"][camera]["spans"][0]["from_us"] == end.0;
         ensure!((0..names.len()).all(is_right), "unexpected coverage: {bars}");
         Ok(())
     })?;
-    eprintln!("a day of {} cameras: {latency}; the target is {P99_MS_MAX} ms", args.cameras);
+    eprintln!(
+        "a day of {} cameras: {first_ms:.1} ms uncached, then {latency}; the target is {P99_MS_MAX} ms",
+        args.cameras
+    );
     let ok = latency.p99_ms < P99_MS_MAX;
     if args.json {
-        let times = json!({ "p50": latency.p50_ms, "p99": latency.p99_ms });
+        let times = json!({ "uncached": first_ms, "p50": latency.p50_ms, "p99": latency.p99_ms });
         println!("{}", json!({ "cameras": args.cameras, "coverage_ms": times, "ok": ok }));
     }
     Ok(ok)

@@ -11,7 +11,7 @@ use wire::{LedgerId, SiteId, StreamId, UnixMicros};
 
 use super::Row;
 use super::report::{Report, Totals};
-use crate::app::{Role, Shared};
+use crate::app::Shared;
 use crate::camera_info::StreamInfo;
 use crate::error::{ApiError, ErrorKind};
 
@@ -43,7 +43,8 @@ pub(super) fn collect(
         }
         let present = shared.present(&key.0, &key.1, told.get(key), now);
         let runs = sites.get(&key.0).unwrap_or(&nothing);
-        let stretches = stretches(shared, runs, key, range, &present)?;
+        let holes = archive.times_without_footage(&key.0, &key.1, range, shared.served.role.footage())?;
+        let stretches = stretches(shared, runs, key, holes, &present)?;
         let is_now = now.since(range.1) < TOLD_WITHIN;
         report.add(key, &stretches, range, (min, is_now));
     }
@@ -67,16 +68,12 @@ fn stretches(
     shared: &Shared,
     runs: &SiteRuns<'_>,
     (site, stream): &(SiteId, StreamId),
-    range: Range,
+    holes: Vec<Range>,
     present: &Present,
 ) -> Result<Vec<SummarySpan>> {
     let (archive, tails) = (&shared.served.archive, &*shared.served.tails);
     let mut stretches = Vec::new();
-    let footage = match shared.served.role {
-        Role::Site(_) => Footage::Held,
-        Role::Hub => Footage::HeldOrAtSite,
-    };
-    for part in together(archive.times_without_footage(site, stream, range, footage)?) {
+    for part in together(holes) {
         let timeline = timeline_of((archive, runs), tails, (site, stream), part, present.clone())?;
         stretches.extend(summary(&timeline.spans));
     }
@@ -118,7 +115,8 @@ pub(crate) fn camera_states(
     let key = (site.clone(), stream.clone());
     let info = shared.served.cameras.stream_info(site, stream);
     let present = shared.present(site, stream, info.as_ref(), now);
-    let stretches = stretches(shared, runs, &key, range, &present)?;
+    let holes = shared.footage.holes(&shared.served.archive, &key, range)?;
+    let stretches = stretches(shared, runs, &key, holes, &present)?;
     let tails = shared.served.tails.tails(site, stream);
     let ledgers = periods.iter().filter(|(ledger, ..)| ledger.stream == *stream);
     let ledgers = ledgers.filter_map(|(ledger, by_standby, (opened, last))| {
