@@ -120,6 +120,7 @@ pub const HUB_SECTIONS: &[&str] = &[
     "drill[0]",
     "audit",
     "openid",
+    "openid.group[0]",
 ];
 
 /// The current configuration, which a reload replaces.

@@ -288,7 +288,8 @@ fn templates_have_every_key() {
     let hub = template::hub(&HubPlan::new("hub-1"));
     for (text, keys) in [(&site, known(site_keys, SITE_SECTIONS)), (&hub, known(hub_keys, HUB_SECTIONS))] {
         for (section, key) in keys.into_iter().filter(|(_, key)| {
-            !["stream", "limit", "path", "window", "map", "allow", "member", "disk", "camera"].contains(key)
+            !["stream", "limit", "path", "window", "map", "allow", "member", "disk", "camera", "group"]
+                .contains(key)
         }) {
             let header = match section {
                 "uplink.path[0]" => "[[uplink.path]]",
@@ -297,6 +298,7 @@ fn templates_have_every_key() {
                 "standby.map[0]" => "[[standby.map]]",
                 "standby.allow[0]" => "[[standby.allow]]",
                 "control.member[0]" => "[[control.member]]",
+                "openid.group[0]" => "[[openid.group]]",
                 "drill[0]" => "[[drill]]",
                 "archive.disk[0]" => "[[archive.disk]]",
                 "vault.disk[0]" => "[[vault.disk]]",
@@ -340,7 +342,7 @@ fn templates_show_the_defaults() {
 
     let file = made.hub.as_deref().unwrap();
     // A node's failure domain defaults to its name.
-    let skip = ["domain", "keep_days_max", "keep_gb_max", "vault_gb_per_site_max"];
+    let skip = ["domain", "label", "keep_days_max", "keep_gb_max", "vault_gb_per_site_max"];
     let full = uncommented(&fs::read_to_string(file).unwrap(), &skip);
     fs::write(file.with_file_name("openid-secret"), "").unwrap();
     fs::set_permissions(file.with_file_name("openid-secret"), fs::Permissions::from_mode(0o600)).unwrap();
@@ -349,7 +351,8 @@ fn templates_show_the_defaults() {
                 [[standby.allow]]\nsite = \"shop-1\"\ncameras = [\"10.7.1.0/24\"]\n[[drill]]\nsites = [\"shop-1\"]\nat = \"03:30\"\n\
                 [[vault.disk]]\ndir = \"/mnt/disk2\"\n\
                 [openid]\nissuer = \"https://login.example.com/\"\nclient_id = \"holdfast\"\n\
-                hub = \"https://hub.example.com:8080/\"\n";
+                hub = \"https://hub.example.com:8080/\"\ngroups_scope = \"groups\"\n\
+                [[openid.group]]\nname = \"security\"\nrole = \"operator\"\nsites = [\"shop-1\"]\n";
     let bare = reload(file, &format!("{HTTPS}{bare}"), load_hub).unwrap();
     assert_eq!(format!("{full:?}"), format!("{bare:?}"));
 
