@@ -61,6 +61,6 @@ macro_rules! targets {
 }
 
 targets! {
-    frames entries site_messages hub_messages configurations heartbeats journal segments exports rtsp onvif
+    frames entries site_messages hub_messages configurations heartbeats joining journal segments exports rtsp onvif
     camera_messages site_toml hub_toml
 }
