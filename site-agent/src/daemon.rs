@@ -280,12 +280,14 @@ impl Cameras for Surface {
             } += 1;
             since = since.max(status.map(|status| status.since_us));
         }
-        let state = cameras.state(true);
+        // A site without a hub is never offline.
+        let state = cameras.state(self.heartbeats.is_none() || self.uplink.snapshot().connected);
         let description = match state {
             SiteState::FootageMissing => {
                 format!("{} of {} cameras are not recorded", cameras.not_recorded, cameras.total)
             }
             SiteState::Recording => "Recording all cameras".to_owned(),
+            SiteState::RecordingOffline => "Recording all cameras; the hub is not connected".to_owned(),
             _ => "Connecting to the cameras".to_owned(),
         };
         let status = SiteStatus { state, since, description, cameras, labels: BTreeMap::new() };
