@@ -16,14 +16,14 @@ function startAtSite(name: string, command: string[], env = {}) {
   return () => readFileSync(file, 'utf8');
 }
 
-function joinAndRun(command: string) {
-  const [agent, dir] = [join(rig.programs, 'site-agent'), join(rig.dir, 'joined')];
+function joinAndRun(site: string, command: string) {
+  const [agent, dir] = [join(rig.programs, 'site-agent'), join(rig.dir, site)];
   const config = join(dir, 'site.toml');
   mkdirSync(dir);
-  execFileSync(agent, [...command.replace('sudo site-agent ', '').split(' '), '--config', config]);
+  execFileSync(agent, [...command.replace(/^(sudo )?site-agent /, '').split(' '), '--config', config]);
   // The hub serves HTTP on loopback only, so the machine joins from there and then moves into the site's network.
   writeFileSync(config, readFileSync(config, 'utf8').replace(/^address = "[^:]+/m, `address = "${network.hubAddress}`));
-  startAtSite('joined', [agent, 'run', '--config', config], {
+  startAtSite(site, [agent, 'run', '--config', config], {
     HOLDFAST__ARCHIVE__DIR: join(dir, 'archive'),
     HOLDFAST__ARCHIVE__FREE_LOW_MB: '12',
     HOLDFAST__HTTP__LISTEN: '127.0.0.1:0',
@@ -92,7 +92,7 @@ test('a site joins, and its cameras are found and recorded', async ({ page }) =>
   await press(page, 'Create the command');
   await expect(page.getByText('Waiting for shop-1')).toBeVisible();
   await review(page, 'join');
-  joinAndRun(await page.locator('.command code').innerText());
+  joinAndRun('shop-1', await page.locator('.command code').innerText());
   await page.getByRole('link', { name: 'Add cameras' }).click();
 
   await fill(page, { 'User name': 'admin', Password: 'admin-secret' });
@@ -214,4 +214,20 @@ test('a hub that stops answering is reported, and what was shown stays', async (
   await review(page);
   await rig.do('start-hub');
   await expect(page.locator('.stale')).toHaveCount(0);
+});
+
+test('many sites are grouped by label and filtered by state', async ({ page }) => {
+  for (const site of [2, 3, 4, 5, 6, 7].map((n) => `shop-${n}`)) {
+    joinAndRun(site, (await rig.api('POST', '/join-tokens', { site })).command);
+  }
+  await rig.api('PUT', '/sites/shop-1/labels', { region: 'North' });
+  await signIn(page);
+  await page.goto('/?state=dark');
+  await expect(page.getByText('Nothing matches.')).toBeVisible();
+  await press(page, 'All 7');
+  const first = page.locator('.normal').getByRole('link', { name: 'shop-1' });
+  await expect(first).toBeVisible();
+  await review(page, 'sites-many');
+  await press(page, 'North');
+  await expect(first).toBeHidden();
 });

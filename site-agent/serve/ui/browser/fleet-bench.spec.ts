@@ -1,6 +1,6 @@
 // Run by `holdfast-bench fleet --sites 1000 --browser`, on a quiet machine.
 
-import { expect, review, rig, signIn, test } from './harness';
+import { expect, rig, signIn, test } from './harness';
 
 const RUNS = 5;
 
@@ -25,7 +25,6 @@ test('the first page appears within 1 s, and a change within 2 s', async ({ page
     await page.waitForFunction((name) => document.querySelector('.fleet')?.textContent.includes(name), name);
     changeMs.push(Date.now() - began);
   }
-  await review(page, 'sites-many');
   const { total } = await rig.api('GET', '/sites?limit=1');
   console.log(JSON.stringify({ sites: total, first_page_ms: firstPageMs, change_ms: changeMs }));
   expect(Math.max(...firstPageMs)).toBeLessThan(1000);
