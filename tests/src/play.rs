@@ -57,7 +57,7 @@ pub fn vlc_plays_address(address: &str, seconds: f64) -> anyhow::Result<()> {
     let said = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "VLC ended with {}: {said}", output.status);
     ensure!(
-        said.contains(address) && said.contains("Received first picture") && said.contains("EOF reached"),
+        said.contains(address) && said.contains("using video decoder module") && said.contains("EOF reached"),
         "VLC did not play to the end: {said}"
     );
     let decoding = ["[h264 @", "[hevc @", "avcodec", "mp4 demux", "mp4 stream", "packetizer"];

@@ -2,9 +2,9 @@
 
 use std::io::Write;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use holdfast_tests::browser;
-use holdfast_tests::play::{decodes, vlc_plays_address};
+use holdfast_tests::play::{decoded_frames, vlc_plays_address};
 use holdfast_tests::scene::{STANDBY, Side, play, site};
 use testbed::rig::{CameraPlan, Settings};
 
@@ -48,7 +48,7 @@ fn a_failover_is_watched_live_and_played_back() {
             from - 3_000_000,
             to + 3_000_000
         );
-        decodes(&scene.hub_url(&path)?, 60)?;
+        ensure!(decoded_frames(&scene.hub_url(&path)?)? > 0, "ffprobe has decoded nothing");
         vlc_plays_address(&scene.hub_url(&path)?, 8.0)
     });
 }

@@ -9,7 +9,7 @@ use wire::{SiteId, StreamId, UnixMicros};
 
 use super::footage::recordings;
 use super::playlist::Playlist;
-use super::render::render;
+use super::render::{Player, render};
 use crate::app::Shared;
 use crate::error::{ApiError, ErrorKind};
 
@@ -35,7 +35,7 @@ impl Growing {
         &self,
         shared: &Shared,
         key: Key,
-        query: &str,
+        player: &Player,
         now: UnixMicros,
     ) -> Result<Option<String>, ApiError> {
         let Some(slot) = self.slot(&key, now)? else { return Ok(None) };
@@ -53,7 +53,7 @@ impl Growing {
             let new = if from < to { recordings(shared, (&site, &stream), (from, to))? } else { Vec::new() };
             playlist.extend(&new, now >= to + LAST_FOOTAGE);
         }
-        Ok(Some(render(playlist, query)))
+        Ok(Some(render(playlist, player)))
     }
 
     fn slot(&self, key: &Key, now: UnixMicros) -> Result<Option<Slot>, ApiError> {

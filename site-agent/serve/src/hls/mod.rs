@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use axum::Extension;
 use axum::extract::{Path, Query, RawQuery, State};
-use axum::http::header;
+use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -26,6 +26,7 @@ use crate::error::{ApiError, ErrorKind};
 use crate::params::{Flag, Range, StreamQuery, target};
 use growing::Growing;
 use playlist::Playlist;
+use render::Player;
 
 const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
 
@@ -63,7 +64,7 @@ async fn play(
     Query(stream): Query<StreamQuery>,
     Query(range): Query<Range>,
     Query(sound): Query<SoundQuery>,
-    RawQuery(query): RawQuery,
+    (RawQuery(query), request): (RawQuery, HeaderMap),
 ) -> Result<Response, ApiError> {
     let now = wire::clock::wall();
     let range = range.check(now, RANGE_MAX)?;
@@ -72,9 +73,11 @@ async fn play(
         .extend_pairs(sound.mute.0.then_some(("mute", "1")))
         .extend_pairs(query_token(query.as_deref()).map(|token| ("token", token)))
         .finish();
+    let agent = request.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
+    let player = Player { query, is_vlc: agent.is_some_and(|agent| agent.contains("LibVLC")) };
     let text = blocking(&shared, move |shared| {
         let (site, stream) = target(shared, &site, &camera, &stream)?;
-        if let Some(text) = growing.render(shared, (site.clone(), stream.clone(), range), &query, now)? {
+        if let Some(text) = growing.render(shared, (site.clone(), stream.clone(), range), &player, now)? {
             return Ok(text);
         }
         let playlist = Playlist::finished(&footage::recordings(shared, (&site, &stream), range)?);
@@ -82,7 +85,7 @@ async fn play(
             let detail = format!("nothing of {site}/{stream} is recorded in this range");
             return Err(ApiError::new(ErrorKind::NothingRecorded, detail));
         }
-        Ok(render::render(&playlist, &query))
+        Ok(render::render(&playlist, &player))
     })
     .await?;
     let headers =

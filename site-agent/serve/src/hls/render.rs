@@ -7,8 +7,14 @@ use super::playlist::{Playlist, SECOND_90K};
 /// Sound may begin before the picture, and times in MP4 can't be negative.
 const FIRST_POSITION_90K: i64 = 10 * SECOND_90K;
 
-/// `query` is added to every address.
-pub(super) fn render(playlist: &Playlist, query: &str) -> String {
+pub(super) struct Player {
+    /// Added to every address.
+    pub(super) query: String,
+    /// VLC 3 forgets the initialization section at a discontinuity and stops, unless the next segment repeats it.
+    pub(super) is_vlc: bool,
+}
+
+pub(super) fn render(playlist: &Playlist, player: &Player) -> String {
     let (target, kind) = (playlist.target_s, if playlist.is_event { "EVENT" } else { "VOD" });
     let mut text = format!(
         "#EXTM3U\n#EXT-X-VERSION:7\n#EXT-X-TARGETDURATION:{target}\n#EXT-X-PLAYLIST-TYPE:{kind}\n\
@@ -17,7 +23,7 @@ pub(super) fn render(playlist: &Playlist, query: &str) -> String {
     let (mut header, mut position) = (None, FIRST_POSITION_90K);
     for (index, segment) in playlist.segments.iter().enumerate() {
         let file = format!("segments/{}/{}", segment.file.origin, segment.file.number);
-        let query = format!("{query}&start_us={}", segment.start.0);
+        let mut query = format!("{}&start_us={}", player.query, segment.start.0);
         if segment.is_discontinuous {
             text += "#EXT-X-DISCONTINUITY\n";
         }
@@ -37,6 +43,9 @@ pub(super) fn render(playlist: &Playlist, query: &str) -> String {
         // The timeline page reads the title. Frames don't arrive evenly, so the end doesn't follow from the duration.
         let recorder = if segment.file.by_standby { "standby" } else { "site" };
         text += &format!("#EXTINF:{seconds:.6},{recorder} until {}\n", rfc3339(segment.last.end));
+        if segment.is_discontinuous && player.is_vlc {
+            query += "&with_header=true";
+        }
         text += &format!("{file}.m4s?{query}&fragments={}&position_90k={position}\n", segment.fragments);
         position += segment.duration_90k;
     }

@@ -46,6 +46,8 @@ pub(super) struct LengthQuery {
     fragments: Option<usize>,
     /// The media time at which they begin, in 1/90,000 s. By default as recorded.
     position_90k: Option<i64>,
+    /// Begin with the initialization section.
+    with_header: Option<bool>,
 }
 
 /// The initialization section that a playlist refers to
@@ -100,7 +102,11 @@ pub(super) async fn get_segment(
         let note =
             AuditNote::of_footage(UnixMicros(first.info.first_arrival_us), UnixMicros(last.info.end_us));
         let position = length.position_90k.unwrap_or(first.info.decode_time_90k);
-        let data = media_segment(&fragments, playable_audio(&header).filter(|_| !sound.mute.0), position);
+        let audio = playable_audio(&header).filter(|_| !sound.mute.0);
+        let mut data = media_segment(&fragments, audio, position);
+        if length.with_header == Some(true) {
+            data = [init_segment(&header.video, audio), data].concat().into();
+        }
         let body = Bytes::from_owner(InFlight { data, _turn: turn });
         Ok((HEADERS, Extension(note), byte_range::respond(&request, body)).into_response())
     })
