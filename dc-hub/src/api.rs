@@ -15,7 +15,7 @@ use decide::recording::{Cause, RecordedBy};
 use decide::{CameraId, control};
 use sender::reconcile::{BacklogCache, Link, Side, View};
 use serve::{
-    CameraInfo, Cameras, Extras, Listener, Role, Served, SiteFigures, SiteStatus, StreamInfo, Token,
+    ApiSources, CameraInfo, Cameras, DaemonRoutes, Listener, Role, SiteFigures, SiteStatus, StreamInfo, Token,
 };
 use service::metrics::Metrics;
 use service::workers::{Task, Workers};
@@ -82,7 +82,7 @@ pub async fn start(
         workers: workers.clone(),
     });
     let [status, health, metrics] = [(); 3].map(|()| node.clone());
-    let served = Served {
+    let served = ApiSources {
         archive: vault.archive().clone(),
         live,
         tails,
@@ -100,7 +100,7 @@ pub async fn start(
     let scheme = if tls.is_some() { "https" } else { "http" };
     let url = registrar.public_url().unwrap_or_else(|| format!("{scheme}://{address}"));
     tokio::spawn(accounts::welcome(accounts.clone(), url));
-    let extras = Extras {
+    let extras = DaemonRoutes {
         operations: more,
         open_operations: accounts::open_operations()
             .with_state(accounts.clone())

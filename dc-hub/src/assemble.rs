@@ -12,7 +12,7 @@ use std::sync::PoisonError;
 use archive::{ArchiveError, Change, read_at};
 use service::failpoint;
 use wire::entry::{Entry, part_count, part_span};
-use wire::session::hub::Completion;
+use wire::session::hub::AssemblyResult;
 use wire::session::site::recovered_from;
 use wire::{LedgerId, SegmentNumber, Seq, proto};
 
@@ -33,14 +33,14 @@ enum Assembled {
 
 impl Vault {
     /// Assembles a segment from its parts and verifies it against its entry.
-    pub async fn complete(&self, ledger: &LedgerId, number: SegmentNumber, seq: Seq) -> Completion {
+    pub async fn complete(&self, ledger: &LedgerId, number: SegmentNumber, seq: Seq) -> AssemblyResult {
         loop {
             match self.try_complete(ledger, number, seq).await {
                 Ok(completion) => return completion,
                 Err(error) if error.is_out_of_space() => self.room().await,
                 Err(error) => {
                     tracing::error!(%ledger, segment = %number, %error, "can't assemble segment");
-                    return Completion::Failed;
+                    return AssemblyResult::Failed;
                 }
             }
         }
@@ -51,11 +51,11 @@ impl Vault {
         ledger: &LedgerId,
         number: SegmentNumber,
         seq: Seq,
-    ) -> Result<Completion, VaultError> {
+    ) -> Result<AssemblyResult, VaultError> {
         // An earlier connection may have completed it meanwhile.
         if self.archive().holds(ledger, seq) {
             self.forget(ledger, number, seq).await;
-            return Ok(Completion::Held);
+            return Ok(AssemblyResult::Held);
         }
         let (vault, id) = (self.clone(), ledger.clone());
         let turn = self.assembling.acquire().await;
@@ -65,12 +65,12 @@ impl Vault {
         let file = match assembled {
             Assembled::Complete(file) => file,
             // Intact parts are kept: the site may not have them any more.
-            Assembled::Incomplete => return Ok(Completion::Mismatch),
+            Assembled::Incomplete => return Ok(AssemblyResult::Mismatch),
             Assembled::HashMismatch => {
                 tracing::error!(%ledger, segment = %number, "the parts of a segment don't match its entry: requesting them again");
                 self.journal().forget(ledger, number);
                 self.is_unlike_recovered(ledger, number);
-                return Ok(Completion::Mismatch);
+                return Ok(AssemblyResult::Mismatch);
             }
         };
         failpoint::reached("ingest/assembled");
@@ -85,7 +85,7 @@ impl Vault {
             failpoint::reached("repair/stored");
         }
         self.forget(ledger, number, seq).await;
-        Ok(Completion::Held)
+        Ok(AssemblyResult::Held)
     }
 
     /// Writes the file if its parts match the entry.

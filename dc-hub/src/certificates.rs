@@ -7,7 +7,7 @@ use decide::NodeId;
 use service::certificates::{self, Certificate};
 use service::workers::Workers;
 use wire::UnixMicros;
-use wire::transport::{Holder, Identity};
+use wire::transport::{CertificateSubject, Identity};
 
 use crate::sites::Sites;
 
@@ -41,7 +41,7 @@ impl Certificates {
                 .site(&name)
                 .is_some_and(|known| known.vault == Some(self.node) && known.removed.is_none());
             if is_here && expires > UnixMicros::default() {
-                all.push(Certificate { holder: Some(Holder::Site(name)), expires });
+                all.push(Certificate { holder: Some(CertificateSubject::Site(name)), expires });
             }
         }
         all

@@ -235,7 +235,7 @@ fn check(file: HubFile, mut check: Check) -> Outcome<HubConfig> {
     let keep = (section.keep_days_max, section.keep_gb_max);
     let (default, range) = (defaults::KEEP_DAYS_MIN, defaults::KEEP_DAYS_MIN_RANGE);
     let keep_days_min = check.number("vault.keep_days_min", section.keep_days_min, range).unwrap_or(default);
-    let disks = disks::places("vault", &dir, section.disk.unwrap_or_default(), &mut check);
+    let disks = disks::configured_disks("vault", &dir, section.disk.unwrap_or_default(), &mut check);
     let vault = Vault {
         dir,
         disks,

@@ -34,7 +34,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 /// Timeout of a handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Everything that a [`Forwarder`] needs.
+/// Everything that a [`FootageForwarder`] needs.
 pub struct Options {
     pub me: NodeId,
     pub log: ControlLog,
@@ -48,7 +48,7 @@ pub struct Options {
 }
 
 /// Forwards footage to the vaults of other nodes.
-pub struct Forwarder {
+pub struct FootageForwarder {
     shared: Arc<Shared>,
     task: Task,
 }
@@ -67,11 +67,11 @@ struct ForwardingStatus {
     status: Arc<UplinkStatus>,
 }
 
-/// The status of a [`Forwarder`].
+/// The status of a [`FootageForwarder`].
 #[derive(Clone)]
 pub struct ForwarderStatus(Arc<Shared>);
 
-impl Forwarder {
+impl FootageForwarder {
     pub fn start(
         options: Options,
         identity: &Identity,

@@ -7,7 +7,7 @@ use anyhow::Context;
 use archive::disk_recovery::{RestartAfterDiskRecovery, WatchedPart};
 use archive::disks::{self, ArchiveOwner};
 use archive::live::Live;
-use archive::retention::plan::{Rules, Unacked, Watermarks};
+use archive::retention::plan::{Rules, UnackedPolicy, Watermarks};
 use archive::retention::{self, Writer};
 use archive::scrub::{self, RepairSource};
 use archive::settings::defaults::{BALLAST_BYTES, FREE_LOW_MB};
@@ -26,10 +26,10 @@ use wire::transport::{Identity, QuicHandle, Settings as Transport};
 use crate::api::{self, HubTails};
 use crate::certificates::Certificates;
 use crate::config::{HubConfig, RunningConfig};
-use crate::downlink::{ConnectionLimits, Downlink, Fetches, MemoryPools, OtherProtocols, SessionLocks};
+use crate::downlink::{ConnectionLimits, Downlink, FetchLimiter, MemoryPools, OtherProtocols, SessionLocks};
 use crate::drills::{self, DrillUpdate, Drills};
 use crate::fetch_requests::FetchRequests;
-use crate::forwarding::{self, Forwarder};
+use crate::forwarding::{self, FootageForwarder};
 use crate::heartbeats::{self, HeartbeatIntake, SiteMessageSender};
 use crate::joining::networks::AllowedNetworks;
 use crate::joining::{self, Registrar};
@@ -238,7 +238,7 @@ impl Node {
             connection_limits: ConnectionLimits::default(),
             memory: MemoryPools::new(config.limits.memory_bytes, config.limits.sites_max),
             session_locks: SessionLocks::default(),
-            fetches: Fetches::default(),
+            fetches: FetchLimiter::default(),
             hosts: Arc::default(),
             policies,
             fetch_requests: Arc::new(fetch_requests),
@@ -259,7 +259,11 @@ impl Node {
         RestartAfterDiskRecovery::watch_all(parts, &self.workers)
     }
 
-    fn start_forwarder(&self, log: &ControlLog, endpoint: &quinn::Endpoint) -> anyhow::Result<Forwarder> {
+    fn start_forwarder(
+        &self,
+        log: &ControlLog,
+        endpoint: &quinn::Endpoint,
+    ) -> anyhow::Result<FootageForwarder> {
         let options = forwarding::Options {
             me: self.config.now().control.node,
             log: log.clone(),
@@ -268,7 +272,7 @@ impl Node {
             origin: self.vault.origin(),
             endpoint: endpoint.clone(),
         };
-        Ok(Forwarder::start(options, &self.identity, &Transport::default(), &self.workers)?)
+        Ok(FootageForwarder::start(options, &self.identity, &Transport::default(), &self.workers)?)
     }
 
     fn start_standbys(&self, accepted: Arc<AcceptedConfigs>) -> anyhow::Result<(StandbyHost, Outputs)> {
@@ -305,7 +309,7 @@ fn retention_rules(config: &HubConfig) -> Rules {
         policy: config.vault.keep,
         spared_for: config.vault.keep_min,
         marks: Some(Watermarks { low: FREE_LOW_MB * MB, high: 2 * FREE_LOW_MB * MB }),
-        unacked: Unacked::Vaulted,
+        unacked: UnackedPolicy::Vaulted,
         ..Rules::default()
     }
 }

@@ -85,7 +85,7 @@ impl Vault {
         // On its own thread, so that this can be called from async code and elsewhere.
         let recovered = std::thread::scope(|scope| {
             scope
-                .spawn(|| virtual_server::recover_standbys(&archive))
+                .spawn(|| virtual_server::recover_standby_runs(&archive))
                 .join()
                 .unwrap_or(Err(ArchiveError::Closed))
         });

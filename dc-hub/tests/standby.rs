@@ -20,7 +20,7 @@ use common::camera::CameraServer;
 use decide::CameraId;
 use decide::evidence::CameraAnswer;
 use decide::heartbeat::CameraState;
-use decide::standby::{Protection, UnprotectedReason};
+use decide::standby::{StandbyReadiness, UnprotectedReason};
 use fleet::Fleet;
 use host::{Host, verified};
 
@@ -164,7 +164,7 @@ async fn a_standby_prepares_for_a_suspected_site() {
     let mut fleet = Fleet::placed(&["one"]);
     host.apply(&fleet);
     host.answering(1).await;
-    host.protection(&camera("one"), Protection::Protected).await;
+    host.protection(&camera("one"), StandbyReadiness::Protected).await;
     let described = |method: &&String| *method == "DESCRIBE";
     assert_eq!(proxy.seen().methods.iter().filter(described).count(), 1, "it was tried once");
     fleet.suspect();
@@ -215,9 +215,9 @@ async fn any_rtsp_answer_counts_and_none_delays_the_others() {
     assert!(asked.len() > 3 && asked.iter().all(|line| !line.contains("secret")), "{seen}");
     assert!(!seen.contains("uthorization"), "{seen}");
     let protection = |id: &str| host.standby.protection()[&camera(id)].protection;
-    assert_eq!(protection("busy"), Protection::NoSpareSession);
-    assert_eq!(protection("refusing"), Protection::Unprotected(UnprotectedReason::LogInRefused));
-    assert_eq!(protection("nowhere"), Protection::Unprotected(UnprotectedReason::NoAnswer));
+    assert_eq!(protection("busy"), StandbyReadiness::NoSpareSession);
+    assert_eq!(protection("refusing"), StandbyReadiness::Unprotected(UnprotectedReason::LogInRefused));
+    assert_eq!(protection("nowhere"), StandbyReadiness::Unprotected(UnprotectedReason::NoAnswer));
     host.stop().await;
 }
 
@@ -249,7 +249,7 @@ async fn a_site_can_not_have_the_hub_connect_to_what_is_not_its_own() {
             let answers = host.report(|_| true).await;
             assert!(answers.cameras.is_empty(), "{answers:?}");
         }
-        let why = Protection::Unprotected(UnprotectedReason::AddressNotAllowed);
+        let why = StandbyReadiness::Unprotected(UnprotectedReason::AddressNotAllowed);
         assert_eq!(host.standby.protection()[&camera("a")].protection, why);
         host.stop().await;
         assert_eq!(inside.connections(), 0, "allowed: {ranges:?}");

@@ -22,7 +22,7 @@ use archive::tails::NoTails;
 use daemon_status::{HubStatus, Status, convert};
 use dc_hub::config::defaults as hub_defaults;
 use serde_json::{Value, json};
-use serve::{CameraInfo, Cameras, Extras, Role, Served, SiteStatus, StreamInfo, Token};
+use serve::{ApiSources, CameraInfo, Cameras, DaemonRoutes, Role, SiteStatus, StreamInfo, Token};
 use service::workers::{Thread, Workers};
 use site_agent::config::defaults;
 use tokio::process::Command;
@@ -107,7 +107,7 @@ impl Hub {
         let workers = Workers::default();
         let scrub = scrub::start(&scene.archive, settings, status_of_scrub.clone(), &workers).unwrap();
         let listed = workers.clone();
-        let served = Served {
+        let served = ApiSources {
             archive: scene.archive.clone(),
             live: scene.live.clone(),
             tails: Arc::new(NoTails),
@@ -123,7 +123,12 @@ impl Hub {
         let listener = serve::bind(([127, 0, 0, 1], 0).into()).await.unwrap();
         let at = format!("http://{}", listener.local_addr().unwrap());
         let stop = CancellationToken::new();
-        tokio::spawn(serve::serve(listener, None, serve::router(served, Extras::new(token)), stop.clone()));
+        tokio::spawn(serve::serve(
+            listener,
+            None,
+            serve::router(served, DaemonRoutes::new(token)),
+            stop.clone(),
+        ));
         let token = scene.dir.path().join("http-token");
         Self { scene, at, token, stop, workers, _scrub: scrub }
     }

@@ -30,7 +30,7 @@ use crate::access_codes::AccessCodes;
 use crate::cameras::{CameraService, CameraStore};
 use crate::colocated::{self, HostedSite};
 use crate::config::{LoginHistory, RunningConfig, SiteConfig};
-use crate::daemon::{self, Surface};
+use crate::daemon::{self, AgentApiSources};
 use crate::heartbeats::{ColocatedRecorder, Facts, Heartbeats};
 use crate::hub_clock::HubClock;
 use crate::reload::Reloader;
@@ -204,7 +204,7 @@ impl Agent {
     async fn start_recording(&self) -> anyhow::Result<VirtualServer> {
         // Before this run opens files of its own.
         let archive = self.archive.clone();
-        let recovered = tokio::task::spawn_blocking(move || virtual_server::recover_standbys(&archive));
+        let recovered = tokio::task::spawn_blocking(move || virtual_server::recover_standby_runs(&archive));
         recovered.await.context("recover")?.context("recover what was recorded for other sites")?;
         let config = self.config.now();
         let context = config.recorder(self.archive.clone(), self.live.clone());
@@ -291,8 +291,8 @@ impl Agent {
         }))
     }
 
-    fn surface(&self, server: &VirtualServer, heartbeats: Option<Arc<Heartbeats>>) -> Surface {
-        Surface {
+    fn surface(&self, server: &VirtualServer, heartbeats: Option<Arc<Heartbeats>>) -> AgentApiSources {
+        AgentApiSources {
             config: self.config.clone(),
             workers: self.workers.clone(),
             replication: self.replication.clone(),

@@ -22,8 +22,8 @@ use sender::reconcile::{BacklogCache, Link, Side, View, periods};
 use sender::replication::{self, Replication};
 use sender::{LinkMetrics, UplinkStatus};
 use serve::{
-    CameraCounts, CameraInfo, Cameras, Extras, Listener, Role, Served, SiteFigures, SiteState, SiteStatus,
-    StreamInfo, Token,
+    ApiSources, CameraCounts, CameraInfo, Cameras, DaemonRoutes, Listener, Role, SiteFigures, SiteState,
+    SiteStatus, StreamInfo, Token,
 };
 use service::certificates::{self, Certificate};
 use service::metrics::{Encoder, Metrics};
@@ -57,7 +57,7 @@ const AUDIT_KEEP: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// The data sources of the HTTP API.
 #[derive(Clone)]
-pub struct Surface {
+pub struct AgentApiSources {
     pub config: RunningConfig,
     pub workers: Workers,
     /// The rules for what is sent to the hub.
@@ -91,7 +91,7 @@ pub struct Surface {
     pub origin: OriginId,
 }
 
-impl Surface {
+impl AgentApiSources {
     /// Serves until the agent shuts down. Recording doesn't depend on it: if the address is in use, tries again until it is free.
     pub fn start(self) -> Task {
         let (workers, stop) = (self.workers.clone(), self.workers.shutdown_token());
@@ -141,7 +141,7 @@ impl Surface {
         let _forecast = self.workers.spawn("forecast", |worker| forecast.run(foreseen.clone(), worker));
         let authenticator = Arc::new(SiteAuthenticator::new(token, self.access_codes.clone()));
         let cameras = provision::operations().with_state(Arc::new(self.cameras.clone()));
-        let served = Served {
+        let served = ApiSources {
             archive: self.archive.clone(),
             live: self.live.clone(),
             tails: Arc::new(LiveTails::new(self.live.clone(), site.clone())),
@@ -158,7 +158,7 @@ impl Surface {
         let backlog: serve::reconcile::Plan =
             Arc::new(move |site: &SiteId, before| view.plan_json(site, before));
         let holds = OpenApiRouter::default().routes(routes!(get_hub_holds)).with_state(held);
-        let extras = Extras {
+        let extras = DaemonRoutes {
             operations: serve::reconcile::operations()
                 .with_state(backlog)
                 .merge(holds)
@@ -266,7 +266,7 @@ fn link_of(uplink: &UplinkStatus, rules: &replication::ReplicationRules) -> Link
     }
 }
 
-impl Cameras for Surface {
+impl Cameras for AgentApiSources {
     fn site_statuses(&self) -> BTreeMap<SiteId, SiteStatus> {
         let (config, statuses) = (self.config.now(), self.statuses.snapshot());
         let mut cameras = CameraCounts { total: config.cameras.len(), ..CameraCounts::default() };

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use archive::coverage::{GapCause, Span, SpanKind, totals};
 use archive::tails::NoTails;
-use archive::timeline::{Present, timeline};
+use archive::timeline::{RuntimeContext, timeline};
 use archive::{Archive, ArchiveError};
 use serde_json::Value;
 use testbed::oracle::{self, Comparison, Recorded, Sent};
@@ -278,7 +278,7 @@ fn timeline_of(archive: &Archive, site: &SiteId, stream: &StreamId) -> anyhow::R
     let own = || ledgers.iter().filter(|(ledger, _)| ledger.stream == *stream).map(|(_, record)| record);
     let from = own().map(|record| record.opened()).min().context("the stream has a ledger")?;
     let to = own().map(|record| UnixMicros(record.last_us)).max().context("the stream has a ledger")?;
-    let present = Present { now: wire::clock::wall(), ..Present::default() };
+    let present = RuntimeContext { now: wire::clock::wall(), ..RuntimeContext::default() };
     let mut spans = timeline(archive, &NoTails, (site, stream), (from, to), present)?.spans;
     for span in &mut spans {
         if let SpanKind::Recorded { acked, .. } = &mut span.what {

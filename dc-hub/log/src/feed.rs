@@ -40,16 +40,16 @@ impl Feed {
         self.newest.borrow().clone()
     }
 
-    pub(crate) fn follow(&self) -> Follow {
+    pub(crate) fn follow(&self) -> LogSubscription {
         // In this order, entries applied in between are received twice, and skipped.
         let (each, newest) = (self.each.subscribe(), self.newest.subscribe());
         let jump = newest.borrow().clone();
-        Follow { each, newest, seen: None, jump }
+        LogSubscription { each, newest, seen: None, jump }
     }
 }
 
 /// A subscription to applied entries.
-pub struct Follow {
+pub struct LogSubscription {
     each: broadcast::Receiver<Applied>,
     newest: watch::Receiver<Option<Applied>>,
     seen: Option<u64>,
@@ -57,7 +57,7 @@ pub struct Follow {
     jump: Option<Applied>,
 }
 
-impl Follow {
+impl LogSubscription {
     /// The next entry. The first item is the present state, if anything was applied. `None` when the log is
     /// closed.
     pub async fn next(&mut self) -> Option<Applied> {

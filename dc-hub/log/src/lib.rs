@@ -46,7 +46,7 @@ mod tests;
 pub use crate::message::Proposed;
 pub use error::{ChangeError, OpenError, ProposeError};
 pub use export::{Export, ExportError, restore};
-pub use feed::{Applied, Follow};
+pub use feed::{Applied, LogSubscription};
 pub use leadership::{Leadership, wait_for_reason};
 pub use log::ControlLog;
 pub use member::{Member, TwoVoters};

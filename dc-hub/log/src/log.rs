@@ -17,7 +17,7 @@ use crate::calls::Calls;
 use crate::disk::Disk;
 use crate::disk_id::DiskId;
 use crate::error::OpenError;
-use crate::feed::{Feed, Follow};
+use crate::feed::{Feed, LogSubscription};
 use crate::leadership::{Leadership, Watches, watch};
 use crate::link::Links;
 use crate::machine::Machine;
@@ -89,7 +89,7 @@ impl ControlLog {
     }
 
     /// Subscribes to applied entries, beginning with the present state.
-    pub fn follow(&self) -> Follow {
+    pub fn follow(&self) -> LogSubscription {
         self.0.feed.follow()
     }
 

@@ -7,7 +7,7 @@ mod snapshot;
 
 use daemon_status::{CameraRecording, RecorderKind, SiteRecording};
 use decide::control::State;
-use decide::recording::{CameraStatus, NotRecorded, RecordedBy};
+use decide::recording::{CameraStatus, NotRecordedReason, RecordedBy};
 use decide::{CameraId, HostId, NodeId, SiteId};
 
 use crate::sites::SiteState;
@@ -66,7 +66,7 @@ fn camera_recording(
 
 /// A message with the problem, details from the site's recorder, and the reason why no standby records the
 /// camera.
-fn detail(camera: &CameraId, why: &NotRecorded, site: Option<&SiteState>) -> String {
+fn detail(camera: &CameraId, why: &NotRecordedReason, site: Option<&SiteState>) -> String {
     let streams = site.map(|site| site.cameras.as_slice()).unwrap_or_default();
     let main = streams.iter().find(|stream| stream.stream.split('/').next() == Some(camera.local()));
     let reported = main.map(|stream| stream.detail.as_str()).filter(|_| why.cause.is_reported());

@@ -19,7 +19,7 @@ fn snapshot() -> Snapshot {
         since: AT.0 - Duration::from_secs(ago),
         last_durable: Some(AT.0 - Duration::from_secs(ago)),
     };
-    let why = |cause| NotRecorded { cause, standby: NoStandby::TierNone };
+    let why = |cause| NotRecordedReason { cause, standby: NoStandby::TierNone };
     let camera = |name: &str| CameraId::new(format!("shop-1/{name}")).unwrap();
     let cameras = BTreeMap::from([
         (camera("a"), status(RecordedBy::Site, 1)),

@@ -11,7 +11,7 @@ use sender::batch::unpack;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
-use wire::session::hub::{Completion, HubSession, Output, VaultView, offered_ledgers};
+use wire::session::hub::{AssemblyResult, HubSession, Output, VaultView, offered_ledgers};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, frame, proto};
 
 use super::session_locks::SessionLock;
@@ -111,7 +111,7 @@ struct Completed {
     ledger: LedgerId,
     number: SegmentNumber,
     seq: Seq,
-    completion: Completion,
+    completion: AssemblyResult,
 }
 
 impl Control {
@@ -365,7 +365,7 @@ impl Control {
         let (peer, turn) = (Arc::clone(&self.peer), self.turn.clone());
         self.completing.push(tokio::spawn(async move {
             let completion = peer.downlink.vault.complete(&ledger, number, seq).await;
-            if completion == Completion::Held {
+            if completion == AssemblyResult::Held {
                 peer.downlink.live.closed(&peer.site, &ledger, number);
             }
             drop(turn);

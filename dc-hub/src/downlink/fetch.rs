@@ -39,12 +39,12 @@ const PRIORITY: i32 = -10;
 
 /// Limits for fetches.
 #[derive(Clone, Debug)]
-pub struct Fetches {
+pub struct FetchLimiter {
     turns: Arc<Semaphore>,
     repairs: Arc<RepairQuota>,
 }
 
-impl Default for Fetches {
+impl Default for FetchLimiter {
     fn default() -> Self {
         Self { turns: Arc::new(Semaphore::new(CONCURRENT_READS_MAX)), repairs: Arc::default() }
     }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use archive::Sender;
 use bytes::Bytes;
-use wire::transport::{Holder, explain, peer_holder};
+use wire::transport::{CertificateSubject, explain, peer_holder};
 use wire::{OriginId, SiteId, UnixMicros, proto};
 
 use super::Downlink;
@@ -59,8 +59,8 @@ pub(super) async fn serve(downlink: Downlink, connection: quinn::Connection) {
         Err(error) => return tracing::warn!(%from, %error, "rejected a connection of a forwarding host"),
     };
     let _place = match &holder {
-        Holder::Hub(_) => None,
-        Holder::Site(site) => match downlink.connection_limits.connect(site.as_str()) {
+        CertificateSubject::Hub(_) => None,
+        CertificateSubject::Site(site) => match downlink.connection_limits.connect(site.as_str()) {
             None => return connection.close(1u32.into(), b"too many connections with one certificate"),
             place => place,
         },
@@ -84,7 +84,7 @@ pub(super) async fn serve(downlink: Downlink, connection: quinn::Connection) {
 
 async fn session(
     downlink: Downlink,
-    (holder, issued): (&Holder, UnixMicros),
+    (holder, issued): (&CertificateSubject, UnixMicros),
     connection: &quinn::Connection,
     whose: &mut Option<Sender>,
 ) -> anyhow::Result<()> {
@@ -110,17 +110,17 @@ async fn session(
 }
 
 /// The host's name in the control log.
-fn name(holder: &Holder) -> String {
+fn name(holder: &CertificateSubject) -> String {
     match holder {
-        Holder::Site(site) => site.as_str().to_owned(),
-        Holder::Hub(node) => node.clone(),
+        CertificateSubject::Site(site) => site.as_str().to_owned(),
+        CertificateSubject::Hub(node) => node.clone(),
     }
 }
 
 fn refusal(
     downlink: &Downlink,
     site: &SiteId,
-    (holder, issued): (&Holder, UnixMicros),
+    (holder, issued): (&CertificateSubject, UnixMicros),
     hello: &proto::Hello,
 ) -> Option<proto::Refuse> {
     let refuse = |code: proto::RefuseCode, detail: String| {
@@ -139,7 +139,7 @@ fn refusal(
 /// Returns an error once the host may not forward footage any more.
 async fn watch_permission(
     peer: &SiteConnection,
-    holder: &Holder,
+    holder: &CertificateSubject,
     issued: UnixMicros,
 ) -> anyhow::Result<Infallible> {
     loop {

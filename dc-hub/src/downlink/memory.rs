@@ -47,7 +47,7 @@ struct Pools {
 
 /// The memory in use, for display and tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct InUse {
+pub struct MemoryUsage {
     /// Reserved for parts that arrive or are being written.
     pub reserved_bytes: u64,
     /// Parts that wait for memory.
@@ -103,12 +103,12 @@ impl MemoryPools {
     }
 
     /// The memory in use.
-    pub fn in_use(&self) -> InUse {
+    pub fn in_use(&self) -> MemoryUsage {
         let senders = self.0.senders.lock().unwrap_or_else(PoisonError::into_inner);
         let shares: Vec<_> = senders.values().filter_map(Weak::upgrade).collect();
         let kib: usize = shares.iter().map(|share| share.taken_kib()).sum();
         let waiting = shares.iter().map(|share| *share.queue.borrow()).sum();
-        InUse { reserved_bytes: kib as u64 * 1024, waiting }
+        MemoryUsage { reserved_bytes: kib as u64 * 1024, waiting }
     }
 }
 

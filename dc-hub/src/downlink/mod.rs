@@ -40,9 +40,9 @@ use crate::vault::Vault;
 
 pub use connection::OtherProtocols;
 pub use connection_limits::ConnectionLimits;
-pub use fetch::Fetches;
+pub use fetch::FetchLimiter;
 pub use hosted::ForwardingHosts;
-pub use memory::{InUse, MemoryPools};
+pub use memory::{MemoryPools, MemoryUsage};
 pub use session_locks::SessionLocks;
 
 /// The initial receive window of a connection, which is enough for heartbeats.
@@ -67,7 +67,7 @@ pub struct Downlink {
     /// Allows one session per site at a time.
     pub session_locks: SessionLocks,
     /// Limits how much is read at once for sites that fetch segments.
-    pub fetches: Fetches,
+    pub fetches: FetchLimiter,
     /// Hosts that are forwarding footage of standbys.
     pub hosts: Arc<ForwardingHosts>,
     /// The replication policies of sites.

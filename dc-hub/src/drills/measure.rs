@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use anyhow::Context;
-use archive::{Archive, LocatedEntry};
+use archive::{Archive, StoredEntry};
 use bytes::Bytes;
 use media::read::{picture_hash, segment_frames};
 use serde::{Deserialize, Serialize};
@@ -143,7 +143,7 @@ fn segments(
     site: &SiteId,
     stream: &StreamId,
     (from, to): Span,
-) -> anyhow::Result<Vec<(LocatedEntry, bool)>> {
+) -> anyhow::Result<Vec<(StoredEntry, bool)>> {
     let mut found = Vec::new();
     for located in archive.query(site, stream, from, to)? {
         if located.held && located.entry.segment().is_some() {

@@ -1,8 +1,8 @@
 //! The progress of a fetch request, from the index and the timeline.
 
-use archive::coverage::{State, Totals, Viewpoint, totals};
+use archive::coverage::{State, TimelineLocation, Totals, totals};
 use archive::tails::Tails;
-use archive::timeline::{Present, timeline};
+use archive::timeline::{RuntimeContext, timeline};
 use archive::{Archive, Result};
 use wire::{LedgerId, Replicate, Seq, UnixMicros};
 
@@ -68,11 +68,11 @@ pub(super) fn measure(
             }
         }
     }
-    let present = Present {
-        viewpoint: Viewpoint::Vault { late },
+    let present = RuntimeContext {
+        viewpoint: TimelineLocation::Vault { late },
         replicate,
         now: wire::clock::wall(),
-        ..Present::default()
+        ..RuntimeContext::default()
     };
     let spans = timeline(archive, tails, (site, stream), (from, to), present)?.spans;
     let open = |state| matches!(state, State::Pending | State::Tail | State::Future);
@@ -80,6 +80,6 @@ pub(super) fn measure(
     Ok(FetchProgress { held, missing_amount: left, missing, pending, totals: totals(&spans) })
 }
 
-fn is_within(located: &archive::LocatedEntry, (from, to): (UnixMicros, UnixMicros)) -> bool {
+fn is_within(located: &archive::StoredEntry, (from, to): (UnixMicros, UnixMicros)) -> bool {
     located.start < to && located.end > from
 }

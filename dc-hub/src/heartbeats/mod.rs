@@ -32,7 +32,7 @@ use tokio::time::timeout;
 use wire::holds::Digest;
 use wire::proto::{hub_message, site_message};
 use wire::text::excerpt;
-use wire::transport::{Holder, SiteCertificate};
+use wire::transport::{CertificateSubject, SiteCertificate};
 use wire::{OriginId, SiteId, UnixMicros, frame, proto};
 
 use crate::sites::Sites;
@@ -98,7 +98,12 @@ pub trait SiteStandings: Send + Sync {
         false
     }
     /// Checks whether `host` may forward footage that it recorded as a standby of `site`.
-    fn check_may_forward(&self, _site: &SiteId, _host: &Holder, _issued: UnixMicros) -> anyhow::Result<()> {
+    fn check_may_forward(
+        &self,
+        _site: &SiteId,
+        _host: &CertificateSubject,
+        _issued: UnixMicros,
+    ) -> anyhow::Result<()> {
         bail!("this hub has a single node, so there are no standbys on other hosts")
     }
     /// Whether a machine with this certificate may fetch what earlier machines of its site recorded.

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use access::{Caller, Right};
 use archive::Archive;
-use archive::coverage::{SpanKind, Viewpoint};
+use archive::coverage::{SpanKind, TimelineLocation};
 use archive::retention::{Availability, availability};
 use archive::tails::Tails;
-use archive::timeline::{Present, timeline};
+use archive::timeline::{RuntimeContext, timeline};
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use control_log::ProposeError;
@@ -322,10 +322,10 @@ fn covered(
     if to.since(from) > TIMELINE_MAX {
         return Ok(covered);
     }
-    let present = Present {
+    let present = RuntimeContext {
         now: wire::clock::wall(),
-        viewpoint: Viewpoint::Vault { late: None },
-        ..Present::default()
+        viewpoint: TimelineLocation::Vault { late: None },
+        ..RuntimeContext::default()
     };
     let mut seconds: BTreeMap<String, f64> = BTreeMap::new();
     for span in timeline(&parts.archive, &*parts.tails, (site, stream), (from, to), present)?.spans {

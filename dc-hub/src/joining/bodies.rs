@@ -1,6 +1,6 @@
 //! Requests and answers about join tokens.
 
-use decide::control::join::{Invitation, JoinRefusal, JoinToken, Joins};
+use decide::control::join::{Invitation, JoinRefusal, JoinRegistry, JoinToken};
 use enroll::messages::MachineKind;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -86,7 +86,7 @@ enum JoinTokenState {
 }
 
 impl JoinTokenList {
-    pub(super) fn of(joins: &Joins) -> Self {
+    pub(super) fn of(joins: &JoinRegistry) -> Self {
         let now = wire::clock::wall();
         let summary = |token: &JoinToken| JoinTokenSummary {
             name: token.invitation.name().to_owned(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use control_log::ControlLog;
-use decide::control::join::{JoinCommand, Joins};
+use decide::control::join::{JoinCommand, JoinRegistry};
 use recorder::camera::AddressRange;
 use serde::{Deserialize, Serialize};
 use serve::{ApiError, DryRun, Outcome};
@@ -104,7 +104,7 @@ impl AllowedNetworks {
         }
     }
 
-    async fn apply(&self) -> Arc<Joins> {
+    async fn apply(&self) -> Arc<JoinRegistry> {
         let joins = self.log.state().joins().clone();
         let mut addresses: CameraAddresses = self.config.now().standby.clone();
         for (site, networks) in &joins.camera_networks {

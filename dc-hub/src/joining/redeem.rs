@@ -10,12 +10,12 @@ use decide::control::join::{Invitation, JoinCommand, JoinRefusal, JoinToken};
 use decide::control::{self, Role};
 use enroll::authority::Authority;
 use enroll::certificate::{SubjectPublicKeyInfo, requested_key};
-use enroll::messages::{HubMember, JoinRequest, Joined, MachineKind, RootCertificate};
+use enroll::messages::{HubNodeInfo, JoinRequest, JoinResponse, MachineKind, RootCertificate};
 use enroll::token::Token;
 use serve::{ApiError, AuditNote, Client, ErrorKind};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-use wire::transport::Holder;
+use wire::transport::CertificateSubject;
 
 use super::address::NodeAddress;
 use super::handover::Handover;
@@ -35,12 +35,12 @@ async fn get_authority(State(registrar): App) -> Result<Json<RootCertificate>, A
 /// Exchange a join token for certificates
 ///
 /// This is what `site-agent join` and `dc-hub join` call.
-#[utoipa::path(post, path = "/join", tag = "hub", request_body = JoinRequest, responses((status = 200, body = Joined)))]
+#[utoipa::path(post, path = "/join", tag = "hub", request_body = JoinRequest, responses((status = 200, body = JoinResponse)))]
 async fn join(
     State(registrar): App,
     Extension(client): Extension<Client>,
     Json(request): Json<JoinRequest>,
-) -> Result<(Extension<AuditNote>, Json<Joined>), ApiError> {
+) -> Result<(Extension<AuditNote>, Json<JoinResponse>), ApiError> {
     let hash = request.token.parse::<Token>().map_err(|error| ApiError::invalid("token", error))?.hash();
     let Some(token) = registrar.log().state().joins().token(hash).cloned() else {
         return Err(registrar.reject(client, JoinRefusal::UnknownToken.to_string()));
@@ -107,7 +107,7 @@ impl Registrar {
         state: &control::State,
         token: &JoinToken,
         key: &SubjectPublicKeyInfo,
-    ) -> anyhow::Result<Joined> {
+    ) -> anyhow::Result<JoinResponse> {
         let name = token.invitation.name().to_owned();
         let (holder, issued, https_names, nodes) = match &token.invitation {
             Invitation::Site(invited) => {
@@ -116,7 +116,7 @@ impl Registrar {
                 let joined =
                     joined.with_context(|| format!("another machine has joined as {name} meanwhile"))?;
                 (
-                    Holder::Site(invited.site.clone()),
+                    CertificateSubject::Site(invited.site.clone()),
                     joined.certificate,
                     joined.https_names.clone(),
                     Vec::new(),
@@ -125,11 +125,11 @@ impl Registrar {
             // As old as the authority, for sites whose clock is stuck at the date of their own certificate.
             Invitation::Node(invited) => {
                 let host = invited.address.parse::<NodeAddress>()?.host;
-                (Holder::Hub(name.clone()), issuer.issued()?, vec![host], self.members(state))
+                (CertificateSubject::Hub(name.clone()), issuer.issued()?, vec![host], self.members(state))
             }
         };
         let own = self.own_address();
-        Ok(Joined {
+        Ok(JoinResponse {
             name,
             certificates: issuer.issue((&holder, key), issued, &https_names, wire::clock::wall())?,
             hub_port: own.as_ref().map_or(self.config.now().hub.listen.port(), |own| own.port),
@@ -141,8 +141,8 @@ impl Registrar {
         })
     }
 
-    fn members(&self, state: &control::State) -> Vec<HubMember> {
-        let members = self.nodes(state).into_iter().map(|(id, node)| HubMember {
+    fn members(&self, state: &control::State) -> Vec<HubNodeInfo> {
+        let members = self.nodes(state).into_iter().map(|(id, node)| HubNodeInfo {
             id: id.0,
             name: node.name,
             address: node.address,

@@ -9,7 +9,7 @@ use enroll::messages::{Certificates, Renewal};
 use enroll::renewal::{ANSWER_TIMEOUT, ask_nodes, keep_renewed};
 use service::workers::Worker;
 use wire::text::with_causes;
-use wire::transport::{Egress, Holder, Identity, QuicHandle, SiteCertificate};
+use wire::transport::{CertificateSubject, Egress, Identity, QuicHandle, SiteCertificate};
 
 use super::address::NodeAddress;
 use super::registrar::Registrar;
@@ -63,7 +63,7 @@ impl Registrar {
         }
         let state = self.log().state();
         match &shown.holder {
-            Holder::Site(site) => {
+            CertificateSubject::Site(site) => {
                 let certificate = SiteCertificate { site: site.clone(), issued: shown.issued };
                 if let Some(why) = self.standings.revocation(&certificate) {
                     bail!(why);
@@ -71,7 +71,7 @@ impl Registrar {
                 ensure!(shown.issued >= state.newest_certificate(site), "site {site} has a newer machine");
                 Ok(state.joins().sites.get(site).map(|joined| joined.https_names.clone()).unwrap_or_default())
             }
-            Holder::Hub(name) => {
+            CertificateSubject::Hub(name) => {
                 ensure!(!self.is_revoked_node(name), "hub node {name} is revoked");
                 let node = self.nodes(&state).into_values().find(|node| node.name == *name);
                 let node = node.with_context(|| format!("{name} is not a node of this hub"))?;

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use catalog::{Change, Mirror, MirrorCommand};
+use catalog::{CatalogMirror, Change, MirrorCommand};
 use decide::control::Refusal;
 use provision::messages::{Request, Response};
-use provision::{Answer, Provisioner, SiteCameras, Submitted, rejected};
+use provision::{Answer, Provisioner, SiteCameras, SubmittedChange, rejected};
 use serve::{ApiError, ErrorKind};
 use tokio::time::timeout;
 use wire::SiteId;
@@ -64,7 +64,7 @@ impl HubProvisioner {
         Err(unavailable(site, "is not connected: try again when it is back"))
     }
 
-    async fn submit_change(&self, site: &SiteId, change: Change) -> Result<Submitted, ApiError> {
+    async fn submit_change(&self, site: &SiteId, change: Change) -> Result<SubmittedChange, ApiError> {
         let id = change.id;
         match self.mirrors.propose(site, MirrorCommand::Submit(change)).await {
             Ok(Ok(())) => {}
@@ -72,15 +72,16 @@ impl HubProvisioner {
             Ok(Err(refusal)) => return Err(ApiError::new(ErrorKind::Refused, refusal.to_string())),
             Err(error) => return Err(ApiError::new(ErrorKind::NotDecided, error.to_string())),
         }
-        let is_settled = |mirror: &Arc<Mirror>| mirror.catalog.has_seen(id) || mirror.stalled.is_some();
+        let is_settled =
+            |mirror: &Arc<CatalogMirror>| mirror.catalog.has_seen(id) || mirror.stalled.is_some();
         tokio::select! {
             _ = timeout(OUTCOME_TIMEOUT, self.mirrors.wait_for(site, is_settled)) => {}
             () = self.links.until_offline(site) => {}
         }
         let cameras = self.known_cameras(site).await?;
         Ok(match cameras.mirror.catalog.revision_of(id) {
-            Some(revision) => Submitted::Decided(revision.clone()),
-            None => Submitted::Waiting(cameras),
+            Some(revision) => SubmittedChange::Decided(revision.clone()),
+            None => SubmittedChange::Waiting(cameras),
         })
     }
 }
@@ -97,7 +98,7 @@ impl Provisioner for HubProvisioner {
         Box::pin(async move { timeout(ANSWER_TIMEOUT, self.ask_site(site, request)).await.map_err(late)? })
     }
 
-    fn submit<'a>(&'a self, site: &'a SiteId, change: Change) -> Answer<'a, Submitted> {
+    fn submit<'a>(&'a self, site: &'a SiteId, change: Change) -> Answer<'a, SubmittedChange> {
         Box::pin(self.submit_change(site, change))
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
-use catalog::{Catalog, Mirror, MirrorCommand};
+use catalog::{Catalog, CatalogMirror, MirrorCommand};
 use provision::messages::{Request, Response, digest};
 use quinn::Connection;
 use wire::SiteId;
@@ -68,7 +68,7 @@ impl Delivery<'_> {
         }
     }
 
-    async fn describe(&self, mirror: &Mirror, wait: bool) -> anyhow::Result<Response> {
+    async fn describe(&self, mirror: &CatalogMirror, wait: bool) -> anyhow::Result<Response> {
         call(self.connection, &Request::Describe { known: digest(&mirror.catalog), wait }).await
     }
 
@@ -101,7 +101,7 @@ impl Delivery<'_> {
         }
     }
 
-    fn mirror(&self) -> Arc<Mirror> {
+    fn mirror(&self) -> Arc<CatalogMirror> {
         self.mirrors.get(self.site).unwrap_or_default()
     }
 }

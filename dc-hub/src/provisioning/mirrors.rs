@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use catalog::{Mirror, MirrorCommand};
+use catalog::{CatalogMirror, MirrorCommand};
 use control_log::{ControlLog, ProposeError};
 use decide::control::{Command, Refusal};
 use service::workers::Workers;
@@ -43,11 +43,15 @@ impl Mirrors {
     }
 
     /// `None` until the site has reported its catalog.
-    pub(super) fn get(&self, site: &SiteId) -> Option<Arc<Mirror>> {
+    pub(super) fn get(&self, site: &SiteId) -> Option<Arc<CatalogMirror>> {
         self.log.state().camera_catalogs().get(site).cloned()
     }
 
-    pub(super) async fn wait_for(&self, site: &SiteId, holds: impl Fn(&Arc<Mirror>) -> bool) -> Arc<Mirror> {
+    pub(super) async fn wait_for(
+        &self,
+        site: &SiteId,
+        holds: impl Fn(&Arc<CatalogMirror>) -> bool,
+    ) -> Arc<CatalogMirror> {
         let mut changes = self.changes.subscribe();
         loop {
             if let Some(mirror) = self.get(site).filter(&holds) {

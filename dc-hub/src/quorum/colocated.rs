@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use decide::control::{BitsPerSecond, Load, Site, State};
 use decide::evidence::CameraAnswers;
-use decide::standby::{Protection, streams};
+use decide::standby::{StandbyReadiness, streams};
 use decide::{BootInstant, CameraId, HostId, PathId, SiteId};
 
 use crate::heartbeats::ColocatedReport;
@@ -107,7 +107,7 @@ fn protection(
     let tried = |camera: &CameraId, _| said.trials.get(camera).map(trial);
     let mut all = streams::protection(&site.cameras, &answers.cameras, unlimited, tried);
     let recorded = said.heartbeat.iter().flat_map(|beat| &beat.cameras).filter(|camera| camera.is_recorded());
-    all.extend(recorded.map(|camera| (camera.camera.clone(), Protection::Recorded)));
+    all.extend(recorded.map(|camera| (camera.camera.clone(), StandbyReadiness::Recorded)));
     let with_trial = |(camera, protection)| {
         let tried = said.trials.get(&camera).cloned();
         (camera, CameraProtection { protection, tried })

@@ -6,7 +6,7 @@ use access::{Caller, Right};
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use control_log::ChangeError;
-use daemon_status::ExposedPasswords;
+use daemon_status::ExposedCameraPasswords;
 use serde::Deserialize;
 use serve::{ApiError, AuditNote, ErrorKind};
 use service::metrics::Encoder;
@@ -180,7 +180,7 @@ async fn change_nodes(
 }
 
 /// Sites whose cameras need new passwords, with the revoked machines that may know the old ones.
-pub fn exposed(state: &decide::control::State) -> BTreeMap<String, ExposedPasswords> {
+pub fn exposed(state: &decide::control::State) -> BTreeMap<String, ExposedCameraPasswords> {
     let sites = state.sites().iter();
     sites
         .filter_map(|(name, site)| exposed_passwords(site).map(|exposed| (name.to_string(), exposed)))

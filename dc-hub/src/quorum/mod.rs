@@ -41,7 +41,7 @@ use archive::retention;
 use control_log::ControlLog;
 use decide::control::{Site, State};
 use decide::quorum::Settings;
-use decide::standby::Protection;
+use decide::standby::StandbyReadiness;
 use decide::{CameraId, HostId, NodeId, SiteId};
 use serve::{SiteStatus, StandbySummary};
 use service::workers::Workers;
@@ -159,7 +159,7 @@ impl Quorum {
     }
 
     /// Whether a standby could record the cameras of a site now, as far as this node knows.
-    pub fn protection(&self, site: &SiteId) -> BTreeMap<CameraId, Protection> {
+    pub fn protection(&self, site: &SiteId) -> BTreeMap<CameraId, StandbyReadiness> {
         self.map_protection(site, |known| known.protection)
     }
 

@@ -154,7 +154,7 @@ pub(super) struct VerdictReport {
 
 /// `Scarce`: the camera has no free session while the site records it.
 #[derive(ToSchema)]
-pub(super) enum Protection {
+pub(super) enum StandbyReadiness {
     Recorded,
     Protected,
     SubStreamOnly,

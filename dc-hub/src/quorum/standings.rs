@@ -9,7 +9,7 @@ use decide::control::{Drill, DrillKind, HostKind, Site, State, Tier};
 use decide::{CameraId, HostId, NodeId, SiteId};
 use jiff::Timestamp;
 use tokio::sync::watch;
-use wire::transport::{CERTIFICATE_BACKDATE, Holder, SiteCertificate};
+use wire::transport::{CERTIFICATE_BACKDATE, CertificateSubject, SiteCertificate};
 use wire::{UnixMicros, proto};
 
 use crate::heartbeats::SiteStandings;
@@ -150,7 +150,12 @@ impl SiteStandings for Standings {
         self.lock().state.site(site).is_some_and(Site::has_unconfirmed_holds)
     }
 
-    fn check_may_forward(&self, site: &SiteId, host: &Holder, issued: UnixMicros) -> anyhow::Result<()> {
+    fn check_may_forward(
+        &self,
+        site: &SiteId,
+        host: &CertificateSubject,
+        issued: UnixMicros,
+    ) -> anyhow::Result<()> {
         let known = self.lock();
         let (state, members) = (&known.state, &known.members);
         let owner = state.site(site).and_then(|known| members.get(&known.vault?));
@@ -160,11 +165,11 @@ impl SiteStandings for Standings {
             owner.map_or("no node", |owner| &owner.name)
         );
         match host {
-            Holder::Hub(name) => {
+            CertificateSubject::Hub(name) => {
                 let is = |kind: &HostKind| matches!(kind, HostKind::Node(node) if members.get(node).is_some_and(|node| node.name == *name));
                 state.check_was_standby(site, &HostId::new(name)?, is)?;
             }
-            Holder::Site(own) => {
+            CertificateSubject::Site(own) => {
                 if let Some(why) = revocation(state, &SiteCertificate { site: own.clone(), issued }) {
                     bail!(why);
                 }
@@ -354,7 +359,7 @@ mod tests {
         commands.push(Command::SetVault { site: site.clone(), node: NodeId(1) });
         commands.push(Command::AssignStandby { site: site.clone(), host: Some(host("hub-2")) });
         let state = applied(commands);
-        let node = |n: u64| Holder::Hub(format!("hub-{n}"));
+        let node = |n: u64| CertificateSubject::Hub(format!("hub-{n}"));
         let standings = |own: &str| {
             let standings = Standings::new(own);
             let member = |n: u64| {
@@ -367,11 +372,12 @@ mod tests {
         };
         let keeper = standings("hub-1");
         keeper.check_may_forward(&site, &node(2), UnixMicros(1)).unwrap();
-        let refused =
-            |holder: &Holder| keeper.check_may_forward(&site, holder, UnixMicros(1)).unwrap_err().to_string();
+        let refused = |holder: &CertificateSubject| {
+            keeper.check_may_forward(&site, holder, UnixMicros(1)).unwrap_err().to_string()
+        };
         assert!(refused(&node(3)).contains("never was the standby"), "{}", refused(&node(3)));
         // A site may have the same name as a node, but has another kind of certificate.
-        let thief = Holder::Site(SiteId::new("hub-2").unwrap());
+        let thief = CertificateSubject::Site(SiteId::new("hub-2").unwrap());
         assert!(refused(&thief).contains("another machine"), "{}", refused(&thief));
         let elsewhere =
             standings("hub-3").check_may_forward(&site, &node(2), UnixMicros(1)).unwrap_err().to_string();

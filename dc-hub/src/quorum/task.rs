@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use archive::retention;
-use control_log::{Applied, ControlLog, Follow};
+use control_log::{Applied, ControlLog, LogSubscription};
 use decide::control::{Event, HandOverState, HostKind, Site, State};
 use decide::detector::{AbstainReason, NodeHealth};
 use decide::evidence::CameraAnswers;
@@ -110,7 +110,7 @@ pub(super) async fn run(
         retold_at: BootInstant(0),
     };
     task.disconnect_revoked();
-    let mut follow: Follow = log.follow();
+    let mut follow: LogSubscription = log.follow();
     let (mut leadership, mut members) = (log.leadership(), log.members());
     leadership.mark_changed();
     members.mark_changed();

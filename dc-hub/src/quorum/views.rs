@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use control_log::Status as LogStatus;
-use daemon_status::{ExposedPasswords, SiteRecording, StandbyCamera};
+use daemon_status::{ExposedCameraPasswords, SiteRecording, StandbyCamera};
 use decide::authority::{AuthorityStage, AuthorityState};
 use decide::control::{Drill, Host, PlannedOutage, Removal, RestoreApproval, Site, Tier};
 use decide::quorum::{SiteVerdict, VerdictReport};
-use decide::standby::Protection;
+use decide::standby::StandbyReadiness;
 use decide::{CameraId, HostId, NodeId, SiteId};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -35,8 +35,8 @@ pub(super) struct SiteExplanation {
     #[schema(value_type = BTreeMap<String, ColocatedRecording>)]
     beside: BTreeMap<HostId, ColocatedRecording>,
     /// By `SITE/CAMERA`. Empty if the standby runs on another hub node.
-    #[schema(value_type = BTreeMap<String, schemas::Protection>)]
-    protection: BTreeMap<CameraId, Protection>,
+    #[schema(value_type = BTreeMap<String, schemas::StandbyReadiness>)]
+    protection: BTreeMap<CameraId, StandbyReadiness>,
     /// The same, with reasons.
     #[schema(value_type = BTreeMap<String, StandbyCamera>)]
     standby_cameras: BTreeMap<CameraId, StandbyCamera>,
@@ -91,9 +91,9 @@ pub(super) struct ControlledSite {
     pinned: bool,
     #[schema(value_type = Option<u64>)]
     vault: Option<NodeId>,
-    #[schema(value_type = BTreeMap<String, schemas::Protection>)]
-    protection: BTreeMap<CameraId, Protection>,
-    new_passwords: Option<ExposedPasswords>,
+    #[schema(value_type = BTreeMap<String, schemas::StandbyReadiness>)]
+    protection: BTreeMap<CameraId, StandbyReadiness>,
+    new_passwords: Option<ExposedCameraPasswords>,
     /// When its certificate was issued.
     #[schema(value_type = i64)]
     certificate_us: UnixMicros,
@@ -169,8 +169,8 @@ impl Quorum {
     }
 }
 
-pub(super) fn exposed_passwords(site: &Site) -> Option<ExposedPasswords> {
+pub(super) fn exposed_passwords(site: &Site) -> Option<ExposedCameraPasswords> {
     let exposed = site.exposed_passwords.as_ref().filter(|_| !site.revoked)?;
     let nodes = exposed.hosts.iter().map(HostId::to_string).collect();
-    Some(ExposedPasswords { nodes, later_than_revision: exposed.revision })
+    Some(ExposedCameraPasswords { nodes, later_than_revision: exposed.revision })
 }

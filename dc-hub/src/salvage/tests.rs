@@ -7,7 +7,7 @@ use media::proof::verify_export;
 use media::read::rebuild;
 use media::{Arrival, Output, Segmenter, SegmenterConfig, VideoCodec, VideoFrame, VideoTrack};
 use serve::export_range;
-use wire::session::hub::Completion;
+use wire::session::hub::AssemblyResult;
 use wire::session::site::recovered_from;
 use wire::{SiteId, UnixMicros};
 
@@ -176,7 +176,7 @@ async fn a_segment_that_names_another_sites_tail_takes_nothing_of_it() {
     let forged = recovered_by(&vault, &thief, parts(&ledger(NEW))).await;
     let known = wire::session::hub::VaultView::segment(&vault, &forged, SegmentNumber(0)).unwrap();
     assert_eq!(known.recovered_from, None, "all parts are asked for");
-    assert_eq!(vault.complete(&forged, SegmentNumber(0), Seq(0)).await, Completion::Held);
+    assert_eq!(vault.complete(&forged, SegmentNumber(0), Seq(0)).await, AssemblyResult::Held);
     assert_eq!(vault.journal().of_ledger(&ledger(OLD)).len(), 1, "it is still there");
     assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 1);
 }
@@ -192,7 +192,7 @@ async fn a_tail_outlives_a_segment_that_was_not_made_of_it() {
     // Of the same site, but what it has is something else.
     let forged = recovered_by(&vault, &agent(), parts(&ledger(NEW))).await;
     assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 0, "it may be made of it");
-    assert_eq!(vault.complete(&forged, SegmentNumber(0), Seq(0)).await, Completion::Held);
+    assert_eq!(vault.complete(&forged, SegmentNumber(0), Seq(0)).await, AssemblyResult::Held);
     assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 1);
     assert!(vault.journal().all().is_empty());
 }
@@ -254,7 +254,7 @@ async fn a_tail_without_its_header_gets_that_of_another_segment_of_the_run() {
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     let parts = parts(&ledger(OLD));
     let whole = recovered_by(&vault, &agent(), parts.clone()).await;
-    assert_eq!(vault.complete(&whole, SegmentNumber(0), Seq(0)).await, Completion::Held);
+    assert_eq!(vault.complete(&whole, SegmentNumber(0), Seq(0)).await, AssemblyResult::Held);
     for part in &parts[1..] {
         vault.take_part(&TailPart { segment: SegmentNumber(1), ..part.clone() }).await.unwrap();
     }
@@ -277,11 +277,11 @@ async fn a_damaged_part_is_asked_for_and_the_segment_becomes_whole() {
     damage(dir.path(), &parts[3]);
     let of = ledger(NEW);
     let complete = || vault.complete(&of, SegmentNumber(0), Seq(0));
-    assert_eq!(complete().await, Completion::Mismatch, "the site is asked");
+    assert_eq!(complete().await, AssemblyResult::Mismatch, "the site is asked");
     let kept = vault.journal().parts(&ledger(NEW), SegmentNumber(0));
     assert_eq!(kept.len(), parts.len() as u64 - 1, "the others stay, should it not have them any more");
     vault.take_part(&parts[3]).await.unwrap();
-    assert_eq!(complete().await, Completion::Held);
+    assert_eq!(complete().await, AssemblyResult::Held);
 }
 
 #[tokio::test]
@@ -391,7 +391,7 @@ async fn what_the_vault_freed_itself_does_not_come_back_from_the_journal() {
     let entry = wire::entry::Entry::new(UnixMicros(9), Kind::Segment(segment));
     vault.take_entries(&site(), &of, wire::Seq(0), vec![entry]).await.unwrap();
     let completed = vault.complete(&of, SegmentNumber(0), wire::Seq(0)).await;
-    assert_eq!(completed, wire::session::hub::Completion::Held);
+    assert_eq!(completed, wire::session::hub::AssemblyResult::Held);
     let own = LedgerId { origin: vault.origin(), stream: of.stream.clone() };
     let (archive, at) = (vault.archive().clone(), UnixMicros(9));
     let open = Change::OpenSalvage { ledger: own.clone(), site: site(), opened: at };

@@ -8,9 +8,9 @@ use anyhow::{Context, Result, ensure};
 use enroll::authority::{Authority, ISSUER_FILES, KeyPair, ROOT_FILES};
 use enroll::client;
 use enroll::install::{Credentials, Installer, quote};
-use enroll::messages::{HubMember, MachineKind};
+use enroll::messages::{HubNodeInfo, MachineKind};
 use service::private_file;
-use wire::transport::Holder;
+use wire::transport::CertificateSubject;
 
 use crate::config::defaults::HUB_NAME;
 use crate::joining::NodeAddress;
@@ -21,7 +21,7 @@ pub fn init(config: &Path, address: &NodeAddress, offline: &Path) -> Result<Stri
     let now = wire::clock::wall();
     let (root, issuer) = Authority::create(now)?;
     let credentials = Credentials { root: root.certificate_pem().to_owned(), key: KeyPair::generate()? };
-    let machine = (&Holder::Hub(HUB_NAME.to_owned()), &credentials.key);
+    let machine = (&CertificateSubject::Hub(HUB_NAME.to_owned()), &credentials.key);
     let certificates = issuer.issue(machine, issuer.issued()?, std::slice::from_ref(&address.host), now)?;
     installer.add_identity(&credentials, &certificates)?;
     installer.add(ISSUER_FILES[0], issuer.certificate_pem())?;
@@ -29,7 +29,7 @@ pub fn init(config: &Path, address: &NodeAddress, offline: &Path) -> Result<Stri
     let offline = std::path::absolute(offline)?;
     save(&offline, [(ROOT_FILES, &root), (ISSUER_FILES, &issuer)])
         .with_context(|| format!("can't create {} (--authority names another folder)", offline.display()))?;
-    let own = HubMember { id: 1, name: HUB_NAME.to_owned(), address: address.to_string(), witness: false };
+    let own = HubNodeInfo { id: 1, name: HUB_NAME.to_owned(), address: address.to_string(), witness: false };
     let daemon = installer.finish(&new_config(HUB_NAME, &[own])?)?;
     Ok(format!(
         "Created a hub at {address}. {daemon}\n\
@@ -72,9 +72,9 @@ fn save(dir: &Path, authorities: [([&str; 2], &Authority); 2]) -> std::io::Resul
     Ok(())
 }
 
-fn new_config(name: &str, nodes: &[HubMember]) -> Result<String> {
+fn new_config(name: &str, nodes: &[HubNodeInfo]) -> Result<String> {
     let own = nodes.iter().find(|node| node.name == name).context("the hub didn't list this node")?;
-    let role = |node: &HubMember| quote(if node.witness { "witness" } else { "full" });
+    let role = |node: &HubNodeInfo| quote(if node.witness { "witness" } else { "full" });
     let port = own.address.parse::<NodeAddress>()?.port;
     let mut text =
         format!(include_str!("hub.toml"), name = quote(name), port = port, id = own.id, role = role(own));

@@ -7,9 +7,9 @@ use decide::CameraId;
 use decide::control::{Load, Site};
 use decide::evidence::CameraAnswer;
 use decide::standby::streams::{protection, select_streams};
-use decide::standby::{Protection, Stream as Which, StreamTrial, UnprotectedReason};
+use decide::standby::{StandbyReadiness, Stream as Which, StreamTrial, UnprotectedReason};
 use recorder::camera::Problem;
-use recorder::probe::{TrialResult, Trials};
+use recorder::probe::{CameraTester, TrialResult};
 use recorder::settings::{Camera, StandbyConfig, Stream};
 
 use super::facts;
@@ -17,7 +17,7 @@ use super::facts;
 /// Whether a camera is protected by a standby.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CameraProtection {
-    pub protection: Protection,
+    pub protection: StandbyReadiness,
     /// The standby's last trial connection to the camera.
     pub tried: Option<TrialResult>,
 }
@@ -28,9 +28,11 @@ impl CameraProtection {
         let tried = self.tried.as_ref();
         StandbyCamera {
             protected: match self.protection {
-                Protection::Recorded | Protection::Protected | Protection::SubStreamOnly => Some(true),
-                Protection::NoSpareSession | Protection::NotTried => None,
-                Protection::Unprotected(_) => Some(false),
+                StandbyReadiness::Recorded
+                | StandbyReadiness::Protected
+                | StandbyReadiness::SubStreamOnly => Some(true),
+                StandbyReadiness::NoSpareSession | StandbyReadiness::NotTried => None,
+                StandbyReadiness::Unprotected(_) => Some(false),
             },
             description: self.description().to_owned(),
             needs_attention: self.needs_attention(),
@@ -47,7 +49,7 @@ impl CameraProtection {
 
     /// Whether an operator has to fix something before the camera could be recorded.
     pub fn needs_attention(&self) -> bool {
-        let Protection::Unprotected(why) = self.protection else { return false };
+        let StandbyReadiness::Unprotected(why) = self.protection else { return false };
         !matches!(
             why,
             UnprotectedReason::NoAnswer | UnprotectedReason::NoUplink | UnprotectedReason::TooManyCameras
@@ -55,14 +57,18 @@ impl CameraProtection {
     }
 }
 
-fn describe(protection: Protection) -> &'static str {
+fn describe(protection: StandbyReadiness) -> &'static str {
     match protection {
-        Protection::Recorded => "recorded by the standby as well",
-        Protection::Protected => "protected",
-        Protection::SubStreamOnly => "protected in its sub stream only: the uplink is too slow for more",
-        Protection::NoSpareSession => "unknown: the camera has no free session while its recorder is running",
-        Protection::NotTried => "unknown: the camera answers, but was not tried yet",
-        Protection::Unprotected(why) => match why {
+        StandbyReadiness::Recorded => "recorded by the standby as well",
+        StandbyReadiness::Protected => "protected",
+        StandbyReadiness::SubStreamOnly => {
+            "protected in its sub stream only: the uplink is too slow for more"
+        }
+        StandbyReadiness::NoSpareSession => {
+            "unknown: the camera has no free session while its recorder is running"
+        }
+        StandbyReadiness::NotTried => "unknown: the camera answers, but was not tried yet",
+        StandbyReadiness::Unprotected(why) => match why {
             UnprotectedReason::NoAnswer => "NOT protected: the camera does not answer the standby's host",
             UnprotectedReason::NoUplink => "NOT protected: the site's uplink is too slow",
             UnprotectedReason::TooManyCameras => {
@@ -106,7 +112,7 @@ pub(super) struct SiteCameras<'a> {
 
 impl SiteCameras<'_> {
     /// Starts trial connections that are due, to the streams that would be recorded now.
-    pub(super) fn start_trials(&self, trials: &mut Trials) {
+    pub(super) fn start_trials(&self, trials: &mut CameraTester) {
         for (camera, which) in self.chosen() {
             if let Some((camera, stream)) = self.find(&camera, which) {
                 trials.start_due(camera, stream);
@@ -115,13 +121,13 @@ impl SiteCameras<'_> {
     }
 
     /// The protection of each camera.
-    pub(super) fn protection(&self, trials: &Trials) -> BTreeMap<CameraId, CameraProtection> {
+    pub(super) fn protection(&self, trials: &CameraTester) -> BTreeMap<CameraId, CameraProtection> {
         let tried = |camera: &CameraId, which| trials.last_result(self.find(camera, which)?.1);
         let chosen = self.chosen();
         let found = protection(&self.site.cameras, self.answering, self.budget, |camera, which| {
             tried(camera, which).map(trial)
         });
-        let with_trial = |(camera, protection): (CameraId, Protection)| {
+        let with_trial = |(camera, protection): (CameraId, StandbyReadiness)| {
             let which = chosen.get(&camera).copied().unwrap_or(Which::Main);
             let tried = tried(&camera, which).cloned();
             (camera, CameraProtection { protection, tried })

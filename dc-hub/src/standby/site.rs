@@ -7,9 +7,9 @@ use std::time::Duration;
 use decide::authority::AuthorityState;
 use decide::control::{Site, State};
 use decide::evidence::CameraAnswer;
-use decide::standby::{Prober, Protection, StandbyAction, UnprotectedReason};
+use decide::standby::{Prober, StandbyAction, StandbyReadiness, UnprotectedReason};
 use decide::{BootInstant, CameraId, Epoch, SiteId, standby};
-use recorder::probe::{self, ProbeAnswer, ProbeResult, ProbeTarget, Trials};
+use recorder::probe::{self, CameraTester, ProbeAnswer, ProbeResult, ProbeTarget};
 use recorder::settings::{Camera, StandbyConfig, Tier};
 use recorder::virtual_server::StopReason;
 use tokio::sync::{mpsc, watch};
@@ -56,7 +56,7 @@ pub(super) async fn run(
         probes: JoinSet::new(),
         targets: Vec::new(),
         not_allowed: Vec::new(),
-        trials: Trials::new(),
+        trials: CameraTester::new(),
     };
     task.configured();
     let state = states.borrow_and_update().clone();
@@ -113,7 +113,7 @@ struct Task {
     targets: Vec<Arc<ProbeTarget<CameraId>>>,
     /// Cameras that this node may not connect to.
     not_allowed: Vec<CameraId>,
-    trials: Trials,
+    trials: CameraTester,
 }
 
 impl Task {
@@ -254,11 +254,11 @@ impl Task {
             protection.entry(camera.clone()).or_insert(known).protection = found;
         };
         for camera in self.not_allowed.iter().filter(|camera| site.cameras.contains_key(*camera)) {
-            set(camera, Protection::Unprotected(UnprotectedReason::AddressNotAllowed));
+            set(camera, StandbyReadiness::Unprotected(UnprotectedReason::AddressNotAllowed));
         }
         if let Some(beat) = self.recorders.heartbeat(self.known_epoch, self.runner.applied_index()) {
             let recorded = beat.cameras.iter().filter(|camera| camera.is_recorded());
-            recorded.for_each(|camera| set(&camera.camera, Protection::Recorded));
+            recorded.for_each(|camera| set(&camera.camera, StandbyReadiness::Recorded));
             let _ = self.shared.beats.try_send((self.site.clone(), beat));
         }
         if let Some(desk) = self.shared.sites().get_mut(&self.site) {

@@ -10,7 +10,7 @@ use archive::live::Live;
 use archive::retention::Writer;
 use archive::tails::NoTails;
 use dc_hub::config::Limits;
-use dc_hub::downlink::{self, ConnectionLimits, Downlink, Fetches, MemoryPools, SessionLocks};
+use dc_hub::downlink::{self, ConnectionLimits, Downlink, FetchLimiter, MemoryPools, SessionLocks};
 use dc_hub::fetch_requests::FetchRequests;
 use dc_hub::heartbeats::{
     HeartbeatIntake, SingleNode, SiteMessage, SiteMessageReceiver, SiteStandings, queue,
@@ -158,7 +158,7 @@ impl Hub {
             connection_limits: ConnectionLimits::default(),
             memory: memory.clone(),
             session_locks: SessionLocks::default(),
-            fetches: Fetches::default(),
+            fetches: FetchLimiter::default(),
             hosts: Arc::default(),
             policies,
             provisioning: Arc::default(),

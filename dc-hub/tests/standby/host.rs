@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use archive::coverage::{Span, Viewpoint};
+use archive::coverage::{Span, TimelineLocation};
 use archive::live::Live;
 use archive::tails::NoTails;
-use archive::timeline::{Present, timeline};
+use archive::timeline::{RuntimeContext, timeline};
 use archive::verify::{Report, verify};
 use dc_hub::standby::{AcceptedConfigs, CameraAddresses, CameraProtection, Options, Outputs, StandbyHost};
 use dc_hub::vault::Vault;
 use decide::evidence::CameraAnswers;
 use decide::heartbeat::Heartbeat;
-use decide::standby::{Protection, StandbyRunnerSettings};
+use decide::standby::{StandbyReadiness, StandbyRunnerSettings};
 use decide::{CameraId, PathId};
 use prost::Message;
 use service::workers::Workers;
@@ -142,7 +142,11 @@ impl Host {
     }
 
     /// Waits until a camera has the expected protection.
-    pub(crate) async fn protection(&mut self, camera: &CameraId, expected: Protection) -> CameraProtection {
+    pub(crate) async fn protection(
+        &mut self,
+        camera: &CameraId,
+        expected: StandbyReadiness,
+    ) -> CameraProtection {
         let known = |known: &BTreeMap<CameraId, CameraProtection>| known.get(camera).cloned();
         let found = async {
             loop {
@@ -204,8 +208,12 @@ impl Host {
     pub(crate) fn timeline(&self, camera: &str, from: UnixMicros) -> Vec<Span> {
         let now = wire::clock::wall();
         let stream = wire::StreamId::new(camera, "main").unwrap();
-        let present =
-            Present { current: None, viewpoint: Viewpoint::Vault { late: None }, now, ..Present::default() };
+        let present = RuntimeContext {
+            current: None,
+            viewpoint: TimelineLocation::Vault { late: None },
+            now,
+            ..RuntimeContext::default()
+        };
         let archive = self.vault.archive();
         timeline(archive, &NoTails, (&site(), &stream), (from, now), present).unwrap().spans
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use decide::heartbeat::CameraState;
-use decide::standby::{Protection, UnprotectedReason};
+use decide::standby::{StandbyReadiness, UnprotectedReason};
 
 use super::common::camera::{CameraServer, url};
 use super::common::proxy::Proxy;
@@ -11,7 +11,7 @@ use super::fleet::Fleet;
 use super::host::Host;
 use super::{FIRST_FRAME, camera};
 
-const REFUSED: Protection = Protection::Unprotected(UnprotectedReason::LogInRefused);
+const REFUSED: StandbyReadiness = StandbyReadiness::Unprotected(UnprotectedReason::LogInRefused);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_bad_login_is_detected_early_retried_at_takeover_and_corrected_during_it() {

@@ -58,7 +58,7 @@ struct Add {
     /// Its name and address, such as hub-4=hub-4.example.com:7443
     #[arg(value_name = "NAME=ADDRESS")]
     node: String,
-    /// Its id, as in its configuration: higher than that of any node ever added
+    /// The new node's id, as in its configuration: higher than that of any node ever added
     #[arg(long)]
     id: u64,
     /// It only votes, and stores no footage

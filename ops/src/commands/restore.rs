@@ -26,7 +26,7 @@ enum RestoreCommand {
     Allow(Allow),
     /// List sites that are allowed to, and sites that request it
     List(List),
-    /// Withdraw a site's permission to fetch footage of its earlier machines
+    /// Stop a site's replacement machine from downloading the site's old footage
     End(End),
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use enroll::authority::{self, ISSUER_FILES, KeyPair, ROOT_FILES, valid_for};
-use wire::transport::Holder;
+use wire::transport::CertificateSubject;
 use wire::{SiteId, UnixMicros};
 
 use super::files::File;
@@ -46,19 +46,19 @@ impl Authority {
 
     /// The certificate files of a hub node.
     pub(super) fn hub(&self, name: &str) -> Result<Vec<File>> {
-        let own = self.leaf("hub", &Holder::Hub(name.to_owned()), &new_key()?)?;
+        let own = self.leaf("hub", &CertificateSubject::Hub(name.to_owned()), &new_key()?)?;
         Ok(own.into_iter().chain(self.issuer_files()).collect())
     }
 
     /// The same with an existing key.
     pub(super) fn hub_with_key(&self, name: &str, key: &str) -> Result<Vec<File>> {
         let key = KeyPair::from_pem(key).with_context(|| format!("understand the key of hub {name}"))?;
-        self.leaf("hub", &Holder::Hub(name.to_owned()), &key)
+        self.leaf("hub", &CertificateSubject::Hub(name.to_owned()), &key)
     }
 
     /// The certificate files of a site.
     pub(super) fn site(&self, id: &SiteId) -> Result<Vec<File>> {
-        self.leaf("site", &Holder::Site(id.clone()), &new_key()?)
+        self.leaf("site", &CertificateSubject::Site(id.clone()), &new_key()?)
     }
 
     /// The files with which a daemon serves HTTPS under these names and addresses.
@@ -68,7 +68,7 @@ impl Authority {
         Ok([File::public(HTTPS, certificate), File::private(HTTPS_KEY, key.serialize_pem())])
     }
 
-    fn leaf(&self, kind: &str, holder: &Holder, key: &KeyPair) -> Result<Vec<File>> {
+    fn leaf(&self, kind: &str, holder: &CertificateSubject, key: &KeyPair) -> Result<Vec<File>> {
         Ok(vec![
             File::public(ROOT_FILES[0], self.root.certificate_pem().to_owned()),
             File::public(format!("{kind}.pem"), self.root.sign_identity(holder, key, self.validity.clone())?),

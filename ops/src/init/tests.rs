@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use dc_hub::config::{HUB_SECTIONS, HubConfig, hub_keys, load_hub_with};
 use service::config::{Outcome, Problem, Secret};
 use site_agent::config::{SITE_SECTIONS, SiteConfig, load_site_with, site_keys};
-use wire::transport::{Holder, Identity};
+use wire::transport::{CertificateSubject, Identity};
 
 use super::*;
 
@@ -82,7 +82,7 @@ fn the_daemons_accept_the_generated_files() {
     let files = &hub.identity;
     let identity = Identity::load(&files.ca, &files.certificate, &files.key).unwrap();
     identity.check(wire::clock::wall()).unwrap();
-    assert!(matches!(identity.holder(), Holder::Hub(node) if node == "hub-1"));
+    assert!(matches!(identity.holder(), CertificateSubject::Hub(node) if node == "hub-1"));
 
     for (id, config) in &made.sites {
         let (site, warnings) = load_site(config).unwrap();
@@ -93,7 +93,7 @@ fn the_daemons_accept_the_generated_files() {
         let files = &site.identity;
         let identity = Identity::load(&files.ca, &files.certificate, &files.key).unwrap();
         identity.check(wire::clock::wall()).unwrap();
-        assert!(matches!(identity.holder(), Holder::Site(site) if site == id));
+        assert!(matches!(identity.holder(), CertificateSubject::Site(site) if site == id));
     }
 }
 

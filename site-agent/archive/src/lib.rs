@@ -30,10 +30,10 @@ pub mod verify_command;
 
 pub use store::{
     Archive, ArchiveError, Change, ClockStep, Damage, DeletedToOpen, Disk, DiskNumber, DiskSpace, Disks,
-    Done, Event, Footage, HeldSegment, LedgerRecord, LedgerSegment, LocatedEntry, MayDelete, OpenSegment,
-    PreviousRuns, Recovered, Restored, Result, Sender, SpaceReservation, TOMBSTONE_SPAN_MAX, Usage,
+    Done, Event, Footage, HeldSegment, LedgerRecord, LedgerSegment, MayDelete, OpenSegment, PreviousRuns,
+    RecoveredFile, Restored, Result, Sender, SpaceReservation, StoredEntry, TOMBSTONE_SPAN_MAX, Usage,
     WriteOffError, WrittenOffDisk, adopt, disk_space, disks, layout, new_origin, other_site_in, read_at,
-    recover, recover_standbys, segment_files, transient, verify,
+    recover, recover_standby_runs, segment_files, transient, verify,
 };
 #[doc(hidden)]
 pub use store::{fixtures, work};

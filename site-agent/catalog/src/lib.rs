@@ -1,6 +1,6 @@
 //! The cameras that were set up through the API, with their revisions. Pure.
 //!
-//! A site owns its [`Catalog`] and numbers the revisions. The hub keeps a [`Mirror`] of it in the control log,
+//! A site owns its [`Catalog`] and numbers the revisions. The hub keeps a [`CatalogMirror`] of it in the control log,
 //! together with the changes that wait for the site. Every [`Change`] names the settings that it replaces and is
 //! rejected if they differ by then, so no change overwrites another unnoticed.
 
@@ -12,4 +12,4 @@ mod tests;
 
 pub use catalog::{CAMERAS_MAX, Catalog, EDITS_MAX, Revision};
 pub use change::{CameraSettings, Change, ChangeId, Edit, Login, Rejection, SealedPassword};
-pub use mirror::{Mirror, MirrorCommand};
+pub use mirror::{CatalogMirror, MirrorCommand};

@@ -9,7 +9,7 @@ use crate::change::{Change, Rejection};
 const WAITING_MAX: usize = 16;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Mirror {
+pub struct CatalogMirror {
     /// As the site last reported it.
     pub catalog: Catalog,
     /// Delivered one at a time, oldest first.
@@ -26,7 +26,7 @@ pub enum MirrorCommand {
     Stall(String),
 }
 
-impl Mirror {
+impl CatalogMirror {
     /// A rejected command changes nothing.
     pub fn apply(&mut self, command: &MirrorCommand) -> Result<(), Rejection> {
         match command {

@@ -69,7 +69,7 @@ fn cameras_history_and_queue_are_bounded() {
     assert_eq!(full.check(&[edit("a", "", "1")]), Err(Rejection::TooManyCameras(CAMERAS_MAX)));
     assert_eq!(full.roll_back(235), Err(Rejection::UnknownRevision(235)));
     assert_eq!(full.roll_back(236).unwrap().len(), 20);
-    let mut mirror = Mirror::default();
+    let mut mirror = CatalogMirror::default();
     let submit = |n: u64| mirror.apply(&MirrorCommand::Submit(change(n, [edit(&n.to_string(), "", "1")])));
     assert_eq!((0..17).try_for_each(submit), Err(Rejection::TooManyWaiting));
 }
@@ -77,7 +77,7 @@ fn cameras_history_and_queue_are_bounded() {
 #[test]
 fn changes_build_on_waiting_ones_and_wait_until_the_site_reports_them() {
     let (first, second) = (change(1, [edit("a", "", "1")]), change(2, [edit("a", "1", "2")]));
-    let mut mirror = Mirror::default();
+    let mut mirror = CatalogMirror::default();
     mirror.apply(&MirrorCommand::Submit(first.clone())).unwrap();
     mirror.apply(&MirrorCommand::Submit(second.clone())).unwrap();
     assert!(mirror.apply(&MirrorCommand::Submit(change(3, [edit("a", "1", "3")]))).is_err());

@@ -17,7 +17,7 @@ use rcgen::{
 use rustls_pki_types::ServerName;
 use time::OffsetDateTime;
 use wire::UnixMicros;
-use wire::transport::{CERTIFICATE_BACKDATE, Holder, hub_dns_names, site_dns_name};
+use wire::transport::{CERTIFICATE_BACKDATE, CertificateSubject, hub_dns_names, site_dns_name};
 use x509_parser::extensions::GeneralName;
 
 use crate::certificate::{self, ISSUER_NAME, LIFETIME, each_of, first_of, read_text};
@@ -97,7 +97,7 @@ impl Authority {
     /// Both certificates of a machine, each followed by this authority's. They expire [`LIFETIME`] after `now`.
     pub fn issue(
         &self,
-        (holder, key): (&Holder, &impl PublicKeyData),
+        (holder, key): (&CertificateSubject, &impl PublicKeyData),
         issued: UnixMicros,
         https_names: &[String],
         now: UnixMicros,
@@ -112,14 +112,14 @@ impl Authority {
 
     pub fn sign_identity(
         &self,
-        holder: &Holder,
+        holder: &CertificateSubject,
         key: &impl PublicKeyData,
         validity: Range<UnixMicros>,
     ) -> Result<String> {
         let (name, names, usages) = match holder {
-            Holder::Site(site) => (site.as_str(), vec![site_dns_name(site)], vec![ClientAuth]),
+            CertificateSubject::Site(site) => (site.as_str(), vec![site_dns_name(site)], vec![ClientAuth]),
             // It accepts connections from sites, and connects to other hub nodes.
-            Holder::Hub(node) => {
+            CertificateSubject::Hub(node) => {
                 let names = hub_dns_names(node).context("name the hub node")?;
                 (node.as_str(), names.to_vec(), vec![ServerAuth, ClientAuth])
             }

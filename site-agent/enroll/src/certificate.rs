@@ -8,7 +8,7 @@ use rcgen::{CertificateSigningRequestParams, PublicKeyData};
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 use wire::UnixMicros;
-use wire::transport::Holder;
+use wire::transport::CertificateSubject;
 use wire::transport::names::{expires, holder_of};
 use x509_parser::prelude::{FromDer, X509Certificate};
 
@@ -24,7 +24,7 @@ const REQUEST_BYTES_MAX: usize = 8192;
 /// The certificate of a site or hub node.
 #[derive(Debug)]
 pub struct MachineCertificate {
-    pub holder: Holder,
+    pub holder: CertificateSubject,
     pub key: SubjectPublicKeyInfo,
     /// The start of its validity. It identifies the machine in revocations, so renewals keep it.
     pub issued: UnixMicros,

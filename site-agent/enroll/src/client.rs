@@ -15,7 +15,7 @@ use ureq::{Agent, Body};
 use url::Url;
 
 use crate::install::Credentials;
-use crate::messages::{JOINED_BYTES_MAX, JoinRequest, Joined, MachineKind, RootCertificate};
+use crate::messages::{JOINED_BYTES_MAX, JoinRequest, JoinResponse, MachineKind, RootCertificate};
 use crate::token::Token;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -62,7 +62,7 @@ pub fn join(
     kind: MachineKind,
     name: Option<String>,
     sealing_key: Option<String>,
-) -> Result<(Credentials, Joined)> {
+) -> Result<(Credentials, JoinResponse)> {
     let offered = get_root(&agent(None), hub).with_context(|| format!("can't join the hub at {hub}"))?;
     let root = token.root_in(&offered).with_context(|| {
         format!("the server at {hub} is not the hub that created this token, so the token wasn't sent: check the address")

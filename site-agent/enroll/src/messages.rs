@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The size of any of these messages, except [`Joined`].
+/// The size of any of these messages, except [`JoinResponse`].
 pub const MESSAGE_BYTES_MAX: usize = 64 << 10;
 /// Leaves room for a camera catalog.
 pub const JOINED_BYTES_MAX: usize = 4 << 20;
@@ -33,7 +33,7 @@ pub struct JoinRequest {
 }
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct Joined {
+pub struct JoinResponse {
     pub name: String,
     pub certificates: Certificates,
     /// The host that sites connect to. If it is absent, they use the host of this request.
@@ -46,11 +46,11 @@ pub struct Joined {
     /// For a machine that replaces another: the site's camera catalog, in the agent's own format.
     pub cameras: Option<String>,
     /// For a hub node: all nodes, including itself.
-    pub nodes: Vec<HubMember>,
+    pub nodes: Vec<HubNodeInfo>,
 }
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct HubMember {
+pub struct HubNodeInfo {
     pub id: u64,
     pub name: String,
     pub address: String,

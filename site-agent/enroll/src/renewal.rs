@@ -133,7 +133,7 @@ fn store(certificates: &Certificates, files: &IdentityFiles, identity: &Identity
 #[cfg(test)]
 mod tests {
     use wire::SiteId;
-    use wire::transport::Holder;
+    use wire::transport::CertificateSubject;
 
     use super::*;
     use crate::authority::{Authority, KeyPair};
@@ -146,7 +146,7 @@ mod tests {
         let (root, issuer) = Authority::create(now).unwrap();
         let own = Credentials { root: root.certificate_pem().to_owned(), key: KeyPair::generate().unwrap() };
         let issue = |issuer: &Authority, site: &str, key: &KeyPair| {
-            issuer.issue((&Holder::Site(SiteId::new(site).unwrap()), key), now, &[], now).unwrap()
+            issuer.issue((&CertificateSubject::Site(SiteId::new(site).unwrap()), key), now, &[], now).unwrap()
         };
         let first = issue(&issuer, "shop-1", &own.key);
         let mut installer = Installer::new(&dir.path().join("site.toml"), MachineKind::Site).unwrap();

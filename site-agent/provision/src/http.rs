@@ -18,7 +18,7 @@ use crate::bodies::{CameraDefinition, CameraPatch, CameraRollback, CameraSearch,
 use crate::findings::{CameraTrial, FoundDevices};
 use crate::messages::{Request, Response};
 use crate::plan::{Planner, check_login};
-use crate::provisioner::{Provisioner, SiteCameras, Submitted, rejected};
+use crate::provisioner::{Provisioner, SiteCameras, SubmittedChange, rejected};
 use crate::views::{CameraRevision, CameraRevisions, ConfiguredCameras, RevisionState};
 
 type Daemon = State<Arc<dyn Provisioner>>;
@@ -226,10 +226,12 @@ impl Site {
 
     async fn submit(&self, change: Change) -> Result<CameraRevision, ApiError> {
         match self.daemon.submit(&self.id, change.clone()).await? {
-            Submitted::Waiting(cameras) => Ok(CameraRevision::waiting(&cameras, &change)),
-            Submitted::Decided(Revision { rejection: Some(rejection), .. }) => Err(rejected(rejection)),
+            SubmittedChange::Waiting(cameras) => Ok(CameraRevision::waiting(&cameras, &change)),
+            SubmittedChange::Decided(Revision { rejection: Some(rejection), .. }) => Err(rejected(rejection)),
             // The audit log gets the change as it was requested, whatever the site reports.
-            Submitted::Decided(revision) => Ok(CameraRevision::decided(&Revision { change, ..revision })),
+            SubmittedChange::Decided(revision) => {
+                Ok(CameraRevision::decided(&Revision { change, ..revision }))
+            }
         }
     }
 }

@@ -12,4 +12,4 @@ pub mod settings;
 pub mod views;
 
 pub use http::operations;
-pub use provisioner::{Answer, Provisioner, SiteCameras, Submitted, rejected};
+pub use provisioner::{Answer, Provisioner, SiteCameras, SubmittedChange, rejected};

@@ -7,7 +7,7 @@ use wire::text::excerpt;
 
 use crate::bodies::{CameraDefinition, CameraPatch};
 use crate::password::{self, CameraPassword};
-use crate::settings::{check_text, host, invalid, to_camera};
+use crate::settings::{check_text, host, invalid, to_recorder_camera};
 
 pub(crate) struct Planner<'a> {
     pub(crate) site: &'a SiteId,
@@ -39,7 +39,7 @@ impl Planner<'_> {
         };
         let login = self.login(&settings, non_empty(camera.username), camera.password);
         settings.login = login.map_err(|detail| invalid(&camera.id, detail))?;
-        to_camera(&camera.id, &settings)?;
+        to_recorder_camera(&camera.id, &settings)?;
         Ok(settings)
     }
 
@@ -57,7 +57,7 @@ impl Planner<'_> {
             priority: patch.priority.unwrap_or(old.priority),
             single_session: patch.single_session.unwrap_or(old.single_session),
         };
-        to_camera(id, &after)?;
+        to_recorder_camera(id, &after)?;
         let old_username = before.login.as_ref().map(|login| login.username.clone());
         let username = non_empty(patch.username.or_else(|| old_username.clone()));
         if patch.password.is_some() || username != old_username || host(&after) != host(&before) {

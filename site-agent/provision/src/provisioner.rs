@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use catalog::{Change, Mirror, Rejection, Revision};
+use catalog::{CatalogMirror, Change, Rejection, Revision};
 use futures::future::BoxFuture;
 use serve::{ApiError, ErrorKind};
 use wire::SiteId;
@@ -19,16 +19,16 @@ pub trait Provisioner: Send + Sync {
     fn ask<'a>(&'a self, site: &'a SiteId, request: Request) -> Answer<'a, Response>;
 
     /// The change is stored durably when this returns `Ok`.
-    fn submit<'a>(&'a self, site: &'a SiteId, change: Change) -> Answer<'a, Submitted>;
+    fn submit<'a>(&'a self, site: &'a SiteId, change: Change) -> Answer<'a, SubmittedChange>;
 }
 
 pub struct SiteCameras {
     /// At the site itself nothing is ever waiting.
-    pub mirror: Arc<Mirror>,
+    pub mirror: Arc<CatalogMirror>,
     pub connected: bool,
 }
 
-pub enum Submitted {
+pub enum SubmittedChange {
     /// The site has applied or rejected the change.
     Decided(Revision),
     Waiting(SiteCameras),

@@ -15,7 +15,7 @@ pub const TEXT_BYTES_MAX: usize = 100;
 const URL_BYTES_MAX: usize = 255;
 
 /// The camera without its login, which only the site can decrypt.
-pub fn to_camera(id: &str, settings: &CameraSettings) -> Result<Camera, Rejection> {
+pub fn to_recorder_camera(id: &str, settings: &CameraSettings) -> Result<Camera, Rejection> {
     convert(id, settings).map_err(|detail| invalid(id, detail))
 }
 

@@ -19,7 +19,7 @@ use wire::{LedgerId, OriginId, SiteId, StreamId, UnixMicros, proto};
 use crate::reconcile::View;
 use crate::reconcile::plan::{ExpectedLoss, Plan};
 use crate::replication::Replication;
-use crate::state::{Outlook, UplinkStatus};
+use crate::state::{ForecastSummary, UplinkStatus};
 use crate::storage::{Estimate, Usage};
 
 /// Interval between forecasts.
@@ -56,7 +56,7 @@ impl Forecaster {
             let planned = tokio::task::spawn_blocking(move || forecast(&view, &site)).await;
             match planned {
                 Ok(Ok(Some((plan, storage)))) => {
-                    self.uplink.set_outlook(Outlook {
+                    self.uplink.set_outlook(ForecastSummary {
                         storage,
                         first_loss: plan.lost.iter().map(|lost| lost.at).min(),
                         backlog_bytes: plan.bytes,
@@ -107,7 +107,7 @@ impl Forecaster {
         }
         let change = Change::Append { ledger, at: now, kind: Kind::Event(event), file: None };
         if let Err(error) = self.archive.submit(change).await {
-            tracing::warn!(%stream, %error, "Can't enter a forecast into the camera's ledger");
+            tracing::warn!(%stream, %error, "Can't save the forecast of footage loss as a camera event");
         }
     }
 }

@@ -48,5 +48,5 @@ pub use restorer::RestoreSettings;
 pub use session::ReplicationSession;
 pub use shared::{SessionOwner, Shared, priority};
 pub use source::{RecorderKind, Source};
-pub use state::{LinkState, Outlook, UplinkStatus};
+pub use state::{ForecastSummary, LinkState, UplinkStatus};
 pub use stored_policies::StoredPolicies;

@@ -9,7 +9,7 @@ use jiff::civil::Time;
 use wire::transport::Settings;
 
 use crate::replication::within;
-use crate::settings::{Allowance, Class, ClassLimit};
+use crate::settings::{Class, ClassLimit, RateAllowance};
 
 /// Maximum burst after a pause.
 const BURST_MAX: Duration = Duration::from_millis(250);
@@ -31,8 +31,8 @@ pub(crate) fn rate_limit(
         .find(|limit| limit.class == class && limit.hours.is_none_or(|hours| within(hours, local)))?;
     let settings = Settings::default();
     match limit.most {
-        Allowance::Rate(bits) => Some(settings.stream_rate(settings.udp_rate(bits))),
-        Allowance::Share(share) => capacity.map(|udp| settings.stream_rate(udp) * share),
+        RateAllowance::Rate(bits) => Some(settings.stream_rate(settings.udp_rate(bits))),
+        RateAllowance::Share(share) => capacity.map(|udp| settings.stream_rate(udp) * share),
     }
 }
 
@@ -103,7 +103,7 @@ mod tests {
     }
 
     fn limit(class: Class, hours: Option<(Time, Time)>, mbit: f64) -> ClassLimit {
-        ClassLimit { class, hours, most: Allowance::Rate(mbit * 1e6) }
+        ClassLimit { class, hours, most: RateAllowance::Rate(mbit * 1e6) }
     }
 
     #[test]
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn a_relative_limit_applies_only_once_the_rate_is_measured() {
-        let half = ClassLimit { class: Class::Backlog, hours: None, most: Allowance::Share(0.5) };
+        let half = ClassLimit { class: Class::Backlog, hours: None, most: RateAllowance::Share(0.5) };
         assert_eq!(rate_limit(std::slice::from_ref(&half), Class::Backlog, at(1, 0), None), None);
         let rate = rate_limit(&[half], Class::Backlog, at(1, 0), Some(1e6)).unwrap();
         assert!((rate - 0.5e6 * 1416.0 / 1452.0).abs() < 1.0, "{rate}");

@@ -130,7 +130,7 @@ mod tests {
     use super::super::shared::priority;
     use super::*;
     use crate::replication::ReplicationConfig;
-    use crate::settings::{Allowance, ClassLimit};
+    use crate::settings::{ClassLimit, RateAllowance};
 
     /// The limit on the backlog in this test.
     const MBIT: f64 = 2.0;
@@ -154,7 +154,7 @@ mod tests {
     }
 
     fn limited() -> Replication {
-        let limit = ClassLimit { class: Class::Backlog, hours: None, most: Allowance::Rate(MBIT * 1e6) };
+        let limit = ClassLimit { class: Class::Backlog, hours: None, most: RateAllowance::Rate(MBIT * 1e6) };
         let (streams, windows, zone) = (BTreeMap::new(), Vec::new(), TimeZone::UTC);
         Replication::from_config(&ReplicationConfig { streams, limits: vec![limit], windows, zone })
     }

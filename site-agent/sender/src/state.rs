@@ -48,7 +48,7 @@ pub struct LinkState {
 
 /// The result of the last forecast.
 #[derive(Clone, Debug)]
-pub struct Outlook {
+pub struct ForecastSummary {
     pub storage: Option<Estimate>,
     /// When footage is expected to be deleted before the hub has it.
     pub first_loss: Option<UnixMicros>,
@@ -62,7 +62,7 @@ pub struct Outlook {
 pub struct UplinkStatus {
     state: Mutex<LinkState>,
     lag: Mutex<Lag>,
-    outlook: Mutex<Option<Outlook>>,
+    outlook: Mutex<Option<ForecastSummary>>,
     changed: Notify,
 }
 
@@ -72,11 +72,11 @@ impl UplinkStatus {
     }
 
     /// `None` before the first forecast.
-    pub fn outlook(&self) -> Option<Outlook> {
+    pub fn outlook(&self) -> Option<ForecastSummary> {
         self.outlook.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(crate) fn set_outlook(&self, outlook: Outlook) {
+    pub(crate) fn set_outlook(&self, outlook: ForecastSummary) {
         *self.outlook.lock().unwrap_or_else(PoisonError::into_inner) = Some(outlook);
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use archive::retention::plan::{Camera, Policy, Rules};
+use archive::retention::plan::{CameraKey, Policy, Rules};
 use archive::{Archive, LedgerRecord};
 use serde::Serialize;
 use wire::UnixMicros;
@@ -36,7 +36,7 @@ impl Usage {
     pub fn measure(archive: &Archive, rules: &Rules, kept_bytes: u64, now: UnixMicros) -> Option<Self> {
         let rates = archive.map_ledgers(|ledger, record| {
             let rate = rate(record, now)?;
-            Some((Camera::of(&record.site().ok()?, ledger), rate))
+            Some((CameraKey::of(&record.site().ok()?, ledger), rate))
         });
         let mut cameras = BTreeMap::new();
         for (camera, rate) in rates {

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use archive::retention::plan::{
-    Age, Camera, DeletionReason, DiskRoom, Hold, Rules, Segment, State, Unacked, Watermarks, cause,
+    Age, CameraKey, DeletionReason, DiskRoom, Hold, Rules, Segment, State, UnackedPolicy, Watermarks, cause,
     plan as retain,
 };
 use sender::reconcile::link_schedule::Period;
@@ -34,8 +34,8 @@ const WINDOW: usize = 64;
 /// Step and camera: the segment of that camera that ended with that step.
 type Name = (u64, u8);
 
-fn camera(index: u8) -> Camera {
-    Camera { site: SiteId::new("shop-1").unwrap(), id: format!("till-{index}") }
+fn camera(index: u8) -> CameraKey {
+    CameraKey { site: SiteId::new("shop-1").unwrap(), id: format!("till-{index}") }
 }
 
 fn end_of(step: u64) -> UnixMicros {
@@ -68,7 +68,7 @@ impl Site {
     fn rules() -> Rules {
         Rules {
             marks: Some(MARKS),
-            unacked: Unacked::Free,
+            unacked: UnackedPolicy::Free,
             acked_by_hub: true,
             holds: vec![hold()],
             ..Rules::default()

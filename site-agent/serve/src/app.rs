@@ -31,7 +31,7 @@ pub enum Role {
 }
 
 /// The data sources of the API.
-pub struct Served {
+pub struct ApiSources {
     /// Committed footage.
     pub archive: Archive,
     /// Footage that is just being recorded.
@@ -53,7 +53,7 @@ pub struct Served {
 
 /// State shared by all handlers.
 pub struct Shared {
-    pub(crate) served: Served,
+    pub(crate) served: ApiSources,
     pub(crate) audit: Option<AuditLog>,
     pub(crate) readers: Arc<Semaphore>,
     pub(crate) queries: Semaphore,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use archive::LocatedEntry;
+use archive::StoredEntry;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use base64::Engine;
@@ -104,7 +104,7 @@ pub(super) async fn list_events(
 
 impl Event {
     /// `None` if it is no event, or its kind doesn't start with `kind`.
-    fn new(located: &LocatedEntry, kind: &str) -> Option<Self> {
+    fn new(located: &StoredEntry, kind: &str) -> Option<Self> {
         let Some(EntryKind::Event(event)) = located.entry.kind() else { return None };
         event.kind.starts_with(kind).then(|| Self {
             at: rfc3339(located.start),

@@ -52,7 +52,7 @@ mod ui;
 mod verifier;
 
 pub use crate::audit_trail::AuditNote;
-pub use app::{Role, Served, Shared};
+pub use app::{ApiSources, Role, Shared};
 pub use auth::{
     Authenticator, Credentials, LOCAL_SESSION_COOKIE, SESSION_COOKIE, bearer, cookie, forbidden,
     session_cookie,
@@ -69,7 +69,7 @@ pub use error::{ApiError, ErrorKind, READERS_MAX};
 pub use export::{ExportError, ExportSummary, export_range};
 pub use page::PageQuery;
 pub use params::{Flag, Instant, Range};
-pub use router::{Extras, operations, router};
+pub use router::{DaemonRoutes, operations, router};
 pub use server::{Tls, bind, serve};
 pub use sign_in::{About, SignIn, SignedIn};
 pub use status::archive_status;

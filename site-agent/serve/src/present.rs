@@ -1,8 +1,8 @@
 //! Timelines, with what the daemon knows in addition to the archive.
 
 use archive::Result;
-use archive::coverage::Viewpoint;
-use archive::timeline::{Present, Timeline, timeline};
+use archive::coverage::TimelineLocation;
+use archive::timeline::{RuntimeContext, Timeline, timeline};
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{Role, Shared};
@@ -28,12 +28,12 @@ impl Shared {
         stream: &StreamId,
         told: Option<&StreamInfo>,
         now: UnixMicros,
-    ) -> Present {
+    ) -> RuntimeContext {
         let viewpoint = match self.served.role {
-            Role::Site(_) => Viewpoint::Recorder,
-            Role::Hub => Viewpoint::Vault { late: self.served.cameras.late(site) },
+            Role::Site(_) => TimelineLocation::Recorder,
+            Role::Hub => TimelineLocation::Vault { late: self.served.cameras.late(site) },
         };
-        Present {
+        RuntimeContext {
             current: told.and_then(|info| info.not_recording.clone()),
             unrecorded: self.served.cameras.unrecorded(site, stream),
             viewpoint,

@@ -15,7 +15,7 @@ use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::app::{App, Served, Shared};
+use crate::app::{ApiSources, App, Shared};
 use crate::audit_trail::Auditor;
 use crate::auth::Authenticator;
 use crate::change_log::Topic;
@@ -34,7 +34,7 @@ use crate::{
 const QUERIES_MAX: usize = 4;
 
 /// What a daemon adds to the API of its archive.
-pub struct Extras {
+pub struct DaemonRoutes {
     pub authenticator: Arc<dyn Authenticator>,
     /// Operations below `/api/v1`.
     pub operations: OpenApiRouter,
@@ -47,7 +47,7 @@ pub struct Extras {
     pub topics: Vec<(&'static str, Topic)>,
 }
 
-impl Extras {
+impl DaemonRoutes {
     /// For whoever has the daemon's own token.
     pub fn new(token: Token) -> Self {
         Self {
@@ -88,7 +88,7 @@ pub fn operations() -> OpenApiRouter<Arc<Shared>> {
         .merge(live::operations())
 }
 
-pub fn router(served: Served, extras: Extras) -> Router {
+pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
     let exports = Arc::new(Exports::load(served.archive.dir()));
     let shared = Arc::new(Shared {
         exports,

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use wire::UnixMicros;
-use wire::transport::{Holder, Identity};
+use wire::transport::{CertificateSubject, Identity};
 
 use crate::metrics::Encoder;
 use crate::workers::Workers;
@@ -44,7 +44,7 @@ impl Stage {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Certificate {
     /// `None` for the authority's own certificate.
-    pub holder: Option<Holder>,
+    pub holder: Option<CertificateSubject>,
     pub expires: UnixMicros,
 }
 
@@ -64,11 +64,11 @@ impl Certificate {
             false => format!("expired {} ago ({date})", Length(now.since(self.expires))),
         };
         Some(match &self.holder {
-            Some(Holder::Site(site)) => format!(
+            Some(CertificateSubject::Site(site)) => format!(
                 "the certificate of site {site} {ends}. The hub rejects expired certificates: create a new one with \
                 `holdfast init DIR --site {site} --renew`. {JOINED}"
             ),
-            Some(Holder::Hub(node)) => format!(
+            Some(CertificateSubject::Hub(node)) => format!(
                 "the certificate of hub node {node} {ends}. Sites reject expired certificates: create a new one with \
                 `holdfast init DIR --hub {node} --renew`. {JOINED}"
             ),
@@ -82,8 +82,8 @@ impl Certificate {
 impl fmt::Display for Certificate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.holder {
-            Some(Holder::Site(site)) => write!(f, "site {site}"),
-            Some(Holder::Hub(node)) => write!(f, "hub {node}"),
+            Some(CertificateSubject::Site(site)) => write!(f, "site {site}"),
+            Some(CertificateSubject::Hub(node)) => write!(f, "hub {node}"),
             None => f.write_str("authority"),
         }
     }
@@ -103,8 +103,8 @@ pub fn to_json(certificates: &[Certificate], now: UnixMicros) -> Value {
 pub fn encode_metrics(certificates: &[Certificate], metrics: &mut Encoder) {
     let values = certificates.iter().map(|certificate| {
         let labels = match &certificate.holder {
-            Some(Holder::Site(site)) => vec![("holder", "site"), ("site", site.as_str())],
-            Some(Holder::Hub(_)) => vec![("holder", "hub")],
+            Some(CertificateSubject::Site(site)) => vec![("holder", "site"), ("site", site.as_str())],
+            Some(CertificateSubject::Hub(_)) => vec![("holder", "hub")],
             None => vec![("holder", "authority")],
         };
         (labels, certificate.expires.0.unsigned_abs() / 1_000_000)
@@ -177,7 +177,7 @@ mod tests {
     const NOW: UnixMicros = UnixMicros(1_800_000_000_000_000);
 
     fn site(expires: UnixMicros) -> Certificate {
-        Certificate { holder: Some(Holder::Site(SiteId::new("shop-1").unwrap())), expires }
+        Certificate { holder: Some(CertificateSubject::Site(SiteId::new("shop-1").unwrap())), expires }
     }
 
     #[test]

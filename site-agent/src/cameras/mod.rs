@@ -12,9 +12,9 @@ mod trials;
 use std::sync::Arc;
 use std::time::Duration;
 
-use catalog::{Catalog, Change, Mirror, Revision};
+use catalog::{Catalog, CatalogMirror, Change, Revision};
 use provision::messages::{Request, Response, digest};
-use provision::{Answer, Provisioner, SiteCameras, Submitted, rejected};
+use provision::{Answer, Provisioner, SiteCameras, SubmittedChange, rejected};
 use serve::{ApiError, ErrorKind};
 use service::state_file::StateFile;
 use tokio::sync::{Mutex, Semaphore};
@@ -167,7 +167,7 @@ impl Provisioner for CameraService {
             if *site != own {
                 return Err(ApiError::new(ErrorKind::UnknownSite, format!("this is site {own}, not {site}")));
             }
-            let mirror = Mirror { catalog: self.store.catalog(), ..Mirror::default() };
+            let mirror = CatalogMirror { catalog: self.store.catalog(), ..CatalogMirror::default() };
             Ok(SiteCameras { mirror: Arc::new(mirror), connected: true })
         })
     }
@@ -176,8 +176,8 @@ impl Provisioner for CameraService {
         Box::pin(async move { Ok(self.answer(request).await) })
     }
 
-    fn submit<'a>(&'a self, _: &'a SiteId, change: Change) -> Answer<'a, Submitted> {
+    fn submit<'a>(&'a self, _: &'a SiteId, change: Change) -> Answer<'a, SubmittedChange> {
         let applying = tokio::spawn(self.clone().apply_here(change));
-        Box::pin(async move { applying.await.map_err(ApiError::internal)?.map(Submitted::Decided) })
+        Box::pin(async move { applying.await.map_err(ApiError::internal)?.map(SubmittedChange::Decided) })
     }
 }

@@ -8,7 +8,7 @@ use futures::StreamExt;
 use provision::bodies::{CameraDefinition, CameraSearch};
 use provision::findings::{DeviceState, FoundDevice, FoundDevices, FoundStream};
 use provision::messages::Response;
-use provision::settings::{TEXT_BYTES_MAX, to_camera};
+use provision::settings::{TEXT_BYTES_MAX, to_recorder_camera};
 use recorder::camera::{Device, DeviceStreams, InspectError, VideoFormat, discover, inspect};
 use recorder::settings::{Camera, Credentials, defaults};
 use service::config::Secret;
@@ -121,7 +121,7 @@ fn propose(
     };
     let id = slug(&found.name);
     // Before the URLs are shown: some devices put the password into them.
-    to_camera(&id, &settings).map_err(|why| InspectError::Failed(why.to_string()))?;
+    to_recorder_camera(&id, &settings).map_err(|why| InspectError::Failed(why.to_string()))?;
     let show = |(url, VideoFormat { codec, width, height, rate_bps }): (Url, _)| FoundStream {
         url: url.into(),
         codec,

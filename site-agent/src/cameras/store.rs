@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use catalog::{CAMERAS_MAX, CameraSettings, Catalog, Rejection};
 use provision::password;
-use provision::settings::{host, to_camera};
+use provision::settings::{host, to_recorder_camera};
 use recorder::camera::LoginLimiter;
 use recorder::settings::{Camera, Credentials};
 use sender::replication::Replication;
@@ -116,7 +116,8 @@ impl CameraStore {
 
     /// The camera has no credentials if its password can't be decrypted. Its status then asks for one.
     pub(super) fn camera(&self, id: &str, settings: &CameraSettings) -> Result<Camera, Rejection> {
-        let mut camera = Camera { login_limiter: self.login_limiter.clone(), ..to_camera(id, settings)? };
+        let mut camera =
+            Camera { login_limiter: self.login_limiter.clone(), ..to_recorder_camera(id, settings)? };
         let credentials = settings.login.as_ref().and_then(|login| {
             let password =
                 password::open(&self.key, &self.config.now().site.id, &host(settings), &login.password)?;

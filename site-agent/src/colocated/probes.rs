@@ -12,7 +12,7 @@ use wire::proto::{CameraAnswer, CameraProblem, CameraTrial};
 use super::HostedSite;
 use crate::heartbeats::Heartbeats;
 use recorder::camera::Problem;
-use recorder::probe::{self, ProbeAnswer, ProbeResult, ProbeTarget, TrialResult, Trials};
+use recorder::probe::{self, CameraTester, ProbeAnswer, ProbeResult, ProbeTarget, TrialResult};
 
 /// Maximum number of queued probe results.
 const ASKED: usize = 256;
@@ -87,7 +87,7 @@ pub(super) async fn run(hosted: &HostedSite, heartbeats: &Heartbeats) {
     let cameras = hosted.host.cameras.iter();
     let targets: Vec<_> =
         cameras.filter_map(|camera| ProbeTarget::of(camera.id.clone(), camera)).map(Arc::new).collect();
-    let mut trials = Trials::new();
+    let mut trials = CameraTester::new();
     loop {
         heartbeats.until_hosting(site, |told| told.ask).await;
         tracing::info!(%site, "This machine is now a standby for another site; probing its cameras");
@@ -113,7 +113,7 @@ pub(super) async fn run(hosted: &HostedSite, heartbeats: &Heartbeats) {
 }
 
 /// Processes a probe result, and starts a connection test if one is due.
-fn handle(hosted: &HostedSite, answer: ProbeResult<String>, trials: &mut Trials) {
+fn handle(hosted: &HostedSite, answer: ProbeResult<String>, trials: &mut CameraTester) {
     let camera = hosted.host.cameras.iter().find(|camera| camera.id == answer.0);
     let stream = camera.and_then(|camera| Some((camera, camera.streams.first()?)));
     let mut probe_results = hosted.probe_results();

@@ -32,7 +32,7 @@ use service::config::{Outcome, keys, loader};
 use service::reload::Running;
 
 pub use schema::SITE_SECTIONS;
-pub use sender::settings::{Allowance, Class, ClassLimit, Restore, Window};
+pub use sender::settings::{Class, ClassLimit, RateAllowance, Restore, Window};
 pub use service::config::Http;
 pub use site::{Archive, Host, Hub, LoginHistory, Site, SiteConfig, Uplink, UplinkPath, When};
 

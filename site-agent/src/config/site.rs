@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use archive::disks::DiskConfig;
 use archive::live::Live;
-use archive::retention::plan::{self, Policy, Rules, Unacked, Watermarks};
+use archive::retention::plan::{self, Policy, Rules, UnackedPolicy, Watermarks};
 use archive::scrub::plan::Rules as Scrub;
 use jiff::tz::TimeZone;
 use recorder::camera::{LoginBudget, LoginLimiter};
@@ -109,7 +109,7 @@ pub struct Archive {
     /// When to free disk space, and how much.
     pub marks: Watermarks,
     /// What to do with footage that the hub hasn't acknowledged when the disk is full.
-    pub unacked: Unacked,
+    pub unacked: UnackedPolicy,
     /// How often all footage is verified.
     pub scrub: Scrub,
     /// What is restored from the hub.
@@ -188,7 +188,7 @@ impl SiteConfig {
     /// The retention rules, without holds.
     pub fn retention(&self) -> Rules {
         let camera = |camera: &Camera| {
-            Some((plan::Camera { site: self.site.id.clone(), id: camera.id.clone() }, camera.keep?))
+            Some((plan::CameraKey { site: self.site.id.clone(), id: camera.id.clone() }, camera.keep?))
         };
         Rules {
             policy: self.archive.keep,

@@ -98,7 +98,7 @@ fn archive(section: ArchiveSection, check: &mut Check) -> Archive {
     let restore_rate_max =
         check.number("archive.restore_mbit_max", section.restore_mbit_max, defaults::RATE_MBIT_RANGE);
     Archive {
-        disks: disks::places("archive", &dir, section.disk.unwrap_or_default(), check),
+        disks: disks::configured_disks("archive", &dir, section.disk.unwrap_or_default(), check),
         dir,
         segment: Duration::from_secs(segment_s),
         fragment: Duration::from_millis(fragment_ms),

@@ -29,7 +29,7 @@ pub(super) fn uplink(section: UplinkSection, site: Option<&SiteId>, check: &mut 
 #[cfg(test)]
 mod tests {
     use jiff::civil::Time;
-    use sender::settings::{Allowance, Class};
+    use sender::settings::{Class, RateAllowance};
     use service::config::report::Outcome;
     use wire::transport::{Congestion, Settings};
 
@@ -75,8 +75,8 @@ mod tests {
         assert_eq!(
             limits,
             [
-                ClassLimit { class: Class::Backlog, hours, most: Allowance::Rate(0.0) },
-                ClassLimit { class: Class::Live, hours: None, most: Allowance::Share(0.5) },
+                ClassLimit { class: Class::Backlog, hours, most: RateAllowance::Rate(0.0) },
+                ClassLimit { class: Class::Live, hours: None, most: RateAllowance::Share(0.5) },
             ]
         );
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use enroll::client::{self, HubUrl};
 use enroll::install::{Installer, quote};
-use enroll::messages::{Joined, MachineKind};
+use enroll::messages::{JoinResponse, MachineKind};
 use serde_json::{Value, json};
 use service::config::loader;
 use wire::discover::HubAddress;
@@ -58,7 +58,7 @@ fn configured_site(config: &Path) -> Result<String> {
     Ok(id.to_owned())
 }
 
-fn new_config(joined: &Joined, url: &HubUrl) -> String {
+fn new_config(joined: &JoinResponse, url: &HubUrl) -> String {
     let host = joined.hub_host.as_deref().unwrap_or(url.host()).to_owned();
     let text = format!(
         include_str!("site.toml"),

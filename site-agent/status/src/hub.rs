@@ -34,7 +34,7 @@ pub struct HubStatus {
     pub replicate: BTreeMap<String, BTreeMap<String, String>>,
     /// Cameras whose standby is this node, by `SITE/CAMERA`.
     pub standby_cameras: BTreeMap<String, StandbyCamera>,
-    pub new_passwords: BTreeMap<String, ExposedPasswords>,
+    pub new_passwords: BTreeMap<String, ExposedCameraPasswords>,
     /// Sites without an address range for their cameras, with the lines to add to the configuration.
     pub unprotected: BTreeMap<String, String>,
     pub standbys: StandbyTransfers,
@@ -92,7 +92,7 @@ pub struct ControlLogHealth {
 
 /// Revoked machines that may know a site's camera passwords.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
-pub struct ExposedPasswords {
+pub struct ExposedCameraPasswords {
     pub nodes: Vec<String>,
     /// Passwords introduced after this revision of the site's configuration are safe.
     pub later_than_revision: u64,

@@ -15,7 +15,7 @@ use archive::tails::NoTails;
 use daemon_status::Status;
 use ops::client::Client;
 use serde_json::json;
-use serve::{CameraInfo, Cameras, Extras, Role, Served, SiteStatus, Token};
+use serve::{ApiSources, CameraInfo, Cameras, DaemonRoutes, Role, SiteStatus, Token};
 use wire::SiteId;
 
 use crate::latency::Latency;
@@ -80,7 +80,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
 
 /// Serves until the runtime ends. Returns the address.
 async fn listen(archive: Archive, token: Token) -> anyhow::Result<String> {
-    let served = Served {
+    let served = ApiSources {
         archive,
         live: Arc::default(),
         tails: Arc::new(NoTails),
@@ -93,7 +93,12 @@ async fn listen(archive: Archive, token: Token) -> anyhow::Result<String> {
     };
     let listener = serve::bind(([127, 0, 0, 1], 0).into()).await?;
     let base = format!("http://{}", listener.local_addr()?);
-    tokio::spawn(serve::serve(listener, None, serve::router(served, Extras::new(token)), Default::default()));
+    tokio::spawn(serve::serve(
+        listener,
+        None,
+        serve::router(served, DaemonRoutes::new(token)),
+        Default::default(),
+    ));
     Ok(base)
 }
 

@@ -14,7 +14,7 @@ use wire::chain::Head;
 use wire::entry::{Entry, part_count};
 use wire::proto::{self, SiteMessage, site_message};
 use wire::session::hub::{
-    Completion, HubSession, KnownSegment, Output, SiteView, VaultView, offered_ledgers,
+    AssemblyResult, HubSession, KnownSegment, Output, SiteView, VaultView, offered_ledgers,
 };
 use wire::session::settled::{Digest, SettledLedgers};
 use wire::session::site::recovered_from;
@@ -97,7 +97,7 @@ pub(crate) fn site_messages(input: &[u8]) -> bool {
         }
         while let Some(output) = session.poll_output() {
             if let Output::Assemble { ledger, number, seq } = output {
-                session.completed(&ledger, number, seq, Completion::Held);
+                session.completed(&ledger, number, seq, AssemblyResult::Held);
             }
         }
     }

@@ -2,20 +2,22 @@
 
 use std::sync::Arc;
 
-use catalog::{Catalog, Mirror};
+use catalog::{Catalog, CatalogMirror};
 use provision::SiteCameras;
 use provision::messages::{Request, Response};
 use provision::views::{CameraRevisions, ConfiguredCameras};
 
 pub(crate) fn messages(input: &[u8]) -> bool {
     let mirror = match (serde_json::from_slice(input), Response::decode(input)) {
-        (Ok(Request::Apply(change)), _) => Mirror { waiting: vec![change], ..Mirror::default() },
-        (_, Ok(Response::Catalog(catalog))) => Mirror { catalog, ..Mirror::default() },
+        (Ok(Request::Apply(change)), _) => {
+            CatalogMirror { waiting: vec![change], ..CatalogMirror::default() }
+        }
+        (_, Ok(Response::Catalog(catalog))) => CatalogMirror { catalog, ..CatalogMirror::default() },
         (request, response) => return request.is_ok() || response.is_ok(),
     };
     let catalog: Catalog = mirror.expected();
     let _ = catalog.roll_back(0).and_then(|edits| catalog.check(&edits));
     let site = SiteCameras { mirror: Arc::new(mirror), connected: true };
     let _ = (ConfiguredCameras::of(&site), CameraRevisions::of(&site));
-    catalog.cameras.iter().all(|(id, settings)| provision::settings::to_camera(id, settings).is_ok())
+    catalog.cameras.iter().all(|(id, settings)| provision::settings::to_recorder_camera(id, settings).is_ok())
 }

@@ -29,7 +29,8 @@ fn answers_match_the_description_for_ten_minutes() {
 
 /// Generated requests contain addresses that the daemons may dial, so everything runs in a network without a route out.
 fn run(at_hub: &[&str], at_site: &[&str]) {
-    let network = Made::new(&format!("hfw-{}-api-{:x}", std::process::id(), wire::clock::seed())).unwrap();
+    let network = Made::new(&format!("hfw-{}-api-{:x}", std::process::id(), wire::clock::seed()))
+        .expect("create a network namespace");
     let mut camera = camera("till-1");
     camera.credentials = Some(("viewer".to_owned(), "camera-password-7431".to_owned()));
     let story = |scene: &mut Scene| {
@@ -46,7 +47,10 @@ fn run(at_hub: &[&str], at_site: &[&str]) {
         }
         scene.rig.stop()
     };
-    network.netns().inside(|| play(&[site("shop-1", vec![camera])], &STANDBY, story)).unwrap();
+    network
+        .netns()
+        .inside(|| play(&[site("shop-1", vec![camera])], &STANDBY, story))
+        .expect("enter the network namespace");
 }
 
 /// Creates one thing of each kind, since an empty list matches any description. Returns their names.

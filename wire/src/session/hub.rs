@@ -80,7 +80,7 @@ pub enum Output {
 
 /// The result of assembling a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Completion {
+pub enum AssemblyResult {
     /// The complete segment is durable.
     Held,
     /// Parts are damaged or don't match the entry. The caller has dropped them.
@@ -328,18 +328,24 @@ impl HubSession {
     }
 
     /// The caller has assembled a segment, or failed to.
-    pub fn completed(&mut self, ledger: &LedgerId, number: SegmentNumber, seq: Seq, completion: Completion) {
+    pub fn completed(
+        &mut self,
+        ledger: &LedgerId,
+        number: SegmentNumber,
+        seq: Seq,
+        completion: AssemblyResult,
+    ) {
         self.completing.remove(&(ledger.clone(), number));
         match completion {
-            Completion::Held => {
+            AssemblyResult::Held => {
                 self.aliases.retain(|_, current| current != &(ledger.clone(), number));
                 self.ack(ledger, &RangeSet::from(seq.0..seq.0 + 1));
                 if let Some((later, number)) = self.aliases.get(&(ledger.clone(), number)).cloned() {
                     self.resend(&later, number);
                 }
             }
-            Completion::Mismatch => self.resend(ledger, number),
-            Completion::Failed => {}
+            AssemblyResult::Mismatch => self.resend(ledger, number),
+            AssemblyResult::Failed => {}
         }
     }
 

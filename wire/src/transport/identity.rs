@@ -16,7 +16,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use tokio::sync::watch;
 use webpki::{EndEntityCert, KeyUsage};
 
-pub use super::names::Holder;
+pub use super::names::CertificateSubject;
 use super::names::{self, NamesError, holder_of, issued};
 use crate::id::SiteId;
 use crate::seal::OpeningKey;
@@ -68,7 +68,7 @@ pub enum IdentityError {
 /// Clones share them: after [`Identity::replace`], all new connections use the new ones. Existing connections aren't closed.
 #[derive(Clone)]
 pub struct Identity {
-    holder: Holder,
+    holder: CertificateSubject,
     /// The base for [`Self::derive`]. It is derived from the private key, so that no second copy of the key is in memory. It doesn't
     /// change when the key is replaced, so that this process can still decrypt what was encrypted for it.
     seed: [u8; 32],
@@ -165,7 +165,7 @@ impl Identity {
     }
 
     /// The site or hub node that the certificate was issued for.
-    pub fn holder(&self) -> &Holder {
+    pub fn holder(&self) -> &CertificateSubject {
         &self.holder
     }
 
@@ -182,8 +182,8 @@ impl Identity {
 
     pub fn site(&self) -> Result<&SiteId, IdentityError> {
         match &self.holder {
-            Holder::Site(site) => Ok(site),
-            Holder::Hub(node) => {
+            CertificateSubject::Site(site) => Ok(site),
+            CertificateSubject::Hub(node) => {
                 Err(IdentityError::NotASite { path: self.current().cert_path.clone(), node: node.clone() })
             }
         }
@@ -191,8 +191,8 @@ impl Identity {
 
     pub fn node(&self) -> Result<&str, IdentityError> {
         match &self.holder {
-            Holder::Hub(node) => Ok(node),
-            Holder::Site(site) => {
+            CertificateSubject::Hub(node) => Ok(node),
+            CertificateSubject::Site(site) => {
                 Err(IdentityError::NotAHub { path: self.current().cert_path.clone(), site: site.clone() })
             }
         }
@@ -203,8 +203,8 @@ impl Identity {
     pub fn check(&self, now: UnixMicros) -> Result<(), IdentityError> {
         let since_epoch = now.since(UnixMicros(0));
         let usage = match self.holder {
-            Holder::Site(_) => KeyUsage::client_auth(),
-            Holder::Hub(_) => KeyUsage::server_auth(),
+            CertificateSubject::Site(_) => KeyUsage::client_auth(),
+            CertificateSubject::Hub(_) => KeyUsage::server_auth(),
         };
         let current = self.current();
         let [first, intermediates @ ..] = current.certified.cert.as_slice() else {

@@ -41,7 +41,7 @@ pub use endpoint::{
     ConnectError, can_listen, connect, connect_node, host_config, hub_endpoint, hub_node_config,
     is_host_connection, is_renewal_connection, renewal_config, site_endpoint,
 };
-pub use identity::{Holder, Identity, IdentityError};
+pub use identity::{CertificateSubject, Identity, IdentityError};
 pub use names::{
     CERTIFICATE_BACKDATE, HUB_NAME, NamesError, SiteCertificate, hub_dns_names, node_of, peer_expires,
     peer_holder, peer_node, peer_site, site_certificate, site_dns_name, site_of,

@@ -51,7 +51,7 @@ pub enum NamesError {
 
 /// The owner of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Holder {
+pub enum CertificateSubject {
     Site(SiteId),
     Hub(String),
 }
@@ -76,7 +76,7 @@ pub fn hub_dns_names(node: &str) -> Result<[String; 2], NameError> {
 }
 
 /// The owner of a certificate. The signature isn't checked here, but in the handshake.
-pub fn holder_of(cert: &CertificateDer<'_>) -> Result<Holder, NamesError> {
+pub fn holder_of(cert: &CertificateDer<'_>) -> Result<CertificateSubject, NamesError> {
     let cert =
         webpki::EndEntityCert::try_from(cert).map_err(|error| NamesError::Unreadable(error.to_string()))?;
     let names: Vec<&str> = cert.valid_dns_names().collect();
@@ -91,18 +91,18 @@ pub fn holder_of(cert: &CertificateDer<'_>) -> Result<Holder, NamesError> {
             says_hub = true;
         } else if lower.ends_with(SITE_SUFFIX) {
             let slug = &name[..name.len() - SITE_SUFFIX.len()];
-            holders.push(Holder::Site(SiteId::new(slug).map_err(|error| unusable(name, error))?));
+            holders.push(CertificateSubject::Site(SiteId::new(slug).map_err(|error| unusable(name, error))?));
         } else if lower.ends_with(HUB_SUFFIX) {
             let slug = &name[..name.len() - HUB_SUFFIX.len()];
             check_slug(slug).map_err(|error| unusable(name, error))?;
-            holders.push(Holder::Hub(slug.to_owned()));
+            holders.push(CertificateSubject::Hub(slug.to_owned()));
         }
     }
     match (holders.pop(), says_hub) {
         (None, _) => Err(NamesError::NotOurs(all())),
         (Some(_), _) if !holders.is_empty() => Err(NamesError::Ambiguous(all())),
-        (Some(Holder::Site(_)), true) => Err(NamesError::Ambiguous(all())),
-        (Some(Holder::Hub(_)), false) => Err(NamesError::NotOurs(all())),
+        (Some(CertificateSubject::Site(_)), true) => Err(NamesError::Ambiguous(all())),
+        (Some(CertificateSubject::Hub(_)), false) => Err(NamesError::NotOurs(all())),
         (Some(holder), _) => Ok(holder),
     }
 }
@@ -114,8 +114,8 @@ fn unusable(name: &str, source: NameError) -> NamesError {
 /// Fails for a hub's certificate.
 pub fn site_of(cert: &CertificateDer<'_>) -> Result<SiteId, NamesError> {
     match holder_of(cert)? {
-        Holder::Site(site) => Ok(site),
-        Holder::Hub(node) => Err(NamesError::NotASite(node)),
+        CertificateSubject::Site(site) => Ok(site),
+        CertificateSubject::Hub(node) => Err(NamesError::NotASite(node)),
     }
 }
 
@@ -143,8 +143,8 @@ fn validity(cert: &CertificateDer<'_>) -> Result<(UnixMicros, UnixMicros), Names
 /// Fails for a site's certificate.
 pub fn node_of(cert: &CertificateDer<'_>) -> Result<String, NamesError> {
     match holder_of(cert)? {
-        Holder::Hub(node) => Ok(node),
-        Holder::Site(site) => Err(NamesError::NotAHub(site)),
+        CertificateSubject::Hub(node) => Ok(node),
+        CertificateSubject::Site(site) => Err(NamesError::NotAHub(site)),
     }
 }
 
@@ -159,7 +159,7 @@ pub fn peer_node(connection: &quinn::Connection) -> Result<String, NamesError> {
 }
 
 /// The owner of the certificate at the other end of a connection, and when it was issued.
-pub fn peer_holder(connection: &quinn::Connection) -> Result<(Holder, UnixMicros), NamesError> {
+pub fn peer_holder(connection: &quinn::Connection) -> Result<(CertificateSubject, UnixMicros), NamesError> {
     let cert = peer_certificate(connection)?;
     Ok((holder_of(&cert)?, issued(&cert)?))
 }

@@ -400,7 +400,7 @@ fn an_identity_knows_its_subject() {
     assert_eq!(site.site().unwrap().as_str(), "shop-7");
     site.check(clock::wall()).unwrap();
     let hub = authority.identity(for_hub("node-1"));
-    assert_eq!(hub.holder(), &Holder::Hub("node-1".to_owned()));
+    assert_eq!(hub.holder(), &CertificateSubject::Hub("node-1".to_owned()));
     assert!(matches!(hub.site(), Err(IdentityError::NotASite { .. })));
     hub.check(clock::wall()).unwrap();
 }
@@ -480,8 +480,8 @@ async fn a_host_is_a_node_or_a_sites_machine_and_says_so() {
     let authority = Authority::new();
     let (node_1, address) = hub(&authority);
     for (wanted, holder) in [
-        (for_hub("node-2"), Holder::Hub("node-2".to_owned())),
-        (for_site("shop-7"), Holder::Site(SiteId::new("shop-7").unwrap())),
+        (for_hub("node-2"), CertificateSubject::Hub("node-2".to_owned())),
+        (for_site("shop-7"), CertificateSubject::Site(SiteId::new("shop-7").unwrap())),
     ] {
         let identity = authority.identity(wanted);
         let calling = host_config(&identity, &Settings::default()).unwrap();

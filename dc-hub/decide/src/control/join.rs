@@ -14,7 +14,7 @@ use crate::ids::{HostId, NodeId, SiteId};
 pub const JOIN_TOKENS_MAX: usize = 2000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Joins {
+pub struct JoinRegistry {
     /// Oldest first. Spent tokens are kept, so that an attempt to use one can be attributed.
     pub tokens: Vec<JoinToken>,
     /// The machine that joined last, for each site. It may not have connected yet.
@@ -127,7 +127,7 @@ impl JoinToken {
     }
 }
 
-impl Joins {
+impl JoinRegistry {
     pub fn token(&self, hash: SecretHash) -> Option<&JoinToken> {
         self.tokens.iter().find(|token| token.hash == hash)
     }

@@ -45,9 +45,9 @@ pub use hold::{HOLD_MAX, HOLD_SPAN_MAX, Hold, HoldId, HoldOrder, HoldRelease, Ho
 pub use hosts::Host;
 pub use membership::{Membership, Role, Tally};
 pub use person::Person;
-pub use refusal::{Ineligible, Refusal};
+pub use refusal::{IneligibleReason, Refusal};
 pub use spec::{BitsPerSecond, CameraSpec, FailbackPolicy, HostKind, HostSpec, Load, SiteSpec, Tier};
 pub use stamp::LogStamp;
 pub use state::{
-    ExposedPasswords, Failback, Lineage, NodeRecord, OpenRound, Removal, Site, StandbyRejected, State,
+    ExposedCameraPasswords, Failback, Lineage, NodeRecord, OpenRound, Removal, Site, StandbyRejected, State,
 };

@@ -57,7 +57,7 @@ pub enum Refusal {
     HomeIsFixed { site: SiteId, home: HostId },
     /// The host can't stand by for the site.
     #[error("host {host} can't be the standby of {site}: {why}")]
-    NotEligible { host: HostId, site: SiteId, why: Ineligible },
+    NotEligible { host: HostId, site: SiteId, why: IneligibleReason },
     /// The site's machine has another certificate by now.
     #[error("the machine of site {0} has a new certificate by now: try again")]
     CertificateChanged(SiteId),
@@ -174,7 +174,7 @@ pub enum Refusal {
 
 /// Why a host can't stand by for a site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
-pub enum Ineligible {
+pub enum IneligibleReason {
     /// It has authority already.
     #[error("it has authority already")]
     HasAuthority,

@@ -50,13 +50,13 @@ impl Default for FitnessLimits {
 
 /// Tracks whether this voter must abstain.
 #[derive(Clone, Debug, Default)]
-pub struct Fitness {
+pub struct VoterFitness {
     limits: FitnessLimits,
     last_problem: Option<(BootInstant, AbstainReason)>,
     hung_at: Option<BootInstant>,
 }
 
-impl Fitness {
+impl VoterFitness {
     pub fn new(limits: FitnessLimits) -> Self {
         Self { limits, last_problem: None, hung_at: None }
     }

@@ -16,7 +16,7 @@ mod progress;
 mod silence;
 pub mod timers;
 
-pub use fitness::{AbstainReason, Fitness, NodeHealth};
+pub use fitness::{AbstainReason, NodeHealth, VoterFitness};
 pub(crate) use path::PathView;
 pub use silence::{ObservedSilence, SilenceEvidence};
 pub use timers::Timers;

@@ -320,7 +320,7 @@ fn a_node_abstains_while_it_is_sick_and_for_a_while_after() {
         (NodeHealth { sync_time: secs(3), ..well }, AbstainReason::Disk(secs(3))),
         (NodeHealth { sync_time: Duration::MAX, ..well }, AbstainReason::Disk(Duration::MAX)),
     ] {
-        let mut fitness = Fitness::new(bounds.clone());
+        let mut fitness = VoterFitness::new(bounds.clone());
         assert_eq!(fitness.abstain_reason(BootInstant(0)), None);
         assert_eq!(fitness.handle(BootInstant(0), vitals), matches!(why, AbstainReason::Lag(_)));
         assert_eq!(fitness.abstain_reason(BootInstant(0) + secs(1)), Some(why));

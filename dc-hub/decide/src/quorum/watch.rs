@@ -8,7 +8,7 @@ use wire::{OriginId, UnixMicros};
 
 use super::settings::Settings;
 use crate::control::{Event, HandOverState, LogStamp, RoundOutcome, Site, State};
-use crate::detector::{Detector, Fitness, HeartbeatAge, NodeHealth};
+use crate::detector::{Detector, HeartbeatAge, NodeHealth, VoterFitness};
 use crate::epoch::Round;
 use crate::evidence::CameraAnswers;
 use crate::heartbeat::{Goodbye, Heartbeat};
@@ -18,7 +18,7 @@ use crate::time::BootInstant;
 #[derive(Clone, Debug)]
 pub(super) struct Watch {
     pub(super) settings: Settings,
-    pub(super) fitness: Fitness,
+    pub(super) fitness: VoterFitness,
     pub(super) sites: BTreeMap<SiteId, SiteWatch>,
     /// When each host last sent a report about any site.
     pub(super) reports: BTreeMap<HostId, BootInstant>,
@@ -164,7 +164,7 @@ impl SiteWatch {
 
 impl Watch {
     pub(super) fn new(settings: Settings) -> Self {
-        let fitness = Fitness::new(settings.fitness.clone());
+        let fitness = VoterFitness::new(settings.fitness.clone());
         Self { settings, fitness, sites: BTreeMap::new(), reports: BTreeMap::new(), last_stamp: None }
     }
 

@@ -46,14 +46,14 @@ pub enum RecordedBy {
     Site,
     /// A standby on this host.
     Standby(HostId),
-    Nobody(NotRecorded),
+    Nobody(NotRecordedReason),
     /// No standby records it, but the site's own recorder may.
-    Unknown(NotRecorded),
+    Unknown(NotRecordedReason),
 }
 
 /// Why a camera is not recorded, or not known to be.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NotRecorded {
+pub struct NotRecordedReason {
     /// The problem of the site's own recorder or of the camera.
     pub cause: Cause,
     /// Why no standby records it.

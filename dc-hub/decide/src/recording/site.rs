@@ -6,7 +6,7 @@ use std::time::Duration;
 use wire::OriginId;
 
 use super::recorder::Recorder;
-use super::{CameraStatus, Cause, NoStandby, NotRecorded, RecordedBy};
+use super::{CameraStatus, Cause, NoStandby, NotRecordedReason, RecordedBy};
 use crate::control::{Membership, Site, State, Tier};
 use crate::detector::{PathView, Timers};
 use crate::evidence::CameraAnswers;
@@ -176,8 +176,8 @@ impl SiteRecorders {
         }
         let standby = self.why_no_standby(look, camera);
         match trouble {
-            Some(cause) => RecordedBy::Nobody(NotRecorded { cause, standby }),
-            None => RecordedBy::Unknown(NotRecorded { cause: Cause::NoContact, standby }),
+            Some(cause) => RecordedBy::Nobody(NotRecordedReason { cause, standby }),
+            None => RecordedBy::Unknown(NotRecordedReason { cause: Cause::NoContact, standby }),
         }
     }
 

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{HostCapacity, Placement, PlacementRequest, place};
-use crate::control::{Host, HostKind, Ineligible, Load, Site, State, Tier};
+use crate::control::{Host, HostKind, IneligibleReason, Load, Site, State, Tier};
 use crate::ids::{HostId, SiteId};
 
 /// Whether the site needs a standby. A site whose cameras aren't known yet gets none: the load is unknown,
@@ -50,7 +50,7 @@ pub fn placement_request(
     hosts: &BTreeMap<HostId, HostCapacity>,
 ) -> PlacementRequest {
     let never = hosts.keys().filter_map(|host| {
-        let is_holder = (holder == host).then_some(Ineligible::HasAuthority);
+        let is_holder = (holder == host).then_some(IneligibleReason::HasAuthority);
         Some((host.clone(), is_holder.or_else(|| state.ineligible(name, host))?))
     });
     PlacementRequest {
@@ -137,7 +137,7 @@ mod tests {
         let plan = place_without(&log.state, &set(&[2]));
         assert_eq!(plan.unplaced.keys().collect::<Vec<_>>(), [&site(3)]);
         let reasons = &plan.unplaced[&site(3)].reasons;
-        assert_eq!((reasons[&hub(1)], reasons.get(&hub(2))), (Ineligible::NoCapacity, None));
+        assert_eq!((reasons[&hub(1)], reasons.get(&hub(2))), (IneligibleReason::NoCapacity, None));
     }
 
     #[test]

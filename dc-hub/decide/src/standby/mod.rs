@@ -14,7 +14,9 @@ pub mod streams;
 #[cfg(test)]
 mod tests;
 
-pub use placement::{HostCapacity, Placement, PlacementRequest, Unplaced, place};
+pub use placement::{HostCapacity, Placement, PlacementFailure, PlacementRequest, place};
 pub use prober::Prober;
 pub use runner::{StandbyAction, StandbyRunner, StandbyRunnerSettings};
-pub use streams::{Protection, Stream, StreamSelection, StreamTrial, UnprotectedReason, select_streams};
+pub use streams::{
+    StandbyReadiness, Stream, StreamSelection, StreamTrial, UnprotectedReason, select_streams,
+};

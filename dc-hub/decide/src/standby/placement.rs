@@ -8,7 +8,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::control::{Ineligible, Load};
+use crate::control::{IneligibleReason, Load};
 use crate::ids::{HostId, SiteId};
 
 /// A site that needs a standby host.
@@ -25,7 +25,7 @@ pub struct PlacementRequest {
     /// The failure domain of the recorder to be replaced, to be avoided if possible.
     pub avoid_domain: Option<String>,
     /// Hosts that can't run its standby, and why.
-    pub ineligible: BTreeMap<HostId, Ineligible>,
+    pub ineligible: BTreeMap<HostId, IneligibleReason>,
     /// Hosts at the same location: they are likely to be lost together with the site, so they come last
     /// unless preferred.
     pub colocated: BTreeSet<HostId>,
@@ -43,14 +43,14 @@ pub struct HostCapacity {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Placement {
     pub placed: BTreeMap<SiteId, HostId>,
-    pub unplaced: BTreeMap<SiteId, Unplaced>,
+    pub unplaced: BTreeMap<SiteId, PlacementFailure>,
 }
 
 /// Why a site got no host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Unplaced {
+pub struct PlacementFailure {
     /// One reason for each host; empty if there are no hosts.
-    pub reasons: BTreeMap<HostId, Ineligible>,
+    pub reasons: BTreeMap<HostId, IneligibleReason>,
 }
 
 pub fn place(needs: &[PlacementRequest], hosts: &BTreeMap<HostId, HostCapacity>) -> Placement {
@@ -93,13 +93,16 @@ fn best_host<'a>(
     need: &PlacementRequest,
     hosts: &'a BTreeMap<HostId, HostCapacity>,
     room: &BTreeMap<&HostId, Load>,
-) -> Result<&'a HostId, Unplaced> {
+) -> Result<&'a HostId, PlacementFailure> {
     let mut reasons = BTreeMap::new();
     let mut best = None;
     for (host, spec) in hosts {
         let left = room.get(host).copied().unwrap_or_default();
-        let against =
-            need.ineligible.get(host).copied().or((!need.load.fits(left)).then_some(Ineligible::NoCapacity));
+        let against = need
+            .ineligible
+            .get(host)
+            .copied()
+            .or((!need.load.fits(left)).then_some(IneligibleReason::NoCapacity));
         if let Some(why) = against {
             reasons.insert(host.clone(), why);
             continue;
@@ -116,5 +119,5 @@ fn best_host<'a>(
             best = Some((rank, host));
         }
     }
-    best.map(|(_, host)| host).ok_or(Unplaced { reasons })
+    best.map(|(_, host)| host).ok_or(PlacementFailure { reasons })
 }

@@ -61,7 +61,7 @@ pub enum StreamTrial {
 
 /// Whether a standby could record a camera if the site's recorder failed now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Protection {
+pub enum StandbyReadiness {
     /// The standby is recording it already.
     Recorded,
     /// A trial connection to the main stream succeeded.
@@ -114,7 +114,7 @@ pub fn protection(
     answering: &BTreeMap<CameraId, CameraAnswer>,
     budget: Load,
     trial: impl Fn(&CameraId, Stream) -> Option<StreamTrial>,
-) -> BTreeMap<CameraId, Protection> {
+) -> BTreeMap<CameraId, StandbyReadiness> {
     let mut selection = select_streams(cameras, answering, budget.rate);
     let recorded = usize::try_from(budget.streams).unwrap_or(usize::MAX).min(selection.selected.len());
     let others = selection.selected.split_off(recorded);
@@ -123,15 +123,18 @@ pub fn protection(
         .extend(others.into_iter().map(|(camera, _)| (camera, UnprotectedReason::TooManyCameras)));
     let chosen = selection.selected.into_iter().map(|(camera, stream)| {
         let protection = match (answering.get(&camera), trial(&camera, stream)) {
-            (Some(CameraAnswer::Busy), _) | (_, Some(StreamTrial::NoSession)) => Protection::NoSpareSession,
-            (_, None) => Protection::NotTried,
-            (_, Some(StreamTrial::Failed(why))) => Protection::Unprotected(why),
-            (_, Some(StreamTrial::Succeeded)) if stream == Stream::Sub => Protection::SubStreamOnly,
-            (_, Some(StreamTrial::Succeeded)) => Protection::Protected,
+            (Some(CameraAnswer::Busy), _) | (_, Some(StreamTrial::NoSession)) => {
+                StandbyReadiness::NoSpareSession
+            }
+            (_, None) => StandbyReadiness::NotTried,
+            (_, Some(StreamTrial::Failed(why))) => StandbyReadiness::Unprotected(why),
+            (_, Some(StreamTrial::Succeeded)) if stream == Stream::Sub => StandbyReadiness::SubStreamOnly,
+            (_, Some(StreamTrial::Succeeded)) => StandbyReadiness::Protected,
         };
         (camera, protection)
     });
-    let rest = selection.not_selected.into_iter().map(|(camera, why)| (camera, Protection::Unprotected(why)));
+    let rest =
+        selection.not_selected.into_iter().map(|(camera, why)| (camera, StandbyReadiness::Unprotected(why)));
     chosen.chain(rest).collect()
 }
 

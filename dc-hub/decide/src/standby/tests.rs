@@ -7,7 +7,7 @@ use super::streams::protection;
 use super::*;
 use crate::authority::{TRANSITIONS, checked_transition};
 use crate::control::{
-    BitsPerSecond, CameraSpec, Command, Finding, HandOverState, HostKind, Ineligible, Load, SiteSpec,
+    BitsPerSecond, CameraSpec, Command, Finding, HandOverState, HostKind, IneligibleReason, Load, SiteSpec,
     TakeoverReason, Tier, Verdict,
 };
 use crate::epoch::Epoch;
@@ -83,11 +83,12 @@ fn hosts(rooms: &[(u64, u32, &str)]) -> BTreeMap<HostId, HostCapacity> {
 #[test]
 fn the_higher_priority_gets_the_place_and_the_other_is_told_why_not() {
     let hosts = hosts(&[(1, 4, "a"), (2, 2, "b")]);
-    let ineligible = BTreeMap::from([(hub(2), Ineligible::Draining)]);
+    let ineligible = BTreeMap::from([(hub(2), IneligibleReason::Draining)]);
     let placement = place(&[need(1, 1, 3), PlacementRequest { ineligible, ..need(2, 9, 3) }], &hosts);
     assert_eq!(placement.placed, BTreeMap::from([(site(2), hub(1))]));
-    let reasons = BTreeMap::from([(hub(1), Ineligible::NoCapacity), (hub(2), Ineligible::NoCapacity)]);
-    assert_eq!(placement.unplaced, BTreeMap::from([(site(1), Unplaced { reasons })]));
+    let reasons =
+        BTreeMap::from([(hub(1), IneligibleReason::NoCapacity), (hub(2), IneligibleReason::NoCapacity)]);
+    assert_eq!(placement.unplaced, BTreeMap::from([(site(1), PlacementFailure { reasons })]));
 }
 
 #[test]
@@ -102,7 +103,7 @@ fn a_machine_at_the_sites_own_place_comes_last_unless_it_is_preferred() {
     assert_eq!(with(Vec::new(), None, 1), hub(2));
     assert_eq!(with(Vec::new(), Some(hub(1)), 1), hub(2), "also if it has the place");
     assert_eq!(with(vec![hub(1)], Some(hub(2)), 1), hub(1));
-    let full = BTreeMap::from([(hub(2), Ineligible::Draining)]);
+    let full = BTreeMap::from([(hub(2), IneligibleReason::Draining)]);
     let need = PlacementRequest { colocated: BTreeSet::from([hub(1)]), ineligible: full, ..need(1, 1, 5) };
     assert_eq!(place(&[need], &hosts).placed[&site(1)], hub(1), "nobody else has room");
 }
@@ -122,7 +123,7 @@ fn a_host_in_another_room_is_taken_before_the_preferred_and_the_preferred_before
 #[test]
 fn without_hosts_every_site_gets_a_reason() {
     let placement = place(&[need(1, 1, 1)], &BTreeMap::new());
-    assert_eq!(placement.unplaced, BTreeMap::from([(site(1), Unplaced::default())]));
+    assert_eq!(placement.unplaced, BTreeMap::from([(site(1), PlacementFailure::default())]));
 }
 
 proptest::proptest! {
@@ -198,24 +199,24 @@ fn protection_is_reported_before_any_failure() {
     let of = |c| protection_of[&camera(&site(1), c)];
     assert_eq!(
         (of(1), of(2), of(3)),
-        (Protection::Protected, Protection::NoSpareSession, Protection::SubStreamOnly)
+        (StandbyReadiness::Protected, StandbyReadiness::NoSpareSession, StandbyReadiness::SubStreamOnly)
     );
-    assert_eq!(of(4), Protection::Unprotected(UnprotectedReason::NoAnswer));
+    assert_eq!(of(4), StandbyReadiness::Unprotected(UnprotectedReason::NoAnswer));
     let protection_of = protection(&cameras(5), &seen, Load { streams: 2, ..budget }, worked);
     assert_eq!(
         protection_of[&camera(&site(1), 3)],
-        Protection::Unprotected(UnprotectedReason::TooManyCameras)
+        StandbyReadiness::Unprotected(UnprotectedReason::TooManyCameras)
     );
 }
 
 #[test]
 fn protection_requires_a_successful_probe() {
-    let refused = Protection::Unprotected(UnprotectedReason::LogInRefused);
+    let refused = StandbyReadiness::Unprotected(UnprotectedReason::LogInRefused);
     let unlimited = Load { streams: u32::MAX, rate: BitsPerSecond(u64::MAX) };
     for (trial, expected) in [
-        (None, Protection::NotTried),
-        (Some(StreamTrial::Succeeded), Protection::Protected),
-        (Some(StreamTrial::NoSession), Protection::NoSpareSession),
+        (None, StandbyReadiness::NotTried),
+        (Some(StreamTrial::Succeeded), StandbyReadiness::Protected),
+        (Some(StreamTrial::NoSession), StandbyReadiness::NoSpareSession),
         (Some(StreamTrial::Failed(UnprotectedReason::LogInRefused)), refused),
     ] {
         let protection_of = protection(&cameras(1), &answering(1), unlimited, |_, _| trial);
@@ -225,7 +226,7 @@ fn protection_requires_a_successful_probe() {
         protection(&cameras(1), &answering(0), unlimited, |_, _| Some(StreamTrial::Succeeded));
     assert_eq!(
         protection_of[&camera(&site(1), 1)],
-        Protection::Unprotected(UnprotectedReason::NoAnswer),
+        StandbyReadiness::Unprotected(UnprotectedReason::NoAnswer),
         "it is gone since"
     );
 }

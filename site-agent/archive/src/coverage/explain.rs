@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use wire::UnixMicros;
 
-use super::{GapCause, GapEntry, Run, RunEnd, SETTLES_AFTER, SpanKind, StreamHistory, Viewpoint};
+use super::{GapCause, GapEntry, Run, RunEnd, SETTLES_AFTER, SpanKind, StreamHistory, TimelineLocation};
 
 pub(super) struct GapExplainer<'a> {
     known: &'a StreamHistory,
@@ -87,15 +87,15 @@ impl<'a> GapExplainer<'a> {
         }
         match (&self.known.current, &self.known.viewpoint) {
             // The last reported state is out of date.
-            (_, Viewpoint::Vault { late: Some(late) }) => SpanKind::Pending { detail: late.clone() },
+            (_, TimelineLocation::Vault { late: Some(late) }) => SpanKind::Pending { detail: late.clone() },
             (Some((cause, detail)), _) if at >= self.recorded_until => gap(*cause, detail),
-            (_, Viewpoint::Vault { late: None }) => {
+            (_, TimelineLocation::Vault { late: None }) => {
                 SpanKind::Pending { detail: "not received yet".to_owned() }
             }
-            (_, Viewpoint::Recorder) if at >= self.known.now - SETTLES_AFTER => {
+            (_, TimelineLocation::Recorder) if at >= self.known.now - SETTLES_AFTER => {
                 SpanKind::Pending { detail: "not yet recorded".to_owned() }
             }
-            (_, Viewpoint::Recorder) => {
+            (_, TimelineLocation::Recorder) => {
                 unexplained("the recorder is running, but wrote no entry for this time")
             }
         }

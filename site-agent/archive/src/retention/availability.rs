@@ -8,7 +8,7 @@ use serde::Serialize;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, RangeSet, Seq, SiteId, StreamId, UnixMicros};
 
-use crate::store::{Archive, LedgerRecord, LocatedEntry, Result};
+use crate::store::{Archive, LedgerRecord, Result, StoredEntry};
 
 /// How far a site's clock may be ahead of ours, with a margin.
 const AHEAD: Duration = Duration::from_secs(12 * 3600);
@@ -54,7 +54,7 @@ pub fn availability(
     Ok(found)
 }
 
-fn take(archive: &Archive, one: &LocatedEntry, freed: &Freed, found: &mut Availability) {
+fn take(archive: &Archive, one: &StoredEntry, freed: &Freed, found: &mut Availability) {
     let Some(segment) = one.entry.segment() else { return };
     let Some(record) = archive.ledger(&one.ledger) else { return };
     let is_freed = freed.iter().any(|(of, seqs)| *of == one.ledger && seqs.contains(one.seq.0));
@@ -81,7 +81,7 @@ fn is_gone(record: &LedgerRecord, seq: Seq) -> bool {
 /// as ranges.
 type Freed = Vec<(LedgerId, RangeSet)>;
 
-fn freed_at_site(archive: &Archive, located: &[LocatedEntry]) -> Freed {
+fn freed_at_site(archive: &Archive, located: &[StoredEntry]) -> Freed {
     let mut freed = Freed::new();
     for one in located {
         let Some(Kind::Tombstone(gone)) = one.entry.kind() else { continue };

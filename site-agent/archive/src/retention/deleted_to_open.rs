@@ -5,7 +5,7 @@ use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::{RangeSet, UnixMicros, proto};
 
-use super::plan::{Camera, Rules, Unacked};
+use super::plan::{CameraKey, Rules, UnackedPolicy};
 use super::{Holds, RetentionWorker};
 use crate::store::segment_files::SegmentFile;
 use crate::store::{Change, DeletedToOpen, Result};
@@ -14,10 +14,12 @@ use crate::store::{Change, DeletedToOpen, Result};
 /// nothing is too old.
 pub fn may_delete_to_open(rules: &Rules, holds: &Holds, file: &SegmentFile, acked: bool) -> bool {
     let holds = holds.during();
-    let camera = Camera::of(&file.site, &file.ledger);
+    let camera = CameraKey::of(&file.site, &file.ledger);
     let keeps = |hold: &super::plan::Hold| hold.keeps(UnixMicros::MIN, &camera, file.start, file.end);
     let safe = acked || !rules.acked_by_hub || rules.stays_at_site(&file.ledger);
-    holds.unknown.is_none() && !holds.holds.iter().any(keeps) && (safe || rules.unacked == Unacked::Free)
+    holds.unknown.is_none()
+        && !holds.holds.iter().any(keeps)
+        && (safe || rules.unacked == UnackedPolicy::Free)
 }
 
 impl RetentionWorker {

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use wire::{LedgerId, SiteId};
 
-use super::plan::Camera;
+use super::plan::CameraKey;
 use crate::store::{Result, layout};
 
 /// Folders per step, with up to a thousand files each.
@@ -19,8 +19,8 @@ const FOLDERS: usize = 5;
 #[derive(Default)]
 pub(super) struct FileSizes {
     /// Folders that haven't been counted yet.
-    folders: Vec<(Camera, PathBuf)>,
-    cameras: BTreeMap<Camera, u64>,
+    folders: Vec<(CameraKey, PathBuf)>,
+    cameras: BTreeMap<CameraKey, u64>,
 }
 
 impl FileSizes {
@@ -28,7 +28,7 @@ impl FileSizes {
     pub(super) fn add(&mut self, dir: &Path, site: &SiteId, ledger: &LedgerId) -> Result<()> {
         let media = layout::ledger_media(dir, site, ledger);
         let folders = layout::names(&media)?.into_iter();
-        self.folders.extend(folders.map(|name| (Camera::of(site, ledger), media.join(name))));
+        self.folders.extend(folders.map(|name| (CameraKey::of(site, ledger), media.join(name))));
         Ok(())
     }
 
@@ -45,14 +45,14 @@ impl FileSizes {
     }
 
     /// Files of an earlier run were deleted.
-    pub(super) fn freed(&mut self, camera: &Camera, bytes: u64) {
+    pub(super) fn freed(&mut self, camera: &CameraKey, bytes: u64) {
         if let Some(known) = self.cameras.get_mut(camera) {
             *known = known.saturating_sub(bytes);
         }
     }
 
     /// The minimum size of what earlier runs have recorded.
-    pub(super) fn left(&self) -> &BTreeMap<Camera, u64> {
+    pub(super) fn left(&self) -> &BTreeMap<CameraKey, u64> {
         &self.cameras
     }
 }

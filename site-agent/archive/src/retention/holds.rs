@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use wire::{StreamId, UnixMicros};
 
-use super::plan::{Camera, Hold};
+use super::plan::{CameraKey, Hold};
 use crate::store::{Archive, Result};
 
 #[derive(Debug, Default)]
@@ -75,7 +75,7 @@ const AGAIN: Duration = Duration::from_secs(30);
 const SHARE: u32 = 20;
 
 /// Bytes kept by holds, per camera.
-pub(super) type KeptBytes = BTreeMap<Camera, u64>;
+pub(super) type KeptBytes = BTreeMap<CameraKey, u64>;
 
 /// Measures how much holds keep, in a separate thread, since they may keep a million segments.
 #[derive(Default)]
@@ -147,7 +147,7 @@ fn lock(last: &Mutex<Last>) -> MutexGuard<'_, Last> {
 fn kept(archive: &Archive, holds: &[Hold]) -> Result<KeptBytes> {
     let mut kept = KeptBytes::new();
     for (site, stream) in archive.streams() {
-        let camera = Camera { site: site.clone(), id: stream.camera().to_owned() };
+        let camera = CameraKey { site: site.clone(), id: stream.camera().to_owned() };
         let of = holds.iter().filter(|hold| hold.is_of(&camera)).map(|hold| (hold.from, hold.to));
         for range in merged(of.collect()) {
             let bytes = held_bytes(archive, (&camera, &stream), range)?;
@@ -173,7 +173,7 @@ fn merged(mut ranges: Vec<(UnixMicros, UnixMicros)>) -> Vec<(UnixMicros, UnixMic
 /// Segments in two ranges are counted twice, which is at most one segment per end of a hold.
 fn held_bytes(
     archive: &Archive,
-    (camera, stream): (&Camera, &StreamId),
+    (camera, stream): (&CameraKey, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
 ) -> Result<u64> {
     let mut bytes = 0;

@@ -44,7 +44,7 @@ pub use status::{Snapshot, Status};
 use clock_guard::{ClockGuard, ClockTrust, Reading, StoredReading};
 use context::SurveyContext;
 use holds::{KeptBytes, Measure};
-use plan::{Camera, DiskRoom, Hold, Rules, Segment, State};
+use plan::{CameraKey, DiskRoom, Hold, Rules, Segment, State};
 use survey::Survey;
 
 /// How often to run, if nobody asks for space.
@@ -334,7 +334,7 @@ impl RetentionWorker {
             service::failpoint::reached("free/recorded");
             freed += group.count;
             if group.of.origin != self.settings.writer.origin() {
-                let camera = Camera::of(&group.site, &group.of);
+                let camera = CameraKey::of(&group.site, &group.of);
                 self.survey.unindexed.sizes.freed(&camera, group.bytes);
             }
             self.status.freed(group.count, group.bytes, group.cause);
@@ -377,12 +377,12 @@ impl RetentionWorker {
 
 /// The bytes kept by holds, for each camera with a hold.
 fn kept_of(
-    held: &BTreeMap<Camera, u64>,
+    held: &BTreeMap<CameraKey, u64>,
     in_force: &[Hold],
     kept: Option<&KeptBytes>,
-) -> BTreeMap<Camera, Option<u64>> {
-    let of = |camera: &&Camera| in_force.iter().any(|hold| hold.is_of(camera));
-    let bytes = |camera: &Camera| kept.map(|kept| kept.get(camera).copied().unwrap_or(0));
+) -> BTreeMap<CameraKey, Option<u64>> {
+    let of = |camera: &&CameraKey| in_force.iter().any(|hold| hold.is_of(camera));
+    let bytes = |camera: &CameraKey| kept.map(|kept| kept.get(camera).copied().unwrap_or(0));
     held.keys().filter(of).map(|camera| (camera.clone(), bytes(camera))).collect()
 }
 

@@ -18,12 +18,12 @@ use crate::store::DiskNumber;
 
 /// A camera, in an archive that may contain cameras of several sites.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Camera {
+pub struct CameraKey {
     pub site: SiteId,
     pub id: String,
 }
 
-impl Camera {
+impl CameraKey {
     pub fn of(site: &SiteId, ledger: &LedgerId) -> Self {
         Self { site: site.clone(), id: ledger.stream.camera().to_owned() }
     }
@@ -48,7 +48,7 @@ pub struct Watermarks {
 
 /// What happens to footage that the hub hasn't acknowledged when space is needed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Unacked {
+pub enum UnackedPolicy {
     /// It is deleted after everything that is acknowledged, so recording continues.
     #[default]
     Free,
@@ -75,12 +75,12 @@ pub struct Hold {
 
 impl Hold {
     /// Does it apply to this footage at `now`?
-    pub fn keeps(&self, now: UnixMicros, camera: &Camera, start: UnixMicros, end: UnixMicros) -> bool {
+    pub fn keeps(&self, now: UnixMicros, camera: &CameraKey, start: UnixMicros, end: UnixMicros) -> bool {
         now < self.until && self.is_of(camera) && start < self.to && end > self.from
     }
 
     /// Does it apply to this camera?
-    pub fn is_of(&self, camera: &Camera) -> bool {
+    pub fn is_of(&self, camera: &CameraKey) -> bool {
         self.site == camera.site && (self.cameras.is_empty() || self.cameras.contains(&camera.id))
     }
 }
@@ -91,13 +91,13 @@ pub struct Rules {
     /// The default for all cameras.
     pub policy: Policy,
     /// Exceptions for single cameras.
-    pub cameras: BTreeMap<Camera, Policy>,
+    pub cameras: BTreeMap<CameraKey, Policy>,
     /// A camera's size limit doesn't delete footage younger than this. In a vault, anybody with a site's
     /// certificate could otherwise displace existing footage by sending more.
     pub spared_for: Duration,
     /// When space is freed. `None`: never, so whoever fills the disk has to stop.
     pub marks: Option<Watermarks>,
-    pub unacked: Unacked,
+    pub unacked: UnackedPolicy,
     /// Is there a hub that acknowledges footage? Without one, nothing counts as lost before replication.
     pub acked_by_hub: bool,
     pub holds: Vec<Hold>,
@@ -107,7 +107,7 @@ pub struct Rules {
 
 impl Rules {
     /// The limits for a camera.
-    pub fn of(&self, camera: &Camera) -> Policy {
+    pub fn of(&self, camera: &CameraKey) -> Policy {
         self.cameras.get(camera).copied().unwrap_or(self.policy)
     }
 
@@ -122,7 +122,7 @@ impl Rules {
     }
 
     /// Is this under a hold?
-    pub fn keeps(&self, now: UnixMicros, camera: &Camera, start: UnixMicros, end: UnixMicros) -> bool {
+    pub fn keeps(&self, now: UnixMicros, camera: &CameraKey, start: UnixMicros, end: UnixMicros) -> bool {
         self.holds.iter().any(|hold| hold.keeps(now, camera, start, end))
     }
 }
@@ -134,7 +134,7 @@ pub struct Segment {
     pub seq: Seq,
     /// See [`crate::store::HeldSegment::from`].
     pub from: Seq,
-    pub camera: Camera,
+    pub camera: CameraKey,
     pub start: UnixMicros,
     pub end: UnixMicros,
     pub bytes: u64,
@@ -179,10 +179,10 @@ pub struct State {
     /// Disks that are in use.
     pub disks: BTreeMap<DiskNumber, DiskRoom>,
     /// Bytes stored for each camera.
-    pub held: BTreeMap<Camera, u64>,
+    pub held: BTreeMap<CameraKey, u64>,
     /// Bytes under holds, for cameras that have any. They don't count towards a camera's limit. `None` if
     /// it isn't known yet.
-    pub kept: BTreeMap<Camera, Option<u64>>,
+    pub kept: BTreeMap<CameraKey, Option<u64>>,
 }
 
 impl State {
@@ -273,7 +273,7 @@ impl Step<'_> {
 
     fn too_much(&mut self, segments: &[Segment]) {
         // Grouped once: a hub has thousands of cameras, each with its candidates.
-        let mut by_camera: BTreeMap<&Camera, Vec<usize>> = BTreeMap::new();
+        let mut by_camera: BTreeMap<&CameraKey, Vec<usize>> = BTreeMap::new();
         for (at, segment) in segments.iter().enumerate() {
             by_camera.entry(&segment.camera).or_default().push(at);
         }
@@ -319,7 +319,7 @@ impl Step<'_> {
         let candidates = (0..segments.len()).filter(|at| here(&segments[*at]));
         for at in self.in_order(segments, candidates) {
             let segment = &segments[at];
-            if self.rules.unacked == Unacked::Vaulted && !segment.acked {
+            if self.rules.unacked == UnackedPolicy::Vaulted && !segment.acked {
                 continue;
             }
             // Of footage that only exists here, no more than necessary is deleted.
@@ -342,7 +342,7 @@ impl Step<'_> {
     fn in_order(&self, segments: &[Segment], candidates: impl Iterator<Item = usize>) -> Vec<usize> {
         let left: Vec<_> = candidates.filter(|at| self.freed[*at].is_none()).collect();
         let acked: Vec<_> = left.iter().copied().filter(|at| self.rules.is_safe(&segments[*at])).collect();
-        if !acked.is_empty() || self.rules.unacked == Unacked::Keep {
+        if !acked.is_empty() || self.rules.unacked == UnackedPolicy::Keep {
             return acked;
         }
         left

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use wire::{LedgerId, RangeSet, SiteId, UnixMicros};
 
 use super::context::{SurveyContext, Window};
-use super::plan::{Age, Camera, Hold, Segment};
+use super::plan::{Age, CameraKey, Hold, Segment};
 use super::unindexed::Unindexed;
 use crate::store::{DiskNumber, HeldSegment, LedgerRecord, Result};
 
@@ -19,7 +19,7 @@ pub(super) struct Survey {
     revision: u64,
     ledgers: BTreeMap<LedgerId, LedgerSurvey>,
     /// Bytes stored for each ledger.
-    held: BTreeMap<LedgerId, (Camera, u64)>,
+    held: BTreeMap<LedgerId, (CameraKey, u64)>,
     /// The active holds. If they change, everything is read again.
     holds: Vec<Hold>,
     /// The disks in use. If they change, everything is read again.
@@ -52,7 +52,10 @@ struct Skipped {
 impl Survey {
     /// The oldest segments and the bytes stored for each camera. All segments older than the youngest
     /// returned are included, for each kind.
-    pub(super) fn take(&mut self, look: &SurveyContext<'_>) -> Result<(Vec<Segment>, BTreeMap<Camera, u64>)> {
+    pub(super) fn take(
+        &mut self,
+        look: &SurveyContext<'_>,
+    ) -> Result<(Vec<Segment>, BTreeMap<CameraKey, u64>)> {
         let in_force = look.rules.holds.iter().filter(|hold| look.holds_now < hold.until);
         if !in_force.clone().eq(&self.holds) || look.disks != self.disks {
             self.holds = in_force.cloned().collect();
@@ -108,7 +111,7 @@ impl Survey {
 
     fn look_at(&mut self, look: &SurveyContext<'_>, ledger: LedgerId, record: &LedgerRecord) -> Result<()> {
         let site = record.site()?;
-        self.held.insert(ledger.clone(), (Camera::of(&site, &ledger), record.bytes));
+        self.held.insert(ledger.clone(), (CameraKey::of(&site, &ledger), record.bytes));
         if record.bytes == 0 {
             self.ledgers.remove(&ledger); // no segments are left
             return Ok(());
@@ -169,7 +172,7 @@ fn window(
     (disk, seqs, passed): (DiskNumber, &RangeSet, &mut Skipped),
     acked: bool,
 ) -> Result<Window> {
-    let camera = Camera::of(site, ledger);
+    let camera = CameraKey::of(site, ledger);
     let (mut found_kept, mut found_elsewhere) = (RangeSet::new(), RangeSet::new());
     let elsewhere = passed.elsewhere.entry(disk).or_default();
     let several = look.disks.len() > 1;

@@ -5,13 +5,13 @@ use std::path::Path;
 use wire::proto::entry::Kind;
 use wire::{RangeSet, Replicate, SegmentNumber, Seq};
 
-use super::plan::{Hold, Policy, Unacked, Watermarks};
+use super::plan::{Hold, Policy, UnackedPolicy, Watermarks};
 use super::*;
 use crate::coverage::SpanKind;
 use crate::fixtures::{append, check, gap, ledger, open_ledger, record, segment, site};
 use crate::store::{ClockStep, layout, work};
 use crate::tails::NoTails;
-use crate::timeline::{Present, timeline};
+use crate::timeline::{RuntimeContext, timeline};
 
 /// The run that goes on; 1, 2, … ended.
 const RUN: u8 = 9;
@@ -63,7 +63,7 @@ fn files(dir: &Path) -> usize {
 /// The cause at an instant, or nothing where it is recorded.
 fn cause_at(archive: &Archive, at_s: i64) -> Option<GapCause> {
     let (from, to) = (UnixMicros(at_s * 1_000_000), UnixMicros(at_s * 1_000_000 + 1));
-    let present = Present { now: UnixMicros(10_000_000_000), ..Present::default() };
+    let present = RuntimeContext { now: UnixMicros(10_000_000_000), ..RuntimeContext::default() };
     let spans = timeline(archive, &NoTails, (&site(), &ledger(1).stream), (from, to), present).unwrap().spans;
     match &spans[0].what {
         SpanKind::Gap { cause, .. } => Some(*cause),
@@ -113,7 +113,7 @@ fn what_is_acked_goes_first_and_the_timeline_says_why() {
 fn having_nothing_to_free_is_reported_and_clears_itself() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 1);
-    let mut keeper = keeper(&archive, Rules { unacked: Unacked::Keep, ..for_room(1000, 1) });
+    let mut keeper = keeper(&archive, Rules { unacked: UnackedPolicy::Keep, ..for_room(1000, 1) });
     assert_eq!(keeper.step(&now(100), &[(0, 999)].into()).unwrap(), 0);
     assert!(keeper.status.snapshot().stuck);
     ack(&archive, RUN, 0..1);
@@ -269,15 +269,15 @@ fn footage_not_due_for_replication_expires_without_counting_as_lost() {
         let policy = wire::Policy { replicate, ..wire::Policy::default() };
         let withheld = [(ledger(RUN).stream, policy)].into_iter().collect();
         // Also where what the hub waits for is kept: it waits for nothing here, and recording goes on.
-        let rules = Rules { unacked: Unacked::Keep, withheld, ..for_room(1000, 1) };
+        let rules = Rules { unacked: UnackedPolicy::Keep, withheld, ..for_room(1000, 1) };
         let mut keeper = keeper(&archive, rules);
         assert_eq!(keeper.step(&now(100), &[(0, 999)].into()).unwrap(), 1);
         assert_eq!(cause_at(&archive, 1), Some(GapCause::Expired), "{replicate:?}");
         assert_eq!(keeper.status.snapshot().lost_segments, 0);
         // Other rules take effect with the next step.
-        keeper.settings.rules = Arc::new(|| Rules { unacked: Unacked::Keep, ..for_room(1000, 1) });
+        keeper.settings.rules = Arc::new(|| Rules { unacked: UnackedPolicy::Keep, ..for_room(1000, 1) });
         assert_eq!(keeper.step(&now(101), &[(0, 999)].into()).unwrap(), 0);
-        keeper.settings.rules = Arc::new(|| Rules { unacked: Unacked::Free, ..for_room(1000, 1) });
+        keeper.settings.rules = Arc::new(|| Rules { unacked: UnackedPolicy::Free, ..for_room(1000, 1) });
         assert_eq!(keeper.step(&now(102), &[(0, 999)].into()).unwrap(), 1);
         assert_eq!(cause_at(&archive, 11), Some(GapCause::LostBeforeReplication), "{replicate:?}");
     }

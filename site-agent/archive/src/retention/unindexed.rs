@@ -14,7 +14,7 @@ use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 use super::RetentionWorker;
 use super::context::{SurveyContext, Window};
 use super::file_sizes::FileSizes;
-use super::plan::{self, Age, Camera, Segment};
+use super::plan::{self, Age, CameraKey, Segment};
 use crate::store::segment_files::{self, SegmentFile};
 use crate::store::{Change, DiskNumber, Result, layout};
 
@@ -106,7 +106,7 @@ fn read_oldest(
     if look.archive.ledger(ledger).is_some_and(|record| !record.ended) {
         return Ok(Window::default());
     }
-    let camera = Camera::of(&unread.site, ledger);
+    let camera = CameraKey::of(&unread.site, ledger);
     let (files, more) = loop {
         let passed = &unread.passed;
         let wanted = |number: SegmentNumber| {

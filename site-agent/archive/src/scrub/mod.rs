@@ -144,7 +144,7 @@ impl Scrubber {
     fn step(&mut self) -> Result<()> {
         let Some(placed) = self.archive.next_held(self.progress.after().as_ref())? else {
             let Progress { pass, segments, bytes, .. } = self.progress;
-            tracing::info!(pass, segments, bytes, "the whole archive was re-read");
+            tracing::info!(pass, segments, bytes, "scrub finished: verified the checksums of all segments");
             self.progress.end(wire::clock::wall());
             self.note();
             return Ok(());

@@ -13,7 +13,7 @@ use crate::fixtures::{append, check as verify, ledger, open_ledger, record, segm
 use crate::retention::Writer;
 use crate::store::layout;
 use crate::tails::NoTails;
-use crate::timeline::{Present, timeline};
+use crate::timeline::{RuntimeContext, timeline};
 
 const OWN: Writer = Writer::Run(OriginId([9; 16]));
 const VAULT: Writer = Writer::Vault(OriginId([8; 16]));
@@ -60,7 +60,7 @@ fn flip(path: &Path) {
 /// Why an instant shows no recording, or nothing where it does.
 fn cause_at(archive: &Archive, at_s: i64) -> Option<GapCause> {
     let (from, to) = (UnixMicros(at_s * 1_000_000), UnixMicros(at_s * 1_000_000 + 1));
-    let present = Present { now: UnixMicros(10_000_000_000), ..Present::default() };
+    let present = RuntimeContext { now: UnixMicros(10_000_000_000), ..RuntimeContext::default() };
     let spans = timeline(archive, &NoTails, (&site(), &ledger(1).stream), (from, to), present).unwrap().spans;
     match &spans[0].what {
         SpanKind::Gap { cause, .. } => Some(*cause),

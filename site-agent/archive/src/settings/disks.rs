@@ -19,7 +19,12 @@ pub struct DiskSection {
 }
 
 /// The folders of the additional disks. `first` is the folder of the section `prefix` itself.
-pub fn places(prefix: &str, first: &Path, sections: Vec<DiskSection>, check: &mut Check) -> Vec<DiskConfig> {
+pub fn configured_disks(
+    prefix: &str,
+    first: &Path,
+    sections: Vec<DiskSection>,
+    check: &mut Check,
+) -> Vec<DiskConfig> {
     if sections.len() > DISKS_MAX {
         let message = format!("there are {}, but at most {DISKS_MAX} are supported", sections.len());
         check.problem(&format!("{prefix}.disk"), message);

@@ -6,7 +6,7 @@ use service::config::check::{Check, Choice};
 use service::config::values::{Integer, Number};
 
 use super::defaults;
-use crate::retention::plan::{Policy, Unacked, Watermarks};
+use crate::retention::plan::{Policy, UnackedPolicy, Watermarks};
 use crate::scrub::plan::Rules as Scrub;
 
 const MB: u64 = 1_000_000;
@@ -44,6 +44,6 @@ pub fn scrub(section: &str, days: Option<Number>, check: &mut Check) -> Scrub {
     Scrub { period, rate_max: defaults::SCRUB_RATE_MAX }
 }
 
-impl Choice for Unacked {
+impl Choice for UnackedPolicy {
     const NAMES: &'static [(&'static str, Self)] = &[("free", Self::Free), ("keep", Self::Keep)];
 }

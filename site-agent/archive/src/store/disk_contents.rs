@@ -13,7 +13,7 @@ use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId};
 use crate::store::change::{Change, Done};
 use crate::store::change_group::ChangeGroup;
 use crate::store::disks::{ArchiveOwner, Disk};
-use crate::store::recover::{Recovered, salvage_or_discard};
+use crate::store::recover::{RecoveredFile, salvage_or_discard};
 use crate::store::{Archive, Event, LedgerRecord, Result, layout, new_origin};
 
 /// Segments per change.
@@ -61,7 +61,7 @@ impl Archive {
     /// For a disk that the index doesn't know, because it was lost meanwhile: files that match an entry in
     /// path and length are held again, others are recorded under a new run.
     fn list(&self, disk: &Disk, owner: &ArchiveOwner) -> Result<u64> {
-        let (mut listed, mut unknown) = (0, BTreeMap::<SiteId, Vec<Recovered>>::new());
+        let (mut listed, mut unknown) = (0, BTreeMap::<SiteId, Vec<RecoveredFile>>::new());
         for file in layout::files(&disk.dir().join("media"))? {
             let Some((site, ledger, number)) = layout::parse_any_segment(disk.dir(), &file) else { continue };
             let Some(seq) = self.seq_of(&ledger, number)? else {
@@ -115,7 +115,7 @@ impl Archive {
         for (ledger, record) in self.ledgers() {
             files.extend(self.without_entry_on(disk, &ledger, &record)?);
         }
-        let mut found: BTreeMap<SiteId, Vec<Recovered>> = BTreeMap::new();
+        let mut found: BTreeMap<SiteId, Vec<RecoveredFile>> = BTreeMap::new();
         for file in files {
             if let Some(one) = salvage_or_discard(disk, &file)
                 && let Some(site) = owner.site_of(self, &one.ledger)
@@ -147,7 +147,7 @@ impl Archive {
     pub(super) fn record_as_new_run(
         &self,
         site: &SiteId,
-        mut found: Vec<Recovered>,
+        mut found: Vec<RecoveredFile>,
         standby: bool,
     ) -> Result<u64> {
         let (origin, at): (OriginId, _) = (new_origin(), wire::clock::wall());

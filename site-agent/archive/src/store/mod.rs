@@ -72,9 +72,9 @@ pub use disk_number::DiskNumber;
 pub use disk_space::{DiskSpace, SpaceReservation};
 pub use disks::{Disk, Disks, WriteOffError, WrittenOffDisk};
 pub use open_segment::OpenSegment;
-pub use query::LocatedEntry;
+pub use query::StoredEntry;
 pub use records::{LedgerRecord, Sender};
-pub use recover::{PreviousRuns, Recovered, recover, recover_standbys};
+pub use recover::{PreviousRuns, RecoveredFile, recover, recover_standby_runs};
 pub use space_to_open::{DeletedToOpen, MayDelete};
 pub use uncovered::Footage;
 pub use usage::Usage;
@@ -456,7 +456,7 @@ impl Archive {
         stream: &StreamId,
         from: wire::UnixMicros,
         to: wire::UnixMicros,
-    ) -> Result<Vec<LocatedEntry>> {
+    ) -> Result<Vec<StoredEntry>> {
         query::query(&self.inner, site, stream, from, to)
     }
 

@@ -10,7 +10,7 @@ use super::{Archive, Inner, Result};
 
 /// An entry about a stream, with its state in this archive.
 #[derive(Clone, Debug)]
-pub struct LocatedEntry {
+pub struct StoredEntry {
     pub ledger: LedgerId,
     pub seq: Seq,
     pub start: UnixMicros,
@@ -40,11 +40,11 @@ pub(super) fn query(
     stream: &StreamId,
     from: UnixMicros,
     to: UnixMicros,
-) -> Result<Vec<LocatedEntry>> {
+) -> Result<Vec<StoredEntry>> {
     let mut found = Vec::new();
     for span in inner.index.spans(site, stream, from, to)? {
         let Some((_, entry)) = inner.index.entry(&span.ledger, span.seq)? else { continue };
-        found.push(LocatedEntry {
+        found.push(StoredEntry {
             ledger: span.ledger,
             seq: span.seq,
             start: span.start,
@@ -85,7 +85,7 @@ impl Archive {
         &self,
         (site, stream): (&SiteId, &StreamId),
         (from, to): (UnixMicros, UnixMicros),
-        mut take: impl FnMut(Vec<LocatedEntry>),
+        mut take: impl FnMut(Vec<StoredEntry>),
     ) -> Result<()> {
         let mut asked = from;
         while asked < to {

@@ -14,7 +14,7 @@ use wire::{SegmentNumber, SiteId};
 
 use super::damage::LedgerSegment;
 use super::disks::DiskConfig;
-use super::recover::{Recovered, salvage_or_discard};
+use super::recover::{RecoveredFile, salvage_or_discard};
 use super::{Archive, ArchiveError, Index, Result, layout};
 use crate::compare::{CheckResult, check};
 
@@ -101,7 +101,7 @@ impl Archive {
     /// asked. Returns their number. Files of active ledgers are skipped. `standby`: is this a vault? Then
     /// the files come from its own standbys or from other hosts.
     pub fn recover_unknown(&self, site: &SiteId, standby: bool) -> Result<u64> {
-        let mut unknown: Vec<Recovered> = Vec::new();
+        let mut unknown: Vec<RecoveredFile> = Vec::new();
         for disk in self.disks().in_use() {
             for file in layout::files(&disk.dir().join("media").join(site.as_str()))? {
                 let Some((_, ledger, number)) = layout::parse_any_segment(disk.dir(), &file) else {

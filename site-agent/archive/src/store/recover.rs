@@ -19,7 +19,7 @@ use super::{Archive, ArchiveError, Result, layout};
 
 /// A file with complete fragments but without an entry.
 #[derive(Debug)]
-pub struct Recovered {
+pub struct RecoveredFile {
     /// The ledger that it was recorded for.
     pub ledger: LedgerId,
     /// Its number in that ledger.
@@ -30,7 +30,7 @@ pub struct Recovered {
     pub file: PathBuf,
 }
 
-impl Recovered {
+impl RecoveredFile {
     /// The change that adds it to a new run's ledger under this number, with a reference to its former
     /// name.
     pub fn entered(self, origin: OriginId, number: SegmentNumber, at: UnixMicros) -> Change {
@@ -52,12 +52,12 @@ impl Recovered {
 #[derive(Debug)]
 pub struct PreviousRuns {
     /// Files to be added to the new run's ledgers.
-    pub files: Vec<Recovered>,
+    pub files: Vec<RecoveredFile>,
     /// Ledgers to be ended afterwards. Not before, since files of ended ledgers aren't searched for again.
     pub ledgers: Vec<LedgerId>,
 }
 
-/// Finds what earlier runs of a site's own recorder have left; [`recover_standbys`] does the same for
+/// Finds what earlier runs of a site's own recorder have left; [`recover_standby_runs`] does the same for
 /// standbys. Files without a complete fragment are moved to `discarded/`, never deleted.
 pub fn recover(archive: &Archive) -> Result<PreviousRuns> {
     collect(archive, &|ledger| !is_standby_here(archive, ledger))
@@ -65,7 +65,7 @@ pub fn recover(archive: &Archive) -> Result<PreviousRuns> {
 
 /// Finds what earlier runs of standbys have left, in a vault or at a host. Other open ledgers there belong
 /// to sites that are recording.
-pub fn recover_standbys(archive: &Archive) -> Result<PreviousRuns> {
+pub fn recover_standby_runs(archive: &Archive) -> Result<PreviousRuns> {
     collect(archive, &|ledger| is_standby_here(archive, ledger))
 }
 
@@ -76,7 +76,7 @@ fn is_standby_here(archive: &Archive, ledger: &LedgerId) -> bool {
 /// Searches all disks in use. Disks that are connected later are handled by [`super::disks`].
 fn collect(archive: &Archive, own: &dyn Fn(&LedgerId) -> bool) -> Result<PreviousRuns> {
     let mut ledgers: Vec<_> = archive.open_ledgers().into_iter().filter(own).collect();
-    let mut recovered: Vec<Recovered> = Vec::new();
+    let mut recovered: Vec<RecoveredFile> = Vec::new();
     for disk in archive.disks().in_use() {
         let mut files = layout::files(&disk.dir().join("open"))?;
         let named = |file: &PathBuf| layout::parse_open_segment(disk.dir(), file);
@@ -123,7 +123,7 @@ pub(super) fn files_without_entry(archive: &Archive, disk: &Disk, ledger: &Ledge
 /// A single bad file must not prevent the recovery of others, or recording. If it can't be read, or has no
 /// complete fragment, it is moved to `discarded/`, for a person to look at. If that fails, it stays in
 /// place.
-pub(super) fn salvage_or_discard(disk: &Disk, file: &Path) -> Option<Recovered> {
+pub(super) fn salvage_or_discard(disk: &Disk, file: &Path) -> Option<RecoveredFile> {
     match salvage(file) {
         Ok(Some(found)) => return Some(found),
         Ok(None) => {
@@ -146,7 +146,7 @@ pub(super) fn salvage_or_discard(disk: &Disk, file: &Path) -> Option<Recovered> 
     None
 }
 
-pub(super) fn salvage(file: &Path) -> Result<Option<Recovered>> {
+pub(super) fn salvage(file: &Path) -> Result<Option<RecoveredFile>> {
     let io = |what| move |source| ArchiveError::Io { what, path: file.to_owned(), source };
     let bytes = retry_transient(|| fs::read(file)).map_err(io("read open segment"))?;
     let Ok(rebuilt) = rebuild(SegmentNumber(0), &bytes) else { return Ok(None) };
@@ -156,7 +156,7 @@ pub(super) fn salvage(file: &Path) -> Result<Option<Recovered>> {
         open.sync_all()
     };
     retry_transient(cut).map_err(io("truncate incomplete segment"))?;
-    Ok(Some(Recovered {
+    Ok(Some(RecoveredFile {
         ledger: rebuilt.ledger,
         number: rebuilt.number,
         segment: rebuilt.segment,

@@ -10,10 +10,10 @@ use wire::proto::entry::Kind;
 use wire::{LedgerId, RangeSet, Replicate, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 use crate::coverage::{
-    Conflict, GapEntry, Recording, Span, SpanKind, StreamHistory, Tail, Tombstone, Viewpoint, conflicts,
-    cover,
+    Conflict, GapEntry, Recording, Span, SpanKind, StreamHistory, Tail, TimelineLocation, Tombstone,
+    conflicts, cover,
 };
-use crate::store::{Archive, LocatedEntry, Result};
+use crate::store::{Archive, Result, StoredEntry};
 use crate::tails::Tails;
 
 use runs::SiteRuns;
@@ -35,12 +35,12 @@ pub struct Timeline {
 
 /// Information that isn't in the archive.
 #[derive(Clone, Debug, Default)]
-pub struct Present {
+pub struct RuntimeContext {
     /// See [`StreamHistory::current`].
     pub current: Option<(GapCause, String)>,
     /// See [`StreamHistory::unrecorded`].
     pub unrecorded: Option<(UnixMicros, GapCause, String)>,
-    pub viewpoint: Viewpoint,
+    pub viewpoint: TimelineLocation,
     pub replicate: Replicate,
     /// Is the stream currently supposed to be recorded, according to its site?
     pub configured: bool,
@@ -53,7 +53,7 @@ pub fn timeline(
     tails: &dyn Tails,
     (site, stream): (&SiteId, &StreamId),
     range: (UnixMicros, UnixMicros),
-    present: Present,
+    present: RuntimeContext,
 ) -> Result<Timeline> {
     timeline_of((archive, &SiteRuns::of(archive, site)), tails, (site, stream), range, present)
 }
@@ -64,7 +64,7 @@ pub fn timeline_of(
     tails: &dyn Tails,
     (site, stream): (&SiteId, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
-    present: Present,
+    present: RuntimeContext,
 ) -> Result<Timeline> {
     let runs = runs.of_stream(stream, (from, to), present.configured, present.now)?;
     let mut known = StreamHistory {
@@ -110,7 +110,7 @@ pub fn timeline_of(
 /// Times at which frames were lost, by segment.
 type Damage = BTreeMap<(LedgerId, Seq), Vec<(UnixMicros, UnixMicros)>>;
 
-fn note_damage(damage: &mut Damage, located: &LocatedEntry) {
+fn note_damage(damage: &mut Damage, located: &StoredEntry) {
     let Some(segment) = located.entry.segment() else { return };
     let lost = proof::frames_lost(segment);
     if !lost.is_empty() {
@@ -135,8 +135,8 @@ fn frames_lost(damage: &Damage, spans: &[Span]) -> Vec<(UnixMicros, UnixMicros)>
     times
 }
 
-fn take(known: &mut StreamHistory, located: LocatedEntry) {
-    let LocatedEntry { ledger, seq, start, end, entry, held, damaged, away, acked, missing, gone, .. } =
+fn take(known: &mut StreamHistory, located: StoredEntry) {
+    let StoredEntry { ledger, seq, start, end, entry, held, damaged, away, acked, missing, gone, .. } =
         located;
     if let Some(segment) = entry.segment() {
         known.recordings.push(Recording {

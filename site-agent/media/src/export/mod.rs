@@ -47,7 +47,7 @@ pub enum ExportError {
 
 /// The result of exporting a fragment.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Exported {
+pub struct ExportChunk {
     /// The bytes to append. Empty if the fragment was skipped.
     pub data: Bytes,
     /// Its start in the exported file, in 1/90,000 s.
@@ -109,7 +109,7 @@ impl Exporter {
     }
 
     /// Exports the next fragment. `header` is that of its segment.
-    pub fn fragment(&mut self, header: &Header, fragment: &Bytes) -> Result<Exported, ExportError> {
+    pub fn fragment(&mut self, header: &Header, fragment: &Bytes) -> Result<ExportChunk, ExportError> {
         let parsed = parse_fragment(fragment)?;
         if header.video.codec != self.codec {
             return Err(ExportError::CodecChanged { at: UnixMicros(parsed.info.first_arrival_us) });
@@ -121,7 +121,7 @@ impl Exporter {
             None if parsed.info.key => self.end.saturating_sub(start),
             None => {
                 self.run = None;
-                return Ok(Exported::skipped(self.end));
+                return Ok(ExportChunk::skipped(self.end));
             }
         };
         let video = self.video(header, parsed.video, shift);
@@ -145,7 +145,7 @@ impl Exporter {
         let lasts = i64::from(parsed.info.duration_90k);
         self.end = self.end.max(start_90k.saturating_add(lasts));
         self.run = Some(Run { ledger: parsed.info.ledger, next: start.saturating_add(lasts), shift });
-        Ok(Exported { data, start_90k, frames_hash, audio_dropped, skipped: false })
+        Ok(ExportChunk { data, start_90k, frames_hash, audio_dropped, skipped: false })
     }
 
     /// Continues after an invalid fragment, with the times in the `moof` of the next one. `recorded` is the
@@ -250,7 +250,7 @@ impl Exporter {
     }
 }
 
-impl Exported {
+impl ExportChunk {
     fn skipped(start_90k: i64) -> Self {
         Self { data: Bytes::new(), start_90k, frames_hash: [0; 32], audio_dropped: false, skipped: true }
     }

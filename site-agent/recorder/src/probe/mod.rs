@@ -3,7 +3,7 @@
 //! Each camera gets an RTSP request every 500 ms over a persistent connection. Each is probed by its own task, so that a
 //! camera that doesn't respond delays no other.
 //!
-//! Whether a camera would deliver its stream is tested separately and rarely ([`Trials`]), since that requires a
+//! Whether a camera would deliver its stream is tested separately and rarely ([`CameraTester`]), since that requires a
 //! login.
 
 mod rtsp;
@@ -24,7 +24,7 @@ use crate::access::AllowedAddresses;
 use crate::settings::Camera;
 
 pub use schedule::TrialResult;
-pub use trials::Trials;
+pub use trials::CameraTester;
 
 pub const INTERVAL: Duration = Duration::from_millis(500);
 /// Later responses count as missing, so that a broken network path is noticed within a second.

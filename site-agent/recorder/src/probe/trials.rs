@@ -15,12 +15,12 @@ use crate::stream::Stream;
 static PERMITS: Semaphore = Semaphore::const_new(32);
 
 /// Tests the cameras of one site.
-pub struct Trials {
+pub struct CameraTester {
     schedule: Schedule,
     running: JoinSet<(Stream, Result<(), Unavailable>)>,
 }
 
-impl Trials {
+impl CameraTester {
     pub fn new() -> Self {
         Self { schedule: Schedule::new(clock::seed()), running: JoinSet::new() }
     }
@@ -51,7 +51,7 @@ impl Trials {
     }
 }
 
-impl Default for Trials {
+impl Default for CameraTester {
     fn default() -> Self {
         Self::new()
     }

@@ -29,7 +29,7 @@ use crate::settings::Camera;
 use crate::stream::Stream;
 
 pub use crate::virtual_server::recorder::StopReason;
-pub use recover::{recover, recover_standbys};
+pub use recover::{recover, recover_standby_runs};
 pub use status::{StreamStatus, StreamStatuses, state_name};
 
 use crate::virtual_server::recorder::{Recorder, RecorderState};
@@ -87,7 +87,7 @@ impl VirtualServer {
         Ok(server)
     }
 
-    /// Creates a standby that records nothing yet. [`recover_standbys`] must have run before.
+    /// Creates a standby that records nothing yet. [`recover_standby_runs`] must have run before.
     pub fn standby(context: ServerContext) -> Self {
         Self::new(context, archive::new_origin(), true)
     }

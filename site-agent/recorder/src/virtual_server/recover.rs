@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use archive::{Archive, ArchiveError, Change, Recovered};
+use archive::{Archive, ArchiveError, Change, RecoveredFile};
 use service::failpoint;
 use wire::recovery::{RunPlan, Step};
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, StreamId, UnixMicros};
 
 /// Recovers what earlier runs of a site have left, without recording anything. Returns the number of recovered files.
 pub fn recover(archive: &Archive, site: &SiteId) -> Result<u64, ArchiveError> {
-    recover_standbys(archive)?;
+    recover_standby_runs(archive)?;
     let (_, numbers) = start_run(archive, site, wire::clock::wall(), &[])?;
     for ledger in archive.open_ledgers() {
         archive.submit_blocking(Change::End { ledger })?;
@@ -19,8 +19,8 @@ pub fn recover(archive: &Archive, site: &SiteId) -> Result<u64, ArchiveError> {
 
 /// Recovers what earlier standbys have left in the hub's archive. Must run before a standby starts there. Returns the
 /// number of recovered files.
-pub fn recover_standbys(archive: &Archive) -> Result<u64, ArchiveError> {
-    let remains = archive::recover_standbys(archive)?;
+pub fn recover_standby_runs(archive: &Archive) -> Result<u64, ArchiveError> {
+    let remains = archive::recover_standby_runs(archive)?;
     let now = wire::clock::wall();
     let mut origins: BTreeMap<SiteId, OriginId> = BTreeMap::new();
     let mut numbers: BTreeMap<LedgerId, SegmentNumber> = BTreeMap::new();
@@ -96,7 +96,7 @@ fn enter(
     origin: OriginId,
     number: SegmentNumber,
     at: UnixMicros,
-    found: Recovered,
+    found: RecoveredFile,
 ) -> Result<bool, ArchiveError> {
     let (ledger, segment) = (found.ledger.clone(), found.number);
     match archive.submit_blocking(found.entered(origin, number, at)) {

@@ -11,7 +11,7 @@ mod unsent;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use archive::retention::plan::{Camera, Rules, Unacked};
+use archive::retention::plan::{CameraKey, Rules, UnackedPolicy};
 use archive::{Archive, Disk, LedgerRecord, Result};
 use serde_json::{Value, json};
 use wire::{LedgerId, Policies, RangeSet, Replicate, SiteId, UnixMicros};
@@ -51,7 +51,7 @@ fn waiting(
         if policy.replicate.stays_at_site() {
             return Vec::new();
         }
-        let camera = Camera::of(site, ledger);
+        let camera = CameraKey::of(site, ledger);
         let age = rules.and_then(|rules| rules.of(&camera).age_max);
         let blocks = unsent.blocks().filter(|block| block.end <= before);
         let waiting = blocks.map(|block| {
@@ -87,7 +87,7 @@ fn wanted(side: Side, record: &LedgerRecord) -> RangeSet {
 /// How many bytes can be recorded before retention deletes something that the hub hasn't acknowledged. `None` if it never does.
 /// `kept` is the size of footage under a hold, which is never deleted.
 pub fn room(archive: &Archive, rules: &Rules, kept: u64, waiting: &[PendingSegments]) -> Option<u64> {
-    let marks = rules.marks.filter(|_| rules.unacked == Unacked::Free && rules.acked_by_hub)?;
+    let marks = rules.marks.filter(|_| rules.unacked == UnackedPolicy::Free && rules.acked_by_hub)?;
     let free = |disk: &Arc<Disk>| Some(disk.room().free_bytes().ok()?.saturating_sub(marks.low));
     let free: u64 = archive.disks().in_use().iter().map(free).sum::<Option<u64>>()?;
     let held = archive.held_bytes();

@@ -50,7 +50,7 @@ mod tests {
     use wire::Policies;
 
     use super::*;
-    use crate::settings::{Allowance, ClassLimit, Window};
+    use crate::settings::{ClassLimit, RateAllowance, Window};
 
     fn rules(windows: &[(i8, i8)], limits: &[(i8, i8, f64)]) -> ReplicationRules {
         let at = |hour| Time::constant(hour, 0, 0, 0);
@@ -61,7 +61,7 @@ mod tests {
                 .map(|&(from, to, mbit)| ClassLimit {
                     class: Class::Backlog,
                     hours: Some((at(from), at(to))),
-                    most: Allowance::Rate(mbit * 1e6),
+                    most: RateAllowance::Rate(mbit * 1e6),
                 })
                 .collect(),
             windows: windows.iter().map(|&(from, to)| Window { from: at(from), to: at(to) }).collect(),

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
-use archive::retention::plan::Camera;
+use archive::retention::plan::CameraKey;
 use archive::scrub::give_up;
 use archive::{Archive, Change, LedgerSegment};
 use tokio::sync::Notify;
@@ -136,7 +136,7 @@ pub(crate) async fn decide_restore(
     let settles_after = 3 * restorer.settings.segment;
     let facts = move || -> anyhow::Result<Facts> {
         let (start, end) = (UnixMicros(placed.segment.start_us), UnixMicros(placed.segment.end_us));
-        let camera = Camera::of(&site, &placed.ledger);
+        let camera = CameraKey::of(&site, &placed.ledger);
         let around = archive.query(&site, &placed.ledger.stream, start, end)?;
         Ok(Facts {
             now: wire::clock::wall(),

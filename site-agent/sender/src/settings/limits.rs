@@ -23,12 +23,12 @@ pub struct ClassLimit {
     pub class: Class,
     /// The daily period in which the limit applies; it may span midnight. Always if `None`.
     pub hours: Option<(Time, Time)>,
-    pub most: Allowance,
+    pub most: RateAllowance,
 }
 
 /// The maximum rate of a traffic class.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Allowance {
+pub enum RateAllowance {
     /// Bits per second, including packet headers.
     Rate(f64),
     /// A fraction of the link's measured capacity.
@@ -74,8 +74,8 @@ pub fn limit(section: LimitSection, path: &str, check: &mut Check) -> Option<Cla
     let rate = check.number(&at("rate_mbit_max"), section.rate_mbit_max, least..=defaults::LIMIT_MBIT_MAX);
     let percent = check.number(&at("percent_max"), section.percent_max, defaults::PERCENT_RANGE);
     let most = match (rate, percent) {
-        (Some(mbit), None) => Allowance::Rate(mbit * 1e6),
-        (None, Some(percent)) => Allowance::Share(percent / 100.0),
+        (Some(mbit), None) => RateAllowance::Rate(mbit * 1e6),
+        (None, Some(percent)) => RateAllowance::Share(percent / 100.0),
         (Some(_), Some(_)) => {
             check.problem(
                 &at("percent_max"),

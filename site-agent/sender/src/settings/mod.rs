@@ -7,6 +7,6 @@ mod restore;
 mod time;
 mod windows;
 
-pub use limits::{Allowance, Class, ClassLimit, LimitSection, limit};
+pub use limits::{Class, ClassLimit, LimitSection, RateAllowance, limit};
 pub use restore::Restore;
 pub use windows::{Window, WindowSection, length, windows};

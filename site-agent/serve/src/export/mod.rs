@@ -13,7 +13,7 @@ mod write;
 use std::io;
 
 use archive::tails::Tails;
-use archive::timeline::{Present, timeline};
+use archive::timeline::{RuntimeContext, timeline};
 use archive::{Archive, ArchiveError};
 use wire::{SiteId, StreamId, UnixMicros};
 
@@ -46,7 +46,7 @@ pub fn export_range(
     with_tails: bool,
     into: &mut impl io::Write,
 ) -> Result<ExportSummary, ExportError> {
-    let present = Present { now: wire::clock::wall(), ..Present::default() };
+    let present = RuntimeContext { now: wire::clock::wall(), ..RuntimeContext::default() };
     let timeline = timeline(archive, tails, (site, stream), (from, to), present)?;
     let plan = Plan::make(archive, tails, (site, stream), (from, to), &timeline, with_tails)?;
     let mut export = Export::begin(archive, tails, plan);

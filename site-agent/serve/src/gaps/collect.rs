@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use archive::coverage::{GapCause, State, SummarySpan, summary};
 use archive::timeline::runs::SiteRuns;
-use archive::timeline::{Present, timeline_of};
+use archive::timeline::{RuntimeContext, timeline_of};
 use archive::{Archive, Footage, Result};
 use wire::{LedgerId, SiteId, StreamId, UnixMicros};
 
@@ -69,7 +69,7 @@ fn stretches(
     runs: &SiteRuns<'_>,
     (site, stream): &(SiteId, StreamId),
     holes: Vec<Range>,
-    present: &Present,
+    present: &RuntimeContext,
 ) -> Result<Vec<SummarySpan>> {
     let (archive, tails) = (&shared.served.archive, &*shared.served.tails);
     let mut stretches = Vec::new();

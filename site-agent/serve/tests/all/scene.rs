@@ -20,7 +20,7 @@ use archive::tails::LiveTails;
 use archive::{Archive, Change, OpenSegment};
 use daemon_status::{AgentStatus, Status};
 use media::{Output, Segmenter, SegmenterConfig};
-use serve::{CameraCounts, CameraInfo, Cameras, Role, Served, SiteStatus, StreamInfo, Token};
+use serve::{ApiSources, CameraCounts, CameraInfo, Cameras, Role, SiteStatus, StreamInfo, Token};
 use service::metrics::Metrics;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -138,7 +138,7 @@ impl Scene {
 
     pub(crate) async fn serve(&self) -> Server {
         let token = Token::load_or_make(self.dir.path()).unwrap();
-        let served = Served {
+        let served = ApiSources {
             archive: self.archive.clone(),
             live: self.live.clone(),
             tails: Arc::new(LiveTails::new(self.live.clone(), site())),
@@ -155,7 +155,7 @@ impl Scene {
         let listener = serve::bind(([127, 0, 0, 1], 0).into()).await.unwrap();
         let address = listener.local_addr().unwrap();
         let cancel = CancellationToken::new();
-        let router = serve::router(served, serve::Extras::new(token.clone()));
+        let router = serve::router(served, serve::DaemonRoutes::new(token.clone()));
         let task = tokio::spawn(serve::serve(listener, None, router, cancel.clone()));
         Server { address, token: token.reveal().to_owned(), cancel, task }
     }

@@ -8,7 +8,7 @@ use serde::de::{Deserialize, Deserializer, Error as _, IntoDeserializer, Visitor
 
 /// A part of a key's path.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum KeyComponent {
     /// A key in a section.
     Key(String),
     /// An element of a list.
@@ -16,39 +16,39 @@ pub enum Step {
 }
 
 /// Parses `camera[0].stream[1].url`. The dots after `]` are optional, as the `config` crate omits them.
-pub fn parse(path: &str) -> Vec<Step> {
+pub fn parse(path: &str) -> Vec<KeyComponent> {
     let mut steps = Vec::new();
     for part in path.split(['.', ']']) {
         let (key, index) = part.split_once('[').unwrap_or((part, ""));
         if !key.is_empty() {
-            steps.push(Step::Key(key.to_owned()));
+            steps.push(KeyComponent::Key(key.to_owned()));
         }
-        steps.extend(index.parse().map(Step::Index));
+        steps.extend(index.parse().map(KeyComponent::Index));
     }
     steps
 }
 
 /// Formats a path as `camera[0].stream[1].url`.
-pub fn format(steps: &[Step]) -> String {
+pub fn format(steps: &[KeyComponent]) -> String {
     let mut path = String::new();
     for step in steps {
         let dot = if path.is_empty() { "" } else { "." };
         // Writing to a string can't fail.
         let _ = match step {
-            Step::Key(key) => write!(path, "{dot}{key}"),
-            Step::Index(index) => write!(path, "[{index}]"),
+            KeyComponent::Key(key) => write!(path, "{dot}{key}"),
+            KeyComponent::Index(index) => write!(path, "[{index}]"),
         };
     }
     path
 }
 
 /// The path of a key that no field has read.
-pub(super) fn from_ignored(path: &serde_ignored::Path<'_>) -> Vec<Step> {
+pub(super) fn from_ignored(path: &serde_ignored::Path<'_>) -> Vec<KeyComponent> {
     use serde_ignored::Path;
     let (parent, step) = match path {
         Path::Root => return Vec::new(),
-        Path::Seq { parent, index } => (parent, Some(Step::Index(*index))),
-        Path::Map { parent, key } => (parent, Some(Step::Key(key.clone()))),
+        Path::Seq { parent, index } => (parent, Some(KeyComponent::Index(*index))),
+        Path::Map { parent, key } => (parent, Some(KeyComponent::Key(key.clone()))),
         Path::Some { parent } | Path::NewtypeStruct { parent } | Path::NewtypeVariant { parent } => {
             (parent, None)
         }
@@ -61,7 +61,7 @@ pub(super) fn from_ignored(path: &serde_ignored::Path<'_>) -> Vec<Step> {
 /// The keys of `T` in the section at `path`. Empty if there is no such section.
 ///
 /// serde only passes the names of fields to a deserializer, so this implements one that follows the path.
-pub fn known<'de, T: Deserialize<'de>>(path: &[Step]) -> &'static [&'static str] {
+pub fn known<'de, T: Deserialize<'de>>(path: &[KeyComponent]) -> &'static [&'static str] {
     let found = Cell::new(&[][..]);
     // This always returns an error, since it stops when the keys are known.
     let _ = T::deserialize(Walk { path, found: &found });
@@ -70,7 +70,7 @@ pub fn known<'de, T: Deserialize<'de>>(path: &[Step]) -> &'static [&'static str]
 
 #[derive(Clone, Copy)]
 struct Walk<'a> {
-    path: &'a [Step],
+    path: &'a [KeyComponent],
     found: &'a Cell<&'static [&'static str]>,
 }
 
@@ -94,15 +94,15 @@ impl<'de> Deserializer<'de> for Walk<'_> {
                 self.found.set(fields);
                 Self::end()
             }
-            [Step::Key(key), path @ ..] => visitor
+            [KeyComponent::Key(key), path @ ..] => visitor
                 .visit_map(MapDeserializer::new(std::iter::once((key.as_str(), Walk { path, ..self })))),
-            [Step::Index(_), ..] => Self::end(),
+            [KeyComponent::Index(_), ..] => Self::end(),
         }
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         match self.path {
-            [Step::Index(_), path @ ..] => {
+            [KeyComponent::Index(_), path @ ..] => {
                 visitor.visit_seq(SeqDeserializer::new(std::iter::once(Walk { path, ..self })))
             }
             _ => Self::end(),

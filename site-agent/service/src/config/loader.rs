@@ -16,7 +16,7 @@ use config::{Config, ConfigError, Environment, File, FileFormat, Value, ValueKin
 use serde::de::DeserializeOwned;
 
 use super::check::Check;
-use super::keys::{self, Step};
+use super::keys::{self, KeyComponent};
 use super::report::{PREFIX, Problem};
 use super::source::Source;
 
@@ -130,10 +130,10 @@ fn path_of<T: DeserializeOwned>(name: &str, tree: &Value, removed: RemovedKeys) 
             );
         }
         let Ok(index) = part.parse() else {
-            steps.push(Step::Key(part.to_owned()));
+            steps.push(KeyComponent::Key(part.to_owned()));
             continue;
         };
-        steps.push(Step::Index(index));
+        steps.push(KeyComponent::Index(index));
         if find(tree, &steps).is_none() {
             let path = keys::format(&steps);
             return Err(format!(
@@ -143,29 +143,31 @@ fn path_of<T: DeserializeOwned>(name: &str, tree: &Value, removed: RemovedKeys) 
     }
     match steps.as_slice() {
         // Rejected here, because an unknown key would replace values from the file.
-        [parent @ .., Step::Key(key)] if !keys::known::<T>(parent).contains(&key.as_str()) => {
+        [parent @ .., KeyComponent::Key(key)] if !keys::known::<T>(parent).contains(&key.as_str()) => {
             Err(unknown::<T>(&steps, removed))
         }
         _ => Ok(keys::format(&steps)),
     }
 }
 
-fn find<'a>(tree: &'a Value, steps: &[Step]) -> Option<&'a Value> {
+fn find<'a>(tree: &'a Value, steps: &[KeyComponent]) -> Option<&'a Value> {
     steps.iter().try_fold(tree, |at, step| match (&at.kind, step) {
-        (ValueKind::Table(table), Step::Key(key)) => table.get(key),
-        (ValueKind::Array(array), Step::Index(index)) => array.get(*index),
+        (ValueKind::Table(table), KeyComponent::Key(key)) => table.get(key),
+        (ValueKind::Array(array), KeyComponent::Index(index)) => array.get(*index),
         _ => None,
     })
 }
 
 /// Removes the value at `steps`. If it is part of a list, the whole list is removed, so that the positions
 /// of other elements don't change.
-fn take_out(tree: &mut Value, steps: &[Step]) -> bool {
-    let Some(last) = steps.iter().rposition(|step| matches!(step, Step::Key(_))) else { return false };
-    let (parents, Step::Key(key)) = (&steps[..last], &steps[last]) else { return false };
+fn take_out(tree: &mut Value, steps: &[KeyComponent]) -> bool {
+    let Some(last) = steps.iter().rposition(|step| matches!(step, KeyComponent::Key(_))) else {
+        return false;
+    };
+    let (parents, KeyComponent::Key(key)) = (&steps[..last], &steps[last]) else { return false };
     let parent = parents.iter().try_fold(tree, |at, step| match (&mut at.kind, step) {
-        (ValueKind::Table(table), Step::Key(key)) => table.get_mut(key),
-        (ValueKind::Array(array), Step::Index(index)) => array.get_mut(*index),
+        (ValueKind::Table(table), KeyComponent::Key(key)) => table.get_mut(key),
+        (ValueKind::Array(array), KeyComponent::Index(index)) => array.get_mut(*index),
         _ => None,
     });
     match parent.map(|parent| &mut parent.kind) {
@@ -203,10 +205,10 @@ fn settle<T: DeserializeOwned>(
     }
 }
 
-fn unknown<T: DeserializeOwned>(path: &[Step], removed: RemovedKeys) -> String {
+fn unknown<T: DeserializeOwned>(path: &[KeyComponent], removed: RemovedKeys) -> String {
     let names: Vec<&str> = path
         .iter()
-        .filter_map(|step| if let Step::Key(key) = step { Some(key.as_str()) } else { None })
+        .filter_map(|step| if let KeyComponent::Key(key) = step { Some(key.as_str()) } else { None })
         .collect();
     let names = names.join(".");
     // A list of cameras may be within another section.
@@ -216,7 +218,7 @@ fn unknown<T: DeserializeOwned>(path: &[Step], removed: RemovedKeys) -> String {
         return format!("this key no longer exists: {instead}");
     }
     let (parent, key) = match path {
-        [parent @ .., Step::Key(key)] => (parent, key.as_str()),
+        [parent @ .., KeyComponent::Key(key)] => (parent, key.as_str()),
         _ => (path, ""),
     };
     let known = keys::known::<T>(parent);

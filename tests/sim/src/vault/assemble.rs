@@ -1,6 +1,6 @@
 //! Segment assembly and vault crashes.
 
-use wire::session::hub::Completion;
+use wire::session::hub::AssemblyResult;
 use wire::{LedgerId, SegmentNumber, Seq};
 
 use super::{Assembly, INCOMING, MEDIA, VaultChange, VaultIx};
@@ -26,14 +26,14 @@ impl World {
         let entry = vault.store.entry(&ledger, seq).and_then(|entry| entry.segment());
         if entry.is_none_or(|segment| segment.hash != hasher.finalize().as_bytes().as_slice()) {
             vault.store.forget(&ledger, number);
-            return self.notify_completed(ix, conn, &ledger, number, seq, Completion::Mismatch);
+            return self.notify_completed(ix, conn, &ledger, number, seq, AssemblyResult::Mismatch);
         }
         let written = vault
             .disk
             .create(from)
             .and_then(|()| parts.into_iter().try_for_each(|part| vault.disk.append(from, part)));
         let Some(sync) = written.ok().and_then(|()| vault.disk.begin_sync(from)) else {
-            return self.notify_completed(ix, conn, &ledger, number, seq, Completion::Failed);
+            return self.notify_completed(ix, conn, &ledger, number, seq, AssemblyResult::Failed);
         };
         let node = vault.node;
         let incarnation = self.stage.node(node).incarnation;
@@ -72,7 +72,7 @@ impl World {
         ledger: &LedgerId,
         number: SegmentNumber,
         seq: Seq,
-        completion: Completion,
+        completion: AssemblyResult,
     ) {
         if let Some(downlink) = self.vaults[ix.index()].downlink(conn) {
             downlink.session.completed(ledger, number, seq, completion);

@@ -7,7 +7,7 @@ use prost::Message;
 use wire::commit::Step;
 use wire::entry::Entry;
 use wire::proto::{hub_message, site_message};
-use wire::session::hub::{Completion, HubSession, Output, offered_ledgers};
+use wire::session::hub::{AssemblyResult, HubSession, Output, offered_ledgers};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, proto};
 
 use super::store::OfPlace;
@@ -221,7 +221,7 @@ impl World {
                 downlink.session.entries_stored(&vault.store, ledger, *first, entries);
             }
             VaultChange::Held { ledger, number, seq, .. } => {
-                downlink.session.completed(ledger, *number, *seq, Completion::Held);
+                downlink.session.completed(ledger, *number, *seq, AssemblyResult::Held);
             }
         }
         self.pump_hub(ix, conn);

@@ -12,7 +12,7 @@ use super::vault_model::VaultModel;
 use crate::entry::Entry;
 use crate::proto::{hub_message, site_message};
 use crate::session::facts::LivePart;
-use crate::session::hub::{self, Completion, HubSession, VaultView, offered_ledgers};
+use crate::session::hub::{self, AssemblyResult, HubSession, VaultView, offered_ledgers};
 use crate::session::site::{self, SiteLimits, SiteSession, recovered_from, reported_ledgers};
 use crate::{LedgerId, Policies, RangeSet, Replicate, SegmentNumber, Seq, VaultId, proto};
 
@@ -322,9 +322,9 @@ impl Link {
     }
 
     /// A segment has been put together, or not.
-    pub(super) fn complete(&mut self, index: usize, vault: &mut VaultModel, fails: bool) -> Completion {
+    pub(super) fn complete(&mut self, index: usize, vault: &mut VaultModel, fails: bool) -> AssemblyResult {
         let (ledger, number, seq) = self.completing.remove(index);
-        let completion = if fails { Completion::Failed } else { vault.complete(&ledger, number, seq) };
+        let completion = if fails { AssemblyResult::Failed } else { vault.complete(&ledger, number, seq) };
         self.hub.completed(&ledger, number, seq, completion);
         completion
     }

@@ -9,7 +9,7 @@ use rand::seq::IteratorRandom;
 
 use crate::chain::Head;
 use crate::entry::{Entry, part_count};
-use crate::session::hub::{Completion, KnownSegment, SiteView, VaultView};
+use crate::session::hub::{AssemblyResult, KnownSegment, SiteView, VaultView};
 use crate::session::settled::{Digest, SettledLedgers, is_settled};
 use crate::session::site::recovered_from;
 use crate::{LedgerId, Policies, RangeSet, SegmentNumber, Seq};
@@ -80,7 +80,7 @@ impl VaultModel {
     }
 
     /// Puts a segment together.
-    pub(super) fn complete(&mut self, id: &LedgerId, number: SegmentNumber, seq: Seq) -> Completion {
+    pub(super) fn complete(&mut self, id: &LedgerId, number: SegmentNumber, seq: Seq) -> AssemblyResult {
         let entry = self.entry(id, seq).unwrap().clone();
         let segment = entry.segment().unwrap();
         let before = recovered_from(segment);
@@ -94,11 +94,11 @@ impl VaultModel {
         self.tails.remove(&(id.clone(), number));
         before.and_then(|key| self.tails.remove(&key));
         if !right {
-            return Completion::Mismatch;
+            return AssemblyResult::Mismatch;
         }
         self.files.insert((id.clone(), number), file);
         self.ledgers.get_mut(id).unwrap().held.insert_one(seq.0);
-        Completion::Held
+        AssemblyResult::Held
     }
 
     /// The file is found damaged: it is held no more.

@@ -9,7 +9,7 @@ use rand::{Rng, SeedableRng};
 use super::link::{BACKLOG_STREAMS, Link, PartStream};
 use super::site_model::{Happened, SiteLedger, SiteModel};
 use super::vault_model::VaultModel;
-use crate::session::hub::{Completion, VaultView};
+use crate::session::hub::{AssemblyResult, VaultView};
 use crate::session::site::SiteLimits;
 use crate::{LedgerId, RangeSet, Replicate, SegmentNumber};
 
@@ -195,7 +195,7 @@ impl World {
             *part = bytes::Bytes::from_static(b"rotten");
         }
         let fails = self.chance(self.faults.store_fails);
-        self.store_failed |= link.complete(index, &mut self.vault, fails) == Completion::Failed;
+        self.store_failed |= link.complete(index, &mut self.vault, fails) == AssemblyResult::Failed;
         true
     }
 

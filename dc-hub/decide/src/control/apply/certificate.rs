@@ -10,7 +10,7 @@ use crate::authority::AuthorityState;
 use crate::control::RestoreApproval;
 use crate::control::person::Person;
 use crate::control::spec::{CameraSpec, HostKind};
-use crate::control::state::{ExposedPasswords, Removal};
+use crate::control::state::{ExposedCameraPasswords, Removal};
 use crate::ids::{CameraId, SiteId};
 
 impl State {
@@ -110,7 +110,7 @@ impl State {
             site.exposed_passwords.iter_mut().for_each(|exposed| exposed.revision = version.revision);
         }
         let changed =
-            |exposed: &mut ExposedPasswords| log_ins_since.is_none_or(|since| since > exposed.revision);
+            |exposed: &mut ExposedCameraPasswords| log_ins_since.is_none_or(|since| since > exposed.revision);
         if site.exposed_passwords.take_if(changed).is_some() {
             events.push(Event::NewPasswordsNeeded { site: name.clone(), needed: false });
         }

@@ -17,7 +17,7 @@ use wire::holds::Digest;
 
 use super::command::Command;
 use super::event::{Alert, Event};
-use super::refusal::{Ineligible, Refusal};
+use super::refusal::{IneligibleReason, Refusal};
 use super::state::{Removal, Site, State};
 use crate::authority::checked_transition;
 use crate::authority::{AuthorityState, InvalidTransition};
@@ -135,7 +135,7 @@ impl State {
             known.has_place_on(host)
                 || (self.reserved_for_others(host, site) + known.load()).fits(machine.spec.usable_capacity())
         };
-        match self.ineligible(site, host).or_else(|| (!fits()).then_some(Ineligible::NoCapacity)) {
+        match self.ineligible(site, host).or_else(|| (!fits()).then_some(IneligibleReason::NoCapacity)) {
             None => Ok(()),
             Some(why) => Err(Refusal::NotEligible { host: host.clone(), site: site.clone(), why }),
         }
@@ -144,14 +144,14 @@ impl State {
     /// Like [`Self::check_eligible`], and `host` must not have authority already.
     fn eligible_to_take_over(&self, site: &SiteId, host: &HostId) -> Result<(), Refusal> {
         if self.active_site(site)?.holder() == host {
-            let (host, site, why) = (host.clone(), site.clone(), Ineligible::HasAuthority);
+            let (host, site, why) = (host.clone(), site.clone(), IneligibleReason::HasAuthority);
             return Err(Refusal::NotEligible { host, site, why });
         }
         self.check_eligible(site, host)
     }
 
     /// Why `host` can't be the standby of `site`, apart from its capacity.
-    pub fn ineligible(&self, site: &SiteId, host: &HostId) -> Option<Ineligible> {
+    pub fn ineligible(&self, site: &SiteId, host: &HostId) -> Option<IneligibleReason> {
         self.ineligibility((site, self.sites.get(site)?), (host, self.hosts.get(host)?))
     }
 
@@ -159,19 +159,21 @@ impl State {
         &self,
         (name, site): (&SiteId, &Site),
         (host, machine): (&HostId, &Host),
-    ) -> Option<Ineligible> {
+    ) -> Option<IneligibleReason> {
         let witness = |node| self.nodes.get(node).is_some_and(|node| !node.keeps_vaults());
         match &machine.spec.kind {
-            _ if site.spec.tier == Tier::None => Some(Ineligible::TierNone),
-            _ if *host == site.spec.home => Some(Ineligible::IsHome),
-            _ if machine.revoked => Some(Ineligible::Revoked),
+            _ if site.spec.tier == Tier::None => Some(IneligibleReason::TierNone),
+            _ if *host == site.spec.home => Some(IneligibleReason::IsHome),
+            _ if machine.revoked => Some(IneligibleReason::Revoked),
             HostKind::Site(owner) if owner != name && !site.colocated_hosts.contains(host) => {
-                Some(Ineligible::OtherSite)
+                Some(IneligibleReason::OtherSite)
             }
-            HostKind::Site(_) if site.hosts_without_footage.contains(host) => Some(Ineligible::NoFootage),
-            HostKind::Node(node) if witness(node) => Some(Ineligible::Witness),
+            HostKind::Site(_) if site.hosts_without_footage.contains(host) => {
+                Some(IneligibleReason::NoFootage)
+            }
+            HostKind::Node(node) if witness(node) => Some(IneligibleReason::Witness),
             // A host that is being emptied keeps its present standbys.
-            _ if machine.spec.draining && !site.has_place_on(host) => Some(Ineligible::Draining),
+            _ if machine.spec.draining && !site.has_place_on(host) => Some(IneligibleReason::Draining),
             _ => None,
         }
     }

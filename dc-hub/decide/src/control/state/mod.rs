@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use access::Accounts;
-use catalog::Mirror;
+use catalog::CatalogMirror;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
@@ -21,7 +21,7 @@ use super::decision::{AuthorityDecision, AuthorityReason};
 use super::drill::{Drill, DrillKind, DrillsAllowed, LastDrill};
 use super::hold::{Hold, HoldId};
 use super::hosts::{Host, Hosts};
-use super::join::Joins;
+use super::join::JoinRegistry;
 use super::membership::{Membership, Role};
 use super::person::Person;
 use super::spec::{CameraSpec, Load, SiteSpec, Tier};
@@ -43,7 +43,7 @@ pub struct State {
     pub(super) hosts: Arc<Hosts>,
     pub(super) sites: BTreeMap<SiteId, Arc<Site>>,
     #[serde(default)]
-    pub(super) camera_catalogs: Arc<BTreeMap<SiteId, Arc<Mirror>>>,
+    pub(super) camera_catalogs: Arc<BTreeMap<SiteId, Arc<CatalogMirror>>>,
     pub(super) frozen: BTreeSet<SiteId>,
     pub(super) deletion_suspended: bool,
     #[serde(default)]
@@ -51,7 +51,7 @@ pub struct State {
     #[serde(default)]
     pub(super) lineage: Option<Lineage>,
     #[serde(default)]
-    pub(super) joins: Arc<Joins>,
+    pub(super) joins: Arc<JoinRegistry>,
     #[serde(skip)]
     pub(super) rules: Rules,
 }
@@ -140,7 +140,7 @@ pub struct Site {
     /// Revoked hosts that may know the passwords of its cameras.
     #[serde(default)]
     #[serde(rename = "exposed")]
-    pub exposed_passwords: Option<ExposedPasswords>,
+    pub exposed_passwords: Option<ExposedCameraPasswords>,
     /// Hosts at the same location that may record for it, as configured at the site.
     #[serde(default)]
     #[serde(rename = "neighbours")]
@@ -170,7 +170,7 @@ pub struct Site {
 
 /// Revoked hosts that may know a site's camera passwords.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ExposedPasswords {
+pub struct ExposedCameraPasswords {
     pub hosts: BTreeSet<HostId>,
     /// The site's revision when the last of them was revoked. They don't know passwords introduced later.
     pub revision: u64,
@@ -311,7 +311,7 @@ impl State {
     }
 
     /// The cameras that were set up through the API, and changes that wait for their sites.
-    pub fn camera_catalogs(&self) -> &Arc<BTreeMap<SiteId, Arc<Mirror>>> {
+    pub fn camera_catalogs(&self) -> &Arc<BTreeMap<SiteId, Arc<CatalogMirror>>> {
         &self.camera_catalogs
     }
 
@@ -338,7 +338,7 @@ impl State {
         copy
     }
 
-    pub fn joins(&self) -> &Arc<Joins> {
+    pub fn joins(&self) -> &Arc<JoinRegistry> {
         &self.joins
     }
 

@@ -6,8 +6,8 @@ use super::*;
 const NOW: UnixMicros = UnixMicros(1_000_000_000_000);
 const HOUR: Duration = Duration::from_secs(3600);
 
-fn camera(index: u8) -> Camera {
-    Camera { site: SiteId::new("shop-1").unwrap(), id: format!("c-{index}") }
+fn camera(index: u8) -> CameraKey {
+    CameraKey { site: SiteId::new("shop-1").unwrap(), id: format!("c-{index}") }
 }
 
 /// Ten seconds that ended so many seconds ago.
@@ -101,7 +101,7 @@ fn acked_footage_is_freed_to_the_high_watermark_and_unacked_to_the_low() {
 #[test]
 fn a_vault_frees_space_only_from_copies_that_another_vault_has() {
     let segments: Vec<_> = (0..6).map(|n| segment(0, 1, n, 1000 - 10 * n, 30, n >= 4)).collect();
-    let vault = Rules { unacked: Unacked::Vaulted, acked_by_hub: false, ..rules() };
+    let vault = Rules { unacked: UnackedPolicy::Vaulted, acked_by_hub: false, ..rules() };
     let step = plan(&vault, &state(&segments, 0), segments.to_vec(), 99);
     assert_eq!(seqs(&step), [4, 5], "though others are older");
     assert_eq!(cause(&vault, &segments[4]), GapCause::Expired);
@@ -115,7 +115,7 @@ fn a_vault_frees_space_only_from_copies_that_another_vault_has() {
 #[test]
 fn what_is_not_acked_stays_if_the_site_says_so() {
     let segments = [segment(0, 1, 0, 100, 30, false)];
-    let keep = Rules { unacked: Unacked::Keep, ..rules() };
+    let keep = Rules { unacked: UnackedPolicy::Keep, ..rules() };
     let kept = plan(&keep, &state(&segments, 0), segments.to_vec(), 9);
     assert!(kept.free.is_empty() && kept.stuck.contains(&0));
     let alone = Rules { acked_by_hub: false, ..keep };
@@ -196,7 +196,7 @@ fn any_rules() -> impl Strategy<Value = Rules> {
             policy,
             cameras: [(camera(1), special)].into(),
             marks,
-            unacked: if keep { Unacked::Keep } else { Unacked::Free },
+            unacked: if keep { UnackedPolicy::Keep } else { UnackedPolicy::Free },
             acked_by_hub,
             holds,
             withheld: wire::Policies::default(),
@@ -270,7 +270,7 @@ proptest! {
         let now = begin.holds_now();
         let (plans, end, left) = run(&rules, begin, segments, most);
         let may = |one: &&Segment| !rules.keeps(now, &one.camera, one.start, one.end);
-        let may_for_room = |one: &&Segment| may(one) && (rules.unacked == Unacked::Free || rules.is_safe(one));
+        let may_for_room = |one: &&Segment| may(one) && (rules.unacked == UnackedPolicy::Free || rules.is_safe(one));
         for one in left.iter().filter(may) {
             let old = rules.of(&one.camera).age_max.is_some_and(|age| one.end + age < NOW);
             prop_assert!(!old || !good, "{one:?} is too old");

@@ -16,7 +16,7 @@ use crate::retention::Writer;
 use crate::store::verify::{verify, verify_with};
 use crate::store::{Archive, ArchiveError, Change, Done, layout};
 use crate::tails::NoTails;
-use crate::timeline::{Present, timeline};
+use crate::timeline::{RuntimeContext, timeline};
 
 /// As many runs as it takes that each of three disks gets some.
 const RUNS: u8 = 12;
@@ -199,7 +199,7 @@ fn what_is_on_a_disk_that_is_not_there_is_explained() {
     looks.look().unwrap();
     scene.mv("second", "unplugged");
     looks.look().unwrap();
-    let present = Present { now: UnixMicros(10_000_000_000), ..Present::default() };
+    let present = RuntimeContext { now: UnixMicros(10_000_000_000), ..RuntimeContext::default() };
     let range = (UnixMicros(1_000_000), UnixMicros(1_000_001));
     let shown = timeline(&archive, &NoTails, (&site(), &ledger.stream), range, present).unwrap().spans;
     let [span] = shown.as_slice() else { panic!("{shown:?}") };

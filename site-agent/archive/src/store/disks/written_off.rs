@@ -170,10 +170,10 @@ mod tests {
     use crate::fixtures::{open_ledger, site};
     use crate::scrub::give_up;
     use crate::tails::NoTails;
-    use crate::timeline::{Present, timeline};
+    use crate::timeline::{RuntimeContext, timeline};
 
     fn cause(archive: &Archive, ledger: &LedgerId) -> GapCause {
-        let present = Present { now: UnixMicros(10_000_000_000), ..Present::default() };
+        let present = RuntimeContext { now: UnixMicros(10_000_000_000), ..RuntimeContext::default() };
         let range = (UnixMicros(1_000_000), UnixMicros(1_000_001));
         let shown = timeline(archive, &NoTails, (&site(), &ledger.stream), range, present).unwrap().spans;
         match shown.as_slice() {

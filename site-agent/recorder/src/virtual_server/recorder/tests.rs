@@ -1,7 +1,7 @@
 use archive::coverage::{SpanKind, totals};
 use archive::fixtures::{ledger, open_ledger, site};
 use archive::tails::NoTails;
-use archive::timeline::{Present, timeline};
+use archive::timeline::{RuntimeContext, timeline};
 use bytes::Bytes;
 use media::{Arrival, VideoCodec, VideoFrame, VideoTrack};
 use wire::Seq;
@@ -93,7 +93,7 @@ fn timeline_of_a_clock_set_by(by_us: i64) -> Vec<(i64, i64, String)> {
     let began = BOOTED + 10 * S + by_us;
     assert_eq!(archive.ledger(&ledger(1)).unwrap().opened(), UnixMicros(began), "by the clock as it is now");
     let range = (UnixMicros(began - S), UnixMicros(began + 6 * S));
-    let present = Present { now: UnixMicros(began + 7 * S), ..Present::default() };
+    let present = RuntimeContext { now: UnixMicros(began + 7 * S), ..RuntimeContext::default() };
     let shown = timeline(&archive, &NoTails, (&site(), &ledger(1).stream), range, present).unwrap();
     assert!(totals(&shown.spans).unexplained.is_zero(), "{:#?}", shown.spans);
     let word = |what: &SpanKind| match what {

@@ -7,8 +7,8 @@ use wire::UnixMicros;
 use super::*;
 use crate::authority::AuthorityState;
 use crate::control::{
-    ConfigNotNewer, ExposedPasswords, HostKind, Ineligible, REVISION_STEP_MAX, Refusal, RestoreApproval,
-    StandbyRejected,
+    ConfigNotNewer, ExposedCameraPasswords, HostKind, IneligibleReason, REVISION_STEP_MAX, Refusal,
+    RestoreApproval, StandbyRejected,
 };
 use crate::fixtures::camera;
 
@@ -103,7 +103,7 @@ fn a_stolen_machine_hosts_nobody_until_another_has_its_place() {
     let events = log.must(revoke(200));
     assert_eq!(bring(&log), Err(StandbyRejected::Revoked(home(1))));
     assert_eq!(log.state.site(&site(2)).unwrap().placement, None);
-    assert_eq!(log.state.ineligible(&site(2), &home(1)), Some(Ineligible::Revoked));
+    assert_eq!(log.state.ineligible(&site(2), &home(1)), Some(IneligibleReason::Revoked));
     for exposed in [site(1), site(2)] {
         let needed = Event::NewPasswordsNeeded { site: exposed.clone(), needed: true };
         assert!(events.contains(&needed), "it had the passwords of {exposed}: {events:?}");
@@ -122,7 +122,7 @@ fn passwords_count_as_known_until_they_are_changed_at_the_new_machine() {
     log.must(config(201, 50, Some(0)));
     assert_eq!(
         exposed(&log),
-        Some(ExposedPasswords { hosts: [home(1)].into(), revision: 50 }),
+        Some(ExposedCameraPasswords { hosts: [home(1)].into(), revision: 50 }),
         "it counts anew"
     );
     log.must(config(201, 51, Some(51)));

@@ -2,12 +2,12 @@
 
 use super::*;
 use crate::control::{
-    BitsPerSecond, CameraSpec, ConfigNotNewer, ExposedPasswords, HostKind, Ineligible, Membership, Refusal,
-    Role, SiteSpec, StandbyRejected, TakeoverReason,
+    BitsPerSecond, CameraSpec, ConfigNotNewer, ExposedCameraPasswords, HostKind, IneligibleReason,
+    Membership, Refusal, Role, SiteSpec, StandbyRejected, TakeoverReason,
 };
 use crate::fixtures::{Log, camera, camera_spec, host, host_spec, room_for, site_spec};
 
-fn refused_for(log: &mut Log, n: u64, to: HostId) -> Ineligible {
+fn refused_for(log: &mut Log, n: u64, to: HostId) -> IneligibleReason {
     match log.apply(Command::AssignStandby { site: site(n), host: Some(to) }) {
         Err(Refusal::NotEligible { why, .. }) => why,
         other => panic!("{other:?}"),
@@ -52,16 +52,16 @@ fn the_next_best_node_watches_too() {
 #[test]
 fn a_host_stands_by_only_where_it_may() {
     let mut log = Log::fleet(2);
-    assert_eq!(refused_for(&mut log, 1, home(2)), Ineligible::OtherSite);
-    assert_eq!(refused_for(&mut log, 1, home(1)), Ineligible::HasAuthority);
+    assert_eq!(refused_for(&mut log, 1, home(2)), IneligibleReason::OtherSite);
+    assert_eq!(refused_for(&mut log, 1, home(1)), IneligibleReason::HasAuthority);
     log.must(Command::AddNode { node: NodeId(9), role: Role::Witness });
     log.must(Command::SetHost {
         host: host("witness"),
         spec: host_spec(HostKind::Node(NodeId(9)), "dc-9", 9),
     });
-    assert_eq!(refused_for(&mut log, 1, host("witness")), Ineligible::Witness);
+    assert_eq!(refused_for(&mut log, 1, host("witness")), IneligibleReason::Witness);
     log.must(Command::SetHost { host: hub(2), spec: host_spec(HostKind::Node(NodeId(2)), "dc-2", 1) });
-    assert_eq!(refused_for(&mut log, 1, hub(2)), Ineligible::NoCapacity, "two cameras");
+    assert_eq!(refused_for(&mut log, 1, hub(2)), IneligibleReason::NoCapacity, "two cameras");
     log.must(Command::SetHost {
         host: host("beside"),
         spec: host_spec(HostKind::Site(site(1)), "place-1", 2),
@@ -69,7 +69,7 @@ fn a_host_stands_by_only_where_it_may() {
     log.must(Command::AssignStandby { site: site(1), host: Some(host("beside")) });
     log.must(Command::RevokeHost { host: host("beside") });
     assert_eq!(log.state.site(&site(1)).unwrap().placement, None);
-    assert_eq!(refused_for(&mut log, 1, host("beside")), Ineligible::Revoked);
+    assert_eq!(refused_for(&mut log, 1, host("beside")), IneligibleReason::Revoked);
 }
 
 #[test]
@@ -98,10 +98,10 @@ fn places_are_admitted_within_capacity_and_kept_while_a_standby_is_at_work() {
     let mut log = Log::fleet(1);
     log.must(Command::SetHost { host: hub(1), spec: host_spec(HostKind::Node(NodeId(1)), "dc-1", 2) });
     log.add_site(2);
-    assert_eq!(refused_for(&mut log, 2, hub(1)), Ineligible::NoCapacity, "reserved for site 1");
+    assert_eq!(refused_for(&mut log, 2, hub(1)), IneligibleReason::NoCapacity, "reserved for site 1");
     activate(&mut log, 1);
-    assert_eq!(refused_for(&mut log, 2, hub(1)), Ineligible::NoCapacity, "used by site 1");
-    assert_eq!(refused_for(&mut log, 1, hub(1)), Ineligible::HasAuthority);
+    assert_eq!(refused_for(&mut log, 2, hub(1)), IneligibleReason::NoCapacity, "used by site 1");
+    assert_eq!(refused_for(&mut log, 1, hub(1)), IneligibleReason::HasAuthority);
     let (round, epoch) = (suspect(&mut log, 2), log.epoch(2));
     log.must(silent(2, round, 1));
     log.must(silent(2, round, 2));
@@ -155,7 +155,7 @@ fn a_draining_host_keeps_what_it_has_and_gets_nothing_new() {
     let mut spec = host_spec(HostKind::Node(NodeId(1)), "dc-1", 20);
     spec.draining = true;
     log.must(Command::SetHost { host: hub(1), spec });
-    assert_eq!(refused_for(&mut log, 2, hub(1)), Ineligible::Draining);
+    assert_eq!(refused_for(&mut log, 2, hub(1)), IneligibleReason::Draining);
     assert_eq!(log.state.check_eligible(&site(1), &hub(1)), Ok(()));
 }
 
@@ -265,7 +265,7 @@ fn votes_of_a_revoked_node_are_ignored() {
         "said before it was revoked"
     );
     assert_eq!(log.apply(silent(1, round, 2)), Err(Refusal::NodeRemoved(NodeId(2))));
-    assert_eq!(refused_for(&mut log, 1, hub(2)), Ineligible::Revoked);
+    assert_eq!(refused_for(&mut log, 1, hub(2)), IneligibleReason::Revoked);
     log.must(silent(1, round, 3));
     log.must(lost(1, round, epoch));
     // Two of three configured voters are left, and then two of two: neither can be spared.
@@ -284,7 +284,7 @@ fn sites_whose_passwords_a_revoked_node_may_have_need_new_ones_until_all_are_cha
     assert!(events.contains(&needed(true)), "{events:?}");
     assert!(log.state.site(&site(2)).unwrap().exposed_passwords.is_none(), "its cameras ask for no password");
     let exposed = |log: &Log| log.state.site(&site(1)).unwrap().exposed_passwords.clone();
-    assert_eq!(exposed(&log), Some(ExposedPasswords { hosts: [hub(2)].into(), revision: 5 }));
+    assert_eq!(exposed(&log), Some(ExposedCameraPasswords { hosts: [hub(2)].into(), revision: 5 }));
     // Some log-in is as old as that, or older, or the site can't tell.
     for (revision, since) in [(6, 0), (7, 3), (8, 5)] {
         assert_eq!(configured(&mut log, 1, revision, Some(since)), []);
@@ -325,7 +325,7 @@ fn a_declared_colocated_host_may_forward_and_stand_by() {
     // A hub node of that name is not that machine.
     let as_node = log.state.check_was_standby(&site(1), &home(2), |kind| matches!(kind, HostKind::Node(_)));
     assert_eq!(as_node, Err(StandbyRejected::UnknownHost(home(2))));
-    assert_eq!(refused_for(&mut log, 2, home(1)), Ineligible::OtherSite, "nobody named that one");
+    assert_eq!(refused_for(&mut log, 2, home(1)), IneligibleReason::OtherSite, "nobody named that one");
     let wanted = |log: &Log| log.state.site(&site(1)).unwrap().wants_recorded_by(&home(2));
     let mut placed = log.clone();
     placed.must(Command::AssignStandby { site: site(1), host: Some(home(2)) });
@@ -360,7 +360,7 @@ fn a_neighbour_whose_footage_does_not_arrive_loses_its_place_until_some_does() {
     log.must(Command::AssignStandby { site: site(1), host: Some(home(2)) });
     let events = log.must(footage(false));
     assert!(events.contains(&Event::StandbyAssigned { site: site(1), host: None }), "{events:?}");
-    assert_eq!(refused_for(&mut log, 1, home(2)), Ineligible::NoFootage);
+    assert_eq!(refused_for(&mut log, 1, home(2)), IneligibleReason::NoFootage);
     log.must(footage(true));
     log.must(Command::AssignStandby { site: site(1), host: Some(home(2)) });
 }
