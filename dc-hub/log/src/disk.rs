@@ -219,14 +219,24 @@ impl Disk {
 
     /// Entries of the log whose index is in `range`, in order.
     pub(crate) fn entries<T: DeserializeOwned>(&self, range: Range<u64>) -> io::Result<Vec<T>> {
+        self.entries_within(range, usize::MAX)
+    }
+
+    /// Stops after the entry with which `bytes_max` is reached.
+    pub(crate) fn entries_within<T: DeserializeOwned>(
+        &self,
+        range: Range<u64>,
+        bytes_max: usize,
+    ) -> io::Result<Vec<T>> {
         self.with(|db| {
-            let (start, mut found) = (range.start.to_be_bytes(), Vec::new());
+            let (start, mut found, mut bytes) = (range.start.to_be_bytes(), Vec::new(), 0);
             for row in db.iterator_cf(family(db, "log"), IteratorMode::From(&start, Direction::Forward)) {
                 let (key, value) = row.map_err(other)?;
                 let index = index_of(&key)?;
-                if index >= range.end {
+                if index >= range.end || bytes >= bytes_max {
                     break;
                 }
+                bytes += value.len();
                 let entry = parse(value).map_err(|error| self.about(&format!("entry {index}"), error))?;
                 found.push(entry);
             }

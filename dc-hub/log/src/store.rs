@@ -16,6 +16,10 @@ use crate::disk::Disk;
 use crate::machine::StoredSnapshot;
 use crate::raft::{Entry, LogId, Types, Vote};
 
+/// Limits one message to a follower. Sites can cause large entries, and a batch that peers refuse for its size would be
+/// sent again for ever.
+const BATCH_BYTES: usize = 512 << 10;
+
 /// The log of one node.
 #[derive(Clone)]
 pub(crate) struct Store {
@@ -48,6 +52,10 @@ impl RaftLogReader<Types> for Store {
         range: R,
     ) -> io::Result<Vec<Entry>> {
         self.disk.entries(half_open(&range))
+    }
+
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+        self.disk.entries_within(start..end, BATCH_BYTES)
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {

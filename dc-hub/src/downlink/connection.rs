@@ -66,7 +66,7 @@ pub(super) async fn serve(downlink: Downlink, others: Option<OtherProtocols>, ha
             return;
         }
     };
-    let Some(_place) = downlink.connection_limits.connect(shown.site.as_str()) else {
+    let Some(_place) = downlink.connection_limits.connect(shown.site.as_str(), shown.issued) else {
         return connection.close(1u32.into(), b"too many connections with one certificate");
     };
     let (sites, site) = (downlink.sites.clone(), shown.site.clone());
@@ -91,9 +91,8 @@ async fn renew(
 ) -> anyhow::Result<()> {
     let registrar = others.context("this node renews no certificates")?.registrar;
     let shown = MachineCertificate::parse(&peer_certificate(connection)?)?;
-    // Counted by machine, so that a stolen one can't use up the connections of its replacement.
-    let machine = format!("renewal of {:?} {}", shown.holder, shown.issued);
-    let _slot = downlink.connection_limits.connect(&machine).context("too many connections")?;
+    let machine = format!("renewal of {:?}", shown.holder);
+    let _slot = downlink.connection_limits.connect(&machine, shown.issued).context("too many connections")?;
     registrar.serve_renewal(&shown, connection).await
 }
 

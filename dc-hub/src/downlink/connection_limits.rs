@@ -73,10 +73,12 @@ impl ConnectionLimits {
         None
     }
 
-    /// Registers a connection with a site's certificate; `None` if there are too many.
-    pub(super) fn connect(&self, site: &str) -> Option<ConnectionSlot> {
-        let connections = self.lock().sites.get(site).copied().unwrap_or(0);
-        (connections < PER_SITE_MAX).then(|| self.enter(SlotKind::Site(site.to_owned())))
+    /// Registers a connection with a site's certificate; `None` if there are too many. Each certificate is counted
+    /// separately, so that a stolen machine can't use up the connections of its replacement.
+    pub(super) fn connect(&self, site: &str, issued: wire::UnixMicros) -> Option<ConnectionSlot> {
+        let certificate = format!("{site} {issued}");
+        let connections = self.lock().sites.get(&certificate).copied().unwrap_or(0);
+        (connections < PER_SITE_MAX).then(|| self.enter(SlotKind::Site(certificate)))
     }
 
     fn enter(&self, counted: SlotKind) -> ConnectionSlot {
@@ -209,11 +211,13 @@ mod tests {
     #[test]
     fn one_certificate_has_only_so_many_connections() {
         let limits = ConnectionLimits::default();
-        let places: Vec<_> = std::iter::from_fn(|| limits.connect("shop-1")).collect();
+        let [stolen, replacement] = [1, 2].map(wire::UnixMicros);
+        let places: Vec<_> = std::iter::from_fn(|| limits.connect("shop-1", stolen)).collect();
         assert_eq!(places.len(), PER_SITE_MAX);
-        assert!(limits.connect("shop-2").is_some());
+        assert!(limits.connect("shop-2", stolen).is_some());
+        assert!(limits.connect("shop-1", replacement).is_some());
         drop(places);
-        assert!(limits.connect("shop-1").is_some());
+        assert!(limits.connect("shop-1", stolen).is_some());
     }
 
     #[test]

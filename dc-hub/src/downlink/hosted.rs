@@ -60,7 +60,7 @@ pub(super) async fn serve(downlink: Downlink, connection: quinn::Connection) {
     };
     let _place = match &holder {
         CertificateSubject::Hub(_) => None,
-        CertificateSubject::Site(site) => match downlink.connection_limits.connect(site.as_str()) {
+        CertificateSubject::Site(site) => match downlink.connection_limits.connect(site.as_str(), issued) {
             None => return connection.close(1u32.into(), b"too many connections with one certificate"),
             place => place,
         },

@@ -77,6 +77,10 @@ impl Delivery<'_> {
         let is_lost = |catalog: &Catalog| catalog.revision() == 0 && mirror.catalog.revision() > 0;
         if matches!(&response, Response::Catalog(catalog) if is_lost(catalog)) {
             response = call(self.connection, &Request::Restore(mirror.catalog.clone())).await?;
+            // Otherwise a site could make the hub send the catalog again and again, without a pause.
+            if matches!(response, Response::Ok) {
+                bail!("the site has ignored its restored camera settings");
+            }
         }
         match response {
             Response::Ok => Ok(()),

@@ -26,3 +26,14 @@ impl StoreBuilder<Types, Store, Machine, tempfile::TempDir> for OnDisk {
 async fn openrafts_storage_suite_passes() {
     Suite::test_all(OnDisk).await.unwrap();
 }
+
+#[test]
+fn a_batch_ends_at_its_size_limit_but_is_never_empty() {
+    let dir = tempfile::tempdir().unwrap();
+    let disk = Disk::open(dir.path().join("log"), NodeId(1)).unwrap();
+    let mut change = disk.change();
+    (0..10).for_each(|index| change.put_entry(index, &"x".repeat(1000)));
+    disk.write_now(change.finish().unwrap(), false).unwrap();
+    let count = |bytes_max| disk.entries_within::<String>(0..10, bytes_max).unwrap().len();
+    assert_eq!([1, 2500, usize::MAX].map(count), [1, 3, 10]);
+}
