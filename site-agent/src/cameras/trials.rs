@@ -110,9 +110,14 @@ pub(super) async fn check_may_leave_site(
     };
     for stream in private {
         let found = AllowedAddresses::Any.resolve(stream.url.host_str().unwrap_or_default(), 0).await;
-        if found
-            .is_ok_and(|found| found.iter().any(|other| other.ip().to_canonical() == address.to_canonical()))
-        {
+        let Ok(found) = found else {
+            let detail = format!(
+                "this could be the device of {}, which must never leave the site: its host name has to resolve first",
+                stream.id
+            );
+            return Err(invalid(id, detail));
+        };
+        if found.iter().any(|other| other.ip().to_canonical() == address.to_canonical()) {
             let detail = format!(
                 "{} of this device must never leave the site: define the camera in site.toml",
                 stream.id
