@@ -13,6 +13,7 @@ use crate::error::ApiError;
 
 /// Maximum number of chunks read ahead of the client.
 const AHEAD: usize = 4;
+const CHUNK_BYTES: usize = 64 << 10;
 /// A client that receives nothing for this long is disconnected.
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -21,6 +22,14 @@ pub(super) type Room = tokio::sync::OwnedSemaphorePermit;
 
 pub(super) fn room(shared: &Shared) -> Result<Room, ApiError> {
     shared.readers.clone().try_acquire_owned().map_err(|_| ApiError::busy())
+}
+
+/// Sends copies of small chunks, so that a client that stops reading keeps neither `data` nor the permit.
+pub(super) fn from_memory(room: Room, data: Bytes) -> Body {
+    let starts = (0..data.len()).step_by(CHUNK_BYTES);
+    let chunks =
+        starts.map(move |start| Bytes::copy_from_slice(&data[start..data.len().min(start + CHUNK_BYTES)]));
+    body(room, chunks.map(Ok::<_, std::convert::Infallible>))
 }
 
 /// Creates a response body. After an error the connection is aborted, so that the client notices that the file is incomplete.

@@ -2,17 +2,19 @@
 
 use std::ops::Range;
 
+use axum::body::Body;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 
 /// The requested part of a body. As the RFC allows, anything but a single satisfiable range gets the whole body.
-pub(super) fn respond(request: &HeaderMap, body: Bytes) -> Response {
+pub(super) fn respond(request: &HeaderMap, body: Bytes, send: impl FnOnce(Bytes) -> Body) -> Response {
+    let sized = |part: Bytes| ([(header::CONTENT_LENGTH, part.len().to_string())], send(part));
     let accepted = [(header::ACCEPT_RANGES, "bytes")];
     let range = request.get(header::RANGE).and_then(|value| parse(value.to_str().ok()?, body.len()));
-    let Some(range) = range else { return (accepted, body).into_response() };
+    let Some(range) = range else { return (accepted, sized(body)).into_response() };
     let sent = [(header::CONTENT_RANGE, format!("bytes {}-{}/{}", range.start, range.end - 1, body.len()))];
-    (StatusCode::PARTIAL_CONTENT, accepted, sent, body.slice(range)).into_response()
+    (StatusCode::PARTIAL_CONTENT, accepted, sent, sized(body.slice(range))).into_response()
 }
 
 fn parse(value: &str, length: usize) -> Option<Range<usize>> {

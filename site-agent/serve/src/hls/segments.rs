@@ -12,7 +12,6 @@ use media::proof::{MIN_DURATION, original_name};
 use media::read::{Header, ParsedFragment, parse_fragment};
 use media::remux::{init_segment, media_segment, playable_audio};
 use serde::Deserialize;
-use tokio::sync::OwnedSemaphorePermit;
 use utoipa::IntoParams;
 use wire::entry::part_span;
 use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros, proto};
@@ -69,7 +68,7 @@ pub(super) async fn get_segment_header(
     let header =
         blocking(&shared, move |shared| Stored::find(shared, &address, &stream, &start)?.header()).await?;
     let body = init_segment(&header.video, playable_audio(&header).filter(|_| !sound.mute.0));
-    Ok((HEADERS, byte_range::respond(&request, body)).into_response())
+    Ok((HEADERS, byte_range::respond(&request, body, Into::into)).into_response())
 }
 
 /// A media segment that a playlist refers to
@@ -107,22 +106,10 @@ pub(super) async fn get_segment(
         if length.with_header == Some(true) {
             data = [init_segment(&header.video, audio), data].concat().into();
         }
-        let body = Bytes::from_owner(InFlight { data, _turn: turn });
-        Ok((HEADERS, Extension(note), byte_range::respond(&request, body)).into_response())
+        let body = byte_range::respond(&request, data, |part| crate::stream::from_memory(turn, part));
+        Ok((HEADERS, Extension(note), body).into_response())
     })
     .await
-}
-
-/// Counts as a download for as long as it takes memory.
-struct InFlight {
-    data: Bytes,
-    _turn: OwnedSemaphorePermit,
-}
-
-impl AsRef<[u8]> for InFlight {
-    fn as_ref(&self) -> &[u8] {
-        &self.data
-    }
 }
 
 /// A segment of the archive.
