@@ -126,8 +126,10 @@ fn a_camera_with_one_session_is_tried_and_keeps_its_recorder() {
         ensure!(standby_camera(scene, "till-1")["worked_us"].is_i64(), "it was not tried");
         let stream = scene.rig.site(0)?.get("/status")?["streams"]["till-1/main"].clone();
         ensure!(stream["connects"] == 1, "its recorder lost the camera: {stream:#}");
+        // Stopping the agent hands the camera to the standby, and with one session that costs frames.
+        let stopped = wire::clock::wall();
         for account in merged(scene)? {
-            ensure!(account.holes.is_empty(), "{:?}", account.holes);
+            ensure!(account.holes.iter().all(|(_, end)| *end > stopped), "{:?}", account.holes);
         }
         Ok(())
     });

@@ -47,8 +47,7 @@ fn a_revoked_node_is_cut_off_and_its_passwords_must_be_changed() {
         })?;
         ensure!(took < AT_ONCE, "it beat on to it for {took:?}");
         wait_until("nobody talks to it", PATIENCE, || {
-            let own = control(cluster, gone)?;
-            Ok(own.pointer("/log/leadership/leader").context("the status has no leader field")?.is_null())
+            Ok(cluster.hubs[gone].get("/status")?["control_log"]["no_majority"] == true)
         })?;
         for hub in (0..3).filter(|hub| *hub != gone) {
             let control = control(cluster, hub)?;

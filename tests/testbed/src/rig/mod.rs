@@ -273,13 +273,16 @@ impl Rig {
 
     /// Stops everything. The agents stop first, so that their last segments still reach the hub.
     pub fn stop(&mut self) -> anyhow::Result<()> {
+        // Before the agents stop, or standbys would take over in the meantime.
+        if self.hub.is_some() {
+            self.log_hub_answers()?;
+        }
         for site in &mut self.sites {
             if let Some(agent) = site.agent.take() {
                 agent.stop()?;
             }
         }
         if let Some(hub) = self.hub.take() {
-            self.log_hub_answers()?;
             hub.stop()?;
         }
         for site in &mut self.sites {
