@@ -122,6 +122,6 @@ if [ "${1:-}" = --tests ] && ! cmp -s tests/schemathesis/requirements.txt "$venv
 fi
 
 if [ ${#build[@]} -gt 0 ]; then
-    echo "building Holdfast; the first time takes about ten minutes on two cores"
+    echo "building Holdfast; the first time takes about twelve minutes on two cores"
     cargo build --locked "${build[@]}"
 fi
