@@ -4,38 +4,39 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::live::Live;
+use archive::live::LiveSegments;
 use archive::retention;
 use archive::scrub;
-use archive::tails::{LiveTails, TailFragment, TailSpan, Tails};
+use archive::unfinished::{LiveUnfinishedSegments, UnfinishedFragment, UnfinishedSegments, UnfinishedSpan};
 use audit::AuditLog;
 use bytes::Bytes;
 use daemon_status::Status;
-use decide::recording::{Cause, RecordedBy};
+use decide::recording::{OutageCause, RecordedBy};
 use decide::{CameraId, control};
-use sender::reconcile::{BacklogCache, Link, Side, View};
+use sender::reconcile::{BacklogCache, BacklogPlanner, LinkConditions, PlannerSide};
 use serve::{
-    ApiSources, CameraInfo, Cameras, DaemonRoutes, Listener, Role, SiteFigures, SiteStatus, StreamInfo, Token,
+    ApiSources, CameraInfo, CameraInfoSource, DaemonRole, DaemonRoutes, ListenerInfo, SiteFigures,
+    SiteStatus, StreamInfo, Token,
 };
 use service::metrics::Metrics;
 use service::workers::{Task, Workers};
 use utoipa_axum::router::OpenApiRouter;
 use wire::proto::GapCause;
-use wire::{LedgerId, Replicate, SegmentNumber, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, ReplicationMode, SegmentNumber, SiteId, StreamId, UnixMicros};
 
 use crate::accounts::{self, AccountService};
-use crate::cameras::HeldFrames;
+use crate::cameras::StoredFootageCache;
 use crate::certificates::Certificates;
 use crate::config::HubConfig;
 use crate::downlink::Downlink;
-use crate::drills::{self, Drills};
+use crate::drills::{self, DrillService};
 use crate::forwarding::ForwarderStatus;
-use crate::joining::{self, Registrar};
-use crate::journal::{Fragment, Tail};
+use crate::joining::{self, JoinService};
+use crate::journal::{JournaledFragment, JournaledSegment};
 use crate::node_status::{NodeStatus, RetentionRules};
 use crate::policies::SitePolicies;
 use crate::quorum::{self, Quorum};
-use crate::sites::{SiteState, Sites};
+use crate::sites::{SiteRegistry, SiteState};
 use crate::vault::Vault;
 use crate::{fetch_requests, holds, scrubs};
 
@@ -46,22 +47,26 @@ const LAST_FRAGMENT: Duration = Duration::from_secs(2);
 pub async fn start(
     config: &HubConfig,
     downlink: &Downlink,
-    (quorum, drills, forwarder, registrar): (Quorum, Drills, ForwarderStatus, Arc<Registrar>),
-    (retention, rules, scrub): (Arc<retention::Status>, RetentionRules, Arc<scrub::Status>),
+    (quorum, drills, forwarder, registrar): (Quorum, DrillService, ForwarderStatus, Arc<JoinService>),
+    (retention, rules, scrub): (Arc<retention::RetentionStatus>, RetentionRules, Arc<scrub::ScrubStatus>),
     certificates: Certificates,
     audit: AuditLog,
     workers: &Workers,
 ) -> anyhow::Result<Task> {
     let token = Token::load_or_make(&config.vault.dir)?;
     let listener = serve::bind(config.http.listen).await?;
-    let tls =
-        config.http.tls.clone().map(|files| serve::Tls::load(files.certificate, files.key)).transpose()?;
+    let tls = config
+        .http
+        .tls
+        .clone()
+        .map(|files| serve::ReloadingCertificate::load(files.certificate, files.key))
+        .transpose()?;
     let address = listener.local_addr()?;
     tracing::info!(%address, token_file = %config.vault.dir.join("http-token").display(), "serving HTTP");
     let (vault, live) = (downlink.vault.clone(), downlink.live.clone());
-    let tails: Arc<dyn Tails> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
+    let tails: Arc<dyn UnfinishedSegments> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
     let (more, log) = (routes(downlink, &quorum, &drills, &tails), quorum.log().clone());
-    let more = more.merge(provision::operations().with_state(downlink.provisioning.start(&log, workers)));
+    let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
     let cameras = SiteCameras {
         vault: vault.clone(),
         sites: downlink.sites.clone(),
@@ -78,7 +83,7 @@ pub async fn start(
         rules,
         scrub: scrub.clone(),
         certificates,
-        held_frames: HeldFrames::default(),
+        stored_footage: StoredFootageCache::default(),
         workers: workers.clone(),
     });
     let [status, health, metrics] = [(); 3].map(|()| node.clone());
@@ -91,23 +96,23 @@ pub async fn start(
         metrics: Metrics::new(move |encoder| metrics.encode_metrics(encoder)),
         scrub,
         cameras: Arc::new(cameras),
-        role: Role::Hub,
+        role: DaemonRole::Hub,
     };
     let topics = crate::topics::all(&log, downlink.fetch_requests.clone());
     let accounts = Arc::new(AccountService::new(log, token, config.openid.clone()));
-    let more = more.merge(accounts::operations().with_state(accounts.clone()));
-    let more = more.merge(joining::operations().with_state(registrar.clone()));
+    let more = more.merge(accounts::routes().with_state(accounts.clone()));
+    let more = more.merge(joining::routes().with_state(registrar.clone()));
     let scheme = if tls.is_some() { "https" } else { "http" };
     let url = registrar.public_url().unwrap_or_else(|| format!("{scheme}://{address}"));
-    tokio::spawn(accounts::welcome(accounts.clone(), url));
+    tokio::spawn(accounts::print_first_admin_link(accounts.clone(), url));
     let extras = DaemonRoutes {
         operations: more,
-        open_operations: accounts::open_operations()
+        open_operations: accounts::public_routes()
             .with_state(accounts.clone())
-            .merge(joining::open_operations().with_state(registrar)),
+            .merge(joining::public_routes().with_state(registrar)),
         authenticator: accounts,
         audit: Some(audit),
-        listener: Listener {
+        listener: ListenerInfo {
             is_https: tls.is_some(),
             trusted_proxies: config.http.trusted_proxies.clone().into(),
         },
@@ -123,57 +128,76 @@ pub async fn start(
 }
 
 /// The operations that only a hub has.
-fn routes(downlink: &Downlink, quorum: &Quorum, drills: &Drills, tails: &Arc<dyn Tails>) -> OpenApiRouter {
+fn routes(
+    downlink: &Downlink,
+    quorum: &Quorum,
+    drills: &DrillService,
+    tails: &Arc<dyn UnfinishedSegments>,
+) -> OpenApiRouter {
     let Downlink { vault, sites, .. } = downlink;
     let archive = vault.archive();
-    let holds = holds::http::Parts { quorum: quorum.clone(), archive: archive.clone(), tails: tails.clone() };
+    let holds = holds::http::HoldApiDependencies {
+        quorum: quorum.clone(),
+        archive: archive.clone(),
+        tails: tails.clone(),
+    };
     let view = view(downlink);
-    let backlog: serve::reconcile::Plan = Arc::new(move |site: &SiteId, before| view.plan_json(site, before));
-    let fetches =
-        fetch_requests::http::Shared { requests: downlink.fetch_requests.clone(), sites: sites.clone() };
-    let scrubs =
-        scrubs::Shared { scrubs: downlink.scrubs.clone(), sites: sites.clone(), archive: archive.clone() };
-    quorum::http::operations()
+    let backlog: serve::reconcile::BacklogPlanLookup =
+        Arc::new(move |site: &SiteId, before| view.plan_json(site, before));
+    let fetches = fetch_requests::http::FetchApiState {
+        requests: downlink.fetch_requests.clone(),
+        sites: sites.clone(),
+    };
+    let scrubs = scrubs::ScrubApiState {
+        scrubs: downlink.scrubs.clone(),
+        sites: sites.clone(),
+        archive: archive.clone(),
+    };
+    quorum::http::routes()
         .with_state(quorum.clone())
-        .merge(drills::http::operations().with_state(drills.clone()))
-        .merge(serve::reconcile::operations().with_state(backlog))
-        .merge(fetch_requests::http::operations().with_state(fetches))
-        .merge(scrubs::operations().with_state(scrubs))
-        .merge(holds::http::operations().with_state(holds::http::Shared::new(holds)))
+        .merge(drills::http::routes().with_state(drills.clone()))
+        .merge(serve::reconcile::routes().with_state(backlog))
+        .merge(fetch_requests::http::routes().with_state(fetches))
+        .merge(scrubs::routes().with_state(scrubs))
+        .merge(holds::http::routes().with_state(holds::http::HoldApiState::new(holds)))
 }
 
 /// The description of a hub's API, which contains that of a site.
-pub fn description() -> serde_json::Value {
-    let mut api = serve::operations().into_openapi();
+pub fn openapi_document() -> serde_json::Value {
+    let mut api = serve::archive_routes().into_openapi();
     for more in [
-        quorum::http::operations().into_openapi(),
-        drills::http::operations().into_openapi(),
-        serve::reconcile::operations().into_openapi(),
-        fetch_requests::http::operations().into_openapi(),
-        provision::operations().into_openapi(),
-        scrubs::operations().into_openapi(),
-        holds::http::operations().into_openapi(),
-        joining::operations().into_openapi(),
-        accounts::operations().into_openapi(),
+        quorum::http::routes().into_openapi(),
+        drills::http::routes().into_openapi(),
+        serve::reconcile::routes().into_openapi(),
+        fetch_requests::http::routes().into_openapi(),
+        provision::routes().into_openapi(),
+        scrubs::routes().into_openapi(),
+        holds::http::routes().into_openapi(),
+        joining::routes().into_openapi(),
+        accounts::routes().into_openapi(),
     ] {
         api.merge(more);
     }
-    serve::describe(
+    serve::openapi_document(
         &api,
-        &accounts::open_operations().into_openapi().merge_from(joining::open_operations().into_openapi()),
+        &accounts::public_routes().into_openapi().merge_from(joining::public_routes().into_openapi()),
     )
 }
 
 /// The sites' backlogs. Only the sites know their link rates.
-fn view(downlink: &Downlink) -> View {
+fn view(downlink: &Downlink) -> BacklogPlanner {
     let sites = downlink.sites.clone();
     let link = move |site: &SiteId| {
         let state = sites.state(site)?;
-        Some(Link { connected: state.connected, to_site: state.restoring, ..Link::default() })
+        Some(LinkConditions {
+            connected: state.connected,
+            to_site: state.restoring,
+            ..LinkConditions::default()
+        })
     };
     let policies = downlink.policies.clone();
-    View {
-        side: Side::Hub,
+    BacklogPlanner {
+        side: PlannerSide::Hub,
         archive: downlink.vault.archive().clone(),
         rules: None,
         link: Arc::new(link),
@@ -185,11 +209,11 @@ fn view(downlink: &Downlink) -> View {
 /// Unfinished segments: of sites from the tail journal, of standbys on this node from memory.
 pub(crate) struct HubTails {
     vault: Vault,
-    live: Arc<Live>,
+    live: Arc<LiveSegments>,
 }
 
 impl HubTails {
-    pub(crate) fn new(vault: Vault, live: Arc<Live>) -> Self {
+    pub(crate) fn new(vault: Vault, live: Arc<LiveSegments>) -> Self {
         Self { vault, live }
     }
 
@@ -198,16 +222,16 @@ impl HubTails {
     }
 }
 
-impl Tails for HubTails {
-    fn tails(&self, site: &SiteId, stream: &StreamId) -> Vec<TailSpan> {
-        let live = LiveTails::new(self.live.clone(), site.clone()).tails(site, stream);
+impl UnfinishedSegments for HubTails {
+    fn tails(&self, site: &SiteId, stream: &StreamId) -> Vec<UnfinishedSpan> {
+        let live = LiveUnfinishedSegments::new(self.live.clone(), site.clone()).tails(site, stream);
         let standbys = live.into_iter().filter(|tail| self.standby(&tail.ledger).is_some());
         self.vault.journal().of_stream(site, stream).into_iter().flat_map(runs).chain(standbys).collect()
     }
 
     fn read(&self, ledger: &LedgerId, segment: SegmentNumber, part: u32) -> Option<Bytes> {
         match self.standby(ledger) {
-            Some(site) => LiveTails::new(self.live.clone(), site).read(ledger, segment, part),
+            Some(site) => LiveUnfinishedSegments::new(self.live.clone(), site).read(ledger, segment, part),
             None => self.vault.journal().read(ledger, segment, part).ok().flatten(),
         }
     }
@@ -215,12 +239,13 @@ impl Tails for HubTails {
 
 /// The available runs of fragments of an open segment. What follows a missing fragment is shown, too, since
 /// viewers want the latest picture; the missing part arrives with the backlog.
-fn runs(tail: Tail) -> Vec<TailSpan> {
+fn runs(tail: JournaledSegment) -> Vec<UnfinishedSpan> {
     let fragments: Vec<_> = tail.fragments.into_iter().filter(|fragment| fragment.part > 0).collect();
-    let follow = |one: &Fragment, next: &Fragment| one.part + 1 == next.part;
-    let span = |run: &[Fragment]| {
-        let tail_fragment = |one: &Fragment| TailFragment { part: one.part, start: one.start, key: one.key };
-        Some(TailSpan {
+    let follow = |one: &JournaledFragment, next: &JournaledFragment| one.part + 1 == next.part;
+    let span = |run: &[JournaledFragment]| {
+        let tail_fragment =
+            |one: &JournaledFragment| UnfinishedFragment { part: one.part, start: one.start, key: one.key };
+        Some(UnfinishedSpan {
             ledger: tail.ledger.clone(),
             segment: tail.segment,
             start: run.first()?.start,
@@ -234,13 +259,13 @@ fn runs(tail: Tail) -> Vec<TailSpan> {
 /// The cameras of all sites, by their last heartbeats.
 struct SiteCameras {
     vault: Vault,
-    sites: Arc<Sites>,
+    sites: Arc<SiteRegistry>,
     policies: Arc<SitePolicies>,
     quorum: Quorum,
     node: String,
 }
 
-impl Cameras for SiteCameras {
+impl CameraInfoSource for SiteCameras {
     fn cameras(&self) -> Vec<CameraInfo> {
         let sites = self.sites.snapshot();
         sites.into_iter().flat_map(|(site, state)| cameras_of(&site, &state)).collect()
@@ -272,8 +297,8 @@ impl Cameras for SiteCameras {
         let status = snapshot.sites.get(&name)?.get(&camera)?;
         let RecordedBy::Nobody(why) = &status.recorded_by else { return None };
         let cause = match why.cause {
-            Cause::HostDown | Cause::Revoked => GapCause::HostDown,
-            Cause::Stopped => GapCause::Stopped,
+            OutageCause::HostDown | OutageCause::Revoked => GapCause::HostDown,
+            OutageCause::Stopped => GapCause::Stopped,
             _ => return None,
         };
         // Its last footage may not have been reported.
@@ -283,7 +308,7 @@ impl Cameras for SiteCameras {
     fn not_kept_here(&self) -> BTreeMap<SiteId, String> {
         let (state, members) = (self.quorum.log().state(), self.quorum.log().members());
         let members = members.borrow();
-        let why = |site: &control::Site| {
+        let why = |site: &control::SiteRecord| {
             let owner = &members.get(&site.vault?)?.name;
             match (site.revoked, *owner == self.node) {
                 (true, _) => Some("the site is revoked".to_owned()),
@@ -294,7 +319,7 @@ impl Cameras for SiteCameras {
         state.sites().iter().filter_map(|(id, site)| Some((id.clone(), why(site)?))).collect()
     }
 
-    fn replicate(&self, site: &SiteId, stream: &StreamId) -> Replicate {
+    fn replicate(&self, site: &SiteId, stream: &StreamId) -> ReplicationMode {
         self.policies.replicate(site, stream)
     }
 }
@@ -339,8 +364,8 @@ mod tests {
     #[test]
     fn a_hole_is_not_shown_as_recorded_and_what_lies_behind_it_is() {
         let at = |part: u32| UnixMicros(i64::from(part) * 1_000_000);
-        let fragment = |part: u32| Fragment { part, start: at(part), end: at(part + 1), key: true };
-        let tail = Tail {
+        let fragment = |part: u32| JournaledFragment { part, start: at(part), end: at(part + 1), key: true };
+        let tail = JournaledSegment {
             site: SiteId::new("shop-1").unwrap(),
             ledger: LedgerId { origin: OriginId([1; 16]), stream: "till-1/main".parse().unwrap() },
             segment: SegmentNumber(7),

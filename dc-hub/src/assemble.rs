@@ -9,7 +9,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::PoisonError;
 
-use archive::{ArchiveError, Change, read_at};
+use archive::{ArchiveChange, ArchiveError, read_at};
 use service::failpoint;
 use wire::entry::{Entry, part_count, part_span};
 use wire::session::hub::AssemblyResult;
@@ -78,7 +78,7 @@ impl Vault {
         if repairs {
             failpoint::reached("repair/fetched");
         }
-        let bytes = Change::Bytes { ledger: ledger.clone(), seq, file: file.clone() };
+        let bytes = ArchiveChange::Bytes { ledger: ledger.clone(), seq, file: file.clone() };
         let taken = self.archive().submit(bytes).await;
         taken.inspect_err(|_| drop(std::fs::remove_file(&file)))?; // what is left in the folder goes at the next start
         if repairs {

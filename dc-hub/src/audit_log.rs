@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::Context;
-use audit::{AuditLog, Head};
+use audit::{AuditLog, LogHead};
 use decide::NodeId;
 use service::workers::{Worker, Workers};
 use tokio::sync::mpsc;
@@ -36,7 +36,7 @@ struct Copier {
     log: AuditLog,
     peers: HubPeers,
     /// How far the logs of the other nodes go.
-    heads: BTreeMap<NodeId, Head>,
+    heads: BTreeMap<NodeId, LogHead>,
 }
 
 impl Copier {

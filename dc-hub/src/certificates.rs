@@ -9,26 +9,26 @@ use service::workers::Workers;
 use wire::UnixMicros;
 use wire::transport::{CertificateSubject, Identity};
 
-use crate::sites::Sites;
+use crate::sites::SiteRegistry;
 
 /// All of them, as they are now.
 #[derive(Clone)]
 pub struct Certificates {
     own: [Certificate; 2],
-    sites: Arc<Sites>,
+    sites: Arc<SiteRegistry>,
     log: ControlLog,
     node: NodeId,
 }
 
 impl Certificates {
     /// Of the node that shows this identity.
-    pub fn new(identity: &Identity, sites: &Arc<Sites>, log: &ControlLog, node: NodeId) -> Self {
-        Self { own: certificates::own(identity), sites: sites.clone(), log: log.clone(), node }
+    pub fn new(identity: &Identity, sites: &Arc<SiteRegistry>, log: &ControlLog, node: NodeId) -> Self {
+        Self { own: certificates::of_this_daemon(identity), sites: sites.clone(), log: log.clone(), node }
     }
 
     /// Logs warnings before they expire.
     pub fn watch(self, workers: &Workers) {
-        certificates::watch(move || self.all(), workers);
+        certificates::warn_before_expiry(move || self.all(), workers);
     }
 
     /// Includes the last certificates of sites whose vault is here: an expired one may be the reason why a

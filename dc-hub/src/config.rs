@@ -14,27 +14,27 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use archive::disks::DiskConfig;
-use archive::retention::plan::Policy as Keep;
-use archive::scrub::plan::Rules as Scrub;
+use archive::retention::plan::RetentionPolicy;
+use archive::scrub::plan::ScrubRules;
 use archive::settings::disks::DiskSection;
 use archive::settings::{disks, keep};
 use recorder::camera::AddressRange;
 use serde::Deserialize;
-use service::config::check::Check;
+use service::config::check::Validator;
 use service::config::identity::{IdentityDefaults, IdentitySection};
 use service::config::values::{Integer, Number, Text};
-use service::config::{Http, HttpSection, IdentityFiles, Outcome, keys, loader};
-use service::reload::Running;
+use service::config::{HttpConfig, HttpSection, IdentityFiles, ValidationResult, keys, loader};
+use service::reload::ReloadableConfig;
 use wire::SiteId;
 use wire::id::check_slug;
 
 use crate::drills::ScheduledDrill;
 use crate::standby::{AddressRule, CameraAddresses};
 
-pub use control::Control;
+pub use control::ControlLogConfig;
 pub use openid::{GroupRoles, OpenIdConfig, UserClaim};
-pub use policy::Policy;
-pub use service::config::{Problem, report};
+pub use policy::StandbyPolicy;
+pub use service::config::{ConfigProblem, report};
 
 use control::ControlSection;
 use drill::DrillSection;
@@ -44,21 +44,21 @@ use policy::{FailbackSection, Rooms};
 /// The configuration of a hub node.
 #[derive(Clone, Debug)]
 pub struct HubConfig {
-    pub hub: Hub,
+    pub hub: NodeConfig,
     /// Its certificate and key. The files exist.
     pub identity: IdentityFiles,
-    pub vault: Vault,
+    pub vault: VaultConfig,
     /// Where timelines, pictures and the user interface are served.
-    pub http: Http,
-    pub limits: Limits,
+    pub http: HttpConfig,
+    pub limits: PerSiteLimits,
     /// Addresses of cameras that standbys here may connect to.
     pub standby: CameraAddresses,
     /// Standby capacity and failback policy.
-    pub policy: Policy,
+    pub policy: StandbyPolicy,
     /// Scheduled drills.
     pub drills: Vec<ScheduledDrill>,
     /// Its part in the control log.
-    pub control: Control,
+    pub control: ControlLogConfig,
     /// How long it is known who did what.
     pub audit_keep: Duration,
     /// `None`: people sign in with passwords only.
@@ -67,7 +67,7 @@ pub struct HubConfig {
 
 /// Which node this is.
 #[derive(Clone, Debug)]
-pub struct Hub {
+pub struct NodeConfig {
     /// Its name, as in its certificate.
     pub name: String,
     /// The UDP address that sites connect to.
@@ -76,20 +76,20 @@ pub struct Hub {
 
 /// Where recordings are kept.
 #[derive(Clone, Debug)]
-pub struct Vault {
+pub struct VaultConfig {
     pub dir: PathBuf,
     pub disks: Vec<DiskConfig>,
     /// Retention per camera.
-    pub keep: Keep,
+    pub keep: RetentionPolicy,
     /// `vault.keep_gb_max` deletes nothing younger than this.
     pub keep_min: Duration,
     /// How often everything is re-read.
-    pub scrub: Scrub,
+    pub scrub: ScrubRules,
 }
 
 /// Limits for sites, so that none can exhaust what the others need.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Limits {
+pub struct PerSiteLimits {
     /// How many sites may be connected.
     pub sites_max: usize,
     /// How many ledgers a site may have.
@@ -124,17 +124,20 @@ pub const HUB_SECTIONS: &[&str] = &[
 ];
 
 /// The current configuration, which a reload replaces.
-pub type RunningConfig = Running<HubConfig>;
+pub type RunningConfig = ReloadableConfig<HubConfig>;
 
 /// Reads and checks a hub node's configuration, with this process's environment.
 ///
 /// `Ok` carries warnings: the configuration works, but a person should look.
-pub fn load_hub(file: &Path) -> Outcome<HubConfig> {
+pub fn load_hub(file: &Path) -> ValidationResult<HubConfig> {
     load_hub_with(file, loader::environment())
 }
 
 /// [`load_hub`] with an environment passed in.
-pub fn load_hub_with(file: &Path, env: impl Iterator<Item = (String, String)>) -> Outcome<HubConfig> {
+pub fn load_hub_with(
+    file: &Path,
+    env: impl Iterator<Item = (String, String)>,
+) -> ValidationResult<HubConfig> {
     let (found, file) = loader::load::<HubFile>(file, env, removed::KEYS).into_check();
     match file {
         Some(file) => check(file, found),
@@ -223,7 +226,7 @@ struct LimitsSection {
 const IDENTITY: IdentityDefaults =
     IdentityDefaults { certificate: defaults::HUB_CERTIFICATE, key: defaults::HUB_KEY };
 
-fn check(file: HubFile, mut check: Check) -> Outcome<HubConfig> {
+fn check(file: HubFile, mut check: Validator) -> ValidationResult<HubConfig> {
     let section = file.hub.unwrap_or_default();
     let name = section.name.map_or_else(|| defaults::HUB_NAME.to_owned(), |name| name.0);
     let name = check.parsed("hub.name", &name, |name| check_slug(name).map(|()| name.to_owned()));
@@ -236,12 +239,13 @@ fn check(file: HubFile, mut check: Check) -> Outcome<HubConfig> {
     let (default, range) = (defaults::KEEP_DAYS_MIN, defaults::KEEP_DAYS_MIN_RANGE);
     let keep_days_min = check.number("vault.keep_days_min", section.keep_days_min, range).unwrap_or(default);
     let disks = disks::configured_disks("vault", &dir, section.disk.unwrap_or_default(), &mut check);
-    let vault = Vault {
+    let vault = VaultConfig {
         dir,
         disks,
-        keep: keep::policy("vault", keep, Keep::default(), &mut check).unwrap_or_default(),
+        keep: keep::retention_policy("vault", keep, RetentionPolicy::default(), &mut check)
+            .unwrap_or_default(),
         keep_min: Duration::from_secs_f64(keep_days_min.max(0.0) * 86_400.0),
-        scrub: keep::scrub("vault", section.scrub_days, &mut check),
+        scrub: keep::scrub_interval("vault", section.scrub_days, &mut check),
     };
 
     let http = file.http.unwrap_or_default().check(defaults::HUB_HTTP_LISTEN, &mut check);
@@ -263,7 +267,7 @@ fn check(file: HubFile, mut check: Check) -> Outcome<HubConfig> {
     let keep_days = check.number("audit.keep_days", keep_days, defaults::AUDIT_KEEP_DAYS_RANGE);
     let audit_keep = Duration::from_secs_f64(keep_days.unwrap_or(defaults::AUDIT_KEEP_DAYS) * 86_400.0);
     let config = (|| {
-        let hub = Hub { name: name?, listen: listen? };
+        let hub = NodeConfig { name: name?, listen: listen? };
         Some(HubConfig {
             hub,
             identity,
@@ -281,12 +285,12 @@ fn check(file: HubFile, mut check: Check) -> Outcome<HubConfig> {
     check.finish(config)
 }
 
-fn limits(section: LimitsSection, check: &mut Check) -> Limits {
+fn limits(section: LimitsSection, check: &mut Validator) -> PerSiteLimits {
     let (default, range) = (defaults::SITES_MAX, defaults::SITES_MAX_RANGE);
     let sites = check.whole("limits.sites_max", section.sites_max, default, range);
     let vault_gb =
         check.number("limits.vault_gb_per_site_max", section.vault_gb_per_site_max, defaults::KEEP_GB_RANGE);
-    Limits {
+    PerSiteLimits {
         sites_max: usize::try_from(sites).unwrap_or(usize::MAX),
         ledgers_per_site_max: defaults::LEDGERS_PER_SITE_MAX,
         tail_bytes_per_site_max: defaults::TAIL_BYTES_PER_SITE_MAX,
@@ -295,7 +299,7 @@ fn limits(section: LimitsSection, check: &mut Check) -> Limits {
     }
 }
 
-fn standby(section: StandbySection, check: &mut Check) -> CameraAddresses {
+fn standby(section: StandbySection, check: &mut Validator) -> CameraAddresses {
     let rules = section.map.unwrap_or_default().into_iter().enumerate();
     let map = rules.filter_map(|(at, section)| rule(section, &format!("standby.map[{at}]"), check)).collect();
     let allowed = section.allow.unwrap_or_default().into_iter().enumerate();
@@ -303,7 +307,7 @@ fn standby(section: StandbySection, check: &mut Check) -> CameraAddresses {
     CameraAddresses { map, allow: allow.collect() }
 }
 
-fn allow(section: AllowSection, path: &str, check: &mut Check) -> Vec<(SiteId, AddressRange)> {
+fn allow(section: AllowSection, path: &str, check: &mut Validator) -> Vec<(SiteId, AddressRange)> {
     let key = format!("{path}.site");
     let site = check.required(&key, section.site, "site = \"shop-1\"");
     let site = site.and_then(|site| check.parsed(&key, &site, |site| SiteId::new(site)));
@@ -320,11 +324,11 @@ fn allow(section: AllowSection, path: &str, check: &mut Check) -> Vec<(SiteId, A
     site.map(|site| ranges.into_iter().map(|range| (site.clone(), range)).collect()).unwrap_or_default()
 }
 
-fn rule(section: MapSection, path: &str, check: &mut Check) -> Option<AddressRule> {
+fn rule(section: MapSection, path: &str, check: &mut Validator) -> Option<AddressRule> {
     let key = |name: &str| format!("{path}.{name}");
     let site = check.required(&key("site"), section.site, "site = \"shop-1\"");
     let site = site.and_then(|site| check.parsed(&key("site"), &site, |site| SiteId::new(site)));
-    let range = |name: &str, text, example, check: &mut Check| -> Option<AddressRange> {
+    let range = |name: &str, text, example, check: &mut Validator| -> Option<AddressRange> {
         let text = check.required(&key(name), text, example)?;
         check.parsed(&key(name), &text, str::parse)
     };
@@ -341,7 +345,7 @@ mod tests {
 
     use super::*;
 
-    fn load(text: &str, env: &[(&str, &str)]) -> (tempfile::TempDir, Outcome<HubConfig>) {
+    fn load(text: &str, env: &[(&str, &str)]) -> (tempfile::TempDir, ValidationResult<HubConfig>) {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("hub.toml");
         fs::write(&file, text).unwrap();

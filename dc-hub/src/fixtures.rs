@@ -4,23 +4,26 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use control_log::{Answered, ControlLog, Member, Options, PeerError, Peers, Timing, TwoVoters};
+use control_log::{
+    ControlLog, LogOptions, Member, PeerError, PeerResponseFuture, PeerTransport, RaftTimeouts,
+    TwoVoterPolicy,
+};
 use decide::NodeId;
-use decide::control::Role;
+use decide::control::NodeRole;
 
 struct Nobody;
 
-impl Peers for Nobody {
-    fn call(&self, node: NodeId, _: Bytes) -> Answered<'_> {
+impl PeerTransport for Nobody {
+    fn call(&self, node: NodeId, _: Bytes) -> PeerResponseFuture<'_> {
         Box::pin(async move { Err(PeerError::NotSent { node, why: "there is nobody".to_owned() }) })
     }
 }
 
 /// A real control log of one node, which leads.
 pub(crate) async fn log_of_one_node(dir: &Path) -> ControlLog {
-    let options = Options { me: NodeId(1), dir: dir.to_owned(), timing: Timing::default() };
+    let options = LogOptions { me: NodeId(1), dir: dir.to_owned(), timing: RaftTimeouts::default() };
     let log = ControlLog::open(options, Arc::new(Nobody)).await.unwrap();
-    let member = Member { role: Role::Full, name: "hub-1".to_owned(), address: "hub-1:7443".to_owned() };
-    log.found([(NodeId(1), member)].into(), TwoVoters::Refuse).await.unwrap();
+    let member = Member { role: NodeRole::Full, name: "hub-1".to_owned(), address: "hub-1:7443".to_owned() };
+    log.found([(NodeId(1), member)].into(), TwoVoterPolicy::Refuse).await.unwrap();
     log
 }

@@ -10,12 +10,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
-use archive::live::Live;
-use archive::{Archive, Event, LedgerRecord};
+use archive::live::LiveSegments;
+use archive::{Archive, ArchiveEvent, LedgerRecord};
 use control_log::ControlLog;
 use decide::NodeId;
-use sender::replication::Replication;
-use sender::{RecorderKind, Source, UplinkStatus, hosted};
+use sender::replication::ReplicationRulesWatch;
+use sender::{RecorderKind, ReplicationSource, UplinkStatus, hosted};
 use serde_json::{Value, json};
 use service::metrics::Encoder;
 use service::workers::{Task, Workers};
@@ -23,7 +23,7 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use wire::dial::ReconnectBackoff;
-use wire::transport::{Identity, Settings, TlsError, connect_node, host_config};
+use wire::transport::{Identity, TlsError, TransportSettings, connect_node, host_config};
 use wire::{OriginId, SiteId};
 
 use crate::peers::PeerAddress;
@@ -35,12 +35,12 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Everything that a [`FootageForwarder`] needs.
-pub struct Options {
+pub struct ForwarderOptions {
     pub me: NodeId,
     pub log: ControlLog,
     pub archive: Archive,
     /// Open segments of standbys.
-    pub live: Arc<Live>,
+    pub live: Arc<LiveSegments>,
     /// The run of this node.
     pub origin: OriginId,
     /// The socket that sites connect to.
@@ -54,10 +54,10 @@ pub struct FootageForwarder {
 }
 
 struct Shared {
-    options: Options,
+    options: ForwarderOptions,
     /// Read for each connection, because the certificate may have been replaced.
     identity: Identity,
-    settings: Settings,
+    settings: TransportSettings,
     shown: Mutex<BTreeMap<SiteId, ForwardingStatus>>,
 }
 
@@ -73,9 +73,9 @@ pub struct ForwarderStatus(Arc<Shared>);
 
 impl FootageForwarder {
     pub fn start(
-        options: Options,
+        options: ForwarderOptions,
         identity: &Identity,
-        settings: &Settings,
+        settings: &TransportSettings,
         workers: &Workers,
     ) -> Result<Self, TlsError> {
         host_config(identity, settings)?; // fails early if the identity is invalid
@@ -179,7 +179,7 @@ async fn supervise(shared: Arc<Shared>, cancel: CancellationToken) {
         }
         tokio::select! {
             event = events.recv() => match event {
-                Ok(Event::Opened(ledger)) => {
+                Ok(ArchiveEvent::Opened(ledger)) => {
                     let record = archive.ledger(&ledger).filter(LedgerRecord::is_standby_here);
                     left.extend(record.and_then(|record| record.site().ok()));
                 }
@@ -211,14 +211,14 @@ async fn supervise(shared: Arc<Shared>, cancel: CancellationToken) {
 
 /// Forwards the footage of one site to one node, until nothing is left or `cancel`.
 async fn forward(shared: &Shared, site: &SiteId, keeper: &PeerAddress, cancel: &CancellationToken) {
-    let Options { archive, live, .. } = &shared.options;
+    let ForwarderOptions { archive, live, .. } = &shared.options;
     let status = Arc::<UplinkStatus>::default();
-    let source = Source {
+    let source = ReplicationSource {
         site: site.clone(),
         recorder: RecorderKind::Standby,
         archive: archive.clone(),
         live: live.clone(),
-        replication: Arc::new(Replication::unlimited()),
+        replication: Arc::new(ReplicationRulesWatch::unlimited()),
         status: status.clone(),
     };
     let shown = ForwardingStatus { to: keeper.name.clone(), status: status.clone() };
@@ -246,7 +246,7 @@ async fn forward(shared: &Shared, site: &SiteId, keeper: &PeerAddress, cancel: &
 /// One connection; `Ok` once nothing is left, or at `cancel`.
 async fn session(
     shared: &Shared,
-    source: &Source,
+    source: &ReplicationSource,
     keeper: &PeerAddress,
     cancel: &CancellationToken,
 ) -> anyhow::Result<()> {

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use control_log::{ChangeError, ControlLog, Options, Timing};
+use control_log::{ChangeError, ControlLog, LogOptions, RaftTimeouts};
 use decide::NodeId;
 use service::workers::Workers;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::config::Control;
-use crate::lineage::SiteAdmission;
+use crate::config::ControlLogConfig;
+use crate::log_binding::SiteAdmission;
 use crate::peers::{HubPeers, PeerAddress};
 
 /// Time between two attempts to create the control log.
@@ -19,11 +19,11 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Opens this node's replica.
 pub(crate) async fn open(
-    control: &Control,
+    control: &ControlLogConfig,
     peers: &HubPeers,
     workers: &Workers,
 ) -> anyhow::Result<ControlLog> {
-    let options = Options { me: control.node, dir: control.dir.clone(), timing: Timing::default() };
+    let options = LogOptions { me: control.node, dir: control.dir.clone(), timing: RaftTimeouts::default() };
     let log = ControlLog::open(options, Arc::new(peers.clone())).await?;
     let neighbours: BTreeMap<NodeId, PeerAddress> = control
         .members
@@ -37,7 +37,7 @@ pub(crate) async fn open(
 /// Creates the control log if there is none yet. With other nodes this happens in the background, because they may not be
 /// running yet; dropping the handle ends the attempts.
 pub(crate) async fn found_if_new(
-    control: &Control,
+    control: &ControlLogConfig,
     log: &ControlLog,
     admission: &SiteAdmission,
 ) -> anyhow::Result<Option<AbortOnDropHandle<()>>> {
@@ -52,7 +52,7 @@ pub(crate) async fn found_if_new(
 }
 
 /// Creates the control log if this node has to; returns once the voters are known.
-async fn found(control: &Control, log: &ControlLog) -> Result<(), ChangeError> {
+async fn found(control: &ControlLogConfig, log: &ControlLog) -> Result<(), ChangeError> {
     if control.members.keys().next() != Some(&control.node) {
         return Ok(());
     }
@@ -70,7 +70,7 @@ async fn found(control: &Control, log: &ControlLog) -> Result<(), ChangeError> {
     Ok(())
 }
 
-async fn found_with_others(control: Control, log: ControlLog) {
+async fn found_with_others(control: ControlLogConfig, log: ControlLog) {
     while let Err(error) = found(&control, &log).await {
         tracing::error!(%error, "can't create the control log");
         tokio::time::sleep(RETRY_INTERVAL).await;

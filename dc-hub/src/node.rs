@@ -4,15 +4,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context;
-use archive::disk_recovery::{RestartAfterDiskRecovery, WatchedPart};
+use archive::disk_recovery::{RestartAfterDiskRecovery, WatchedComponent};
 use archive::disks::{self, ArchiveOwner};
-use archive::live::Live;
-use archive::retention::plan::{Rules, UnackedPolicy, Watermarks};
-use archive::retention::{self, Writer};
+use archive::live::LiveSegments;
+use archive::retention::plan::{DeletionRules, UnackedPolicy, Watermarks};
+use archive::retention::{self, TombstoneWriter};
 use archive::scrub::{self, RepairSource};
 use archive::settings::defaults::{BALLAST_BYTES, FREE_LOW_MB};
 use control_log::ControlLog;
-use decide::control::Role;
+use decide::control::NodeRole;
 use decide::standby::StandbyRunnerSettings;
 use decide::{HostId, PathId};
 use service::workers::{Thread, Workers, stop_threads};
@@ -21,26 +21,28 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use wire::dial::CAMERA_PATH;
-use wire::transport::{Identity, QuicHandle, Settings as Transport};
+use wire::transport::{Identity, QuicHandle, TransportSettings};
 
 use crate::api::{self, HubTails};
 use crate::certificates::Certificates;
 use crate::config::{HubConfig, RunningConfig};
-use crate::downlink::{ConnectionLimits, Downlink, FetchLimiter, MemoryPools, OtherProtocols, SessionLocks};
-use crate::drills::{self, DrillUpdate, Drills};
+use crate::downlink::{
+    ConnectionLimits, Downlink, FetchLimiter, MemoryPools, ProtocolHandlers, SessionLocks,
+};
+use crate::drills::{self, DrillService, DrillUpdate};
 use crate::fetch_requests::FetchRequests;
 use crate::forwarding::{self, FootageForwarder};
 use crate::heartbeats::{self, HeartbeatIntake, SiteMessageSender};
 use crate::joining::networks::AllowedNetworks;
-use crate::joining::{self, Registrar};
-use crate::lineage::SiteAdmission;
+use crate::joining::{self, JoinService};
+use crate::log_binding::SiteAdmission;
 use crate::node_status::RetentionRules;
 use crate::peers::HubPeers;
 use crate::policies::SitePolicies;
-use crate::quorum::{self, Quorum, Standings};
+use crate::quorum::{self, Quorum, SiteAuthorityView};
 use crate::reload::Reloader;
-use crate::sites::Sites;
-use crate::standby::{self, AcceptedConfigs, Outputs, SiteFacts, StandbyHost};
+use crate::sites::SiteRegistry;
+use crate::standby::{self, AcceptedConfigs, SiteStandbySpec, StandbyHost, VoterChannels};
 use crate::vault::Vault;
 use crate::{audit_log, founding, holds};
 
@@ -69,10 +71,10 @@ pub async fn run(
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
     crate::startup::is_of_node(&config, identity).map_err(anyhow::Error::msg)?;
-    let standings = Arc::new(Standings::new(&config.hub.name));
+    let site_authority = Arc::new(SiteAuthorityView::new(&config.hub.name));
     // Before anything is created in `control.dir`.
-    let mut admission = SiteAdmission::new(&config.vault.dir, &config.control, standings.clone())?;
-    let node = Node::open(config, identity, standings, Workers::new(stop.clone()))?;
+    let mut admission = SiteAdmission::new(&config.vault.dir, &config.control, site_authority.clone())?;
+    let node = Node::open(config, identity, site_authority, Workers::new(stop.clone()))?;
     let (config, workers) = (&*node.config.now(), &node.workers);
 
     let disks = disks::watch(node.vault.archive(), ArchiveOwner::Vault, workers)?;
@@ -84,13 +86,13 @@ pub async fn run(
     let (site_messages, heard) = heartbeats::queue(SITE_QUEUE_SIZE);
     let downlink = node.downlink(site_messages, accepted.clone(), quic)?;
     let (endpoint, tcp) = (Downlink::bind(config, identity, quic)?, Downlink::bind_tcp(config, identity)?);
-    let (peers, casts) = HubPeers::new(config.control.node, endpoint.clone(), identity)?;
+    let (peers, peer_messages) = HubPeers::new(config.control.node, endpoint.clone(), identity)?;
 
     let log = founding::open(&config.control, &peers, workers).await?;
     let restart = node.restart_after_disk_recovery(&log);
     let founding = founding::found_if_new(&config.control, &log, &admission).await?;
-    node.standings.load(&log);
-    let is_known = admission.look(&log.state())?;
+    node.site_authority.load(&log);
+    let is_known = admission.update(&log.state())?;
     let admitting = (!is_known).then(|| AbortOnDropHandle::new(tokio::spawn(admission.follow(log.clone()))));
     let holds = workers.spawn("holds", |worker| holds::enforce(log.clone(), node.holds.clone(), worker));
 
@@ -102,27 +104,31 @@ pub async fn run(
     let standby = accepted.clone().map(|accepted| node.start_standbys(accepted)).transpose()?;
     let (marks, marked) = mpsc::channel(drills::DRILL_UPDATES_MAX);
     let drills = node.start_drills(&log, marked);
-    let parts = quorum::Parts {
+    let parts = quorum::QuorumDependencies {
         me: config.control.node,
         host: HostId::new(&config.hub.name).context("hub.name")?,
         log: log.clone(),
         peers: peers.clone(),
-        casts,
+        peer_messages,
         heard,
         standby,
         facts,
         policy: config.policy.clone(),
-        standings: node.standings.clone(),
+        site_authority: node.site_authority.clone(),
         marks,
         clock: node.retention.clone(),
-        settings: decide::quorum::Settings::default(),
+        settings: decide::quorum::QuorumSettings::default(),
     };
     let (quorum, mut quorum_ended) = Quorum::start(parts, downlink.sites.clone(), workers)?;
 
     let certificates = Certificates::new(identity, &downlink.sites, &log, config.control.node);
     certificates.clone().watch(workers);
-    let registrar =
-        Arc::new(Registrar::new(node.config.clone(), quorum.clone(), node.standings.clone(), accepted));
+    let registrar = Arc::new(JoinService::new(
+        node.config.clone(),
+        quorum.clone(),
+        node.site_authority.clone(),
+        accepted,
+    ));
     joining::start(&registrar, identity, quic, workers);
     let parts = (quorum, drills, forwarder.watched(), registrar.clone());
     let statuses = (node.retention.clone(), node.retention_rules(), node.scrub.clone());
@@ -131,7 +137,7 @@ pub async fn run(
     tracing::info!(hub = config.hub.name, sites = %config.hub.listen, "listening");
     service::systemd::ready();
 
-    downlink.run(endpoint, tcp, Some(OtherProtocols { peers: peers.clone(), registrar }), stop).await;
+    downlink.run(endpoint, tcp, Some(ProtocolHandlers { peers: peers.clone(), registrar }), stop).await;
 
     log.hand_over().await;
     let _ = quorum_ended.wait_for(|ended| *ended).await; // an error means that it has ended
@@ -150,19 +156,19 @@ struct Node {
     config: RunningConfig,
     workers: Workers,
     identity: Identity,
-    standings: Arc<Standings>,
+    site_authority: Arc<SiteAuthorityView>,
     vault: Vault,
-    live: Arc<Live>,
+    live: Arc<LiveSegments>,
     holds: Arc<retention::Holds>,
-    retention: Arc<retention::Status>,
-    scrub: Arc<scrub::Status>,
+    retention: Arc<retention::RetentionStatus>,
+    scrub: Arc<scrub::ScrubStatus>,
 }
 
 impl Node {
     fn open(
         config: HubConfig,
         identity: &Identity,
-        standings: Arc<Standings>,
+        site_authority: Arc<SiteAuthorityView>,
         workers: Workers,
     ) -> anyhow::Result<Self> {
         let vault = Vault::open_with(&config.vault.dir, &config.vault.disks, JOURNAL_FILE_BYTES)?;
@@ -170,11 +176,11 @@ impl Node {
         // Holds are in the control log, so it has to be read before anything is deleted.
         let unknown = "it is not known what is held: the control log has not been read yet";
         Ok(Self {
-            live: Arc::new(Live::bounded(config.limits.memory_bytes / 4)),
+            live: Arc::new(LiveSegments::bounded(config.limits.memory_bytes / 4)),
             config: RunningConfig::new(config),
             workers,
             identity: identity.clone(),
-            standings,
+            site_authority,
             vault,
             holds: Arc::new(retention::Holds::unknown(unknown)),
             retention: Arc::default(),
@@ -188,19 +194,19 @@ impl Node {
     }
 
     fn start_retention(&self) -> anyhow::Result<Thread> {
-        let settings = retention::Settings {
+        let settings = retention::RetentionSettings {
             rules: self.retention_rules(),
             holds: self.holds.clone(),
             ballast_bytes: BALLAST_BYTES,
-            writer: Writer::Vault(self.vault.origin()),
+            writer: TombstoneWriter::Vault(self.vault.origin()),
         };
         Ok(retention::start(self.vault.archive(), settings, self.retention.clone(), &self.workers)?)
     }
 
     fn start_scrub(&self) -> anyhow::Result<Thread> {
-        let settings = scrub::Settings {
+        let settings = scrub::ScrubSettings {
             rules: self.config.now().vault.scrub,
-            repair_source: RepairSource::Site(Writer::Vault(self.vault.origin())),
+            repair_source: RepairSource::Site(TombstoneWriter::Vault(self.vault.origin())),
         };
         Ok(scrub::start(self.vault.archive(), settings, self.scrub.clone(), &self.workers)?)
     }
@@ -227,12 +233,12 @@ impl Node {
         let tails = Arc::new(HubTails::new(self.vault.clone(), self.live.clone()));
         let fetch_requests =
             FetchRequests::open(archive.clone(), tails, policies.clone(), config.vault.dir.clone());
-        let sites = Arc::<Sites>::default();
+        let sites = Arc::<SiteRegistry>::default();
         Ok(Downlink {
             vault: self.vault.clone(),
             live: self.live.clone(),
             sites: sites.clone(),
-            intake: HeartbeatIntake::new(site_messages, self.standings.clone(), sites, accepted),
+            intake: HeartbeatIntake::new(site_messages, self.site_authority.clone(), sites, accepted),
             node: config.hub.name.clone(),
             limits: config.limits.clone(),
             connection_limits: ConnectionLimits::default(),
@@ -253,8 +259,10 @@ impl Node {
         let (vault, log_stopped) = (self.vault.clone(), log.stopped());
         let control_dir = &self.config.now().control.dir;
         let parts = vec![
-            WatchedPart::archive(vault.archive().clone(), move || vault.poisoned().is_some()),
-            WatchedPart::folder(control_dir, CONTROL_LOG_BYTES_MAX, move || log_stopped.borrow().is_some()),
+            WatchedComponent::archive(vault.archive().clone(), move || vault.poisoned().is_some()),
+            WatchedComponent::folder(control_dir, CONTROL_LOG_BYTES_MAX, move || {
+                log_stopped.borrow().is_some()
+            }),
         ];
         RestartAfterDiskRecovery::watch_all(parts, &self.workers)
     }
@@ -264,7 +272,7 @@ impl Node {
         log: &ControlLog,
         endpoint: &quinn::Endpoint,
     ) -> anyhow::Result<FootageForwarder> {
-        let options = forwarding::Options {
+        let options = forwarding::ForwarderOptions {
             me: self.config.now().control.node,
             log: log.clone(),
             archive: self.vault.archive().clone(),
@@ -272,11 +280,11 @@ impl Node {
             origin: self.vault.origin(),
             endpoint: endpoint.clone(),
         };
-        Ok(FootageForwarder::start(options, &self.identity, &Transport::default(), &self.workers)?)
+        Ok(FootageForwarder::start(options, &self.identity, &TransportSettings::default(), &self.workers)?)
     }
 
-    fn start_standbys(&self, accepted: Arc<AcceptedConfigs>) -> anyhow::Result<(StandbyHost, Outputs)> {
-        let options = standby::Options {
+    fn start_standbys(&self, accepted: Arc<AcceptedConfigs>) -> anyhow::Result<(StandbyHost, VoterChannels)> {
+        let options = standby::StandbyHostOptions {
             host: HostId::new(&self.config.now().hub.name).context("hub.name")?,
             path: PathId::new(CAMERA_PATH).context("invalid path id")?,
             archive: self.vault.archive().clone(),
@@ -287,10 +295,10 @@ impl Node {
         Ok(StandbyHost::start(options, &self.workers))
     }
 
-    fn start_drills(&self, log: &ControlLog, updates: mpsc::Receiver<DrillUpdate>) -> Drills {
+    fn start_drills(&self, log: &ControlLog, updates: mpsc::Receiver<DrillUpdate>) -> DrillService {
         let config = self.config.now();
         let running = self.config.clone();
-        let parts = drills::Parts {
+        let parts = drills::DrillDependencies {
             node: config.hub.name.clone(),
             me: config.control.node,
             log: log.clone(),
@@ -298,19 +306,19 @@ impl Node {
             dir: config.vault.dir.join(DRILLS),
             scheduled: Arc::new(move || running.now().drills.clone()),
         };
-        Drills::start(parts, updates, &self.workers)
+        DrillService::start(parts, updates, &self.workers)
     }
 }
 
 /// A full hub stops acknowledging. Acknowledged footage is only deleted by the hub's own retention policy. Copies of footage that
 /// other nodes have acknowledged are deleted to make room.
-fn retention_rules(config: &HubConfig) -> Rules {
-    Rules {
+fn retention_rules(config: &HubConfig) -> DeletionRules {
+    DeletionRules {
         policy: config.vault.keep,
         spared_for: config.vault.keep_min,
         marks: Some(Watermarks { low: FREE_LOW_MB * MB, high: 2 * FREE_LOW_MB * MB }),
         unacked: UnackedPolicy::Vaulted,
-        ..Rules::default()
+        ..DeletionRules::default()
     }
 }
 
@@ -318,8 +326,8 @@ fn retention_rules(config: &HubConfig) -> Rules {
 fn open_accepted(
     config: &HubConfig,
     identity: &Identity,
-) -> anyhow::Result<(Option<Arc<AcceptedConfigs>>, mpsc::Receiver<SiteFacts>)> {
-    if config.control.role == Role::Witness {
+) -> anyhow::Result<(Option<Arc<AcceptedConfigs>>, mpsc::Receiver<SiteStandbySpec>)> {
+    if config.control.role == NodeRole::Witness {
         return Ok((None, mpsc::channel(1).1));
     }
     let dir = config.vault.dir.join(SITE_CONFIGS_DIR);

@@ -3,25 +3,25 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
-use archive::{LedgerRecord, Sender, retention, scrub};
+use archive::{LedgerRecord, LedgerSender, retention, scrub};
 use control_log::ControlLog;
 use daemon_status::{
     CertificateStatus, ControlLogHealth, HubStatus, IncomingTransfer, QuarantinedLedger, StandbyTransfers,
     VaultStatus, convert,
 };
-use decide::control::State;
-use sender::storage::Usage;
+use decide::control::ControlState;
+use sender::storage::StorageUsage;
 use service::certificates;
 use service::metrics::Encoder;
 use service::workers::Workers;
-use wire::{Replicate, SiteId};
+use wire::{ReplicationMode, SiteId};
 
-use crate::cameras::HeldFrames;
+use crate::cameras::StoredFootageCache;
 use crate::certificates::Certificates;
 use crate::downlink::{Downlink, ForwardingHosts};
-use crate::drills::Drills;
+use crate::drills::DrillService;
 use crate::forwarding::ForwarderStatus;
-use crate::heartbeats::SiteStandings;
+use crate::heartbeats::SiteAuthoritySource;
 use crate::quorum::{self, Quorum};
 use crate::removed::{self, is_removed};
 use crate::{cameras, holds};
@@ -30,19 +30,19 @@ use crate::{cameras, holds};
 const QUARANTINED_SHOWN: usize = 20;
 
 /// The current rules, which change when the configuration is reloaded.
-pub(crate) type RetentionRules = Arc<dyn Fn() -> retention::plan::Rules + Send + Sync>;
+pub(crate) type RetentionRules = Arc<dyn Fn() -> retention::plan::DeletionRules + Send + Sync>;
 
 /// The data sources.
 pub(crate) struct NodeStatus {
     pub(crate) downlink: Downlink,
     pub(crate) quorum: Quorum,
-    pub(crate) drills: Drills,
+    pub(crate) drills: DrillService,
     pub(crate) forwarder: ForwarderStatus,
-    pub(crate) retention: Arc<retention::Status>,
+    pub(crate) retention: Arc<retention::RetentionStatus>,
     pub(crate) rules: RetentionRules,
-    pub(crate) scrub: Arc<scrub::Status>,
+    pub(crate) scrub: Arc<scrub::ScrubStatus>,
     pub(crate) certificates: Certificates,
-    pub(crate) held_frames: HeldFrames,
+    pub(crate) stored_footage: StoredFootageCache,
     pub(crate) workers: Workers,
 }
 
@@ -69,7 +69,7 @@ impl NodeStatus {
             vault: Some(self.vault(&state)?),
             holds: Some(holds::status(&state)),
             control_log: ControlLogHealth {
-                trouble: trouble(self.quorum.log(), &*intake.standings),
+                trouble: trouble(self.quorum.log(), &*intake.site_authority),
                 no_majority: !self.quorum.has_majority(),
             },
             recording: in_service
@@ -80,7 +80,7 @@ impl NodeStatus {
             standby_cameras: protections
                 .map(|(camera, known)| (camera.to_string(), known.report()))
                 .collect(),
-            new_passwords: quorum::http::exposed(&state),
+            new_passwords: quorum::http::sites_with_exposed_passwords(&state),
             unprotected: unprotected.filter(|(site, _)| !removed.contains_key(site)).collect(),
             standbys: StandbyTransfers {
                 bring: convert(self.forwarder.snapshot())?,
@@ -95,7 +95,7 @@ impl NodeStatus {
 
     fn policies(&self, site: &SiteId) -> BTreeMap<String, String> {
         let policies = self.downlink.policies.of(site);
-        let delayed = policies.iter().filter(|(_, policy)| policy.replicate != Replicate::Live);
+        let delayed = policies.iter().filter(|(_, policy)| policy.replicate != ReplicationMode::Live);
         delayed.map(|(stream, policy)| (stream.to_string(), policy.replicate.name().to_owned())).collect()
     }
 
@@ -109,7 +109,7 @@ impl NodeStatus {
         self.certificates.all().iter().map(status).collect()
     }
 
-    fn only_footage(&self, state: &State) -> Vec<String> {
+    fn only_footage(&self, state: &ControlState) -> Vec<String> {
         let known: HashSet<&str> = state.sites().keys().map(SiteId::as_str).collect();
         let unknown =
             |record: &LedgerRecord| (!known.contains(record.site.as_str())).then(|| record.site.clone());
@@ -117,12 +117,12 @@ impl NodeStatus {
         BTreeSet::from_iter(sites).into_iter().collect()
     }
 
-    fn vault(&self, state: &State) -> serde_json::Result<VaultStatus> {
+    fn vault(&self, state: &ControlState) -> serde_json::Result<VaultStatus> {
         let vault = &self.downlink.vault;
         let mut archive = serve::archive_status(vault.archive(), &self.retention, &self.scrub)?;
         archive.stopped = vault.poisoned().map(str::to_owned);
         let kept_bytes = archive.retention.kept_bytes.unwrap_or(0);
-        let usage = Usage::measure(vault.archive(), &(self.rules)(), kept_bytes, wire::clock::wall());
+        let usage = StorageUsage::measure(vault.archive(), &(self.rules)(), kept_bytes, wire::clock::wall());
         archive.storage = convert(usage.map(|usage| usage.until_full()))?;
         // Damaged footage of removed sites can't be repaired, since nobody would send it again.
         let of_removed = vault.archive().map_ledgers(|_, record| {
@@ -143,7 +143,7 @@ impl NodeStatus {
     }
 
     /// Ledgers from which nothing more is accepted.
-    fn quarantined(&self, state: &State) -> Vec<QuarantinedLedger> {
+    fn quarantined(&self, state: &ControlState) -> Vec<QuarantinedLedger> {
         let shown = |record: &LedgerRecord| {
             let is_shown = !record.quarantined.is_empty() && !is_removed(state, &record.site);
             is_shown.then(|| QuarantinedLedger { site: record.site.clone(), why: record.quarantined.clone() })
@@ -156,7 +156,7 @@ impl NodeStatus {
     pub(crate) fn unhealthy(&self) -> Option<String> {
         let Downlink { vault, intake, .. } = &self.downlink;
         let stopped = vault.poisoned().map(str::to_owned);
-        stopped.or_else(|| trouble(self.quorum.log(), &*intake.standings))
+        stopped.or_else(|| trouble(self.quorum.log(), &*intake.site_authority))
     }
 
     pub(crate) fn encode_metrics(&self, metrics: &mut Encoder) {
@@ -172,8 +172,8 @@ impl NodeStatus {
         self.drills.encode_metrics(metrics);
         holds::encode_metrics(&state, metrics);
         self.forwarder.encode_metrics(metrics);
-        quorum::http::encode_exposed(&state, metrics);
-        let mut held = self.held_frames.look(vault);
+        quorum::http::encode_exposed_password_metrics(&state, metrics);
+        let mut held = self.stored_footage.by_camera(vault);
         held.retain(|(site, _), _| !is_removed(&state, site.as_str()));
         let known = self.quorum.cameras();
         cameras::metrics::encode(&known.latest(), &known.unrecorded(), &held, metrics);
@@ -182,7 +182,7 @@ impl NodeStatus {
 }
 
 /// Why this node doesn't fully take part in the hub, if so.
-fn trouble(log: &ControlLog, stands: &dyn SiteStandings) -> Option<String> {
+fn trouble(log: &ControlLog, stands: &dyn SiteAuthoritySource) -> Option<String> {
     let stopped = log.stopped().borrow().as_ref().map(|why| {
         format!(
             "the control log has stopped: this node receives footage, but doesn't vote or run standbys. Check its disk and make room; the node then restarts by itself ({why})"
@@ -193,7 +193,7 @@ fn trouble(log: &ControlLog, stands: &dyn SiteStandings) -> Option<String> {
 
 /// Hosts that are forwarding footage of standbys.
 fn forwarding(hosts: &ForwardingHosts) -> Vec<IncomingTransfer> {
-    let host = |(by, from): (Sender, std::net::SocketAddr)| IncomingTransfer {
+    let host = |(by, from): (LedgerSender, std::net::SocketAddr)| IncomingTransfer {
         host: by.host,
         site: by.site.into(),
         address: from.to_string(),

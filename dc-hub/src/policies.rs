@@ -9,12 +9,12 @@ use std::{fs, io};
 use archive::Archive;
 use sender::StoredPolicies;
 use service::state_file::StateFile;
-use wire::{Policies, Replicate, SiteId, StreamId};
+use wire::{ReplicationMode, SiteId, StreamId, StreamPolicies};
 
 pub struct SitePolicies {
     archive: Archive,
     dir: PathBuf,
-    sites: Mutex<BTreeMap<SiteId, Policies>>,
+    sites: Mutex<BTreeMap<SiteId, StreamPolicies>>,
 }
 
 impl SitePolicies {
@@ -37,7 +37,7 @@ impl SitePolicies {
         Ok(Self { archive, dir, sites: Mutex::new(sites) })
     }
 
-    pub fn set(&self, site: &SiteId, policies: Policies) {
+    pub fn set(&self, site: &SiteId, policies: StreamPolicies) {
         let mut sites = self.sites.lock().unwrap_or_else(PoisonError::into_inner);
         if sites.get(site) == Some(&policies) {
             return;
@@ -52,24 +52,24 @@ impl SitePolicies {
     }
 
     /// The replication policy of a stream.
-    pub fn replicate(&self, site: &SiteId, stream: &StreamId) -> Replicate {
+    pub fn replicate(&self, site: &SiteId, stream: &StreamId) -> ReplicationMode {
         let sites = self.sites.lock().unwrap_or_else(PoisonError::into_inner);
-        sites.get(site).map_or(Replicate::Live, |policies| policies.replicate(stream))
+        sites.get(site).map_or(ReplicationMode::Live, |policies| policies.replicate(stream))
     }
 
-    pub fn of(&self, site: &SiteId) -> Policies {
+    pub fn of(&self, site: &SiteId) -> StreamPolicies {
         self.sites.lock().unwrap_or_else(PoisonError::into_inner).get(site).cloned().unwrap_or_default()
     }
 }
 
-fn withheld(policies: &Policies) -> BTreeSet<StreamId> {
+fn withheld(policies: &StreamPolicies) -> BTreeSet<StreamId> {
     let stays = policies.iter().filter(|(_, policy)| policy.replicate.stays_at_site());
     stays.map(|(stream, _)| stream.clone()).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use wire::Policy;
+    use wire::StreamPolicy;
 
     use super::*;
 
@@ -79,16 +79,16 @@ mod tests {
         let (site, stream) = (SiteId::new("shop-1").unwrap(), "till-1/main".parse::<StreamId>().unwrap());
         let archive = Archive::open(&dir.path().join("vault")).unwrap();
         let open = || SitePolicies::open(archive.clone(), dir.path().join("replicate")).unwrap();
-        let policies = |replicate| -> Policies {
-            [(stream.clone(), Policy { replicate, ..Policy::default() })].into_iter().collect()
+        let policies = |replicate| -> StreamPolicies {
+            [(stream.clone(), StreamPolicy { replicate, ..StreamPolicy::default() })].into_iter().collect()
         };
-        assert_eq!(open().replicate(&site, &stream), Replicate::Live);
-        for replicate in [Replicate::Never, Replicate::OnDemand, Replicate::Live] {
+        assert_eq!(open().replicate(&site, &stream), ReplicationMode::Live);
+        for replicate in [ReplicationMode::Never, ReplicationMode::OnDemand, ReplicationMode::Live] {
             open().set(&site, policies(replicate));
             assert_eq!(open().replicate(&site, &stream), replicate);
-            assert_eq!(open().replicate(&SiteId::new("shop-2").unwrap(), &stream), Replicate::Live);
+            assert_eq!(open().replicate(&SiteId::new("shop-2").unwrap(), &stream), ReplicationMode::Live);
         }
         fs::write(dir.path().join("replicate/shop-1"), "till-1/main perhaps").unwrap();
-        assert_eq!(open().replicate(&site, &stream), Replicate::Live, "the site tells again");
+        assert_eq!(open().replicate(&site, &stream), ReplicationMode::Live, "the site tells again");
     }
 }

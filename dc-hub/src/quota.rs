@@ -13,7 +13,7 @@ const GB: f64 = 1e9;
 
 /// The kind of data that a site wants to store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Incoming {
+pub enum IncomingDataKind {
     Media,
     /// Ledger entries. They are small and tell what the site has, so they are accepted a little longer.
     Entries,
@@ -21,7 +21,7 @@ pub enum Incoming {
 
 /// Used and free space.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Space {
+pub struct SpaceUsage {
     /// Bytes that the site uses.
     pub site: u64,
     /// Bytes that all sites use.
@@ -35,12 +35,12 @@ pub struct Space {
 ///
 /// Without a quota a site may use all free space except the last 2 %. Those are reserved for sites that use
 /// no more than the average, so that a single site can't stop the others by filling the disk.
-pub fn refusal(quota: Option<u64>, space: &Space, incoming: Incoming) -> Option<String> {
+pub fn exceeded(quota: Option<u64>, space: &SpaceUsage, incoming: IncomingDataKind) -> Option<String> {
     let gb = |bytes: u64| bytes as f64 / GB;
     if let Some(quota) = quota {
         let allowed = match incoming {
-            Incoming::Media => quota,
-            Incoming::Entries => quota.saturating_add(quota / 16),
+            IncomingDataKind::Media => quota,
+            IncomingDataKind::Entries => quota.saturating_add(quota / 16),
         };
         return (space.site >= allowed).then(|| {
             let (used, quota) = (gb(space.site), gb(quota));
@@ -49,8 +49,8 @@ pub fn refusal(quota: Option<u64>, space: &Space, incoming: Incoming) -> Option<
     }
     let reserve = space.all.saturating_add(space.free) / 50;
     let kept_free = match incoming {
-        Incoming::Media => reserve,
-        Incoming::Entries => reserve / 2,
+        IncomingDataKind::Media => reserve,
+        IncomingDataKind::Entries => reserve / 2,
     };
     let average = space.all / space.sites.max(1);
     (space.free < kept_free && space.site > average).then(|| {
@@ -100,19 +100,22 @@ mod tests {
 
     #[test]
     fn a_quota_ends_media_first_and_entries_a_little_later() {
-        let at = |site| Space { site, all: 1000, sites: 2, free: 1_000_000 };
-        let refuses = |site, incoming| refusal(Some(160), &at(site), incoming).is_some();
-        assert!(!refuses(159, Incoming::Media) && refuses(160, Incoming::Media));
-        assert!(!refuses(169, Incoming::Entries) && refuses(170, Incoming::Entries));
+        let at = |site| SpaceUsage { site, all: 1000, sites: 2, free: 1_000_000 };
+        let refuses = |site, incoming| exceeded(Some(160), &at(site), incoming).is_some();
+        assert!(!refuses(159, IncomingDataKind::Media) && refuses(160, IncomingDataKind::Media));
+        assert!(!refuses(169, IncomingDataKind::Entries) && refuses(170, IncomingDataKind::Entries));
     }
 
     #[test]
     fn without_a_quota_the_last_room_is_for_those_who_use_least() {
-        let space = |site, free| Space { site, all: 10_000, sites: 4, free };
-        let refuses = |site, free| refusal(None, &space(site, free), Incoming::Media).is_some();
+        let space = |site, free| SpaceUsage { site, all: 10_000, sites: 4, free };
+        let refuses = |site, free| exceeded(None, &space(site, free), IncomingDataKind::Media).is_some();
         assert!(!refuses(9_000, 1000), "there is room");
         assert!(refuses(9_000, 100) && !refuses(400, 100));
-        let alone = Space { site: 10_000, all: 10_000, sites: 1, free: 0 };
-        assert!(refusal(None, &alone, Incoming::Media).is_none(), "there is nobody to leave room for");
+        let alone = SpaceUsage { site: 10_000, all: 10_000, sites: 1, free: 0 };
+        assert!(
+            exceeded(None, &alone, IncomingDataKind::Media).is_none(),
+            "there is nobody to leave room for"
+        );
     }
 }

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use decide::control::State;
+use decide::control::ControlState;
 use wire::SiteId;
 
-use crate::sites::{SiteState, Sites};
+use crate::sites::{SiteRegistry, SiteState};
 
 /// The states of all sites that are in service.
-pub(crate) fn in_service(sites: &Sites, state: &State) -> BTreeMap<SiteId, SiteState> {
+pub(crate) fn in_service(sites: &SiteRegistry, state: &ControlState) -> BTreeMap<SiteId, SiteState> {
     let mut sites = sites.snapshot();
     sites.retain(|site, _| state.site(site).is_none_or(|site| site.removed.is_none()));
     sites
 }
 
-pub(crate) fn is_removed(state: &State, site: &str) -> bool {
+pub(crate) fn is_removed(state: &ControlState, site: &str) -> bool {
     SiteId::new(site).is_ok_and(|site| state.site(&site).is_some_and(|site| site.removed.is_some()))
 }

@@ -7,25 +7,25 @@
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use control_log::{Export, restore as write};
-use decide::control::Role;
+use control_log::{LogBackup, restore as write};
+use decide::control::NodeRole;
 use decide::epoch::Generation;
 
 use crate::config::HubConfig;
-use crate::lineage;
+use crate::log_binding;
 
 /// Creates the control log of this node from the backup `from`, or an empty one. Returns a message for the
 /// operator.
 pub fn restore(config: &HubConfig, from: Option<&Path>) -> anyhow::Result<String> {
     let control = &config.control;
     let export = match from {
-        None => Export::empty(control.node),
+        None => LogBackup::empty(control.node),
         Some(from) => {
             let text = std::fs::read_to_string(from).with_context(|| format!("read {}", from.display()))?;
-            Export::from_json(&text).with_context(|| format!("understand {}", from.display()))?
+            LogBackup::from_json(&text).with_context(|| format!("understand {}", from.display()))?
         }
     };
-    ensure!(control.role == Role::Full, "a witness can't restore the control log: use a full node");
+    ensure!(control.role == NodeRole::Full, "a witness can't restore the control log: use a full node");
     let own = control.members.get(&control.node).context("control.member names this node")?.clone();
     let (name, node) = (own.name.clone(), control.node);
     // Sites report any higher epoch themselves (`Command::ReportForeignEpoch`).
@@ -34,7 +34,7 @@ pub fn restore(config: &HubConfig, from: Option<&Path>) -> anyhow::Result<String
     write(control.dir.clone(), &export, (node, own), seen, (wire::clock::wall(), chance))
         .context("restore the control log (control.node must be an id that was never used)")?;
     // The operator has decided that this log belongs to the vault.
-    lineage::forget(&config.vault.dir)?;
+    log_binding::unbind_vault(&config.vault.dir)?;
     let what = match export.state.at() {
         None => "without holds and revocations: revoke sites again if necessary".to_owned(),
         Some(at) => format!(

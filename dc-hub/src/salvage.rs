@@ -9,21 +9,25 @@ use std::fs::File;
 use std::io::Write;
 use std::path::PathBuf;
 
-use archive::retention::Writer;
-use archive::{ArchiveError, Change, Sender};
+use archive::retention::TombstoneWriter;
+use archive::{ArchiveChange, ArchiveError, LedgerSender};
 use bytes::Bytes;
-use media::read::{Reassembly, fragment_info};
+use media::read::{SegmentAssembler, fragment_info};
 use service::failpoint;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, SegmentNumber, Seq, proto};
 
-use crate::journal::Tail;
+use crate::journal::JournaledSegment;
 use crate::vault::{Vault, VaultError};
 
 /// Saves unfinished segments of earlier runs. Call it once the sender, running as `current`, has sent all its
 /// entries. Returns the number of saved segments.
-pub async fn salvage(vault: &Vault, by: &Sender, current: OriginId) -> Result<usize, VaultError> {
-    let is_over = |tail: &Tail| match by.host {
+pub async fn salvage_unfinished_segments(
+    vault: &Vault,
+    by: &LedgerSender,
+    current: OriginId,
+) -> Result<usize, VaultError> {
+    let is_over = |tail: &JournaledSegment| match by.host {
         None => tail.ledger.origin != current,
         // Standbys' runs on a host have their own origins, and the host tells which of them have ended.
         Some(_) => vault.archive().ledger(&tail.ledger).is_some_and(|record| record.ended),
@@ -69,14 +73,14 @@ enum TailFate {
 }
 
 /// Whether the site has deleted the segment, so that the rest will not arrive.
-fn is_gone(vault: &Vault, tail: &Tail) -> bool {
+fn is_gone(vault: &Vault, tail: &JournaledSegment) -> bool {
     let archive = vault.archive();
     let seq = archive.seq_of(&tail.ledger, tail.segment).ok().flatten();
     seq.is_some_and(|seq| archive.ledger(&tail.ledger).is_some_and(|record| record.gone().contains(seq.0)))
 }
 
 /// Entries may mention this segment by its own name, or as recovered by a later run of the same sender.
-fn fate(vault: &Vault, by: &Sender, tail: &Tail) -> TailFate {
+fn fate(vault: &Vault, by: &LedgerSender, tail: &JournaledSegment) -> TailFate {
     let archive = vault.archive();
     if !matches!(archive.seq_of(&tail.ledger, tail.segment), Ok(None)) {
         // Nothing more is accepted from a quarantined ledger.
@@ -117,10 +121,11 @@ fn recovered(vault: &Vault, ledger: &LedgerId, next: u64) -> Vec<(u64, proto::Se
 
 /// Enters an unfinished segment into the archive: one segment for each run of readable parts. Returns `false`
 /// if there is none.
-async fn enter(vault: &Vault, tail: &Tail, from: u32) -> Result<bool, VaultError> {
+async fn enter(vault: &Vault, tail: &JournaledSegment, from: u32) -> Result<bool, VaultError> {
     let (archive, origin, of) = (vault.archive().clone(), vault.origin(), tail.clone());
-    let open =
-        move || Writer::Vault(origin).ledger(&archive, &of.site, &of.ledger.stream, wire::clock::wall());
+    let open = move || {
+        TombstoneWriter::Vault(origin).ledger(&archive, &of.site, &of.ledger.stream, wire::clock::wall())
+    };
     let ledger = tokio::task::spawn_blocking(open).await.map_err(|_| ArchiveError::Closed)??;
     let (mut from, mut pieces) = (from.max(1), 0);
     loop {
@@ -136,7 +141,8 @@ async fn enter(vault: &Vault, tail: &Tail, from: u32) -> Result<bool, VaultError
             parts_end: piece.left.unwrap_or(0),
         };
         let (ledger, at) = (ledger.clone(), wire::clock::wall());
-        let change = Change::Append { ledger, at, kind: Kind::Salvage(salvage), file: Some(piece.file) };
+        let change =
+            ArchiveChange::Append { ledger, at, kind: Kind::Salvage(salvage), file: Some(piece.file) };
         vault.archive().submit(change).await?;
         failpoint::reached("salvage/recorded");
         pieces += 1;
@@ -161,7 +167,7 @@ async fn enter(vault: &Vault, tail: &Tail, from: u32) -> Result<bool, VaultError
     Ok(pieces > 0)
 }
 
-fn name(tail: &Tail) -> proto::SegmentName {
+fn name(tail: &JournaledSegment) -> proto::SegmentName {
     proto::SegmentName {
         origin: bytes::Bytes::copy_from_slice(&tail.ledger.origin.0),
         stream: tail.ledger.stream.as_str().to_owned(),
@@ -178,10 +184,15 @@ struct Piece {
 }
 
 /// Writes the first run of readable fragments from part `from` on; `None` if there are none.
-fn piece(vault: &Vault, tail: &Tail, from: u32, number: SegmentNumber) -> Result<Option<Piece>, VaultError> {
+fn piece(
+    vault: &Vault,
+    tail: &JournaledSegment,
+    from: u32,
+    number: SegmentNumber,
+) -> Result<Option<Piece>, VaultError> {
     let journal = vault.journal();
     let Some(header) = header(vault, tail)? else { return Ok(None) };
-    let Ok(mut making) = Reassembly::begin(number, &header) else { return Ok(None) };
+    let Ok(mut making) = SegmentAssembler::begin(number, &header) else { return Ok(None) };
     let path =
         vault.archive().incoming(&tail.ledger, tail.segment, journal.bytes_of(&tail.ledger, tail.segment))?;
     let io = |source| ArchiveError::Io { what: "write salvaged segment", path: path.clone(), source };
@@ -209,7 +220,7 @@ fn piece(vault: &Vault, tail: &Tail, from: u32, number: SegmentNumber) -> Result
 }
 
 /// The header of the segment. If it is lost, the header of the nearest segment of the same run is used.
-fn header(vault: &Vault, tail: &Tail) -> Result<Option<Bytes>, VaultError> {
+fn header(vault: &Vault, tail: &JournaledSegment) -> Result<Option<Bytes>, VaultError> {
     if let Some(header) = vault.journal().read_intact(&tail.ledger, tail.segment, 0)? {
         return Ok(Some(header));
     }

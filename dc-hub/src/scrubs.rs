@@ -17,7 +17,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::{SiteId, proto};
 
-use crate::sites::Sites;
+use crate::sites::SiteRegistry;
 
 /// Requests that can wait for one site's session; more are rejected.
 const WAITING_MAX: usize = 16;
@@ -97,13 +97,13 @@ impl PendingQuestions {
 
 /// State shared by the request handlers.
 #[derive(Clone)]
-pub struct Shared {
+pub struct ScrubApiState {
     pub scrubs: Arc<SiteScrubs>,
-    pub sites: Arc<Sites>,
+    pub sites: Arc<SiteRegistry>,
     pub archive: Archive,
 }
 
-pub fn operations() -> OpenApiRouter<Shared> {
+pub fn routes() -> OpenApiRouter<ScrubApiState> {
     OpenApiRouter::default().routes(routes!(get_site_scrub, start_site_scrub))
 }
 
@@ -130,7 +130,7 @@ pub(crate) struct SiteScrub {
 /// What re-reading the site's own archive has found
 #[utoipa::path(get, path = "/sites/{site}/scrub", tag = "sites", responses((status = 200, body = SiteScrub)))]
 async fn get_site_scrub(
-    State(shared): State<Shared>,
+    State(shared): State<ScrubApiState>,
     Path(site): Path<String>,
 ) -> Result<Json<SiteScrub>, ApiError> {
     shared.ask(site, false).await
@@ -145,7 +145,7 @@ async fn get_site_scrub(
     responses((status = 200, body = Outcome<SiteScrub>)),
 )]
 async fn start_site_scrub(
-    State(shared): State<Shared>,
+    State(shared): State<ScrubApiState>,
     Path(site): Path<String>,
     Query(dry_run): Query<DryRun>,
 ) -> Result<Outcome<SiteScrub>, ApiError> {
@@ -154,7 +154,7 @@ async fn start_site_scrub(
     Ok(dry_run.outcome(scrub, message))
 }
 
-impl Shared {
+impl ScrubApiState {
     async fn ask(&self, site: String, begin: bool) -> Result<Json<SiteScrub>, ApiError> {
         let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
         if !self.knows(&site) {
@@ -225,10 +225,10 @@ mod tests {
         let (scrubs, mut unanswered) = (SiteScrubs::default(), PendingQuestions::default());
         let mut heard = scrubs.listen(&site());
         let answering = async {
-            let wish = unanswered.put(heard.recv().await.unwrap());
-            unanswered.answered(proto::ScrubReport { number: wish.number + 1, ..Default::default() });
-            unanswered.answered(proto::ScrubReport { number: wish.number, bad: 3, ..Default::default() });
-            wish.begin
+            let request = unanswered.put(heard.recv().await.unwrap());
+            unanswered.answered(proto::ScrubReport { number: request.number + 1, ..Default::default() });
+            unanswered.answered(proto::ScrubReport { number: request.number, bad: 3, ..Default::default() });
+            request.begin
         };
         let (site, asking) = (site(), &scrubs);
         let (answer, begin) = tokio::join!(asking.ask(&site, true), answering);

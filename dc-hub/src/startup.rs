@@ -2,24 +2,24 @@
 
 use archive::startup::{FOLDERS, is_in_use};
 use control_log::ControlLog;
-use service::startup::{Findings, check_identity, http_listen_error, load, why_not_writable};
+use service::startup::{StartupProblems, check_identity, http_listen_error, load_identity, why_not_writable};
 use wire::transport::{Identity, can_listen};
 
 use crate::config::HubConfig;
-use crate::lineage;
+use crate::log_binding;
 
 /// Subfolders of a vault that must be writable if they exist, in addition to those of an archive.
 const VAULT_FOLDERS: &[&str] = &["tails", "cameras", "drills", "replicate"];
 
 /// Checks what a hub node needs.
-pub fn check(config: &HubConfig) -> Findings {
-    let mut found = Findings::default();
+pub fn check(config: &HubConfig) -> StartupProblems {
+    let mut found = StartupProblems::default();
     check_identity(&config.identity, |identity| is_of_node(config, identity), &mut found);
     let (vault, control) = (&config.vault.dir, &config.control.dir);
     let folders = [FOLDERS, VAULT_FOLDERS].concat();
     found.fatal.extend(why_not_writable(vault, &folders).map(|why| ("vault.dir", why)));
     found.fatal.extend(why_not_writable(control, &[]).map(|why| ("control.dir", why)));
-    let lineage = lineage::check(vault, &config.control).map(drop);
+    let lineage = log_binding::check(vault, &config.control).map(drop);
     found.fatal.extend(lineage.err().map(|error| ("control.dir", error.to_string())));
     let owner = ControlLog::check_owner(control, config.control.node);
     found.fatal.extend(owner.err().map(|error| ("control.node", error.to_string())));
@@ -34,7 +34,7 @@ pub fn check(config: &HubConfig) -> Findings {
 
 /// The node's certificate, if it is this node's.
 pub fn node_identity(config: &HubConfig) -> Result<Identity, String> {
-    let identity = load(&config.identity).map_err(|error| error.to_string())?;
+    let identity = load_identity(&config.identity).map_err(|error| error.to_string())?;
     is_of_node(config, &identity)?;
     Ok(identity)
 }

@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use control_log::ControlLog;
-use decide::control::State;
+use decide::control::ControlState;
 use serde_json::{Value, json};
-use serve::Topic;
+use serve::TopicSnapshot;
 
 use crate::fetch_requests::{self, FetchRequests};
 use crate::holds;
 
 type ById = BTreeMap<String, Value>;
 
-pub(crate) fn all(log: &ControlLog, fetches: Arc<FetchRequests>) -> Vec<(&'static str, Topic)> {
-    let from_log = |read: fn(&ControlLog) -> ById| -> Topic {
+pub(crate) fn all(log: &ControlLog, fetches: Arc<FetchRequests>) -> Vec<(&'static str, TopicSnapshot)> {
+    let from_log = |read: fn(&ControlLog) -> ById| -> TopicSnapshot {
         let log = log.clone();
         Arc::new(move || read(&log))
     };
@@ -31,7 +31,7 @@ pub(crate) fn all(log: &ControlLog, fetches: Arc<FetchRequests>) -> Vec<(&'stati
     ]
 }
 
-fn authorities(state: &State) -> ById {
+fn authorities(state: &ControlState) -> ById {
     let sites = state.sites().iter().map(|(name, site)| {
         let value = json!({
             "site": name, "stage": site.authority.stage(), "holder": site.holder(), "placement": site.placement,
@@ -44,7 +44,7 @@ fn authorities(state: &State) -> ById {
 }
 
 /// The latest drill of each site and kind.
-fn drills(state: &State) -> ById {
+fn drills(state: &ControlState) -> ById {
     let mut drills = ById::new();
     for (name, site) in state.sites() {
         for (kind, last) in &site.last_drills {
@@ -67,17 +67,17 @@ fn nodes(log: &ControlLog) -> ById {
     nodes.collect()
 }
 
-fn users(state: &State) -> ById {
+fn users(state: &ControlState) -> ById {
     let users = state.accounts().users().iter();
     users.map(|(name, user)| (name.to_string(), json!({ "grants": user.grants }))).collect()
 }
 
-fn tokens(state: &State) -> ById {
+fn tokens(state: &ControlState) -> ById {
     let tokens = state.accounts().tokens().iter();
     tokens.map(|(name, token)| (name.to_string(), json!({ "grants": token.grants }))).collect()
 }
 
-fn camera_settings(state: &State) -> ById {
+fn camera_settings(state: &ControlState) -> ById {
     let sites = state.camera_catalogs().iter().map(|(site, mirror)| {
         let (revision, waiting) = (mirror.catalog.revision(), mirror.waiting.len());
         (site.to_string(), json!({ "site": site, "revision": revision, "waiting": waiting }))
@@ -86,7 +86,7 @@ fn camera_settings(state: &State) -> ById {
 }
 
 /// The latest token of each site or node.
-fn join_tokens(state: &State) -> ById {
+fn join_tokens(state: &ControlState) -> ById {
     let tokens = state.joins().tokens.iter().map(|token| {
         let value =
             json!({ "expires_us": token.expires, "used_us": token.used, "cancelled": token.cancelled });

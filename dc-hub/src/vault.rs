@@ -11,22 +11,22 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use archive::disks::DiskConfig;
-use archive::retention::Writer;
+use archive::retention::TombstoneWriter;
 use archive::scrub;
-use archive::{Archive, ArchiveError, Change, LedgerSegment, Sender, SpaceReservation};
+use archive::{Archive, ArchiveChange, ArchiveError, LedgerSegment, LedgerSender, SpaceReservation};
 use recorder::virtual_server;
 use tokio::sync::Semaphore;
-use wire::chain::Head;
+use wire::chain::ChainHead;
 use wire::entry::{Entry, EntryError, part_count};
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::session::hub::{KnownSegment, SiteView, VaultView};
-use wire::session::settled::{Digest, SettledLedgers};
+use wire::session::settled::{LedgerSetDigest, SettledLedgers};
 use wire::session::site::segment_name;
 use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
-use crate::journal::{Journal, JournalError, Tail, TailPart};
-use crate::quota::{self, Incoming, OverQuota, Space};
+use crate::journal::{Journal, JournalError, JournaledSegment, PartToJournal};
+use crate::quota::{self, IncomingDataKind, OverQuota, SpaceUsage};
 
 /// How often to check whether a full disk has room again.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -109,7 +109,7 @@ impl Vault {
         })
     }
 
-    /// Sets the quota of each site. `None` means no fixed quota, see [`quota::refusal`].
+    /// Sets the quota of each site. `None` means no fixed quota, see [`quota::exceeded`].
     pub fn set_site_quota(&self, quota: Option<u64>) {
         *self.quota.lock().unwrap_or_else(PoisonError::into_inner) = quota;
     }
@@ -122,16 +122,16 @@ impl Vault {
     pub fn over_quota(&self) -> BTreeMap<SiteId, String> {
         // Otherwise nobody would notice that there is room again for a site that has disconnected.
         for site in self.over_quota.snapshot().into_keys() {
-            let why = quota::refusal(self.quota(), &self.space(&site), Incoming::Media);
+            let why = quota::exceeded(self.quota(), &self.space(&site), IncomingDataKind::Media);
             self.over_quota.note(&site, why);
         }
         self.over_quota.snapshot()
     }
 
     /// Waits until the site is within its quota.
-    async fn admit(&self, site: &SiteId, incoming: Incoming) {
+    async fn admit(&self, site: &SiteId, incoming: IncomingDataKind) {
         loop {
-            let why = quota::refusal(self.quota(), &self.space(site), incoming);
+            let why = quota::exceeded(self.quota(), &self.space(site), incoming);
             let refused = why.is_some();
             self.over_quota.note(site, why);
             if !refused {
@@ -141,13 +141,13 @@ impl Vault {
         }
     }
 
-    fn space(&self, site: &SiteId) -> Space {
+    fn space(&self, site: &SiteId) -> SpaceUsage {
         let (all, sites) = self.archive.used_by_sites();
         let disks = self.archive.disks().in_use();
         // Errors of disks are handled elsewhere.
         let free = disks.iter().filter_map(|disk| disk.room().free_bytes().ok()).sum();
         let used = self.archive.usage(site).bytes.saturating_add(self.journal.site_bytes(site));
-        Space { site: used, all, sites, free }
+        SpaceUsage { site: used, all, sites, free }
     }
 
     /// The id of this run of the vault.
@@ -171,7 +171,7 @@ impl Vault {
     /// Assigns a ledger to its sender, or fails if it belongs to another one.
     pub async fn claim(
         &self,
-        by: &Sender,
+        by: &LedgerSender,
         ledger: &LedgerId,
         state: &proto::LedgerState,
     ) -> Result<(), VaultError> {
@@ -187,8 +187,8 @@ impl Vault {
         }
         let (ledger, site) = (ledger.clone(), by.site.clone());
         let begin = || match by.host {
-            None => Change::Open { ledger: ledger.clone(), site: site.clone(), opened },
-            Some(_) => Change::OpenHosted { ledger: ledger.clone(), by: by.clone(), opened },
+            None => ArchiveChange::Open { ledger: ledger.clone(), site: site.clone(), opened },
+            Some(_) => ArchiveChange::OpenHosted { ledger: ledger.clone(), by: by.clone(), opened },
         };
         if known.as_ref().is_none_or(|record| !by.owns(record)) {
             self.submit(begin).await?;
@@ -200,12 +200,12 @@ impl Vault {
     }
 
     /// The vault's content from one sender.
-    pub fn sender_view<'a>(&'a self, by: &'a Sender) -> SenderView<'a> {
+    pub fn sender_view<'a>(&'a self, by: &'a LedgerSender) -> SenderView<'a> {
         SenderView { vault: self, by }
     }
 
     /// Ledgers of a sender with unfinished segments, except quarantined ones.
-    pub fn unfinished(&self, by: &Sender) -> BTreeSet<LedgerId> {
+    pub fn unfinished(&self, by: &LedgerSender) -> BTreeSet<LedgerId> {
         let ledgers: BTreeSet<_> = self.tails_of(by).map(|tail| tail.ledger).collect();
         ledgers.into_iter().filter(|ledger| !self.is_quarantined(ledger)).collect()
     }
@@ -216,9 +216,9 @@ impl Vault {
     }
 
     /// Unfinished segments of a sender. Those of unknown ledgers count as the site's own.
-    pub fn tails_of(&self, by: &Sender) -> impl Iterator<Item = Tail> {
+    pub fn tails_of(&self, by: &LedgerSender) -> impl Iterator<Item = JournaledSegment> {
         let tails = self.journal.all().into_iter().filter(|tail| tail.site == by.site);
-        let brings = |tail: &Tail| {
+        let brings = |tail: &JournaledSegment| {
             let record = self.archive.ledger(&tail.ledger);
             record.map_or(by.host.is_none(), |record| by.owns(&record))
         };
@@ -240,8 +240,8 @@ impl Vault {
                         continue;
                     };
                     let placed = LedgerSegment { ledger: ledger.clone(), seq, segment };
-                    let writer = Writer::Vault(vault.origin);
-                    scrub::give_up(&vault.archive, writer, &placed, GapCause::LostBeforeReplication)?;
+                    let writer = TombstoneWriter::Vault(vault.origin);
+                    scrub::record_as_lost(&vault.archive, writer, &placed, GapCause::LostBeforeReplication)?;
                 }
             }
             Ok(())
@@ -252,7 +252,7 @@ impl Vault {
     /// Marks the ledgers of earlier runs of a sender as ended, except those that it still offers.
     pub async fn end_others(
         &self,
-        by: &Sender,
+        by: &LedgerSender,
         current: OriginId,
         offered: &BTreeSet<LedgerId>,
     ) -> Result<(), VaultError> {
@@ -262,7 +262,7 @@ impl Vault {
             }
             let is_empty = self.archive.ledger(&ledger).is_some_and(|record| record.next == 0);
             if is_empty && by.host.is_none() {
-                self.submit(|| Change::RemoveEmpty { ledger: ledger.clone() }).await?;
+                self.submit(|| ArchiveChange::RemoveEmpty { ledger: ledger.clone() }).await?;
             } else {
                 self.end(&ledger).await?;
             }
@@ -271,7 +271,7 @@ impl Vault {
     }
 
     async fn end(&self, ledger: &LedgerId) -> Result<(), VaultError> {
-        self.submit(|| Change::End { ledger: ledger.clone() }).await
+        self.submit(|| ArchiveChange::End { ledger: ledger.clone() }).await
     }
 
     /// Stores entries in their original encoding.
@@ -282,10 +282,10 @@ impl Vault {
         first: Seq,
         entries: Vec<Entry>,
     ) -> Result<(), VaultError> {
-        self.admit(site, Incoming::Entries).await;
+        self.admit(site, IncomingDataKind::Entries).await;
         // As good as never: nothing is copied for it otherwise.
         let wanted = if self.archive.is_index_lost() { placed(ledger, first, &entries) } else { Vec::new() };
-        let entries = || Change::Entries {
+        let entries = || ArchiveChange::Entries {
             site: site.clone(),
             ledger: ledger.clone(),
             first,
@@ -302,7 +302,9 @@ impl Vault {
             let (archive, wanted) = (self.archive.clone(), placed.clone());
             let found = tokio::task::spawn_blocking(move || archive.find_existing_file(&wanted)).await;
             let Some(file) = found.unwrap_or(Err(ArchiveError::Closed))? else { continue };
-            self.archive.submit(Change::Bytes { ledger: placed.ledger, seq: placed.seq, file }).await?;
+            self.archive
+                .submit(ArchiveChange::Bytes { ledger: placed.ledger, seq: placed.seq, file })
+                .await?;
         }
         Ok(())
     }
@@ -329,8 +331,8 @@ impl Vault {
     }
 
     /// Stores a part durably in the journal.
-    pub async fn take_part(&self, part: &TailPart) -> Result<(), VaultError> {
-        self.admit(&part.site, Incoming::Media).await;
+    pub async fn take_part(&self, part: &PartToJournal) -> Result<(), VaultError> {
+        self.admit(&part.site, IncomingDataKind::Media).await;
         loop {
             match self.journal.append(part.clone()).await {
                 Err(JournalError::Full(_)) => self.room().await,
@@ -354,7 +356,7 @@ impl Vault {
 
     /// Changes the archive, waiting for room if the disk is full. Sites keep their footage and their
     /// connections meanwhile.
-    async fn submit(&self, change: impl Fn() -> Change) -> Result<(), VaultError> {
+    async fn submit(&self, change: impl Fn() -> ArchiveChange) -> Result<(), VaultError> {
         loop {
             match self.archive.submit(change()).await {
                 Err(error) if error.is_out_of_space() => self.room().await,
@@ -425,11 +427,11 @@ impl FinishedTails {
 /// The vault as seen by the session of one sender.
 pub struct SenderView<'a> {
     vault: &'a Vault,
-    by: &'a Sender,
+    by: &'a LedgerSender,
 }
 
 impl SiteView for SenderView<'_> {
-    fn digest(&self, except: &BTreeSet<LedgerId>) -> Digest {
+    fn digest(&self, except: &BTreeSet<LedgerId>) -> LedgerSetDigest {
         self.vault.archive.settled_digest(self.by, except)
     }
 
@@ -439,9 +441,9 @@ impl SiteView for SenderView<'_> {
 }
 
 impl VaultView for Vault {
-    fn ledger(&self, ledger: &LedgerId) -> (Seq, Head) {
+    fn ledger(&self, ledger: &LedgerId) -> (Seq, ChainHead) {
         let known = self.archive.ledger(ledger).map(|record| (record.next(), record.head()));
-        known.unwrap_or_else(|| (Seq(0), Head::genesis(ledger)))
+        known.unwrap_or_else(|| (Seq(0), ChainHead::genesis(ledger)))
     }
 
     fn held(&self, ledger: &LedgerId) -> RangeSet {

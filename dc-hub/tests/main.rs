@@ -1,4 +1,4 @@
 //! All tests of this crate share one binary, because linking is slow.
 
-mod beats;
+mod heartbeats;
 mod standby;

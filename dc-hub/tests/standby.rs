@@ -4,9 +4,9 @@
 
 #[path = "../../site-agent/recorder/tests/cameras/common/mod.rs"]
 mod common;
+mod faulty_servers;
 mod fleet;
 mod host;
-mod odd;
 mod recorder;
 mod trials;
 
@@ -14,11 +14,11 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use archive::Sender;
+use archive::LedgerSender;
 use archive::coverage::{GapCause, SpanKind};
 use common::camera::CameraServer;
 use decide::CameraId;
-use decide::evidence::CameraAnswer;
+use decide::evidence::CameraProbeResult;
 use decide::heartbeat::CameraState;
 use decide::standby::{StandbyReadiness, UnprotectedReason};
 use fleet::Fleet;
@@ -101,7 +101,7 @@ async fn both_recorders_stand_side_by_side_in_the_timeline() {
     let claimed = wire::proto::LedgerState { ended: true, ..Default::default() };
     let own = wire::LedgerId { origin: beat.origin, stream: "one/main".parse().unwrap() };
     host.vault
-        .claim(&Sender::agent(&fleet::site()), &own, &claimed)
+        .claim(&LedgerSender::agent(&fleet::site()), &own, &claimed)
         .await
         .expect_err("a site can't end its standby's ledger");
     fleet.heal();
@@ -186,11 +186,12 @@ async fn a_standby_prepares_for_a_suspected_site() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn any_rtsp_answer_counts_and_none_delays_the_others() {
-    let refusing = odd::answering("RTSP/1.0 401 Unauthorized\r\nCSeq: 1\r\nContent-Length: 0\r\n\r\n").await;
-    let hanging_up = odd::answering_once("RTSP/1.0 200 OK\r\nCSeq: 1\r\n\r\n").await;
-    let busy = odd::answering("RTSP/1.0 453 Not Enough Bandwidth\r\nCSeq: 1\r\n\r\n").await;
-    let web = odd::answering("HTTP/1.1 400 Bad Request\r\n\r\n").await;
-    let silent = odd::silent().await;
+    let refusing =
+        faulty_servers::answering("RTSP/1.0 401 Unauthorized\r\nCSeq: 1\r\nContent-Length: 0\r\n\r\n").await;
+    let hanging_up = faulty_servers::answering_once("RTSP/1.0 200 OK\r\nCSeq: 1\r\n\r\n").await;
+    let busy = faulty_servers::answering("RTSP/1.0 453 Not Enough Bandwidth\r\nCSeq: 1\r\n\r\n").await;
+    let web = faulty_servers::answering("HTTP/1.1 400 Bad Request\r\n\r\n").await;
+    let silent = faulty_servers::silent().await;
     let mut host = Host::start().await;
     let nowhere = "rtsp://192.0.2.1/main".parse().unwrap(); // reserved for documentation: unreachable
     host.accept(&[
@@ -204,8 +205,11 @@ async fn any_rtsp_answer_counts_and_none_delays_the_others() {
     .await;
     host.apply(&Fleet::placed(&["busy", "hanging-up", "nowhere", "refusing", "silent", "web"]));
     let answers = host.answering(3).await;
-    let expected =
-        [("busy", CameraAnswer::Busy), ("hanging-up", CameraAnswer::Free), ("refusing", CameraAnswer::Free)];
+    let expected = [
+        ("busy", CameraProbeResult::Busy),
+        ("hanging-up", CameraProbeResult::Free),
+        ("refusing", CameraProbeResult::Free),
+    ];
     assert_eq!(*answers.cameras, expected.map(|(id, answer)| (camera(id), answer)).into());
     let held = host.report(|answers| answers.path_up_for > Some(Duration::from_secs(3))).await;
     assert_eq!(held.cameras, answers.cameras);
@@ -224,7 +228,7 @@ async fn any_rtsp_answer_counts_and_none_delays_the_others() {
 /// An attacker with a site's certificate declares addresses in the hub's network as cameras.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_site_can_not_have_the_hub_connect_to_what_is_not_its_own() {
-    let inside = odd::answering("RTSP/1.0 200 OK\r\nCSeq: 1\r\n\r\n").await;
+    let inside = faulty_servers::answering("RTSP/1.0 200 OK\r\nCSeq: 1\r\n\r\n").await;
     let named = |host: &str| {
         let mut url = inside.url();
         url.set_host(Some(host)).unwrap();
@@ -236,8 +240,8 @@ async fn a_site_can_not_have_the_hub_connect_to_what_is_not_its_own() {
     for ranges in [&["0.0.0.0/0", "::/0"][..], &[]] {
         let dir = host::Dir::Made(tempfile::tempdir().unwrap());
         let mut host = Host::with_addresses(dir, ranges).await;
-        let told: Vec<_> = ids.into_iter().zip(cameras.map(named)).collect();
-        host.accept(&told).await;
+        let configured: Vec<_> = ids.into_iter().zip(cameras.map(named)).collect();
+        host.accept(&configured).await;
         let mut fleet = Fleet::placed(&ids);
         host.apply(&fleet);
         host.report(|_| true).await;
@@ -290,14 +294,14 @@ async fn a_hub_that_is_killed_goes_on_with_another_origin() {
         .unwrap();
     let began = wire::clock::wall();
     let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-    let said = tokio::task::spawn_blocking(move || {
+    let printed = tokio::task::spawn_blocking(move || {
         lines.map_while(Result::ok).find_map(|line| line.strip_prefix("origin ").map(str::to_owned))
     });
-    let said = tokio::time::timeout(2 * SOON, said).await;
+    let printed = tokio::time::timeout(2 * SOON, printed).await;
     child.kill().unwrap();
     child.wait().unwrap();
     let first: wire::OriginId =
-        said.expect("it records in time").unwrap().expect("it records").parse().unwrap();
+        printed.expect("it records in time").unwrap().expect("it records").parse().unwrap();
 
     let mut host = Host::restart(host::Dir::Made(dir)).await;
     host.run_ended().await;

@@ -41,25 +41,25 @@ enum Command {
     /// Show who records a site's cameras, and why
     Why(why::Args),
     /// Switch a site to its standby, until `holdfast failback`
-    Failover(requests::Failover),
+    Failover(requests::FailoverArgs),
     /// Switch a site back to its own recorder
-    Failback(requests::Failback),
+    Failback(requests::FailbackArgs),
     /// Move a standby that has authority to another host
-    Relocate(requests::Relocate),
+    Relocate(requests::RelocateArgs),
     /// Set the preferred standby hosts of a site
-    Prefer(requests::Prefer),
+    Prefer(requests::PreferArgs),
     /// Begin or end a planned outage of a site's recorder
-    Maintenance(requests::Maintenance),
+    Maintenance(requests::MaintenanceArgs),
     /// Run a failover drill at sites, and show the results
     Drill(drill::Args),
     /// Keep footage from being deleted, at the hub and at the site, until a stated time
-    Hold(hold::Hold),
+    Hold(hold::HoldArgs),
     /// List holds, and whether their sites have confirmed them
-    Holds(hold::Holds),
+    Holds(hold::ListHoldsArgs),
     /// Lift a hold
-    Release(hold::Release),
+    Release(hold::ReleaseArgs),
     /// Resume deletion after the hub's control log was restored, once its holds are checked
-    ResumeDeletion(requests::ResumeDeletion),
+    ResumeDeletion(requests::ResumeDeletionArgs),
     /// Check all footage of a hub or a site for damage now, and wait for the repairs
     Scrub(scrub::Args),
     /// List the disks of an archive, or mark one as lost
@@ -67,7 +67,7 @@ enum Command {
     /// Check whether every site has a standby, also if hub nodes are lost
     Plan(plan::Args),
     /// Revoke a site's machine, for example a stolen one; the site keeps its name and history
-    Revoke(requests::Revoke),
+    Revoke(requests::RevokeArgs),
     /// Allow a site's new machine to fetch footage of the earlier ones
     Restore(restore::Args),
     /// Invite, add, remove, revoke or back up hub nodes
@@ -75,24 +75,24 @@ enum Command {
     /// Add a site, replace its machine, or take it out of service
     Site(site::Args),
     /// Manage accounts of a hub
-    User(account::User),
+    User(account::UserArgs),
     /// Manage API tokens for programs
-    Token(account::Token),
+    Token(account::TokenArgs),
     /// Create an administrator, also if nobody can sign in any more
-    Admin(account::Admin),
+    Admin(account::AdminArgs),
     /// Create a code with which you sign in at a site while its connection is down
-    AccessCode(account::AccessCode),
+    AccessCode(account::AccessCodeArgs),
     /// Show who did what, and who saw which footage
     Audit(audit::Args),
     /// Sign in to a hub
-    Login(login::Login),
+    Login(login::LoginArgs),
     /// Sign out of a hub
-    Logout(login::Logout),
+    Logout(login::LogoutArgs),
     /// Print what a shell needs to complete commands
-    Completion(shell_help::Completion),
+    Completion(shell_help::CompletionArgs),
     /// Write the manual pages of all programs, for packages
     #[command(hide = true)]
-    ManualPages(shell_help::ManualPages),
+    ManualPages(shell_help::ManualPagesArgs),
 }
 
 fn main() -> ExitCode {

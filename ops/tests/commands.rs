@@ -16,13 +16,15 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 
-use archive::retention::Writer;
+use archive::retention::TombstoneWriter;
 use archive::scrub;
-use archive::tails::NoTails;
+use archive::unfinished::NoUnfinishedSegments;
 use daemon_status::{HubStatus, Status, convert};
 use dc_hub::config::defaults as hub_defaults;
 use serde_json::{Value, json};
-use serve::{ApiSources, CameraInfo, Cameras, DaemonRoutes, Role, SiteStatus, StreamInfo, Token};
+use serve::{
+    ApiSources, CameraInfo, CameraInfoSource, DaemonRole, DaemonRoutes, SiteStatus, StreamInfo, Token,
+};
 use service::workers::{Thread, Workers};
 use site_agent::config::defaults;
 use tokio::process::Command;
@@ -72,7 +74,7 @@ struct Hub {
 
 struct TwoSites;
 
-impl Cameras for TwoSites {
+impl CameraInfoSource for TwoSites {
     fn site_statuses(&self) -> BTreeMap<SiteId, SiteStatus> {
         BTreeMap::new()
     }
@@ -100,17 +102,17 @@ impl Hub {
         let token = Token::load_or_make(scene.dir.path()).unwrap();
         let only_footage = vec!["shop-7".to_owned(), "shop-8".to_owned()];
         let status = HubStatus { name: "hub-1".to_owned(), only_footage, ..HubStatus::default() };
-        let status_of_scrub = Arc::<scrub::Status>::default();
-        let rules = scrub::plan::Rules { period: None, rate_max: 1e9 };
-        let nobody = scrub::RepairSource::Nobody(Writer::Vault(archive::new_origin()));
-        let settings = scrub::Settings { rules, repair_source: nobody };
+        let status_of_scrub = Arc::<scrub::ScrubStatus>::default();
+        let rules = scrub::plan::ScrubRules { period: None, rate_max: 1e9 };
+        let nobody = scrub::RepairSource::Nobody(TombstoneWriter::Vault(archive::new_origin()));
+        let settings = scrub::ScrubSettings { rules, repair_source: nobody };
         let workers = Workers::default();
         let scrub = scrub::start(&scene.archive, settings, status_of_scrub.clone(), &workers).unwrap();
         let listed = workers.clone();
         let served = ApiSources {
             archive: scene.archive.clone(),
             live: scene.live.clone(),
-            tails: Arc::new(NoTails),
+            tails: Arc::new(NoUnfinishedSegments),
             status: Arc::new(move || {
                 Ok(Status::Hub(Box::new(HubStatus { workers: convert(listed.list())?, ..status.clone() })))
             }),
@@ -118,7 +120,7 @@ impl Hub {
             metrics: Default::default(),
             scrub: status_of_scrub,
             cameras: Arc::new(TwoSites),
-            role: Role::Hub,
+            role: DaemonRole::Hub,
         };
         let listener = serve::bind(([127, 0, 0, 1], 0).into()).await.unwrap();
         let at = format!("http://{}", listener.local_addr().unwrap());
@@ -187,8 +189,8 @@ async fn a_connection_error_names_the_address() {
     for part in [at.as_str(), "connection refused", "systemctl status", "--at"] {
         assert!(ran.err.contains(part), "{part}: {}", ran.err);
     }
-    let told = ran.json();
-    assert!(told["ok"] == false && told["error"].as_str().unwrap().contains(&at), "{told}");
+    let response = ran.json();
+    assert!(response["ok"] == false && response["error"].as_str().unwrap().contains(&at), "{response}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -215,12 +217,12 @@ async fn a_token_error_names_the_source_of_the_token() {
 async fn status_shows_the_state_of_a_hub() {
     let hub = Hub::new().await;
     let ran = hub.run(&["status", "--json"]).await;
-    let told = ran.json();
-    assert_eq!((told["ok"].as_bool(), &told["name"]), (Some(false), &json!("hub-1")));
-    let problems = told["problems"].as_array().unwrap();
+    let response = ran.json();
+    assert_eq!((response["ok"].as_bool(), &response["name"]), (Some(false), &json!("hub-1")));
+    let problems = response["problems"].as_array().unwrap();
     let problems: Vec<_> = problems.iter().map(|problem| (&problem["kind"], &problem["site"])).collect();
     let away = json!("site_away");
-    assert_eq!(problems, [(&away, &json!("shop-7")), (&away, &json!("shop-8"))], "{told}");
+    assert_eq!(problems, [(&away, &json!("shop-7")), (&away, &json!("shop-8"))], "{response}");
     assert!(!ran.ok, "sites that recorded have not come since");
     let ran = hub.run(&["status"]).await;
     assert!(ran.out.starts_with("hub     hub-1 at http://127.0.0.1:"), "{}", ran.out);
@@ -275,12 +277,12 @@ async fn coverage_names_every_gap() {
         ran.out
     );
     assert!(ran.out.ends_with("every gap has a known cause\n"), "{}", ran.out);
-    let told = hub.ask("coverage", -5, 65, &["--json"]).await.json();
+    let response = hub.ask("coverage", -5, 65, &["--json"]).await.json();
     assert_eq!(
-        (&told["ok"], &told["site"], &told["camera"]),
+        (&response["ok"], &response["site"], &response["camera"]),
         (&json!(true), &json!("shop-7"), &json!("till-1"))
     );
-    assert_eq!(told["spans"].as_array().unwrap().len(), 7);
+    assert_eq!(response["spans"].as_array().unwrap().len(), 7);
     // The reader closes the pipe early.
     let mut child = holdfast(&["coverage", "till-1", "--at", &hub.at, "--token-file", text(&hub.token)])
         .stdout(Stdio::piped())
@@ -302,12 +304,15 @@ async fn gaps_lists_all_cameras() {
         ran.out
     );
     assert!(ran.out.contains("not configured to be recorded: shop-7/door, shop-8/door"), "{}", ran.out);
-    let told = hub.run(&["gaps", "--since", "2h", "--json"]).await.json();
+    let response = hub.run(&["gaps", "--since", "2h", "--json"]).await.json();
     assert_eq!(
-        (&told["ok"], &told["cameras"], &told["missing_s"]),
+        (&response["ok"], &response["cameras"], &response["missing_s"]),
         (&json!(true), &json!(3), &json!(7200.0))
     );
-    assert_eq!((&told["gaps"][0]["camera"], &told["gaps"][0]["ongoing"]), (&json!("till-1"), &json!(true)));
+    assert_eq!(
+        (&response["gaps"][0]["camera"], &response["gaps"][0]["ongoing"]),
+        (&json!("till-1"), &json!(true))
+    );
     let ran = hub.run(&["gaps", "--site", "shop-9"]).await;
     assert!(!ran.ok && ran.err.contains("known: shop-7/door/main, shop-7/till-1/main"), "{}", ran.err);
     assert!(!hub.run(&["gaps", "--since", "0"]).await.ok);
@@ -336,21 +341,24 @@ async fn an_export_is_saved_and_proves_itself() {
     let file = hub.file("a.mp4");
     let ran = hub.ask("export", -5, 60, &["-o", text(&file), "--json"]).await;
     assert!(ran.ok, "{}", ran.err);
-    let told = ran.json();
+    let response = ran.json();
     let bytes = std::fs::metadata(&file).unwrap().len();
-    assert_eq!((&told["file"], &told["bytes"]), (&json!(text(&file)), &json!(bytes)));
-    assert_eq!((&told["frames"], &told["segments"]), (&json!(1150), &json!(12)));
-    assert_eq!((&told["verified"], &told["ok"]), (&json!(true), &json!(true)));
-    assert_eq!(told["from"], "2023-11-14T22:13:20.000000Z");
-    assert_eq!(told["to"], "2023-11-14T22:14:16.960000Z");
-    assert_eq!(told["gaps"][1]["cause"], "camera_down");
+    assert_eq!((&response["file"], &response["bytes"]), (&json!(text(&file)), &json!(bytes)));
+    assert_eq!((&response["frames"], &response["segments"]), (&json!(1150), &json!(12)));
+    assert_eq!((&response["verified"], &response["ok"]), (&json!(true), &json!(true)));
+    assert_eq!(response["from"], "2023-11-14T22:13:20.000000Z");
+    assert_eq!(response["to"], "2023-11-14T22:14:16.960000Z");
+    assert_eq!(response["gaps"][1]["cause"], "camera_down");
     assert!(!hub.file("a.mp4.part").exists());
 
     let ran = run(&["verify", text(&file)]).await;
     assert!(ran.ok && ran.out.contains("1150 in 46 fragments of 12 segments"), "{}{}", ran.out, ran.err);
     assert!(ran.out.ends_with("verified  every fragment matches its ledger entry\n"), "{}", ran.out);
-    let told = run(&["verify", text(&file), "--json"]).await.json();
-    assert_eq!((&told["ok"], &told["fragments"], &told["problems"]), (&json!(true), &json!(46), &json!([])));
+    let response = run(&["verify", text(&file), "--json"]).await.json();
+    assert_eq!(
+        (&response["ok"], &response["fragments"], &response["problems"]),
+        (&json!(true), &json!(46), &json!([]))
+    );
 
     let again = hub.ask("export", 0, 10, &["-o", text(&file)]).await;
     assert!(!again.ok && again.err.contains("--force"), "{}", again.err);
@@ -373,9 +381,9 @@ async fn a_flipped_byte_is_found_and_named() {
     let named = ran.out.contains("WRONG     fragment ") && ran.out.contains("\nNOT ok    1 problem\n");
     assert!(!ran.ok && named, "{}", ran.out);
     let ran = run(&["verify", text(&file), "--json"]).await;
-    let told = ran.json();
-    assert!(!ran.ok && told["ok"] == false && told["verified"] == false, "{told}");
-    assert_eq!(told["problems"].as_array().unwrap().len(), 1, "{told}");
+    let response = ran.json();
+    assert!(!ran.ok && response["ok"] == false && response["verified"] == false, "{response}");
+    assert_eq!(response["problems"].as_array().unwrap().len(), 1, "{response}");
     let ran = run(&["verify", text(hub.scene.dir.path())]).await;
     assert!(!ran.ok && ran.err.contains("is a folder"), "{}", ran.err);
 }
@@ -442,23 +450,23 @@ fn the_units_keep_what_the_daemons_keep() {
 #[tokio::test(flavor = "multi_thread")]
 async fn scrub_re_reads_everything_and_tells_what_is_lost() {
     let hub = Hub::new().await;
-    let told = hub.run(&["scrub", "--json"]).await;
-    let good = told.json();
-    assert!(told.ok && good["ok"] == true && good["bad"] == 0, "{good:#}");
+    let response = hub.run(&["scrub", "--json"]).await;
+    let good = response.json();
+    assert!(response.ok && good["ok"] == true && good["bad"] == 0, "{good:#}");
     let segments = good["read_segments"].as_u64().unwrap();
     assert!(segments > 3, "{good:#}");
 
     let media = hub.scene.archive.dir().join("media");
-    let file = archive::layout::files(&media).unwrap().remove(0);
+    let file = archive::layout::list_files(&media).unwrap().remove(0);
     let mut bytes = std::fs::read(&file).unwrap();
     bytes[100] ^= 4;
     std::fs::write(&file, bytes).unwrap();
-    let told = hub.run(&["scrub", "--json"]).await;
-    let bad = told.json();
-    assert!(!told.ok && bad["ok"] == false, "{bad:#}");
+    let response = hub.run(&["scrub", "--json"]).await;
+    let bad = response.json();
+    assert!(!response.ok && bad["ok"] == false, "{bad:#}");
     assert_eq!((&bad["bad"], &bad["given_up"], &bad["wanted"]), (&json!(1), &json!(1), &json!(0)), "{bad:#}");
-    let told = hub.run(&["scrub"]).await;
-    assert!(told.ok, "what was given up is over: {}", told.err);
-    assert_eq!(told.out.lines().count(), 1);
-    assert!(told.out.starts_with(&format!("{} segments", segments - 1)), "{}", told.out);
+    let response = hub.run(&["scrub"]).await;
+    assert!(response.ok, "what was given up is over: {}", response.err);
+    assert_eq!(response.out.lines().count(), 1);
+    assert!(response.out.starts_with(&format!("{} segments", segments - 1)), "{}", response.out);
 }

@@ -18,7 +18,8 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
 use serve::{
-    About, ApiError, AuditNote, Authenticator, Client, Credentials, ErrorKind, SignIn, SignedIn, Token,
+    ApiError, AuditNote, Authenticator, Credentials, ErrorKind, RemoteClient, SignIn, SignInOptions,
+    SignedIn, Token,
 };
 use service::state_file::{self, StateFile};
 use utoipa_axum::router::OpenApiRouter;
@@ -33,7 +34,7 @@ struct Codes {
     people: Vec<SiteAccess>,
 }
 
-impl state_file::State for Codes {}
+impl state_file::VersionedState for Codes {}
 
 /// The users who have an access code.
 #[derive(Debug)]
@@ -110,7 +111,7 @@ impl SiteAuthenticator {
         self.signed_out.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn sign_in(&self, user: &UserName, typed: &str, client: &Client) -> Result<Session, ApiError> {
+    fn sign_in(&self, user: &UserName, typed: &str, client: &RemoteClient) -> Result<Session, ApiError> {
         let keys = [format!("user {user}"), format!("address {}", client.address())];
         let now = Duration::from_micros(wire::clock::boot_us());
         let mut attempts = self.attempts.lock().unwrap_or_else(PoisonError::into_inner);
@@ -158,9 +159,9 @@ pub(crate) fn operations() -> OpenApiRouter<Arc<SiteAuthenticator>> {
 }
 
 /// How to sign in here, and the server's time
-#[utoipa::path(get, path = "/about", tag = "accounts", responses((status = 200, body = About)))]
-async fn get_about() -> Json<About> {
-    Json(About { is_hub: false, has_openid: false, is_new: false, now_us: wire::clock::wall() })
+#[utoipa::path(get, path = "/about", tag = "accounts", responses((status = 200, body = SignInOptions)))]
+async fn get_about() -> Json<SignInOptions> {
+    Json(SignInOptions { is_hub: false, has_openid: false, is_new: false, now_us: wire::clock::wall() })
 }
 
 /// Sign out. All your sessions at this site end
@@ -168,7 +169,7 @@ async fn get_about() -> Json<About> {
 async fn sign_out(
     State(authenticator): State<Arc<SiteAuthenticator>>,
     Extension(caller): Extension<Caller>,
-    Extension(client): Extension<Client>,
+    Extension(client): Extension<RemoteClient>,
 ) -> impl IntoResponse {
     authenticator.signed_out().insert(caller.name().to_owned(), wire::clock::wall());
     (StatusCode::NO_CONTENT, [(header::SET_COOKIE, client.session_cookie("", Duration::ZERO))])
@@ -184,7 +185,7 @@ async fn sign_out(
 )]
 async fn sign_in(
     State(authenticator): State<Arc<SiteAuthenticator>>,
-    Extension(client): Extension<Client>,
+    Extension(client): Extension<RemoteClient>,
     Json(body): Json<SignIn>,
 ) -> Result<Response, ApiError> {
     let session = authenticator.sign_in(&body.user, &body.password, &client);
@@ -214,7 +215,7 @@ mod tests {
 
         let codes = Arc::new(AccessCodes::load(dir.path()));
         let site_access = SiteAuthenticator::new(Token::new(&"t".repeat(32)).unwrap(), codes.clone());
-        let (vic, client) = (UserName::new("vic").unwrap(), Client::default());
+        let (vic, client) = (UserName::new("vic").unwrap(), RemoteClient::default());
         assert!(site_access.sign_in(&vic, "wrong", &client).is_err());
         let session = site_access.sign_in(&vic, &code.reveal(), &client).unwrap();
         let credentials = Credentials::Session(site_access.key.seal(&session));

@@ -9,17 +9,17 @@ use archive::Archive;
 use archive::disk_recovery::RestartAfterDiskRecovery;
 use archive::disks::{self, ArchiveOwner};
 use archive::holds::SiteHolds;
-use archive::live::Live;
-use archive::retention::plan::Rules;
-use archive::retention::{self, Writer};
+use archive::live::LiveSegments;
+use archive::retention::plan::DeletionRules;
+use archive::retention::{self, TombstoneWriter};
 use archive::scrub::{self, RepairSource};
 use archive::settings::defaults::BALLAST_BYTES;
 use futures::future::join_all;
 use recorder::virtual_server::{self, VirtualServer};
 use sender::UplinkStatus;
-use sender::replication::Replication;
+use sender::replication::ReplicationRulesWatch;
 use service::certificates;
-use service::cli::Stop;
+use service::cli::StopSignals;
 use service::workers::{Task, Thread, Workers, stop_threads};
 use tokio::signal::unix::Signal;
 use wire::OriginId;
@@ -31,7 +31,7 @@ use crate::cameras::{CameraService, CameraStore};
 use crate::colocated::{self, HostedSite};
 use crate::config::{LoginHistory, RunningConfig, SiteConfig};
 use crate::daemon::{self, AgentApiSources};
-use crate::heartbeats::{ColocatedRecorder, Facts, Heartbeats};
+use crate::heartbeats::{ColocatedRecorder, HeartbeatSender, HeartbeatSources};
 use crate::hub_clock::HubClock;
 use crate::reload::Reloader;
 use crate::uplink::Uplink;
@@ -45,7 +45,11 @@ const RESTART_MAX: Duration = Duration::from_secs(30);
 /// Runs the agent until `stop`.
 ///
 /// At each signal of `reloads`, the configuration is reloaded from the file.
-pub async fn run(mut config: SiteConfig, reloads: (Signal, PathBuf), stop: Stop) -> anyhow::Result<()> {
+pub async fn run(
+    mut config: SiteConfig,
+    reloads: (Signal, PathBuf),
+    stop: StopSignals,
+) -> anyhow::Result<()> {
     let workers = Workers::new(stop.token.clone());
     let login_history = LoginHistory::open(&config.archive.dir);
     config.use_login_history(&login_history);
@@ -85,7 +89,7 @@ pub async fn run(mut config: SiteConfig, reloads: (Signal, PathBuf), stop: Stop)
     restart.end()
 }
 
-async fn say_goodbye(heartbeats: &Heartbeats, restart: bool) {
+async fn say_goodbye(heartbeats: &HeartbeatSender, restart: bool) {
     if restart {
         heartbeats.goodbye(ByeReason::Restart, RESTART_MAX).await;
     } else if heartbeats.goodbye(ByeReason::Shutdown, Duration::ZERO).await {
@@ -111,7 +115,7 @@ impl HubAccess {
         // Before anything is recorded, so that the first frame already has the right time.
         let clock = Arc::new(HubClock::load(&config.archive.dir));
         let own = identity.clone();
-        certificates::watch(move || certificates::own(&own).into(), workers);
+        certificates::warn_before_expiry(move || certificates::of_this_daemon(&own).into(), workers);
         Ok(Some(Self { identity, threads, clock }))
     }
 }
@@ -123,8 +127,8 @@ struct Agent {
     /// `None` if no hub is configured.
     hub: Option<HubAccess>,
     archive: Archive,
-    live: Arc<Live>,
-    replication: Arc<Replication>,
+    live: Arc<LiveSegments>,
+    replication: Arc<ReplicationRulesWatch>,
     camera_store: Arc<CameraStore>,
     cameras: CameraService,
     holds: Arc<retention::Holds>,
@@ -133,8 +137,8 @@ struct Agent {
     /// Who may sign in here.
     access_codes: Arc<AccessCodes>,
     hosted: Vec<HostedSite>,
-    retention: Arc<retention::Status>,
-    scrub: Arc<scrub::Status>,
+    retention: Arc<retention::RetentionStatus>,
+    scrub: Arc<scrub::ScrubStatus>,
     uplink: Arc<UplinkStatus>,
 }
 
@@ -215,13 +219,15 @@ impl Agent {
 
     fn start_retention(&self, origin: OriginId) -> anyhow::Result<Thread> {
         let (replication, config) = (self.replication.clone(), self.config.clone());
-        let rules =
-            move || Rules { withheld: replication.rules().policies.clone(), ..config.now().retention() };
-        let settings = retention::Settings {
+        let rules = move || DeletionRules {
+            withheld: replication.rules().policies.clone(),
+            ..config.now().retention()
+        };
+        let settings = retention::RetentionSettings {
             rules: Arc::new(rules),
             holds: self.holds.clone(),
             ballast_bytes: BALLAST_BYTES,
-            writer: Writer::Run(origin),
+            writer: TombstoneWriter::Run(origin),
         };
         Ok(retention::start(&self.archive, settings, self.retention.clone(), &self.workers)?)
     }
@@ -229,22 +235,22 @@ impl Agent {
     fn start_scrub(&self, origin: OriginId) -> anyhow::Result<Thread> {
         let repair_source = match self.hub {
             Some(_) => RepairSource::Hub,
-            None => RepairSource::Nobody(Writer::Run(origin)),
+            None => RepairSource::Nobody(TombstoneWriter::Run(origin)),
         };
-        let settings = scrub::Settings { rules: self.config.now().archive.scrub, repair_source };
+        let settings = scrub::ScrubSettings { rules: self.config.now().archive.scrub, repair_source };
         Ok(scrub::start(&self.archive, settings, self.scrub.clone(), &self.workers)?)
     }
 
     /// Returns `None` if no hub is configured.
-    fn start_heartbeats(&self, server: &VirtualServer) -> Option<(Arc<Heartbeats>, [Task; 3])> {
+    fn start_heartbeats(&self, server: &VirtualServer) -> Option<(Arc<HeartbeatSender>, [Task; 3])> {
         let (config, hub) = (self.config.now(), self.hub.as_ref()?);
         let address = config.hub.as_ref()?.address.clone();
         let colocated =
             self.hosted.iter().map(|hosted| Arc::new(hosted.clone()) as Arc<dyn ColocatedRecorder>);
-        let facts = Facts::new(&config, server.origin(), server.statuses(), self.uplink.clone())
+        let facts = HeartbeatSources::new(&config, server.origin(), server.statuses(), self.uplink.clone())
             .with_hosted(colocated.collect());
         let file = self.archive.dir().join("hub-voters");
-        let heartbeats = Heartbeats::new(facts, config.uplink.paths.clone(), address, file)
+        let heartbeats = HeartbeatSender::new(facts, config.uplink.paths.clone(), address, file)
             .with_holds(self.hub_holds.clone())
             .with_access_codes(self.access_codes.clone())
             .with_clock(hub.clock.clone());
@@ -254,9 +260,9 @@ impl Agent {
     }
 
     /// Starts a recorder for each other site nearby. They need a hub, which tells them when to record.
-    fn start_colocated(&self, heartbeats: Option<&Arc<Heartbeats>>) -> Vec<Task> {
+    fn start_colocated(&self, heartbeats: Option<&Arc<HeartbeatSender>>) -> Vec<Task> {
         let config = self.config.now();
-        let start = |(heartbeats, hosted): (&Arc<Heartbeats>, &HostedSite)| {
+        let start = |(heartbeats, hosted): (&Arc<HeartbeatSender>, &HostedSite)| {
             let context = config.recorder(self.archive.clone(), self.live.clone());
             colocated::start(hosted, context, heartbeats, &self.workers)
         };
@@ -267,7 +273,7 @@ impl Agent {
     }
 
     /// Returns `None` if no hub is configured.
-    fn start_uplink(&self, heartbeats: Arc<Heartbeats>, origin: OriginId) -> Option<Task> {
+    fn start_uplink(&self, heartbeats: Arc<HeartbeatSender>, origin: OriginId) -> Option<Task> {
         let hub = self.hub.as_ref()?;
         let hosted = self.hosted.iter().map(|hosted| hosted.source(&self.archive, &self.live));
         let start = |worker| Uplink {
@@ -279,7 +285,7 @@ impl Agent {
             archive: self.archive.clone(),
             live: self.live.clone(),
             heartbeats,
-            writer: Writer::Run(origin),
+            writer: TombstoneWriter::Run(origin),
             scrub: self.scrub.clone(),
             status: self.uplink.clone(),
             hosted: hosted.collect(),
@@ -291,7 +297,7 @@ impl Agent {
         }))
     }
 
-    fn surface(&self, server: &VirtualServer, heartbeats: Option<Arc<Heartbeats>>) -> AgentApiSources {
+    fn surface(&self, server: &VirtualServer, heartbeats: Option<Arc<HeartbeatSender>>) -> AgentApiSources {
         AgentApiSources {
             config: self.config.clone(),
             workers: self.workers.clone(),
@@ -320,11 +326,11 @@ impl Agent {
 }
 
 /// An unreadable file must not prevent recording. Without it, only streams of configured cameras are sent unrequested.
-fn open_replication(config: &SiteConfig, archive: &Archive) -> Replication {
-    Replication::open(&config.crossing(), archive.dir()).unwrap_or_else(|error| {
+fn open_replication(config: &SiteConfig, archive: &Archive) -> ReplicationRulesWatch {
+    ReplicationRulesWatch::open(&config.replication_config(), archive.dir()).unwrap_or_else(|error| {
         tracing::error!(%error, "recordings of cameras that are not configured stay here unless asked for");
-        Replication::without_stored_policies(
-            &config.crossing(),
+        ReplicationRulesWatch::without_stored_policies(
+            &config.replication_config(),
             archive.streams().into_iter().map(|(_, stream)| stream),
         )
     })

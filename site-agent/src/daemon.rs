@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use archive::holds::SiteHolds;
-use archive::live::Live;
+use archive::live::LiveSegments;
 use archive::retention;
-use archive::retention::plan::Rules;
+use archive::retention::plan::DeletionRules;
 use archive::scrub;
-use archive::tails::LiveTails;
+use archive::unfinished::LiveUnfinishedSegments;
 use archive::{Archive, LedgerRecord};
 use audit::AuditLog;
 use axum::Json;
@@ -18,12 +18,12 @@ use daemon_status::{AgentHolds, AgentStatus, ArchiveStatus, SiteOutlook, Status,
 use recorder::settings::Camera;
 use recorder::virtual_server::{StreamStatus, StreamStatuses, VirtualServer};
 use sender::forecast::{ForecastCache, Forecaster};
-use sender::reconcile::{BacklogCache, Link, Side, View, periods};
-use sender::replication::{self, Replication};
+use sender::reconcile::{BacklogCache, BacklogPlanner, LinkConditions, PlannerSide, periods};
+use sender::replication::{self, ReplicationRulesWatch};
 use sender::{LinkMetrics, UplinkStatus};
 use serve::{
-    ApiSources, CameraCounts, CameraInfo, Cameras, DaemonRoutes, Listener, Role, SiteFigures, SiteState,
-    SiteStatus, StreamInfo, Token,
+    ApiSources, CameraCounts, CameraInfo, CameraInfoSource, DaemonRole, DaemonRoutes, ListenerInfo,
+    SiteFigures, SiteState, SiteStatus, StreamInfo, Token,
 };
 use service::certificates::{self, Certificate};
 use service::metrics::{Encoder, Metrics};
@@ -34,13 +34,13 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::proto::{GapCause, RecordingState};
 use wire::transport::Identity;
-use wire::{LedgerId, OriginId, RangeSet, Replicate, SiteId, StreamId};
+use wire::{LedgerId, OriginId, RangeSet, ReplicationMode, SiteId, StreamId};
 
 use crate::access_codes::{self, AccessCodes, SiteAuthenticator};
 use crate::cameras::CameraService;
 use crate::colocated;
 use crate::config::RunningConfig;
-use crate::heartbeats::{DRILL_MAX, Heartbeats, SimulatedFailures};
+use crate::heartbeats::{DRILL_MAX, HeartbeatSender, SimulatedFailures};
 use crate::hub_clock::HubClock;
 use crate::recorded;
 
@@ -61,28 +61,28 @@ pub struct AgentApiSources {
     pub config: RunningConfig,
     pub workers: Workers,
     /// The rules for what is sent to the hub.
-    pub replication: Arc<Replication>,
+    pub replication: Arc<ReplicationRulesWatch>,
     pub archive: Archive,
     /// Footage that is being recorded.
-    pub live: Arc<Live>,
+    pub live: Arc<LiveSegments>,
     /// Status of the recorders.
     pub statuses: Arc<StreamStatuses>,
     pub cameras: CameraService,
     /// Other sites whose cameras are recorded by this machine.
     pub hosted: Vec<colocated::HostedSite>,
-    pub retention: Arc<retention::Status>,
+    pub retention: Arc<retention::RetentionStatus>,
     /// Footage that retention must not delete.
     pub holds: Arc<retention::Holds>,
     /// The holds as received from the hub.
     pub held: Arc<SiteHolds>,
     /// Status of the archive's verification.
-    pub scrub: Arc<scrub::Status>,
+    pub scrub: Arc<scrub::ScrubStatus>,
     /// Status of the connection to the hub.
     pub uplink: Arc<UplinkStatus>,
     /// Who may sign in here.
     pub access_codes: Arc<AccessCodes>,
     /// Present if there is a hub.
-    pub heartbeats: Option<Arc<Heartbeats>>,
+    pub heartbeats: Option<Arc<HeartbeatSender>>,
     /// Present if there is a hub.
     pub clock: Option<Arc<HubClock>>,
     /// The site's certificate for the connection to the hub. Present if there is a hub.
@@ -122,7 +122,10 @@ impl AgentApiSources {
             self.config.now().site.id.as_str(),
             AUDIT_KEEP,
         )?;
-        let tls = http.tls.map(|files| serve::Tls::load(files.certificate, files.key)).transpose()?;
+        let tls = http
+            .tls
+            .map(|files| serve::ReloadingCertificate::load(files.certificate, files.key))
+            .transpose()?;
         let address = listener.local_addr()?;
         tracing::info!(%address, token_file = %self.archive.dir().join("http-token").display(), "serving HTTP");
         let site = self.config.now().site.id.clone();
@@ -140,11 +143,11 @@ impl AgentApiSources {
         };
         let _forecast = self.workers.spawn("forecast", |worker| forecast.run(foreseen.clone(), worker));
         let authenticator = Arc::new(SiteAuthenticator::new(token, self.access_codes.clone()));
-        let cameras = provision::operations().with_state(Arc::new(self.cameras.clone()));
+        let cameras = provision::routes().with_state(Arc::new(self.cameras.clone()));
         let served = ApiSources {
             archive: self.archive.clone(),
             live: self.live.clone(),
-            tails: Arc::new(LiveTails::new(self.live.clone(), site.clone())),
+            tails: Arc::new(LiveUnfinishedSegments::new(self.live.clone(), site.clone())),
             status: Arc::new(move || Ok(Status::Site(Box::new(status.status(&losses)?)))),
             unhealthy: Arc::new(|| None),
             metrics: Metrics::new(move |metrics| {
@@ -153,19 +156,19 @@ impl AgentApiSources {
             }),
             scrub: self.scrub.clone(),
             cameras: Arc::new(self),
-            role: Role::Site(site),
+            role: DaemonRole::Site(site),
         };
-        let backlog: serve::reconcile::Plan =
+        let backlog: serve::reconcile::BacklogPlanLookup =
             Arc::new(move |site: &SiteId, before| view.plan_json(site, before));
         let holds = OpenApiRouter::default().routes(routes!(get_hub_holds)).with_state(held);
         let extras = DaemonRoutes {
-            operations: serve::reconcile::operations()
+            operations: serve::reconcile::routes()
                 .with_state(backlog)
                 .merge(holds)
                 .merge(cameras)
                 .merge(access_codes::operations().with_state(authenticator.clone())),
             audit: Some(audit),
-            listener: Listener { is_https: tls.is_some(), trusted_proxies: http.trusted_proxies.into() },
+            listener: ListenerInfo { is_https: tls.is_some(), trusted_proxies: http.trusted_proxies.into() },
             open_operations: access_codes::open_operations().with_state(authenticator.clone()),
             authenticator,
             topics: Vec::new(),
@@ -175,18 +178,18 @@ impl AgentApiSources {
     }
 
     /// For the plan of what is still to be sent to the hub.
-    fn view(&self) -> View {
+    fn view(&self) -> BacklogPlanner {
         let (site, uplink) = (self.config.now().site.id.clone(), self.uplink.clone());
         let replication = self.replication.clone();
         let rules = replication.clone();
         let link = move |asked: &SiteId| (*asked == site).then(|| link_of(&uplink, &rules.rules()));
         let (config, holds, kept) = (self.config.clone(), self.holds.clone(), self.retention.clone());
         let rules = move || {
-            let rules = Rules { holds: holds.now(), ..config.now().retention() };
+            let rules = DeletionRules { holds: holds.now(), ..config.now().retention() };
             (rules, kept.snapshot().kept_bytes.unwrap_or(0))
         };
-        View {
-            side: Side::Site,
+        BacklogPlanner {
+            side: PlannerSide::Site,
             archive: self.archive.clone(),
             rules: Some(Arc::new(rules)),
             link: Arc::new(link),
@@ -196,7 +199,7 @@ impl AgentApiSources {
     }
 
     fn certificates(&self) -> Vec<Certificate> {
-        self.identity.iter().flat_map(certificates::own).collect()
+        self.identity.iter().flat_map(certificates::of_this_daemon).collect()
     }
 
     fn status(&self, forecast: &ForecastCache) -> serde_json::Result<AgentStatus> {
@@ -212,16 +215,16 @@ impl AgentApiSources {
                 storage,
                 ..serve::archive_status(&self.archive, &self.retention, &self.scrub)?
             },
-            holds: convert(self.held.shown())?,
+            holds: convert(self.held.status_json())?,
             hub: config.hub.as_ref().map(|hub| hub.address.to_string()),
             uplink: convert(self.uplink.snapshot())?,
             certificates: convert(certificates::to_json(&self.certificates(), now))?,
             replicate: convert(replication::policies_json(&self.replication.rules().policies))?,
             voters: convert(self.heartbeats.as_ref().map(|heartbeats| heartbeats.status()))?,
-            recording: convert(recorded::shown(&config, &self.statuses, now))?,
-            clock: convert(self.clock.as_ref().map(|clock| clock.shown()))?,
+            recording: convert(recorded::status_json(&config, &self.statuses, now))?,
+            clock: convert(self.clock.as_ref().map(|clock| clock.status_json()))?,
             streams: convert(self.statuses.snapshot())?,
-            hosted: convert(self.hosted.iter().map(|hosted| hosted.shown()).collect::<Vec<_>>())?,
+            hosted: convert(self.hosted.iter().map(|hosted| hosted.status_json()).collect::<Vec<_>>())?,
             forecast: convert(forecast.to_json())?,
             workers: convert(self.workers.list())?,
         })
@@ -248,13 +251,13 @@ impl AgentApiSources {
 /// The holds that the hub has placed here
 #[utoipa::path(get, path = "/holds", tag = "holds", responses((status = 200, body = AgentHolds)))]
 async fn get_hub_holds(State(held): State<Arc<SiteHolds>>) -> Json<serde_json::Value> {
-    Json(held.shown())
+    Json(held.status_json())
 }
 
-fn link_of(uplink: &UplinkStatus, rules: &replication::ReplicationRules) -> Link {
+fn link_of(uplink: &UplinkStatus, rules: &replication::ReplicationRules) -> LinkConditions {
     let state = uplink.snapshot();
     let line = state.line.or(state.last_line);
-    Link {
+    LinkConditions {
         connected: state.connected,
         carried: line.as_ref().map(|line| LinkMetrics::parts_rate(line.rate_bps)),
         periods: periods::periods(
@@ -266,7 +269,7 @@ fn link_of(uplink: &UplinkStatus, rules: &replication::ReplicationRules) -> Link
     }
 }
 
-impl Cameras for AgentApiSources {
+impl CameraInfoSource for AgentApiSources {
     fn site_statuses(&self) -> BTreeMap<SiteId, SiteStatus> {
         let (config, statuses) = (self.config.now(), self.statuses.snapshot());
         let mut cameras = CameraCounts { total: config.cameras.len(), ..CameraCounts::default() };
@@ -306,7 +309,7 @@ impl Cameras for AgentApiSources {
         SiteFigures { delay_s, outlook: outlook.unwrap_or_default(), standby: None }
     }
 
-    fn replicate(&self, _: &SiteId, stream: &wire::StreamId) -> Replicate {
+    fn replicate(&self, _: &SiteId, stream: &wire::StreamId) -> ReplicationMode {
         self.replication.rules().policies.replicate(stream)
     }
 
@@ -343,11 +346,11 @@ pub async fn record_until(
     stop: &CancellationToken,
     server: &mut VirtualServer,
     config: &RunningConfig,
-    heartbeats: Option<&Heartbeats>,
+    heartbeats: Option<&HeartbeatSender>,
 ) {
     let mut changes = config.changes();
     changes.mark_changed(); // the configuration may have been reloaded since the server was started
-    let (mut lost, mut at_standby) = (heartbeats.map(Heartbeats::lost), BTreeSet::new());
+    let (mut lost, mut at_standby) = (heartbeats.map(HeartbeatSender::lost), BTreeSet::new());
     loop {
         let let_go = async {
             match heartbeats {
@@ -385,7 +388,7 @@ async fn becomes(lost: &mut Option<watch::Receiver<SimulatedFailures>>, wanted: 
 pub async fn drain(archive: &Archive, uplink: &UplinkStatus, rules: &replication::ReplicationRules) {
     let open = rules.is_open(rules.local(wire::clock::wall()));
     let stays = |stream: &StreamId| match rules.policies.replicate(stream) {
-        Replicate::Scheduled => !open,
+        ReplicationMode::Scheduled => !open,
         replicate => replicate.stays_at_site(),
     };
     let acked = async {

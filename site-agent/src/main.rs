@@ -5,14 +5,14 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use archive::Archive;
-use archive::adopt::{ImportReport, adopt};
 use archive::disks::{ArchiveOwner, DiskConfig};
+use archive::import::{ImportReport, import_archive};
 use archive::retention;
 use archive::verify_command::run_verify;
 use clap::Parser;
 use recorder::virtual_server;
 use service::cli;
-use service::config::{Outcome, Problem};
+use service::config::{ConfigProblem, ValidationResult};
 use service::startup::{for_check, for_run, report};
 use site_agent::arguments::{Arguments, Command};
 use site_agent::config::{self, SiteConfig};
@@ -36,15 +36,15 @@ fn main() -> ExitCode {
     cli::exit_code("site-agent", done)
 }
 
-fn check(file: &Path, cameras: bool) -> Outcome<SiteConfig> {
+fn check(file: &Path, cameras: bool) -> ValidationResult<SiteConfig> {
     let loaded = config::load_site(file);
     let mut unavailable = Vec::new();
     if let (true, Ok((config, _))) = (cameras, &loaded) {
         let runtime = tokio::runtime::Runtime::new();
-        let runtime = runtime.map_err(|error| vec![Problem::with_key(file, "", error.to_string())])?;
-        unavailable = runtime.block_on(startup::ask_cameras(file, config));
+        let runtime = runtime.map_err(|error| vec![ConfigProblem::with_key(file, "", error.to_string())])?;
+        unavailable = runtime.block_on(startup::check_cameras(file, config));
     }
-    match for_check(file, loaded, startup::look) {
+    match for_check(file, loaded, startup::check_machine) {
         Ok(_) if !unavailable.is_empty() => Err(unavailable),
         Err(problems) => Err([problems, unavailable].concat()),
         usable => usable,
@@ -93,7 +93,7 @@ fn take_over(file: &Path, (dir, disks): (&Path, &[PathBuf]), json: bool) -> anyh
     virtual_server::recover(&from, site)?;
     virtual_server::recover(&archive, site)?;
     let mut shown = 0;
-    let adopted = adopt(&archive, &from, site, |so_far| {
+    let adopted = import_archive(&archive, &from, site, |so_far| {
         if so_far.segments >= shown + 100 {
             shown = so_far.segments;
             eprintln!("{shown} segments, {} MB", so_far.bytes / 1_000_000);
@@ -124,7 +124,7 @@ fn confirm_clock(file: &Path) -> anyhow::Result<()> {
 #[tokio::main]
 async fn run(file: &Path) -> anyhow::Result<()> {
     cli::init_logging();
-    let config = cli::valid_config(file, for_run(file, config::load_site(file), startup::look))?;
+    let config = cli::valid_config(file, for_run(file, config::load_site(file), startup::check_machine))?;
     let stop = cli::stop_or_restart_signal()?;
     let reloads = service::reload::listen()?;
     agent::run(config, (reloads, file.to_owned()), stop).await

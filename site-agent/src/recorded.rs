@@ -14,7 +14,7 @@ use recorder::virtual_server::{StreamStatus, StreamStatuses};
 const STALLED_AFTER: Duration = Duration::from_secs(5);
 
 /// The status of all cameras, in the same format as at the hub.
-pub(crate) fn shown(config: &SiteConfig, statuses: &StreamStatuses, now: UnixMicros) -> Value {
+pub(crate) fn status_json(config: &SiteConfig, statuses: &StreamStatuses, now: UnixMicros) -> Value {
     let patience = STALLED_AFTER.max(3 * config.archive.fragment);
     let camera = |camera: &Camera| {
         let main = camera.streams.first().map(|stream| &stream.id);

@@ -13,8 +13,8 @@ fn a_missing_configuration_file_is_named() {
     let missing = missing.to_str().unwrap();
     for command in ["run", "check"] {
         let output = site_agent(&[command, "--config", missing]);
-        let said = [output.stdout, output.stderr].concat();
-        let said = String::from_utf8_lossy(&said);
-        assert!(!output.status.success() && said.contains(missing), "{command}: {said}");
+        let printed = [output.stdout, output.stderr].concat();
+        let printed = String::from_utf8_lossy(&printed);
+        assert!(!output.status.success() && printed.contains(missing), "{command}: {printed}");
     }
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use archive::coverage::{GapCause, Span, SpanKind, totals};
-use archive::tails::NoTails;
 use archive::timeline::{RuntimeContext, timeline};
+use archive::unfinished::NoUnfinishedSegments;
 use archive::{Archive, ArchiveError};
 use serde_json::Value;
 use testbed::oracle::{self, Comparison, Recorded, Sent};
@@ -279,7 +279,7 @@ fn timeline_of(archive: &Archive, site: &SiteId, stream: &StreamId) -> anyhow::R
     let from = own().map(|record| record.opened()).min().context("the stream has a ledger")?;
     let to = own().map(|record| UnixMicros(record.last_us)).max().context("the stream has a ledger")?;
     let present = RuntimeContext { now: wire::clock::wall(), ..RuntimeContext::default() };
-    let mut spans = timeline(archive, &NoTails, (site, stream), (from, to), present)?.spans;
+    let mut spans = timeline(archive, &NoUnfinishedSegments, (site, stream), (from, to), present)?.spans;
     for span in &mut spans {
         if let SpanKind::Recorded { acked, .. } = &mut span.what {
             *acked = false;

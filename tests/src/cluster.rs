@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use archive::Archive;
-use ops::init::{self, Camera, HubPlan, Member, Plan, SitePlan};
+use ops::init::{self, HubPlan, InstallationPlan, NodePlan, PlannedCamera, SitePlan};
 use recorder::camera::AddressRange;
 use serde_json::{Value, json};
 use testbed::oracle::{self, Comparison};
@@ -115,12 +115,12 @@ impl Cluster {
     }
 
     fn make_hub(&self, number: u8, of: u8, sites: u8) -> anyhow::Result<Machine> {
-        let members: Vec<Member> = (1..=of).map(member).collect();
+        let members: Vec<NodePlan> = (1..=of).map(member).collect();
         let camera = |site| Ok((site_id(site)?, AddressRange::single(self.camera_address(site).into())));
         let own = &members[usize::from(number) - 1];
         let home = self.dir.path().join(&own.name);
         let store = home.join("vault");
-        let mut plan = Plan::new(self.installation());
+        let mut plan = InstallationPlan::new(self.installation());
         plan.hub = Some(HubPlan {
             folder: Some(own.name.clone()),
             members: members.clone(),
@@ -151,8 +151,8 @@ impl Cluster {
         planned.archive_dir = Some(store.display().to_string());
         (planned.segment_s, planned.fragment_ms) = (Some(2), Some(500));
         let camera = self.camera_address(number);
-        planned.cameras = vec![Camera::new(CAMERA, format!("rtsp://{camera}:{CAMERA_PORT}/{CAMERA}"))];
-        let mut plan = Plan::new(self.installation());
+        planned.cameras = vec![PlannedCamera::new(CAMERA, format!("rtsp://{camera}:{CAMERA_PORT}/{CAMERA}"))];
+        let mut plan = InstallationPlan::new(self.installation());
         plan.sites.push(planned);
         let config = init::init(&plan)?.sites.into_iter().next().context("the plan has a site")?.1;
         let machine = Machine::plug(&self.switches, own, site.as_str(), ("site-agent", config, store))?;
@@ -218,8 +218,8 @@ impl Cluster {
     }
 
     /// Sends a membership request to the leader.
-    pub fn change_nodes(&self, wish: &Value) -> anyhow::Result<()> {
-        self.hubs[self.leader()?].post("/nodes", wish).map(drop)
+    pub fn change_nodes(&self, request: &Value) -> anyhow::Result<()> {
+        self.hubs[self.leader()?].post("/nodes", request).map(drop)
     }
 
     /// The node that keeps a site's vault.
@@ -241,17 +241,18 @@ impl Cluster {
         let number = u8::try_from(self.hubs.len())? + 1;
         let mut hub = self.make_hub(number, number, u8::try_from(self.sites.len())?)?;
         hub.start(self.dir.path())?;
-        let Member { name, address } = member(number);
-        let wish = json!({"action": "add", "node": number, "name": name, "address": address, "by": "tester"});
-        self.hubs[self.leader()?].post("/nodes", &wish)?;
+        let NodePlan { name, address } = member(number);
+        let request =
+            json!({"action": "add", "node": number, "name": name, "address": address, "by": "tester"});
+        self.hubs[self.leader()?].post("/nodes", &request)?;
         self.hubs.push(hub);
         Ok(self.hubs.len() - 1)
     }
 
     /// Asks the leader to remove a node, then stops that node.
     pub fn remove_hub(&mut self, hub: usize) -> anyhow::Result<()> {
-        let wish = json!({"action": "remove", "name": self.hubs[hub].name, "by": "tester"});
-        self.hubs[self.leader()?].post("/nodes", &wish)?;
+        let request = json!({"action": "remove", "name": self.hubs[hub].name, "by": "tester"});
+        self.hubs[self.leader()?].post("/nodes", &request)?;
         let mut removed = self.hubs.remove(hub);
         removed.process.take().context("the daemon runs")?.stop()
     }
@@ -361,7 +362,7 @@ impl Cluster {
         let (site, to) = (&self.sites[site].name, wire::clock::wall());
         let path = format!("/sites/{site}/cameras/{CAMERA}/coverage?from={}&to={}", from.0, to.0);
         // A node without footage of a camera reports it as unknown.
-        let spans = machine.get(&path).ok().and_then(|told| told["spans"].as_array().cloned());
+        let spans = machine.get(&path).ok().and_then(|response| response["spans"].as_array().cloned());
         let origin = |span: &Value| Some(span["origin"].as_str()?.to_owned());
         Ok(spans.unwrap_or_default().iter().filter_map(origin).collect())
     }
@@ -463,8 +464,8 @@ fn start_camera(site: &Machine, dir: &Path, spec: &str) -> anyhow::Result<Proces
     Ok(cameras)
 }
 
-fn member(number: u8) -> Member {
-    Member { name: format!("hub-{number}"), address: format!("{}:{HUB_PORT}", hub_address(number)) }
+fn member(number: u8) -> NodePlan {
+    NodePlan { name: format!("hub-{number}"), address: format!("{}:{HUB_PORT}", hub_address(number)) }
 }
 
 fn hub_address(number: u8) -> Ipv4Addr {

@@ -54,14 +54,16 @@ pub fn vlc_plays_address(address: &str, seconds: f64) -> anyhow::Result<()> {
     vlc.args(["--play-and-exit", "--no-plugins-cache"]).arg(address).arg("vlc://quit");
     vlc.env("HOME", home.path()).env("XDG_RUNTIME_DIR", home.path());
     let output = finish(vlc, "VLC", PATIENCE + Duration::from_secs_f64(seconds))?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "VLC ended with {}: {said}", output.status);
+    let printed = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "VLC ended with {}: {printed}", output.status);
     ensure!(
-        said.contains(address) && said.contains("using video decoder module") && said.contains("EOF reached"),
-        "VLC did not play to the end: {said}"
+        printed.contains(address)
+            && printed.contains("using video decoder module")
+            && printed.contains("EOF reached"),
+        "VLC did not play to the end: {printed}"
     );
     let decoding = ["[h264 @", "[hevc @", "avcodec", "mp4 demux", "mp4 stream", "packetizer"];
-    let wrong = said.lines().filter(|line| {
+    let wrong = printed.lines().filter(|line| {
         let line = line.to_lowercase();
         line.contains("error") && decoding.iter().any(|part| line.contains(part))
     });
@@ -101,8 +103,8 @@ pub fn chromium_plays(file: &Path) -> anyhow::Result<Played> {
     chromium.arg(format!("http://{}/", server.address));
     chromium.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     let _browser = Running(chromium.spawn().context("start Chromium: run ops/setup.sh --tests")?);
-    match server.said.recv_timeout(PATIENCE) {
-        Ok(said) => played(&said),
+    match server.received.recv_timeout(PATIENCE) {
+        Ok(printed) => played(&printed),
         Err(RecvTimeoutError::Timeout) => bail!("Chromium played nothing to its end within {PATIENCE:?}"),
         Err(RecvTimeoutError::Disconnected) => bail!("the web server is gone"),
     }
@@ -126,10 +128,10 @@ v.onended = () => {
 v.onloadedmetadata = () => { v.playbackRate = 4; v.play().catch((error) => say({ error })); };
 </script>"#;
 
-fn played(said: &str) -> anyhow::Result<Played> {
+fn played(printed: &str) -> anyhow::Result<Played> {
     let mut played = Played::default();
-    for (key, value) in said.split('&').filter_map(|pair| pair.split_once('=')) {
-        let context = || format!("Chromium said {said}");
+    for (key, value) in printed.split('&').filter_map(|pair| pair.split_once('=')) {
+        let context = || format!("Chromium said {printed}");
         match key {
             "duration" => played.duration_s = value.parse().with_context(context)?,
             "width" => played.width = value.parse().with_context(context)?,
@@ -152,8 +154,8 @@ impl Drop for Running {
 
 fn quiet(command: Command, name: &str) -> anyhow::Result<Output> {
     let output = finish(command, name, PATIENCE)?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success() && said.is_empty(), "{name} ended with {}: {said}", output.status);
+    let printed = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success() && printed.is_empty(), "{name} ended with {}: {printed}", output.status);
     Ok(output)
 }
 

@@ -36,7 +36,7 @@ pub fn flip_bits(
 
 /// All segment files, by their names in the archive.
 pub fn names(archive: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let files = layout::files(&archive.join("media"))?;
+    let files = layout::list_files(&archive.join("media"))?;
     files
         .iter()
         .map(|file| Ok(file.strip_prefix(archive).context("a file of the archive")?.to_owned()))

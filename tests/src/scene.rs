@@ -12,7 +12,7 @@ use anyhow::{Context, ensure};
 use ops::client::Client;
 use serde_json::Value;
 use testbed::rig::{CameraPlan, Rig, Settings, SiteSpec, programs, wait_until};
-use wire::{OriginId, Replicate, Seq, SiteId, StreamId, UnixMicros};
+use wire::{OriginId, ReplicationMode, Seq, SiteId, StreamId, UnixMicros};
 
 /// Timeout for every wait, generous so that a busy machine fails no test.
 pub const PATIENCE: Duration = Duration::from_secs(60);
@@ -73,10 +73,10 @@ pub fn try_play<T>(
 ) -> anyhow::Result<T> {
     let alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let mut scene = Scene::new(sites, settings, alone).context("make the scene")?;
-    let told = story(&mut scene)?;
+    let result = story(&mut scene)?;
     scene.no_secret_is_logged()?;
     scene.done = true;
-    Ok(told)
+    Ok(result)
 }
 
 impl Scene {
@@ -178,7 +178,7 @@ impl Scene {
             None => false,
         };
         let all = || {
-            let sent = |camera: &&CameraPlan| camera.replicate == Replicate::Live;
+            let sent = |camera: &&CameraPlan| camera.replicate == ReplicationMode::Live;
             for camera in self.rig.sites[site].cameras.iter().filter(sent) {
                 let coverage = self.coverage(Side::Site, site, &camera.id, (from, to))?;
                 if !spans(&coverage)?.iter().all(safe) {
@@ -208,7 +208,7 @@ impl Scene {
     }
 
     /// Waits until a site's authority state satisfies a condition.
-    pub fn await_life(
+    pub fn await_authority(
         &self,
         site: usize,
         what: &str,
@@ -292,18 +292,18 @@ impl Scene {
             .arg("--token-file")
             .arg(archive.join("http-token"));
         let output = command.output().context("start holdfast")?;
-        let said = String::from_utf8_lossy(&output.stdout);
+        let printed = String::from_utf8_lossy(&output.stdout);
         self.ensure_no_secret(
             "the output of holdfast",
-            &format!("{said}{}", String::from_utf8_lossy(&output.stderr)),
+            &format!("{printed}{}", String::from_utf8_lossy(&output.stderr)),
         )?;
-        let told: Value =
-            serde_json::from_str(said.lines().last().unwrap_or_default()).with_context(|| {
-                format!("holdfast said `{said}`, and `{}`", String::from_utf8_lossy(&output.stderr))
+        let result: Value =
+            serde_json::from_str(printed.lines().last().unwrap_or_default()).with_context(|| {
+                format!("holdfast said `{printed}`, and `{}`", String::from_utf8_lossy(&output.stderr))
             })?;
-        let right = output.status.success() == (told["ok"] == true);
-        ensure!(right, "its exit status is {:?}: {told:#}", output.status);
-        Ok(told)
+        let right = output.status.success() == (result["ok"] == true);
+        ensure!(right, "its exit status is {:?}: {result:#}", output.status);
+        Ok(result)
     }
 
     /// A path for a test's own file.

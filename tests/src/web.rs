@@ -14,7 +14,7 @@ use anyhow::Context;
 pub(crate) struct Server {
     pub(crate) address: SocketAddr,
     /// The page's reports: the query strings of `/said?…`.
-    pub(crate) said: mpsc::Receiver<String>,
+    pub(crate) received: mpsc::Receiver<String>,
     over: Arc<AtomicBool>,
 }
 
@@ -27,7 +27,7 @@ impl Server {
     pub(crate) fn start(page: &'static str, video: &Path) -> anyhow::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").context("listen for a browser")?;
         let address = listener.local_addr()?;
-        let (sender, said) = mpsc::channel();
+        let (sender, received) = mpsc::channel();
         let over = Arc::new(AtomicBool::new(false));
         let files = Arc::new(Files { page, video: video.to_owned() });
         let stop = over.clone();
@@ -41,7 +41,7 @@ impl Server {
                 std::thread::spawn(move || drop(files.answer(stream, &sender)));
             }
         });
-        Ok(Self { address, said, over })
+        Ok(Self { address, received, over })
     }
 }
 
@@ -53,7 +53,7 @@ impl Drop for Server {
 }
 
 impl Files {
-    fn answer(&self, mut stream: TcpStream, said: &mpsc::Sender<String>) -> std::io::Result<()> {
+    fn answer(&self, mut stream: TcpStream, received: &mpsc::Sender<String>) -> std::io::Result<()> {
         let mut lines = BufReader::new(stream.try_clone()?).lines();
         let request = lines.next().transpose()?.unwrap_or_default();
         let path = request.split(' ').nth(1).unwrap_or_default().to_owned();
@@ -61,7 +61,7 @@ impl Files {
         let range = headers.filter_map(|line| range_of(&line)).last();
         match path.split_once('?') {
             Some(("/said", what)) => {
-                let _ = said.send(what.to_owned());
+                let _ = received.send(what.to_owned());
                 stream.write_all(b"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n")
             }
             _ if path == "/" => {

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use dc_hub::config::{HUB_SECTIONS, hub_keys};
-use ops::init::{HubPlan, Plan, SitePlan, init};
+use ops::init::{HubPlan, InstallationPlan, SitePlan, init};
 use site_agent::config::{SITE_SECTIONS, site_keys};
 
 fn root() -> PathBuf {
@@ -188,7 +188,7 @@ fn check_reference(name: &str, expected: &str) {
 #[test]
 fn the_reference_has_the_configurations_that_init_writes() {
     let folder = tempfile::tempdir().unwrap();
-    let mut plan = Plan::new(folder.path().join("new"));
+    let mut plan = InstallationPlan::new(folder.path().join("new"));
     plan.hub = Some(HubPlan::new("hub-1"));
     plan.sites = vec![SitePlan::new(wire::SiteId::new("shop-1").unwrap())];
     let made = init(&plan).unwrap();
@@ -201,11 +201,12 @@ fn help(words: &[String], page: &mut String) {
     // Tests are one folder below the programs that were built with them.
     let own = std::env::current_exe().unwrap();
     let program = own.ancestors().nth(2).unwrap().join(&words[0]);
-    let told = Command::new(&program).args(&words[1..]).arg("--help").output();
-    let told = told.unwrap_or_else(|error| panic!("{}: {error}; run ops/setup.sh first", program.display()));
-    let told = String::from_utf8(told.stdout).unwrap();
-    *page += &format!("\n## {}\n\n```text\n{}\n```\n", words.join(" "), told.trim_end());
-    let commands = told.split("\nCommands:\n").nth(1).unwrap_or_default();
+    let usage = Command::new(&program).args(&words[1..]).arg("--help").output();
+    let usage =
+        usage.unwrap_or_else(|error| panic!("{}: {error}; run ops/setup.sh first", program.display()));
+    let usage = String::from_utf8(usage.stdout).unwrap();
+    *page += &format!("\n## {}\n\n```text\n{}\n```\n", words.join(" "), usage.trim_end());
+    let commands = usage.split("\nCommands:\n").nth(1).unwrap_or_default();
     // Names are indented by two spaces. Deeper lines continue a description.
     let names = commands.lines().take_while(|line| !line.is_empty()).filter(|line| !line.starts_with("   "));
     for name in names.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help") {
@@ -224,7 +225,7 @@ fn the_reference_has_every_command() {
 
 #[test]
 fn the_reference_describes_the_whole_api() {
-    let api = dc_hub::api::description();
+    let api = dc_hub::api::openapi_document();
     check_reference("openapi.json", &(serde_json::to_string_pretty(&api).unwrap() + "\n"));
     let operations =
         api["paths"].as_object().unwrap().values().flat_map(|item| item.as_object().unwrap().values());

@@ -12,9 +12,9 @@ const CONTEXT: &str = "holdfast 2026-11 ledger chain v1";
 
 /// The hash of a ledger up to a certain entry.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Head(pub [u8; 32]);
+pub struct ChainHead(pub [u8; 32]);
 
-impl Head {
+impl ChainHead {
     /// The head of a ledger without entries.
     pub fn genesis(ledger: &LedgerId) -> Self {
         let mut hasher = blake3::Hasher::new_derive_key(CONTEXT);
@@ -41,13 +41,13 @@ impl Head {
     }
 }
 
-impl fmt::Display for Head {
+impl fmt::Display for ChainHead {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
     }
 }
 
-impl fmt::Debug for Head {
+impl fmt::Debug for ChainHead {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Head({self})")
     }
@@ -61,7 +61,7 @@ mod tests {
     #[test]
     fn heads_depend_on_ledger_order_and_bytes() {
         let ledger = |stream: &str| LedgerId { origin: OriginId([1; 16]), stream: stream.parse().unwrap() };
-        let (a, b) = (Head::genesis(&ledger("a/main")), Head::genesis(&ledger("b/main")));
+        let (a, b) = (ChainHead::genesis(&ledger("a/main")), ChainHead::genesis(&ledger("b/main")));
         assert_ne!(a, b);
         assert_ne!(a.after(b"x").after(b"y"), a.after(b"y").after(b"x"));
         assert_ne!(a.after(b"x"), b.after(b"x"));

@@ -5,7 +5,7 @@
 
 /// A step in committing a group of changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum CommitStep {
     /// Each new file is synced, then renamed to its final path.
     PlaceFiles,
     /// The folders that received files are synced. Before that, a power failure can remove the files'
@@ -17,4 +17,5 @@ pub enum Step {
     Publish,
 }
 
-pub const COMMIT_ORDER: [Step; 4] = [Step::PlaceFiles, Step::SyncFolders, Step::WriteIndex, Step::Publish];
+pub const COMMIT_ORDER: [CommitStep; 4] =
+    [CommitStep::PlaceFiles, CommitStep::SyncFolders, CommitStep::WriteIndex, CommitStep::Publish];

@@ -36,7 +36,7 @@ pub mod proto {
 }
 
 pub use id::{LedgerId, NameError, OriginId, SegmentNumber, Seq, SiteId, StreamId, VaultId};
-pub use policy::{Policies, Policy, Replicate};
+pub use policy::{ReplicationMode, StreamPolicies, StreamPolicy};
 pub use range::RangeSet;
 pub use time::UnixMicros;
 

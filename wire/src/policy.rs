@@ -18,7 +18,7 @@ pub const PRIORITY: u8 = 100;
 /// Whether and when the footage of a stream is sent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Replicate {
+pub enum ReplicationMode {
     /// While it is recorded. What was missed is sent later, as backlog.
     #[default]
     Live,
@@ -30,7 +30,7 @@ pub enum Replicate {
     Never,
 }
 
-impl Replicate {
+impl ReplicationMode {
     /// The names in configuration files and answers.
     pub const NAMES: [(&'static str, Self); 4] = [
         ("live", Self::Live),
@@ -61,8 +61,8 @@ impl Replicate {
         }
     }
 
-    fn from_proto(told: proto::Replicate) -> Self {
-        match told {
+    fn from_proto(message: proto::Replicate) -> Self {
+        match message {
             proto::Replicate::Live => Self::Live,
             proto::Replicate::Scheduled => Self::Scheduled,
             proto::Replicate::OnDemand => Self::OnDemand,
@@ -73,33 +73,33 @@ impl Replicate {
 
 /// The policy of one stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Policy {
-    pub replicate: Replicate,
+pub struct StreamPolicy {
+    pub replicate: ReplicationMode,
     /// Higher values are sent first.
     pub priority: u8,
 }
 
-impl Default for Policy {
+impl Default for StreamPolicy {
     fn default() -> Self {
-        Self { replicate: Replicate::default(), priority: PRIORITY }
+        Self { replicate: ReplicationMode::default(), priority: PRIORITY }
     }
 }
 
 /// The policies of a site's streams. Streams that aren't listed have the default.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Policies(BTreeMap<StreamId, Policy>);
+pub struct StreamPolicies(BTreeMap<StreamId, StreamPolicy>);
 
-impl Policies {
-    pub fn of(&self, stream: &StreamId) -> Policy {
+impl StreamPolicies {
+    pub fn of(&self, stream: &StreamId) -> StreamPolicy {
         self.0.get(stream).copied().unwrap_or_default()
     }
 
-    pub fn replicate(&self, stream: &StreamId) -> Replicate {
+    pub fn replicate(&self, stream: &StreamId) -> ReplicationMode {
         self.of(stream).replicate
     }
 
-    pub fn set(&mut self, stream: StreamId, policy: Policy) {
-        if policy == Policy::default() {
+    pub fn set(&mut self, stream: StreamId, policy: StreamPolicy) {
+        if policy == StreamPolicy::default() {
             self.0.remove(&stream);
         } else {
             self.0.insert(stream, policy);
@@ -107,33 +107,33 @@ impl Policies {
     }
 
     /// All policies that differ from the default.
-    pub fn iter(&self) -> impl Iterator<Item = (&StreamId, Policy)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&StreamId, StreamPolicy)> {
         self.0.iter().map(|(stream, policy)| (stream, *policy))
     }
 
     pub fn to_proto(&self) -> Vec<proto::StreamPolicy> {
-        let told = |(stream, policy): (&StreamId, &Policy)| proto::StreamPolicy {
+        let message = |(stream, policy): (&StreamId, &StreamPolicy)| proto::StreamPolicy {
             stream: stream.as_str().to_owned(),
             replicate: policy.replicate.to_proto().into(),
             priority: policy.priority.into(),
         };
-        self.0.iter().map(told).collect()
+        self.0.iter().map(message).collect()
     }
 
     /// Values of a later version are read as `live`.
-    pub fn from_proto(told: &[proto::StreamPolicy]) -> Result<Self, NameError> {
+    pub fn from_proto(message: &[proto::StreamPolicy]) -> Result<Self, NameError> {
         let mut policies = Self::default();
-        for told in told {
-            let replicate = Replicate::from_proto(told.replicate());
-            let priority = u8::try_from(told.priority).unwrap_or(u8::MAX);
-            policies.set(told.stream.parse()?, Policy { replicate, priority });
+        for message in message {
+            let replicate = ReplicationMode::from_proto(message.replicate());
+            let priority = u8::try_from(message.priority).unwrap_or(u8::MAX);
+            policies.set(message.stream.parse()?, StreamPolicy { replicate, priority });
         }
         Ok(policies)
     }
 }
 
-impl FromIterator<(StreamId, Policy)> for Policies {
-    fn from_iter<I: IntoIterator<Item = (StreamId, Policy)>>(streams: I) -> Self {
+impl FromIterator<(StreamId, StreamPolicy)> for StreamPolicies {
+    fn from_iter<I: IntoIterator<Item = (StreamId, StreamPolicy)>>(streams: I) -> Self {
         let mut policies = Self::default();
         streams.into_iter().for_each(|(stream, policy)| policies.set(stream, policy));
         policies
@@ -147,32 +147,32 @@ mod tests {
     #[test]
     fn policies_round_trip_and_defaults_are_omitted() {
         let stream = |name: &str| -> StreamId { name.parse().unwrap() };
-        let policy = |replicate, priority| Policy { replicate, priority };
+        let policy = |replicate, priority| StreamPolicy { replicate, priority };
         let all = [
-            (stream("a/main"), policy(Replicate::Live, PRIORITY)),
-            (stream("b/main"), policy(Replicate::Scheduled, 7)),
-            (stream("b/sub"), policy(Replicate::OnDemand, PRIORITY)),
-            (stream("c/main"), policy(Replicate::Never, 0)),
-            (stream("d/main"), policy(Replicate::Live, 200)),
+            (stream("a/main"), policy(ReplicationMode::Live, PRIORITY)),
+            (stream("b/main"), policy(ReplicationMode::Scheduled, 7)),
+            (stream("b/sub"), policy(ReplicationMode::OnDemand, PRIORITY)),
+            (stream("c/main"), policy(ReplicationMode::Never, 0)),
+            (stream("d/main"), policy(ReplicationMode::Live, 200)),
         ];
-        let policies: Policies = all.iter().cloned().collect();
+        let policies: StreamPolicies = all.iter().cloned().collect();
         let encoded = policies.to_proto();
         assert_eq!(encoded.len(), 4);
-        let read = Policies::from_proto(&encoded).unwrap();
+        let read = StreamPolicies::from_proto(&encoded).unwrap();
         assert_eq!(read, policies);
         for (stream, policy) in &all {
             assert_eq!(read.of(stream), *policy, "{stream}");
         }
-        assert_eq!(read.of(&stream("unknown/main")), Policy::default());
+        assert_eq!(read.of(&stream("unknown/main")), StreamPolicy::default());
     }
 
     #[test]
     fn policy_names_round_trip_and_unknown_values_mean_live() {
-        for (word, replicate) in Replicate::NAMES {
-            assert_eq!((replicate.name(), Replicate::from_name(word)), (word, Some(replicate)));
+        for (word, replicate) in ReplicationMode::NAMES {
+            assert_eq!((replicate.name(), ReplicationMode::from_name(word)), (word, Some(replicate)));
         }
         let later = proto::StreamPolicy { stream: "a/main".to_owned(), replicate: 99, priority: 100 };
-        let read = Policies::from_proto(&[later]).unwrap();
-        assert_eq!(read.replicate(&"a/main".parse().unwrap()), Replicate::Live);
+        let read = StreamPolicies::from_proto(&[later]).unwrap();
+        assert_eq!(read.replicate(&"a/main".parse().unwrap()), ReplicationMode::Live);
     }
 }

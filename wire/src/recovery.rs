@@ -14,13 +14,13 @@ use crate::{LedgerId, OriginId, SegmentNumber, StreamId};
 pub struct RunPlan<F> {
     pub origin: OriginId,
     /// To be executed in this order.
-    pub steps: Vec<Step<F>>,
+    pub steps: Vec<RecoveryStep<F>>,
     /// The first unused segment number of each stream.
     pub numbers: BTreeMap<StreamId, SegmentNumber>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step<F> {
+pub enum RecoveryStep<F> {
     /// Open a new ledger.
     OpenLedger(LedgerId),
     /// Add a file that an earlier run left open to the new ledger of its stream.
@@ -49,14 +49,14 @@ impl<F> RunPlan<F> {
             streams.into_iter().chain(left).map(|stream| (stream, SegmentNumber(0))).collect();
         let mut steps: Vec<_> = numbers
             .keys()
-            .map(|stream| Step::OpenLedger(LedgerId { origin, stream: stream.clone() }))
+            .map(|stream| RecoveryStep::OpenLedger(LedgerId { origin, stream: stream.clone() }))
             .collect();
         for (stream, file) in files {
             let next = numbers.entry(stream).or_default();
-            steps.push(Step::AddFile { file, number: *next });
+            steps.push(RecoveryStep::AddFile { file, number: *next });
             next.0 += 1;
         }
-        steps.extend(ledgers.into_iter().map(Step::EndLedger));
+        steps.extend(ledgers.into_iter().map(RecoveryStep::EndLedger));
         Self { origin, steps, numbers }
     }
 }
@@ -72,11 +72,11 @@ mod tests {
         let files = vec![(stream("b"), "b-1"), (stream("b"), "b-2")];
         let begun = RunPlan::plan(|| [9; 16], [stream("a")], files, vec![ledger(1, "b")]);
         let expected = [
-            Step::OpenLedger(ledger(9, "a")),
-            Step::OpenLedger(ledger(9, "b")),
-            Step::AddFile { file: "b-1", number: SegmentNumber(0) },
-            Step::AddFile { file: "b-2", number: SegmentNumber(1) },
-            Step::EndLedger(ledger(1, "b")),
+            RecoveryStep::OpenLedger(ledger(9, "a")),
+            RecoveryStep::OpenLedger(ledger(9, "b")),
+            RecoveryStep::AddFile { file: "b-1", number: SegmentNumber(0) },
+            RecoveryStep::AddFile { file: "b-2", number: SegmentNumber(1) },
+            RecoveryStep::EndLedger(ledger(1, "b")),
         ];
         assert_eq!((begun.origin, begun.steps), (OriginId([9; 16]), expected.into()));
         assert_eq!(

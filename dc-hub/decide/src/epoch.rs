@@ -49,7 +49,7 @@ impl Generation {
 /// A vote on whether a recorder is silent, identified by the log index of the entry that opened it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Round(pub u64);
+pub struct VoteRound(pub u64);
 
 /// A leader's term in the control log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

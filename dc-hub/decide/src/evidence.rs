@@ -16,7 +16,7 @@ use crate::ids::{CameraId, HostId, PathId, SiteId};
 /// One host's report about one site's cameras, sent to every voter after each round of probes (every 500 ms
 /// by default).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CameraAnswers {
+pub struct CameraProbeResults {
     pub site: SiteId,
     pub host: HostId,
     pub path: PathId,
@@ -27,19 +27,19 @@ pub struct CameraAnswers {
     /// How old the last answer was when this was sent.
     pub age: Duration,
     /// The cameras that answered the last probe.
-    pub cameras: Arc<BTreeMap<CameraId, CameraAnswer>>,
+    pub cameras: Arc<BTreeMap<CameraId, CameraProbeResult>>,
 }
 
 /// How a camera answered a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum CameraAnswer {
+pub enum CameraProbeResult {
     /// Its streams are available.
     Free,
     /// It has no free session: recording it would take one away from the site.
     Busy,
 }
 
-impl CameraAnswers {
+impl CameraProbeResults {
     /// Whether any camera answers.
     pub fn any_camera_answers(&self) -> bool {
         self.path_up_for.is_some() && !self.cameras.is_empty()

@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::epoch::Epoch;
 use crate::ids::HostId;
-use crate::mutant::{Mutant, Rules};
+use crate::mutant::{Mutant, MutantSwitch};
 
 /// The fence of one site's recorder.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EpochFence {
     highest: Option<(Epoch, HostId)>,
     #[serde(skip)]
-    rules: Rules,
+    rules: MutantSwitch,
 }
 
 /// Why an action was rejected.
@@ -29,7 +29,7 @@ pub enum FenceError {
 
 impl EpochFence {
     /// With one rule switched off, for the simulator.
-    pub fn with_rules(rules: Rules) -> Self {
+    pub fn with_rules(rules: MutantSwitch) -> Self {
         Self { highest: None, rules }
     }
 

@@ -7,12 +7,12 @@ use std::time::Duration;
 use wire::{OriginId, SegmentNumber, UnixMicros};
 
 use crate::control::{
-    BitsPerSecond, CameraSpec, Command, Event, FailbackPolicy, HostKind, HostSpec, Load, LogStamp,
-    Membership, Refusal, Role, SiteSpec, State, Tier,
+    BitsPerSecond, CameraSpec, CommandRefusal, ControlCommand, ControlEvent, ControlState, FailbackPolicy,
+    HostKind, HostSpec, LogStamp, Membership, NodeRole, RecordingLoad, SiteSpec, StandbyTier,
 };
 use crate::detector::{ObservedSilence, SilenceEvidence};
 use crate::epoch::{Epoch, Term};
-use crate::evidence::{CameraAnswer, CameraAnswers};
+use crate::evidence::{CameraProbeResult, CameraProbeResults};
 use crate::heartbeat::{CameraReport, CameraState, FragmentPosition, Heartbeat};
 use crate::ids::{CameraId, HostId, NodeId, PathId, SiteId};
 
@@ -65,7 +65,7 @@ pub(crate) fn site_spec(n: u64) -> SiteSpec {
     SiteSpec {
         home: home(n),
         priority: 1,
-        tier: Tier::Warm,
+        tier: StandbyTier::Warm,
         failback: FailbackPolicy::default(),
         uplink: BitsPerSecond(100 * MEGABIT),
         streams_max: u32::MAX,
@@ -73,8 +73,8 @@ pub(crate) fn site_spec(n: u64) -> SiteSpec {
     }
 }
 
-pub(crate) fn room_for(cameras: u32) -> Load {
-    Load { streams: cameras, rate: BitsPerSecond(u64::from(cameras) * 4 * MEGABIT) }
+pub(crate) fn room_for(cameras: u32) -> RecordingLoad {
+    RecordingLoad { streams: cameras, rate: BitsPerSecond(u64::from(cameras) * 4 * MEGABIT) }
 }
 
 pub(crate) fn host_spec(kind: HostKind, domain: &str, cameras: u32) -> HostSpec {
@@ -84,7 +84,7 @@ pub(crate) fn host_spec(kind: HostKind, domain: &str, cameras: u32) -> HostSpec 
 /// A control log: a state and where it stands.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Log {
-    pub(crate) state: State,
+    pub(crate) state: ControlState,
     pub(crate) index: u64,
     pub(crate) term: u64,
     pub(crate) time: UnixMicros,
@@ -95,24 +95,24 @@ impl Log {
     pub(crate) fn fleet(sites: u64) -> Self {
         let mut log = Self { term: 1, ..Self::default() };
         for n in 1..=3 {
-            log.must(Command::AddNode { node: NodeId(n), role: Role::Full });
+            log.must(ControlCommand::AddNode { node: NodeId(n), role: NodeRole::Full });
             let spec = host_spec(HostKind::Node(NodeId(n)), &format!("dc-{n}"), 20);
-            log.must(Command::SetHost { host: hub(n), spec });
+            log.must(ControlCommand::SetHost { host: hub(n), spec });
         }
-        log.must(Command::Membership(Membership::of([1, 2, 3].map(NodeId))));
+        log.must(ControlCommand::Membership(Membership::of([1, 2, 3].map(NodeId))));
         for n in 1..=sites {
             log.add_site(n);
-            log.must(Command::AssignStandby { site: site(n), host: Some(hub(1)) });
+            log.must(ControlCommand::AssignStandby { site: site(n), host: Some(hub(1)) });
         }
         log
     }
 
     pub(crate) fn add_site(&mut self, n: u64) {
         let spec = host_spec(HostKind::Site(site(n)), &format!("place-{n}"), 0);
-        self.must(Command::SetHost { host: home(n), spec });
-        self.must(Command::SetSite { site: site(n), spec: site_spec(n) });
+        self.must(ControlCommand::SetHost { host: home(n), spec });
+        self.must(ControlCommand::SetSite { site: site(n), spec: site_spec(n) });
         let cameras = (1..=2).map(|c| (camera(&site(n), c), camera_spec())).collect();
-        self.must(Command::SetSiteConfig {
+        self.must(ControlCommand::SetSiteConfig {
             site: site(n),
             revision: 1,
             cameras,
@@ -121,12 +121,12 @@ impl Log {
         });
     }
 
-    pub(crate) fn apply(&mut self, command: Command) -> Result<Vec<Event>, Refusal> {
+    pub(crate) fn apply(&mut self, command: ControlCommand) -> Result<Vec<ControlEvent>, CommandRefusal> {
         self.index += 1;
         self.state.apply(LogStamp { index: self.index, term: Term(self.term), time: self.time }, &command)
     }
 
-    pub(crate) fn must(&mut self, command: Command) -> Vec<Event> {
+    pub(crate) fn must(&mut self, command: ControlCommand) -> Vec<ControlEvent> {
         self.apply(command.clone()).unwrap_or_else(|refusal| panic!("{command:?} was refused: {refusal}"))
     }
 
@@ -136,9 +136,9 @@ impl Log {
 }
 
 /// The probe results of `host` when all cameras answer, on a path that has been up for an hour.
-pub(crate) fn answers(n: u64, host: HostId) -> CameraAnswers {
-    let cameras: BTreeMap<_, _> = (1..=2).map(|c| (camera(&site(n), c), CameraAnswer::Free)).collect();
-    CameraAnswers {
+pub(crate) fn answers(n: u64, host: HostId) -> CameraProbeResults {
+    let cameras: BTreeMap<_, _> = (1..=2).map(|c| (camera(&site(n), c), CameraProbeResult::Free)).collect();
+    CameraProbeResults {
         site: site(n),
         host,
         path: wan(),
@@ -149,8 +149,8 @@ pub(crate) fn answers(n: u64, host: HostId) -> CameraAnswers {
 }
 
 /// The probe results of `host` when no camera answers.
-pub(crate) fn no_answers(n: u64, host: HostId) -> CameraAnswers {
-    CameraAnswers { path_up_for: None, cameras: Arc::default(), ..answers(n, host) }
+pub(crate) fn no_answers(n: u64, host: HostId) -> CameraProbeResults {
+    CameraProbeResults { path_up_for: None, cameras: Arc::default(), ..answers(n, host) }
 }
 
 pub(crate) fn quiet() -> ObservedSilence {

@@ -25,9 +25,9 @@ pub mod recording;
 pub mod standby;
 pub mod time;
 
-pub use epoch::{Epoch, Round, Term};
+pub use epoch::{Epoch, Term, VoteRound};
 pub use ids::{CameraId, HostId, NodeId, PathId, SiteId};
-pub use mutant::{Mutant, Rules};
+pub use mutant::{Mutant, MutantSwitch};
 pub use time::BootInstant;
 
 #[cfg(test)]

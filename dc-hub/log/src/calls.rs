@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::disk_id::DiskId;
 use crate::message::{Request, Response};
-use crate::peers::{PeerError, Peers};
+use crate::peers::{PeerError, PeerTransport};
 
 /// A message with the disk ids of both ends.
 #[derive(Serialize, Deserialize)]
@@ -44,14 +44,14 @@ pub(crate) enum CallError {
 /// Sends requests to other nodes.
 #[derive(Clone)]
 pub(crate) struct Calls {
-    peers: Arc<dyn Peers>,
+    peers: Arc<dyn PeerTransport>,
     own: DiskId,
     /// Nodes whose disk was replaced. Each is logged once, not at every heartbeat.
     reported: Arc<Mutex<BTreeSet<NodeId>>>,
 }
 
 impl Calls {
-    pub(crate) fn new(peers: Arc<dyn Peers>, own: DiskId) -> Self {
+    pub(crate) fn new(peers: Arc<dyn PeerTransport>, own: DiskId) -> Self {
         Self { peers, own, reported: Arc::default() }
     }
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use decide::NodeId;
-use decide::control::Refusal;
+use decide::control::CommandRefusal;
 use serde::{Deserialize, Serialize};
 
 use crate::peers::PeerError;
@@ -89,7 +89,7 @@ pub enum ChangeError {
     #[error("{0} is not in the control log")]
     NoNode(NodeId),
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Refused(#[from] CommandRefusal),
     /// One of the nodes already belongs to a log.
     #[error(
         "{0} already belongs to a control log, so no new one is created. If this node belonged to it and lost its disk, remove it there (holdfast node remove NAME --lost) and add it again with a control.node that was never used"

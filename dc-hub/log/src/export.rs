@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use decide::control::{Command, Lineage, LogStamp, Membership, Refusal, Role, State};
+use decide::control::{
+    CommandRefusal, ControlCommand, ControlLogId, ControlState, LogStamp, Membership, NodeRole,
+};
 use decide::epoch::Generation;
 use decide::{NodeId, Term};
 use openraft::vote::RaftLeaderIdExt;
@@ -27,7 +29,7 @@ const VERSION: u32 = 1;
 
 /// The state of the control log at one of its entries.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Export {
+pub struct LogBackup {
     /// The version of this format.
     pub version: u32,
     /// The node that created it.
@@ -35,7 +37,7 @@ pub struct Export {
     /// The log's nodes at that time.
     pub members: BTreeMap<NodeId, Member>,
     /// The state, including the index of its last entry.
-    pub state: Arc<State>,
+    pub state: Arc<ControlState>,
 }
 
 /// Why an export can't be restored.
@@ -48,7 +50,7 @@ pub enum ExportError {
     Version(u32),
     /// The restoring node needs an id that was never used.
     #[error("control.node: {0}")]
-    Refused(#[from] Refusal),
+    Refused(#[from] CommandRefusal),
     /// The folder is in use.
     #[error("{} already has a control log: restore to an empty folder", .0.display())]
     NotEmpty(PathBuf),
@@ -58,7 +60,7 @@ pub enum ExportError {
     Write(#[from] std::io::Error),
 }
 
-impl Export {
+impl LogBackup {
     /// An empty state, for restoring without a backup.
     pub fn empty(node: NodeId) -> Self {
         Self { version: VERSION, node, members: BTreeMap::new(), state: Arc::default() }
@@ -83,9 +85,9 @@ impl Export {
 
 impl ControlLog {
     /// Exports the state as applied here, without secrets that would let a reader sign in.
-    pub fn export(&self) -> Export {
+    pub fn export(&self) -> LogBackup {
         let members = self.members().borrow().clone();
-        Export { version: VERSION, node: self.me(), members, state: Arc::new(self.state().for_backup()) }
+        LogBackup { version: VERSION, node: self.me(), members, state: Arc::new(self.state().for_backup()) }
     }
 }
 
@@ -93,7 +95,7 @@ impl ControlLog {
 /// any site has shown, and `salt` a random number. The log keeps its lineage.
 pub fn restore(
     dir: PathBuf,
-    export: &Export,
+    export: &LogBackup,
     (me, member): (NodeId, Member),
     seen: Generation,
     (now, salt): (UnixMicros, u64),
@@ -101,13 +103,13 @@ pub fn restore(
     if dir.join("CURRENT").exists() {
         return Err(ExportError::NotEmpty(dir));
     }
-    let mut state = State::clone(&export.state);
+    let mut state = ControlState::clone(&export.state);
     let before = state.at().map_or((0, 0), |at| (at.index, at.term.0));
     let term = before.1 + 1;
     let first = [
-        Command::AddNode { node: me, role: Role::Full },
-        Command::Membership(Membership::of([me])),
-        Command::BeginGeneration { seen, salt },
+        ControlCommand::AddNode { node: me, role: NodeRole::Full },
+        ControlCommand::Membership(Membership::of([me])),
+        ControlCommand::BeginGeneration { seen, salt },
     ];
     let mut index = before.0;
     for command in &first {
@@ -117,7 +119,7 @@ pub fn restore(
     let disk = Disk::open(dir, me)?;
     let id = disk.id()?;
     if state.lineage().is_none() {
-        state.set_lineage(Lineage(id.0));
+        state.set_lineage(ControlLogId(id.0));
     }
     let written = write(&disk, (term, index), (me, Replica { member, disk: Some(id) }), state);
     disk.close();
@@ -128,7 +130,7 @@ fn write(
     disk: &Disk,
     (term, index): (u64, u64),
     (me, replica): (NodeId, Replica),
-    state: State,
+    state: ControlState,
 ) -> std::io::Result<()> {
     let last = LogId::new(leader_id_std::LeaderId::new_committed(term, me.0), index);
     let nodes = BTreeMap::from([(me.0, replica)]);

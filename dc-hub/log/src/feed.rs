@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use decide::control::{Event, State};
+use decide::control::{ControlEvent, ControlState};
 use tokio::sync::{broadcast, watch};
 
 /// Entries that a subscriber may lag behind before it only gets the newest state. Each may hold a copy of the
@@ -12,17 +12,17 @@ const LAG_MAX: usize = 64;
 
 /// The state after an entry of the log.
 #[derive(Clone, Debug)]
-pub struct Applied {
+pub struct AppliedEntry {
     pub index: u64,
-    pub state: Arc<State>,
+    pub state: Arc<ControlState>,
     /// The changes caused by the entry. Also empty if the command was refused, for the first item of a
     /// subscriber, and after skipped entries.
-    pub events: Arc<[Event]>,
+    pub events: Arc<[ControlEvent]>,
 }
 
 pub(crate) struct Feed {
-    newest: watch::Sender<Option<Applied>>,
-    each: broadcast::Sender<Applied>,
+    newest: watch::Sender<Option<AppliedEntry>>,
+    each: broadcast::Sender<AppliedEntry>,
 }
 
 impl Feed {
@@ -30,13 +30,13 @@ impl Feed {
         Self { newest: watch::Sender::default(), each: broadcast::Sender::new(LAG_MAX) }
     }
 
-    pub(crate) fn publish(&self, applied: Applied) {
-        self.newest.send_replace(Some(Applied { events: Arc::default(), ..applied.clone() }));
+    pub(crate) fn publish(&self, applied: AppliedEntry) {
+        self.newest.send_replace(Some(AppliedEntry { events: Arc::default(), ..applied.clone() }));
         // Nobody may follow.
         let _ = self.each.send(applied);
     }
 
-    pub(crate) fn newest(&self) -> Option<Applied> {
+    pub(crate) fn newest(&self) -> Option<AppliedEntry> {
         self.newest.borrow().clone()
     }
 
@@ -50,17 +50,17 @@ impl Feed {
 
 /// A subscription to applied entries.
 pub struct LogSubscription {
-    each: broadcast::Receiver<Applied>,
-    newest: watch::Receiver<Option<Applied>>,
+    each: broadcast::Receiver<AppliedEntry>,
+    newest: watch::Receiver<Option<AppliedEntry>>,
     seen: Option<u64>,
     /// The state to return first.
-    jump: Option<Applied>,
+    jump: Option<AppliedEntry>,
 }
 
 impl LogSubscription {
     /// The next entry. The first item is the present state, if anything was applied. `None` when the log is
     /// closed.
-    pub async fn next(&mut self) -> Option<Applied> {
+    pub async fn next(&mut self) -> Option<AppliedEntry> {
         loop {
             match self.jump.take() {
                 Some(newest) if self.is_new(&newest) => return Some(newest),
@@ -78,7 +78,7 @@ impl LogSubscription {
         }
     }
 
-    fn is_new(&mut self, applied: &Applied) -> bool {
+    fn is_new(&mut self, applied: &AppliedEntry) -> bool {
         let new = self.seen.is_none_or(|seen| seen < applied.index);
         self.seen = self.seen.max(Some(applied.index));
         new
@@ -89,8 +89,8 @@ impl LogSubscription {
 mod tests {
     use super::*;
 
-    fn applied(index: u64) -> Applied {
-        Applied { index, state: Arc::default(), events: Arc::default() }
+    fn applied(index: u64) -> AppliedEntry {
+        AppliedEntry { index, state: Arc::default(), events: Arc::default() }
     }
 
     #[tokio::test]

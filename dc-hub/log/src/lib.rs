@@ -1,20 +1,20 @@
 //! The replicated control log of the hub nodes.
 //!
 //! [`ControlLog`] runs Raft (openraft) on its own RocksDB, applies committed commands to
-//! [`decide::control::State`] and notifies subscribers. The caller provides the network by implementing
-//! [`Peers`].
+//! [`decide::control::ControlState`] and notifies subscribers. The caller provides the network by implementing
+//! [`PeerTransport`].
 //!
 //! It guarantees that votes and log changes are on disk before they are acknowledged, that every node applies
 //! the same commands at the same index, that a proposal is never reported as failed if it may have been
 //! committed, and that a node neither leads nor votes after a failed write.
 //!
 //! It must not know what a command means. Nothing outside this crate uses openraft, so it can be replaced by
-//! a migration through [`Export`].
+//! a migration through [`LogBackup`].
 //!
 //! `docs/design/control-log.md` has the reasons. Start reading at [`ControlLog`], then `machine`, then
 //! `store`.
 //!
-//! [`Command::Membership`]: decide::control::Command::Membership
+//! [`Command::Membership`]: decide::control::ControlCommand::Membership
 
 mod calls;
 mod disk;
@@ -43,13 +43,13 @@ mod write_times;
 #[cfg(test)]
 mod tests;
 
-pub use crate::message::Proposed;
+pub use crate::message::CommittedProposal;
 pub use error::{ChangeError, OpenError, ProposeError};
-pub use export::{Export, ExportError, restore};
-pub use feed::{Applied, LogSubscription};
+pub use export::{ExportError, LogBackup, restore};
+pub use feed::{AppliedEntry, LogSubscription};
 pub use leadership::{Leadership, wait_for_reason};
 pub use log::ControlLog;
-pub use member::{Member, TwoVoters};
-pub use options::{Options, Timing};
-pub use peers::{Answered, PeerError, Peers};
-pub use status::{MemberStatus, Status};
+pub use member::{Member, TwoVoterPolicy};
+pub use options::{LogOptions, RaftTimeouts};
+pub use peers::{PeerError, PeerResponseFuture, PeerTransport};
+pub use status::{MemberStatus, ReplicaStatus};

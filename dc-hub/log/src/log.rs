@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use decide::NodeId;
-use decide::control::State;
+use decide::control::ControlState;
 use openraft::RaftMetrics;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::storage::RaftLogStorage;
@@ -23,8 +23,8 @@ use crate::link::Links;
 use crate::machine::Machine;
 use crate::machine::Raft;
 use crate::member::Member;
-use crate::options::{Options, Timing};
-use crate::peers::Peers;
+use crate::options::{LogOptions, RaftTimeouts};
+use crate::peers::PeerTransport;
 use crate::raft::Types;
 use crate::store::Store;
 
@@ -34,7 +34,7 @@ use crate::store::Store;
 pub struct ControlLog(Arc<Inner>);
 
 struct Inner {
-    options: Options,
+    options: LogOptions,
     disk: Arc<Disk>,
     calls: Calls,
     feed: Arc<Feed>,
@@ -48,7 +48,7 @@ struct Inner {
 impl ControlLog {
     /// Opens the replica and joins the other nodes. The state includes everything that is known to be
     /// committed. A new replica waits until it is founded or added to a log.
-    pub async fn open(options: Options, peers: Arc<dyn Peers>) -> Result<Self, OpenError> {
+    pub async fn open(options: LogOptions, peers: Arc<dyn PeerTransport>) -> Result<Self, OpenError> {
         let config = options.timing.config().map_err(OpenError::Timing)?;
         let (dir, me) = (options.dir.clone(), options.me);
         let opened = tokio::task::spawn_blocking(move || Disk::open(dir, me)).await;
@@ -84,7 +84,7 @@ impl ControlLog {
     }
 
     /// The state as applied here.
-    pub fn state(&self) -> Arc<State> {
+    pub fn state(&self) -> Arc<ControlState> {
         self.0.feed.newest().map(|newest| newest.state).unwrap_or_default()
     }
 
@@ -136,7 +136,7 @@ impl ControlLog {
         self.0.options.me
     }
 
-    pub(crate) fn timing(&self) -> &Timing {
+    pub(crate) fn timing(&self) -> &RaftTimeouts {
         &self.0.options.timing
     }
 

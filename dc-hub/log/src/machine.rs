@@ -1,13 +1,13 @@
-//! Applies committed entries to the [`State`], which is kept in memory with snapshots on disk.
+//! Applies committed entries to the [`ControlState`], which is kept in memory with snapshots on disk.
 //!
 //! A restarted node loads its last snapshot and applies the committed entries after it. Membership changes of
-//! Raft are applied as [`Command::Membership`] at their index, so that votes are counted with the voters at
+//! Raft are applied as [`ControlCommand::Membership`] at their index, so that votes are counted with the voters at
 //! that point of the log.
 
 use std::io;
 use std::sync::Arc;
 
-use decide::control::{self, Command, Lineage, LogStamp, Role, State};
+use decide::control::{self, ControlCommand, ControlLogId, ControlState, LogStamp, NodeRole};
 use decide::{NodeId, Term};
 use futures::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
@@ -18,7 +18,7 @@ use wire::UnixMicros;
 
 use crate::disk::Disk;
 use crate::disk_id::DiskId;
-use crate::feed::{Applied, Feed};
+use crate::feed::{AppliedEntry, Feed};
 use crate::raft::{
     Entry, LogId, Membership, Outcome, Shared, Snapshot, SnapshotMeta, StoredMembership, Types,
 };
@@ -80,32 +80,32 @@ impl Machine {
                 }
                 held.name_lineage(&members);
                 held.members = StoredMembership::new(Some(log_id), members);
-                let command = Command::Membership(voters(&held.members));
+                let command = ControlCommand::Membership(voters(&held.members));
                 held.apply(log_id, time, &command)
             }
         };
         let events = outcome.as_deref().unwrap_or_default().into();
-        self.feed.publish(Applied { index: log_id.index, state: held.state.clone(), events });
+        self.feed.publish(AppliedEntry { index: log_id.index, state: held.state.clone(), events });
         outcome
     }
 }
 
 impl AppliedState {
-    fn apply(&mut self, at: LogId, time: UnixMicros, command: &Command) -> Outcome {
+    fn apply(&mut self, at: LogId, time: UnixMicros, command: &ControlCommand) -> Outcome {
         let stamp = LogStamp { index: at.index, term: Term(at.leader_id.term), time };
         Arc::make_mut(&mut self.state).apply(stamp, command)
     }
 
     /// The first entry of a log names its members without an `AddNode` before it.
-    fn found(&mut self, nodes: impl Iterator<Item = (NodeId, Role)>) {
-        self.state = Arc::new(State::founded_by(nodes));
+    fn found(&mut self, nodes: impl Iterator<Item = (NodeId, NodeRole)>) {
+        self.state = Arc::new(ControlState::founded_by(nodes));
     }
 
     /// The lineage of a log is the disk id of its first node. Logs of earlier versions get it later.
     fn name_lineage(&mut self, members: &Membership) {
         let first = members.nodes().next().and_then(|(_, replica)| replica.disk);
         if let (None, Some(DiskId(first))) = (self.state.lineage(), first) {
-            Arc::make_mut(&mut self.state).set_lineage(Lineage(first));
+            Arc::make_mut(&mut self.state).set_lineage(ControlLogId(first));
         }
     }
 }
@@ -146,7 +146,7 @@ impl RaftStateMachine<Types> for Machine {
         self.held = AppliedState { last: meta.last_log_id, members: meta.last_membership.clone(), state };
         if let Some(last) = self.held.last {
             let state = self.held.state.clone();
-            self.feed.publish(Applied { index: last.index, state, events: Arc::default() });
+            self.feed.publish(AppliedEntry { index: last.index, state, events: Arc::default() });
         }
         Ok(())
     }

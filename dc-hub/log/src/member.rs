@@ -1,6 +1,6 @@
 //! Nodes of the log, as stored in Raft's membership.
 
-use decide::control::Role;
+use decide::control::NodeRole;
 use serde::{Deserialize, Serialize};
 
 use crate::disk_id::DiskId;
@@ -9,7 +9,7 @@ use crate::disk_id::DiskId;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     /// Both kinds vote.
-    pub role: Role,
+    pub role: NodeRole,
     /// The node's name in its certificate.
     pub name: String,
     /// Where the others reach it: `host:port`.
@@ -29,7 +29,7 @@ pub(crate) struct Replica {
 
 /// Whether a log with two voters is allowed. It can't decide anything while one of them is down.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TwoVoters {
+pub enum TwoVoterPolicy {
     /// Reject the change.
     #[default]
     Refuse,
@@ -37,7 +37,7 @@ pub enum TwoVoters {
     Accept,
 }
 
-impl TwoVoters {
+impl TwoVoterPolicy {
     /// Whether this number of voters must be rejected.
     pub(crate) fn refuses(self, voters: usize) -> bool {
         voters == 2 && self == Self::Refuse
@@ -48,6 +48,6 @@ impl TwoVoters {
 #[cfg(test)]
 impl Default for Member {
     fn default() -> Self {
-        Self { role: Role::Full, name: "node".into(), address: "node:7443".into() }
+        Self { role: NodeRole::Full, name: "node".into(), address: "node:7443".into() }
     }
 }

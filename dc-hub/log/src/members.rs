@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use decide::NodeId;
-use decide::control::{Command, Refusal};
+use decide::control::{CommandRefusal, ControlCommand};
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, InitializeError, RaftError};
@@ -17,7 +17,7 @@ use crate::disk_id::DiskId;
 use crate::error::ChangeError;
 use crate::introduce::introduce;
 use crate::log::ControlLog;
-use crate::member::{Member, Replica, TwoVoters};
+use crate::member::{Member, Replica, TwoVoterPolicy};
 use crate::message::{MembershipChange, Request, Response};
 use crate::raft::{StoredMembership, Types};
 
@@ -30,7 +30,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 impl ControlLog {
     /// Creates a log with one or more nodes. Call it once, on one of them. Waits until all of them were
     /// reached, since the membership needs their disk ids.
-    pub async fn found(&self, members: BTreeMap<NodeId, Member>, two: TwoVoters) -> Done {
+    pub async fn found(&self, members: BTreeMap<NodeId, Member>, two: TwoVoterPolicy) -> Done {
         if !members.contains_key(&self.me()) {
             return Err(ChangeError::FounderMissing(self.me()));
         }
@@ -73,12 +73,12 @@ impl ControlLog {
     }
 
     /// Adds a node, waits until it has caught up, and makes it a voter. Its id must never have been used.
-    pub async fn add_node(&self, node: NodeId, member: Member, two: TwoVoters) -> Done {
+    pub async fn add_node(&self, node: NodeId, member: Member, two: TwoVoterPolicy) -> Done {
         self.change(MembershipChange::Add { node, member, two }).await
     }
 
     /// Removes a node permanently.
-    pub async fn remove_node(&self, node: NodeId, two: TwoVoters) -> Done {
+    pub async fn remove_node(&self, node: NodeId, two: TwoVoterPolicy) -> Done {
         self.change(MembershipChange::Remove { node, two }).await
     }
 
@@ -105,7 +105,7 @@ impl ControlLog {
         })
     }
 
-    async fn add(&self, node: NodeId, member: Member, two: TwoVoters) -> Done {
+    async fn add(&self, node: NodeId, member: Member, two: TwoVoterPolicy) -> Done {
         let members = self.current();
         if members.nodes().any(|(id, known)| *id != node.0 && known.member.name == member.name) {
             return Err(ChangeError::NameTaken(member.name));
@@ -159,10 +159,10 @@ impl ControlLog {
         match self.state().nodes().get(&node) {
             // An earlier attempt was interrupted after this step.
             Some(known) if !known.removed && known.role == member.role => return Ok(()),
-            Some(_) => return Err(ChangeError::Refused(Refusal::NodeIdUsed(node))),
+            Some(_) => return Err(ChangeError::Refused(CommandRefusal::NodeIdUsed(node))),
             None => {}
         }
-        let proposed = self.propose(Command::AddNode { node, role: member.role }).await?;
+        let proposed = self.propose(ControlCommand::AddNode { node, role: member.role }).await?;
         Ok(proposed.outcome.map(drop)?)
     }
 
@@ -178,7 +178,7 @@ impl ControlLog {
         waited.map(drop).map_err(|_| ChangeError::NotCaughtUp(node))
     }
 
-    async fn remove(&self, node: NodeId, two: TwoVoters) -> Done {
+    async fn remove(&self, node: NodeId, two: TwoVoterPolicy) -> Done {
         let members = self.current();
         if members.get_node(&node.0).is_none() {
             return Err(ChangeError::NoNode(node));

@@ -1,7 +1,7 @@
 //! Messages between nodes, encoded as JSON: the traffic is small, and it is readable.
 
 use decide::NodeId;
-use decide::control::{Command, Event, Refusal};
+use decide::control::{CommandRefusal, ControlCommand, ControlEvent};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
@@ -10,22 +10,22 @@ use serde::{Deserialize, Serialize};
 
 use crate::disk_id::DiskId;
 use crate::error::ChangeError;
-use crate::member::{Member, TwoVoters};
+use crate::member::{Member, TwoVoterPolicy};
 use crate::raft::{Shared, SnapshotMeta, Types, Vote};
 
 /// A command that was committed and applied on the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Proposed {
+pub struct CommittedProposal {
     pub index: u64,
     /// Its changes, or why it was refused.
-    pub outcome: Result<Vec<Event>, Refusal>,
+    pub outcome: Result<Vec<ControlEvent>, CommandRefusal>,
 }
 
 /// A requested change of the log's nodes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum MembershipChange {
-    Add { node: NodeId, member: Member, two: TwoVoters },
-    Remove { node: NodeId, two: TwoVoters },
+    Add { node: NodeId, member: Member, two: TwoVoterPolicy },
+    Remove { node: NodeId, two: TwoVoterPolicy },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -40,7 +40,7 @@ pub(crate) enum Request {
     },
     Transfer(TransferLeaderRequest<Types>),
     /// To the leader, from another node.
-    Propose(Command),
+    Propose(ControlCommand),
     /// To the leader: a change of the log's nodes.
     Change(MembershipChange),
     /// Asks for the disk id.
@@ -53,7 +53,7 @@ pub(crate) enum Response {
     Vote(VoteResponse<Types>),
     Snapshot(SnapshotResponse<Types>),
     Transfer(TransferLeaderResponse<Types>),
-    Proposed(Proposed),
+    Proposed(CommittedProposal),
     Changed(Result<(), ChangeError>),
     Introduced {
         disk: DiskId,

@@ -16,17 +16,17 @@ const SNAPSHOT_MS: u64 = 30_000;
 
 /// Options of [`ControlLog::open`](crate::ControlLog::open).
 #[derive(Clone, Debug)]
-pub struct Options {
+pub struct LogOptions {
     pub me: NodeId,
     /// A folder that nothing else uses.
     pub dir: PathBuf,
     /// Timeouts.
-    pub timing: Timing,
+    pub timing: RaftTimeouts,
 }
 
 /// Timeouts, explained in `docs/design/control-log.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Timing {
+pub struct RaftTimeouts {
     /// The interval of the leader's heartbeats.
     pub heartbeat: Duration,
     /// A follower starts an election when it has heard nothing for the lease plus a random time between this…
@@ -40,7 +40,7 @@ pub struct Timing {
     pub catch_up: Duration,
 }
 
-impl Default for Timing {
+impl Default for RaftTimeouts {
     fn default() -> Self {
         Self {
             heartbeat: Duration::from_millis(250),
@@ -52,7 +52,7 @@ impl Default for Timing {
     }
 }
 
-impl Timing {
+impl RaftTimeouts {
     pub(crate) fn config(&self) -> Result<Arc<Config>, String> {
         let election_max = millis(self.election_max);
         let config = Config {

@@ -7,13 +7,13 @@ use bytes::Bytes;
 use decide::NodeId;
 
 /// The future answer of a node.
-pub type Answered<'a> = Pin<Box<dyn Future<Output = Result<Bytes, PeerError>> + Send + 'a>>;
+pub type PeerResponseFuture<'a> = Pin<Box<dyn Future<Output = Result<Bytes, PeerError>> + Send + 'a>>;
 
 /// Sends requests to other nodes. The receiver must pass them to
 /// [`ControlLog::handle`](crate::ControlLog::handle) with the authenticated id of the sender.
-pub trait Peers: Send + Sync + 'static {
+pub trait PeerTransport: Send + Sync + 'static {
     /// Sends a request once. It needs no timeout: the caller drops the future.
-    fn call(&self, node: NodeId, request: Bytes) -> Answered<'_>;
+    fn call(&self, node: NodeId, request: Bytes) -> PeerResponseFuture<'_>;
 }
 
 /// Why a request has no answer.

@@ -1,22 +1,22 @@
 //! Proposing commands, directly on the leader or through it.
 //!
 //! The leader adds its timestamp. Errors only tell whether a command was committed; whether it was refused is
-//! in [`Proposed::outcome`].
+//! in [`CommittedProposal::outcome`].
 
 use decide::NodeId;
-use decide::control::Command;
+use decide::control::ControlCommand;
 use openraft::errors::{ClientWriteError, RaftError};
 
 use crate::calls::CallError;
 use crate::error::ProposeError;
 use crate::log::ControlLog;
-use crate::message::{Proposed, Request, Response};
+use crate::message::{CommittedProposal, Request, Response};
 use crate::peers::PeerError;
 use crate::raft::Stamped;
 
 impl ControlLog {
     /// Proposes a command and waits until the leader has applied it.
-    pub async fn propose(&self, command: Command) -> Result<Proposed, ProposeError> {
+    pub async fn propose(&self, command: ControlCommand) -> Result<CommittedProposal, ProposeError> {
         admissible(self.me(), &command)?;
         let within = self.timing().propose;
         match tokio::time::timeout(within, self.propose_somewhere(command)).await {
@@ -25,7 +25,7 @@ impl ControlLog {
         }
     }
 
-    async fn propose_somewhere(&self, command: Command) -> Result<Proposed, ProposeError> {
+    async fn propose_somewhere(&self, command: ControlCommand) -> Result<CommittedProposal, ProposeError> {
         if let Some(why) = self.stop_reason() {
             return Err(ProposeError::Stopped(why));
         }
@@ -40,7 +40,7 @@ impl ControlLog {
         }
     }
 
-    async fn propose_at(&self, leader: NodeId, command: Command) -> Result<Response, ProposeError> {
+    async fn propose_at(&self, leader: NodeId, command: ControlCommand) -> Result<Response, ProposeError> {
         if leader == self.me() {
             return Ok(self.propose_here(command).await);
         }
@@ -58,11 +58,11 @@ impl ControlLog {
     }
 
     /// Proposes a command if this node is the leader.
-    pub(crate) async fn propose_here(&self, command: Command) -> Response {
+    pub(crate) async fn propose_here(&self, command: ControlCommand) -> Response {
         let stamped = Stamped { time: wire::clock::wall(), command };
         match self.raft().client_write(stamped).await {
             Ok(written) => {
-                Response::Proposed(Proposed { index: written.log_id.index, outcome: written.data })
+                Response::Proposed(CommittedProposal { index: written.log_id.index, outcome: written.data })
             }
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(to))) => {
                 Response::NotLeader(to.leader_id)
@@ -72,7 +72,7 @@ impl ControlLog {
     }
 }
 
-fn proposed(answer: Response) -> Result<Proposed, ProposeError> {
+fn proposed(answer: Response) -> Result<CommittedProposal, ProposeError> {
     match answer {
         Response::Proposed(proposed) => Ok(proposed),
         Response::NotLeader(_) => Err(ProposeError::NoLeader),
@@ -83,14 +83,16 @@ fn proposed(answer: Response) -> Result<Proposed, ProposeError> {
 }
 
 /// Checks that a node only votes for itself, and doesn't change the voters directly.
-pub(crate) fn admissible(from: NodeId, command: &Command) -> Result<(), ProposeError> {
+pub(crate) fn admissible(from: NodeId, command: &ControlCommand) -> Result<(), ProposeError> {
     let refuse = |why: String| Err(ProposeError::NotYours { from, why });
     match command {
-        Command::Membership(_) => refuse("voters are changed by adding or removing nodes".to_owned()),
-        Command::VoteSilent { voter, .. } | Command::VoteHeard { voter, .. } if *voter != from => {
+        ControlCommand::Membership(_) => refuse("voters are changed by adding or removing nodes".to_owned()),
+        ControlCommand::VoteSilent { voter, .. } | ControlCommand::VoteHeard { voter, .. }
+            if *voter != from =>
+        {
             refuse(format!("only {voter} may send this vote"))
         }
-        Command::Verdict(verdict) if verdict.proposer != from => {
+        ControlCommand::Verdict(verdict) if verdict.proposer != from => {
             refuse(format!("only {} may propose this verdict", verdict.proposer))
         }
         _ => Ok(()),

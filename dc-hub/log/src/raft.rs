@@ -5,7 +5,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use decide::control::{Command, Event, Refusal, State};
+use decide::control::{CommandRefusal, ControlCommand, ControlEvent, ControlState};
 use openraft::impls::leader_id_std;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
@@ -31,16 +31,16 @@ pub(crate) type Snapshot = openraft::type_config::alias::SnapshotOf<Types, Share
 pub(crate) type RpcError = openraft::errors::RPCError<Types>;
 
 /// The state, shared with subscribers.
-pub(crate) type Shared = Arc<State>;
+pub(crate) type Shared = Arc<ControlState>;
 
 /// The result of applying a command.
-pub(crate) type Outcome = Result<Vec<Event>, Refusal>;
+pub(crate) type Outcome = Result<Vec<ControlEvent>, CommandRefusal>;
 
 /// A command with the timestamp of the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Stamped {
     pub(crate) time: UnixMicros,
-    pub(crate) command: Command,
+    pub(crate) command: ControlCommand,
 }
 
 impl fmt::Display for Stamped {

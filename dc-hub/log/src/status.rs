@@ -14,7 +14,7 @@ use crate::member::{Member, Replica};
 
 /// The status of one replica, with what it knows about the others.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Status {
+pub struct ReplicaStatus {
     pub node: NodeId,
     pub leadership: Leadership,
     /// The latest term that this node knows of.
@@ -49,7 +49,7 @@ pub struct MemberStatus {
 
 impl ControlLog {
     /// The status of this replica.
-    pub fn status(&self) -> Status {
+    pub fn status(&self) -> ReplicaStatus {
         let metrics = self.raft().metrics().borrow_watched().clone();
         let config = &metrics.membership_config;
         let voters: Vec<u64> = config.voter_ids().collect();
@@ -64,7 +64,7 @@ impl ControlLog {
             };
             (NodeId(*id), status)
         };
-        Status {
+        ReplicaStatus {
             node: self.me(),
             leadership: *self.leadership().borrow(),
             term: Term(metrics.current_term),

@@ -23,7 +23,7 @@ pub(super) type App = State<Arc<AccountService>>;
 /// An answer, and what the audit log says about it.
 pub(super) type Done<T> = Result<(Extension<AuditNote>, Json<T>), ApiError>;
 
-pub fn operations() -> OpenApiRouter<Arc<AccountService>> {
+pub fn routes() -> OpenApiRouter<Arc<AccountService>> {
     OpenApiRouter::default()
         .routes(routes!(create_admin_link))
         .routes(routes!(list_users, create_user))

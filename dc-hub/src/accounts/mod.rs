@@ -17,7 +17,7 @@ use access::{
     SecretHash, Session, SessionKey, UserName, WeakPassword,
 };
 use control_log::{ControlLog, ProposeError};
-use decide::control::{Command, Refusal};
+use decide::control::{CommandRefusal, ControlCommand};
 use serve::{Authenticator, Credentials, DryRun, Token};
 use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
@@ -42,13 +42,13 @@ pub struct AccountService {
 }
 
 /// Operations below `/api/v1`.
-pub fn operations() -> OpenApiRouter<Arc<AccountService>> {
-    http::operations().merge(sessions::operations())
+pub fn routes() -> OpenApiRouter<Arc<AccountService>> {
+    http::routes().merge(sessions::routes())
 }
 
 /// The same, for which nobody has to be signed in.
-pub fn open_operations() -> OpenApiRouter<Arc<AccountService>> {
-    sessions::open_operations().merge(openid::open_operations())
+pub fn public_routes() -> OpenApiRouter<Arc<AccountService>> {
+    sessions::public_routes().merge(openid::open_operations())
 }
 
 /// Why somebody can't sign in, or an account can't be changed.
@@ -62,7 +62,7 @@ pub enum AccountError {
     #[error(transparent)]
     WeakPassword(#[from] WeakPassword),
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Refused(#[from] CommandRefusal),
     #[error(transparent)]
     NotCommitted(#[from] ProposeError),
     #[error("the node is stopping")]
@@ -171,7 +171,7 @@ impl AccountService {
         let link = SecretHash::of(link);
         // Before hashing the password: whoever has no link could keep the processor busy.
         if !self.log.state().accounts().has_admin_link(link, wire::clock::wall()) {
-            return Err(Refusal::from(AccountRefusal::InvalidLink).into());
+            return Err(CommandRefusal::from(AccountRefusal::InvalidLink).into());
         }
         let password = self.hash(&user, password).await?;
         self.change(AccountCommand::UseAdminLink { link, user, password }).await
@@ -179,7 +179,7 @@ impl AccountService {
 
     /// Returns once this node has applied the change.
     async fn change(&self, command: AccountCommand) -> Result<(), AccountError> {
-        self.log.propose(Command::Accounts(command)).await?.outcome?;
+        self.log.propose(ControlCommand::Accounts(command)).await?.outcome?;
         Ok(())
     }
 
@@ -189,7 +189,7 @@ impl AccountService {
             return self.change(command).await;
         }
         let mut copy = Accounts::clone(self.log.state().accounts());
-        Ok(copy.apply(wire::clock::wall(), &command).map_err(Refusal::from)?)
+        Ok(copy.apply(wire::clock::wall(), &command).map_err(CommandRefusal::from)?)
     }
 
     fn attempts(&self) -> std::sync::MutexGuard<'_, FailedAttempts> {
@@ -202,7 +202,7 @@ fn of_session(accounts: &Arc<Accounts>, token: &str, now: UnixMicros) -> Option<
 }
 
 /// Prints a link for the first administrator, if the hub has none and this node can change that.
-pub async fn welcome(service: Arc<AccountService>, base: String) {
+pub async fn print_first_admin_link(service: Arc<AccountService>, base: String) {
     if service.log.state().accounts().has_administrator() {
         return;
     }

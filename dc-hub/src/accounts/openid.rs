@@ -19,7 +19,7 @@ use openidconnect::{
     PkceCodeChallenge, PkceCodeVerifier, RedirectUrl, Scope, TokenResponse,
 };
 use serde::{Deserialize, Serialize};
-use serve::{ApiError, AuditNote, Client, ErrorKind, cookie};
+use serve::{ApiError, AuditNote, ErrorKind, RemoteClient, cookie};
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -63,7 +63,7 @@ pub(super) fn open_operations() -> OpenApiRouter<Arc<AccountService>> {
 )]
 async fn start_openid(
     State(service): App,
-    Extension(client): Extension<Client>,
+    Extension(client): Extension<RemoteClient>,
 ) -> Result<Response, ApiError> {
     let openid = service.openid()?;
     let started = tokio::task::spawn_blocking(move || openid.start()).await.map_err(ApiError::internal)?;
@@ -93,7 +93,7 @@ pub(super) struct Answer {
 )]
 async fn finish_openid(
     State(service): App,
-    Extension(client): Extension<Client>,
+    Extension(client): Extension<RemoteClient>,
     Query(answer): Query<Answer>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
@@ -141,7 +141,7 @@ async fn finish_openid(
     Ok((axum::response::AppendHeaders(cookies), Extension(note), page).into_response())
 }
 
-fn pending_cookie(client: Client, value: &str, length: Duration) -> String {
+fn pending_cookie(client: RemoteClient, value: &str, length: Duration) -> String {
     let secure = if client.is_https { "; Secure" } else { "" };
     let seconds = length.as_secs();
     format!("{COOKIE}={value}; Path=/api/v1/openid; HttpOnly; SameSite=Lax; Max-Age={seconds}{secure}")

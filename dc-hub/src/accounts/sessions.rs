@@ -10,7 +10,8 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
 use serve::{
-    About, ApiError, AuditNote, Client, DryRun, ErrorKind, Outcome, SignIn, SignedIn, bearer, session_cookie,
+    ApiError, AuditNote, DryRun, ErrorKind, Outcome, RemoteClient, SignIn, SignInOptions, SignedIn, bearer,
+    session_cookie,
 };
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
@@ -21,14 +22,14 @@ use super::AccountService;
 use super::http::{App, Changed, Done};
 
 /// Operations for which nobody has to be signed in.
-pub fn open_operations() -> OpenApiRouter<Arc<AccountService>> {
+pub fn public_routes() -> OpenApiRouter<Arc<AccountService>> {
     OpenApiRouter::default()
         .routes(routes!(get_about))
         .routes(routes!(sign_in))
         .routes(routes!(use_admin_link))
 }
 
-pub fn operations() -> OpenApiRouter<Arc<AccountService>> {
+pub fn routes() -> OpenApiRouter<Arc<AccountService>> {
     OpenApiRouter::default()
         .routes(routes!(sign_out))
         .routes(routes!(change_own_password))
@@ -47,7 +48,7 @@ pub fn operations() -> OpenApiRouter<Arc<AccountService>> {
 )]
 async fn sign_in(
     State(service): App,
-    Extension(client): Extension<Client>,
+    Extension(client): Extension<RemoteClient>,
     Json(body): Json<SignIn>,
 ) -> Result<Response, ApiError> {
     let signed_in = service.sign_in(&body.user, body.password, client.address()).await;
@@ -81,9 +82,9 @@ async fn use_admin_link(State(service): App, Json(body): Json<UseAdminLink>) -> 
 }
 
 /// How to sign in here, and the server's time
-#[utoipa::path(get, path = "/about", tag = "accounts", responses((status = 200, body = About)))]
-async fn get_about(State(service): App) -> Json<About> {
-    Json(About {
+#[utoipa::path(get, path = "/about", tag = "accounts", responses((status = 200, body = SignInOptions)))]
+async fn get_about(State(service): App) -> Json<SignInOptions> {
+    Json(SignInOptions {
         is_hub: true,
         has_openid: service.openid.is_some(),
         is_new: !service.log.state().accounts().has_administrator(),
@@ -103,7 +104,7 @@ fn own_session(service: &AccountService, headers: &HeaderMap) -> Result<Session,
 #[utoipa::path(delete, path = "/session", tag = "accounts", responses((status = 200, body = Changed)))]
 async fn sign_out(
     State(service): App,
-    Extension(client): Extension<Client>,
+    Extension(client): Extension<RemoteClient>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let session = own_session(&service, &headers)?;
@@ -128,7 +129,7 @@ pub(super) struct OwnPassword {
 )]
 async fn change_own_password(
     State(service): App,
-    Extension(client): Extension<Client>,
+    Extension(client): Extension<RemoteClient>,
     headers: HeaderMap,
     Json(body): Json<OwnPassword>,
 ) -> Result<Json<Changed>, ApiError> {

@@ -7,13 +7,13 @@ use decide::{CameraId, SiteId};
 use service::metrics::Encoder;
 use wire::UnixMicros;
 
-use super::held::Held;
-use crate::cameras::{Snapshot, Unrecorded};
+use super::stored_footage::StoredFootage;
+use crate::cameras::{RecordingSnapshot, UnrecordedTime};
 
 pub fn encode(
-    snapshot: &Snapshot,
-    unrecorded: &BTreeMap<CameraId, Unrecorded>,
-    held: &BTreeMap<(SiteId, String), Held>,
+    snapshot: &RecordingSnapshot,
+    unrecorded: &BTreeMap<CameraId, UnrecordedTime>,
+    held: &BTreeMap<(SiteId, String), StoredFootage>,
     metrics: &mut Encoder,
 ) {
     let cameras = || snapshot.sites.values().flatten();

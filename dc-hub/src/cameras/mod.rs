@@ -1,27 +1,27 @@
 //! Who records each camera, for the API and the metrics. Determined by [`decide::recording`].
 
-mod held;
 pub mod metrics;
 mod site_status;
 mod snapshot;
+mod stored_footage;
 
 use daemon_status::{CameraRecording, RecorderKind, SiteRecording};
-use decide::control::State;
+use decide::control::ControlState;
 use decide::recording::{CameraStatus, NotRecordedReason, RecordedBy};
 use decide::{CameraId, HostId, NodeId, SiteId};
 
 use crate::sites::SiteState;
 
-pub use held::HeldFrames;
 pub use site_status::site_statuses;
-pub use snapshot::{RecordingSnapshots, Snapshot, Unrecorded};
+pub use snapshot::{RecordingSnapshot, RecordingSnapshots, UnrecordedTime};
+pub use stored_footage::StoredFootageCache;
 
 /// Everything needed to describe who records the cameras of sites.
 pub struct RecordingView<'a> {
     pub me: NodeId,
-    pub snapshot: &'a Snapshot,
+    pub snapshot: &'a RecordingSnapshot,
     /// Who has authority, and where vaults are.
-    pub state: &'a State,
+    pub state: &'a ControlState,
 }
 
 impl RecordingView<'_> {
@@ -40,7 +40,7 @@ impl RecordingView<'_> {
 }
 
 fn camera_recording(
-    snapshot: &Snapshot,
+    snapshot: &RecordingSnapshot,
     camera: &CameraId,
     status: &CameraStatus,
     reported: Option<&SiteState>,

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use decide::control::State;
+use decide::control::ControlState;
 use decide::recording::{CameraStatus, RecordedBy};
 use decide::{CameraId, HostId, SiteId};
 use serve::{CameraCounts, SiteState, SiteStatus};
 
-use super::Snapshot;
+use super::RecordingSnapshot;
 
 /// The states of all sites in service. `is_connected`: to this hub.
 pub fn site_statuses(
-    snapshot: &Snapshot,
-    state: &State,
+    snapshot: &RecordingSnapshot,
+    state: &ControlState,
     is_connected: impl Fn(&SiteId) -> bool,
 ) -> BTreeMap<SiteId, SiteStatus> {
     let in_service = state.sites().iter().filter(|(_, site)| site.removed.is_none() && !site.revoked);
@@ -26,7 +26,7 @@ pub fn site_statuses(
 }
 
 fn site_status(
-    snapshot: &Snapshot,
+    snapshot: &RecordingSnapshot,
     cameras: Option<&BTreeMap<CameraId, CameraStatus>>,
     is_connected: bool,
 ) -> SiteStatus {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use decide::control::State;
+use decide::control::ControlState;
 use decide::quorum::QuorumNode;
 use decide::recording::{CameraStatus, RecordedBy};
 use decide::{BootInstant, CameraId, SiteId};
@@ -16,16 +16,16 @@ pub struct RecordingSnapshots(Mutex<Inner>);
 
 #[derive(Debug, Default)]
 struct Inner {
-    latest: Arc<Snapshot>,
-    unrecorded: BTreeMap<SiteId, BTreeMap<CameraId, Unrecorded>>,
+    latest: Arc<RecordingSnapshot>,
+    unrecorded: BTreeMap<SiteId, BTreeMap<CameraId, UnrecordedTime>>,
 }
 
 /// For how long a camera was not known to be recorded since this node started, by cause.
-pub type Unrecorded = BTreeMap<&'static str, Duration>;
+pub type UnrecordedTime = BTreeMap<&'static str, Duration>;
 
 /// All cameras at one instant.
 #[derive(Clone, Debug, Default)]
-pub struct Snapshot {
+pub struct RecordingSnapshot {
     /// The same instant on both clocks of this machine.
     at: (BootInstant, UnixMicros),
     /// When this node was started.
@@ -33,7 +33,7 @@ pub struct Snapshot {
     pub sites: BTreeMap<SiteId, BTreeMap<CameraId, CameraStatus>>,
 }
 
-impl Snapshot {
+impl RecordingSnapshot {
     /// `at` is the same instant on both clocks of this machine.
     pub fn new(
         at: (BootInstant, UnixMicros),
@@ -50,19 +50,19 @@ impl Snapshot {
 }
 
 impl RecordingSnapshots {
-    pub fn latest(&self) -> Arc<Snapshot> {
+    pub fn latest(&self) -> Arc<RecordingSnapshot> {
         self.lock().latest.clone()
     }
 
     /// For how long each camera was not recorded.
-    pub fn unrecorded(&self) -> BTreeMap<CameraId, Unrecorded> {
+    pub fn unrecorded(&self) -> BTreeMap<CameraId, UnrecordedTime> {
         let inner = self.lock();
         let cameras = inner.unrecorded.values().flatten();
         cameras.map(|(camera, causes)| (camera.clone(), causes.clone())).collect()
     }
 
     /// Updates the state of all cameras.
-    pub(crate) fn update(&self, at: (BootInstant, UnixMicros), node: &mut QuorumNode, state: &State) {
+    pub(crate) fn update(&self, at: (BootInstant, UnixMicros), node: &mut QuorumNode, state: &ControlState) {
         let mut cameras = |name: &SiteId| (name.clone(), node.cameras(at.0, state, name).clone());
         let in_service = state.sites().iter().filter(|(_, site)| site.removed.is_none());
         let sites: BTreeMap<_, _> = in_service.map(|(name, _)| cameras(name)).collect();
@@ -83,7 +83,7 @@ impl RecordingSnapshots {
                 }
             }
         }
-        inner.latest = Arc::new(Snapshot::new(at, began, sites));
+        inner.latest = Arc::new(RecordingSnapshot::new(at, began, sites));
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {

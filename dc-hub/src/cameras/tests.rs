@@ -2,35 +2,38 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use decide::BootInstant;
-use decide::recording::{Cause, NoStandby};
+use decide::recording::{NoStandbyReason, OutageCause};
 use serde_json::{Value, json};
 use service::metrics::{Encoder, Metrics};
 use wire::UnixMicros;
 
 use super::*;
-use crate::cameras::Unrecorded;
+use crate::cameras::UnrecordedTime;
 use crate::sites::StreamState;
 
 const AT: (BootInstant, UnixMicros) = (BootInstant(1_000_000_000), UnixMicros(1_700_000_000_000_000));
 
-fn snapshot() -> Snapshot {
+fn snapshot() -> RecordingSnapshot {
     let status = |recorded_by, ago: u64| CameraStatus {
         recorded_by,
         since: AT.0 - Duration::from_secs(ago),
         last_durable: Some(AT.0 - Duration::from_secs(ago)),
     };
-    let why = |cause| NotRecordedReason { cause, standby: NoStandby::TierNone };
+    let why = |cause| NotRecordedReason { cause, standby: NoStandbyReason::TierNone };
     let camera = |name: &str| CameraId::new(format!("shop-1/{name}")).unwrap();
     let cameras = BTreeMap::from([
         (camera("a"), status(RecordedBy::Site, 1)),
         (camera("b"), status(RecordedBy::Standby(HostId::new("hub-2").unwrap()), 2)),
-        (camera("c"), status(RecordedBy::Nobody(why(Cause::CameraRefused)), 90)),
+        (camera("c"), status(RecordedBy::Nobody(why(OutageCause::CameraRefused)), 90)),
         (
             camera("d"),
-            CameraStatus { last_durable: None, ..status(RecordedBy::Unknown(why(Cause::NoContact)), 4) },
+            CameraStatus {
+                last_durable: None,
+                ..status(RecordedBy::Unknown(why(OutageCause::NoContact)), 4)
+            },
         ),
     ]);
-    Snapshot::new(AT, AT.0 - Duration::from_secs(500), BTreeMap::from([(site(), cameras)]))
+    RecordingSnapshot::new(AT, AT.0 - Duration::from_secs(500), BTreeMap::from([(site(), cameras)]))
 }
 
 fn site() -> SiteId {
@@ -47,7 +50,7 @@ fn a_camera_is_shown_with_what_its_recorder_says_of_it() {
     };
     let mut reported = SiteState::default();
     reported.cameras.push(refused);
-    let (snapshot, state) = (snapshot(), State::default());
+    let (snapshot, state) = (snapshot(), ControlState::default());
     let view = RecordingView { me: NodeId(1), snapshot: &snapshot, state: &state };
     let shown = json!(view.site(&site(), Some(&reported)));
     let of = |camera: usize| {
@@ -66,9 +69,9 @@ fn a_camera_is_shown_with_what_its_recorder_says_of_it() {
 
 #[test]
 fn one_rule_finds_every_camera_of_which_nothing_new_is_recorded() {
-    let unrecorded = Unrecorded::from([("camera_refused", Duration::from_secs(90))]);
+    let unrecorded = UnrecordedTime::from([("camera_refused", Duration::from_secs(90))]);
     let unrecorded = BTreeMap::from([(CameraId::new("shop-1/c").unwrap(), unrecorded)]);
-    let held = held::Held { newest: Some(UnixMicros(1_699_999_999_500_000)), bytes: 77 };
+    let held = stored_footage::StoredFootage { newest: Some(UnixMicros(1_699_999_999_500_000)), bytes: 77 };
     let held = BTreeMap::from([((site(), "a".to_owned()), held)]);
     let encode = move |metrics: &mut Encoder| metrics::encode(&snapshot(), &unrecorded, &held, metrics);
     let text = Metrics::new(encode).to_string();

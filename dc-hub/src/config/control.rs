@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use control_log::{Member, TwoVoters};
+use control_log::{Member, TwoVoterPolicy};
 use decide::NodeId;
-use decide::control::Role;
+use decide::control::NodeRole;
 use serde::Deserialize;
-use service::config::check::{Check, Choice};
+use service::config::check::{EnumSetting, Validator};
 use service::config::values::{Flag, Integer, Text};
 use wire::id::check_slug;
 
@@ -20,16 +20,16 @@ const NODE_RANGE: std::ops::RangeInclusive<u64> = 1..=u64::MAX >> 1;
 
 /// This node's part in the control log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Control {
+pub struct ControlLogConfig {
     /// Its id. Ids are never reused.
     pub node: NodeId,
-    pub role: Role,
+    pub role: NodeRole,
     /// Where it keeps its replica of the log.
     pub dir: PathBuf,
     /// The nodes that create the log together, including this one; only this one if none are configured.
     pub members: BTreeMap<NodeId, Member>,
     /// Whether two voters are accepted.
-    pub two_voters: TwoVoters,
+    pub two_voters: TwoVoterPolicy,
 }
 
 #[derive(Deserialize, Default)]
@@ -58,11 +58,11 @@ enum RoleWord {
     Witness,
 }
 
-impl Choice for RoleWord {
+impl EnumSetting for RoleWord {
     const NAMES: &'static [(&'static str, Self)] = &[("full", Self::Full), ("witness", Self::Witness)];
 }
 
-impl From<RoleWord> for Role {
+impl From<RoleWord> for NodeRole {
     fn from(word: RoleWord) -> Self {
         match word {
             RoleWord::Full => Self::Full,
@@ -73,29 +73,29 @@ impl From<RoleWord> for Role {
 
 impl ControlSection {
     /// Checks the section for the node with this name.
-    pub(super) fn check(self, name: &str, check: &mut Check) -> Option<Control> {
+    pub(super) fn check(self, name: &str, check: &mut Validator) -> Option<ControlLogConfig> {
         let node = NodeId(check.whole("control.node", self.node, NODE, NODE_RANGE));
         let role = check.choice::<RoleWord>("control.role", self.role).into();
         let dir = check.folder("control.dir", self.dir, defaults::CONTROL_DIR);
         let two_voters =
-            if check.flag(self.two_voters, false) { TwoVoters::Accept } else { TwoVoters::Refuse };
+            if check.flag(self.two_voters, false) { TwoVoterPolicy::Accept } else { TwoVoterPolicy::Refuse };
         let own = Member { role, name: name.to_owned(), address: String::new() };
         let members = match self.member {
             None => BTreeMap::from([(node, own)]),
             Some(members) => others(members, (node, &own), check)?,
         };
-        if members.len() == 2 && two_voters == TwoVoters::Refuse {
+        if members.len() == 2 && two_voters == TwoVoterPolicy::Refuse {
             let message = "has two nodes: if either fails, the other can't decide anything, which is worse than a single node. Add a third one (role = \"witness\" needs little), or set two_voters = true";
             check.problem("control.member", message);
         }
-        Some(Control { node, role, dir, members, two_voters })
+        Some(ControlLogConfig { node, role, dir, members, two_voters })
     }
 }
 
 fn others(
     sections: Vec<MemberSection>,
     (me, own): (NodeId, &Member),
-    check: &mut Check,
+    check: &mut Validator,
 ) -> Option<BTreeMap<NodeId, Member>> {
     let mut members = BTreeMap::new();
     for (place, section) in sections.into_iter().enumerate() {

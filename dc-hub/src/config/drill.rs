@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use decide::control::{DRILL_MAX, DRILL_MIN, DrillKind};
 use serde::Deserialize;
-use service::config::check::{Check, Choice};
+use service::config::check::{EnumSetting, Validator};
 use service::config::values::{Flag, Integer, Text};
 use wire::SiteId;
 
@@ -36,7 +36,7 @@ enum KindWord {
     Site,
 }
 
-impl Choice for KindWord {
+impl EnumSetting for KindWord {
     const NAMES: &'static [(&'static str, Self)] =
         &[("recorder", Self::Recorder), ("wan", Self::Wan), ("site", Self::Site)];
 }
@@ -52,12 +52,12 @@ impl From<KindWord> for DrillKind {
 }
 
 /// Checks all of them.
-pub(super) fn check(sections: Vec<DrillSection>, check: &mut Check) -> Vec<ScheduledDrill> {
+pub(super) fn check(sections: Vec<DrillSection>, check: &mut Validator) -> Vec<ScheduledDrill> {
     let planned = sections.into_iter().enumerate();
     planned.filter_map(|(at, section)| one(section, &format!("drill[{at}]"), check)).collect()
 }
 
-fn one(section: DrillSection, path: &str, check: &mut Check) -> Option<ScheduledDrill> {
+fn one(section: DrillSection, path: &str, check: &mut Validator) -> Option<ScheduledDrill> {
     let key = |name: &str| format!("{path}.{name}");
     let sites = section.sites.unwrap_or_default();
     let sites = sites.iter().map(|site| check.parsed(&key("sites"), &site.0, |site| SiteId::new(site)));

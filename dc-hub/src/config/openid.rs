@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use access::{Grant, LabelName, Role, Scope};
 use serde::Deserialize;
-use service::config::check::Check;
+use service::config::check::Validator;
 use service::config::values::{Flag, Text};
 use url::Url;
 use wire::SiteId;
@@ -42,7 +42,7 @@ pub enum UserClaim {
     PreferredUsername,
 }
 
-impl service::config::check::Choice for UserClaim {
+impl service::config::check::EnumSetting for UserClaim {
     const NAMES: &'static [(&'static str, Self)] =
         &[("email", Self::Email), ("preferred_username", Self::PreferredUsername)];
 }
@@ -71,7 +71,7 @@ struct GroupSection {
 }
 
 impl OpenIdSection {
-    pub(super) fn check(self, check: &mut Check) -> Option<OpenIdConfig> {
+    pub(super) fn check(self, check: &mut Validator) -> Option<OpenIdConfig> {
         let mut address = |key: &str, text, example: &str| {
             let text = check.required(key, text, example)?;
             check.parsed(key, &text, |text| match Url::parse(text) {
@@ -105,7 +105,7 @@ impl OpenIdSection {
 }
 
 impl GroupSection {
-    fn check(self, index: usize, check: &mut Check) -> Option<(String, Grant)> {
+    fn check(self, index: usize, check: &mut Validator) -> Option<(String, Grant)> {
         let key = |name: &str| format!("openid.group[{index}].{name}");
         let name = check.required(&key("name"), self.name, "name = \"security\"");
         let role = check.required(&key("role"), self.role, "role = \"viewer\"");

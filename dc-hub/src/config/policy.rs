@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use decide::control::FailbackPolicy;
 use serde::Deserialize;
-use service::config::check::{Check, Choice};
+use service::config::check::{EnumSetting, Validator};
 use service::config::values::{Integer, Number, Text};
 
 use super::defaults;
@@ -18,7 +18,7 @@ const WAIT_RANGE: std::ops::RangeInclusive<u64> = 0..=604_800;
 
 /// This node's standby capacity and failback policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Policy {
+pub struct StandbyPolicy {
     /// Streams it records at once, at most.
     pub streams_max: u32,
     pub streams_per_site_max: u32,
@@ -40,7 +40,7 @@ enum Word {
     Never,
 }
 
-impl Choice for Word {
+impl EnumSetting for Word {
     const NAMES: &'static [(&'static str, Self)] =
         &[("automatic", Self::Automatic), ("manual", Self::Manual), ("never", Self::Never)];
 }
@@ -53,7 +53,7 @@ pub(super) struct FailbackSection {
 }
 
 impl FailbackSection {
-    fn check(self, check: &mut Check) -> FailbackPolicy {
+    fn check(self, check: &mut Validator) -> FailbackPolicy {
         let word = check.choice::<Word>("failback.policy", self.policy);
         let stable_s =
             check.whole("failback.stable_min_s", self.stable_min_s, defaults::STABLE_MIN_S, WAIT_RANGE);
@@ -74,14 +74,19 @@ pub(super) struct Rooms {
 }
 
 /// Checks both sections for the node with this name.
-pub(super) fn check(rooms: Rooms, failback: FailbackSection, name: &str, check: &mut Check) -> Policy {
+pub(super) fn check(
+    rooms: Rooms,
+    failback: FailbackSection,
+    name: &str,
+    check: &mut Validator,
+) -> StandbyPolicy {
     let streams =
         check.whole("standby.streams_max", rooms.streams_max, defaults::STANDBY_STREAMS_MAX, STREAMS_RANGE);
     let per_site = defaults::standby_streams_per_site_max(streams);
-    let mbit = |check: &mut Check, key: &str, number, default| {
+    let mbit = |check: &mut Validator, key: &str, number, default| {
         (check.number(key, number, MBIT_RANGE).unwrap_or(default) * 1e6) as u64
     };
-    Policy {
+    StandbyPolicy {
         streams_max: u32::try_from(streams).unwrap_or(u32::MAX),
         streams_per_site_max: u32::try_from(per_site).unwrap_or(u32::MAX),
         rate_bps_max: mbit(

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use archive::Sender;
+use archive::LedgerSender;
 use enroll::certificate::MachineCertificate;
 use tokio_util::task::AbortOnDropHandle;
 use wire::transport::names::peer_certificate;
 use wire::transport::{
     SiteCertificate, explain, is_host_connection, is_renewal_connection, peer_node, peer_site,
 };
-use wire::{Policies, SiteId, frame, proto};
+use wire::{SiteId, StreamPolicies, frame, proto};
 
 use super::connection_limits::Handshake;
 use super::greeting::{HELLO_TIMEOUT, greet, refuse, welcome};
@@ -19,7 +19,7 @@ use super::session::Session;
 use super::site_connection::SiteConnection;
 use super::{Downlink, fetch, hosted, recall};
 use crate::heartbeats::{self, HeartbeatDecoder};
-use crate::joining::Registrar;
+use crate::joining::JoinService;
 use crate::peers::HubPeers;
 
 /// Number of replication policies in a hello message, including those of former streams.
@@ -29,13 +29,13 @@ const BEATS_PRIORITY: i32 = 30;
 
 /// Serve the connections on the sites' port that carry no footage.
 #[derive(Clone)]
-pub struct OtherProtocols {
+pub struct ProtocolHandlers {
     pub peers: HubPeers,
-    pub registrar: Arc<Registrar>,
+    pub registrar: Arc<JoinService>,
 }
 
 /// Serves one connection and logs why it ended.
-pub(super) async fn serve(downlink: Downlink, others: Option<OtherProtocols>, handshake: Handshake) {
+pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, handshake: Handshake) {
     let from = handshake.remote_address();
     let connection = match handshake.finish().await {
         Ok(connection) => connection,
@@ -86,7 +86,7 @@ pub(super) async fn serve(downlink: Downlink, others: Option<OtherProtocols>, ha
 
 async fn renew(
     downlink: &Downlink,
-    others: Option<OtherProtocols>,
+    others: Option<ProtocolHandlers>,
     connection: &quinn::Connection,
 ) -> anyhow::Result<()> {
     let registrar = others.context("this node renews no certificates")?.registrar;
@@ -113,7 +113,7 @@ async fn session(
         return refuse(&mut send, refusal).await;
     }
     let (site, speaker) = (&shown.site, HeartbeatDecoder::new(&shown, &hello)?);
-    let standing = downlink.intake.standings.standing(site);
+    let standing = downlink.intake.site_authority.standing(site);
     if !standing.owner.is_empty() && standing.owner != downlink.node {
         return redirect(&downlink, site, connection, &mut send, standing).await;
     }
@@ -124,7 +124,7 @@ async fn session(
     );
     downlink
         .policies
-        .set(site, Policies::from_proto(&hello.policies).context("invalid replication policies")?);
+        .set(site, StreamPolicies::from_proto(&hello.policies).context("invalid replication policies")?);
     let (own, replaced) = downlink.sites.arrive(site, connection, &hello);
     *ticket = Some(own);
     if let Some(replaced) = replaced {
@@ -132,7 +132,7 @@ async fn session(
     }
     tracing::info!(%site, from = %connection.remote_address(), software = hello.software, "site connected");
     let welcome = welcome(&downlink, site, Some(standing.clone()));
-    let who = (Sender::agent(site), speaker.origin());
+    let who = (LedgerSender::agent(site), speaker.origin());
     let mut served = Session::begin(downlink, who, connection, (send, reader), welcome).await?;
     let peer = served.peer.clone();
     served.tasks.spawn(peer.downlink.provisioning.clone().serve_session(site.clone(), connection.clone()));

@@ -152,7 +152,7 @@ fn network(address: IpAddr) -> IpAddr {
 
 #[cfg(test)]
 mod tests {
-    use wire::transport::{QuicHandle, Settings, connect_node, hub_endpoint, hub_node_config};
+    use wire::transport::{QuicHandle, TransportSettings, connect_node, hub_endpoint, hub_node_config};
 
     use super::*;
     use crate::peers::tests::Authority;
@@ -187,7 +187,7 @@ mod tests {
 
     #[tokio::test]
     async fn under_load_a_client_connects_after_address_validation() {
-        let (authority, settings) = (Authority::new(), Settings::default());
+        let (authority, settings) = (Authority::new(), TransportSettings::default());
         let quic: QuicHandle = tokio::runtime::Handle::current().into();
         let [hub, caller] = ["hub-1", "hub-2"].map(|name| authority.hub(name));
         let config = hub_node_config(&caller, &settings).unwrap();

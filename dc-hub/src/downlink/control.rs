@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
-use archive::{ArchiveError, Event};
+use archive::{ArchiveError, ArchiveEvent};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use sender::batch::unpack;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
-use wire::session::hub::{AssemblyResult, HubSession, Output, VaultView, offered_ledgers};
+use wire::session::hub::{AssemblyResult, HubAction, HubSession, VaultView, offered_ledgers};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, frame, proto};
 
 use super::session_locks::SessionLock;
 use super::site_connection::{SiteConnection, StoredPart};
 use crate::heartbeats;
-use crate::salvage::salvage;
+use crate::salvage::salvage_unfinished_segments;
 use crate::scrubs::{PendingQuestions, ScrubQuestion};
 use crate::vault::VaultError;
 
@@ -64,9 +64,9 @@ pub(super) async fn run(
                 control.stored(part, &mut stored);
             }
             event = events.recv() => match event {
-                Ok(Event::Damaged { ledger, seq, segment }) => control.handle_damage(&ledger, segment, seq),
+                Ok(ArchiveEvent::Damaged { ledger, seq, segment }) => control.handle_damage(&ledger, segment, seq),
                 // Like a restart: the stored ranges have to be sent again.
-                Ok(Event::DiskChanged { .. }) => bail!("a disk of the vault failed or is back: reconnecting"),
+                Ok(ArchiveEvent::DiskChanged { .. }) => bail!("a disk of the vault failed or is back: reconnecting"),
                 Ok(_) => {}
                 Err(RecvError::Lagged(missed)) => bail!("missed {missed} events of the vault: reconnecting"),
                 Err(RecvError::Closed) => bail!("the vault is closed"),
@@ -179,8 +179,8 @@ impl Control {
     }
 
     async fn ask_scrub(&mut self, question: ScrubQuestion) -> anyhow::Result<()> {
-        let wish = self.unanswered.put(question);
-        heartbeats::write_message(&mut self.send, proto::hub_message::Kind::ScrubRequest(wish)).await
+        let request = self.unanswered.put(question);
+        heartbeats::write_message(&mut self.send, proto::hub_message::Kind::ScrubRequest(request)).await
     }
 
     fn request_bytes(&mut self, ledger: &LedgerId, seqs: &RangeSet) {
@@ -220,7 +220,7 @@ impl Control {
                 .context("record what its host has lost")?;
         }
         loop {
-            match salvage(vault, &self.peer.sender, self.peer.origin).await {
+            match salvage_unfinished_segments(vault, &self.peer.sender, self.peer.origin).await {
                 Err(error) if error.is_out_of_space() => vault.room().await,
                 Err(error) => return Err(error).context("salvage"),
                 Ok(_) => break,
@@ -351,10 +351,10 @@ impl Control {
     async fn carry_out(&mut self) -> anyhow::Result<()> {
         while let Some(output) = self.session.poll_output() {
             match output {
-                Output::Control(message) => {
+                HubAction::Control(message) => {
                     frame::write(&mut self.send, &message).await.context("write control stream")?;
                 }
-                Output::Assemble { ledger, number, seq } => self.complete(ledger, number, seq),
+                HubAction::Assemble { ledger, number, seq } => self.complete(ledger, number, seq),
             }
         }
         Ok(())

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use archive::compare::{CheckResult, check};
-use archive::{Change, LedgerSegment, read_at};
+use archive::{ArchiveChange, LedgerSegment, read_at};
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 use wire::proto::{Chunk, Fetch, Fetched, FetchedCode, Recall};
@@ -137,7 +137,7 @@ fn find(downlink: &Downlink, certificate: &SiteCertificate, request: &Fetch) -> 
         CheckResult::Interrupted => no(FetchedCode::Unspecified, "the hub is stopping"),
         finding @ (CheckResult::Damaged | CheckResult::Missing | CheckResult::ReadError(_)) => {
             tracing::error!(%ledger, %seq, ?finding, "can't send a segment back to its site, since it is damaged here as well: requesting it again");
-            archive.submit_blocking(Change::Damaged { ledger, seq })?;
+            archive.submit_blocking(ArchiveChange::Damaged { ledger, seq })?;
             no(FetchedCode::NotHeld, "the hub's copy is damaged as well")
         }
     }
@@ -151,7 +151,7 @@ fn check_approval(
     bytes: u64,
 ) -> Result<(), String> {
     let site = &certificate.site;
-    if downlink.intake.standings.may_restore(certificate, wire::clock::wall()) {
+    if downlink.intake.site_authority.may_restore(certificate, wire::clock::wall()) {
         downlink.sites.needs_restore_approval(site, false);
         return Ok(());
     }

@@ -10,9 +10,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use archive::Sender;
+use archive::LedgerSender;
 use bytes::Bytes;
-use wire::transport::{CertificateSubject, explain, peer_holder};
+use wire::transport::{CertificateSubject, explain, peer_subject};
 use wire::{OriginId, SiteId, UnixMicros, proto};
 
 use super::Downlink;
@@ -25,28 +25,28 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Hosts that are forwarding footage now, with the newest connection for each site.
 #[derive(Debug, Default)]
-pub struct ForwardingHosts(Mutex<BTreeMap<Sender, quinn::Connection>>);
+pub struct ForwardingHosts(Mutex<BTreeMap<LedgerSender, quinn::Connection>>);
 
 impl ForwardingHosts {
     /// The connected hosts and their addresses.
-    pub fn snapshot(&self) -> BTreeMap<Sender, std::net::SocketAddr> {
+    pub fn snapshot(&self) -> BTreeMap<LedgerSender, std::net::SocketAddr> {
         self.lock().iter().map(|(by, connection)| (by.clone(), connection.remote_address())).collect()
     }
 
-    fn arrive(&self, by: &Sender, connection: &quinn::Connection) {
+    fn arrive(&self, by: &LedgerSender, connection: &quinn::Connection) {
         if let Some(replaced) = self.lock().insert(by.clone(), connection.clone()) {
             replaced.close(2u32.into(), b"a newer connection of the same host took over");
         }
     }
 
-    fn leave(&self, by: &Sender, connection: &quinn::Connection) {
+    fn leave(&self, by: &LedgerSender, connection: &quinn::Connection) {
         let mut hosts = self.lock();
         if hosts.get(by).is_some_and(|current| current.stable_id() == connection.stable_id()) {
             hosts.remove(by);
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Sender, quinn::Connection>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<LedgerSender, quinn::Connection>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -54,7 +54,7 @@ impl ForwardingHosts {
 /// Serves a host's connection and logs why it ended.
 pub(super) async fn serve(downlink: Downlink, connection: quinn::Connection) {
     let from = connection.remote_address();
-    let (holder, issued) = match peer_holder(&connection) {
+    let (holder, issued) = match peer_subject(&connection) {
         Ok(shown) => shown,
         Err(error) => return tracing::warn!(%from, %error, "rejected a connection of a forwarding host"),
     };
@@ -86,7 +86,7 @@ async fn session(
     downlink: Downlink,
     (holder, issued): (&CertificateSubject, UnixMicros),
     connection: &quinn::Connection,
-    whose: &mut Option<Sender>,
+    whose: &mut Option<LedgerSender>,
 ) -> anyhow::Result<()> {
     let greeted = tokio::time::timeout(HELLO_TIMEOUT, greet(connection)).await;
     let (mut send, reader, hello) = greeted.context("no hello message received")??;
@@ -95,7 +95,7 @@ async fn session(
     if let Some(refusal) = refusal(&downlink, &site, (holder, issued), &hello) {
         return refuse(&mut send, refusal).await;
     }
-    let by = Sender { site: site.clone(), host: Some(name(holder)) };
+    let by = LedgerSender { site: site.clone(), host: Some(name(holder)) };
     downlink.hosts.arrive(&by, connection);
     *whose = Some(by.clone());
     tracing::info!(host = %by, from = %connection.remote_address(), software = hello.software, "a host is forwarding footage of its standby");
@@ -129,7 +129,7 @@ fn refusal(
     if let Some(refusal) = crate::protocol::protocol_refusal(hello) {
         return Some(refusal);
     }
-    if let Err(why) = downlink.intake.standings.check_may_forward(site, holder, issued) {
+    if let Err(why) = downlink.intake.site_authority.check_may_forward(site, holder, issued) {
         return refuse(proto::RefuseCode::NotYours, wire::text::with_causes(&*why));
     }
     let why = downlink.vault.poisoned()?;
@@ -144,7 +144,7 @@ async fn watch_permission(
 ) -> anyhow::Result<Infallible> {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        if let Err(why) = peer.downlink.intake.standings.check_may_forward(&peer.site, holder, issued) {
+        if let Err(why) = peer.downlink.intake.site_authority.check_may_forward(&peer.site, holder, issued) {
             bail!("not allowed to forward footage any more: {}", wire::text::with_causes(&*why));
         }
     }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use quinn::VarInt;
 use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, watch};
 use wire::frame::PART_BYTES_MAX;
-use wire::transport::Settings;
+use wire::transport::TransportSettings;
 
 /// How long a part may take to arrive while others wait for its memory: 1 MB at 140 kbit/s.
 const ARRIVAL_MAX: Duration = Duration::from_secs(60);
@@ -225,7 +225,7 @@ pub(super) struct Window {
 impl Window {
     /// Allows data streams on a connection, which only had a window for its hello message.
     pub(super) fn open(memory: &MemoryPools, connection: &quinn::Connection) -> Self {
-        let settings = Settings::default();
+        let settings = TransportSettings::default();
         let windows = &memory.0.windows;
         // The first connections get the full size, later ones a part of what is left.
         let left = u32::try_from(windows.available_permits() / 4).unwrap_or(u32::MAX);

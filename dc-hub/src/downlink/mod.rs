@@ -19,18 +19,18 @@ mod session;
 mod session_locks;
 mod site_connection;
 
-use crate::sites::Sites;
+use crate::sites::SiteRegistry;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use anyhow::Context;
-use archive::live::Live;
+use archive::live::LiveSegments;
 use service::workers::Workers;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use wire::transport::{self, Identity, QuicHandle, Settings, TcpHub};
+use wire::transport::{self, Identity, QuicHandle, TcpHub, TransportSettings};
 
-use crate::config::{HubConfig, Limits};
+use crate::config::{HubConfig, PerSiteLimits};
 use crate::fetch_requests::FetchRequests;
 use crate::heartbeats::HeartbeatIntake;
 use crate::policies::SitePolicies;
@@ -38,7 +38,7 @@ use crate::provisioning::Provisioning;
 use crate::scrubs::SiteScrubs;
 use crate::vault::Vault;
 
-pub use connection::OtherProtocols;
+pub use connection::ProtocolHandlers;
 pub use connection_limits::ConnectionLimits;
 pub use fetch::FetchLimiter;
 pub use hosted::ForwardingHosts;
@@ -54,13 +54,13 @@ pub struct Downlink {
     /// Stores what they send.
     pub vault: Vault,
     /// Passes new footage on to live viewers.
-    pub live: Arc<Live>,
-    pub sites: Arc<Sites>,
+    pub live: Arc<LiveSegments>,
+    pub sites: Arc<SiteRegistry>,
     pub intake: HeartbeatIntake,
     /// This node's name, as in its certificate.
     pub node: String,
     /// Limits for each site.
-    pub limits: Limits,
+    pub limits: PerSiteLimits,
     pub connection_limits: ConnectionLimits,
     /// Memory for what sites send.
     pub memory: MemoryPools,
@@ -83,8 +83,8 @@ pub struct Downlink {
 
 /// Transport settings of incoming connections. They only allow a hello message; sessions get larger limits
 /// afterwards.
-pub fn settings() -> Settings {
-    Settings { receive_window: HELLO_WINDOW, uni_streams: 0, ..Settings::default() }
+pub fn transport_settings() -> TransportSettings {
+    TransportSettings { receive_window: HELLO_WINDOW, uni_streams: 0, ..TransportSettings::default() }
 }
 
 impl Downlink {
@@ -94,7 +94,7 @@ impl Downlink {
         quic: &QuicHandle,
     ) -> anyhow::Result<quinn::Endpoint> {
         let listen: SocketAddr = config.hub.listen;
-        transport::hub_endpoint(listen, identity, &settings(), quic)
+        transport::hub_endpoint(listen, identity, &transport_settings(), quic)
             .with_context(|| format!("listen for sites on {listen} (hub.listen)"))
     }
 
@@ -110,7 +110,7 @@ impl Downlink {
         self,
         endpoint: quinn::Endpoint,
         tcp: TcpHub,
-        others: Option<OtherProtocols>,
+        others: Option<ProtocolHandlers>,
         cancel: CancellationToken,
     ) {
         let mut connections = JoinSet::new();

@@ -16,7 +16,7 @@ use wire::{LedgerId, SegmentNumber, UnixMicros, frame, proto};
 
 use super::memory::Reservation;
 use super::site_connection::{SiteConnection, StoredPart};
-use crate::journal::TailPart;
+use crate::journal::PartToJournal;
 
 /// How long a part may arrive before the message that offers its ledger.
 const LEDGER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -94,7 +94,7 @@ async fn reserve(peer: &SiteConnection, bytes: usize) -> anyhow::Result<Reservat
 
 /// A verified part.
 struct Checked {
-    tail: TailPart,
+    tail: PartToJournal,
     live: bool,
     running_hash: [u8; 32],
     _memory: Reservation,
@@ -121,7 +121,7 @@ async fn check(
         _memory: memory,
         live: message.live,
         running_hash: message.running_hash.as_ref().try_into().unwrap_or_default(),
-        tail: TailPart {
+        tail: PartToJournal {
             site: peer.site.clone(),
             ledger,
             segment: SegmentNumber(message.segment),
@@ -149,7 +149,7 @@ fn times(part: &proto::Part) -> (UnixMicros, UnixMicros, bool) {
 }
 
 async fn keep(peer: &SiteConnection, part: Checked) -> anyhow::Result<()> {
-    let TailPart { ledger, segment, part: number, .. } = &part.tail;
+    let PartToJournal { ledger, segment, part: number, .. } = &part.tail;
     let stored = StoredPart { ledger: ledger.clone(), segment: *segment, part: *number };
     let bytes = part.tail.data.len() as u64;
     peer.downlink.vault.take_part(&part.tail).await.context("keep part")?;

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use archive::{Archive, Event, LedgerRecord};
+use archive::{Archive, ArchiveEvent, LedgerRecord};
 use sender::batch::pack;
 use tokio::sync::broadcast::error::RecvError;
 use wire::proto::{Recall, RecallScope, Recalled, RecalledKind, RecalledLedger};
-use wire::session::recall::{RecallSender, Step, digest};
-use wire::session::settled::Digest;
+use wire::session::recall::{RecallSender, RecallStep, digest};
+use wire::session::settled::LedgerSetDigest;
 use wire::{LedgerId, OriginId, SiteId, frame};
 
 use super::fetch::Asked;
@@ -37,16 +37,16 @@ async fn try_answer(
         RecallView { archive: peer.downlink.vault.archive(), site: &peer.site, run: peer.origin, scope };
     // Subscribe before anything is sent, so that no change is missed.
     let mut events = view.archive.events();
-    let mut teller = RecallSender::default();
+    let mut recall_sender = RecallSender::default();
     let ledgers = view.ledgers();
     let ours = digest(ledgers.iter().map(|(ledger, record)| (ledger, record.head())));
-    ledgers.into_iter().for_each(|(ledger, record)| teller.grown(ledger, record.next()));
-    let differs = recall.digest.as_ref().and_then(Digest::from_proto) != Some(ours);
+    ledgers.into_iter().for_each(|(ledger, record)| recall_sender.set_ledger_length(ledger, record.next()));
+    let differs = recall.digest.as_ref().and_then(LedgerSetDigest::from_proto) != Some(ours);
     frame::write(&mut send, &Recalled { differs, ..Default::default() }).await.context("answer")?;
     if differs {
         let listed = async {
             while let Some(recall) = reader.next::<Recall>().await.context("read the site's list")? {
-                teller.knows(&recall).context("invalid list")?;
+                recall_sender.knows(&recall).context("invalid list")?;
                 if recall.last {
                     break;
                 }
@@ -55,10 +55,10 @@ async fn try_answer(
         };
         tokio::time::timeout(LIST, listed).await.context("timeout while waiting for the site's list")??;
     } else {
-        teller.knows_all();
+        recall_sender.knows_all();
     }
     loop {
-        while let Some(step) = teller.next_step() {
+        while let Some(step) = recall_sender.next_step() {
             tell(&view, &mut send, step).await?;
         }
         frame::write(&mut send, &Recalled { up_to_date: true, ..Default::default() })
@@ -68,16 +68,16 @@ async fn try_answer(
         loop {
             tokio::select! {
                 event = events.recv() => match event {
-                    Ok(Event::Appended { ledger, .. } | Event::Forwarded(ledger)) => {
+                    Ok(ArchiveEvent::Appended { ledger, .. } | ArchiveEvent::Forwarded(ledger)) => {
                         if let Some(record) = view.ledger(&ledger) {
-                            teller.grown(ledger, record.next());
+                            recall_sender.set_ledger_length(ledger, record.next());
                             break;
                         }
                     }
                     Ok(_) => {}
                     Err(RecvError::Lagged(_)) => {
                         let ledgers = view.ledgers();
-                        ledgers.into_iter().for_each(|(ledger, record)| teller.grown(ledger, record.next()));
+                        ledgers.into_iter().for_each(|(ledger, record)| recall_sender.set_ledger_length(ledger, record.next()));
                         break;
                     }
                     Err(RecvError::Closed) => return Ok(()),
@@ -94,7 +94,7 @@ async fn try_answer(
     }
 }
 
-async fn tell(view: &RecallView<'_>, send: &mut quinn::SendStream, step: Step) -> anyhow::Result<()> {
+async fn tell(view: &RecallView<'_>, send: &mut quinn::SendStream, step: RecallStep) -> anyhow::Result<()> {
     let Some(record) = view.ledger(&step.ledger) else { return Ok(()) };
     if step.new {
         let ledgers = vec![RecalledLedger {

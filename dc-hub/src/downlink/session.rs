@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use archive::Sender;
+use archive::LedgerSender;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use wire::{OriginId, frame, proto};
@@ -27,7 +27,7 @@ impl Session {
     /// Accepts the session and starts its tasks.
     pub(super) async fn begin(
         downlink: Downlink,
-        (sender, origin): (Sender, OriginId),
+        (sender, origin): (LedgerSender, OriginId),
         connection: &quinn::Connection,
         (mut send, reader): (quinn::SendStream, frame::Reader<quinn::RecvStream>),
         welcome: proto::Welcome,

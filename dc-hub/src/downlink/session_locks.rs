@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use archive::Sender;
+use archive::LedgerSender;
 use tokio::sync::OwnedMutexGuard;
 
 /// One lock for each sender.
 #[derive(Clone, Debug, Default)]
-pub struct SessionLocks(Arc<Mutex<BTreeMap<Sender, Arc<tokio::sync::Mutex<()>>>>>);
+pub struct SessionLocks(Arc<Mutex<BTreeMap<LedgerSender, Arc<tokio::sync::Mutex<()>>>>>);
 
 /// Held by a session. The next one begins when the last clone is dropped.
 #[derive(Clone, Debug)]
@@ -19,7 +19,7 @@ pub(super) struct SessionLock(#[expect(dead_code, reason = "held for its drop")]
 
 impl SessionLocks {
     /// Waits until earlier sessions of the sender have finished writing to disk.
-    pub(super) async fn take(&self, by: &Sender) -> SessionLock {
+    pub(super) async fn take(&self, by: &LedgerSender) -> SessionLock {
         let turn = {
             let mut turns = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             Arc::clone(turns.entry(by.clone()).or_default())
@@ -38,8 +38,8 @@ mod tests {
     #[tokio::test]
     async fn a_session_lock_is_held_until_its_last_clone_drops_and_blocks_no_other() {
         let turns = SessionLocks::default();
-        let site = Sender::agent(&SiteId::new("a").unwrap());
-        let other = Sender { host: Some("hub-2".to_owned()), ..site.clone() };
+        let site = LedgerSender::agent(&SiteId::new("a").unwrap());
+        let other = LedgerSender { host: Some("hub-2".to_owned()), ..site.clone() };
         let turn = turns.take(&site).await;
         let clone = turn.clone();
         drop(turn);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use archive::Sender;
+use archive::LedgerSender;
 use tokio::sync::mpsc;
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId};
 
@@ -23,7 +23,7 @@ pub(super) struct SiteConnection {
     pub(super) downlink: Downlink,
     pub(super) site: SiteId,
     /// The sender: the site's own agent, or a host that was its standby.
-    pub(super) sender: Sender,
+    pub(super) sender: LedgerSender,
     pub(super) origin: OriginId,
     pub(super) connection: quinn::Connection,
     /// Ledgers the site has offered.

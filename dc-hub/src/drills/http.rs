@@ -17,12 +17,12 @@ use utoipa_axum::routes;
 use super::requests::DrillOutcome;
 use super::steps::SiteDrill;
 use super::summary::{DrillSummary, Known, total};
-use super::{DrillRequest, Drills, Report, requests};
+use super::{DrillRequest, DrillService, Report, requests};
 
 /// Number of drills on a page of the list.
 const LISTED_MAX: usize = 100;
 
-pub fn operations() -> OpenApiRouter<Drills> {
+pub fn routes() -> OpenApiRouter<DrillService> {
     OpenApiRouter::default()
         .routes(routes!(list_drills, start_drill))
         .routes(routes!(get_drill))
@@ -38,7 +38,7 @@ pub fn operations() -> OpenApiRouter<Drills> {
     responses((status = 200, body = DrillOutcome)),
 )]
 async fn start_drill(
-    State(drills): State<Drills>,
+    State(drills): State<DrillService>,
     Extension(caller): Extension<Caller>,
     Json(mut asked): Json<DrillRequest>,
 ) -> Result<(Extension<AuditNote>, Json<DrillOutcome>), ApiError> {
@@ -84,7 +84,7 @@ pub(super) struct StoppedDrill {
     responses((status = 200, body = Outcome<StoppedDrill>)),
 )]
 async fn stop_drill(
-    State(drills): State<Drills>,
+    State(drills): State<DrillService>,
     Extension(caller): Extension<Caller>,
     Path(id): Path<String>,
     Query(dry_run): Query<DryRun>,
@@ -124,7 +124,7 @@ pub(super) struct DrillList {
 /// The latest drills and their results
 #[utoipa::path(get, path = "/drills", tag = "drills", params(DrillFilter), responses((status = 200, body = DrillList)))]
 async fn list_drills(
-    State(drills): State<Drills>,
+    State(drills): State<DrillService>,
     Extension(caller): Extension<Caller>,
     Query(filter): Query<DrillFilter>,
 ) -> Result<Json<DrillList>, ApiError> {
@@ -145,7 +145,7 @@ async fn list_drills(
 
 /// `None` if the drill involved no visible site.
 fn results(
-    drills: &Drills,
+    drills: &DrillService,
     known: &Known,
     id: &str,
     is_visible: &dyn Fn(&SiteId) -> bool,
@@ -173,7 +173,7 @@ pub(super) struct DrillDetails {
 /// A drill with the report of each site
 #[utoipa::path(get, path = "/drills/{id}", tag = "drills", responses((status = 200, body = DrillDetails)))]
 async fn get_drill(
-    State(drills): State<Drills>,
+    State(drills): State<DrillService>,
     Extension(caller): Extension<Caller>,
     Path(id): Path<String>,
 ) -> Result<Json<DrillDetails>, ApiError> {
@@ -201,7 +201,7 @@ async fn blocking<T: Send + 'static>(read: impl FnOnce() -> T + Send + 'static) 
     tokio::task::spawn_blocking(read).await.map_err(ApiError::internal)
 }
 
-impl Drills {
+impl DrillService {
     pub fn encode_metrics(&self, metrics: &mut Encoder) {
         let (state, now) = (self.log().state(), wire::clock::wall());
         let sites = || state.sites().iter().filter(|(_, site)| !site.revoked);

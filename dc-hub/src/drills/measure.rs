@@ -20,15 +20,14 @@ pub(super) const SEGMENT_GAP_MAX: Duration = Duration::from_millis(500);
 
 /// Who recorded a stream when. Adjacent spans are merged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = RecordedSpans)]
-pub struct Recorded {
+pub struct RecordedSpans {
     #[schema(value_type = Vec<Vec<i64>>)]
     pub site: Vec<Span>,
     #[schema(value_type = Vec<Vec<i64>>)]
     pub standby: Vec<Span>,
 }
 
-impl Recorded {
+impl RecordedSpans {
     /// Removes what the standby recorded before its last pause before `at`: that had another reason. Returns
     /// when that pause began.
     pub(super) fn leave_out_earlier(&mut self, at: UnixMicros) -> Option<UnixMicros> {
@@ -58,10 +57,10 @@ pub(super) fn recorded(
     archive: &Archive,
     site: &SiteId,
     within: Span,
-) -> anyhow::Result<BTreeMap<StreamId, Recorded>> {
+) -> anyhow::Result<BTreeMap<StreamId, RecordedSpans>> {
     let mut found = BTreeMap::new();
     for stream in archive.streams().into_iter().filter(|(of, _)| of == site).map(|(_, stream)| stream) {
-        let mut recorded = Recorded::default();
+        let mut recorded = RecordedSpans::default();
         for (located, standby) in segments(archive, site, &stream, within)? {
             let spans = if standby { &mut recorded.standby } else { &mut recorded.site };
             spans.push((located.start, located.end));
@@ -202,7 +201,7 @@ mod tests {
     fn an_earlier_takeover_is_left_out_and_a_standby_that_always_records_is_not() {
         let left = |standby: &[(i64, i64)], drill| {
             let standby = standby.iter().map(|(from, to)| (at(*from), at(*to))).collect();
-            let mut recorded = Recorded { site: Vec::new(), standby };
+            let mut recorded = RecordedSpans { site: Vec::new(), standby };
             let earlier = recorded.leave_out_earlier(at(drill));
             (earlier, recorded.standby.first().map(|span| span.0))
         };

@@ -34,18 +34,18 @@ use std::time::Duration;
 
 use archive::Archive;
 use control_log::ControlLog;
-use decide::control::{Command, Drill, DrillKind, Event, State};
+use decide::control::{ControlCommand, ControlEvent, ControlState, Drill, DrillKind};
 use decide::{CameraId, NodeId, SiteId};
 use service::workers::Workers;
 use tokio::sync::mpsc;
 use wire::UnixMicros;
 
-pub use measure::{FrameComparison, Recorded, Span};
+pub use measure::{FrameComparison, RecordedSpans, Span};
 pub use report::{CameraReport, Report};
 pub use requests::{DrillOutcome, DrillRequest};
 pub use schedule::{ScheduledDrill, ScheduledDrills};
 pub use store::ReportStore;
-pub use timeline::{DrillTimeline, Verdict};
+pub use timeline::{DrillTimeline, DrillVerdict};
 
 use report::ReportInput;
 
@@ -55,8 +55,8 @@ pub struct DrillUpdate {
     /// When it was applied here, by this node's wall clock.
     pub at: UnixMicros,
     /// The log's state after it.
-    pub state: Arc<State>,
-    pub events: Arc<[Event]>,
+    pub state: Arc<ControlState>,
+    pub events: Arc<[ControlEvent]>,
     /// When this node last heard the recorders of the drilled sites.
     pub last_beats: BTreeMap<SiteId, UnixMicros>,
 }
@@ -70,8 +70,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of attempts to record the result in the control log.
 const ATTEMPTS_MAX: u32 = 10;
 
-/// Everything that [`Drills`] needs.
-pub struct Parts {
+/// Everything that [`DrillService`] needs.
+pub struct DrillDependencies {
     /// The name of this node.
     pub node: String,
     pub me: NodeId,
@@ -84,7 +84,7 @@ pub struct Parts {
 
 /// Starts, follows and reports drills on one node.
 #[derive(Clone)]
-pub struct Drills {
+pub struct DrillService {
     inner: Arc<Inner>,
 }
 
@@ -105,10 +105,10 @@ struct Running {
     cameras: Vec<CameraId>,
 }
 
-impl Drills {
+impl DrillService {
     /// Follows drills and starts scheduled ones.
-    pub fn start(parts: Parts, marks: mpsc::Receiver<DrillUpdate>, workers: &Workers) -> Self {
-        let Parts { node, me, log, archive, dir, scheduled } = parts;
+    pub fn start(parts: DrillDependencies, marks: mpsc::Receiver<DrillUpdate>, workers: &Workers) -> Self {
+        let DrillDependencies { node, me, log, archive, dir, scheduled } = parts;
         let inner =
             Inner { node, me, log, archive, store: ReportStore::new(dir), measured: Mutex::default() };
         let drills = Self { inner: Arc::new(inner) };
@@ -152,9 +152,9 @@ impl Drills {
         running.retain(|name, _| mark.state.site(name).is_some_and(|site| site.vault == Some(self.inner.me)));
         for (name, site) in mark.state.sites().iter().filter(|(_, site)| site.vault == Some(self.inner.me)) {
             let Some(drill) = site.drill.as_deref() else { continue };
-            let about = |event: &&Event| event.site().is_none_or(|of| of == name);
+            let about = |event: &&ControlEvent| event.site().is_none_or(|of| of == name);
             let known = running.entry(name.clone()).or_insert_with(|| {
-                let begins = |event: &Event| matches!(event, Event::DrillChanged { drill: Some(of), .. } if of.index == drill.index && !of.failure_over);
+                let begins = |event: &ControlEvent| matches!(event, ControlEvent::DrillChanged { drill: Some(of), .. } if of.index == drill.index && !of.failure_over);
                 let begins = mark.events.iter().filter(about).any(begins);
                 let cameras = site.cameras.keys().cloned().collect();
                 Running { course: self.course(drill, begins.then_some(mark.at)), drill: drill.clone(), cameras }
@@ -171,7 +171,7 @@ impl Drills {
     }
 
     fn ended(&self, (site, mut running): (SiteId, Running), mark: &DrillUpdate) {
-        let about = |event: &&Event| event.site() == Some(&site);
+        let about = |event: &&ControlEvent| event.site() == Some(&site);
         mark.events.iter().filter(about).for_each(|event| running.course.handle_event(mark.at, event, None));
         running.course.drill(mark.at, None);
         running.course.note_leader_change(&running.drill, &mark.state);
@@ -238,7 +238,7 @@ impl Drills {
     async fn record_result(&self, site: &SiteId, drill: u64, passed: bool) {
         for _ in 0..ATTEMPTS_MAX {
             let node = Some(self.inner.me);
-            let command = Command::RecordDrillResult { site: site.clone(), drill, passed, node };
+            let command = ControlCommand::RecordDrillResult { site: site.clone(), drill, passed, node };
             match self.inner.log.propose(command).await {
                 Ok(_) => return,
                 Err(error) => {

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
-use super::measure::{FrameComparison, Recorded, SEGMENT_GAP_MAX, Span, longest_hole};
-use super::timeline::{DrillTimeline, Verdict};
+use super::measure::{FrameComparison, RecordedSpans, SEGMENT_GAP_MAX, Span, longest_hole};
+use super::timeline::{DrillTimeline, DrillVerdict};
 
 /// The allowed time from the last heartbeat of a failed recorder until a standby has taken over
 /// (docs/design/quorum.md, goal 3).
@@ -81,7 +81,7 @@ pub struct CameraReport {
     pub frames_missing: Option<u64>,
     /// How the standby's frames compare with the site's.
     pub frames: FrameComparison,
-    pub recorded: Recorded,
+    pub recorded: RecordedSpans,
 }
 
 /// The data for a report.
@@ -94,7 +94,7 @@ pub struct ReportInput<'a> {
     /// The site's cameras at that time.
     pub cameras: Vec<CameraId>,
     /// Who recorded each stream when.
-    pub recorded: BTreeMap<StreamId, Recorded>,
+    pub recorded: BTreeMap<StreamId, RecordedSpans>,
     pub compared: BTreeMap<StreamId, FrameComparison>,
     /// The end of an earlier recording of the standby shortly before the drill, which is not included in the
     /// figures.
@@ -105,7 +105,7 @@ impl Report {
     pub fn new(facts: ReportInput<'_>) -> Self {
         let ReportInput { site, node, drill, course, cameras, recorded, compared, earlier } = facts;
         let order = &drill.order;
-        let took_over = course.verdict == Some(Verdict::RecorderLost);
+        let took_over = course.verdict == Some(DrillVerdict::RecorderLost);
         let cameras: Vec<CameraReport> = cameras
             .iter()
             .filter_map(|camera| stream_of(camera, &recorded))
@@ -156,7 +156,8 @@ impl Report {
         if self.cameras.is_empty() {
             problems.push("nothing was recorded of any camera".to_owned());
         }
-        if self.course.home_us.is_none() && self.course.verdict.is_some_and(|found| found != Verdict::Frozen)
+        if self.course.home_us.is_none()
+            && self.course.verdict.is_some_and(|found| found != DrillVerdict::Frozen)
         {
             problems.push("the site did not get its authority back".to_owned());
         }
@@ -170,7 +171,7 @@ impl Report {
         if course.suspect_us.is_none() {
             return vec!["the failure was not noticed: does the site run an older version?".to_owned()];
         }
-        if course.verdict != Some(Verdict::RecorderLost) {
+        if course.verdict != Some(DrillVerdict::RecorderLost) {
             return vec!["no standby took over".to_owned()];
         }
         let took = course.last_beat_us.zip(course.verdict_us).map(|(from, to)| to.since(from));
@@ -229,7 +230,7 @@ fn left_out(earlier: UnixMicros, begun: UnixMicros) -> String {
 }
 
 /// The stream that the standby recorded; if none, the site's first one.
-fn stream_of<'a>(camera: &CameraId, recorded: &'a BTreeMap<StreamId, Recorded>) -> Option<&'a StreamId> {
+fn stream_of<'a>(camera: &CameraId, recorded: &'a BTreeMap<StreamId, RecordedSpans>) -> Option<&'a StreamId> {
     let of = || recorded.iter().filter(|(stream, _)| stream.camera() == camera.local());
     let by_standby = of().find(|(_, recorded)| !recorded.standby.is_empty());
     by_standby.or_else(|| of().find(|(_, recorded)| !recorded.site.is_empty())).map(|(stream, _)| stream)
@@ -239,7 +240,7 @@ fn camera_report(
     stream: &StreamId,
     course: &DrillTimeline,
     shadow: bool,
-    recorded: &BTreeMap<StreamId, Recorded>,
+    recorded: &BTreeMap<StreamId, RecordedSpans>,
     compared: &BTreeMap<StreamId, FrameComparison>,
 ) -> CameraReport {
     let recorded = recorded.get(stream).cloned().unwrap_or_default();
@@ -273,7 +274,7 @@ fn ms(time: Duration) -> u64 {
 #[cfg(test)]
 pub(super) mod tests {
     use decide::HostId;
-    use decide::control::DrillOrder;
+    use decide::control::DrillSpec;
 
     use super::*;
 
@@ -292,7 +293,7 @@ pub(super) mod tests {
             last_beat_us: Some(at(0.0)),
             suspect_us: Some(at(2.0)),
             verdict_us: Some(at(2.2)),
-            verdict: Some(Verdict::RecorderLost),
+            verdict: Some(DrillVerdict::RecorderLost),
             host: Some(HostId::new("hub-1").unwrap()),
             over_us: Some(at(30.0)),
             heard_us: Some(at(30.5)),
@@ -308,10 +309,10 @@ pub(super) mod tests {
     fn drawn_up(
         (kind, shadow): (DrillKind, bool),
         course: DrillTimeline,
-        recorded: Recorded,
+        recorded: RecordedSpans,
         compared: FrameComparison,
     ) -> Report {
-        let order = DrillOrder {
+        let order = DrillSpec {
             id: "drill-1".into(),
             kind,
             shadow,
@@ -319,7 +320,7 @@ pub(super) mod tests {
             by: "<ada>".into(),
         };
         let camera = |name: &str| CameraId::new(format!("shop-1/{name}")).unwrap();
-        let other = Recorded { site: vec![(at(-60.0), at(40.0))], standby: recorded.standby.clone() };
+        let other = RecordedSpans { site: vec![(at(-60.0), at(40.0))], standby: recorded.standby.clone() };
         Report::new(ReportInput {
             site: &SiteId::new("shop-1").unwrap(),
             node: "hub-1",
@@ -332,8 +333,8 @@ pub(super) mod tests {
         })
     }
 
-    fn beside() -> Recorded {
-        Recorded { site: vec![(at(-60.0), at(40.0))], standby: vec![(at(2.7), at(33.5))] }
+    fn beside() -> RecordedSpans {
+        RecordedSpans { site: vec![(at(-60.0), at(40.0))], standby: vec![(at(2.7), at(33.5))] }
     }
 
     const FRAMES: FrameComparison = FrameComparison { compared: 750, lost: 0, altered: 0 };
@@ -354,7 +355,7 @@ pub(super) mod tests {
 
     #[test]
     fn a_real_drill_reports_the_actual_gap() {
-        let recorded = Recorded {
+        let recorded = RecordedSpans {
             site: vec![(at(-60.0), at(0.3)), (at(30.2), at(40.0))],
             standby: vec![(at(2.7), at(33.5))],
         };
@@ -367,16 +368,17 @@ pub(super) mod tests {
     #[test]
     fn every_problem_is_reported() {
         let shadow = (DrillKind::Recorder, true);
-        let problem = |course: DrillTimeline, recorded: Recorded, compared: FrameComparison, says: &str| {
-            let report = drawn_up(shadow, course, recorded, compared);
-            assert!(
-                !report.ok && report.problems.iter().any(|problem| problem.contains(says)),
-                "{report:#?}"
-            );
-        };
+        let problem =
+            |course: DrillTimeline, recorded: RecordedSpans, compared: FrameComparison, says: &str| {
+                let report = drawn_up(shadow, course, recorded, compared);
+                assert!(
+                    !report.ok && report.problems.iter().any(|problem| problem.contains(says)),
+                    "{report:#?}"
+                );
+            };
         problem(DrillTimeline { suspect_us: None, ..course() }, beside(), FRAMES, "not noticed");
         problem(
-            DrillTimeline { verdict: Some(Verdict::Dark), ..course() },
+            DrillTimeline { verdict: Some(DrillVerdict::Dark), ..course() },
             beside(),
             FRAMES,
             "no standby took over",
@@ -406,15 +408,15 @@ pub(super) mod tests {
         problem(DrillTimeline { over_us: Some(at(9.0)), ..course() }, beside(), FRAMES, "ended early");
         let interrupted = DrillTimeline { interrupted: Some("another leader".to_owned()), ..course() };
         problem(interrupted, beside(), FRAMES, "interrupted: another leader");
-        let alone = Recorded { standby: Vec::new(), ..beside() };
+        let alone = RecordedSpans { standby: Vec::new(), ..beside() };
         problem(course(), alone, FRAMES, "till-1/main was not recorded by the standby");
     }
 
     #[test]
     fn a_link_drill_passes_if_the_site_keeps_recording_without_a_takeover() {
         let wan = (DrillKind::Wan, false);
-        let dark = DrillTimeline { verdict: Some(Verdict::Dark), moves: 0, ..course() };
-        let alone = Recorded { site: vec![(at(-60.0), at(40.0))], standby: Vec::new() };
+        let dark = DrillTimeline { verdict: Some(DrillVerdict::Dark), moves: 0, ..course() };
+        let alone = RecordedSpans { site: vec![(at(-60.0), at(40.0))], standby: Vec::new() };
         let report = drawn_up(wan, dark.clone(), alone.clone(), FrameComparison::default());
         assert!(report.ok, "{:?}", report.problems);
         assert_eq!((report.gap_ms, report.record_ms), (None, None));
@@ -428,7 +430,8 @@ pub(super) mod tests {
         let missed = DrillTimeline { verdict: None, verdict_us: None, ..dark.clone() };
         let missed = drawn_up(wan, missed, alone, FrameComparison::default());
         assert!(missed.problems[0].contains("nobody noticed"), "{:?}", missed.problems);
-        let torn = Recorded { site: vec![(at(-60.0), at(5.0)), (at(9.0), at(40.0))], standby: Vec::new() };
+        let torn =
+            RecordedSpans { site: vec![(at(-60.0), at(5.0)), (at(9.0), at(40.0))], standby: Vec::new() };
         let report = drawn_up(wan, dark, torn, FrameComparison::default());
         assert_eq!(report.problems, ["till-1/main: its site did not record it for 4.0 s"]);
     }

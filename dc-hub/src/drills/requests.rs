@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use control_log::{ProposeError, Proposed};
+use control_log::{CommittedProposal, ProposeError};
 use decide::SiteId;
-use decide::control::{Command, DrillKind, DrillOrder, State};
+use decide::control::{ControlCommand, ControlState, DrillKind, DrillSpec};
 use futures::future::join_all;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
-use super::Drills;
+use super::DrillService;
 
 /// How long to wait until a new log entry is applied on this node.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -63,7 +63,7 @@ pub struct SiteOutcome {
     pub here: bool,
 }
 
-impl Drills {
+impl DrillService {
     /// Starts a drill at every site that allows it.
     pub async fn ask(&self, asked: DrillRequest) -> Result<DrillOutcome, String> {
         if asked.kind == DrillKind::Site && !asked.shadow && !asked.accept_loss {
@@ -83,7 +83,7 @@ impl Drills {
             return Err("the hub has no sites".to_owned());
         }
         let id = new_id(wire::clock::wall(), wire::clock::seed());
-        let order = DrillOrder {
+        let order = DrillSpec {
             id: id.clone(),
             kind: asked.kind,
             shadow: asked.shadow,
@@ -99,13 +99,16 @@ impl Drills {
     /// Ends a drill early, where that is possible.
     pub async fn stop(&self, running: &BTreeMap<SiteId, u64>, by: &str) -> BTreeMap<SiteId, String> {
         let stop = |(site, drill): (&SiteId, &u64)| {
-            let command =
-                Command::EndSimulatedFailure { site: site.clone(), drill: *drill, by: Some(by.to_owned()) };
+            let command = ControlCommand::EndSimulatedFailure {
+                site: site.clone(),
+                drill: *drill,
+                by: Some(by.to_owned()),
+            };
             let site = site.clone();
             async move {
                 let message = match self.inner.log.propose(command).await {
-                    Ok(Proposed { outcome: Ok(_), .. }) => "stopped".to_owned(),
-                    Ok(Proposed { outcome: Err(refusal), .. }) => refusal.to_string(),
+                    Ok(CommittedProposal { outcome: Ok(_), .. }) => "stopped".to_owned(),
+                    Ok(CommittedProposal { outcome: Err(refusal), .. }) => refusal.to_string(),
                     Err(error) => error.to_string(),
                 };
                 (site, message)
@@ -116,7 +119,7 @@ impl Drills {
 
     /// Proposes a command and waits until it is applied on this node as well, so that the client finds the
     /// drill here.
-    async fn propose(&self, command: Command) -> Result<Proposed, ProposeError> {
+    async fn propose(&self, command: ControlCommand) -> Result<CommittedProposal, ProposeError> {
         let mut follow = self.inner.log.follow();
         let proposed = self.inner.log.propose(command).await?;
         let known = async {
@@ -132,7 +135,13 @@ impl Drills {
         Ok(proposed)
     }
 
-    async fn ask_one(&self, state: &State, site: &SiteId, order: DrillOrder, dry_run: bool) -> SiteOutcome {
+    async fn ask_one(
+        &self,
+        state: &ControlState,
+        site: &SiteId,
+        order: DrillSpec,
+        dry_run: bool,
+    ) -> SiteOutcome {
         let vault = state.site(site).and_then(|known| known.vault);
         let here = vault == Some(self.inner.me);
         let members = self.inner.log.members();
@@ -140,9 +149,9 @@ impl Drills {
         let message = describe(site, &order);
         let came = match dry_run {
             true => check(state, site, order).map(|()| format!("would: {message}")),
-            false => match self.propose(Command::BeginDrill { site: site.clone(), order }).await {
-                Ok(Proposed { outcome: Ok(_), .. }) => Ok(message),
-                Ok(Proposed { outcome: Err(refusal), .. }) => Err(refusal.to_string()),
+            false => match self.propose(ControlCommand::BeginDrill { site: site.clone(), order }).await {
+                Ok(CommittedProposal { outcome: Ok(_), .. }) => Ok(message),
+                Ok(CommittedProposal { outcome: Err(refusal), .. }) => Err(refusal.to_string()),
                 Err(error) => Err(error.to_string()),
             },
         };
@@ -152,15 +161,15 @@ impl Drills {
 }
 
 /// Checks the command against the present state.
-fn check(state: &State, site: &SiteId, order: DrillOrder) -> Result<(), String> {
+fn check(state: &ControlState, site: &SiteId, order: DrillSpec) -> Result<(), String> {
     let mut copy = state.clone();
     let at = copy.at().ok_or("the control log is empty")?;
     let stamp = decide::control::LogStamp { index: at.index + 1, ..at };
-    let command = Command::BeginDrill { site: site.clone(), order };
+    let command = ControlCommand::BeginDrill { site: site.clone(), order };
     copy.apply(stamp, &command).map(drop).map_err(|refusal| refusal.to_string())
 }
 
-fn describe(site: &SiteId, order: &DrillOrder) -> String {
+fn describe(site: &SiteId, order: &DrillSpec) -> String {
     let what = match (order.kind, order.shadow) {
         (DrillKind::Recorder, true) => "simulating a dead recorder; recording continues",
         (DrillKind::Recorder, false) => "its recorder is stopped",
@@ -173,8 +182,8 @@ fn describe(site: &SiteId, order: &DrillOrder) -> String {
 }
 
 /// Sites at which this drill is running, with the log index of the command that began it.
-pub(super) fn running(state: &State, id: &str) -> BTreeMap<SiteId, u64> {
-    let of = |(name, site): (&SiteId, &std::sync::Arc<decide::control::Site>)| {
+pub(super) fn running(state: &ControlState, id: &str) -> BTreeMap<SiteId, u64> {
+    let of = |(name, site): (&SiteId, &std::sync::Arc<decide::control::SiteRecord>)| {
         site.drill.as_ref().filter(|drill| drill.order.id == id).map(|drill| (name.clone(), drill.index))
     };
     state.sites().iter().filter_map(of).collect()

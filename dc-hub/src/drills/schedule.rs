@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use decide::SiteId;
-use decide::control::{DrillKind, State};
+use decide::control::{ControlState, DrillKind};
 use futures::future::join_all;
 use wire::UnixMicros;
 
-use super::{DrillRequest, Drills};
+use super::{DrillRequest, DrillService};
 
 /// How often to check for drills that are due.
 const POLL_INTERVAL: Duration = Duration::from_secs(20);
@@ -43,7 +43,7 @@ pub struct ScheduledDrill {
 
 impl ScheduledDrill {
     /// Sites whose drill is due.
-    fn due(&self, state: &State, now: UnixMicros) -> BTreeSet<SiteId> {
+    fn due(&self, state: &ControlState, now: UnixMicros) -> BTreeSet<SiteId> {
         if !self.is_time(now) {
             return BTreeSet::new();
         }
@@ -68,7 +68,7 @@ impl ScheduledDrill {
     }
 }
 
-impl Drills {
+impl DrillService {
     /// Starts drills that are due, while this node leads.
     pub(super) async fn run_schedule(self, scheduled: Arc<ScheduledDrills>) {
         let (mut planned, mut asked) = (Vec::new(), Vec::new());
@@ -122,8 +122,8 @@ impl Drills {
 #[cfg(test)]
 pub(super) mod tests {
     use decide::control::{
-        BitsPerSecond, Command, DrillOrder, FailbackPolicy, HostKind, HostSpec, Load, LogStamp, SiteSpec,
-        Tier,
+        BitsPerSecond, ControlCommand, DrillSpec, FailbackPolicy, HostKind, HostSpec, LogStamp,
+        RecordingLoad, SiteSpec, StandbyTier,
     };
     use decide::{HostId, NodeId, Term};
 
@@ -134,48 +134,48 @@ pub(super) mod tests {
     }
 
     /// Two sites, of which the first was drilled at `at`.
-    pub(in crate::drills) fn drilled(at: UnixMicros) -> State {
-        let mut state = State::default();
+    pub(in crate::drills) fn drilled(at: UnixMicros) -> ControlState {
+        let mut state = ControlState::default();
         let mut index = 0;
-        let mut apply = |command: Command| {
+        let mut apply = |command: ControlCommand| {
             index += 1;
             state.apply(LogStamp { index, term: Term(1), time: at }, &command).unwrap();
         };
         let host = |name: &str| HostId::new(name).unwrap();
-        let room = Load { streams: 9, rate: BitsPerSecond(1 << 30) };
+        let room = RecordingLoad { streams: 9, rate: BitsPerSecond(1 << 30) };
         let spec = |kind| HostSpec { kind, capacity: room, domain: "here".to_owned(), draining: false };
-        apply(Command::SetHost { host: host("hub-1"), spec: spec(HostKind::Node(NodeId(1))) });
+        apply(ControlCommand::SetHost { host: host("hub-1"), spec: spec(HostKind::Node(NodeId(1))) });
         for n in 1..=2 {
             let home = host(site(n).as_str());
-            apply(Command::SetHost { host: home.clone(), spec: spec(HostKind::Site(site(n))) });
+            apply(ControlCommand::SetHost { host: home.clone(), spec: spec(HostKind::Site(site(n))) });
             let (failback, uplink) = (FailbackPolicy::default(), BitsPerSecond(1));
             let spec = SiteSpec {
                 home,
                 priority: 1,
-                tier: Tier::Warm,
+                tier: StandbyTier::Warm,
                 failback,
                 uplink,
                 streams_max: 9,
                 prefer: Vec::new(),
             };
-            apply(Command::SetSite { site: site(n), spec });
-            apply(Command::AssignStandby { site: site(n), host: Some(host("hub-1")) });
+            apply(ControlCommand::SetSite { site: site(n), spec });
+            apply(ControlCommand::AssignStandby { site: site(n), host: Some(host("hub-1")) });
         }
-        let order = DrillOrder {
+        let order = DrillSpec {
             id: "x".to_owned(),
             kind: DrillKind::Recorder,
             shadow: true,
             length: Duration::from_secs(30),
             by: "ada".to_owned(),
         };
-        apply(Command::BeginDrill { site: site(1), order });
+        apply(ControlCommand::BeginDrill { site: site(1), order });
         let drill = state.site(&site(1)).unwrap().drill.as_ref().unwrap().index;
-        let mut apply = |command: Command| {
+        let mut apply = |command: ControlCommand| {
             index += 1;
             state.apply(LogStamp { index, term: Term(1), time: at }, &command).unwrap();
         };
-        apply(Command::EndSimulatedFailure { site: site(1), drill, by: None });
-        apply(Command::FinishDrill { site: site(1), drill });
+        apply(ControlCommand::EndSimulatedFailure { site: site(1), drill, by: None });
+        apply(ControlCommand::FinishDrill { site: site(1), drill });
         state
     }
 

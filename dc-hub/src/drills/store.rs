@@ -6,13 +6,13 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use service::state_file::{State, StateFile};
+use service::state_file::{StateFile, VersionedState};
 use wire::SiteId;
 use wire::id::check_slug;
 
 use super::report::Report;
 
-impl State for Report {}
+impl VersionedState for Report {}
 
 #[derive(Clone, Debug)]
 pub struct ReportStore {

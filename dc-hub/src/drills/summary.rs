@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use control_log::ControlLog;
-use decide::control::{self, DrillKind, DrillOrder};
+use decide::control::{self, DrillKind, DrillSpec};
 use decide::{NodeId, SiteId};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -104,12 +104,12 @@ pub(super) struct RemoteReport {
     #[serde(skip)]
     begun_us: UnixMicros,
     #[serde(skip)]
-    order: DrillOrder,
+    order: DrillSpec,
 }
 
 /// What every node knows about drills: the last one of each kind and site.
 pub(super) struct Known {
-    state: Arc<control::State>,
+    state: Arc<control::ControlState>,
     nodes: BTreeMap<NodeId, String>,
 }
 
@@ -121,7 +121,7 @@ impl Known {
     }
 
     /// Drills with a result for at least one site.
-    pub(super) fn orders(&self) -> impl Iterator<Item = &DrillOrder> {
+    pub(super) fn orders(&self) -> impl Iterator<Item = &DrillSpec> {
         self.state
             .sites()
             .values()
@@ -166,7 +166,8 @@ mod tests {
         let mut state = drilled(UnixMicros(7));
         let index = state.at().unwrap().index;
         let nodes = BTreeMap::from([(NodeId(1), "hub-1".to_owned())]);
-        let known = |state: &control::State| Known { state: Arc::new(state.clone()), nodes: nodes.clone() };
+        let known =
+            |state: &control::ControlState| Known { state: Arc::new(state.clone()), nodes: nodes.clone() };
         let results = known(&state).elsewhere("x", &[]);
         assert_eq!((results.len(), results["shop-1"].ok, results["shop-1"].unreported), (1, None, false));
         assert_eq!(total("x", &[], &results).ok, None, "nobody knows yet");
@@ -174,8 +175,12 @@ mod tests {
         assert_eq!(known(&state).orders().count(), 0, "nor is it listed");
         let drill = state.site(&site(1)).unwrap().last_drills.values().next().unwrap().index;
         let at = control::LogStamp { index: index + 1, ..state.at().unwrap() };
-        let good =
-            control::Command::RecordDrillResult { site: site(1), drill, passed: true, node: Some(NodeId(1)) };
+        let good = control::ControlCommand::RecordDrillResult {
+            site: site(1),
+            drill,
+            passed: true,
+            node: Some(NodeId(1)),
+        };
         state.apply(at, &good).unwrap();
         let results = known(&state).elsewhere("x", &[]);
         assert_eq!((results["shop-1"].node.as_deref(), results["shop-1"].ok), (Some("hub-1"), Some(true)));

@@ -2,16 +2,15 @@
 
 use decide::HostId;
 use decide::authority::AuthorityStage;
-use decide::control::{Alert, Drill, Event, RoundOutcome, State};
+use decide::control::{ControlEvent, ControlState, Drill, OperatorAlert, RoundOutcome};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
 /// What was decided about the silent recorder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = DrillVerdict)]
 #[serde(rename_all = "kebab-case")]
-pub enum Verdict {
+pub enum DrillVerdict {
     /// A standby took over.
     RecorderLost,
     /// The site couldn't be reached: a standby was armed.
@@ -34,7 +33,7 @@ pub struct DrillTimeline {
     /// When the decision was made.
     #[schema(value_type = Option<i64>)]
     pub verdict_us: Option<UnixMicros>,
-    pub verdict: Option<Verdict>,
+    pub verdict: Option<DrillVerdict>,
     /// The host that took over or was armed.
     #[schema(value_type = Option<String>)]
     pub host: Option<HostId>,
@@ -71,35 +70,39 @@ impl DrillTimeline {
     }
 
     /// Notes an interruption if the leader has changed since the drill began.
-    pub fn note_leader_change(&mut self, drill: &Drill, state: &State) {
+    pub fn note_leader_change(&mut self, drill: &Drill, state: &ControlState) {
         if state.at().is_some_and(|at| drill.is_interrupted_at(at)) {
             self.set_interrupted("another leader was elected meanwhile and ended it".to_owned());
         }
     }
 
     /// Applies an event at `at`; `last_beat` is the time of the last heartbeat here.
-    pub fn handle_event(&mut self, at: UnixMicros, event: &Event, last_beat: Option<UnixMicros>) {
+    pub fn handle_event(&mut self, at: UnixMicros, event: &ControlEvent, last_beat: Option<UnixMicros>) {
         match event {
-            Event::RoundOpened { .. } if self.suspect_us.is_none() => {
+            ControlEvent::RoundOpened { .. } if self.suspect_us.is_none() => {
                 (self.suspect_us, self.last_beat_us) = (Some(at), last_beat);
             }
-            Event::RoundClosed { outcome: RoundOutcome::Heard { .. }, .. } => self.heard_again(at),
-            Event::StageChanged { to: AuthorityStage::Recording, from, .. }
+            ControlEvent::RoundClosed { outcome: RoundOutcome::Heard { .. }, .. } => self.heard_again(at),
+            ControlEvent::StageChanged { to: AuthorityStage::Recording, from, .. }
                 if *from != AuthorityStage::Healing =>
             {
                 self.moves += 1;
-                self.decided(at, Verdict::RecorderLost);
+                self.decided(at, DrillVerdict::RecorderLost);
             }
-            Event::StageChanged { to: AuthorityStage::Healing, .. } => self.heard_again(at),
-            Event::StageChanged { to: AuthorityStage::Failback, .. } => self.failback_us = Some(at),
-            Event::StageChanged { to: AuthorityStage::Home, .. } => self.home_us = Some(at),
-            Event::AuthorityMoved { host, .. } if self.host.is_none() => self.host = Some(host.clone()),
-            Event::StandbyArmed { host, .. } => {
-                self.decided(at, Verdict::Dark);
+            ControlEvent::StageChanged { to: AuthorityStage::Healing, .. } => self.heard_again(at),
+            ControlEvent::StageChanged { to: AuthorityStage::Failback, .. } => self.failback_us = Some(at),
+            ControlEvent::StageChanged { to: AuthorityStage::Home, .. } => self.home_us = Some(at),
+            ControlEvent::AuthorityMoved { host, .. } if self.host.is_none() => {
+                self.host = Some(host.clone())
+            }
+            ControlEvent::StandbyArmed { host, .. } => {
+                self.decided(at, DrillVerdict::Dark);
                 self.host = self.host.take().or_else(|| host.clone());
             }
-            Event::OperatorNeeded(Alert::ManySitesDark { .. }) => self.decided(at, Verdict::Frozen),
-            Event::DrillChanged { drill, .. } => self.drill(at, drill.as_deref()),
+            ControlEvent::OperatorNeeded(OperatorAlert::ManySitesDark { .. }) => {
+                self.decided(at, DrillVerdict::Frozen)
+            }
+            ControlEvent::DrillChanged { drill, .. } => self.drill(at, drill.as_deref()),
             _ => {}
         }
     }
@@ -113,7 +116,7 @@ impl DrillTimeline {
         }
     }
 
-    fn decided(&mut self, at: UnixMicros, verdict: Verdict) {
+    fn decided(&mut self, at: UnixMicros, verdict: DrillVerdict) {
         if self.verdict.is_none() {
             (self.verdict_us, self.verdict) = (Some(at), Some(verdict));
         }
@@ -130,22 +133,22 @@ impl DrillTimeline {
 mod tests {
     use std::time::Duration;
 
-    use decide::control::{DrillKind, DrillOrder, LogStamp};
+    use decide::control::{DrillKind, DrillSpec, LogStamp};
     use decide::{SiteId, Term};
 
     use super::*;
 
-    fn stage(from: AuthorityStage, to: AuthorityStage) -> Event {
-        Event::StageChanged { site: site(), from, to }
+    fn stage(from: AuthorityStage, to: AuthorityStage) -> ControlEvent {
+        ControlEvent::StageChanged { site: site(), from, to }
     }
 
     fn site() -> SiteId {
         SiteId::new("shop-1").unwrap()
     }
 
-    fn opened() -> Event {
-        let (round, holder) = (decide::Round(9), HostId::new("shop-1").unwrap());
-        Event::RoundOpened { site: site(), round, holder, answers: None }
+    fn opened() -> ControlEvent {
+        let (round, holder) = (decide::VoteRound(9), HostId::new("shop-1").unwrap());
+        ControlEvent::RoundOpened { site: site(), round, holder, answers: None }
     }
 
     #[test]
@@ -170,7 +173,7 @@ mod tests {
             last_beat_us: Some(UnixMicros(0)),
             suspect_us: Some(UnixMicros(2)),
             verdict_us: Some(UnixMicros(3)),
-            verdict: Some(Verdict::RecorderLost),
+            verdict: Some(DrillVerdict::RecorderLost),
             heard_us: Some(UnixMicros(5)),
             failback_us: Some(UnixMicros(8)),
             home_us: Some(UnixMicros(9)),
@@ -183,7 +186,7 @@ mod tests {
 
     #[test]
     fn another_leader_interrupts_a_drill() {
-        let order = DrillOrder {
+        let order = DrillSpec {
             id: "x".into(),
             kind: DrillKind::Recorder,
             shadow: true,
@@ -192,11 +195,11 @@ mod tests {
         };
         let at = |term| LogStamp { index: 7 + term, term: Term(term), time: UnixMicros(0) };
         let drill = Drill { index: 7, order, begun: Some(at(1)), failure_over: false };
-        let mut state = State::default();
+        let mut state = ControlState::default();
         let mut course = DrillTimeline::new(UnixMicros(1));
         for (term, interrupted) in [(1, false), (2, true)] {
             let membership = decide::control::Membership::of([decide::NodeId(1)]);
-            state.apply(at(term), &decide::control::Command::Membership(membership)).unwrap();
+            state.apply(at(term), &decide::control::ControlCommand::Membership(membership)).unwrap();
             course.note_leader_change(&drill, &state);
             assert_eq!(course.interrupted.is_some(), interrupted);
         }
@@ -205,10 +208,13 @@ mod tests {
     #[test]
     fn a_heartbeat_before_the_decision_is_not_a_return() {
         let mut course = DrillTimeline::new(UnixMicros(1));
-        let heard = Event::OperatorNeeded(Alert::ManySitesDark { sites: [site()].into(), total_sites: 3 });
+        let heard = ControlEvent::OperatorNeeded(OperatorAlert::ManySitesDark {
+            sites: [site()].into(),
+            total_sites: 3,
+        });
         course.handle_event(UnixMicros(2), &stage(AuthorityStage::Home, AuthorityStage::Healing), None);
         assert_eq!(course.heard_us, None);
         course.handle_event(UnixMicros(3), &heard, None);
-        assert_eq!((course.verdict, course.verdict_us), (Some(Verdict::Frozen), Some(UnixMicros(3))));
+        assert_eq!((course.verdict, course.verdict_us), (Some(DrillVerdict::Frozen), Some(UnixMicros(3))));
     }
 }

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use decide::SiteId;
-use decide::control::{Command, Drill, LastDrill, State};
+use decide::control::{ControlCommand, ControlState, Drill, LastDrill};
 
-use super::{Drills, Running};
+use super::{DrillService, Running};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Longer than it takes to measure a drill, which includes a wait of 90 s for the site's footage.
@@ -24,7 +24,7 @@ struct Unreported {
     tries: u32,
 }
 
-impl Drills {
+impl DrillService {
     /// Regularly checks for drills without a result.
     pub(super) async fn report_missed(self) {
         let mut known: BTreeMap<u64, Unreported> = BTreeMap::new();
@@ -33,10 +33,10 @@ impl Drills {
         loop {
             looks.tick().await;
             let (now, state) = (wire::clock::now(), self.inner.log.state());
-            let untold = unreported(&state);
-            known.retain(|index, _| untold.iter().any(|(_, last)| last.index == *index));
+            let pending = unreported(&state);
+            known.retain(|index, _| pending.iter().any(|(_, last)| last.index == *index));
             let leads = self.inner.log.leadership().borrow().own_term.is_some();
-            for (site, last) in untold {
+            for (site, last) in pending {
                 let known = known.entry(last.index).or_insert(Unreported { since: now, tries: 0 });
                 let waited = now.saturating_duration_since(known.since);
                 let here = state.site(site).is_some_and(|site| site.vault == Some(self.inner.me));
@@ -53,7 +53,7 @@ impl Drills {
     }
 
     /// Reports a drill that this node missed.
-    async fn report_late(&self, state: &State, site: &SiteId, last: &LastDrill) {
+    async fn report_late(&self, state: &ControlState, site: &SiteId, last: &LastDrill) {
         let Some(order) = last.order.clone() else { return };
         if let Some(report) = self.store().report(&order.id, site) {
             return self.record_result(site, last.index, report.ok).await;
@@ -68,8 +68,12 @@ impl Drills {
 
     async fn give_up(&self, site: &SiteId, last: &LastDrill) {
         tracing::error!(%site, "the node that keeps the site's vault has not reported its drill: it counts as failed");
-        let command =
-            Command::RecordDrillResult { site: site.clone(), drill: last.index, passed: false, node: None };
+        let command = ControlCommand::RecordDrillResult {
+            site: site.clone(),
+            drill: last.index,
+            passed: false,
+            node: None,
+        };
         if let Err(error) = self.inner.log.propose(command).await {
             tracing::warn!(%site, %error, "can't store the missing result of a drill in the control log");
         }
@@ -77,7 +81,7 @@ impl Drills {
 }
 
 /// Ended drills without a result from the node that keeps the site's vault.
-fn unreported(state: &State) -> Vec<(&SiteId, &LastDrill)> {
+fn unreported(state: &ControlState) -> Vec<(&SiteId, &LastDrill)> {
     let sites = state.sites().iter().filter(|(_, site)| !site.revoked);
     let ended = sites.flat_map(|(name, site)| {
         let running = site.drill.as_ref().map(|drill| drill.index);
@@ -91,7 +95,7 @@ fn unreported(state: &State) -> Vec<(&SiteId, &LastDrill)> {
 
 #[cfg(test)]
 mod tests {
-    use decide::control::{DrillKind, DrillOrder};
+    use decide::control::{DrillKind, DrillSpec};
     use wire::UnixMicros;
 
     use super::super::schedule::tests::{drilled, site};
@@ -104,24 +108,25 @@ mod tests {
         let (name, mut index) = (site(1), state.at().unwrap().index);
         let drill = unreported(&state)[0].1.index;
         assert_eq!(unreported(&state).iter().map(|(site, _)| *site).collect::<Vec<_>>(), [&name]);
-        let mut apply = |state: &mut State, command: &Command| {
+        let mut apply = |state: &mut ControlState, command: &ControlCommand| {
             index += 1;
             let at = decide::control::LogStamp { index, ..state.at().unwrap() };
             state.apply(at, command).unwrap();
         };
-        let result = |passed, node| Command::RecordDrillResult { site: name.clone(), drill, passed, node };
+        let result =
+            |passed, node| ControlCommand::RecordDrillResult { site: name.clone(), drill, passed, node };
         apply(&mut state, &result(false, None));
         assert_eq!(unreported(&state).len(), 1, "whoever keeps the vault may come back and tell");
         apply(&mut state, &result(true, Some(decide::NodeId(1))));
         assert!(unreported(&state).is_empty());
-        let order = DrillOrder {
+        let order = DrillSpec {
             id: "y".to_owned(),
             kind: DrillKind::Recorder,
             shadow: true,
             length: Duration::from_secs(30),
             by: "ada".to_owned(),
         };
-        apply(&mut state, &Command::BeginDrill { site: name.clone(), order });
+        apply(&mut state, &ControlCommand::BeginDrill { site: name.clone(), order });
         assert!(unreported(&state).is_empty(), "it goes on");
     }
 }

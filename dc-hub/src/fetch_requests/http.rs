@@ -15,17 +15,17 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::{SiteId, StreamId, UnixMicros};
 
-use super::{Fetch, FetchRequests, RANGE_MAX};
-use crate::sites::Sites;
+use super::{FetchRequests, RANGE_MAX, RequestedRange};
+use crate::sites::SiteRegistry;
 
 /// State shared by the request handlers.
 #[derive(Clone)]
-pub struct Shared {
+pub struct FetchApiState {
     pub requests: Arc<FetchRequests>,
-    pub sites: Arc<Sites>,
+    pub sites: Arc<SiteRegistry>,
 }
 
-pub fn operations() -> OpenApiRouter<Shared> {
+pub fn routes() -> OpenApiRouter<FetchApiState> {
     OpenApiRouter::default()
         .routes(routes!(fetch_footage))
         .routes(routes!(list_fetches))
@@ -101,7 +101,7 @@ pub(crate) struct Amount {
     responses((status = 200, body = Outcome<FetchProgress>)),
 )]
 async fn fetch_footage(
-    State(shared): State<Shared>,
+    State(shared): State<FetchApiState>,
     Path((site, camera)): Path<(String, String)>,
     Query(dry_run): Query<DryRun>,
     Json(new): Json<NewFetch>,
@@ -142,7 +142,7 @@ async fn fetch_footage(
 /// How far a fetch is
 #[utoipa::path(get, path = "/fetches/{id}", tag = "footage", responses((status = 200, body = FetchProgress)))]
 async fn get_fetch(
-    State(shared): State<Shared>,
+    State(shared): State<FetchApiState>,
     Extension(caller): Extension<Caller>,
     Path(id): Path<u64>,
 ) -> Result<Json<FetchProgress>, ApiError> {
@@ -158,7 +158,7 @@ async fn get_fetch(
     responses((status = 200, body = Outcome<FetchProgress>)),
 )]
 async fn cancel_fetch(
-    State(shared): State<Shared>,
+    State(shared): State<FetchApiState>,
     Extension(caller): Extension<Caller>,
     Path(id): Path<u64>,
     Query(dry_run): Query<DryRun>,
@@ -179,7 +179,10 @@ async fn cancel_fetch(
 
 /// The fetches of all sites that you may see
 #[utoipa::path(get, path = "/fetches", tag = "footage", responses((status = 200, body = FetchList)))]
-async fn list_fetches(State(shared): State<Shared>, Extension(caller): Extension<Caller>) -> Json<FetchList> {
+async fn list_fetches(
+    State(shared): State<FetchApiState>,
+    Extension(caller): Extension<Caller>,
+) -> Json<FetchList> {
     let mut fetches = shared.requests.all();
     fetches.retain(|fetch| caller.may(Right::View, &fetch.site));
     Json(FetchList { fetches: fetches.iter().map(FetchView::new).collect() })
@@ -202,7 +205,7 @@ async fn blocking<T: Send + 'static>(
 }
 
 impl FetchView {
-    fn new(fetch: &Fetch) -> Self {
+    fn new(fetch: &RequestedRange) -> Self {
         Self {
             id: fetch.id,
             site: fetch.site.clone(),
@@ -216,8 +219,8 @@ impl FetchView {
     }
 }
 
-impl Shared {
-    fn find(&self, caller: &Caller, id: u64) -> Result<Fetch, ApiError> {
+impl FetchApiState {
+    fn find(&self, caller: &Caller, id: u64) -> Result<RequestedRange, ApiError> {
         self.requests.get(id).filter(|fetch| caller.may(Right::View, &fetch.site)).ok_or_else(unknown)
     }
 
@@ -228,7 +231,7 @@ impl Shared {
             || self.requests.archive.streams().contains(&(site.clone(), stream.clone()))
     }
 
-    fn describe(&self, fetch: &Fetch) -> Result<Json<FetchProgress>, ApiError> {
+    fn describe(&self, fetch: &RequestedRange) -> Result<Json<FetchProgress>, ApiError> {
         let late = self.sites.delay_reason(&fetch.site);
         let progress = self.requests.progress(fetch, late.clone())?;
         let (held, left) = (progress.held, progress.missing_amount);

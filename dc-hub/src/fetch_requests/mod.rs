@@ -12,12 +12,12 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use archive::tails::Tails;
+use archive::unfinished::UnfinishedSegments;
 use archive::{Archive, Result};
 use serde::{Deserialize, Serialize};
-use service::state_file::{State, StateFile};
+use service::state_file::{StateFile, VersionedState};
 use tokio::sync::watch;
-use wire::{LedgerId, RangeSet, Replicate, Seq, SiteId, StreamId, UnixMicros, proto};
+use wire::{LedgerId, RangeSet, ReplicationMode, Seq, SiteId, StreamId, UnixMicros, proto};
 
 use crate::policies::SitePolicies;
 use progress::FetchProgress;
@@ -33,7 +33,7 @@ const DAMAGED_MAX: usize = 1000;
 
 /// A requested range.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fetch {
+pub struct RequestedRange {
     /// Its number at this hub node.
     pub id: u64,
     pub site: SiteId,
@@ -62,14 +62,14 @@ pub enum FetchRefused {
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct StoredFetches {
     last: u64,
-    fetches: BTreeMap<u64, Fetch>,
+    fetches: BTreeMap<u64, RequestedRange>,
 }
 
-impl State for StoredFetches {}
+impl VersionedState for StoredFetches {}
 
 pub struct FetchRequests {
     archive: Archive,
-    tails: Arc<dyn Tails>,
+    tails: Arc<dyn UnfinishedSegments>,
     policies: Arc<SitePolicies>,
     file: StateFile<StoredFetches>,
     known: Mutex<StoredFetches>,
@@ -77,11 +77,16 @@ pub struct FetchRequests {
 }
 
 /// Segments to request, by ledger.
-pub type Wanted = BTreeMap<LedgerId, RangeSet>;
+pub type SegmentsToFetch = BTreeMap<LedgerId, RangeSet>;
 
 impl FetchRequests {
     /// Loads unfinished requests from `dir`.
-    pub fn open(archive: Archive, tails: Arc<dyn Tails>, policies: Arc<SitePolicies>, dir: PathBuf) -> Self {
+    pub fn open(
+        archive: Archive,
+        tails: Arc<dyn UnfinishedSegments>,
+        policies: Arc<SitePolicies>,
+        dir: PathBuf,
+    ) -> Self {
         let file = StateFile::new(dir.join(FILE));
         let known =
             file.load_or_set_aside("the requested fetches are lost, request them again (holdfast fetch)");
@@ -95,11 +100,11 @@ impl FetchRequests {
         site: &SiteId,
         stream: &StreamId,
         (from, to): (UnixMicros, UnixMicros),
-    ) -> std::result::Result<Fetch, FetchRefused> {
+    ) -> std::result::Result<RequestedRange, FetchRefused> {
         self.check_policy(site, stream)?;
         let at = wire::clock::wall();
         let mut known = self.lock();
-        let same = |other: &&Fetch| {
+        let same = |other: &&RequestedRange| {
             !other.done
                 && other.site == *site
                 && other.stream == *stream
@@ -114,7 +119,7 @@ impl FetchRequests {
         }
         known.last += 1;
         let (id, site, stream) = (known.last, site.clone(), stream.clone());
-        let fetch = Fetch { id, site, stream, from, to, at, done: false };
+        let fetch = RequestedRange { id, site, stream, from, to, at, done: false };
         known.fetches.insert(id, fetch.clone());
         self.save(&known);
         drop(known);
@@ -123,7 +128,7 @@ impl FetchRequests {
     }
 
     fn check_policy(&self, site: &SiteId, stream: &StreamId) -> std::result::Result<(), FetchRefused> {
-        if self.policies.replicate(site, stream) == Replicate::Never {
+        if self.policies.replicate(site, stream) == ReplicationMode::Never {
             return Err(FetchRefused::NeverReplicated { site: site.clone(), stream: stream.clone() });
         }
         Ok(())
@@ -135,26 +140,26 @@ impl FetchRequests {
         site: &SiteId,
         stream: &StreamId,
         (from, to): (UnixMicros, UnixMicros),
-    ) -> std::result::Result<Fetch, FetchRefused> {
+    ) -> std::result::Result<RequestedRange, FetchRefused> {
         self.check_policy(site, stream)?;
         if self.lock().fetches.values().filter(|fetch| !fetch.done).count() >= FETCHES_MAX {
             return Err(FetchRefused::TooMany);
         }
         let (site, stream, at) = (site.clone(), stream.clone(), wire::clock::wall());
-        Ok(Fetch { id: 0, site, stream, from, to, at, done: false })
+        Ok(RequestedRange { id: 0, site, stream, from, to, at, done: false })
     }
 
-    pub fn get(&self, id: u64) -> Option<Fetch> {
+    pub fn get(&self, id: u64) -> Option<RequestedRange> {
         self.lock().fetches.get(&id).cloned()
     }
 
     /// All requests, oldest first.
-    pub fn all(&self) -> Vec<Fetch> {
+    pub fn all(&self) -> Vec<RequestedRange> {
         self.lock().fetches.values().cloned().collect()
     }
 
     /// Removes a request. Segments that were already requested from the site may still arrive.
-    pub fn forget(&self, id: u64) -> Option<Fetch> {
+    pub fn forget(&self, id: u64) -> Option<RequestedRange> {
         let mut known = self.lock();
         let forgotten = known.fetches.remove(&id)?;
         self.save(&known);
@@ -168,7 +173,7 @@ impl FetchRequests {
 
     /// The segments to request from a site, at the beginning of a connection and after new requests. Reads
     /// the index.
-    pub fn wanted(&self, site: &SiteId) -> Result<Wanted> {
+    pub fn wanted(&self, site: &SiteId) -> Result<SegmentsToFetch> {
         let mut wanted = self.damaged(site)?;
         for fetch in self.pending(site) {
             for (ledger, seq) in self.progress(&fetch, None)?.missing {
@@ -199,7 +204,7 @@ impl FetchRequests {
     }
 
     /// The progress of a request; `late` tells why its site can't send, if so. Reads the index.
-    pub fn progress(&self, fetch: &Fetch, late: Option<String>) -> Result<FetchProgress> {
+    pub fn progress(&self, fetch: &RequestedRange, late: Option<String>) -> Result<FetchProgress> {
         let replicate = self.policies.replicate(&fetch.site, &fetch.stream);
         let look = progress::measure(&self.archive, &*self.tails, fetch, (replicate, late))?;
         if look.is_over() {
@@ -217,11 +222,11 @@ impl FetchRequests {
     }
 
     /// Damaged segments of streams that are replicated on demand only: the site may still have them.
-    fn damaged(&self, site: &SiteId) -> Result<Wanted> {
-        let mut wanted = Wanted::new();
+    fn damaged(&self, site: &SiteId) -> Result<SegmentsToFetch> {
+        let mut wanted = SegmentsToFetch::new();
         for placed in self.archive.damaged(None, DAMAGED_MAX)? {
             let theirs = |record: &archive::LedgerRecord| record.site == site.as_str() && record.is_by_site();
-            let on_demand = self.policies.replicate(site, &placed.ledger.stream) == Replicate::OnDemand;
+            let on_demand = self.policies.replicate(site, &placed.ledger.stream) == ReplicationMode::OnDemand;
             if on_demand && self.archive.ledger(&placed.ledger).is_some_and(|record| theirs(&record)) {
                 wanted.entry(placed.ledger).or_default().insert_one(placed.seq.0);
             }
@@ -229,7 +234,7 @@ impl FetchRequests {
         Ok(wanted)
     }
 
-    fn pending(&self, site: &SiteId) -> Vec<Fetch> {
+    fn pending(&self, site: &SiteId) -> Vec<RequestedRange> {
         self.lock().fetches.values().filter(|fetch| !fetch.done && fetch.site == *site).cloned().collect()
     }
 

@@ -1,21 +1,21 @@
 //! The progress of a fetch request, from the index and the timeline.
 
-use archive::coverage::{State, TimelineLocation, Totals, totals};
-use archive::tails::Tails;
+use archive::coverage::{CoverageState, CoverageTotals, TimelineLocation, totals};
 use archive::timeline::{RuntimeContext, timeline};
+use archive::unfinished::UnfinishedSegments;
 use archive::{Archive, Result};
-use wire::{LedgerId, Replicate, Seq, UnixMicros};
+use wire::{LedgerId, ReplicationMode, Seq, UnixMicros};
 
-use super::Fetch;
+use super::RequestedRange;
 
 /// Number and size of segments.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Amount {
+pub struct SegmentTotals {
     pub segments: u64,
     pub bytes: u64,
 }
 
-impl Amount {
+impl SegmentTotals {
     fn add(&mut self, bytes: u64) {
         self.segments += 1;
         self.bytes += bytes;
@@ -25,14 +25,14 @@ impl Amount {
 /// The progress of a fetch request.
 #[derive(Clone, Debug)]
 pub struct FetchProgress {
-    pub held: Amount,
+    pub held: SegmentTotals,
     /// Segments that only the site has.
-    pub missing_amount: Amount,
+    pub missing_amount: SegmentTotals,
     /// The missing segments.
     pub missing: Vec<(LedgerId, Seq)>,
     /// The site may still send entries for the range.
     pub pending: bool,
-    pub totals: Totals,
+    pub totals: CoverageTotals,
 }
 
 impl FetchProgress {
@@ -44,12 +44,12 @@ impl FetchProgress {
 
 pub(super) fn measure(
     archive: &Archive,
-    tails: &dyn Tails,
-    fetch: &Fetch,
-    (replicate, late): (Replicate, Option<String>),
+    tails: &dyn UnfinishedSegments,
+    fetch: &RequestedRange,
+    (replicate, late): (ReplicationMode, Option<String>),
 ) -> Result<FetchProgress> {
-    let &Fetch { ref site, ref stream, from, to, .. } = fetch;
-    let (mut held, mut left, mut missing) = (Amount::default(), Amount::default(), Vec::new());
+    let &RequestedRange { ref site, ref stream, from, to, .. } = fetch;
+    let (mut held, mut left, mut missing) = (SegmentTotals::default(), SegmentTotals::default(), Vec::new());
     for located in archive.query(site, stream, from, to)? {
         let Some(segment) = located.entry.segment().filter(|_| is_within(&located, (from, to))) else {
             continue;
@@ -63,7 +63,7 @@ pub(super) fn measure(
             left.add(segment.bytes);
             // The site may have changed its replication policy. Forwarding hosts send everything without
             // being asked.
-            if replicate != Replicate::Never && record.is_by_site() {
+            if replicate != ReplicationMode::Never && record.is_by_site() {
                 missing.push((located.ledger, located.seq));
             }
         }
@@ -75,7 +75,7 @@ pub(super) fn measure(
         ..RuntimeContext::default()
     };
     let spans = timeline(archive, tails, (site, stream), (from, to), present)?.spans;
-    let open = |state| matches!(state, State::Pending | State::Tail | State::Future);
+    let open = |state| matches!(state, CoverageState::Pending | CoverageState::Tail | CoverageState::Future);
     let pending = spans.iter().any(|span| open(span.what.state()));
     Ok(FetchProgress { held, missing_amount: left, missing, pending, totals: totals(&spans) })
 }

@@ -155,7 +155,7 @@ impl HeartbeatIntake {
             bail!("rejected: {detail}");
         }
         let (site, speaker) = (&shown.site, HeartbeatDecoder::new(shown, hello)?);
-        let standing = self.standings.standing(site);
+        let standing = self.site_authority.standing(site);
         let welcome = proto::Welcome {
             protocol: wire::PROTOCOL,
             software: crate::protocol::SOFTWARE.to_owned(),

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use decide::epoch::{Epoch, Generation};
-use decide::evidence::CameraAnswer;
+use decide::evidence::CameraProbeResult;
 use decide::heartbeat::{CameraReport, CameraState, FragmentPosition, Goodbye, Heartbeat};
 use decide::{CameraId, PathId};
-use recorder::camera::{Problem, Unavailable};
+use recorder::camera::{CameraFailureKind, CameraUnavailable};
 use recorder::probe::TrialResult;
 use recorder::settings::defaults::HOSTS_MAX;
 use wire::text::excerpt;
@@ -141,7 +141,7 @@ impl HeartbeatDecoder {
 
     /// Decodes what its machine reports about other sites. Invalid reports are ignored.
     pub fn colocated_reports(&self, beat: &proto::Beat, now: UnixMicros) -> Vec<ColocatedReport> {
-        beat.colocated.iter().take(HOSTS_MAX).filter_map(|said| beside(said, beat.number, now)).collect()
+        beat.colocated.iter().take(HOSTS_MAX).filter_map(|report| beside(report, beat.number, now)).collect()
     }
 
     pub fn goodbye(&self, bye: &proto::Bye) -> Goodbye {
@@ -181,7 +181,7 @@ pub struct ColocatedReport {
     /// The heartbeat of its recorder for that site, if there is one.
     pub heartbeat: Option<Heartbeat>,
     /// The cameras that answered its last asking.
-    pub answers: BTreeMap<CameraId, CameraAnswer>,
+    pub answers: BTreeMap<CameraId, CameraProbeResult>,
     /// For how long before the last answer some camera answered every probe; `None` if none answers.
     pub answering_for: Option<Duration>,
     /// The age of the last answer.
@@ -190,31 +190,32 @@ pub struct ColocatedReport {
     pub trials: BTreeMap<CameraId, TrialResult>,
 }
 
-fn beside(said: &proto::ColocatedReport, number: u64, now: UnixMicros) -> Option<ColocatedReport> {
-    let site = SiteId::new(&said.site).ok()?;
-    let cameras = said.cameras.iter().take(STREAMS_MAX);
-    let cameras: Vec<_> =
-        cameras.filter_map(|said| Some((CameraId::new(format!("{site}/{}", said.id)).ok()?, said))).collect();
-    let answer = |(id, said): &(CameraId, &proto::ColocatedCamera)| match said.answer() {
+fn beside(report: &proto::ColocatedReport, number: u64, now: UnixMicros) -> Option<ColocatedReport> {
+    let site = SiteId::new(&report.site).ok()?;
+    let cameras = report.cameras.iter().take(STREAMS_MAX);
+    let cameras: Vec<_> = cameras
+        .filter_map(|report| Some((CameraId::new(format!("{site}/{}", report.id)).ok()?, report)))
+        .collect();
+    let answer = |(id, report): &(CameraId, &proto::ColocatedCamera)| match report.answer() {
         proto::CameraAnswer::None => None,
-        proto::CameraAnswer::Free => Some((id.clone(), CameraAnswer::Free)),
-        proto::CameraAnswer::Busy => Some((id.clone(), CameraAnswer::Busy)),
+        proto::CameraAnswer::Free => Some((id.clone(), CameraProbeResult::Free)),
+        proto::CameraAnswer::Busy => Some((id.clone(), CameraProbeResult::Busy)),
     };
     let recorded =
-        |(id, said): &(CameraId, &proto::ColocatedCamera)| Some(camera(id, said.recorder.as_ref()?));
-    let tried = |(id, said): &(CameraId, &proto::ColocatedCamera)| {
-        Some((id.clone(), tried(said.trial.as_ref()?, now)))
+        |(id, report): &(CameraId, &proto::ColocatedCamera)| Some(camera(id, report.recorder.as_ref()?));
+    let tried = |(id, report): &(CameraId, &proto::ColocatedCamera)| {
+        Some((id.clone(), tried(report.trial.as_ref()?, now)))
     };
     let trials = cameras.iter().filter_map(tried).collect();
-    let heartbeat = OriginId::from_bytes(&said.origin).ok().map(|origin| Heartbeat {
+    let heartbeat = OriginId::from_bytes(&report.origin).ok().map(|origin| Heartbeat {
         origin,
         number,
-        epoch: said.epoch.as_ref().map(epoch).unwrap_or_default(),
-        applied_index: said.log,
+        epoch: report.epoch.as_ref().map(epoch).unwrap_or_default(),
+        applied_index: report.log,
         cameras: cameras.iter().filter_map(recorded).collect(),
     });
-    let answering_for = (said.unbroken_ms > 0).then(|| Duration::from_millis(said.unbroken_ms));
-    let age = Duration::from_millis(said.age_ms.into());
+    let answering_for = (report.unbroken_ms > 0).then(|| Duration::from_millis(report.unbroken_ms));
+    let age = Duration::from_millis(report.age_ms.into());
     Some(ColocatedReport {
         heartbeat,
         answers: cameras.iter().filter_map(answer).collect(),
@@ -226,22 +227,22 @@ fn beside(said: &proto::ColocatedReport, number: u64, now: UnixMicros) -> Option
 }
 
 /// Decodes a trial connection, with times by this machine's clock.
-fn tried(said: &proto::CameraTrial, now: UnixMicros) -> TrialResult {
+fn tried(report: &proto::CameraTrial, now: UnixMicros) -> TrialResult {
     use proto::CameraProblem as Said;
     let ago = |age_s: u64| (now - Duration::from_secs(age_s)).clamp_to_plausible();
-    let problem = match said.problem() {
+    let problem = match report.problem() {
         Said::None => None,
-        Said::Down => Some(Problem::Down),
-        Said::LogInRefused => Some(Problem::LogInRefused),
-        Said::NoSuchStream => Some(Problem::NoSuchStream),
-        Said::NoSession => Some(Problem::NoSession),
-        Said::Unsupported => Some(Problem::Unsupported),
-        Said::AddressNotAllowed => Some(Problem::AddressNotAllowed),
+        Said::Down => Some(CameraFailureKind::Down),
+        Said::LogInRefused => Some(CameraFailureKind::LogInRefused),
+        Said::NoSuchStream => Some(CameraFailureKind::NoSuchStream),
+        Said::NoSession => Some(CameraFailureKind::NoSession),
+        Said::Unsupported => Some(CameraFailureKind::Unsupported),
+        Said::AddressNotAllowed => Some(CameraFailureKind::AddressNotAllowed),
     };
     TrialResult {
-        at: ago(said.age_s),
-        last_success: (said.worked_age_s > 0).then(|| ago(said.worked_age_s)),
-        failure: problem.map(|problem| Unavailable { problem, detail: excerpt(&said.detail) }),
+        at: ago(report.age_s),
+        last_success: (report.worked_age_s > 0).then(|| ago(report.worked_age_s)),
+        failure: problem.map(|problem| CameraUnavailable { problem, detail: excerpt(&report.detail) }),
     }
 }
 
@@ -309,7 +310,7 @@ mod tests {
             trial: None,
         };
         let recorder = Some(beat().streams[0].clone());
-        let said = |site: &str, origin: &'static [u8], unbroken_ms| proto::ColocatedReport {
+        let report = |site: &str, origin: &'static [u8], unbroken_ms| proto::ColocatedReport {
             site: site.to_owned(),
             cameras: vec![
                 proto::ColocatedCamera {
@@ -329,17 +330,18 @@ mod tests {
             unbroken_ms,
             ..Default::default()
         };
-        let all = vec![said("shop-2", &[8; 16], 900), said("No Slug", &[8; 16], 1), said("shop-3", b"", 0)];
+        let all =
+            vec![report("shop-2", &[8; 16], 900), report("No Slug", &[8; 16], 1), report("shop-3", b"", 0)];
         let [two, three] = <[ColocatedReport; 2]>::try_from(
             speaker().colocated_reports(&proto::Beat { colocated: all, ..beat() }, NOW),
         )
         .unwrap();
         let till = CameraId::new("shop-2/till-1").unwrap();
         assert_eq!((two.site.as_str(), two.answering_for), ("shop-2", Some(Duration::from_millis(900))));
-        assert_eq!(two.answers, BTreeMap::from([(till.clone(), CameraAnswer::Free)]));
+        assert_eq!(two.answers, BTreeMap::from([(till.clone(), CameraProbeResult::Free)]));
         let tried = &two.trials[&till];
         assert_eq!((two.trials.len(), tried.last_success), (1, Some(NOW - Duration::from_secs(60))));
-        assert_eq!(tried.failure.as_ref().unwrap().problem, Problem::NoSuchStream);
+        assert_eq!(tried.failure.as_ref().unwrap().problem, CameraFailureKind::NoSuchStream);
         assert!(tried.at.is_plausible());
         let run = two.heartbeat.unwrap();
         assert_eq!((run.origin, run.number, run.applied_index), (OriginId([8; 16]), 9, 41));

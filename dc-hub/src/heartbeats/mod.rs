@@ -35,7 +35,7 @@ use wire::text::excerpt;
 use wire::transport::{CertificateSubject, SiteCertificate};
 use wire::{OriginId, SiteId, UnixMicros, frame, proto};
 
-use crate::sites::Sites;
+use crate::sites::SiteRegistry;
 use crate::standby::AcceptedConfigs;
 
 pub(crate) use connections::HeartbeatTransport;
@@ -85,7 +85,7 @@ pub enum SiteMessage {
 }
 
 /// Provides the hub state that is sent to sites.
-pub trait SiteStandings: Send + Sync {
+pub trait SiteAuthoritySource: Send + Sync {
     fn standing(&self, site: &SiteId) -> proto::Standing;
     /// Why no site is accepted here now, if so.
     fn not_ready(&self) -> Option<String> {
@@ -130,7 +130,7 @@ impl SingleNode {
     }
 }
 
-impl SiteStandings for SingleNode {
+impl SiteAuthoritySource for SingleNode {
     fn standing(&self, _: &SiteId) -> proto::Standing {
         self.standing.clone()
     }
@@ -149,8 +149,8 @@ impl SiteStandings for SingleNode {
 pub struct HeartbeatIntake {
     /// Where what they hear goes.
     heard: SiteMessageSender,
-    pub(crate) standings: Arc<dyn SiteStandings>,
-    sites: Arc<Sites>,
+    pub(crate) site_authority: Arc<dyn SiteAuthoritySource>,
+    sites: Arc<SiteRegistry>,
     /// Stores configurations of sites, if this node can run standbys.
     accepted: Option<Arc<AcceptedConfigs>>,
     lines: Arc<HeartbeatConnections>,
@@ -165,11 +165,11 @@ impl HeartbeatIntake {
     /// Outside of a runtime.
     pub fn new(
         heard: SiteMessageSender,
-        standings: Arc<dyn SiteStandings>,
-        sites: Arc<Sites>,
+        site_authority: Arc<dyn SiteAuthoritySource>,
+        sites: Arc<SiteRegistry>,
         accepted: Option<Arc<AcceptedConfigs>>,
     ) -> Self {
-        Self { heard, standings, sites, accepted, lines: Arc::default(), work: Handle::current() }
+        Self { heard, site_authority, sites, accepted, lines: Arc::default(), work: Handle::current() }
     }
 
     /// Sites whose cameras this node may not connect to, with the missing configuration.
@@ -184,20 +184,20 @@ impl HeartbeatIntake {
 
     /// Why a site is rejected, if so.
     pub(crate) fn refusal(&self, shown: &SiteCertificate, hello: &proto::Hello) -> Option<proto::Refuse> {
-        if let Some(detail) = self.standings.not_ready() {
+        if let Some(detail) = self.site_authority.not_ready() {
             return Some(proto::Refuse { code: proto::RefuseCode::NotReady.into(), detail, ledger: None });
         }
         let code = proto::RefuseCode::Revoked.into();
-        let revocation = self.standings.revocation(shown);
+        let revocation = self.site_authority.revocation(shown);
         let revoked = revocation.map(|detail| proto::Refuse { code, detail, ledger: None });
         revoked.or_else(|| crate::protocol::protocol_refusal(hello))
     }
 
     /// Returns an error once the certificate is revoked.
     pub(crate) async fn until_revoked(&self, shown: &SiteCertificate) -> anyhow::Result<()> {
-        let mut changes = self.standings.changes();
+        let mut changes = self.site_authority.changes();
         loop {
-            if let Some(why) = self.standings.revocation(shown) {
+            if let Some(why) = self.site_authority.revocation(shown) {
                 bail!(why);
             }
             changes.changed().await.context("the hub is stopping")?;
@@ -225,7 +225,7 @@ impl HeartbeatIntake {
         R: AsyncRead + Unpin,
         W: AsyncWrite + Unpin,
     {
-        let mut changes = self.standings.changes();
+        let mut changes = self.site_authority.changes();
         loop {
             let message = tokio::select! {
                 message = timeout(idle, reader.next::<proto::SiteMessage>()) => {
@@ -233,7 +233,7 @@ impl HeartbeatIntake {
                 }
                 changed = changes.changed() => {
                     changed.context("the hub is stopping")?;
-                    let standing = self.standings.standing(speaker.site());
+                    let standing = self.site_authority.standing(speaker.site());
                     // The revision also changes with news for other sites.
                     if standing != (proto::Standing { revision: standing.revision, ..last_sent.clone() }) {
                         write_message(send, hub_message::Kind::Standing(standing.clone())).await?;
@@ -292,7 +292,7 @@ impl HeartbeatIntake {
                 });
                 // Holds can be confirmed during a drill, too.
                 if let Some(digest) = Digest::from_bytes(&beat.holds)
-                    && self.standings.has_unconfirmed_holds(speaker.site())
+                    && self.site_authority.has_unconfirmed_holds(speaker.site())
                 {
                     self.heard.put(SiteMessage::Holds { site: speaker.site().clone(), digest });
                 }

@@ -7,12 +7,12 @@ use access::{Caller, Right};
 use archive::Archive;
 use archive::coverage::{SpanKind, TimelineLocation};
 use archive::retention::{Availability, availability};
-use archive::tails::Tails;
 use archive::timeline::{RuntimeContext, timeline};
+use archive::unfinished::UnfinishedSegments;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use control_log::ProposeError;
-use decide::control::{Command, HoldId, HoldOrder, Refusal, State as LogState};
+use decide::control::{CommandRefusal, ControlCommand, ControlState, HoldId, HoldSpec};
 use decide::{CameraId, SiteId};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -33,27 +33,27 @@ const CONCURRENT_MAX: usize = 2;
 const TIMELINE_MAX: std::time::Duration = std::time::Duration::from_secs(31 * 24 * 3600);
 
 /// Everything that the API needs.
-pub struct Parts {
+pub struct HoldApiDependencies {
     pub quorum: Quorum,
     pub archive: Archive,
     /// Footage that isn't committed yet.
-    pub tails: Arc<dyn Tails>,
+    pub tails: Arc<dyn UnfinishedSegments>,
 }
 
-pub struct Shared {
-    parts: Parts,
+pub struct HoldApiState {
+    parts: HoldApiDependencies,
     looks: Semaphore,
 }
 
-impl Shared {
-    pub fn new(parts: Parts) -> Arc<Self> {
+impl HoldApiState {
+    pub fn new(parts: HoldApiDependencies) -> Arc<Self> {
         Arc::new(Self { parts, looks: Semaphore::new(CONCURRENT_MAX) })
     }
 }
 
-type App = State<Arc<Shared>>;
+type App = State<Arc<HoldApiState>>;
 
-pub fn operations() -> OpenApiRouter<Arc<Shared>> {
+pub fn routes() -> OpenApiRouter<Arc<HoldApiState>> {
     OpenApiRouter::default()
         .routes(routes!(list_holds))
         .routes(routes!(list_site_holds, place_hold))
@@ -160,7 +160,7 @@ async fn place_hold(
     let streams = streams(&shared.parts.archive, &state, &site, &asked.cameras)?;
     let order = order(&site, &asked)?;
     tracing::info!(%site, by = asked.by, reason = asked.reason, dry_run = asked.dry_run, "placing a hold");
-    let command = Command::PlaceHold { site: site.clone(), order };
+    let command = ControlCommand::PlaceHold { site: site.clone(), order };
     let hold = shared.commit(&state, command, asked.dry_run).await?;
     let range = (asked.from_us, asked.to_us);
     let found = survey(&shared, site.clone(), streams, range).await?;
@@ -168,12 +168,12 @@ async fn place_hold(
     Ok((Extension(AuditNote::new(&message)), Json(PlacedHold { hold, site, message, found })))
 }
 
-impl Shared {
+impl HoldApiState {
     /// Returns the log index of the command; `None` for a dry run.
     async fn commit(
         &self,
-        state: &LogState,
-        command: Command,
+        state: &ControlState,
+        command: ControlCommand,
         dry_run: bool,
     ) -> Result<Option<u64>, ApiError> {
         if dry_run {
@@ -240,7 +240,7 @@ async fn release_hold(
     let (site, state) = (named(&site)?, shared.parts.quorum.log().state());
     known(&state, &site)?;
     tracing::info!(%site, hold, by = asked.by, dry_run = asked.dry_run, "releasing a hold");
-    let command = Command::ReleaseHold { site: site.clone(), hold: HoldId(hold), by: asked.by };
+    let command = ControlCommand::ReleaseHold { site: site.clone(), hold: HoldId(hold), by: asked.by };
     let index = shared.commit(&state, command, asked.dry_run).await?;
     let would = if index.is_none() { "would: " } else { "" };
     let message = format!(
@@ -250,7 +250,7 @@ async fn release_hold(
 }
 
 /// Converts and checks a request.
-fn order(site: &SiteId, asked: &NewHold) -> Result<HoldOrder, ApiError> {
+fn order(site: &SiteId, asked: &NewHold) -> Result<HoldSpec, ApiError> {
     let camera = |id: &String| {
         CameraId::new(format!("{site}/{id}")).map_err(|error| ApiError::invalid("camera", error))
     };
@@ -261,7 +261,7 @@ fn order(site: &SiteId, asked: &NewHold) -> Result<HoldOrder, ApiError> {
     if reason.chars().any(char::is_control) {
         return Err(ApiError::invalid("reason", "it has control characters"));
     }
-    Ok(HoldOrder {
+    Ok(HoldSpec {
         cameras: asked.cameras.iter().map(camera).collect::<Result<_, _>>()?,
         from: asked.from_us,
         to: asked.to_us,
@@ -274,7 +274,7 @@ fn order(site: &SiteId, asked: &NewHold) -> Result<HoldOrder, ApiError> {
 /// The streams that a hold covers. Fails for unknown cameras.
 fn streams(
     archive: &Archive,
-    state: &LogState,
+    state: &ControlState,
     site: &SiteId,
     cameras: &BTreeSet<String>,
 ) -> Result<Vec<StreamId>, ApiError> {
@@ -294,7 +294,7 @@ fn streams(
 
 /// The footage that a hold covers, by stream.
 async fn survey(
-    shared: &Arc<Shared>,
+    shared: &Arc<HoldApiState>,
     site: SiteId,
     streams: Vec<StreamId>,
     range: (UnixMicros, UnixMicros),
@@ -312,7 +312,7 @@ async fn survey(
 }
 
 fn covered(
-    parts: &Parts,
+    parts: &HoldApiDependencies,
     (site, stream): (&SiteId, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
 ) -> archive::Result<Covered> {
@@ -339,7 +339,7 @@ fn covered(
 }
 
 /// Checks the command against the present state.
-fn check(state: &LogState, command: &Command) -> Result<(), Refusal> {
+fn check(state: &ControlState, command: &ControlCommand) -> Result<(), CommandRefusal> {
     let mut copy = state.clone();
     let Some(at) = copy.at() else { return Ok(()) };
     copy.apply(decide::control::LogStamp { index: at.index + 1, ..at }, command).map(drop)
@@ -349,7 +349,7 @@ fn named(text: &str) -> Result<SiteId, ApiError> {
     SiteId::new(text).map_err(|error| ApiError::invalid("site", error))
 }
 
-fn known(state: &LogState, site: &SiteId) -> Result<(), ApiError> {
+fn known(state: &ControlState, site: &SiteId) -> Result<(), ApiError> {
     let unknown = || {
         let message = format!("site `{site}` is not in the hub's control log: has its agent ever connected?");
         ApiError::new(ErrorKind::UnknownSite, message)
@@ -358,6 +358,6 @@ fn known(state: &LogState, site: &SiteId) -> Result<(), ApiError> {
 }
 
 #[allow(clippy::needless_pass_by_value)] // as `map_err` has it
-fn refused(refusal: Refusal) -> ApiError {
+fn refused(refusal: CommandRefusal) -> ApiError {
     ApiError::new(ErrorKind::Refused, refusal.to_string())
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use archive::retention::{self, plan};
 use control_log::ControlLog;
-use decide::control::{Command, HoldOrder, State};
+use decide::control::{ControlCommand, ControlState, HoldSpec};
 use service::workers::Worker;
 
 pub use view::{by_id, encode_metrics, status};
@@ -67,7 +67,7 @@ fn log_suspension(before: bool, now: bool) {
 /// Commits a command without effect. Everything committed before has a lower index.
 async fn committed(log: &ControlLog) -> u64 {
     loop {
-        let nothing = Command::Unfreeze { sites: Default::default(), by: None };
+        let nothing = ControlCommand::Unfreeze { sites: Default::default(), by: None };
         match log.propose(nothing).await {
             Ok(proposed) => return proposed.index,
             Err(error) => tracing::debug!(%error, "nothing is deleted yet: waiting for the control log"),
@@ -77,8 +77,8 @@ async fn committed(log: &ControlLog) -> u64 {
 }
 
 /// The holds in force, for retention.
-fn in_force(state: &State) -> Vec<plan::Hold> {
-    let of = |site, order: &HoldOrder| plan::Hold {
+fn in_force(state: &ControlState) -> Vec<plan::Hold> {
+    let of = |site, order: &HoldSpec| plan::Hold {
         site,
         cameras: order.cameras.iter().map(|camera| camera.local().to_owned()).collect(),
         from: order.from,

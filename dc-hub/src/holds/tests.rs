@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use archive::retention::Holds;
-use decide::control::Command;
+use decide::control::ControlCommand;
 use service::metrics::Metrics;
 
 use super::*;
@@ -39,7 +39,7 @@ async fn after_a_restore_nothing_is_deleted_until_a_person_confirms() {
     let early = quorum.resume_deletion(asked(false)).await.unwrap_err();
     assert!(early.to_string().contains("nothing to confirm"), "{early}");
 
-    log.propose(Command::BeginGeneration { seen: Default::default(), salt: 7 }).await.unwrap();
+    log.propose(ControlCommand::BeginGeneration { seen: Default::default(), salt: 7 }).await.unwrap();
     until("retention is told", || obeyed.is_unknown()).await;
     assert!(status(&log.state()).deletion_suspended.unwrap().contains("resume-deletion"));
     assert!(shown(&log).contains("\nholdfast_deletion_suspended 1\n"));

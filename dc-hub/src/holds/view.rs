@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use daemon_status::HoldCounts;
 use decide::SiteId;
-use decide::control::{Hold, HoldId, HoldStage, Site, State};
+use decide::control::{ControlState, Hold, HoldId, HoldStage, SiteRecord};
 use serde::Serialize;
 use serde_json::{Value, json};
 use service::metrics::Encoder;
@@ -52,7 +52,7 @@ impl HoldView {
         format!("{} {:020}", self.site, self.hold)
     }
 
-    fn new(name: &SiteId, site: &Site, (id, hold): (HoldId, &Hold), now: UnixMicros) -> Self {
+    fn new(name: &SiteId, site: &SiteRecord, (id, hold): (HoldId, &Hold), now: UnixMicros) -> Self {
         let order = &hold.order;
         Self {
             hold: id.0,
@@ -75,12 +75,12 @@ impl HoldView {
 }
 
 /// The state of a hold. Sites that are out of service need not confirm it.
-fn stage(site: &Site, hold: &Hold) -> HoldStage {
+fn stage(site: &SiteRecord, hold: &Hold) -> HoldStage {
     if site.revoked { HoldStage::Confirmed } else { hold.stage() }
 }
 
 /// Details about its state.
-fn detail(site: &Site, hold: &Hold, now: UnixMicros) -> &'static str {
+fn detail(site: &SiteRecord, hold: &Hold, now: UnixMicros) -> &'static str {
     match hold.stage() {
         _ if hold.is_in_force() && hold.order.until <= now => {
             "expired: its footage is not protected any more"
@@ -97,7 +97,11 @@ fn detail(site: &Site, hold: &Hold, now: UnixMicros) -> &'static str {
 }
 
 /// The holds of some sites, oldest first within a site.
-pub(super) fn list(state: &State, is_listed: impl Fn(&SiteId) -> bool, now: UnixMicros) -> Vec<HoldView> {
+pub(super) fn list(
+    state: &ControlState,
+    is_listed: impl Fn(&SiteId) -> bool,
+    now: UnixMicros,
+) -> Vec<HoldView> {
     let sites = state.sites().iter().filter(|(name, _)| is_listed(name));
     let holds = sites.flat_map(|(name, site)| {
         site.holds.iter().map(move |(id, hold)| HoldView::new(name, site, (*id, hold), now))
@@ -106,7 +110,7 @@ pub(super) fn list(state: &State, is_listed: impl Fn(&SiteId) -> bool, now: Unix
 }
 
 /// All holds, for clients that follow changes.
-pub fn by_id(state: &State) -> BTreeMap<String, Value> {
+pub fn by_id(state: &ControlState) -> BTreeMap<String, Value> {
     let holds = list(state, |_| true, wire::clock::wall()).into_iter();
     holds.map(|hold| (format!("{}/{}", hold.site, hold.hold), json!(hold))).collect()
 }
@@ -120,7 +124,7 @@ struct Counts {
 }
 
 impl Counts {
-    fn of(state: &State) -> Self {
+    fn of(state: &ControlState) -> Self {
         let mut counts = Self::default();
         let holds = state.sites().values().flat_map(|site| site.holds.values().map(move |hold| (site, hold)));
         for (site, hold) in holds {
@@ -135,13 +139,13 @@ impl Counts {
     }
 }
 
-/// See [`State::deletion_suspended`].
-fn suspended(state: &State) -> Option<&'static str> {
+/// See [`ControlState::deletion_suspended`].
+fn suspended(state: &ControlState) -> Option<&'static str> {
     state.deletion_suspended().then_some(super::SUSPENDED)
 }
 
 /// For `/status`.
-pub fn status(state: &State) -> HoldCounts {
+pub fn status(state: &ControlState) -> HoldCounts {
     let counts = Counts::of(state);
     let waits = state.sites().iter().filter(|(_, site)| site.has_unconfirmed_holds()).map(|(name, _)| name);
     HoldCounts {
@@ -153,7 +157,7 @@ pub fn status(state: &State) -> HoldCounts {
     }
 }
 
-pub fn encode_metrics(state: &State, metrics: &mut Encoder) {
+pub fn encode_metrics(state: &ControlState, metrics: &mut Encoder) {
     let counts = Counts::of(state);
     metrics.gauge("holdfast_holds", "Holds in force.").value(counts.in_force);
     metrics.gauge("holdfast_holds_pending", "Holds that their site has not confirmed.").value(counts.pending);

@@ -9,7 +9,7 @@ use service::config::Secret;
 use wire::SiteId;
 use wire::text::excerpt;
 
-use super::registrar::Registrar;
+use super::registrar::JoinService;
 
 pub(super) struct Handover {
     site: SiteId,
@@ -19,7 +19,7 @@ pub(super) struct Handover {
 
 impl Handover {
     /// `None` if the site has never reported its cameras.
-    pub(super) async fn load(registrar: &Registrar, site: &SiteId) -> Option<Self> {
+    pub(super) async fn load(registrar: &JoinService, site: &SiteId) -> Option<Self> {
         let catalog = registrar.log().state().camera_catalogs().get(site)?.catalog.clone();
         let (accepted, site) = (registrar.accepted.clone(), site.clone());
         let load = move || Self { standby: accepted.and_then(|all| all.as_sent(&site)), site, catalog };

@@ -27,14 +27,14 @@ use utoipa_axum::router::OpenApiRouter;
 use wire::transport::{Identity, QuicHandle};
 
 pub use address::NodeAddress;
-pub use redeem::open_operations;
-pub use registrar::Registrar;
+pub use redeem::public_routes;
+pub use registrar::JoinService;
 
-pub fn operations() -> OpenApiRouter<Arc<Registrar>> {
+pub fn routes() -> OpenApiRouter<Arc<JoinService>> {
     tokens::operations().merge(networks::operations())
 }
 
-pub fn start(registrar: &Arc<Registrar>, identity: &Identity, quic: &QuicHandle, workers: &Workers) {
+pub fn start(registrar: &Arc<JoinService>, identity: &Identity, quic: &QuicHandle, workers: &Workers) {
     workers.spawn_until_shutdown("certificate renewal", |worker| {
         registrar.clone().renew_own(identity.clone(), quic.clone(), worker)
     });

@@ -14,13 +14,13 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::SiteId;
 
-use super::registrar::{App, Registrar};
+use super::registrar::{App, JoinService};
 use crate::config::RunningConfig;
 use crate::standby::{AcceptedConfigs, CameraAddresses};
 
 const NETWORKS_MAX: usize = 32;
 
-pub(super) fn operations() -> OpenApiRouter<Arc<Registrar>> {
+pub(super) fn operations() -> OpenApiRouter<Arc<JoinService>> {
     OpenApiRouter::default().routes(routes!(get_camera_networks, set_camera_networks))
 }
 

@@ -7,22 +7,22 @@ use anyhow::Context;
 use axum::extract::State;
 use axum::{Extension, Json};
 use decide::control::join::{Invitation, JoinCommand, JoinRefusal, JoinToken};
-use decide::control::{self, Role};
-use enroll::authority::Authority;
+use decide::control::{self, NodeRole};
+use enroll::authority::CertificateAuthority;
 use enroll::certificate::{SubjectPublicKeyInfo, requested_key};
 use enroll::messages::{HubNodeInfo, JoinRequest, JoinResponse, MachineKind, RootCertificate};
 use enroll::token::Token;
-use serve::{ApiError, AuditNote, Client, ErrorKind};
+use serve::{ApiError, AuditNote, ErrorKind, RemoteClient};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::transport::CertificateSubject;
 
 use super::address::NodeAddress;
 use super::handover::Handover;
-use super::registrar::{App, Registrar, refused};
+use super::registrar::{App, JoinService, refused};
 
 /// Operations for which nobody has to be signed in.
-pub fn open_operations() -> OpenApiRouter<Arc<Registrar>> {
+pub fn public_routes() -> OpenApiRouter<Arc<JoinService>> {
     OpenApiRouter::default().routes(routes!(get_authority)).routes(routes!(join))
 }
 
@@ -38,7 +38,7 @@ async fn get_authority(State(registrar): App) -> Result<Json<RootCertificate>, A
 #[utoipa::path(post, path = "/join", tag = "hub", request_body = JoinRequest, responses((status = 200, body = JoinResponse)))]
 async fn join(
     State(registrar): App,
-    Extension(client): Extension<Client>,
+    Extension(client): Extension<RemoteClient>,
     Json(request): Json<JoinRequest>,
 ) -> Result<(Extension<AuditNote>, Json<JoinResponse>), ApiError> {
     let hash = request.token.parse::<Token>().map_err(|error| ApiError::invalid("token", error))?.hash();
@@ -87,9 +87,9 @@ fn check(token: &JoinToken, request: &JoinRequest) -> Result<(), String> {
     }
 }
 
-impl Registrar {
+impl JoinService {
     /// Only the first few refusals of an address are logged and audited. A valid token always works.
-    fn reject(&self, client: Client, why: String) -> ApiError {
+    fn reject(&self, client: RemoteClient, why: String) -> ApiError {
         let (from, now) = ([client.address().to_string()], Duration::from_micros(wire::clock::boot_us()));
         let mut attempts = self.attempts.lock().unwrap_or_else(PoisonError::into_inner);
         if attempts.wait(&from, now).is_some() {
@@ -103,8 +103,8 @@ impl Registrar {
     /// `state` is from after the token was used.
     fn sign(
         &self,
-        issuer: &Authority,
-        state: &control::State,
+        issuer: &CertificateAuthority,
+        state: &control::ControlState,
         token: &JoinToken,
         key: &SubjectPublicKeyInfo,
     ) -> anyhow::Result<JoinResponse> {
@@ -141,12 +141,12 @@ impl Registrar {
         })
     }
 
-    fn members(&self, state: &control::State) -> Vec<HubNodeInfo> {
+    fn members(&self, state: &control::ControlState) -> Vec<HubNodeInfo> {
         let members = self.nodes(state).into_iter().map(|(id, node)| HubNodeInfo {
             id: id.0,
             name: node.name,
             address: node.address,
-            witness: node.role == Role::Witness,
+            witness: node.role == NodeRole::Witness,
         });
         members.collect()
     }

@@ -10,40 +10,40 @@ use anyhow::ensure;
 use control_log::{ControlLog, Member};
 use decide::NodeId;
 use decide::control::join::JoinCommand;
-use decide::control::{Command, LogStamp, Refusal, State};
-use enroll::authority::{Authority, ISSUER_FILES};
+use decide::control::{CommandRefusal, ControlCommand, ControlState, LogStamp};
+use enroll::authority::{CertificateAuthority, ISSUER_FILES};
 use serve::{ApiError, DryRun, ErrorKind};
 use wire::text::with_causes;
 
 use super::address::NodeAddress;
 use super::voters;
 use crate::config::RunningConfig;
-use crate::quorum::{Quorum, Standings};
+use crate::quorum::{Quorum, SiteAuthorityView};
 use crate::standby::AcceptedConfigs;
 
 /// Time for a committed entry to reach this node.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub struct Registrar {
+pub struct JoinService {
     pub(super) config: RunningConfig,
     pub(super) quorum: Quorum,
-    pub(super) standings: Arc<Standings>,
+    pub(super) site_authority: Arc<SiteAuthorityView>,
     /// `None` on a witness.
     pub(super) accepted: Option<Arc<AcceptedConfigs>>,
     /// Refused tokens, by address.
     pub(super) attempts: Mutex<FailedAttempts>,
 }
 
-pub(super) type App = axum::extract::State<Arc<Registrar>>;
+pub(super) type App = axum::extract::State<Arc<JoinService>>;
 
-impl Registrar {
+impl JoinService {
     pub fn new(
         config: RunningConfig,
         quorum: Quorum,
-        standings: Arc<Standings>,
+        site_authority: Arc<SiteAuthorityView>,
         accepted: Option<Arc<AcceptedConfigs>>,
     ) -> Self {
-        Self { config, quorum, standings, accepted, attempts: Mutex::default() }
+        Self { config, quorum, site_authority, accepted, attempts: Mutex::default() }
     }
 
     pub(super) fn log(&self) -> &ControlLog {
@@ -52,7 +52,7 @@ impl Registrar {
 
     /// The issuing authority and the certificate of its root. They are read at each use, so that the files can be
     /// added and removed while the node runs.
-    pub(super) fn issuer(&self) -> anyhow::Result<(Authority, String)> {
+    pub(super) fn issuer(&self) -> anyhow::Result<(CertificateAuthority, String)> {
         let config = self.config.now();
         let (folder, [certificate, key]) =
             (config.identity.key.parent().unwrap_or(Path::new(".")), ISSUER_FILES);
@@ -61,7 +61,7 @@ impl Registrar {
             "hub node {} can't sign certificates: use the hub's first node, or copy {certificate} and {key} next to this node's key",
             config.hub.name
         );
-        let issuer = Authority::open(folder, ISSUER_FILES)?;
+        let issuer = CertificateAuthority::open(folder, ISSUER_FILES)?;
         let root = issuer.root_in(&config.identity.ca)?;
         Ok((issuer, root))
     }
@@ -80,15 +80,18 @@ impl Registrar {
     }
 
     /// The hub's nodes, and those that have joined but don't vote yet.
-    pub(super) fn nodes(&self, state: &State) -> BTreeMap<NodeId, Member> {
+    pub(super) fn nodes(&self, state: &ControlState) -> BTreeMap<NodeId, Member> {
         let mut nodes = self.log().members().borrow().clone();
         nodes.extend(voters::waiting(state, &nodes));
         nodes
     }
 
     /// Returns a state that includes the change.
-    pub(super) async fn commit(&self, command: JoinCommand) -> Result<Result<Arc<State>, Refusal>, ApiError> {
-        let proposed = self.log().propose(Command::Join(command)).await;
+    pub(super) async fn commit(
+        &self,
+        command: JoinCommand,
+    ) -> Result<Result<Arc<ControlState>, CommandRefusal>, ApiError> {
+        let proposed = self.log().propose(ControlCommand::Join(command)).await;
         let proposed = proposed.map_err(|error| ApiError::new(ErrorKind::NotDecided, error.to_string()))?;
         let mut entries = self.log().follow();
         while let Ok(Some(applied)) = tokio::time::timeout(APPLY_TIMEOUT, entries.next()).await {
@@ -104,15 +107,15 @@ impl Registrar {
         &self,
         dry_run: DryRun,
         command: JoinCommand,
-    ) -> Result<Arc<State>, ApiError> {
+    ) -> Result<Arc<ControlState>, ApiError> {
         if !dry_run.is_set() {
             return self.commit(command).await?.map_err(refused);
         }
-        let mut copy = State::clone(&self.log().state());
+        let mut copy = ControlState::clone(&self.log().state());
         let last =
             copy.at().ok_or_else(|| ApiError::new(ErrorKind::NotDecided, "the control log is empty"))?;
         let stamp = LogStamp { index: last.index + 1, time: wire::clock::wall(), ..last };
-        copy.apply(stamp, &Command::Join(command)).map_err(refused)?;
+        copy.apply(stamp, &ControlCommand::Join(command)).map_err(refused)?;
         Ok(Arc::new(copy))
     }
 }

@@ -5,17 +5,17 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, bail, ensure};
 use enroll::certificate::MachineCertificate;
-use enroll::messages::{Certificates, Renewal};
+use enroll::messages::{Certificates, RenewalResponse};
 use enroll::renewal::{ANSWER_TIMEOUT, ask_nodes, keep_renewed};
 use service::workers::Worker;
 use wire::text::with_causes;
 use wire::transport::{CertificateSubject, Egress, Identity, QuicHandle, SiteCertificate};
 
 use super::address::NodeAddress;
-use super::registrar::Registrar;
-use crate::heartbeats::SiteStandings;
+use super::registrar::JoinService;
+use crate::heartbeats::SiteAuthoritySource;
 
-impl Registrar {
+impl JoinService {
     /// Answers a connection for renewal. Its handshake has verified `shown`, apart from the expiry.
     pub(crate) async fn serve_renewal(
         &self,
@@ -24,15 +24,15 @@ impl Registrar {
     ) -> Result<()> {
         let (holder, from) = (&shown.holder, connection.remote_address());
         let answer = match self.renew(shown) {
-            Ok(None) => Renewal::NotDue,
+            Ok(None) => RenewalResponse::NotDue,
             Ok(Some(certificates)) => {
                 tracing::info!(?holder, %from, "renewed a certificate");
-                Renewal::Renewed(certificates)
+                RenewalResponse::Renewed(certificates)
             }
             Err(error) => {
                 let why = with_causes(&*error);
                 tracing::info!(?holder, %from, why, "refused to renew a certificate");
-                Renewal::Refused(why)
+                RenewalResponse::Refused(why)
             }
         };
         let send = async {
@@ -58,14 +58,14 @@ impl Registrar {
 
     /// Fails unless the machine is in service. Returns the names for its HTTPS certificate.
     fn authorize(&self, shown: &MachineCertificate) -> Result<Vec<String>> {
-        if let Some(why) = self.standings.not_ready() {
+        if let Some(why) = self.site_authority.not_ready() {
             bail!(why);
         }
         let state = self.log().state();
         match &shown.holder {
             CertificateSubject::Site(site) => {
                 let certificate = SiteCertificate { site: site.clone(), issued: shown.issued };
-                if let Some(why) = self.standings.revocation(&certificate) {
+                if let Some(why) = self.site_authority.revocation(&certificate) {
                     bail!(why);
                 }
                 ensure!(shown.issued >= state.newest_certificate(site), "site {site} has a newer machine");

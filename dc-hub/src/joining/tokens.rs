@@ -9,14 +9,14 @@ use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, Uri, header};
 use axum::{Extension, Json};
 use decide::HostId;
-use decide::control::Role;
+use decide::control::NodeRole;
 use decide::control::join::{
     Invitation, JoinCommand, JoinRefusal, JoinToken, NodeInvitation, SiteInvitation,
 };
 use enroll::authority::check_https_name;
 use enroll::client::HubUrl;
 use enroll::token::Token;
-use serve::{ApiError, AuditNote, Client, DryRun, Outcome};
+use serve::{ApiError, AuditNote, DryRun, Outcome, RemoteClient};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::id::check_slug;
@@ -26,7 +26,7 @@ use super::address::NodeAddress;
 use super::bodies::{CreatedJoinToken, JoinTokenList, JoinTokenOptions, NodeTokenRequest, SiteTokenRequest};
 use super::handover::Handover;
 use super::networks::{self, site_id};
-use super::registrar::{App, Registrar, refused};
+use super::registrar::{App, JoinService, refused};
 use crate::quorum::{SiteRequest, SiteRequestBody};
 
 const VALID_S: u64 = 24 * 3600;
@@ -35,7 +35,7 @@ const HTTPS_NAMES_MAX: usize = 8;
 
 type Done<T> = Result<(Extension<AuditNote>, Json<T>), ApiError>;
 
-pub(super) fn operations() -> OpenApiRouter<Arc<Registrar>> {
+pub(super) fn operations() -> OpenApiRouter<Arc<JoinService>> {
     OpenApiRouter::default()
         .routes(routes!(list_join_tokens, create_site_token))
         .routes(routes!(cancel_join_token))
@@ -118,7 +118,7 @@ async fn create_site_token(
     Ok(created)
 }
 
-fn site_invitation(registrar: &Registrar, request: &SiteTokenRequest) -> Result<SiteInvitation, ApiError> {
+fn site_invitation(registrar: &JoinService, request: &SiteTokenRequest) -> Result<SiteInvitation, ApiError> {
     let site = site_id(&request.site)?;
     if (request.stolen || request.restore) && !request.replace {
         return Err(ApiError::invalid("replace", "must be true for `stolen` and `restore`"));
@@ -136,7 +136,12 @@ fn site_invitation(registrar: &Registrar, request: &SiteTokenRequest) -> Result<
     Ok(SiteInvitation { site, replace: request.replace, restore: request.restore, https_names })
 }
 
-async fn revoke(registrar: &Registrar, site: &SiteId, by: &str, dry_run: DryRun) -> Result<String, ApiError> {
+async fn revoke(
+    registrar: &JoinService,
+    site: &SiteId,
+    by: &str,
+    dry_run: DryRun,
+) -> Result<String, ApiError> {
     let state = registrar.log().state();
     if state.site(site).is_none_or(|known| known.trusts(state.newest_certificate(site))) {
         let body = SiteRequestBody {
@@ -180,7 +185,7 @@ async fn create_node_token(
             )));
         }
     }
-    let role = if request.witness { Role::Witness } else { Role::Full };
+    let role = if request.witness { NodeRole::Witness } else { NodeRole::Full };
     let invitation = Invitation::Node(NodeInvitation { name, address: address.to_string(), role });
     Draft::new(&registrar, &request.options, &caller, &origin)?
         .commit(&registrar, dry_run, invitation, Vec::new())
@@ -188,7 +193,7 @@ async fn create_node_token(
 }
 
 /// The parts of a request that tell under which address it reached the hub.
-type Origin = (Extension<Client>, Uri, HeaderMap);
+type Origin = (Extension<RemoteClient>, Uri, HeaderMap);
 
 /// A token that isn't in the control log yet.
 struct Draft {
@@ -200,7 +205,7 @@ struct Draft {
 
 impl Draft {
     fn new(
-        registrar: &Registrar,
+        registrar: &JoinService,
         options: &JoinTokenOptions,
         caller: &Caller,
         origin: &Origin,
@@ -220,7 +225,7 @@ impl Draft {
 
     async fn commit(
         self,
-        registrar: &Registrar,
+        registrar: &JoinService,
         dry_run: DryRun,
         invitation: Invitation,
         mut notes: Vec<String>,

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use control_log::{ControlLog, Member, TwoVoters};
+use control_log::{ControlLog, Member, TwoVoterPolicy};
 use decide::NodeId;
-use decide::control::State;
+use decide::control::ControlState;
 use service::workers::Worker;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -13,7 +13,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Nodes that have joined, and have neither become voters nor been removed.
-pub(super) fn waiting(state: &State, members: &BTreeMap<NodeId, Member>) -> Vec<(NodeId, Member)> {
+pub(super) fn waiting(state: &ControlState, members: &BTreeMap<NodeId, Member>) -> Vec<(NodeId, Member)> {
     let (voters, highest) = (state.membership().voters(), state.nodes().keys().next_back());
     let waits = |id: &NodeId, name: &str| match members.get(id) {
         // An operator has given its id to another node.
@@ -41,7 +41,7 @@ pub(super) async fn promote(log: ControlLog, worker: Worker) {
         }
         let Some((id, member)) = waiting.into_iter().next() else { continue };
         let node = member.name.clone();
-        match log.add_node(id, member, TwoVoters::Accept).await {
+        match log.add_node(id, member, TwoVoterPolicy::Accept).await {
             Ok(()) => tracing::info!(node, "a new hub node has become a voter"),
             Err(error) => {
                 tracing::warn!(node, %error, "can't add a new hub node: start it, or give it up with `holdfast node remove`");

@@ -6,7 +6,7 @@ use std::ops::Range;
 use wire::{LedgerId, RangeSet, SegmentNumber, SiteId, UnixMicros};
 
 use super::file::Place;
-use super::{Fragment, Tail, TailPart};
+use super::{JournaledFragment, JournaledSegment, PartToJournal};
 
 /// The least size to count for a part, since small parts use memory in this index.
 const PART_COST_MIN: u64 = 4096;
@@ -42,7 +42,7 @@ pub(super) struct Index {
 }
 
 impl Index {
-    pub(super) fn insert(&mut self, part: &TailPart, file: u64, place: Place) {
+    pub(super) fn insert(&mut self, part: &PartToJournal, file: u64, place: Place) {
         let key = (part.ledger.clone(), part.segment);
         let entry = self.tails.entry(key).or_insert_with(|| Entry {
             site: part.site.clone(),
@@ -117,12 +117,12 @@ impl Index {
         self.tails.get(key).map(|entry| entry.site.clone())
     }
 
-    pub(super) fn of_ledger(&self, ledger: &LedgerId) -> Vec<Tail> {
+    pub(super) fn of_ledger(&self, ledger: &LedgerId) -> Vec<JournaledSegment> {
         let range = (ledger.clone(), SegmentNumber(0))..=(ledger.clone(), SegmentNumber(u64::MAX));
         self.tails.range(range).map(tail).collect()
     }
 
-    pub(super) fn select(&self, wanted: impl Fn(&Key, &SiteId) -> bool) -> Vec<Tail> {
+    pub(super) fn select(&self, wanted: impl Fn(&Key, &SiteId) -> bool) -> Vec<JournaledSegment> {
         self.tails.iter().filter(|(key, entry)| wanted(key, &entry.site)).map(tail).collect()
     }
 
@@ -150,8 +150,8 @@ fn parts(entry: &Entry) -> RangeSet {
     entry.parts.keys().map(|part| u64::from(*part)..u64::from(*part) + 1).collect()
 }
 
-fn tail(((ledger, segment), entry): (&Key, &Entry)) -> Tail {
-    Tail {
+fn tail(((ledger, segment), entry): (&Key, &Entry)) -> JournaledSegment {
+    JournaledSegment {
         site: entry.site.clone(),
         ledger: ledger.clone(),
         segment: *segment,
@@ -162,7 +162,7 @@ fn tail(((ledger, segment), entry): (&Key, &Entry)) -> Tail {
     }
 }
 
-fn fragment((&part, kept): (&u32, &Kept)) -> Fragment {
+fn fragment((&part, kept): (&u32, &Kept)) -> JournaledFragment {
     let &Kept { start, end, key, .. } = kept;
-    Fragment { part, start, end, key }
+    JournaledFragment { part, start, end, key }
 }

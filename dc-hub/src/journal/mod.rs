@@ -55,7 +55,7 @@ impl JournalError {
 
 /// A part to store.
 #[derive(Clone, Debug)]
-pub struct TailPart {
+pub struct PartToJournal {
     pub site: SiteId,
     pub ledger: LedgerId,
     pub segment: SegmentNumber,
@@ -72,7 +72,7 @@ pub struct TailPart {
 
 /// An unfinished segment in the journal.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Tail {
+pub struct JournaledSegment {
     pub site: SiteId,
     pub ledger: LedgerId,
     pub segment: SegmentNumber,
@@ -81,12 +81,12 @@ pub struct Tail {
     pub start: UnixMicros,
     pub end: UnixMicros,
     /// The available parts, in order.
-    pub fragments: Vec<Fragment>,
+    pub fragments: Vec<JournaledFragment>,
 }
 
 /// A part of an unfinished segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Fragment {
+pub struct JournaledFragment {
     /// Its number; 0 is the header.
     pub part: u32,
     pub start: UnixMicros,
@@ -117,7 +117,7 @@ impl Journal {
         file_bytes: u64,
         is_held: impl Fn(&LedgerId, SegmentNumber, u32) -> bool,
     ) -> Result<Self, JournalError> {
-        let made = layout::make_synced(dir.parent().unwrap_or(dir), dir);
+        let made = layout::create_folder_synced(dir.parent().unwrap_or(dir), dir);
         made.map_err(|error| io("make folder", dir, std::io::Error::other(error)))?;
         let mut index = Index::default();
         let mut last = 0;
@@ -154,7 +154,7 @@ impl Journal {
     }
 
     /// Stores a part durably. Parts that arrive together are synced together.
-    pub async fn append(&self, part: TailPart) -> Result<(), JournalError> {
+    pub async fn append(&self, part: PartToJournal) -> Result<(), JournalError> {
         let (reply, done) = oneshot::channel();
         self.jobs.send(writer::Job { part, reply }).await.map_err(|_| JournalError::Closed)?;
         done.await.map_err(|_| JournalError::Closed)?
@@ -166,16 +166,16 @@ impl Journal {
     }
 
     /// All unfinished segments of a ledger.
-    pub fn of_ledger(&self, ledger: &LedgerId) -> Vec<Tail> {
+    pub fn of_ledger(&self, ledger: &LedgerId) -> Vec<JournaledSegment> {
         self.inner.read().of_ledger(ledger)
     }
 
     /// All unfinished segments of one stream of a site.
-    pub fn of_stream(&self, site: &SiteId, stream: &StreamId) -> Vec<Tail> {
+    pub fn of_stream(&self, site: &SiteId, stream: &StreamId) -> Vec<JournaledSegment> {
         self.inner.read().select(|key, owner| owner == site && key.0.stream == *stream)
     }
 
-    pub fn all(&self) -> Vec<Tail> {
+    pub fn all(&self) -> Vec<JournaledSegment> {
         self.inner.read().select(|_, _| true)
     }
 

@@ -8,7 +8,7 @@ use control_log::PeerError;
 use decide::NodeId;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use wire::transport::{Identity, Settings, connect_node, explain, hub_node_config};
+use wire::transport::{Identity, TransportSettings, connect_node, explain, hub_node_config};
 
 use super::outbox::Outbox;
 use super::{PeerAddress, framing};
@@ -33,7 +33,7 @@ impl Link {
         id: NodeId,
         address: PeerAddress,
         endpoint: &quinn::Endpoint,
-        (identity, settings): &(Identity, Settings),
+        (identity, settings): &(Identity, TransportSettings),
     ) -> Self {
         let (state, current) = watch::channel(Err("it has not been dialled yet".to_owned()));
         let outbox = Arc::new(Outbox::default());
@@ -82,7 +82,7 @@ struct Dialler {
     endpoint: quinn::Endpoint,
     /// Read at each attempt, because the certificate may have been replaced.
     identity: Identity,
-    settings: Settings,
+    settings: TransportSettings,
     outbox: Arc<Outbox>,
     state: watch::Sender<Result<quinn::Connection, String>>,
 }
@@ -136,7 +136,7 @@ impl Dialler {
         let _ = self.state.send_replace(Ok(connection.clone()));
         tokio::select! {
             reason = connection.closed() => explain(&reason),
-            ended = self.casts(&connection) => match (connection.close_reason(), ended) {
+            ended = self.peer_messages(&connection) => match (connection.close_reason(), ended) {
                 (Some(reason), _) => explain(&reason),
                 (None, Err(error)) => error.to_string(),
                 (None, Ok(())) => "no more casts".to_owned(),
@@ -145,7 +145,7 @@ impl Dialler {
     }
 
     /// Sends messages until the connection ends.
-    async fn casts(&self, connection: &quinn::Connection) -> std::io::Result<()> {
+    async fn peer_messages(&self, connection: &quinn::Connection) -> std::io::Result<()> {
         let mut stream = connection.open_uni().await?;
         stream.set_priority(CASTS_PRIORITY)?;
         loop {

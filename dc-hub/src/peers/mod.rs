@@ -25,17 +25,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use audit::{Batch, Head};
+use audit::{LogHead, ReplicationBatch};
 use bytes::Bytes;
-use control_log::{Answered, ControlLog, PeerError, Peers};
-use decide::evidence::CameraAnswers;
+use control_log::{ControlLog, PeerError, PeerResponseFuture, PeerTransport};
+use decide::evidence::CameraProbeResults;
 use decide::heartbeat::Heartbeat;
-use decide::quorum::{HeartbeatGossip, Hint, VerdictReport};
+use decide::quorum::{HeartbeatGossip, LeaderHint, VerdictReport};
 use decide::{HostId, NodeId, SiteId};
 use serde::{Deserialize, Serialize};
 use service::workers::{Task, Workers};
 use tokio::sync::mpsc;
-use wire::transport::{Identity, Settings, TlsError, hub_node_config};
+use wire::transport::{Identity, TlsError, TransportSettings, hub_node_config};
 
 use link::Link;
 
@@ -54,9 +54,9 @@ const IDLE: Duration = Duration::from_secs(3);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PeerMessage {
     /// To the leader: a recorder may have failed.
-    Hint(Hint),
+    Hint(LeaderHint),
     /// Which cameras of a site answer this node.
-    Answers(CameraAnswers),
+    Answers(CameraProbeResults),
     /// A heartbeat of a standby on this node.
     Heartbeat { site: SiteId, host: HostId, heartbeat: Heartbeat },
     /// Which recorders this node hears.
@@ -71,10 +71,10 @@ pub enum PeerMessage {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AuditMessage {
     /// How far the sender's log goes.
-    Head(Head),
+    Head(LogHead),
     /// The sender has the receiver's log up to here.
-    Want(Head),
-    Lines(Batch),
+    Want(LogHead),
+    Lines(ReplicationBatch),
 }
 
 /// The recipients of a message.
@@ -100,7 +100,7 @@ pub struct HubPeers(Arc<Inner>);
 struct Inner {
     me: NodeId,
     endpoint: quinn::Endpoint,
-    caller: (Identity, Settings),
+    caller: (Identity, TransportSettings),
     received: mpsc::Sender<(NodeId, PeerMessage)>,
     audit: mpsc::Sender<(NodeId, AuditMessage)>,
     audit_messages: Mutex<Option<mpsc::Receiver<(NodeId, AuditMessage)>>>,
@@ -126,15 +126,16 @@ impl HubPeers {
         endpoint: quinn::Endpoint,
         identity: &Identity,
     ) -> Result<(Self, mpsc::Receiver<(NodeId, PeerMessage)>), TlsError> {
-        let settings = Settings { idle_timeout: IDLE, keep_alive: IDLE / 6, ..Settings::default() };
+        let settings =
+            TransportSettings { idle_timeout: IDLE, keep_alive: IDLE / 6, ..TransportSettings::default() };
         hub_node_config(identity, &settings)?; // fails early if the identity is invalid
         let caller = (identity.clone(), settings);
-        let (received, casts) = mpsc::channel(CAST_QUEUE_SIZE);
+        let (received, peer_messages) = mpsc::channel(CAST_QUEUE_SIZE);
         let (audit, audit_messages) = mpsc::channel(AUDIT_QUEUE_SIZE);
         let audit_messages = Mutex::new(Some(audit_messages));
         let state = Mutex::default();
         let inner = Inner { me, endpoint, caller, received, audit, audit_messages, state };
-        Ok((Self(Arc::new(inner)), casts))
+        Ok((Self(Arc::new(inner)), peer_messages))
     }
 
     /// Starts connections with the nodes of `log`, or with the `configured` ones while it has none.
@@ -232,8 +233,8 @@ fn peer_address((id, member): (&NodeId, &control_log::Member)) -> (NodeId, PeerA
     (*id, PeerAddress { name: member.name.clone(), address: member.address.clone() })
 }
 
-impl Peers for HubPeers {
-    fn call(&self, node: NodeId, request: Bytes) -> Answered<'_> {
+impl PeerTransport for HubPeers {
+    fn call(&self, node: NodeId, request: Bytes) -> PeerResponseFuture<'_> {
         Box::pin(async move {
             let not_sent = |why: &str| PeerError::NotSent { node, why: why.to_owned() };
             let connection = match self.lock().links.get(&node) {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use decide::NodeId;
 use tokio::task::JoinSet;
-use wire::transport::{Settings, explain};
+use wire::transport::{TransportSettings, explain};
 
 use super::{HubPeers, PeerMessage, REQUESTS, framing};
 
@@ -20,7 +20,7 @@ impl HubPeers {
             return connection.close(framing::NOT_A_MEMBER, why.as_bytes());
         };
         // Its receive window was only large enough for a hello message.
-        let settings = Settings::default();
+        let settings = TransportSettings::default();
         connection.set_receive_window(settings.receive_window.into());
         connection.set_max_concurrent_uni_streams(settings.uni_streams.into());
         connection.set_max_concurrent_bi_streams(REQUESTS.into());

@@ -6,9 +6,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use control_log::{ControlLog, Leadership, Member, Options, PeerError, Peers, Timing, TwoVoters};
-use decide::control::{Command, HostKind, HostSpec, Load, Role};
-use decide::quorum::Hint;
+use control_log::{
+    ControlLog, Leadership, LogOptions, Member, PeerError, PeerTransport, RaftTimeouts, TwoVoterPolicy,
+};
+use decide::control::{ControlCommand, HostKind, HostSpec, NodeRole, RecordingLoad};
+use decide::quorum::LeaderHint;
 use decide::{HostId, NodeId, SiteId};
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, ExtendedKeyUsagePurpose, IsCa, KeyPair,
@@ -17,7 +19,7 @@ use rcgen::{
 use service::workers::Workers;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
-use wire::transport::{Identity, QuicHandle, Settings, hub_dns_names, hub_endpoint, peer_node};
+use wire::transport::{Identity, QuicHandle, TransportSettings, hub_dns_names, hub_endpoint, peer_node};
 
 use super::{HubPeers, PeerAddress, PeerMessage, Recipients};
 
@@ -60,7 +62,7 @@ impl Authority {
 /// One hub node, as far as this goes.
 struct Running {
     peers: HubPeers,
-    casts: mpsc::Receiver<(NodeId, PeerMessage)>,
+    peer_messages: mpsc::Receiver<(NodeId, PeerMessage)>,
     log: ControlLog,
     endpoint: quinn::Endpoint,
     accepting: JoinHandle<()>,
@@ -89,7 +91,7 @@ impl Site {
 
     fn members(&self) -> BTreeMap<NodeId, Member> {
         let member = |(id, address): (&u64, &SocketAddr)| {
-            let member = Member { role: Role::Full, name: name(*id), address: address.to_string() };
+            let member = Member { role: NodeRole::Full, name: name(*id), address: address.to_string() };
             (NodeId(*id), member)
         };
         self.addresses.iter().map(member).collect()
@@ -102,15 +104,17 @@ impl Site {
     async fn start(&self, id: u64) -> Running {
         let identity = self.authority.hub(&name(id));
         let here = QuicHandle::from(tokio::runtime::Handle::current());
-        let endpoint = hub_endpoint(self.addresses[&id], &identity, &Settings::default(), &here).unwrap();
-        let (peers, casts) = HubPeers::new(NodeId(id), endpoint.clone(), &identity).unwrap();
-        let timing = Timing::default();
+        let endpoint =
+            hub_endpoint(self.addresses[&id], &identity, &TransportSettings::default(), &here).unwrap();
+        let (peers, peer_messages) = HubPeers::new(NodeId(id), endpoint.clone(), &identity).unwrap();
+        let timing = RaftTimeouts::default();
         let dir = self.authority.dir.path().join(format!("node-{id}"));
-        let log =
-            ControlLog::open(Options { me: NodeId(id), dir, timing }, Arc::new(peers.clone())).await.unwrap();
+        let log = ControlLog::open(LogOptions { me: NodeId(id), dir, timing }, Arc::new(peers.clone()))
+            .await
+            .unwrap();
         peers.attach(&log, self.configured(), &Workers::default());
         let accepting = tokio::spawn(accept(endpoint.clone(), peers.clone()));
-        Running { peers, casts, log, endpoint, accepting }
+        Running { peers, peer_messages, log, endpoint, accepting }
     }
 
     async fn three(&self) -> (BTreeMap<u64, Running>, u64) {
@@ -118,7 +122,7 @@ impl Site {
         for id in 1..=3 {
             nodes.insert(id, self.start(id).await);
         }
-        nodes[&1].log.found(self.members(), TwoVoters::Refuse).await.unwrap();
+        nodes[&1].log.found(self.members(), TwoVoterPolicy::Refuse).await.unwrap();
         let leader = leads(nodes.values()).await;
         (nodes, leader)
     }
@@ -162,10 +166,10 @@ async fn leads<'a>(nodes: impl IntoIterator<Item = &'a Running>) -> u64 {
     futures::future::select_all(waits).await.0.leader.unwrap().0
 }
 
-fn host(name: &str) -> Command {
-    let (kind, capacity) = (HostKind::Node(NodeId(1)), Load::default());
+fn host(name: &str) -> ControlCommand {
+    let (kind, capacity) = (HostKind::Node(NodeId(1)), RecordingLoad::default());
     let spec = HostSpec { kind, capacity, domain: "here".into(), draining: false };
-    Command::SetHost { host: HostId::new(name).unwrap(), spec }
+    ControlCommand::SetHost { host: HostId::new(name).unwrap(), spec }
 }
 
 /// Proposes until it is in: on a busy machine a leader may change at any moment, and this command may be repeated.
@@ -247,13 +251,13 @@ async fn broadcasts_arrive_and_unknown_peers_are_refused() {
     let mut two = (site.start(1).await, site.start(2).await);
     let hint = |site: &str| {
         let site = SiteId::new(site).unwrap();
-        PeerMessage::Hint(Hint::Silent { holder: HostId::new("shop").unwrap(), site })
+        PeerMessage::Hint(LeaderHint::Silent { holder: HostId::new("shop").unwrap(), site })
     };
     let heard = async {
         loop {
             // Messages to peers that aren't connected yet are dropped.
             two.0.peers.send(Recipients::All, &hint("shop"));
-            let tried = tokio::time::timeout(Duration::from_millis(200), two.1.casts.recv()).await;
+            let tried = tokio::time::timeout(Duration::from_millis(200), two.1.peer_messages.recv()).await;
             if let Ok(heard) = tried {
                 return heard.unwrap();
             }
@@ -261,15 +265,15 @@ async fn broadcasts_arrive_and_unknown_peers_are_refused() {
     };
     assert_eq!(soon("a cast", heard).await, (NodeId(1), hint("shop")));
     two.1.peers.send(Recipients::One(NodeId(1)), &hint("kiosk"));
-    assert_eq!(soon("a cast", two.0.casts.recv()).await.unwrap(), (NodeId(2), hint("kiosk")));
+    assert_eq!(soon("a cast", two.0.peer_messages.recv()).await.unwrap(), (NodeId(2), hint("kiosk")));
 
     // A node of the same authority that nobody named.
     let stranger = Site { authority: site.authority, addresses: site.addresses.clone() };
     let identity = stranger.authority.hub("hub-9");
     let here = QuicHandle::from(tokio::runtime::Handle::current());
     let loopback = (Ipv4Addr::LOCALHOST, 0).into();
-    let endpoint = hub_endpoint(loopback, &identity, &Settings::default(), &here).unwrap();
-    let config = wire::transport::hub_node_config(&identity, &Settings::default()).unwrap();
+    let endpoint = hub_endpoint(loopback, &identity, &TransportSettings::default(), &here).unwrap();
+    let config = wire::transport::hub_node_config(&identity, &TransportSettings::default()).unwrap();
     let address = stranger.addresses[&1];
     let dialled =
         wire::transport::connect_node(&endpoint, config, ("hub-1", address), Duration::from_secs(10)).await;

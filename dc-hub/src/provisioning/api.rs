@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use catalog::{CatalogMirror, Change, MirrorCommand};
-use decide::control::Refusal;
+use catalog::{CatalogChange, CatalogMirror, MirrorCommand};
+use decide::control::CommandRefusal;
 use provision::messages::{Request, Response};
-use provision::{Answer, Provisioner, SiteCameras, SubmittedChange, rejected};
+use provision::{ProvisionFuture, Provisioner, SiteCameras, SubmittedChange, rejection_error};
 use serve::{ApiError, ErrorKind};
 use tokio::time::timeout;
 use wire::SiteId;
@@ -64,11 +64,11 @@ impl HubProvisioner {
         Err(unavailable(site, "is not connected: try again when it is back"))
     }
 
-    async fn submit_change(&self, site: &SiteId, change: Change) -> Result<SubmittedChange, ApiError> {
+    async fn submit_change(&self, site: &SiteId, change: CatalogChange) -> Result<SubmittedChange, ApiError> {
         let id = change.id;
         match self.mirrors.propose(site, MirrorCommand::Submit(change)).await {
             Ok(Ok(())) => {}
-            Ok(Err(Refusal::Cameras(rejection))) => return Err(rejected(rejection)),
+            Ok(Err(CommandRefusal::Cameras(rejection))) => return Err(rejection_error(rejection)),
             Ok(Err(refusal)) => return Err(ApiError::new(ErrorKind::Refused, refusal.to_string())),
             Err(error) => return Err(ApiError::new(ErrorKind::NotDecided, error.to_string())),
         }
@@ -87,18 +87,18 @@ impl HubProvisioner {
 }
 
 impl Provisioner for HubProvisioner {
-    fn cameras<'a>(&'a self, site: &'a SiteId) -> Answer<'a, SiteCameras> {
+    fn cameras<'a>(&'a self, site: &'a SiteId) -> ProvisionFuture<'a, SiteCameras> {
         Box::pin(self.known_cameras(site))
     }
 
-    fn ask<'a>(&'a self, site: &'a SiteId, request: Request) -> Answer<'a, Response> {
+    fn ask<'a>(&'a self, site: &'a SiteId, request: Request) -> ProvisionFuture<'a, Response> {
         let late = move |_| {
             ApiError::new(ErrorKind::SiteTimeout, format!("site {site} didn't answer in time: try again"))
         };
         Box::pin(async move { timeout(ANSWER_TIMEOUT, self.ask_site(site, request)).await.map_err(late)? })
     }
 
-    fn submit<'a>(&'a self, site: &'a SiteId, change: Change) -> Answer<'a, SubmittedChange> {
+    fn submit<'a>(&'a self, site: &'a SiteId, change: CatalogChange) -> ProvisionFuture<'a, SubmittedChange> {
         Box::pin(self.submit_change(site, change))
     }
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use catalog::{CatalogMirror, MirrorCommand};
 use control_log::{ControlLog, ProposeError};
-use decide::control::{Command, Refusal};
+use decide::control::{CommandRefusal, ControlCommand};
 use service::workers::Workers;
 use tokio::sync::watch;
 use wire::{SiteId, clock};
@@ -66,9 +66,11 @@ impl Mirrors {
         &self,
         site: &SiteId,
         command: MirrorCommand,
-    ) -> Result<Result<(), Refusal>, ProposeError> {
-        let proposed =
-            self.log.propose(Command::Cameras { site: site.clone(), command: Box::new(command) }).await?;
+    ) -> Result<Result<(), CommandRefusal>, ProposeError> {
+        let proposed = self
+            .log
+            .propose(ControlCommand::Cameras { site: site.clone(), command: Box::new(command) })
+            .await?;
         let mut entries = self.log.follow();
         let applied =
             async { while entries.next().await.is_some_and(|applied| applied.index < proposed.index) {} };

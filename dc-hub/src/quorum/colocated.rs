@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use decide::control::{BitsPerSecond, Load, Site, State};
-use decide::evidence::CameraAnswers;
+use decide::control::{BitsPerSecond, ControlState, RecordingLoad, SiteRecord};
+use decide::evidence::CameraProbeResults;
 use decide::standby::{StandbyReadiness, streams};
 use decide::{BootInstant, CameraId, HostId, PathId, SiteId};
 
@@ -56,26 +56,26 @@ impl ColocatedHosts {
     pub(super) fn answers(
         &mut self,
         now: BootInstant,
-        (name, site): (&SiteId, &Site),
+        (name, site): (&SiteId, &SiteRecord),
         host: &HostId,
         (path, since): &(PathId, BootInstant),
-        said: &ColocatedReport,
-    ) -> CameraAnswers {
+        report: &ColocatedReport,
+    ) -> CameraProbeResults {
         if site.hides_cameras() {
             self.cameras_hidden_at.insert(name.clone(), now);
         }
         let hidden = self.cameras_hidden_at.get(name).copied();
         let since = hidden.map_or(*since, |hidden| hidden.max(*since));
-        let sees = said.answering_for.filter(|_| hidden != Some(now));
-        let answers = CameraAnswers {
+        let sees = report.answering_for.filter(|_| hidden != Some(now));
+        let answers = CameraProbeResults {
             site: name.clone(),
             host: host.clone(),
             path: path.clone(),
             path_up_for: sees.map(|unbroken| unbroken.min(now.since(since))),
-            age: said.age,
-            cameras: Arc::new(if sees.is_some() { said.answers.clone() } else { BTreeMap::new() }),
+            age: report.age,
+            cameras: Arc::new(if sees.is_some() { report.answers.clone() } else { BTreeMap::new() }),
         };
-        self.protection.insert(name.clone(), protection(site, &answers, said));
+        self.protection.insert(name.clone(), protection(site, &answers, report));
         answers
     }
 
@@ -85,10 +85,11 @@ impl ColocatedHosts {
     }
 
     /// Forgets hosts and sites that don't need it any more.
-    pub(super) fn applied(&mut self, state: &State) {
+    pub(super) fn applied(&mut self, state: &ControlState) {
         let stands_by = |name: &SiteId| {
-            let beside =
-                |site: &Site| site.placement.as_ref().is_some_and(|host| site.colocated_hosts.contains(host));
+            let beside = |site: &SiteRecord| {
+                site.placement.as_ref().is_some_and(|host| site.colocated_hosts.contains(host))
+            };
             state.site(name).is_some_and(beside)
         };
         self.protection.retain(|name, _| stands_by(name));
@@ -99,17 +100,18 @@ impl ColocatedHosts {
 
 /// A colocated host doesn't need the site's uplink.
 fn protection(
-    site: &Site,
-    answers: &CameraAnswers,
-    said: &ColocatedReport,
+    site: &SiteRecord,
+    answers: &CameraProbeResults,
+    report: &ColocatedReport,
 ) -> BTreeMap<CameraId, CameraProtection> {
-    let unlimited = Load { streams: u32::MAX, rate: BitsPerSecond(u64::MAX) };
-    let tried = |camera: &CameraId, _| said.trials.get(camera).map(trial);
+    let unlimited = RecordingLoad { streams: u32::MAX, rate: BitsPerSecond(u64::MAX) };
+    let tried = |camera: &CameraId, _| report.trials.get(camera).map(trial);
     let mut all = streams::protection(&site.cameras, &answers.cameras, unlimited, tried);
-    let recorded = said.heartbeat.iter().flat_map(|beat| &beat.cameras).filter(|camera| camera.is_recorded());
+    let recorded =
+        report.heartbeat.iter().flat_map(|beat| &beat.cameras).filter(|camera| camera.is_recorded());
     all.extend(recorded.map(|camera| (camera.camera.clone(), StandbyReadiness::Recorded)));
     let with_trial = |(camera, protection)| {
-        let tried = said.trials.get(&camera).cloned();
+        let tried = report.trials.get(&camera).cloned();
         (camera, CameraProtection { protection, tried })
     };
     all.into_iter().map(with_trial).collect()
@@ -118,27 +120,33 @@ fn protection(
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use decide::evidence::CameraAnswer;
+    use decide::evidence::CameraProbeResult;
 
     const S: Duration = Duration::from_secs(1);
 
-    pub(in crate::quorum) fn site() -> Site {
-        use decide::control::{Command, FailbackPolicy, HostKind, HostSpec, Load, LogStamp, SiteSpec, Tier};
+    pub(in crate::quorum) fn site() -> SiteRecord {
+        use decide::control::{
+            ControlCommand, FailbackPolicy, HostKind, HostSpec, LogStamp, RecordingLoad, SiteSpec,
+            StandbyTier,
+        };
         let (name, home) = (SiteId::new("shop-1").unwrap(), HostId::new("shop-1").unwrap());
         let kind = HostKind::Site(name.clone());
-        let host = HostSpec { kind, capacity: Load::default(), domain: "a".to_owned(), draining: false };
+        let host =
+            HostSpec { kind, capacity: RecordingLoad::default(), domain: "a".to_owned(), draining: false };
         let spec = SiteSpec {
             home: home.clone(),
             priority: 1,
-            tier: Tier::Warm,
+            tier: StandbyTier::Warm,
             failback: FailbackPolicy::default(),
             uplink: BitsPerSecond(1),
             streams_max: 9,
             prefer: Vec::new(),
         };
-        let mut state = State::default();
-        let set =
-            [Command::SetHost { host: home, spec: host }, Command::SetSite { site: name.clone(), spec }];
+        let mut state = ControlState::default();
+        let set = [
+            ControlCommand::SetHost { host: home, spec: host },
+            ControlCommand::SetSite { site: name.clone(), spec },
+        ];
         for (index, command) in (1..).zip(set) {
             let at = LogStamp { index, term: decide::Term(1), time: wire::UnixMicros(0) };
             state.apply(at, &command).unwrap();
@@ -146,12 +154,12 @@ pub(super) mod tests {
         state.site(&name).unwrap().clone()
     }
 
-    fn said() -> ColocatedReport {
+    fn report() -> ColocatedReport {
         let camera = CameraId::new("shop-1/till-1").unwrap();
         ColocatedReport {
             site: SiteId::new("shop-1").unwrap(),
             heartbeat: None,
-            answers: BTreeMap::from([(camera, CameraAnswer::Free)]),
+            answers: BTreeMap::from([(camera, CameraProbeResult::Free)]),
             answering_for: Some(60 * S),
             age: Duration::ZERO,
             trials: BTreeMap::new(),
@@ -166,7 +174,7 @@ pub(super) mod tests {
         let mut unbroken = |ms: u64| {
             let now = began + Duration::from_millis(ms);
             let heard = besides.heard(now, &host, &way).unwrap();
-            besides.answers(now, (&name, &site), &host, &heard, &said()).path_up_for
+            besides.answers(now, (&name, &site), &host, &heard, &report()).path_up_for
         };
         assert_eq!(unbroken(0), Some(Duration::ZERO));
         assert_eq!((unbroken(1_000), unbroken(2_250)), (Some(S), Some(Duration::from_millis(2_250))));
@@ -178,25 +186,25 @@ pub(super) mod tests {
     fn a_link_drill_hides_colocated_probes_and_resets_the_path() {
         let (host, name, home) = (HostId::new("shop-2").unwrap(), SiteId::new("shop-1").unwrap(), site());
         let drilled = {
-            use decide::control::{Drill, DrillKind, DrillOrder};
-            let order = DrillOrder {
+            use decide::control::{Drill, DrillKind, DrillSpec};
+            let order = DrillSpec {
                 id: "x".into(),
                 kind: DrillKind::Wan,
                 shadow: true,
                 length: 30 * S,
                 by: "ada".into(),
             };
-            Site {
+            SiteRecord {
                 drill: Some(Box::new(Drill { index: 1, order, begun: None, failure_over: false })),
                 ..home.clone()
             }
         };
         let way = PathId::new("wan").unwrap();
         let (mut besides, began) = (ColocatedHosts::default(), BootInstant(1_000_000_000));
-        let mut at = |s: u32, site: &Site| {
+        let mut at = |s: u32, site: &SiteRecord| {
             let now = began + s * S;
             let heard = besides.heard(now, &host, &way).unwrap();
-            besides.answers(now, (&name, site), &host, &heard, &said())
+            besides.answers(now, (&name, site), &host, &heard, &report())
         };
         let (before, during, after) = (at(0, &home), at(1, &drilled), at(2, &home));
         assert_eq!((before.cameras.len(), during.cameras.len(), after.cameras.len()), (1, 0, 1));

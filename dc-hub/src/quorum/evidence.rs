@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use decide::authority::AuthorityStage;
-use decide::control::{AuthorityDecision, AuthorityReason, Event, PlannedOutage, RoundResult, Site};
+use decide::control::{
+    AuthorityDecision, AuthorityReason, ControlEvent, PlannedOutage, RoundResult, SiteRecord,
+};
 use decide::recording::{CameraStatus, RecordedBy};
 use decide::{CameraId, SiteId};
 use serde::Serialize;
@@ -11,7 +13,7 @@ use utoipa::ToSchema;
 use wire::UnixMicros;
 
 use super::history::Decision;
-use crate::cameras::Snapshot;
+use crate::cameras::RecordingSnapshot;
 
 /// Something that happened.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
@@ -35,9 +37,9 @@ impl EvidenceStep {
 
 /// The events that led to the site's present state, oldest first. `decided`: recent decisions about the site.
 pub(super) fn evidence(
-    (name, site): (&SiteId, &Site),
+    (name, site): (&SiteId, &SiteRecord),
     decided: &[Decision],
-    snapshot: &Snapshot,
+    snapshot: &RecordingSnapshot,
 ) -> Vec<EvidenceStep> {
     let mut steps = Vec::new();
     if let Some(decision) = &site.last_decision {
@@ -45,7 +47,8 @@ pub(super) fn evidence(
     }
     let last = site.last_decision.as_ref().map_or(UnixMicros::MIN, |decision| decision.decided_at);
     let is_back = |one: &&Decision| {
-        one.at_us >= last && matches!(&one.event, Event::StageChanged { to: AuthorityStage::Healing, .. })
+        one.at_us >= last
+            && matches!(&one.event, ControlEvent::StageChanged { to: AuthorityStage::Healing, .. })
     };
     if let Some(back) = decided.iter().rev().find(is_back)
         && site.authority.stage() == AuthorityStage::Healing
@@ -62,7 +65,7 @@ pub(super) fn evidence(
     steps
 }
 
-fn of_decision(site: &Site, decision: &AuthorityDecision) -> Vec<EvidenceStep> {
+fn of_decision(site: &SiteRecord, decision: &AuthorityDecision) -> Vec<EvidenceStep> {
     let at = decision.decided_at;
     let moved = decision.epoch_before != decision.epoch_after;
     let outcome = match site.authority.delegated_to() {
@@ -118,7 +121,7 @@ fn of_silence(at: UnixMicros, round: &RoundResult, outcome: &str) -> Vec<Evidenc
 }
 
 /// Cameras that the site doesn't record.
-fn of_cameras(cameras: &BTreeMap<CameraId, CameraStatus>, snapshot: &Snapshot) -> Vec<EvidenceStep> {
+fn of_cameras(cameras: &BTreeMap<CameraId, CameraStatus>, snapshot: &RecordingSnapshot) -> Vec<EvidenceStep> {
     let (mut steps, mut by_standby) = (Vec::new(), Vec::new());
     for (camera, status) in cameras {
         let since = snapshot.wall(status.since);
@@ -154,9 +157,9 @@ fn of_cameras(cameras: &BTreeMap<CameraId, CameraStatus>, snapshot: &Snapshot) -
 mod tests {
     use std::time::Duration;
 
-    use decide::control::Tally;
+    use decide::control::VoteTally;
     use decide::detector::{ObservedSilence, SilenceEvidence};
-    use decide::{BootInstant, HostId, NodeId, Round};
+    use decide::{BootInstant, HostId, NodeId, VoteRound};
 
     use super::*;
 
@@ -168,10 +171,10 @@ mod tests {
         let evidence = SilenceEvidence::PathUnbroken { gap_p999: Duration::from_millis(510) };
         let silence = ObservedSilence { silent_for, required: silent_for, evidence };
         let round = RoundResult {
-            round: Round(1),
+            round: VoteRound(1),
             holder: HostId::new("shop-1").unwrap(),
             votes: BTreeMap::from([(NodeId(1), silence), (NodeId(2), silence)]),
-            tallies: vec![Tally { said: 2, voters: 3 }],
+            tallies: vec![VoteTally { said: 2, voters: 3 }],
             proposer: NodeId(1),
             answers: None,
         };
@@ -185,7 +188,7 @@ mod tests {
         assert_eq!(steps[2], EvidenceStep::decision(AT, agreed));
 
         let at = (BootInstant(10_000_000), AT);
-        let snapshot = Snapshot::new(at, BootInstant(1), BTreeMap::new());
+        let snapshot = RecordingSnapshot::new(at, BootInstant(1), BTreeMap::new());
         let by_hub = |ago: u64| CameraStatus {
             recorded_by: RecordedBy::Standby(HostId::new("hub-1").unwrap()),
             since: at.0 - Duration::from_secs(ago),

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use decide::control::{Command, Site};
+use decide::control::{ControlCommand, SiteRecord};
 use decide::{BootInstant, HostId, SiteId};
 
 /// A host is trusted for this long without any footage.
@@ -40,11 +40,11 @@ impl FootageClaims {
     pub(super) fn handle_claim(
         &mut self,
         now: BootInstant,
-        (name, site): (&SiteId, &Site),
+        (name, site): (&SiteId, &SiteRecord),
         host: &HostId,
         records: bool,
         arrived: Option<BootInstant>,
-    ) -> Option<Command> {
+    ) -> Option<ControlCommand> {
         let doubted = site.hosts_without_footage.contains(host);
         let key = (name.clone(), host.clone());
         if !records && !doubted {
@@ -69,7 +69,7 @@ impl FootageClaims {
             return None;
         }
         claim.proposed = Some(now);
-        Some(Command::ReportFootage { site: name.clone(), host: host.clone(), arrives: doubted })
+        Some(ControlCommand::ReportFootage { site: name.clone(), host: host.clone(), arrives: doubted })
     }
 }
 
@@ -87,7 +87,7 @@ mod tests {
     /// One machine, of which is asked each second of `from..to`; when something was proposed, and what.
     struct Checker {
         footage: FootageClaims,
-        site: Site,
+        site: SiteRecord,
         name: SiteId,
         host: HostId,
     }
@@ -114,7 +114,7 @@ mod tests {
                     arrived,
                 );
                 match command? {
-                    Command::ReportFootage { arrives, .. } => {
+                    ControlCommand::ReportFootage { arrives, .. } => {
                         match arrives {
                             true => self.site.hosts_without_footage.remove(&self.host),
                             false => self.site.hosts_without_footage.insert(self.host.clone()),

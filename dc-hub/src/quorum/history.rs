@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use decide::SiteId;
-use decide::control::Event;
+use decide::control::ControlEvent;
 use decide::quorum::{SiteVerdict, VerdictReport};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -23,7 +23,7 @@ pub struct Decision {
     #[schema(value_type = i64)]
     pub at_us: UnixMicros,
     #[schema(value_type = Value)]
-    pub event: Event,
+    pub event: ControlEvent,
 }
 
 /// Present verdicts and recent decisions.
@@ -68,7 +68,7 @@ impl DecisionHistory {
         inner.verdicts.insert(report.site.clone(), (wire::clock::wall(), report));
     }
 
-    pub(super) fn applied(&self, index: u64, events: &[Event]) {
+    pub(super) fn applied(&self, index: u64, events: &[ControlEvent]) {
         let at_us = wire::clock::wall();
         let mut inner = self.lock();
         for event in events {

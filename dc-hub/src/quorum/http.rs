@@ -26,7 +26,7 @@ use super::views::{ControlState, SiteExplanation, exposed_passwords};
 /// An answer, and what the audit log says about it.
 type Done<T> = Result<(Extension<AuditNote>, Json<T>), ApiError>;
 
-pub fn operations() -> OpenApiRouter<Quorum> {
+pub fn routes() -> OpenApiRouter<Quorum> {
     OpenApiRouter::default()
         .routes(routes!(get_control_log))
         .routes(routes!(back_up_control_log))
@@ -47,7 +47,7 @@ async fn get_control_log(State(quorum): State<Quorum>) -> Json<ControlState> {
 ///
 /// It contains hashes of passwords and tokens, but no keys.
 #[utoipa::path(get, path = "/control/export", tag = "hub", responses((status = 200, body = ControlLogBackup)))]
-async fn back_up_control_log(State(quorum): State<Quorum>) -> Json<control_log::Export> {
+async fn back_up_control_log(State(quorum): State<Quorum>) -> Json<control_log::LogBackup> {
     Json(quorum.log().export())
 }
 
@@ -180,7 +180,9 @@ async fn change_nodes(
 }
 
 /// Sites whose cameras need new passwords, with the revoked machines that may know the old ones.
-pub fn exposed(state: &decide::control::State) -> BTreeMap<String, ExposedCameraPasswords> {
+pub fn sites_with_exposed_passwords(
+    state: &decide::control::ControlState,
+) -> BTreeMap<String, ExposedCameraPasswords> {
     let sites = state.sites().iter();
     sites
         .filter_map(|(name, site)| exposed_passwords(site).map(|exposed| (name.to_string(), exposed)))
@@ -188,7 +190,7 @@ pub fn exposed(state: &decide::control::State) -> BTreeMap<String, ExposedCamera
 }
 
 /// The same as a metric.
-pub fn encode_exposed(state: &decide::control::State, metrics: &mut Encoder) {
+pub fn encode_exposed_password_metrics(state: &decide::control::ControlState, metrics: &mut Encoder) {
     let sites = state.sites().iter().filter(|(_, site)| !site.revoked);
     metrics
         .gauge(

@@ -8,7 +8,7 @@
 //! | `registration` | registers this node and its sites in the control log (pure) |
 //! | `history` | present verdicts and recent decisions, for `holdfast why` |
 //! | `evidence` | the evidence behind a site's state, in sentences (pure) |
-//! | `standings` | what the hub tells each site: voters, vault, holds, drills |
+//! | `site_authority` | what the hub tells each site: voters, vault, holds, drills |
 //! | `site_requests` | operators' requests about sites |
 //! | `colocated` | reports of hosts that record for other sites at their location (pure) |
 //! | `footage` | checks that footage arrives from such hosts (pure) |
@@ -28,8 +28,8 @@ mod plan;
 mod proposals;
 mod registration;
 mod schemas;
+mod site_authority;
 mod site_requests;
-mod standings;
 mod task;
 mod views;
 
@@ -39,50 +39,50 @@ use std::sync::Arc;
 use anyhow::Context;
 use archive::retention;
 use control_log::ControlLog;
-use decide::control::{Site, State};
-use decide::quorum::Settings;
+use decide::control::{ControlState, SiteRecord};
+use decide::quorum::QuorumSettings;
 use decide::standby::StandbyReadiness;
 use decide::{CameraId, HostId, NodeId, SiteId};
 use serve::{SiteStatus, StandbySummary};
 use service::workers::Workers;
 use tokio::sync::{mpsc, watch};
 
-use crate::cameras::{RecordingSnapshots, RecordingView, Snapshot, site_statuses};
-use crate::config::Policy;
+use crate::cameras::{RecordingSnapshot, RecordingSnapshots, RecordingView, site_statuses};
+use crate::config::StandbyPolicy;
 use crate::drills::DrillUpdate;
 use crate::heartbeats::SiteMessageReceiver;
 use crate::peers::{HubPeers, PeerMessage};
-use crate::sites::{ColocatedRecording, Sites};
-use crate::standby::{CameraProtection, Outputs, SiteFacts, StandbyHost};
+use crate::sites::{ColocatedRecording, SiteRegistry};
+use crate::standby::{CameraProtection, SiteStandbySpec, StandbyHost, VoterChannels};
 
 pub use history::{Decision, DecisionHistory};
 pub use node_requests::{NodeRequest, NodeRequestBody};
-pub use registration::OwnNode;
+pub use registration::LocalNode;
+pub use site_authority::SiteAuthorityView;
 pub use site_requests::{DeletionBody, SiteRequest, SiteRequestBody};
-pub use standings::Standings;
 
 /// Everything that a [`Quorum`] needs.
-pub struct Parts {
+pub struct QuorumDependencies {
     pub me: NodeId,
     /// Its host in the control log.
     pub host: HostId,
     pub log: ControlLog,
     pub peers: HubPeers,
     /// Messages from the other nodes.
-    pub casts: mpsc::Receiver<(NodeId, PeerMessage)>,
+    pub peer_messages: mpsc::Receiver<(NodeId, PeerMessage)>,
     pub heard: SiteMessageReceiver,
     /// The standbys on this node; `None` on a witness.
-    pub standby: Option<(StandbyHost, Outputs)>,
+    pub standby: Option<(StandbyHost, VoterChannels)>,
     /// Configurations of sites that connect to this node.
-    pub facts: mpsc::Receiver<SiteFacts>,
+    pub facts: mpsc::Receiver<SiteStandbySpec>,
     /// Capacity for standbys, and the failback policy.
-    pub policy: Policy,
+    pub policy: StandbyPolicy,
     /// The hub state that is sent to sites.
-    pub standings: Arc<Standings>,
+    pub site_authority: Arc<SiteAuthorityView>,
     pub marks: mpsc::Sender<DrillUpdate>,
     /// Whether this machine's clock can be trusted.
-    pub clock: Arc<retention::Status>,
-    pub settings: Settings,
+    pub clock: Arc<retention::RetentionStatus>,
+    pub settings: QuorumSettings,
 }
 
 /// A handle to the deciding part of a running hub node.
@@ -92,14 +92,14 @@ pub struct Quorum {
     log: ControlLog,
     history: Arc<DecisionHistory>,
     cameras: Arc<RecordingSnapshots>,
-    sites: Arc<Sites>,
-    protection: watch::Receiver<Protections>,
+    sites: Arc<SiteRegistry>,
+    protection: watch::Receiver<StandbyProtection>,
     /// `None` in tests without a network.
     peers: Option<HubPeers>,
 }
 
 /// The protection of each camera for which this node is the standby.
-pub type Protections = Arc<BTreeMap<CameraId, CameraProtection>>;
+pub type StandbyProtection = Arc<BTreeMap<CameraId, CameraProtection>>;
 
 impl Quorum {
     /// Starts the deciding core. When the node shuts down, it stops the standbys on this node and ends; the receiver
@@ -107,13 +107,13 @@ impl Quorum {
     ///
     /// It runs on its own thread, since a core that is called late assumes that it hung, and abstains.
     pub fn start(
-        parts: Parts,
-        sites: Arc<Sites>,
+        parts: QuorumDependencies,
+        sites: Arc<SiteRegistry>,
         workers: &Workers,
     ) -> anyhow::Result<(Self, watch::Receiver<bool>)> {
         let (history, cameras) =
             (Arc::new(DecisionHistory::default()), Arc::new(RecordingSnapshots::default()));
-        let (shown, protection) = watch::channel(Protections::default());
+        let (shown, protection) = watch::channel(StandbyProtection::default());
         let quorum = Self {
             me: parts.me,
             log: parts.log.clone(),
@@ -142,7 +142,7 @@ impl Quorum {
 
     #[cfg(test)]
     pub(crate) fn of_log(log: ControlLog) -> Self {
-        let protection = watch::channel(Protections::default()).1;
+        let protection = watch::channel(StandbyProtection::default()).1;
         Self {
             me: NodeId(1),
             log,
@@ -200,21 +200,29 @@ impl Quorum {
     }
 
     /// The cameras for which this node or a colocated host is the standby.
-    pub fn standby_cameras(&self) -> Protections {
+    pub fn standby_cameras(&self) -> StandbyProtection {
         self.protection.borrow().clone()
     }
 
     /// What colocated hosts record for a site.
-    pub fn colocated_recordings(&self, name: &SiteId, site: &Site) -> BTreeMap<HostId, ColocatedRecording> {
-        let said = |host: &HostId| {
+    pub fn colocated_recordings(
+        &self,
+        name: &SiteId,
+        site: &SiteRecord,
+    ) -> BTreeMap<HostId, ColocatedRecording> {
+        let reported = |host: &HostId| {
             let machine = SiteId::new(host.as_str()).ok()?;
             Some((host.clone(), self.sites.colocated_recording(&machine, name)?))
         };
-        site.colocated_hosts.iter().filter_map(said).collect()
+        site.colocated_hosts.iter().filter_map(reported).collect()
     }
 
     /// Describes who records the cameras of sites.
-    pub fn recording_view<'a>(&self, snapshot: &'a Snapshot, state: &'a State) -> RecordingView<'a> {
+    pub fn recording_view<'a>(
+        &self,
+        snapshot: &'a RecordingSnapshot,
+        state: &'a ControlState,
+    ) -> RecordingView<'a> {
         RecordingView { me: self.me, snapshot, state }
     }
 

@@ -3,8 +3,11 @@
 
 use std::time::Duration;
 
-use control_log::{ChangeError, Member, ProposeError, TwoVoters};
-use decide::control::{Command, Event, HostKind, HostSpec, Load, LogStamp, Refusal, Role, State};
+use control_log::{ChangeError, Member, ProposeError, TwoVoterPolicy};
+use decide::control::{
+    CommandRefusal, ControlCommand, ControlEvent, ControlState, HostKind, HostSpec, LogStamp, NodeRole,
+    RecordingLoad,
+};
 use decide::{HostId, NodeId, SiteId};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -79,7 +82,7 @@ pub enum NodeRejection {
     #[error(transparent)]
     Change(#[from] ChangeError),
     #[error("{0}")]
-    Refused(#[from] Refusal),
+    Refused(#[from] CommandRefusal),
     /// The command was not committed, or that is unknown.
     #[error("{0}")]
     NotCommitted(#[from] ProposeError),
@@ -91,7 +94,7 @@ impl Quorum {
         &self,
         body: NodeRequestBody,
     ) -> Result<NodeRequestOutcome, NodeRejection> {
-        let two = if body.two_voters { TwoVoters::Accept } else { TwoVoters::Refuse };
+        let two = if body.two_voters { TwoVoterPolicy::Accept } else { TwoVoterPolicy::Refuse };
         tracing::info!(by = body.by, request = ?body.request, dry_run = body.dry_run, "operator request");
         let says = match body.request {
             NodeRequest::Add { node, name, address, witness } => {
@@ -101,7 +104,7 @@ impl Quorum {
                         format!("{name} is permanently revoked: a new node needs a new name and certificate");
                     return Err(NodeRejection::Impossible(why));
                 }
-                let role = if witness { Role::Witness } else { Role::Full };
+                let role = if witness { NodeRole::Witness } else { NodeRole::Full };
                 let says = format!("{name} is now a voter: node {node} at {address}");
                 if !body.dry_run {
                     self.log().add_node(NodeId(node), Member { role, name, address }, two).await?;
@@ -146,11 +149,16 @@ impl Quorum {
         if !revoked {
             // A witness is not registered as a host.
             let kind = HostKind::Node(node);
-            let spec = HostSpec { kind, capacity: Load::default(), domain: name.to_owned(), draining: true };
+            let spec = HostSpec {
+                kind,
+                capacity: RecordingLoad::default(),
+                domain: name.to_owned(),
+                draining: true,
+            };
             let known = state.hosts().contains_key(&host);
-            debug_assert!(known || role == Role::Witness || dry_run, "a full node tells what it can do");
-            let commands = (!known).then(|| Command::SetHost { host: host.clone(), spec });
-            let commands = commands.into_iter().chain([Command::RevokeHost { host: host.clone() }]);
+            debug_assert!(known || role == NodeRole::Witness || dry_run, "a full node tells what it can do");
+            let commands = (!known).then(|| ControlCommand::SetHost { host: host.clone(), spec });
+            let commands = commands.into_iter().chain([ControlCommand::RevokeHost { host: host.clone() }]);
             if dry_run {
                 let sites = simulate(&state, commands)?;
                 return Ok(revocation_message(name, &sites));
@@ -172,7 +180,7 @@ impl Quorum {
 
     /// Proposes a command and waits until it shows in the state if its outcome is unknown: the revoked node
     /// may be the leader.
-    async fn propose_until_known(&self, command: Command, host: &HostId) -> Result<(), NodeRejection> {
+    async fn propose_until_known(&self, command: ControlCommand, host: &HostId) -> Result<(), NodeRejection> {
         let proposed = match self.log().propose(command).await {
             Ok(proposed) => return proposed.outcome.map(drop).map_err(NodeRejection::from),
             Err(error) => error,
@@ -196,7 +204,7 @@ impl Quorum {
     async fn remove_voter(&self, node: NodeId) -> Result<(), NodeRejection> {
         let until = wire::clock::now() + MEMBERSHIP_TIMEOUT;
         loop {
-            match self.log().remove_node(node, TwoVoters::Accept).await {
+            match self.log().remove_node(node, TwoVoterPolicy::Accept).await {
                 // An earlier attempt with an unknown outcome has succeeded.
                 Ok(()) | Err(ChangeError::NoNode(_)) => return Ok(()),
                 Err(ChangeError::NotDone(_) | ChangeError::Unknown(_) | ChangeError::Busy)
@@ -211,13 +219,16 @@ impl Quorum {
 }
 
 /// Returns the sites that would need new camera passwords.
-fn simulate(state: &State, commands: impl Iterator<Item = Command>) -> Result<Vec<SiteId>, NodeRejection> {
+fn simulate(
+    state: &ControlState,
+    commands: impl Iterator<Item = ControlCommand>,
+) -> Result<Vec<SiteId>, NodeRejection> {
     let mut copy = state.clone();
     let mut sites = Vec::new();
     for command in commands {
         let at = copy.at().ok_or_else(|| NodeRejection::Impossible("the control log is empty".to_owned()))?;
         for event in copy.apply(LogStamp { index: at.index + 1, ..at }, &command)? {
-            if let Event::NewPasswordsNeeded { site, needed: true } = event {
+            if let ControlEvent::NewPasswordsNeeded { site, needed: true } = event {
                 sites.push(site);
             }
         }
@@ -237,14 +248,14 @@ fn revocation_message(name: &str, sites: &[SiteId]) -> String {
 }
 
 /// Fails if sites depend on the node.
-fn check_unused(state: &State, node: NodeId, name: &str) -> Result<(), NodeRejection> {
+fn check_unused(state: &ControlState, node: NodeId, name: &str) -> Result<(), NodeRejection> {
     let here = |kind: &HostKind| *kind == HostKind::Node(node);
     let hosts: Vec<_> =
         state.hosts().iter().filter(|(_, host)| here(&host.spec.kind)).map(|(id, _)| id).collect();
-    let of = |holds: &dyn Fn(&decide::control::Site) -> bool| -> Vec<&SiteId> {
+    let of = |holds: &dyn Fn(&decide::control::SiteRecord) -> bool| -> Vec<&SiteId> {
         state.sites().iter().filter(|(_, site)| holds(site)).map(|(id, _)| id).collect()
     };
-    let has_authority = |site: &decide::control::Site| {
+    let has_authority = |site: &decide::control::SiteRecord| {
         !site.revoked && site.authority.delegated_to().is_some_and(|host| hosts.contains(&host))
     };
     let stands = of(&has_authority);

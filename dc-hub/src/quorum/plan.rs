@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use decide::control::{Load, State};
+use decide::control::{ControlState, RecordingLoad};
 use decide::standby::admission::{combinations, place_without, reserved_by_host, shared_hosts};
 use decide::{CameraId, HostId, SiteId};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::Protections;
+use super::StandbyProtection;
 
 /// With more lost hosts there would be too many combinations.
 pub(super) const LOSE_MAX: usize = 3;
@@ -57,9 +57,9 @@ pub(super) struct LossCase {
 
 /// Plans the standbys of all sites for every combination of `lose` lost hub nodes.
 pub(super) fn plan(
-    state: &State,
+    state: &ControlState,
     lose: usize,
-    protections: &Protections,
+    protections: &StandbyProtection,
     is_visible: &dyn Fn(&SiteId) -> bool,
 ) -> CapacityPlan {
     let hosts = shared_hosts(state);
@@ -69,7 +69,8 @@ pub(super) fn plan(
         .iter()
         .filter_map(|id| {
             let spec = &state.hosts().get(id)?.spec;
-            let of = |loads: &BTreeMap<&HostId, Load>| load(loads.get(id).copied().unwrap_or_default());
+            let of =
+                |loads: &BTreeMap<&HostId, RecordingLoad>| load(loads.get(id).copied().unwrap_or_default());
             let (reserved, at_work) = (of(&reserved), of(&at_work));
             let (capacity, domain, draining) = (load(spec.capacity), spec.domain.clone(), spec.draining);
             Some((id.clone(), HostCapacity { capacity, reserved, at_work, domain, draining }))
@@ -87,7 +88,11 @@ pub(super) fn plan(
     CapacityPlan { ok, lose, hosts: shown, cases, not_protected }
 }
 
-fn loss_case(state: &State, lost: &BTreeSet<HostId>, is_visible: &dyn Fn(&SiteId) -> bool) -> LossCase {
+fn loss_case(
+    state: &ControlState,
+    lost: &BTreeSet<HostId>,
+    is_visible: &dyn Fn(&SiteId) -> bool,
+) -> LossCase {
     let mut placement = place_without(state, lost);
     placement.placed.retain(|site, _| is_visible(site));
     placement.unplaced.retain(|site, _| is_visible(site));
@@ -108,10 +113,10 @@ fn loss_case(state: &State, lost: &BTreeSet<HostId>, is_visible: &dyn Fn(&SiteId
 }
 
 /// Machines of other sites are left out: there may be hundreds.
-fn is_a_sites(state: &State, host: &HostId) -> bool {
+fn is_a_sites(state: &ControlState, host: &HostId) -> bool {
     state.hosts().get(host).is_some_and(|host| matches!(host.spec.kind, decide::control::HostKind::Site(_)))
 }
 
-fn load(load: Load) -> StandbyLoad {
+fn load(load: RecordingLoad) -> StandbyLoad {
     StandbyLoad { streams: load.streams, rate_bps: load.rate.0 }
 }

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use control_log::{ControlLog, ProposeError};
 use decide::SiteId;
-use decide::control::Command;
+use decide::control::ControlCommand;
 use tokio::runtime::Handle;
 
 /// Proposals that are sent at the same time.
@@ -36,7 +36,7 @@ impl Proposals {
     }
 
     /// Proposes a command as soon as possible.
-    pub(super) fn put(&self, command: Command) {
+    pub(super) fn put(&self, command: ControlCommand) {
         if !self.queue().put(command) {
             tracing::warn!(
                 "{WAITING_MAX} proposals are waiting for the control log: dropped one, which will be repeated"
@@ -63,7 +63,7 @@ impl Proposals {
     }
 }
 
-async fn propose(log: &ControlLog, command: Command) {
+async fn propose(log: &ControlLog, command: ControlCommand) {
     match log.propose(command.clone()).await {
         Ok(proposed) => {
             if let Err(refusal) = proposed.outcome {
@@ -86,11 +86,11 @@ enum Urgency {
 }
 
 impl Urgency {
-    fn of(command: &Command) -> Self {
+    fn of(command: &ControlCommand) -> Self {
         match command {
-            Command::Verdict(_) | Command::TakeOver { .. } => Self::Takeover,
-            Command::VoteSilent { .. } | Command::VoteHeard { .. } => Self::Answer,
-            Command::OpenRound { .. } => Self::Question,
+            ControlCommand::Verdict(_) | ControlCommand::TakeOver { .. } => Self::Takeover,
+            ControlCommand::VoteSilent { .. } | ControlCommand::VoteHeard { .. } => Self::Answer,
+            ControlCommand::OpenRound { .. } => Self::Question,
             _ => Self::Other,
         }
     }
@@ -100,9 +100,9 @@ impl Urgency {
 #[derive(Default)]
 struct Queue {
     /// By urgency, then by age.
-    waiting: BTreeMap<(Urgency, u64), Command>,
+    waiting: BTreeMap<(Urgency, u64), ControlCommand>,
     /// The position of the waiting proposal of each kind and site. A newer one replaces it.
-    places: HashMap<(Discriminant<Command>, SiteId), (Urgency, u64)>,
+    places: HashMap<(Discriminant<ControlCommand>, SiteId), (Urgency, u64)>,
     count: u64,
     under_way: usize,
     others: usize,
@@ -110,7 +110,7 @@ struct Queue {
 
 impl Queue {
     /// Returns whether there was room for it.
-    fn put(&mut self, command: Command) -> bool {
+    fn put(&mut self, command: ControlCommand) -> bool {
         let urgency = Urgency::of(&command);
         let key = command.site().map(|site| (discriminant(&command), site.clone()));
         if let Some(place) = key.as_ref().and_then(|key| self.places.get(key)) {
@@ -130,7 +130,7 @@ impl Queue {
     }
 
     /// The next proposal to send, if the limits allow one.
-    fn take(&mut self) -> Option<(Urgency, Command)> {
+    fn take(&mut self) -> Option<(Urgency, ControlCommand)> {
         let first = self.waiting.first_entry()?;
         let (urgency, _) = *first.key();
         let is_other = urgency == Urgency::Other;
@@ -167,12 +167,16 @@ mod tests {
         SiteId::new(format!("site-{n}")).unwrap()
     }
 
-    fn suspect(n: usize) -> Command {
-        Command::OpenRound { site: site(n), holder: HostId::new(format!("site-{n}")).unwrap(), answers: None }
+    fn suspect(n: usize) -> ControlCommand {
+        ControlCommand::OpenRound {
+            site: site(n),
+            holder: HostId::new(format!("site-{n}")).unwrap(),
+            answers: None,
+        }
     }
 
-    fn declare(n: usize, plan: Option<PlannedOutage>) -> Command {
-        Command::SetPlannedOutage { site: site(n), plan }
+    fn declare(n: usize, plan: Option<PlannedOutage>) -> ControlCommand {
+        ControlCommand::SetPlannedOutage { site: site(n), plan }
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -198,9 +202,9 @@ mod tests {
         let others = std::iter::from_fn(|| queue.take()).count();
         assert_eq!(others, OTHERS_MAX);
         (0..1_000).for_each(|n| assert!(queue.put(suspect(n))));
-        let quiet = Command::VoteHeard {
+        let quiet = ControlCommand::VoteHeard {
             site: site(1),
-            round: decide::Round(1),
+            round: decide::VoteRound(1),
             voter: NodeId(1),
             path: decide::PathId::new("wan").unwrap(),
         };

@@ -4,13 +4,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use decide::control::{BitsPerSecond, Command, Hold, HostKind, HostSpec, Load, SiteSpec, State};
+use decide::control::{
+    BitsPerSecond, ControlCommand, ControlState, Hold, HostKind, HostSpec, RecordingLoad, SiteSpec,
+};
 use decide::{BootInstant, HostId, NodeId, SiteId};
 use wire::UnixMicros;
 use wire::holds::Digest;
 
-use crate::config::Policy;
-use crate::standby::SiteFacts;
+use crate::config::StandbyPolicy;
+use crate::standby::SiteStandbySpec;
 
 /// A proposal that has no effect yet is repeated after this time.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
@@ -23,20 +25,20 @@ const PRIORITY: u8 = 100;
 
 /// This node, as registered in the control log.
 #[derive(Clone, Debug)]
-pub struct OwnNode {
+pub struct LocalNode {
     pub node: NodeId,
     pub host: HostId,
     /// Whether it stores footage. A witness doesn't.
     pub full: bool,
     /// Its capacity, and settings for sites.
-    pub policy: Policy,
+    pub policy: StandbyPolicy,
 }
 
 /// What this node has to register.
 #[derive(Debug)]
 pub(super) struct Registration {
-    own: OwnNode,
-    sites: BTreeMap<SiteId, SiteFacts>,
+    own: LocalNode,
+    sites: BTreeMap<SiteId, SiteStandbySpec>,
     /// The holds that sites have confirmed.
     kept: BTreeMap<SiteId, Digest>,
     /// When to check everything again, and when to take the next step for sites that are not completely
@@ -44,11 +46,11 @@ pub(super) struct Registration {
     next: BootInstant,
     step: BootInstant,
     /// The last proposal for each site.
-    proposed: BTreeMap<SiteId, (Command, BootInstant)>,
+    proposed: BTreeMap<SiteId, (ControlCommand, BootInstant)>,
 }
 
 impl Registration {
-    pub(super) fn new(own: OwnNode) -> Self {
+    pub(super) fn new(own: LocalNode) -> Self {
         Self {
             own,
             sites: BTreeMap::new(),
@@ -60,7 +62,7 @@ impl Registration {
     }
 
     /// A connected site sent its configuration.
-    pub(super) fn handle_site(&mut self, facts: SiteFacts) {
+    pub(super) fn handle_site(&mut self, facts: SiteStandbySpec) {
         self.next = BootInstant(0);
         self.sites.insert(facts.site.clone(), facts);
     }
@@ -71,9 +73,14 @@ impl Registration {
     }
 
     /// The commands to propose now. `wall` is the present time, if this machine's clock can be trusted.
-    pub(super) fn poll(&mut self, now: BootInstant, wall: Option<UnixMicros>, state: &State) -> Vec<Command> {
+    pub(super) fn poll(
+        &mut self,
+        now: BootInstant,
+        wall: Option<UnixMicros>,
+        state: &ControlState,
+    ) -> Vec<ControlCommand> {
         let kept = std::mem::take(&mut self.kept);
-        let mut commands: Vec<Command> =
+        let mut commands: Vec<ControlCommand> =
             kept.into_iter().filter_map(|(site, digest)| confirmed(state, site, digest)).collect();
         if now < self.poll_timeout() {
             return commands;
@@ -96,10 +103,10 @@ impl Registration {
     }
 
     /// The next step for each site, unless it was proposed a moment ago.
-    fn steps(&mut self, now: BootInstant, state: &State) -> Vec<Command> {
+    fn steps(&mut self, now: BootInstant, state: &ControlState) -> Vec<ControlCommand> {
         let wanted =
             self.sites.values().filter_map(|facts| Some((facts.site.clone(), self.site(state, facts)?)));
-        let wanted: BTreeMap<SiteId, Command> = wanted.collect();
+        let wanted: BTreeMap<SiteId, ControlCommand> = wanted.collect();
         self.proposed.retain(|site, _| wanted.contains_key(site));
         if !wanted.is_empty() {
             self.step = self.next.min(now + STEP_INTERVAL);
@@ -107,7 +114,7 @@ impl Registration {
         let mut steps = Vec::new();
         for (site, command) in wanted {
             let under_way =
-                |(known, at): &(Command, BootInstant)| *known == command && now < *at + RETRY_INTERVAL;
+                |(known, at): &(ControlCommand, BootInstant)| *known == command && now < *at + RETRY_INTERVAL;
             if !self.proposed.get(&site).is_some_and(under_way) {
                 steps.push(command.clone());
                 self.proposed.insert(site, (command, now));
@@ -122,31 +129,31 @@ impl Registration {
     }
 
     /// Holds that expired a while ago, of sites whose vault is here.
-    fn expired_holds(&self, state: &State, wall: UnixMicros) -> Vec<Command> {
+    fn expired_holds(&self, state: &ControlState, wall: UnixMicros) -> Vec<ControlCommand> {
         let here = state.sites().iter().filter(|(_, site)| site.vault == Some(self.own.node));
         let over = |hold: &Hold| hold.is_in_force() && hold.order.until + EXPIRED_HOLDS_SHOWN <= wall;
         here.flat_map(|(name, site)| {
             let ids = site.holds.iter().filter(|(_, hold)| over(hold)).map(|(id, _)| *id);
-            ids.map(|hold| Command::ExpireHold { site: name.clone(), hold }).collect::<Vec<_>>()
+            ids.map(|hold| ControlCommand::ExpireHold { site: name.clone(), hold }).collect::<Vec<_>>()
         })
         .collect()
     }
 
-    fn host(&self, state: &State) -> Option<Command> {
+    fn host(&self, state: &ControlState) -> Option<ControlCommand> {
         let policy = &self.own.policy;
         let spec = HostSpec {
             kind: HostKind::Node(self.own.node),
-            capacity: Load { streams: policy.streams_max, rate: BitsPerSecond(policy.rate_bps_max) },
+            capacity: RecordingLoad { streams: policy.streams_max, rate: BitsPerSecond(policy.rate_bps_max) },
             domain: policy.domain.clone(),
             draining: false,
         };
         let known = state.hosts().get(&self.own.host);
         let wanted = self.own.full && known.is_none_or(|known| known.spec != spec && !known.revoked);
-        wanted.then(|| Command::SetHost { host: self.own.host.clone(), spec })
+        wanted.then(|| ControlCommand::SetHost { host: self.own.host.clone(), spec })
     }
 
     /// The first missing step of a site's registration. Each step depends on the one before.
-    fn site(&self, state: &State, facts: &SiteFacts) -> Option<Command> {
+    fn site(&self, state: &ControlState, facts: &SiteStandbySpec) -> Option<ControlCommand> {
         let site = facts.site.clone();
         let home = home(&site)?;
         let own = home == self.own.host;
@@ -154,8 +161,8 @@ impl Registration {
             None if own => return self.host(state),
             None => {
                 let (kind, domain) = (HostKind::Site(site.clone()), format!("site {site}"));
-                let spec = HostSpec { kind, capacity: Load::default(), domain, draining: false };
-                return Some(Command::SetHost { host: home, spec });
+                let spec = HostSpec { kind, capacity: RecordingLoad::default(), domain, draining: false };
+                return Some(ControlCommand::SetHost { host: home, spec });
             }
             Some(HostKind::Node(node)) => {
                 tracing::error!(%site, %node, "a hub node has the same name as this site, which can't have a standby until one of them is renamed");
@@ -166,7 +173,7 @@ impl Registration {
         let Some(known) = state.site(&site) else {
             // On the node with its vault, the standby's footage needs no forwarding.
             let prefer = vec![self.own.host.clone()];
-            return Some(Command::SetSite { site, spec: self.spec(facts, home, prefer) });
+            return Some(ControlCommand::SetSite { site, spec: self.spec(facts, home, prefer) });
         };
         // A removed node doesn't keep vaults any more.
         let keeper = known.vault.filter(|node| state.nodes().get(node).is_some_and(|node| !node.removed));
@@ -177,7 +184,7 @@ impl Registration {
         let newest = known.trusts(reported.certificate) && have <= reported;
         // A new machine that lacks the exposed passwords is no sign that they were changed.
         let still_exposed = known.exposed_passwords.is_some() && !known.trusts(known.certificate);
-        let config = || Command::SetSiteConfig {
+        let config = || ControlCommand::SetSiteConfig {
             site: facts.site.clone(),
             revision: reported.revision,
             certificate: reported.certificate,
@@ -189,22 +196,22 @@ impl Registration {
             return (known.removed.is_some() && newest).then(config);
         }
         if keeper.is_none() && self.own.full {
-            return Some(Command::SetVault { site, node: self.own.node });
+            return Some(ControlCommand::SetVault { site, node: self.own.node });
         }
         let spec = self.spec(facts, home, known.spec.prefer.clone());
         if known.spec != spec {
-            return Some(Command::SetSite { site, spec });
+            return Some(ControlCommand::SetSite { site, spec });
         }
         if newest && known.colocated_hosts != facts.colocated_hosts {
-            return Some(Command::SetColocatedHosts { site, hosts: facts.colocated_hosts.clone() });
+            return Some(ControlCommand::SetColocatedHosts { site, hosts: facts.colocated_hosts.clone() });
         }
         if newest && known.drills_allowed != facts.drills {
-            return Some(Command::AllowDrills { site, allowed: facts.drills });
+            return Some(ControlCommand::AllowDrills { site, allowed: facts.drills });
         }
         (newest && have.check_next(reported).is_ok()).then(config)
     }
 
-    fn spec(&self, facts: &SiteFacts, home: HostId, prefer: Vec<HostId>) -> SiteSpec {
+    fn spec(&self, facts: &SiteStandbySpec, home: HostId, prefer: Vec<HostId>) -> SiteSpec {
         let policy = &self.own.policy;
         SiteSpec {
             home,
@@ -219,10 +226,10 @@ impl Registration {
 }
 
 /// The command that records a site's confirmation, if it matches the log.
-fn confirmed(state: &State, site: SiteId, digest: Digest) -> Option<Command> {
+fn confirmed(state: &ControlState, site: SiteId, digest: Digest) -> Option<ControlCommand> {
     let known = state.site(&site)?;
     let confirms = known.has_unconfirmed_holds() && state.holds_digest(known) == digest;
-    confirms.then_some(Command::ConfirmHolds { site, digest: digest.0 })
+    confirms.then_some(ControlCommand::ConfirmHolds { site, digest: digest.0 })
 }
 
 /// The host id of a site's own machine.

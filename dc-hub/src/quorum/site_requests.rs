@@ -6,9 +6,10 @@ use std::time::Duration;
 use control_log::ProposeError;
 use decide::authority::AuthorityState;
 use decide::control::{
-    Command, Event, PlannedOutage, Refusal, RestoreApproval, Site, SiteSpec, State, TakeoverReason,
+    CommandRefusal, ControlCommand, ControlEvent, ControlState, PlannedOutage, RestoreApproval, SiteRecord,
+    SiteSpec, TakeoverReason,
 };
-use decide::quorum::{Facts, HeardBy};
+use decide::quorum::{HeardBy, VerdictInputs};
 use decide::{HostId, SiteId};
 use serde::Deserialize;
 use utoipa::ToSchema;
@@ -123,7 +124,7 @@ pub enum Rejection {
     #[error("{0}")]
     Impossible(String),
     #[error("{0}")]
-    Refused(#[from] Refusal),
+    Refused(#[from] CommandRefusal),
     /// The command was not committed, or that is unknown.
     #[error("{0}")]
     NotCommitted(#[from] ProposeError),
@@ -136,7 +137,7 @@ pub struct RequestOutcome {
     pub index: Option<u64>,
     /// The immediate changes.
     #[schema(value_type = Vec<Object>)]
-    pub events: Vec<Event>,
+    pub events: Vec<ControlEvent>,
     pub message: String,
 }
 
@@ -157,7 +158,7 @@ impl Quorum {
                 count => format!("{count} holds"),
             }
         );
-        self.commit(Command::ConfirmDeletion { by: body.by }, says, body.dry_run).await
+        self.commit(ControlCommand::ConfirmDeletion { by: body.by }, says, body.dry_run).await
     }
 
     /// Carries out a request about a site.
@@ -189,9 +190,10 @@ impl Quorum {
     }
 
     /// Whether any node hears the site's own recorder.
-    fn is_recorder_running(&self, name: &SiteId, site: &Site) -> bool {
+    fn is_recorder_running(&self, name: &SiteId, site: &SiteRecord) -> bool {
         let verdict = self.history().verdict(name).map(|(_, report)| report.facts);
-        let at_home = |facts: Facts| facts.holder == site.spec.home && facts.heard_by != HeardBy::Nobody;
+        let at_home =
+            |facts: VerdictInputs| facts.holder == site.spec.home && facts.heard_by != HeardBy::Nobody;
         let is_back =
             matches!(site.authority, AuthorityState::Healing { .. } | AuthorityState::Failback { .. });
         is_back || verdict.is_some_and(at_home)
@@ -206,14 +208,14 @@ impl Quorum {
         dry_run: bool,
     ) -> RequestOutcome {
         for host in hosts {
-            let command = Command::AssignStandby { site: site.clone(), host: Some(host.clone()) };
+            let command = ControlCommand::AssignStandby { site: site.clone(), host: Some(host.clone()) };
             match self.commit(command, format!("{host} is its standby now"), dry_run).await {
                 Ok(placed) => {
                     came.message += &format!("; {}", placed.message);
                     came.events.extend(placed.events);
                     return came;
                 }
-                Err(Rejection::Refused(Refusal::NoChange)) => {
+                Err(Rejection::Refused(CommandRefusal::NoChange)) => {
                     came.message += &format!("; {host} is its standby already");
                     return came;
                 }
@@ -225,7 +227,7 @@ impl Quorum {
 
     async fn commit(
         &self,
-        command: Command,
+        command: ControlCommand,
         message: String,
         dry_run: bool,
     ) -> Result<RequestOutcome, Rejection> {
@@ -243,9 +245,9 @@ impl Quorum {
 }
 
 /// A message about cameras whose passwords a revoked machine may know.
-fn new_passwords(state: &State, events: &[Event]) -> String {
+fn new_passwords(state: &ControlState, events: &[ControlEvent]) -> String {
     let cameras = events.iter().filter_map(|event| match event {
-        Event::NewPasswordsNeeded { site, needed: true } => Some(state.site(site)?.cameras.keys()),
+        ControlEvent::NewPasswordsNeeded { site, needed: true } => Some(state.site(site)?.cameras.keys()),
         _ => None,
     });
     let cameras: Vec<_> = cameras.flatten().map(ToString::to_string).collect();
@@ -264,13 +266,13 @@ fn revoked_until(present: UnixMicros) -> UnixMicros {
 /// The command for a request. `present` is when the certificate of the site's present machine was issued.
 fn command(
     site: &SiteId,
-    known: &Site,
+    known: &SiteRecord,
     present: UnixMicros,
     body: &SiteRequestBody,
-) -> Result<(Command, String), Rejection> {
+) -> Result<(ControlCommand, String), Rejection> {
     let no = |why: String| Err(Rejection::Impossible(why));
     if known.removed.is_some() {
-        return Err(Refusal::SiteRemoved(site.clone()).into());
+        return Err(CommandRefusal::SiteRemoved(site.clone()).into());
     }
     let (site, expected, by) = (site.clone(), known.epoch, body.by.clone());
     Ok(match &body.request {
@@ -286,7 +288,7 @@ fn command(
             };
             let says = format!("{host} takes over {site} until `holdfast failback {site}`");
             let reason = TakeoverReason::Person { by, reason: reason.clone() };
-            (Command::TakeOver { site, expected, host, reason }, says)
+            (ControlCommand::TakeOver { site, expected, host, reason }, says)
         }
         SiteRequest::Relocate { to, reason } => {
             if !known.is_away() {
@@ -296,7 +298,7 @@ fn command(
             }
             let reason = TakeoverReason::Person { by, reason: reason.clone() };
             let says = format!("{to} takes over {site} from {}", known.holder());
-            (Command::TakeOver { site, expected, host: to.clone(), reason }, says)
+            (ControlCommand::TakeOver { site, expected, host: to.clone(), reason }, says)
         }
         SiteRequest::Failback => {
             if !known.is_away() {
@@ -304,7 +306,7 @@ fn command(
             }
             let says =
                 format!("{site} gets its authority back once both have recorded two keyframes in parallel");
-            (Command::BeginFailback { site, expected, by: Some(by) }, says)
+            (ControlCommand::BeginFailback { site, expected, by: Some(by) }, says)
         }
         SiteRequest::Prefer { hosts } => {
             let says = match hosts.is_empty() {
@@ -315,7 +317,7 @@ fn command(
                 ),
             };
             let spec = SiteSpec { prefer: hosts.clone(), ..known.spec.clone() };
-            (Command::SetSite { site, spec }, says)
+            (ControlCommand::SetSite { site, spec }, says)
         }
         SiteRequest::Maintenance { for_s: Some(seconds) } => {
             let length = Duration::from_secs(*seconds);
@@ -325,7 +327,7 @@ fn command(
             let until = wire::clock::wall() + length;
             let says = format!("{site} is in maintenance for {seconds} s; its standby records meanwhile");
             let plan = Some(PlannedOutage::Maintenance { until: UnixMicros(until.0), by });
-            (Command::SetPlannedOutage { site, plan }, says)
+            (ControlCommand::SetPlannedOutage { site, plan }, says)
         }
         SiteRequest::AllowRestore { for_s } => {
             let (length, now) = (Duration::from_secs(*for_s), wire::clock::wall());
@@ -341,14 +343,14 @@ fn command(
                 "the present machine of {site} may fetch footage of earlier ones for {for_s} s; `holdfast restore end {site}` ends this"
             );
             let approval = RestoreApproval { certificate: known.certificate, until: now + length, by };
-            (Command::AllowRestore { site, approval }, says)
+            (ControlCommand::AllowRestore { site, approval }, says)
         }
         SiteRequest::EndRestore if known.restore_approval.is_none() => {
             return no(format!("{site} has no approval to restore footage"));
         }
         SiteRequest::EndRestore => {
             let says = format!("{site} may not fetch footage of earlier machines any more");
-            (Command::EndRestore { site, by }, says)
+            (ControlCommand::EndRestore { site, by }, says)
         }
         SiteRequest::Revoke { .. } if known.revoked => {
             return no(format!("{site} is permanently revoked already"));
@@ -357,28 +359,28 @@ fn command(
             let says = format!(
                 "{site} is permanently revoked: its connections are closed, and its name can't be used again; its footage at the hub is kept"
             );
-            (Command::RevokeSite { site, until: None }, says)
+            (ControlCommand::RevokeSite { site, until: None }, says)
         }
         SiteRequest::Revoke { for_ever: false } => {
             let until = revoked_until(present);
             let says = format!(
                 "the machine of {site} is revoked: its connections are closed. The site's history, holds and vault are kept for its next machine, which needs a new certificate (`holdfast site replace {site}` or `holdfast init --renew`)"
             );
-            (Command::RevokeSite { site, until: Some(until) }, says)
+            (ControlCommand::RevokeSite { site, until: Some(until) }, says)
         }
         SiteRequest::Remove { reason, .. } => {
             let until = revoked_until(present);
             let says = format!(
                 "{site} is removed: it has no standby, and its certificates are revoked; its footage and holds are kept as before. A new certificate puts it back into service (`holdfast site add {site}` or `holdfast init DIR --site {site} --renew`)"
             );
-            (Command::RemoveSite { site, until, by, reason: reason.clone() }, says)
+            (ControlCommand::RemoveSite { site, until, by, reason: reason.clone() }, says)
         }
         SiteRequest::Maintenance { for_s: None } => {
             if known.planned_outage.is_none() {
                 return no(format!("{site} is not in maintenance"));
             }
             let says = format!("maintenance of {site} has ended");
-            (Command::SetPlannedOutage { site, plan: None }, says)
+            (ControlCommand::SetPlannedOutage { site, plan: None }, says)
         }
     })
 }
@@ -395,7 +397,7 @@ mod tests {
             dry_run: false,
         };
         let (command, _) = command(&SiteId::new("shop-1").unwrap(), &known(), present, &body).unwrap();
-        let Command::RevokeSite { until: Some(until), .. } = command else { panic!("{command:?}") };
+        let ControlCommand::RevokeSite { until: Some(until), .. } = command else { panic!("{command:?}") };
         until
     }
 

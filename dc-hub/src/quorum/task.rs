@@ -7,12 +7,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use archive::retention;
-use control_log::{Applied, ControlLog, LogSubscription};
-use decide::control::{Event, HandOverState, HostKind, Site, State};
+use control_log::{AppliedEntry, ControlLog, LogSubscription};
+use decide::control::{ControlEvent, ControlState, HandOverState, HostKind, SiteRecord};
 use decide::detector::{AbstainReason, NodeHealth};
-use decide::evidence::CameraAnswers;
+use decide::evidence::CameraProbeResults;
 use decide::heartbeat::{CameraReport, Heartbeat};
-use decide::quorum::{HeartbeatGossip, Output, QuorumNode};
+use decide::quorum::{HeartbeatGossip, QuorumAction, QuorumNode};
 use decide::{BootInstant, HostId, NodeId, PathId, SiteId};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
@@ -22,18 +22,18 @@ use super::colocated::ColocatedHosts;
 use super::footage::FootageClaims;
 use super::history::DecisionHistory;
 use super::proposals::Proposals;
-use super::registration::{OwnNode, Registration, home};
-use super::{Parts, Protections, Standings};
+use super::registration::{LocalNode, Registration, home};
+use super::{QuorumDependencies, SiteAuthorityView, StandbyProtection};
 use crate::cameras::RecordingSnapshots;
 use crate::drills::DrillUpdate;
 use crate::heartbeats::{ColocatedReport, SiteMessage, SiteMessageReceiver};
 use crate::peers::{HubPeers, PeerMessage, Recipients};
-use crate::sites::Sites;
-use crate::standby::{SiteFacts, StandbyHost};
+use crate::sites::SiteRegistry;
+use crate::standby::{SiteStandbySpec, StandbyHost};
 
 /// A daemon in which a rule could be switched off is not built.
 const _: () =
-    assert!(size_of::<decide::Rules>() == 0, "holdfast-decide was built with its feature `mutants`");
+    assert!(size_of::<decide::MutantSwitch>() == 0, "holdfast-decide was built with its feature `mutants`");
 
 /// The path name of heartbeats between hub nodes.
 const HUB_PATH: &str = "hub";
@@ -54,27 +54,27 @@ const BATCH_DELAY: Duration = Duration::from_millis(5);
 
 /// Runs until `cancel` or until the log is closed, then stops the standbys on this node.
 pub(super) async fn run(
-    parts: Parts,
+    parts: QuorumDependencies,
     (decisions, cameras, shown, sites): (
         Arc<DecisionHistory>,
         Arc<RecordingSnapshots>,
-        watch::Sender<Protections>,
-        Arc<Sites>,
+        watch::Sender<StandbyProtection>,
+        Arc<SiteRegistry>,
     ),
     main: Handle,
     cancel: CancellationToken,
 ) {
-    let Parts {
+    let QuorumDependencies {
         me,
         host,
         log,
         peers,
-        mut casts,
+        mut peer_messages,
         mut heard,
         standby,
         mut facts,
         policy,
-        standings,
+        site_authority,
         marks,
         clock,
         settings,
@@ -84,7 +84,7 @@ pub(super) async fn run(
     let full = standby.is_some();
     let mut task = Task {
         node: QuorumNode::new(me, settings, boot(), wire::clock::seed()),
-        register: Registration::new(OwnNode { node: me, host: host.clone(), full, policy }),
+        register: Registration::new(LocalNode { node: me, host: host.clone(), full, policy }),
         drilled: log.state().sites().values().any(|site| site.drill.is_some()),
         state: log.state(),
         proposals: Proposals::new(log.clone(), main.clone()),
@@ -94,7 +94,7 @@ pub(super) async fn run(
         host,
         peers,
         standby,
-        standings,
+        site_authority,
         besides: ColocatedHosts::default(),
         footage: FootageClaims::default(),
         sites,
@@ -127,7 +127,7 @@ pub(super) async fn run(
                 }
                 looked_at = wire::clock::now();
             }
-            Some((from, cast)) = casts.recv() => task.handle_peer_message(from, cast),
+            Some((from, cast)) = peer_messages.recv() => task.handle_peer_message(from, cast),
             seen = next(&mut answers) => task.handle_own_answers(seen),
             (site, beat) = next(&mut beats) => task.handle_own_heartbeat(site, beat),
             Some(known) = facts.recv() => task.handle_site_facts(known),
@@ -140,7 +140,7 @@ pub(super) async fn run(
                 task.leader = now.leader;
                 task.node.handle_leadership(boot(), now.own_term);
             }
-            Ok(()) = members.changed() => task.standings.members(members.borrow_and_update().clone()),
+            Ok(()) = members.changed() => task.site_authority.members(members.borrow_and_update().clone()),
             _ = looks.tick() => {
                 task.check_disk(&log);
                 task.update_cameras();
@@ -174,7 +174,7 @@ async fn next<T>(receiver: &mut Option<mpsc::Receiver<T>>) -> T {
 struct Task {
     node: QuorumNode,
     register: Registration,
-    state: Arc<State>,
+    state: Arc<ControlState>,
     proposals: Proposals,
     handing_over: LeadershipHandover,
     leader: Option<NodeId>,
@@ -182,19 +182,19 @@ struct Task {
     host: HostId,
     peers: HubPeers,
     standby: Option<StandbyHost>,
-    standings: Arc<Standings>,
+    site_authority: Arc<SiteAuthorityView>,
     besides: ColocatedHosts,
     footage: FootageClaims,
-    sites: Arc<Sites>,
+    sites: Arc<SiteRegistry>,
     marks: mpsc::Sender<DrillUpdate>,
     /// Whether this machine's clock can be trusted.
-    clock: Arc<retention::Status>,
+    clock: Arc<retention::RetentionStatus>,
     /// Revoked nodes.
     revoked: BTreeSet<String>,
     /// Whether any drill was running after the last entry.
     drilled: bool,
     decisions: Arc<DecisionHistory>,
-    shown: watch::Sender<Protections>,
+    shown: watch::Sender<StandbyProtection>,
     shown_at: BootInstant,
     cameras: Arc<RecordingSnapshots>,
     looked_at_cameras: BootInstant,
@@ -233,19 +233,19 @@ impl Task {
     }
 
     /// A site's machine reported what it does for other sites.
-    fn beside(&mut self, now: BootInstant, machine: &SiteId, path: &PathId, said: &[ColocatedReport]) {
+    fn beside(&mut self, now: BootInstant, machine: &SiteId, path: &PathId, reported: &[ColocatedReport]) {
         let Some(host) = home(machine) else { return };
         let state = self.state.clone();
-        let named = |one| -> Option<(&ColocatedReport, &Site)> {
+        let named = |one| -> Option<(&ColocatedReport, &SiteRecord)> {
             let one: &ColocatedReport = one;
             Some((one, state.site(&one.site).filter(|site| site.colocated_hosts.contains(&host))?))
         };
-        let said: Vec<_> = said.iter().filter_map(named).collect();
-        if said.is_empty() {
+        let reported: Vec<_> = reported.iter().filter_map(named).collect();
+        if reported.is_empty() {
             return;
         }
         let Some(way) = self.besides.heard(now, &host, path) else { return };
-        for (one, site) in said {
+        for (one, site) in reported {
             if state.probes_cameras_of(&one.site, &host) {
                 let answers = self.besides.answers(now, (&one.site, site), &host, &way, one);
                 self.node.handle_answers(now, &answers);
@@ -261,7 +261,7 @@ impl Task {
             if let Some(beat) = one.heartbeat.as_ref().filter(|_| !site.hosts_without_footage.contains(&host))
             {
                 self.node.handle_heartbeat(now, &one.site, &host, path, beat);
-                self.standings.recorded(&one.site, self.node.recorded_by_standby(&one.site));
+                self.site_authority.recorded(&one.site, self.node.recorded_by_standby(&one.site));
             }
         }
     }
@@ -291,7 +291,7 @@ impl Task {
     }
 
     /// A standby on this node has probed a site's cameras.
-    fn handle_own_answers(&mut self, answers: CameraAnswers) {
+    fn handle_own_answers(&mut self, answers: CameraProbeResults) {
         let now = boot();
         self.node.handle_answers(now, &answers);
         self.publish_protection(now);
@@ -302,7 +302,7 @@ impl Task {
     }
 
     /// A site sent its configuration.
-    fn handle_site_facts(&mut self, facts: SiteFacts) {
+    fn handle_site_facts(&mut self, facts: SiteStandbySpec) {
         self.node.handle_cameras(&facts.site, facts.names.clone());
         self.register.handle_site(facts);
     }
@@ -338,13 +338,13 @@ impl Task {
 
     fn handle_standby_heartbeat(&mut self, site: &SiteId, host: &HostId, beat: &Heartbeat) {
         self.node.handle_heartbeat(boot(), site, host, &hub_path(), beat);
-        self.standings.recorded(site, self.node.recorded_by_standby(site));
+        self.site_authority.recorded(site, self.node.recorded_by_standby(site));
     }
 
-    fn applied(&mut self, applied: Applied) {
-        let Applied { index, state, events } = applied;
+    fn applied(&mut self, applied: AppliedEntry) {
+        let AppliedEntry { index, state, events } = applied;
         self.decisions.applied(index, &events);
-        self.standings.applied(state.clone());
+        self.site_authority.applied(state.clone());
         if let Some(standby) = &self.standby {
             standby.handle_state(state.clone());
         }
@@ -400,8 +400,8 @@ impl Task {
         }
     }
 
-    /// Passes log entries on to [`Drills`](crate::drills::Drills) while a drill is running.
-    fn report_to_drills(&mut self, state: &Arc<State>, events: &Arc<[Event]>) {
+    /// Passes log entries on to [`Drills`](crate::drills::DrillService) while a drill is running.
+    fn report_to_drills(&mut self, state: &Arc<ControlState>, events: &Arc<[ControlEvent]>) {
         let drilled: Vec<_> =
             state.sites().iter().filter(|(_, site)| site.drill.is_some()).map(|(name, _)| name).collect();
         if std::mem::replace(&mut self.drilled, !drilled.is_empty()) || self.drilled {
@@ -434,16 +434,16 @@ impl Task {
         }
         while let Some(output) = self.node.poll_output() {
             match output {
-                Output::Propose(command) => self.proposals.put(command),
-                Output::Hint(hint) => match self.leader {
+                QuorumAction::Propose(command) => self.proposals.put(command),
+                QuorumAction::Hint(hint) => match self.leader {
                     Some(leader) if leader == self.me => self.node.handle_hint(boot(), self.me, &hint),
                     Some(leader) => self.peers.send(Recipients::One(leader), &PeerMessage::Hint(hint)),
                     None => {}
                 },
-                Output::Gossip { to, gossip } => {
+                QuorumAction::Gossip { to, gossip } => {
                     self.send_gossip(to.map_or(Recipients::All, Recipients::One), gossip)
                 }
-                Output::VerdictChanged(report) => {
+                QuorumAction::VerdictChanged(report) => {
                     self.decisions.set_verdict((*report).clone());
                     self.peers.send(Recipients::All, &PeerMessage::Verdict(report));
                 }
@@ -477,18 +477,18 @@ impl Task {
 }
 
 /// Logs events that may need an operator.
-fn log_event(event: &Event) {
+fn log_event(event: &ControlEvent) {
     match event {
-        Event::NewPasswordsNeeded { site, needed: true } => {
+        ControlEvent::NewPasswordsNeeded { site, needed: true } => {
             tracing::error!(%site, "the site's cameras need new passwords: a revoked machine may know the present ones");
         }
-        Event::FootageReported { site, host, arrives: false } => {
+        ControlEvent::FootageReported { site, host, arrives: false } => {
             tracing::error!(%site, %host, "no footage arrives from a host that claims to record this site: ignoring its heartbeats. Check that machine");
         }
-        Event::StandbyAssigned { site, host: None } => {
+        ControlEvent::StandbyAssigned { site, host: None } => {
             tracing::warn!(%site, "the site has lost its standby host, looking for another one; see `holdfast why`");
         }
-        Event::CamerasHandedOver { cameras, .. } => {
+        ControlEvent::CamerasHandedOver { cameras, .. } => {
             for (camera, how) in cameras {
                 match how {
                     HandOverState::ReleasedToSite => tracing::warn!(

@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use control_log::Status as LogStatus;
+use control_log::ReplicaStatus;
 use daemon_status::{ExposedCameraPasswords, SiteRecording, StandbyCamera};
 use decide::authority::{AuthorityStage, AuthorityState};
-use decide::control::{Drill, Host, PlannedOutage, Removal, RestoreApproval, Site, Tier};
+use decide::control::{
+    Drill, HostRecord, PlannedOutage, RemovedSite, RestoreApproval, SiteRecord, StandbyTier,
+};
 use decide::quorum::{SiteVerdict, VerdictReport};
 use decide::standby::StandbyReadiness;
 use decide::{CameraId, HostId, NodeId, SiteId};
@@ -27,7 +29,7 @@ pub(super) struct SiteExplanation {
     evidence: Vec<EvidenceStep>,
     recording: SiteRecording,
     #[schema(value_type = schemas::SiteRecord)]
-    known: Site,
+    known: SiteRecord,
     /// Many sites went silent at once, so no standby is armed automatically.
     frozen: bool,
     verdict: Option<CurrentVerdict>,
@@ -57,9 +59,9 @@ pub(super) struct CurrentVerdict {
 pub(super) struct ControlState {
     quorum: String,
     #[schema(value_type = schemas::LogStatus)]
-    log: LogStatus,
+    log: ReplicaStatus,
     #[schema(value_type = BTreeMap<String, schemas::HostRecord>)]
-    hosts: BTreeMap<HostId, Host>,
+    hosts: BTreeMap<HostId, HostRecord>,
     #[schema(value_type = BTreeMap<String, ControlledSite>)]
     sites: BTreeMap<SiteId, ControlledSite>,
     #[schema(value_type = Vec<String>)]
@@ -83,7 +85,7 @@ pub(super) struct ControlledSite {
     #[schema(value_type = Option<schemas::SiteVerdict>)]
     verdict: Option<SiteVerdict>,
     #[schema(value_type = schemas::Tier)]
-    tier: Tier,
+    tier: StandbyTier,
     #[schema(value_type = Option<schemas::PlannedOutage>)]
     plan: Option<PlannedOutage>,
     #[schema(value_type = Option<schemas::RunningDrill>)]
@@ -104,7 +106,7 @@ pub(super) struct ControlledSite {
     restore: Option<RestoreApproval>,
     revoked: bool,
     #[schema(value_type = Option<daemon_status::SiteRemoval>)]
-    removed: Option<Removal>,
+    removed: Option<RemovedSite>,
 }
 
 impl Quorum {
@@ -145,7 +147,7 @@ impl Quorum {
         }
     }
 
-    fn controlled_site(&self, name: &SiteId, site: &Site) -> ControlledSite {
+    fn controlled_site(&self, name: &SiteId, site: &SiteRecord) -> ControlledSite {
         ControlledSite {
             life: site.authority.clone(),
             stage: site.authority.stage(),
@@ -169,7 +171,7 @@ impl Quorum {
     }
 }
 
-pub(super) fn exposed_passwords(site: &Site) -> Option<ExposedCameraPasswords> {
+pub(super) fn exposed_passwords(site: &SiteRecord) -> Option<ExposedCameraPasswords> {
     let exposed = site.exposed_passwords.as_ref().filter(|_| !site.revoked)?;
     let nodes = exposed.hosts.iter().map(HostId::to_string).collect();
     Some(ExposedCameraPasswords { nodes, later_than_revision: exposed.revision })

@@ -1,18 +1,18 @@
 use std::time::Duration;
 
-use archive::tails::NoTails;
+use archive::unfinished::NoUnfinishedSegments;
 use archive::verify::verify;
 use bytes::Bytes;
 use media::proof::verify_export;
 use media::read::rebuild;
-use media::{Arrival, Output, Segmenter, SegmenterConfig, VideoCodec, VideoFrame, VideoTrack};
+use media::{ArrivalTime, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec, VideoFrame, VideoTrack};
 use serve::export_range;
 use wire::session::hub::AssemblyResult;
 use wire::session::site::recovered_from;
 use wire::{SiteId, UnixMicros};
 
 use super::*;
-use crate::journal::TailPart;
+use crate::journal::PartToJournal;
 
 const OLD: OriginId = OriginId([1; 16]);
 const NEW: OriginId = OriginId([2; 16]);
@@ -21,8 +21,8 @@ fn site() -> SiteId {
     SiteId::new("shop-1").unwrap()
 }
 
-fn agent() -> Sender {
-    Sender::agent(&site())
+fn agent() -> LedgerSender {
+    LedgerSender::agent(&site())
 }
 
 fn ledger(origin: OriginId) -> LedgerId {
@@ -30,11 +30,11 @@ fn ledger(origin: OriginId) -> LedgerId {
 }
 
 /// Parts of a real segment, its run's first; what is inside the frames does not matter here.
-fn parts(ledger: &LedgerId) -> Vec<TailPart> {
+fn parts(ledger: &LedgerId) -> Vec<PartToJournal> {
     parts_of(ledger, SegmentNumber(0))
 }
 
-fn parts_of(ledger: &LedgerId, number: SegmentNumber) -> Vec<TailPart> {
+fn parts_of(ledger: &LedgerId, number: SegmentNumber) -> Vec<PartToJournal> {
     let second = Duration::from_secs(1);
     let config = SegmenterConfig { segment: 10 * second, fragment: second, first_segment: 10 * second };
     let mut segmenter = Segmenter::new(ledger.clone(), config, 0).of_site(&site()).starting_at(number);
@@ -43,7 +43,7 @@ fn parts_of(ledger: &LedgerId, number: SegmentNumber) -> Vec<TailPart> {
         VideoTrack { codec: VideoCodec::H264, sample_entry, rfc6381: "avc1".into(), width: 16, height: 16 };
     let mut outputs = segmenter.connected(track, None);
     for n in 0..5i64 {
-        let arrival = Arrival { wall: UnixMicros(n * 1_000_000), boot_us: n.unsigned_abs() * 1_000_000 };
+        let arrival = ArrivalTime { wall: UnixMicros(n * 1_000_000), boot_us: n.unsigned_abs() * 1_000_000 };
         outputs.extend(segmenter.video(VideoFrame {
             pts_90k: n * 90_000,
             rtp: 0,
@@ -54,7 +54,7 @@ fn parts_of(ledger: &LedgerId, number: SegmentNumber) -> Vec<TailPart> {
         }));
     }
     let part = |output| match output {
-        Output::Part(part) => Some(TailPart {
+        SegmenterOutput::Part(part) => Some(PartToJournal {
             site: site(),
             ledger: ledger.clone(),
             segment: part.segment,
@@ -64,7 +64,7 @@ fn parts_of(ledger: &LedgerId, number: SegmentNumber) -> Vec<TailPart> {
             key: part.key,
             data: part.data,
         }),
-        Output::Closed(_) => None,
+        SegmenterOutput::Closed(_) => None,
     };
     outputs.into_iter().filter_map(part).collect()
 }
@@ -77,11 +77,11 @@ async fn a_tail_of_a_lost_run_becomes_an_entry_of_the_vault() {
         vault.take_part(&part).await.unwrap();
     }
     assert_eq!(
-        salvage(&vault, &agent(), OLD).await.unwrap(),
+        salvage_unfinished_segments(&vault, &agent(), OLD).await.unwrap(),
         0,
         "the current run's tail is its own to close"
     );
-    assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 1);
+    assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
     assert!(vault.journal().all().is_empty(), "the journal is free of it");
     let found = vault.archive().query(&site(), &ledger(OLD).stream, UnixMicros(0), UnixMicros::MAX).unwrap();
     assert_eq!(found.len(), 1);
@@ -101,9 +101,10 @@ async fn what_was_salvaged_is_exported_and_proven() {
     for part in parts_of(&ledger(OLD), SegmentNumber(7)) {
         vault.take_part(&part).await.unwrap();
     }
-    assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 1);
+    assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
     let (mut file, stream, range) = (Vec::new(), ledger(OLD).stream, (UnixMicros(0), UnixMicros(3_000_000)));
-    export_range(vault.archive(), &NoTails, (&site(), &stream), range, false, &mut file).unwrap();
+    export_range(vault.archive(), &NoUnfinishedSegments, (&site(), &stream), range, false, &mut file)
+        .unwrap();
     let report = verify_export(file.as_slice());
     assert_eq!((report.ok, report.proven, report.fragments), (true, 3, 3), "{:?}", report.problems);
 }
@@ -118,7 +119,7 @@ async fn a_tail_is_salvaged_once_however_often_the_hub_restarts() {
                 vault.take_part(&part).await.unwrap();
             }
         }
-        assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), salvaged);
+        assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), salvaged);
     }
 }
 
@@ -141,12 +142,12 @@ async fn a_tail_that_a_later_run_recovered_is_left_to_it() {
     vault.claim(&agent(), &ledger(NEW), &state).await.unwrap();
     let entry = wire::entry::Entry::new(UnixMicros(9), Kind::Segment(segment));
     vault.take_entries(&site(), &ledger(NEW), wire::Seq(0), vec![entry]).await.unwrap();
-    assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 0);
+    assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 0);
     assert_eq!(vault.journal().all().len(), 1);
 }
 
 /// An entry and the parts of a segment that is said to have been recovered from segment 0 of [`OLD`].
-async fn recovered_by(vault: &Vault, by: &Sender, parts: Vec<TailPart>) -> LedgerId {
+async fn recovered_by(vault: &Vault, by: &LedgerSender, parts: Vec<PartToJournal>) -> LedgerId {
     let ledger = parts[0].ledger.clone();
     let bytes: Vec<u8> = parts.iter().flat_map(|part| part.data.to_vec()).collect();
     let mut segment = rebuild(SegmentNumber(0), &bytes).unwrap().segment;
@@ -159,7 +160,7 @@ async fn recovered_by(vault: &Vault, by: &Sender, parts: Vec<TailPart>) -> Ledge
     let entry = wire::entry::Entry::new(UnixMicros(9), Kind::Segment(segment));
     vault.take_entries(&by.site, &ledger, Seq(0), vec![entry]).await.unwrap();
     for part in parts {
-        vault.take_part(&TailPart { site: by.site.clone(), ..part }).await.unwrap();
+        vault.take_part(&PartToJournal { site: by.site.clone(), ..part }).await.unwrap();
     }
     ledger
 }
@@ -172,13 +173,13 @@ async fn a_segment_that_names_another_sites_tail_takes_nothing_of_it() {
     for part in parts(&ledger(OLD)) {
         vault.take_part(&part).await.unwrap();
     }
-    let thief = Sender::agent(&SiteId::new("shop-2").unwrap());
+    let thief = LedgerSender::agent(&SiteId::new("shop-2").unwrap());
     let forged = recovered_by(&vault, &thief, parts(&ledger(NEW))).await;
     let known = wire::session::hub::VaultView::segment(&vault, &forged, SegmentNumber(0)).unwrap();
     assert_eq!(known.recovered_from, None, "all parts are asked for");
     assert_eq!(vault.complete(&forged, SegmentNumber(0), Seq(0)).await, AssemblyResult::Held);
     assert_eq!(vault.journal().of_ledger(&ledger(OLD)).len(), 1, "it is still there");
-    assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 1);
+    assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
 }
 
 #[tokio::test]
@@ -191,14 +192,14 @@ async fn a_tail_outlives_a_segment_that_was_not_made_of_it() {
     }
     // Of the same site, but what it has is something else.
     let forged = recovered_by(&vault, &agent(), parts(&ledger(NEW))).await;
-    assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 0, "it may be made of it");
+    assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 0, "it may be made of it");
     assert_eq!(vault.complete(&forged, SegmentNumber(0), Seq(0)).await, AssemblyResult::Held);
-    assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 1);
+    assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
     assert!(vault.journal().all().is_empty());
 }
 
 /// Damages the last byte of a part in the journal, while nobody has it open.
-fn damage(vault_dir: &std::path::Path, part: &TailPart) {
+fn damage(vault_dir: &std::path::Path, part: &PartToJournal) {
     let damaged = std::fs::read_dir(vault_dir.join("tails")).unwrap().any(|file| {
         let path = file.unwrap().path();
         let mut bytes = std::fs::read(&path).unwrap();
@@ -226,7 +227,7 @@ async fn what_is_left_on_both_sides_of_a_damaged_record_is_salvaged() {
             drop(vault);
             vault = Vault::open(dir.path(), 1 << 20).unwrap();
         }
-        assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 1);
+        assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
         let found =
             vault.archive().query(&site(), &ledger(OLD).stream, UnixMicros(0), UnixMicros::MAX).unwrap();
         let fragments: Vec<_> = found
@@ -241,7 +242,7 @@ async fn what_is_left_on_both_sides_of_a_damaged_record_is_salvaged() {
         assert_eq!(fragments, [1, parts.len() - 3]);
         drop(vault);
         let vault = Vault::open(dir.path(), 1 << 20).unwrap();
-        assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 0, "once is enough");
+        assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 0, "once is enough");
         drop(vault);
         let report = verify(dir.path(), |_| {}).unwrap();
         assert!(report.ok && report.segments == 2 && report.orphans == 0, "{report:?}");
@@ -256,9 +257,9 @@ async fn a_tail_without_its_header_gets_that_of_another_segment_of_the_run() {
     let whole = recovered_by(&vault, &agent(), parts.clone()).await;
     assert_eq!(vault.complete(&whole, SegmentNumber(0), Seq(0)).await, AssemblyResult::Held);
     for part in &parts[1..] {
-        vault.take_part(&TailPart { segment: SegmentNumber(1), ..part.clone() }).await.unwrap();
+        vault.take_part(&PartToJournal { segment: SegmentNumber(1), ..part.clone() }).await.unwrap();
     }
-    assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 1);
+    assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
 }
 
 #[tokio::test]
@@ -301,7 +302,7 @@ async fn a_tail_whose_segment_the_site_had_to_free_is_salvaged() {
     let write = |kind| wire::entry::Entry::new(UnixMicros(9), kind);
     let take = |seq, entry| vault.take_entries(&site_id, &new, wire::Seq(seq), vec![entry]);
     take(0, write(Kind::Segment(segment))).await.unwrap();
-    assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 0, "the rest may come");
+    assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 0, "the rest may come");
     let gone = proto::Tombstone {
         ledger: Some(ledger(NEW).to_proto()),
         seqs: vec![proto::Range { start: 0, end: 1 }],
@@ -310,7 +311,7 @@ async fn a_tail_whose_segment_the_site_had_to_free_is_salvaged() {
         end_us,
     };
     take(1, write(Kind::Tombstone(gone))).await.unwrap();
-    assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 1);
+    assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
     let found = vault.archive().query(&site(), &ledger(NEW).stream, UnixMicros(0), UnixMicros::MAX).unwrap();
     let held: Vec<_> = found.iter().filter(|one| one.held && one.entry.segment().is_some()).collect();
     assert_eq!(held.len(), 1, "all that came of it");
@@ -324,27 +325,27 @@ async fn a_tail_whose_segment_the_site_had_to_free_is_salvaged() {
 async fn only_the_recording_host_closes_its_tail() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
-    let host = Sender { site: site(), host: Some("hub-2".to_owned()) };
+    let host = LedgerSender { site: site(), host: Some("hub-2".to_owned()) };
     vault.claim(&host, &ledger(OLD), &proto::LedgerState::default()).await.unwrap();
     for part in parts(&ledger(OLD)) {
         vault.take_part(&part).await.unwrap();
     }
     // The site comes back under another run, while the standby goes on.
-    assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 0);
+    assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 0);
     assert!(vault.unfinished(&agent()).is_empty(), "the site is not told of parts that are not its own");
     vault.end_others(&agent(), NEW, &Default::default()).await.unwrap();
     assert!(!vault.archive().ledger(&ledger(OLD)).unwrap().ended, "nor does it end the run");
-    assert_eq!(salvage(&vault, &host, NEW).await.unwrap(), 0, "it goes on");
+    assert_eq!(salvage_unfinished_segments(&vault, &host, NEW).await.unwrap(), 0, "it goes on");
     assert_eq!(vault.unfinished(&host).len(), 1);
     // The ledger has one writer: neither the site nor another host continues it.
-    let other = Sender { host: Some("hub-3".to_owned()), ..host.clone() };
+    let other = LedgerSender { host: Some("hub-3".to_owned()), ..host.clone() };
     for by in [&agent(), &other] {
         let refused = vault.claim(by, &ledger(OLD), &proto::LedgerState::default()).await;
         assert!(matches!(refused, Err(VaultError::Archive(ArchiveError::NotTheirs(_)))), "{refused:?}");
     }
     // The host comes back with an empty disk, and offers nothing.
     vault.end_others(&host, NEW, &Default::default()).await.unwrap();
-    assert_eq!(salvage(&vault, &host, NEW).await.unwrap(), 1);
+    assert_eq!(salvage_unfinished_segments(&vault, &host, NEW).await.unwrap(), 1);
     assert!(vault.journal().all().is_empty());
 }
 
@@ -352,7 +353,7 @@ async fn only_the_recording_host_closes_its_tail() {
 async fn footage_lost_by_its_host_before_forwarding_is_gone_with_a_cause() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
-    let host = Sender { site: site(), host: Some("hub-2".to_owned()) };
+    let host = LedgerSender { site: site(), host: Some("hub-2".to_owned()) };
     let ended = proto::LedgerState { ended: true, ..Default::default() };
     vault.claim(&host, &ledger(OLD), &ended).await.unwrap();
     let bytes: Vec<u8> = parts(&ledger(OLD)).iter().flat_map(|part| part.data.to_vec()).collect();
@@ -394,29 +395,29 @@ async fn what_the_vault_freed_itself_does_not_come_back_from_the_journal() {
     assert_eq!(completed, wire::session::hub::AssemblyResult::Held);
     let own = LedgerId { origin: vault.origin(), stream: of.stream.clone() };
     let (archive, at) = (vault.archive().clone(), UnixMicros(9));
-    let open = Change::OpenSalvage { ledger: own.clone(), site: site(), opened: at };
+    let open = ArchiveChange::OpenSalvage { ledger: own.clone(), site: site(), opened: at };
     archive.submit(open).await.unwrap();
     let (seqs, cause) = (wire::RangeSet::from(0..1), proto::GapCause::Expired);
-    archive.submit(Change::Free { ledger: own, at, of, seqs, cause }).await.unwrap();
+    archive.submit(ArchiveChange::Free { ledger: own, at, of, seqs, cause }).await.unwrap();
     let deleted = tokio::task::spawn_blocking(move || archive.delete_freed(9).unwrap()).await.unwrap();
     assert_eq!(deleted, 1);
     drop(vault);
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     assert!(vault.journal().all().is_empty(), "{:?}", vault.journal().all().len());
-    assert_eq!(salvage(&vault, &agent(), NEW).await.unwrap(), 0);
+    assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 0);
 }
 
 /// Commits one segment as a local standby would.
 async fn recorded_by_a_standby(vault: &Vault, site: &SiteId, ledger: &LedgerId) {
     let opened = UnixMicros(0);
-    let open = Change::OpenStandby { ledger: ledger.clone(), site: site.clone(), opened };
+    let open = ArchiveChange::OpenStandby { ledger: ledger.clone(), site: site.clone(), opened };
     vault.archive().submit(open).await.unwrap();
     let bytes: Vec<u8> = parts(ledger).iter().flat_map(|part| part.data.to_vec()).collect();
     let segment = rebuild(SegmentNumber(0), &bytes).unwrap().segment;
     let file = vault.archive().incoming(ledger, SegmentNumber(0), bytes.len() as u64).unwrap();
     std::fs::write(&file, &bytes).unwrap();
     let (ledger, kind) = (ledger.clone(), Kind::Segment(segment));
-    let change = Change::Append { ledger, at: UnixMicros(9), kind, file: Some(file) };
+    let change = ArchiveChange::Append { ledger, at: UnixMicros(9), kind, file: Some(file) };
     vault.archive().submit(change).await.unwrap();
 }
 
@@ -460,9 +461,9 @@ async fn sites_with_cameras_of_one_name_keep_their_footage_apart() {
     let sites = ["shop-1", "shop-2"].map(|name| SiteId::new(name).unwrap());
     for (site, run) in sites.iter().zip([3, 4]) {
         for part in parts(&ledger(OriginId([run; 16]))) {
-            vault.take_part(&TailPart { site: site.clone(), ..part }).await.unwrap();
+            vault.take_part(&PartToJournal { site: site.clone(), ..part }).await.unwrap();
         }
-        assert_eq!(salvage(&vault, &Sender::agent(site), NEW).await.unwrap(), 1);
+        assert_eq!(salvage_unfinished_segments(&vault, &LedgerSender::agent(site), NEW).await.unwrap(), 1);
     }
     for site in &sites {
         let found = vault.archive().query(site, &ledger(OLD).stream, UnixMicros(0), UnixMicros::MAX).unwrap();

@@ -5,9 +5,9 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use enroll::authority::{Authority, ISSUER_FILES, KeyPair, ROOT_FILES};
+use enroll::authority::{CertificateAuthority, ISSUER_FILES, KeyPair, ROOT_FILES};
 use enroll::client;
-use enroll::install::{Credentials, Installer, quote};
+use enroll::install::{Credentials, Installer, toml_string};
 use enroll::messages::{HubNodeInfo, MachineKind};
 use service::private_file;
 use wire::transport::CertificateSubject;
@@ -19,7 +19,7 @@ use crate::joining::NodeAddress;
 pub fn init(config: &Path, address: &NodeAddress, offline: &Path) -> Result<String> {
     let mut installer = installer(config)?;
     let now = wire::clock::wall();
-    let (root, issuer) = Authority::create(now)?;
+    let (root, issuer) = CertificateAuthority::create(now)?;
     let credentials = Credentials { root: root.certificate_pem().to_owned(), key: KeyPair::generate()? };
     let machine = (&CertificateSubject::Hub(HUB_NAME.to_owned()), &credentials.key);
     let certificates = issuer.issue(machine, issuer.issued()?, std::slice::from_ref(&address.host), now)?;
@@ -61,7 +61,7 @@ fn installer(config: &Path) -> Result<Installer> {
 }
 
 /// In the layout of `holdfast init`, which can then use the same authority. Fails if `dir` has one.
-fn save(dir: &Path, authorities: [([&str; 2], &Authority); 2]) -> std::io::Result<()> {
+fn save(dir: &Path, authorities: [([&str; 2], &CertificateAuthority); 2]) -> std::io::Result<()> {
     let folder = dir.join("ca");
     std::fs::create_dir_all(dir)?;
     DirBuilder::new().mode(0o700).create(&folder)?;
@@ -74,15 +74,21 @@ fn save(dir: &Path, authorities: [([&str; 2], &Authority); 2]) -> std::io::Resul
 
 fn new_config(name: &str, nodes: &[HubNodeInfo]) -> Result<String> {
     let own = nodes.iter().find(|node| node.name == name).context("the hub didn't list this node")?;
-    let role = |node: &HubNodeInfo| quote(if node.witness { "witness" } else { "full" });
+    let role = |node: &HubNodeInfo| toml_string(if node.witness { "witness" } else { "full" });
     let port = own.address.parse::<NodeAddress>()?.port;
-    let mut text =
-        format!(include_str!("hub.toml"), name = quote(name), port = port, id = own.id, role = role(own));
+    let mut text = format!(
+        include_str!("hub.toml"),
+        name = toml_string(name),
+        port = port,
+        id = own.id,
+        role = role(own)
+    );
     if nodes.len() == 2 {
         text += "# A third node was still to come.\ntwo_voters = true\n";
     }
     for node in nodes {
-        let (id, name, address, role) = (node.id, quote(&node.name), quote(&node.address), role(node));
+        let (id, name, address, role) =
+            (node.id, toml_string(&node.name), toml_string(&node.address), role(node));
         text += &format!(
             "\n[[control.member]]\nnode = {id}\nname = {name}\naddress = {address}\nrole = {role}\n"
         );

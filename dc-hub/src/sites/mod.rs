@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use archive::Sender;
+use archive::LedgerSender;
 use daemon_status::SiteOutlook;
 use decide::{BootInstant, HostId};
 use recorder::settings::defaults::HOSTS_MAX;
@@ -82,7 +82,7 @@ pub struct StreamState {
 
 /// All sites that have connected since this node was started.
 #[derive(Debug, Default)]
-pub struct Sites(Mutex<Inner>);
+pub struct SiteRegistry(Mutex<Inner>);
 
 /// What a host records for another site at its location, by its last heartbeat.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
@@ -104,7 +104,7 @@ struct Inner {
     /// Reports of hosts about other sites.
     besides: BTreeMap<SiteId, BTreeMap<String, ColocatedRecording>>,
     /// When footage of a site last arrived from each host.
-    brought: BTreeMap<Sender, BootInstant>,
+    brought: BTreeMap<LedgerSender, BootInstant>,
     connections: BTreeMap<SiteId, quinn::Connection>,
     /// When the certificate that each site showed last was issued.
     certificates: BTreeMap<SiteId, UnixMicros>,
@@ -115,7 +115,7 @@ struct Inner {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Ticket(u64);
 
-impl Sites {
+impl SiteRegistry {
     /// A copy of all.
     pub fn snapshot(&self) -> BTreeMap<SiteId, SiteState> {
         let (mut sites, now) = (self.lock().sites.clone(), wire::clock::wall());
@@ -217,7 +217,7 @@ impl Sites {
         if !state.cameras.iter().map(|camera| &camera.stream).eq(streams) {
             state.cameras = streams.iter().map(|stream| StreamState::of(stream)).collect();
         }
-        state.cameras.iter_mut().zip(&heartbeat.streams).for_each(|(camera, said)| camera.take(said));
+        state.cameras.iter_mut().zip(&heartbeat.streams).for_each(|(camera, report)| camera.take(report));
     }
 
     /// When the certificate of the machine that was last heard for this site was issued. The control log learns
@@ -228,12 +228,12 @@ impl Sites {
 
     /// What a site's machine records for another site, if its last report is recent.
     pub(crate) fn colocated_recording(&self, machine: &SiteId, site: &SiteId) -> Option<ColocatedRecording> {
-        let said = self.lock().besides.get(machine)?.get(site.as_str()).cloned()?;
-        (wire::clock::wall().since(said.heard_us) < REPORT_VALIDITY).then_some(said)
+        let report = self.lock().besides.get(machine)?.get(site.as_str()).cloned()?;
+        (wire::clock::wall().since(report.heard_us) < REPORT_VALIDITY).then_some(report)
     }
 
     /// Footage has arrived. For forwarding hosts the time is remembered.
-    pub(super) fn note_footage(&self, by: &Sender, now: BootInstant) {
+    pub(super) fn note_footage(&self, by: &LedgerSender, now: BootInstant) {
         if by.host.is_some() {
             self.lock().brought.insert(by.clone(), now);
         }
@@ -241,13 +241,13 @@ impl Sites {
 
     /// When footage of a site last arrived from a host.
     pub(crate) fn last_footage(&self, site: &SiteId, host: &HostId) -> Option<BootInstant> {
-        let by = Sender { site: site.clone(), host: Some(host.to_string()) };
+        let by = LedgerSender { site: site.clone(), host: Some(host.to_string()) };
         self.lock().brought.get(&by).copied()
     }
 
-    pub(super) fn restoring(&self, site: &SiteId, said: RestoreProgress) {
+    pub(super) fn restoring(&self, site: &SiteId, report: RestoreProgress) {
         if let Some(state) = self.lock().sites.get_mut(site) {
-            state.restoring = Some(said);
+            state.restoring = Some(report);
         }
     }
 
@@ -292,12 +292,12 @@ impl SiteState {
 }
 
 impl ColocatedRecording {
-    fn of(said: &proto::ColocatedReport, now: UnixMicros) -> Self {
-        let recorders = said.cameras.iter().filter_map(|camera| camera.recorder.as_ref());
+    fn of(report: &proto::ColocatedReport, now: UnixMicros) -> Self {
+        let recorders = report.cameras.iter().filter_map(|camera| camera.recorder.as_ref());
         let recording = recorders.filter(|recorder| recorder.state() == proto::RecordingState::Recording);
         let durable: Vec<_> = recording.map(|recorder| recorder.last_durable_us).collect();
         Self {
-            cameras: said.cameras.len(),
+            cameras: report.cameras.len(),
             recording: durable.len(),
             last_durable_us: UnixMicros(durable.into_iter().min().unwrap_or(0)),
             heard_us: now,
@@ -315,7 +315,7 @@ impl Inner {
             .colocated
             .iter()
             .take(HOSTS_MAX)
-            .map(|said| (said.site.clone(), ColocatedRecording::of(said, now)));
+            .map(|report| (report.site.clone(), ColocatedRecording::of(report, now)));
         self.besides.insert(machine.clone(), all.collect());
     }
 }
@@ -326,10 +326,10 @@ impl StreamState {
     }
 
     /// Updates in place, since heartbeats arrive by the thousand.
-    fn take(&mut self, said: &StreamBeat) {
-        self.state = recorder::virtual_server::state_name(said.state());
-        self.last_durable_us = said.last_durable_us;
-        self.detail.clone_from(&said.detail);
+    fn take(&mut self, report: &StreamBeat) {
+        self.state = recorder::virtual_server::state_name(report.state());
+        self.last_durable_us = report.last_durable_us;
+        self.detail.clone_from(&report.detail);
     }
 }
 
@@ -339,7 +339,7 @@ mod tests {
 
     #[test]
     fn the_latest_colocated_report_is_kept() {
-        let (sites, machine) = (Sites::default(), SiteId::new("shop-2").unwrap());
+        let (sites, machine) = (SiteRegistry::default(), SiteId::new("shop-2").unwrap());
         let site = |n: usize| SiteId::new(format!("other-{n}")).unwrap();
         let says = |count: usize| {
             let recorder = |state: proto::RecordingState, last_durable_us| proto::ColocatedCamera {
@@ -367,8 +367,8 @@ mod tests {
         };
         assert_eq!(sites.colocated_recording(&machine, &site(0)), None);
         says(HOSTS_MAX + 1);
-        let said = sites.colocated_recording(&machine, &site(0)).unwrap();
-        assert_eq!((said.cameras, said.recording, said.last_durable_us), (4, 2, UnixMicros(9)));
+        let report = sites.colocated_recording(&machine, &site(0)).unwrap();
+        assert_eq!((report.cameras, report.recording, report.last_durable_us), (4, 2, UnixMicros(9)));
         assert_eq!(sites.colocated_recording(&machine, &site(HOSTS_MAX)), None, "more than anybody may name");
         assert_eq!(sites.colocated_recording(&site(0), &machine), None);
         says(0);

@@ -21,7 +21,7 @@ use wire::seal::{OpeningKey, SealError, SealingKey};
 use wire::transport::SiteCertificate;
 use wire::{UnixMicros, proto};
 
-use super::{CameraAddresses, SiteFacts, address_map};
+use super::{CameraAddresses, SiteStandbySpec, address_map};
 
 /// Size of the queue to the control log: one item per site after a start.
 const QUEUE_SIZE: usize = 16 * 1024;
@@ -31,7 +31,7 @@ const PASSWORD_HASH_CONTEXT: &str = "holdfast 2026-12 hashes of cameras' passwor
 
 /// Why a configuration was not stored.
 #[derive(Debug, thiserror::Error)]
-pub enum AcceptedError {
+pub enum AcceptedConfigError {
     #[error(transparent)]
     InvalidStandbyConfig(#[from] InvalidStandbyConfig),
     /// It is not newer than the stored one.
@@ -62,7 +62,7 @@ pub struct AcceptedConfigs {
     /// One writer at a time, so that the newest revision remains on disk.
     writing: tokio::sync::Mutex<()>,
     changes: watch::Sender<u64>,
-    facts: mpsc::Sender<SiteFacts>,
+    facts: mpsc::Sender<SiteStandbySpec>,
 }
 
 impl AcceptedConfigs {
@@ -72,8 +72,8 @@ impl AcceptedConfigs {
         dir: &Path,
         addresses: CameraAddresses,
         key: OpeningKey,
-    ) -> Result<(Self, mpsc::Receiver<SiteFacts>), AcceptedError> {
-        let io = |what| move |source| AcceptedError::Io { what, path: dir.to_owned(), source };
+    ) -> Result<(Self, mpsc::Receiver<SiteStandbySpec>), AcceptedConfigError> {
+        let io = |what| move |source| AcceptedConfigError::Io { what, path: dir.to_owned(), source };
         fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(io("make folder"))?;
         let log_ins = LoginLimiter::open(
             dir.join(PASSWORDS_FILE),
@@ -122,7 +122,7 @@ impl AcceptedConfigs {
         &self,
         shown: &SiteCertificate,
         encrypted: &proto::Sealed,
-    ) -> Result<(), AcceptedError> {
+    ) -> Result<(), AcceptedConfigError> {
         let facts = self.keep(shown, encrypted).await?;
         if self.facts.try_send(facts).is_err() {
             tracing::error!(site = %shown.site, "can't register the site's cameras in the control log");
@@ -136,7 +136,7 @@ impl AcceptedConfigs {
         &self,
         shown: &SiteCertificate,
         encrypted: &proto::Sealed,
-    ) -> Result<SiteFacts, AcceptedError> {
+    ) -> Result<SiteStandbySpec, AcceptedConfigError> {
         let site = &shown.site;
         let encrypted = proto::Sealed { issued_us: shown.issued.0, ..encrypted.clone() };
         let _turn = self.writing.lock().await;
@@ -147,12 +147,12 @@ impl AcceptedConfigs {
         if let Err(why) = have.check_next(new.version) {
             // Sites send the same configuration at every connection.
             let same = known.filter(|_| matches!(why, ConfigNotNewer::OldRevision { .. }));
-            let refused = || AcceptedError::NotNewer { site: site.clone(), why };
+            let refused = || AcceptedConfigError::NotNewer { site: site.clone(), why };
             return same.map(|known| known.facts()).ok_or_else(refused);
         }
         let (file, bytes) = (self.dir.join(site.as_str()), encrypted.encode_to_vec());
         let written = tokio::task::spawn_blocking(move || write(&file, &bytes)).await;
-        written.map_err(|error| AcceptedError::Io {
+        written.map_err(|error| AcceptedConfigError::Io {
             what: "write",
             path: self.dir.join(site.as_str()),
             source: std::io::Error::other(error),
@@ -233,8 +233,8 @@ impl Kept {
         Self { version, accepted: Arc::new(accepted) }
     }
 
-    fn facts(&self) -> SiteFacts {
-        SiteFacts::of(&self.accepted, self.version.certificate)
+    fn facts(&self) -> SiteStandbySpec {
+        SiteStandbySpec::of(&self.accepted, self.version.certificate)
     }
 }
 
@@ -243,8 +243,8 @@ fn opened(
     key: &OpeningKey,
     site: &SiteId,
     encrypted: &proto::Sealed,
-) -> Result<(UnixMicros, StandbyConfig), AcceptedError> {
-    let sealed = |source| AcceptedError::Sealed { site: site.clone(), source };
+) -> Result<(UnixMicros, StandbyConfig), AcceptedConfigError> {
+    let sealed = |source| AcceptedConfigError::Sealed { site: site.clone(), source };
     let bytes = key.open(site, encrypted).map_err(sealed)?;
     let certificate = UnixMicros(encrypted.issued_us);
     let configuration =
@@ -252,16 +252,20 @@ fn opened(
     Ok((certificate, StandbyConfig::from_proto(site, &configuration)?))
 }
 
-fn read(key: &OpeningKey, site: &SiteId, path: &Path) -> Result<(UnixMicros, StandbyConfig), AcceptedError> {
-    let io = |source| AcceptedError::Io { what: "read configuration", path: path.to_owned(), source };
+fn read(
+    key: &OpeningKey,
+    site: &SiteId,
+    path: &Path,
+) -> Result<(UnixMicros, StandbyConfig), AcceptedConfigError> {
+    let io = |source| AcceptedConfigError::Io { what: "read configuration", path: path.to_owned(), source };
     let bytes = fs::read(path).map_err(io)?;
     let encrypted =
         proto::Sealed::decode(bytes.as_slice()).map_err(|error| io(std::io::Error::other(error)))?;
     opened(key, site, &encrypted)
 }
 
-fn write(file: &Path, bytes: &[u8]) -> Result<(), AcceptedError> {
-    let io = |source| AcceptedError::Io { what: "write configuration", path: file.to_owned(), source };
+fn write(file: &Path, bytes: &[u8]) -> Result<(), AcceptedConfigError> {
+    let io = |source| AcceptedConfigError::Io { what: "write configuration", path: file.to_owned(), source };
     private_file::replace(file, bytes).map_err(io)
 }
 

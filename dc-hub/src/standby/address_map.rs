@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use decide::SiteId;
-use recorder::camera::{AddressRange, AllowedAddresses, Onvif};
+use recorder::camera::{AddressRange, AllowedAddresses, OnvifClient};
 use recorder::settings::StandbyConfig;
 use url::Url;
 
@@ -69,7 +69,7 @@ impl CameraAddresses {
             if let Some(onvif) = &mut camera.onvif {
                 let mut url = onvif.service().clone();
                 map(&mut url);
-                *onvif = Arc::new(Onvif::new(url));
+                *onvif = Arc::new(OnvifClient::new(url));
             }
         }
     }

@@ -17,18 +17,18 @@
 
 mod accepted;
 mod address_map;
-mod facts;
 pub(crate) mod protection;
 mod recorders;
 mod site;
+mod site_spec;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use archive::Archive;
-use archive::live::Live;
-use decide::control::State;
-use decide::evidence::CameraAnswers;
+use archive::live::LiveSegments;
+use decide::control::ControlState;
+use decide::evidence::CameraProbeResults;
 use decide::heartbeat::Heartbeat;
 use decide::standby::StandbyRunnerSettings;
 use decide::{BootInstant, CameraId, HostId, PathId, SiteId};
@@ -37,10 +37,10 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-pub use accepted::{AcceptedConfigs, AcceptedError};
+pub use accepted::{AcceptedConfigError, AcceptedConfigs};
 pub use address_map::{AddressRule, CameraAddresses};
-pub use facts::SiteFacts;
 pub use protection::CameraProtection;
+pub use site_spec::SiteStandbySpec;
 
 /// The largest number of sites that this node watches.
 const SITES_MAX: usize = 256;
@@ -49,38 +49,38 @@ const OUTPUT_QUEUE_SIZE: usize = 1024;
 
 /// Everything that a [`StandbyHost`] needs.
 #[derive(Clone)]
-pub struct Options {
+pub struct StandbyHostOptions {
     /// This host in the control log.
     pub host: HostId,
     /// The name of the path to the sites' cameras, for reports.
     pub path: PathId,
     pub archive: Archive,
     /// For live viewers.
-    pub live: Arc<Live>,
+    pub live: Arc<LiveSegments>,
     /// The configurations of sites.
     pub accepted: Arc<AcceptedConfigs>,
     pub runner: StandbyRunnerSettings,
 }
 
 /// Messages for all voters.
-pub struct Outputs {
+pub struct VoterChannels {
     /// Reports about cameras, after every round of probes.
-    pub answers: mpsc::Receiver<CameraAnswers>,
+    pub answers: mpsc::Receiver<CameraProbeResults>,
     /// Heartbeats of standbys on this node.
     pub heartbeats: mpsc::Receiver<(SiteId, Heartbeat)>,
 }
 
 /// The standbys on this node.
 pub struct StandbyHost {
-    states: watch::Sender<Arc<State>>,
+    states: watch::Sender<Arc<ControlState>>,
     shared: Arc<Shared>,
     task: Task,
 }
 
 /// State shared by the sites' tasks.
 struct Shared {
-    options: Options,
-    answers: mpsc::Sender<CameraAnswers>,
+    options: StandbyHostOptions,
+    answers: mpsc::Sender<CameraProbeResults>,
     beats: mpsc::Sender<(SiteId, Heartbeat)>,
     sites: Mutex<BTreeMap<SiteId, SiteHandle>>,
 }
@@ -93,18 +93,18 @@ struct SiteHandle {
 
 impl StandbyHost {
     /// Starts without any standbys.
-    pub fn start(options: Options, workers: &Workers) -> (Self, Outputs) {
+    pub fn start(options: StandbyHostOptions, workers: &Workers) -> (Self, VoterChannels) {
         let (answers, answers_out) = mpsc::channel(OUTPUT_QUEUE_SIZE);
         let (beats, beats_out) = mpsc::channel(OUTPUT_QUEUE_SIZE);
-        let (states, followed) = watch::channel(Arc::<State>::default());
+        let (states, followed) = watch::channel(Arc::<ControlState>::default());
         let shared = Arc::new(Shared { options, answers, beats, sites: Mutex::default() });
         let task = workers
             .spawn_graceful("standbys", |worker| supervise(shared.clone(), followed, worker.stop_token()));
-        (Self { states, shared, task }, Outputs { answers: answers_out, heartbeats: beats_out })
+        (Self { states, shared, task }, VoterChannels { answers: answers_out, heartbeats: beats_out })
     }
 
     /// Takes in the control log's state, as applied by this node.
-    pub fn handle_state(&self, state: Arc<State>) {
+    pub fn handle_state(&self, state: Arc<ControlState>) {
         self.states.send_replace(state);
     }
 
@@ -133,7 +133,11 @@ impl Shared {
 }
 
 /// Runs one task for each site that this node watches.
-async fn supervise(shared: Arc<Shared>, mut states: watch::Receiver<Arc<State>>, cancel: CancellationToken) {
+async fn supervise(
+    shared: Arc<Shared>,
+    mut states: watch::Receiver<Arc<ControlState>>,
+    cancel: CancellationToken,
+) {
     let mut tasks = JoinSet::new();
     loop {
         let state = states.borrow_and_update().clone();

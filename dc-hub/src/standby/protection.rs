@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use daemon_status::StandbyCamera;
 use decide::CameraId;
-use decide::control::{Load, Site};
-use decide::evidence::CameraAnswer;
+use decide::control::{RecordingLoad, SiteRecord};
+use decide::evidence::CameraProbeResult;
 use decide::standby::streams::{protection, select_streams};
-use decide::standby::{StandbyReadiness, Stream as Which, StreamTrial, UnprotectedReason};
-use recorder::camera::Problem;
+use decide::standby::{StandbyReadiness, StreamRole, StreamTrial, UnprotectedReason};
+use recorder::camera::CameraFailureKind;
 use recorder::probe::{CameraTester, TrialResult};
 use recorder::settings::{Camera, StandbyConfig, Stream};
 
-use super::facts;
+use super::site_spec;
 
 /// Whether a camera is protected by a standby.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,21 +93,23 @@ fn describe(protection: StandbyReadiness) -> &'static str {
 pub(crate) fn trial(tried: &TrialResult) -> StreamTrial {
     match tried.failure.as_ref().map(|failure| failure.problem) {
         None => StreamTrial::Succeeded,
-        Some(Problem::NoSession) => StreamTrial::NoSession,
-        Some(Problem::LogInRefused) => StreamTrial::Failed(UnprotectedReason::LogInRefused),
-        Some(Problem::NoSuchStream) => StreamTrial::Failed(UnprotectedReason::NoSuchStream),
-        Some(Problem::AddressNotAllowed) => StreamTrial::Failed(UnprotectedReason::AddressNotAllowed),
-        Some(Problem::Unsupported) => StreamTrial::Failed(UnprotectedReason::Unsupported),
-        Some(Problem::Down) => StreamTrial::Failed(UnprotectedReason::NoStream),
+        Some(CameraFailureKind::NoSession) => StreamTrial::NoSession,
+        Some(CameraFailureKind::LogInRefused) => StreamTrial::Failed(UnprotectedReason::LogInRefused),
+        Some(CameraFailureKind::NoSuchStream) => StreamTrial::Failed(UnprotectedReason::NoSuchStream),
+        Some(CameraFailureKind::AddressNotAllowed) => {
+            StreamTrial::Failed(UnprotectedReason::AddressNotAllowed)
+        }
+        Some(CameraFailureKind::Unsupported) => StreamTrial::Failed(UnprotectedReason::Unsupported),
+        Some(CameraFailureKind::Down) => StreamTrial::Failed(UnprotectedReason::NoStream),
     }
 }
 
 /// A site's cameras as seen by the standby's host.
 pub(super) struct SiteCameras<'a> {
-    pub(super) site: &'a Site,
+    pub(super) site: &'a SiteRecord,
     pub(super) accepted: Option<&'a StandbyConfig>,
-    pub(super) answering: &'a BTreeMap<CameraId, CameraAnswer>,
-    pub(super) budget: Load,
+    pub(super) answering: &'a BTreeMap<CameraId, CameraProbeResult>,
+    pub(super) budget: RecordingLoad,
 }
 
 impl SiteCameras<'_> {
@@ -128,7 +130,7 @@ impl SiteCameras<'_> {
             tried(camera, which).map(trial)
         });
         let with_trial = |(camera, protection): (CameraId, StandbyReadiness)| {
-            let which = chosen.get(&camera).copied().unwrap_or(Which::Main);
+            let which = chosen.get(&camera).copied().unwrap_or(StreamRole::Main);
             let tried = tried(&camera, which).cloned();
             (camera, CameraProtection { protection, tried })
         };
@@ -136,13 +138,13 @@ impl SiteCameras<'_> {
     }
 
     /// The streams that would be recorded.
-    fn chosen(&self) -> BTreeMap<CameraId, Which> {
+    fn chosen(&self) -> BTreeMap<CameraId, StreamRole> {
         let chosen = select_streams(&self.site.cameras, self.answering, self.budget.rate).selected;
         chosen.into_iter().take(self.budget.streams.try_into().unwrap_or(usize::MAX)).collect()
     }
 
-    fn find(&self, camera: &CameraId, which: Which) -> Option<(&Camera, &Stream)> {
+    fn find(&self, camera: &CameraId, which: StreamRole) -> Option<(&Camera, &Stream)> {
         let camera = self.accepted?.camera(camera.local())?;
-        Some((camera, facts::stream(camera, which)?))
+        Some((camera, site_spec::stream(camera, which)?))
     }
 }

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use archive::ArchiveError;
 use decide::heartbeat::{CameraReport, CameraState, FragmentPosition, Heartbeat};
-use decide::standby::Stream as Which;
+use decide::standby::StreamRole;
 use decide::{CameraId, Epoch, SiteId};
-use recorder::camera::{self, CameraTask, LoginBudget, Prepared};
+use recorder::camera::{self, CameraTask, DescribedSession, LoginBudget};
 use recorder::settings::{Camera, StandbyConfig, Stream};
 use recorder::virtual_server::{ServerContext, StopReason, StreamStatus, VirtualServer};
 use tokio::task::JoinSet;
@@ -18,7 +18,7 @@ use tokio_util::task::AbortOnDropHandle;
 use wire::StreamId;
 use wire::proto::RecordingState;
 
-use super::{Options, facts};
+use super::{StandbyHostOptions, site_spec};
 
 /// Why a camera is not being recorded.
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +32,7 @@ pub(super) enum BeginError {
 
 /// The recorders of one site.
 pub(super) struct Recorders {
-    options: Options,
+    options: StandbyHostOptions,
     site: SiteId,
     /// Whether this host has authority over the site.
     took_over: bool,
@@ -52,11 +52,11 @@ struct Recorded {
 
 struct Preparing {
     stream: StreamId,
-    task: AbortOnDropHandle<Option<Prepared>>,
+    task: AbortOnDropHandle<Option<DescribedSession>>,
 }
 
 impl Recorders {
-    pub(super) fn new(options: Options, site: SiteId) -> Self {
+    pub(super) fn new(options: StandbyHostOptions, site: SiteId) -> Self {
         Self {
             options,
             site,
@@ -76,7 +76,7 @@ impl Recorders {
 
     /// Connects to a camera's main stream without starting it.
     pub(super) fn prepare(&mut self, accepted: &StandbyConfig, id: &CameraId) {
-        let Some((camera, stream)) = find(accepted, id, Which::Main) else { return };
+        let Some((camera, stream)) = find(accepted, id, StreamRole::Main) else { return };
         let task = AbortOnDropHandle::new(tokio::spawn(camera::prepare(CameraTask::of(camera, stream))));
         self.prepared.insert(id.clone(), Preparing { stream: stream.id.clone(), task });
     }
@@ -85,7 +85,7 @@ impl Recorders {
         &mut self,
         accepted: &StandbyConfig,
         id: &CameraId,
-        which: Which,
+        which: StreamRole,
     ) -> Result<(), BeginError> {
         let (camera, stream) = find(accepted, id, which).ok_or(BeginError::Unknown)?;
         let prepared = match self.prepared.remove(id) {
@@ -198,7 +198,11 @@ fn camera_beat(id: &CameraId, recorded: &Recorded, status: Option<&StreamStatus>
     }
 }
 
-fn find<'a>(accepted: &'a StandbyConfig, id: &CameraId, which: Which) -> Option<(&'a Camera, &'a Stream)> {
+fn find<'a>(
+    accepted: &'a StandbyConfig,
+    id: &CameraId,
+    which: StreamRole,
+) -> Option<(&'a Camera, &'a Stream)> {
     let camera = accepted.camera(id.local())?;
-    Some((camera, facts::stream(camera, which)?))
+    Some((camera, site_spec::stream(camera, which)?))
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use decide::authority::AuthorityState;
-use decide::control::{Site, State};
-use decide::evidence::CameraAnswer;
+use decide::control::{ControlState, SiteRecord};
+use decide::evidence::CameraProbeResult;
 use decide::standby::{Prober, StandbyAction, StandbyReadiness, UnprotectedReason};
 use decide::{BootInstant, CameraId, Epoch, SiteId, standby};
 use recorder::probe::{self, CameraTester, ProbeAnswer, ProbeResult, ProbeTarget};
@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::protection::{CameraProtection, SiteCameras};
 use super::recorders::Recorders;
-use super::{Shared, boot, facts};
+use super::{Shared, boot, site_spec};
 
 /// The interval of reports and heartbeats.
 const TICK: Duration = Duration::from_millis(500);
@@ -32,7 +32,7 @@ const ANSWER_QUEUE_SIZE: usize = 256;
 pub(super) async fn run(
     shared: Arc<Shared>,
     site: SiteId,
-    mut states: watch::Receiver<Arc<State>>,
+    mut states: watch::Receiver<Arc<ControlState>>,
     mut home_beats: watch::Receiver<Option<BootInstant>>,
     cancel: CancellationToken,
 ) {
@@ -118,8 +118,8 @@ struct Task {
 
 impl Task {
     /// Applies the control log's present state.
-    fn applied(&mut self, state: &State) {
-        self.prober.simulate_cut(state.site(&self.site).is_some_and(Site::hides_cameras));
+    fn applied(&mut self, state: &ControlState) {
+        self.prober.simulate_cut(state.site(&self.site).is_some_and(SiteRecord::hides_cameras));
         for act in self.runner.handle_state(state) {
             match act {
                 StandbyAction::Authority(epoch) => self.authority(epoch),
@@ -166,7 +166,7 @@ impl Task {
         let cameras = self.accepted.iter().flat_map(|accepted| &accepted.cameras);
         let (refused, allowed): (Vec<_>, Vec<_>) = cameras.partition(|camera| is_refused(camera));
         self.not_allowed =
-            refused.iter().filter_map(|camera| facts::camera_id(&self.site, &camera.id)).collect();
+            refused.iter().filter_map(|camera| site_spec::camera_id(&self.site, &camera.id)).collect();
         let targets = allowed.into_iter().filter_map(|camera| target(&self.site, camera));
         let targets: Vec<_> = targets.map(Arc::new).collect();
         if targets == self.targets {
@@ -203,7 +203,7 @@ impl Task {
         &mut self,
         accepted: Option<Arc<StandbyConfig>>,
         camera: CameraId,
-        stream: standby::Stream,
+        stream: standby::StreamRole,
     ) {
         let begun = match &accepted {
             Some(accepted) => self.recorders.record(accepted, &camera, stream).await,
@@ -227,7 +227,7 @@ impl Task {
     }
 
     /// Sends a report and a heartbeat.
-    fn report(&mut self, state: &State) {
+    fn report(&mut self, state: &ControlState) {
         // Items are dropped if the queue is full: newer ones will follow.
         let _ = self.shared.answers.try_send(self.prober.report(boot()));
         if self.runner.authority().is_some()
@@ -275,12 +275,12 @@ fn is_refused(camera: &Camera) -> bool {
 }
 
 fn target(site: &SiteId, camera: &Camera) -> Option<ProbeTarget<CameraId>> {
-    ProbeTarget::of(facts::camera_id(site, &camera.id)?, camera)
+    ProbeTarget::of(site_spec::camera_id(site, &camera.id)?, camera)
 }
 
-fn evidence(answer: ProbeAnswer) -> CameraAnswer {
+fn evidence(answer: ProbeAnswer) -> CameraProbeResult {
     match answer {
-        ProbeAnswer::Free => CameraAnswer::Free,
-        ProbeAnswer::Busy => CameraAnswer::Busy,
+        ProbeAnswer::Free => CameraProbeResult::Free,
+        ProbeAnswer::Busy => CameraProbeResult::Busy,
     }
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use decide::control::{
-    BitsPerSecond, CameraSpec, Command, FailbackCompletion, FailbackPolicy, HostKind, HostSpec, Load,
-    LogStamp, Membership, Role, SiteSpec, State, TakeoverReason, Tier,
+    BitsPerSecond, CameraSpec, ControlCommand, ControlState, FailbackCompletion, FailbackPolicy, HostKind,
+    HostSpec, LogStamp, Membership, NodeRole, RecordingLoad, SiteSpec, StandbyTier, TakeoverReason,
 };
 use decide::{CameraId, Epoch, HostId, NodeId, SiteId, Term};
 use wire::UnixMicros;
@@ -16,7 +16,7 @@ use super::camera;
 const MEGABIT: u64 = 1_000_000;
 
 pub(crate) struct Fleet {
-    state: State,
+    state: ControlState,
     index: u64,
 }
 
@@ -31,8 +31,8 @@ pub(crate) fn hub() -> HostId {
 impl Fleet {
     /// A site with these cameras, whose standby is placed on the hub.
     pub(crate) fn placed(cameras: &[&str]) -> Self {
-        let mut fleet = Self { state: State::default(), index: 0 };
-        let room = Load { streams: 100, rate: BitsPerSecond(1_000 * MEGABIT) };
+        let mut fleet = Self { state: ControlState::default(), index: 0 };
+        let room = RecordingLoad { streams: 100, rate: BitsPerSecond(1_000 * MEGABIT) };
         let host = |kind, capacity, domain: &str| HostSpec {
             kind,
             capacity,
@@ -43,22 +43,25 @@ impl Fleet {
         let spec = SiteSpec {
             home: home.clone(),
             priority: 1,
-            tier: Tier::Warm,
+            tier: StandbyTier::Warm,
             failback: FailbackPolicy::default(),
             uplink: BitsPerSecond(100 * MEGABIT),
             streams_max: u32::MAX,
             prefer: Vec::new(),
         };
-        fleet.must(Command::AddNode { node: NodeId(1), role: Role::Full });
-        fleet.must(Command::SetHost { host: hub(), spec: host(HostKind::Node(NodeId(1)), room, "dc-1") });
-        fleet.must(Command::Membership(Membership::of([NodeId(1)])));
-        fleet.must(Command::SetHost {
-            host: home,
-            spec: host(HostKind::Site(site()), Load::default(), "shop"),
+        fleet.must(ControlCommand::AddNode { node: NodeId(1), role: NodeRole::Full });
+        fleet.must(ControlCommand::SetHost {
+            host: hub(),
+            spec: host(HostKind::Node(NodeId(1)), room, "dc-1"),
         });
-        fleet.must(Command::SetSite { site: site(), spec });
+        fleet.must(ControlCommand::Membership(Membership::of([NodeId(1)])));
+        fleet.must(ControlCommand::SetHost {
+            host: home,
+            spec: host(HostKind::Site(site()), RecordingLoad::default(), "shop"),
+        });
+        fleet.must(ControlCommand::SetSite { site: site(), spec });
         fleet.configure(1, cameras.iter().map(|id| (camera(id), false)).collect());
-        fleet.must(Command::AssignStandby { site: site(), host: Some(hub()) });
+        fleet.must(ControlCommand::AssignStandby { site: site(), host: Some(hub()) });
         fleet
     }
 
@@ -71,7 +74,7 @@ impl Fleet {
             single_session,
         };
         let cameras = cameras.into_iter().map(|(camera, single)| (camera, spec(single))).collect();
-        self.must(Command::SetSiteConfig {
+        self.must(ControlCommand::SetSiteConfig {
             site: site(),
             revision,
             cameras,
@@ -82,19 +85,23 @@ impl Fleet {
 
     pub(crate) fn take_over(&mut self) {
         let reason = TakeoverReason::Person { by: "test".to_owned(), reason: "a drill".to_owned() };
-        self.must(Command::TakeOver { site: site(), expected: self.epoch(), host: hub(), reason });
+        self.must(ControlCommand::TakeOver { site: site(), expected: self.epoch(), host: hub(), reason });
     }
 
     pub(crate) fn suspect(&mut self) {
-        self.must(Command::OpenRound { site: site(), holder: HostId::new("shop-1").unwrap(), answers: None });
+        self.must(ControlCommand::OpenRound {
+            site: site(),
+            holder: HostId::new("shop-1").unwrap(),
+            answers: None,
+        });
     }
 
     pub(crate) fn heal(&mut self) {
-        self.must(Command::MarkHealing { site: site(), expected: self.epoch() });
+        self.must(ControlCommand::MarkHealing { site: site(), expected: self.epoch() });
     }
 
     pub(crate) fn fail_back(&mut self) {
-        self.must(Command::BeginFailback {
+        self.must(ControlCommand::BeginFailback {
             site: site(),
             expected: self.epoch(),
             by: Some("test".to_owned()),
@@ -104,7 +111,7 @@ impl Fleet {
     /// Returns authority to the site, with overlapping recordings of every camera.
     pub(crate) fn go_home(&mut self) {
         let cameras: BTreeSet<_> = self.state.site(&site()).unwrap().cameras.keys().cloned().collect();
-        self.must(Command::CompleteFailback(FailbackCompletion {
+        self.must(ControlCommand::CompleteFailback(FailbackCompletion {
             site: site(),
             expected: self.epoch(),
             overlap_keyframes: cameras.iter().map(|camera| (camera.clone(), 9)).collect(),
@@ -113,7 +120,7 @@ impl Fleet {
         }));
     }
 
-    pub(crate) fn state(&self) -> Arc<State> {
+    pub(crate) fn state(&self) -> Arc<ControlState> {
         Arc::new(self.state.clone())
     }
 
@@ -125,7 +132,7 @@ impl Fleet {
         self.state.site(&site()).unwrap().epoch
     }
 
-    fn must(&mut self, command: Command) {
+    fn must(&mut self, command: ControlCommand) {
         self.index += 1;
         let stamp = LogStamp { index: self.index, term: Term(1), time: UnixMicros(0) };
         if let Err(refusal) = self.state.apply(stamp, &command) {

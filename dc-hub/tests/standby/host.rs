@@ -5,13 +5,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use archive::coverage::{Span, TimelineLocation};
-use archive::live::Live;
-use archive::tails::NoTails;
+use archive::live::LiveSegments;
 use archive::timeline::{RuntimeContext, timeline};
-use archive::verify::{Report, verify};
-use dc_hub::standby::{AcceptedConfigs, CameraAddresses, CameraProtection, Options, Outputs, StandbyHost};
+use archive::unfinished::NoUnfinishedSegments;
+use archive::verify::{VerifyReport, verify};
+use dc_hub::standby::{
+    AcceptedConfigs, CameraAddresses, CameraProtection, StandbyHost, StandbyHostOptions, VoterChannels,
+};
 use dc_hub::vault::Vault;
-use decide::evidence::CameraAnswers;
+use decide::evidence::CameraProbeResults;
 use decide::heartbeat::Heartbeat;
 use decide::standby::{StandbyReadiness, StandbyRunnerSettings};
 use decide::{CameraId, PathId};
@@ -44,10 +46,10 @@ impl Dir {
 pub(crate) struct Host {
     dir: Dir,
     pub(crate) vault: Vault,
-    pub(crate) live: Arc<Live>,
+    pub(crate) live: Arc<LiveSegments>,
     accepted: Arc<AcceptedConfigs>,
     pub(crate) standby: StandbyHost,
-    outputs: Outputs,
+    outputs: VoterChannels,
     revision: u64,
 }
 
@@ -69,8 +71,8 @@ impl Host {
         let (accepted, _facts) =
             AcceptedConfigs::open(&dir.path().join("standby"), addresses, OpeningKey::derive(&[1; 32]))
                 .unwrap();
-        let (accepted, live) = (Arc::new(accepted), Arc::<Live>::default());
-        let options = Options {
+        let (accepted, live) = (Arc::new(accepted), Arc::<LiveSegments>::default());
+        let options = StandbyHostOptions {
             host: hub(),
             path: PathId::new("wan").unwrap(),
             archive: vault.archive().clone(),
@@ -104,7 +106,7 @@ impl Host {
             ..Default::default()
         };
         self.revision += 1;
-        let told = proto::Configuration {
+        let configured = proto::Configuration {
             revision: self.revision,
             tier: "warm".to_owned(),
             segment_ms: 4_000,
@@ -114,7 +116,7 @@ impl Host {
             hosts: Vec::new(),
             drills: String::new(),
         };
-        let sealed = self.accepted.sealing_key().seal(&site(), &told.encode_to_vec()).unwrap();
+        let sealed = self.accepted.sealing_key().seal(&site(), &configured.encode_to_vec()).unwrap();
         let shown = SiteCertificate { site: site(), issued: UnixMicros(1) };
         self.accepted.take(&shown, &sealed).await.unwrap();
     }
@@ -124,7 +126,10 @@ impl Host {
     }
 
     /// Waits for the first matching report.
-    pub(crate) async fn report(&mut self, will_do: impl Fn(&CameraAnswers) -> bool) -> CameraAnswers {
+    pub(crate) async fn report(
+        &mut self,
+        will_do: impl Fn(&CameraProbeResults) -> bool,
+    ) -> CameraProbeResults {
         let report = async {
             loop {
                 let answers = self.outputs.answers.recv().await.unwrap();
@@ -137,7 +142,7 @@ impl Host {
     }
 
     /// Waits until `count` cameras answer.
-    pub(crate) async fn answering(&mut self, count: usize) -> CameraAnswers {
+    pub(crate) async fn answering(&mut self, count: usize) -> CameraProbeResults {
         self.report(|answers| answers.cameras.len() == count && answers.path_up_for.is_some()).await
     }
 
@@ -215,7 +220,7 @@ impl Host {
             ..RuntimeContext::default()
         };
         let archive = self.vault.archive();
-        timeline(archive, &NoTails, (&site(), &stream), (from, now), present).unwrap().spans
+        timeline(archive, &NoUnfinishedSegments, (&site(), &stream), (from, now), present).unwrap().spans
     }
 
     /// Waits until the timeline satisfies a condition.
@@ -243,7 +248,7 @@ impl Host {
 }
 
 /// Verifies a closed vault.
-pub(crate) fn verified(dir: &Dir) -> Report {
+pub(crate) fn verified(dir: &Dir) -> VerifyReport {
     let path: &Path = &dir.path().join("vault");
     verify(path, |_| {}).unwrap()
 }

@@ -1,6 +1,6 @@
 //! The site's own recorder, whose footage the test copies to the vault.
 
-use archive::{Archive, Change, layout};
+use archive::{Archive, ArchiveChange, layout};
 use dc_hub::vault::Vault;
 use recorder::virtual_server::VirtualServer;
 use site_agent::config::load_site;
@@ -39,21 +39,23 @@ impl Recorder {
         for (ledger, record) in self.archive.ledgers() {
             let (site, opened) = (record.site().unwrap(), record.opened());
             let to = vault.archive();
-            to.submit(Change::Open { ledger: ledger.clone(), site: site.clone(), opened }).await.unwrap();
+            to.submit(ArchiveChange::Open { ledger: ledger.clone(), site: site.clone(), opened })
+                .await
+                .unwrap();
             let entries = self.archive.entries(&ledger, 0..record.next).unwrap();
             let segments: Vec<_> = (0..)
                 .map(Seq)
                 .zip(&entries)
                 .filter_map(|(seq, entry)| Some((seq, SegmentNumber(entry.segment()?.number))))
                 .collect();
-            let change = Change::Entries { site, ledger: ledger.clone(), first: Seq(0), entries };
+            let change = ArchiveChange::Entries { site, ledger: ledger.clone(), first: Seq(0), entries };
             to.submit(change).await.unwrap();
             for (seq, number) in segments {
                 let file = layout::incoming(to.dir(), &ledger, number);
                 std::fs::copy(self.archive.segment_path(&ledger, number).unwrap(), &file).unwrap();
-                to.submit(Change::Bytes { ledger: ledger.clone(), seq, file }).await.unwrap();
+                to.submit(ArchiveChange::Bytes { ledger: ledger.clone(), seq, file }).await.unwrap();
             }
-            to.submit(Change::End { ledger }).await.unwrap();
+            to.submit(ArchiveChange::End { ledger }).await.unwrap();
         }
         origin
     }

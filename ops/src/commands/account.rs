@@ -52,7 +52,7 @@ enum RoleName {
 
 /// Arguments of `holdfast user`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct User {
+pub struct UserArgs {
     #[command(subcommand)]
     what: UserCommand,
 }
@@ -100,7 +100,7 @@ enum UserCommand {
 
 /// Arguments of `holdfast token`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct Token {
+pub struct TokenArgs {
     #[command(subcommand)]
     what: TokenCommand,
 }
@@ -132,7 +132,7 @@ enum TokenCommand {
 
 /// Arguments of `holdfast admin`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct Admin {
+pub struct AdminArgs {
     #[command(subcommand)]
     what: AdminCommand,
 }
@@ -184,7 +184,7 @@ impl GrantArgs {
     }
 }
 
-impl User {
+impl UserArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         match &self.what {
             UserCommand::List(common) => common.run(|hub| {
@@ -223,7 +223,7 @@ impl User {
     }
 }
 
-impl Token {
+impl TokenArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         match &self.what {
             TokenCommand::List(common) => common.run(|hub| {
@@ -246,7 +246,7 @@ impl Token {
     }
 }
 
-impl Admin {
+impl AdminArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         let AdminCommand::Link(common) = &self.what;
         common.run(|hub| {
@@ -265,7 +265,7 @@ impl Admin {
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "\
 Sign in at the site with `holdfast login NAME --at https://SITE:8081` and this code.")]
-pub struct AccessCode {
+pub struct AccessCodeArgs {
     /// The site
     site: String,
     /// Remove the code instead
@@ -275,7 +275,7 @@ pub struct AccessCode {
     common: Common,
 }
 
-impl AccessCode {
+impl AccessCodeArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         let path = format!("/sites/{}/access-code", self.site);
         self.common.run(|hub| {

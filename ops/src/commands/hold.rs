@@ -15,7 +15,7 @@ use super::{colours, finish, human, print, print_json};
 /// Arguments of `holdfast hold`.
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = FORMS)]
-pub struct Hold {
+pub struct HoldArgs {
     /// Site
     site: String,
     /// Camera; repeat for more [default: all cameras of the site]
@@ -39,7 +39,7 @@ pub struct Hold {
 
 /// Arguments of `holdfast holds`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct Holds {
+pub struct ListHoldsArgs {
     /// Site [default: all]
     site: Option<String>,
     /// The last line of the output is one JSON object
@@ -51,7 +51,7 @@ pub struct Holds {
 
 /// Arguments of `holdfast release`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct Release {
+pub struct ReleaseArgs {
     /// Site
     site: String,
     /// Number of the hold, see `holdfast holds`
@@ -60,7 +60,7 @@ pub struct Release {
     common: RequestArgs,
 }
 
-impl Hold {
+impl HoldArgs {
     /// Places the hold, and shows the footage it covers.
     pub fn run(&self) -> anyhow::Result<bool> {
         finish(
@@ -97,7 +97,7 @@ impl Hold {
     }
 }
 
-impl Holds {
+impl ListHoldsArgs {
     /// Lists holds. Returns whether all are confirmed.
     pub fn run(&self) -> anyhow::Result<bool> {
         finish(
@@ -128,7 +128,7 @@ impl Holds {
     }
 }
 
-impl Release {
+impl ReleaseArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         self.common.send_to(&format!("/sites/{}/holds/{}/release", self.site, self.hold), json!({}))
     }

@@ -12,7 +12,7 @@ use super::target::TargetArgs;
 
 /// Arguments of `holdfast login`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct Login {
+pub struct LoginArgs {
     /// User name
     user: String,
     #[command(flatten)]
@@ -21,12 +21,12 @@ pub struct Login {
 
 /// Arguments of `holdfast logout`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct Logout {
+pub struct LogoutArgs {
     #[command(flatten)]
     target: TargetArgs,
 }
 
-impl Login {
+impl LoginArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         let hub = self.target.open()?;
         let password = read_password(&format!("Password for {} at {}: ", self.user, hub.base()))?;
@@ -38,7 +38,7 @@ impl Login {
     }
 }
 
-impl Logout {
+impl LogoutArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         let hub = self.target.open()?;
         let file = session_file::path(hub.base())?;

@@ -28,7 +28,7 @@ pub(super) struct RequestArgs {
 
 /// Arguments of `holdfast failover`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct Failover {
+pub struct FailoverArgs {
     /// Site
     site: String,
     /// Host to switch to [default: the site's standby]
@@ -43,7 +43,7 @@ pub struct Failover {
 
 /// Arguments of `holdfast failback`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct Failback {
+pub struct FailbackArgs {
     /// Site
     site: String,
     #[command(flatten)]
@@ -52,7 +52,7 @@ pub struct Failback {
 
 /// Arguments of `holdfast relocate`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct Relocate {
+pub struct RelocateArgs {
     /// Site
     site: String,
     /// Host to move it to
@@ -67,7 +67,7 @@ pub struct Relocate {
 
 /// Arguments of `holdfast prefer`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct Prefer {
+pub struct PreferArgs {
     /// Site
     site: String,
     /// Hosts, best first; none removes the preference
@@ -78,7 +78,7 @@ pub struct Prefer {
 
 /// Arguments of `holdfast revoke`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct Revoke {
+pub struct RevokeArgs {
     /// Site
     site: String,
     /// Permanently: no machine of this name is accepted again, and the site has no standby
@@ -90,14 +90,14 @@ pub struct Revoke {
 
 /// Arguments of `holdfast resume-deletion`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct ResumeDeletion {
+pub struct ResumeDeletionArgs {
     #[command(flatten)]
     common: RequestArgs,
 }
 
 /// Arguments of `holdfast maintenance`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct Maintenance {
+pub struct MaintenanceArgs {
     /// Begin or end the outage
     #[arg(value_enum)]
     switch: Switch,
@@ -122,43 +122,43 @@ enum Switch {
     Off,
 }
 
-impl Failover {
+impl FailoverArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         self.common.ask(&self.site, json!({ "action": "failover", "to": self.to, "reason": self.reason }))
     }
 }
 
-impl Failback {
+impl FailbackArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         self.common.ask(&self.site, json!({ "action": "failback" }))
     }
 }
 
-impl Relocate {
+impl RelocateArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         self.common.ask(&self.site, json!({ "action": "relocate", "to": self.to, "reason": self.reason }))
     }
 }
 
-impl Prefer {
+impl PreferArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         self.common.ask(&self.site, json!({ "action": "prefer", "hosts": self.hosts }))
     }
 }
 
-impl Revoke {
+impl RevokeArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         self.common.ask(&self.site, json!({ "action": "revoke", "for_ever": self.for_ever }))
     }
 }
 
-impl ResumeDeletion {
+impl ResumeDeletionArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         self.common.send_to("/resume-deletion", json!({}))
     }
 }
 
-impl Maintenance {
+impl MaintenanceArgs {
     /// Sends one request per site; a refusal doesn't affect the other sites.
     pub fn run(&self) -> anyhow::Result<bool> {
         let common = &self.common;

@@ -9,11 +9,11 @@ use clap_complete::Shell;
 /// Arguments of `holdfast completion`.
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "For example, to have it now: source <(holdfast completion bash)")]
-pub struct Completion {
+pub struct CompletionArgs {
     shell: Shell,
 }
 
-impl Completion {
+impl CompletionArgs {
     /// `holdfast completion`
     pub fn run(&self, mut holdfast: clap::Command) -> anyhow::Result<()> {
         let mut script = Vec::new();
@@ -24,11 +24,11 @@ impl Completion {
 
 /// Arguments of `holdfast manual-pages`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct ManualPages {
+pub struct ManualPagesArgs {
     dir: PathBuf,
 }
 
-impl ManualPages {
+impl ManualPagesArgs {
     /// `holdfast manual-pages`: one folder for each program.
     pub fn run(&self, holdfast: clap::Command) -> anyhow::Result<()> {
         write_pages(&self.dir.join("holdfast"), holdfast)?;

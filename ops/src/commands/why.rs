@@ -154,14 +154,14 @@ fn next_standby(known: &Value) -> String {
 }
 
 /// What a recorder at the same location does for the site.
-fn colocated_text(said: &Value, ago: impl Fn(&Value) -> String) -> String {
-    match (said["recording"].as_u64(), &said["cameras"]) {
+fn colocated_text(report: &Value, ago: impl Fn(&Value) -> String) -> String {
+    match (report["recording"].as_u64(), &report["cameras"]) {
         (None, _) => "no recent report".to_owned(),
         (Some(0), _) => "not recording".to_owned(),
         (Some(recording), cameras) => {
             format!(
                 "recording {recording} of {cameras} cameras, stored up to {} ago",
-                ago(&said["last_durable_us"])
+                ago(&report["last_durable_us"])
             )
         }
     }

@@ -18,21 +18,21 @@ pub(super) const HTTPS: &str = "https.pem";
 pub(super) const HTTPS_KEY: &str = "https-key.pem";
 
 pub(super) struct Authority {
-    root: authority::Authority,
+    root: authority::CertificateAuthority,
     /// Only in the run that creates the root, so that only the first hub node gets it.
-    issuer: Option<authority::Authority>,
+    issuer: Option<authority::CertificateAuthority>,
     validity: Range<UnixMicros>,
 }
 
 impl Authority {
     pub(super) fn new(now: UnixMicros) -> Result<Self> {
-        let (root, issuer) = authority::Authority::create(now)?;
+        let (root, issuer) = authority::CertificateAuthority::create(now)?;
         Ok(Self { root, issuer: Some(issuer), validity: valid_for(LIFETIME, now) })
     }
 
     /// Reads the authority in `folder`.
     pub(super) fn open(folder: &Path, now: UnixMicros) -> Result<Self> {
-        let root = authority::Authority::open(folder, ROOT_FILES)?;
+        let root = authority::CertificateAuthority::open(folder, ROOT_FILES)?;
         Ok(Self { root, issuer: None, validity: valid_for(LIFETIME, now) })
     }
 
@@ -77,7 +77,7 @@ impl Authority {
     }
 }
 
-fn files_of(authority: &authority::Authority, [certificate, key]: [&str; 2]) -> [File; 2] {
+fn files_of(authority: &authority::CertificateAuthority, [certificate, key]: [&str; 2]) -> [File; 2] {
     [
         File::public(certificate, authority.certificate_pem().to_owned()),
         File::private(key, authority.key_pem()),

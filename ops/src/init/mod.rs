@@ -32,7 +32,9 @@ use wire::discover::HubAddress;
 
 use authority::Authority;
 use files::File;
-pub use plan::{Camera, HubPlan, Made, Member, Plan, SitePlan, Stream};
+pub use plan::{
+    CreatedInstallation, HubPlan, InstallationPlan, NodePlan, PlannedCamera, PlannedStream, SitePlan,
+};
 pub use renew::renew;
 use service::config::loader;
 
@@ -69,7 +71,7 @@ pub fn run(args: Args) -> Result<()> {
         print!("{}", renewed(&renew(&args.dir, &args.sites, &args.hub)?));
         return Ok(());
     }
-    let mut plan = Plan::new(args.dir);
+    let mut plan = InstallationPlan::new(args.dir);
     let hubs = hubs(&args.hub)?;
     let none_yet = !contains_hub(&plan.dir);
     plan.hub = hubs.first().cloned().or_else(|| none_yet.then(|| HubPlan::new(hub_defaults::HUB_NAME)));
@@ -84,7 +86,7 @@ pub fn run(args: Args) -> Result<()> {
     let made = init(&plan)?;
     let mut others = Vec::new();
     for hub in hubs.into_iter().skip(1) {
-        others.extend(init(&Plan { hub: Some(hub), sites: Vec::new(), ..plan.clone() })?.hub);
+        others.extend(init(&InstallationPlan { hub: Some(hub), sites: Vec::new(), ..plan.clone() })?.hub);
     }
     print!("{}", next_steps(&made, &others, address_given));
     Ok(())
@@ -149,11 +151,11 @@ fn hubs(asked: &[String]) -> Result<Vec<HubPlan>> {
         let (name, address) = text.split_once('=').with_context(|| {
             format!("--hub {text} has no address: with several nodes, write NAME=HOST:PORT for each")
         })?;
-        Ok(Member { name: name.to_owned(), address: address.to_owned() })
+        Ok(NodePlan { name: name.to_owned(), address: address.to_owned() })
     };
     let members = asked.iter().map(member).collect::<Result<Vec<_>>>()?;
     ensure!(members.len() != 2, "a hub of two nodes stops if either fails: create one node, or three");
-    let hub = |own: &Member| HubPlan {
+    let hub = |own: &NodePlan| HubPlan {
         folder: Some(own.name.clone()),
         members: members.clone(),
         ..HubPlan::new(&own.name)
@@ -162,7 +164,7 @@ fn hubs(asked: &[String]) -> Result<Vec<HubPlan>> {
 }
 
 /// Creates the files of `plan`.
-pub fn init(plan: &Plan) -> Result<Made> {
+pub fn init(plan: &InstallationPlan) -> Result<CreatedInstallation> {
     let ca = plan.dir.join("ca");
     let hub = plan.hub.as_ref().map(|hub| (hub, plan.dir.join(hub.folder.as_deref().unwrap_or("hub"))));
     let sites = plan.sites.iter().map(|site| (site, plan.dir.join("sites").join(site.id.as_str())));
@@ -204,7 +206,7 @@ pub fn init(plan: &Plan) -> Result<Made> {
     for (to, mode, files) in &folders {
         files::folder(to, *mode, files)?;
     }
-    Ok(Made {
+    Ok(CreatedInstallation {
         ca: (ca, new),
         hub: hub.map(|(_, to)| to.join("hub.toml")),
         sites: sites.into_iter().map(|(site, to)| (site.id.clone(), to.join("site.toml"))).collect(),
@@ -258,7 +260,7 @@ fn files_in(folder: &Path) -> Vec<String> {
     if files.is_empty() { vec![folder.display().to_string()] } else { files }
 }
 
-fn next_steps(made: &Made, others: &[PathBuf], address_given: bool) -> String {
+fn next_steps(made: &CreatedInstallation, others: &[PathBuf], address_given: bool) -> String {
     let mut steps = Vec::new();
     let (ca, new) = &made.ca;
     if *new {

@@ -8,11 +8,11 @@ use service::config::Secret;
 use site_agent::config::defaults;
 use wire::discover::HubAddress;
 use wire::transport::HUB_NAME;
-use wire::{Replicate, SiteId, UnixMicros};
+use wire::{ReplicationMode, SiteId, UnixMicros};
 
 /// What to create. `None` means the default everywhere.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct InstallationPlan {
     /// The folder to create. If it exists, its certificate authority is used.
     pub dir: PathBuf,
     pub hub: Option<HubPlan>,
@@ -22,7 +22,7 @@ pub struct Plan {
     pub now: UnixMicros,
 }
 
-impl Plan {
+impl InstallationPlan {
     /// An empty plan for `dir`.
     pub fn new(dir: impl Into<PathBuf>) -> Self {
         // Every hub certificate has this name; operators can add it to the sites' DNS.
@@ -42,7 +42,7 @@ pub struct HubPlan {
     pub folder: Option<String>,
     /// All nodes that start the control log together, including this one. Empty for a single node. A node's
     /// id is its position in the list, from 1.
-    pub members: Vec<Member>,
+    pub members: Vec<NodePlan>,
     pub vault_dir: Option<String>,
     pub control_dir: Option<String>,
     /// How long a recorder has to be stable before it gets its authority back, in seconds.
@@ -52,7 +52,7 @@ pub struct HubPlan {
 }
 
 #[derive(Clone, Debug)]
-pub struct Member {
+pub struct NodePlan {
     pub name: String,
     /// Its address for sites and other nodes: `HOST:PORT`.
     pub address: String,
@@ -79,7 +79,7 @@ pub struct SitePlan {
     pub http_listen: Option<String>,
     /// The kind of standby.
     pub tier: Option<String>,
-    pub cameras: Vec<Camera>,
+    pub cameras: Vec<PlannedCamera>,
 }
 
 impl SitePlan {
@@ -100,7 +100,7 @@ impl SitePlan {
 }
 
 #[derive(Clone, Debug)]
-pub struct Camera {
+pub struct PlannedCamera {
     pub id: String,
     pub name: Option<String>,
     pub audio: bool,
@@ -108,17 +108,17 @@ pub struct Camera {
     pub metadata: bool,
     /// The ONVIF address for keyframe requests.
     pub onvif: Option<String>,
-    pub streams: Vec<Stream>,
+    pub streams: Vec<PlannedStream>,
 }
 
-impl Camera {
+impl PlannedCamera {
     /// A camera with one stream, `main`, without a password.
     pub fn new(id: impl Into<String>, url: impl Into<String>) -> Self {
-        let stream = Stream {
+        let stream = PlannedStream {
             name: "main".to_owned(),
             url: url.into(),
             credentials: None,
-            replicate: Replicate::default(),
+            replicate: ReplicationMode::default(),
         };
         let (audio, metadata) = (defaults::AUDIO, defaults::METADATA);
         Self { id: id.into(), name: None, audio, metadata, onvif: None, streams: vec![stream] }
@@ -126,17 +126,17 @@ impl Camera {
 }
 
 #[derive(Clone, Debug)]
-pub struct Stream {
+pub struct PlannedStream {
     pub name: String,
     /// The URL without credentials.
     pub url: String,
     pub credentials: Option<(String, Secret)>,
     /// The replication policy.
-    pub replicate: Replicate,
+    pub replicate: ReplicationMode,
 }
 
 #[derive(Clone, Debug)]
-pub struct Made {
+pub struct CreatedInstallation {
     /// The certificate authority's folder, and whether it is new.
     pub ca: (PathBuf, bool),
     /// The hub's configuration, if a hub was created.

@@ -7,13 +7,13 @@ use dc_hub::config::defaults as hub_defaults;
 use recorder::camera::AddressRange;
 use recorder::settings::Tier;
 use sender::settings::congestion::Controller;
-use service::config::check::Choice;
+use service::config::check::EnumSetting;
 use site_agent::config::defaults;
 use wire::discover::HubAddress;
-use wire::{Replicate, SiteId};
+use wire::{ReplicationMode, SiteId};
 
 use super::authority::{HTTPS, HTTPS_KEY};
-use super::plan::{Camera, HubPlan, SitePlan};
+use super::plan::{HubPlan, PlannedCamera, SitePlan};
 
 const SITE: &str = include_str!("site.toml");
 const HUB: &str = include_str!("hub.toml");
@@ -108,7 +108,7 @@ fn allow(plan: &HubPlan) -> String {
     plan.cameras.iter().map(section).collect()
 }
 
-fn write_camera(text: &mut String, camera: &Camera) -> std::fmt::Result {
+fn write_camera(text: &mut String, camera: &PlannedCamera) -> std::fmt::Result {
     writeln!(text, "\n[[camera]]\nid = {}", quote(&camera.id))?;
     writeln!(text, "name = {}", quote(camera.name.as_deref().unwrap_or(&camera.id)))?;
     writeln!(text, "audio = {}\nmetadata = {}", camera.audio, camera.metadata)?;
@@ -117,7 +117,7 @@ fn write_camera(text: &mut String, camera: &Camera) -> std::fmt::Result {
     }
     for stream in &camera.streams {
         writeln!(text, "\n[[camera.stream]]\nname = {}\nurl = {}", quote(&stream.name), quote(&stream.url))?;
-        if stream.replicate != Replicate::default() {
+        if stream.replicate != ReplicationMode::default() {
             writeln!(text, "replicate = {}", quote(stream.replicate.name()))?;
         }
         if let Some((username, password)) = &stream.credentials {

@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use dc_hub::config::{HUB_SECTIONS, HubConfig, hub_keys, load_hub_with};
-use service::config::{Outcome, Problem, Secret};
+use service::config::{ConfigProblem, Secret, ValidationResult};
 use site_agent::config::{SITE_SECTIONS, SiteConfig, load_site_with, site_keys};
 use wire::transport::{CertificateSubject, Identity};
 
@@ -15,11 +15,11 @@ fn site(id: &str) -> SitePlan {
     SitePlan::new(SiteId::new(id).unwrap())
 }
 
-fn load_site(file: &Path) -> Outcome<SiteConfig> {
+fn load_site(file: &Path) -> ValidationResult<SiteConfig> {
     load_site_with(file, std::iter::empty())
 }
 
-fn load_hub(file: &Path) -> Outcome<HubConfig> {
+fn load_hub(file: &Path) -> ValidationResult<HubConfig> {
     load_hub_with(file, std::iter::empty())
 }
 
@@ -48,7 +48,7 @@ fn contents(dir: &Path) -> BTreeMap<String, String> {
 #[test]
 fn the_daemons_accept_the_generated_files() {
     let temp = tempfile::tempdir().unwrap();
-    let mut plan = Plan::new(temp.path().join("estate"));
+    let mut plan = InstallationPlan::new(temp.path().join("estate"));
     plan.hub = Some(HubPlan::new("hub-1"));
     plan.sites = vec![site("shop-1"), site("shop-2")];
     let made = init(&plan).unwrap();
@@ -100,7 +100,7 @@ fn the_daemons_accept_the_generated_files() {
 #[test]
 fn nothing_is_written_over() {
     let temp = tempfile::tempdir().unwrap();
-    let mut plan = Plan::new(temp.path());
+    let mut plan = InstallationPlan::new(temp.path());
     plan.hub = Some(HubPlan::new("hub-1"));
     plan.sites = vec![site("shop-1")];
     init(&plan).unwrap();
@@ -182,10 +182,12 @@ fn a_site_that_is_added_later_finds_the_hub_where_the_others_do() {
 #[test]
 fn a_renewal_changes_certificates_and_nothing_else() {
     let temp = tempfile::tempdir().unwrap();
-    let mut plan = Plan::new(temp.path());
+    let mut plan = InstallationPlan::new(temp.path());
     plan.hub = Some(HubPlan::new("hub-1"));
-    plan.sites =
-        vec![SitePlan { cameras: vec![Camera::new("till-1", "rtsp://10.0.0.5/one")], ..site("shop-1") }];
+    plan.sites = vec![SitePlan {
+        cameras: vec![PlannedCamera::new("till-1", "rtsp://10.0.0.5/one")],
+        ..site("shop-1")
+    }];
     init(&plan).unwrap();
     let (before, modes) = (contents(temp.path()), tree(temp.path()));
     let folders = renew(temp.path(), &[SiteId::new("shop-1").unwrap()], &["hub-1".to_owned()]).unwrap();
@@ -223,7 +225,7 @@ fn a_renewal_changes_certificates_and_nothing_else() {
 #[test]
 fn a_plan_can_say_everything() {
     let temp = tempfile::tempdir().unwrap();
-    let mut plan = Plan::new(temp.path());
+    let mut plan = InstallationPlan::new(temp.path());
     plan.hub_address = "127.0.0.1:17443".parse().unwrap();
     plan.hub = Some(HubPlan {
         name: "hub-9".to_owned(),
@@ -232,7 +234,7 @@ fn a_plan_can_say_everything() {
         vault_dir: Some("vault".to_owned()),
         ..HubPlan::default()
     });
-    let mut camera = Camera::new("till-1", "rtsp://127.0.0.1:8554/@name@?a=\"b\"");
+    let mut camera = PlannedCamera::new("till-1", "rtsp://127.0.0.1:8554/@name@?a=\"b\"");
     camera.name = Some("Till \"1\" \\ @id@\n".to_owned());
     camera.streams[0].credentials = Some(("viewer".to_owned(), Secret::new("p\"w\\\u{7f}ü@")));
     plan.sites = vec![SitePlan {
@@ -241,7 +243,7 @@ fn a_plan_can_say_everything() {
         segment_s: Some(4),
         fragment_ms: Some(500),
         http_listen: Some("127.0.0.2:0".to_owned()),
-        cameras: vec![camera, Camera::new("till-2", "rtsp://127.0.0.1:8554/two")],
+        cameras: vec![camera, PlannedCamera::new("till-2", "rtsp://127.0.0.1:8554/two")],
         ..site("shop-1")
     }];
     let srv: wire::discover::HubAddress = "_holdfast._udp.example.com".parse().unwrap();
@@ -284,7 +286,7 @@ fn templates_have_every_key() {
         let own = sections.iter().filter(|section| !section.is_empty() && !section.starts_with("host[0]."));
         own.flat_map(|section| keys(section).iter().map(move |key| (*section, *key))).collect::<Vec<_>>()
     };
-    let site = template::site(&site("shop-1"), &Plan::new("").hub_address);
+    let site = template::site(&site("shop-1"), &InstallationPlan::new("").hub_address);
     let hub = template::hub(&HubPlan::new("hub-1"));
     for (text, keys) in [(&site, known(site_keys, SITE_SECTIONS)), (&hub, known(hub_keys, HUB_SECTIONS))] {
         for (section, key) in keys.into_iter().filter(|(_, key)| {
@@ -322,7 +324,11 @@ fn templates_have_every_key() {
 }
 
 /// Loads `text` in place of a configuration that init made.
-fn reload<T>(file: &Path, text: &str, load: impl Fn(&Path) -> Outcome<T>) -> Result<T, Vec<Problem>> {
+fn reload<T>(
+    file: &Path,
+    text: &str,
+    load: impl Fn(&Path) -> ValidationResult<T>,
+) -> Result<T, Vec<ConfigProblem>> {
     let file = file.with_file_name("other.toml");
     fs::write(&file, text).unwrap();
     load(&file).map(|(config, _)| config)
@@ -335,7 +341,7 @@ const HTTPS: &str =
 #[test]
 fn templates_show_the_defaults() {
     let temp = tempfile::tempdir().unwrap();
-    let mut plan = Plan::new(temp.path());
+    let mut plan = InstallationPlan::new(temp.path());
     plan.hub = Some(HubPlan::new("hub-1"));
     plan.sites = vec![site("shop-1")];
     let made = init(&plan).unwrap();

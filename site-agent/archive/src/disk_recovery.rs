@@ -23,14 +23,14 @@ const LOOK: Duration = Duration::from_secs(2);
 pub struct RestartAfterDiskRecovery(Arc<AtomicBool>);
 
 /// A part of the program that stops permanently when its disk fails.
-pub struct WatchedPart {
+pub struct WatchedComponent {
     /// Has it stopped?
     failed: Box<dyn Fn() -> bool + Send>,
     /// Would it work after a restart? Accesses the disk and may block.
     works: Arc<dyn Fn() -> bool + Send + Sync>,
 }
 
-impl WatchedPart {
+impl WatchedComponent {
     /// An archive. `failed` reports other failures on its disk.
     pub fn archive(archive: Archive, failed: impl Fn() -> bool + Send + 'static) -> Self {
         let works = move || {
@@ -53,12 +53,12 @@ impl WatchedPart {
 impl RestartAfterDiskRecovery {
     /// Watches an archive. Shuts the daemon down to restart it.
     pub fn watch(archive: Archive, failed: impl Fn() -> bool + Send + 'static, workers: &Workers) -> Self {
-        Self::watch_all(vec![WatchedPart::archive(archive, failed)], workers)
+        Self::watch_all(vec![WatchedComponent::archive(archive, failed)], workers)
     }
 
     /// Watches several parts. The program ends when some of them have failed and all their disks work
     /// again.
-    pub fn watch_all(parts: Vec<WatchedPart>, workers: &Workers) -> Self {
+    pub fn watch_all(parts: Vec<WatchedComponent>, workers: &Workers) -> Self {
         let restart = Self::default();
         let (is_due, shutdown) = (restart.0.clone(), workers.shutdown_token());
         workers.spawn_until_shutdown("disk recovery", |_| async move {
@@ -84,7 +84,7 @@ impl RestartAfterDiskRecovery {
     }
 }
 
-async fn work_again(parts: Vec<WatchedPart>) {
+async fn work_again(parts: Vec<WatchedComponent>) {
     let mut looks = tokio::time::interval(LOOK);
     looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
@@ -136,8 +136,8 @@ mod tests {
             true
         };
         let parts = vec![
-            WatchedPart::folder(dir.path(), 1, || true),
-            WatchedPart::folder(dir.path(), u64::MAX, broken),
+            WatchedComponent::folder(dir.path(), 1, || true),
+            WatchedComponent::folder(dir.path(), u64::MAX, broken),
         ];
         let restart = RestartAfterDiskRecovery::watch_all(parts, &Workers::new(stop.clone()));
         for _ in 0..2 {

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use service::state_file::{State, StateFile};
+use service::state_file::{StateFile, VersionedState};
 use wire::holds::{Digest, check, version};
 use wire::{SiteId, UnixMicros, proto};
 
@@ -62,7 +62,7 @@ struct File {
     left: Vec<Row>,
 }
 
-impl State for File {}
+impl VersionedState for File {}
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Row {
@@ -143,7 +143,7 @@ impl SiteHolds {
     }
 
     /// For the status.
-    pub fn shown(&self) -> Value {
+    pub fn status_json(&self) -> Value {
         let inner = self.lock();
         let rows = |rows: &[Row]| rows.iter().map(|row| json!(row)).collect::<Vec<_>>();
         json!({

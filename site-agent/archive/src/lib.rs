@@ -7,7 +7,7 @@
 //! | [`holds`] | what the hub has asked a site to keep |
 //! | [`scrub`] | re-reads everything regularly, and repairs damaged files |
 //! | [`compare`] | compares a file with its entry |
-//! | [`live`], [`tails`] | segments that are being recorded |
+//! | [`live`], [`unfinished`] | segments that are being recorded |
 //! | [`coverage`], [`timeline`] | what was recorded when, and why not |
 //! | [`disk_recovery`] | restarts a daemon when a failed disk works again |
 //! | [`settings`] | the configuration of all this |
@@ -24,16 +24,17 @@ pub mod scrub;
 pub mod settings;
 pub mod startup;
 mod store;
-pub mod tails;
 pub mod timeline;
+pub mod unfinished;
 pub mod verify_command;
 
 pub use store::{
-    Archive, ArchiveError, Change, ClockStep, Damage, DeletedToOpen, Disk, DiskNumber, DiskSpace, Disks,
-    Done, Event, Footage, HeldSegment, LedgerRecord, LedgerSegment, MayDelete, OpenSegment, PreviousRuns,
-    RecoveredFile, Restored, Result, Sender, SpaceReservation, StoredEntry, TOMBSTONE_SPAN_MAX, Usage,
-    WriteOffError, WrittenOffDisk, adopt, disk_space, disks, layout, new_origin, other_site_in, read_at,
-    recover, recover_standby_runs, segment_files, transient, verify,
+    Archive, ArchiveChange, ArchiveError, ArchiveEvent, ChangeOutcome, ClockStep, DamageCounts, Disk,
+    DiskNumber, DiskSpace, Disks, EmergencyDeletion, EmergencyDeletionFilter, FootageFilter, LedgerRecord,
+    LedgerSegment, LedgerSender, OpenSegment, PreviousRuns, RecoveredFile, RestoredLedger, Result,
+    SpaceReservation, StoredEntry, StoredSegment, TOMBSTONE_SPAN_MAX, Usage, WriteOffError, WrittenOffDisk,
+    disk_space, disks, import, layout, new_origin, other_site_in, read_at, recover, recover_standby_runs,
+    segment_files, transient, verify,
 };
 #[doc(hidden)]
-pub use store::{fixtures, work};
+pub use store::{fixtures, read_counts};

@@ -5,7 +5,7 @@
 //! its own open segment. Queues are limited: a slow subscriber loses parts and receives an error
 //! ([`RecvError::Lagged`]), but recording never waits.
 //!
-//! At a hub, the memory for open segments is limited ([`Live::bounded`]). If it is exceeded, the site that
+//! At a hub, the memory for open segments is limited ([`LiveSegments::bounded`]). If it is exceeded, the site that
 //! uses the most loses its longest open segment, and new viewers of that stream have to wait for the next
 //! one.
 
@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use media::Preview;
+use media::FragmentPreview;
 pub use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{broadcast, watch};
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros};
@@ -54,14 +54,14 @@ pub struct LivePart {
 }
 
 /// The latest preview of a stream that is recorded in this process.
-pub type Previews = watch::Sender<Option<Arc<(LedgerId, Preview)>>>;
+pub type PreviewSender = watch::Sender<Option<Arc<(LedgerId, FragmentPreview)>>>;
 
 #[derive(Debug)]
 struct Feed {
     /// The open segment of each recorder; the one updated last is at the end.
     open: Vec<Open>,
     followers: broadcast::Sender<Arc<LivePart>>,
-    previews: Previews,
+    previews: PreviewSender,
 }
 
 /// The parts of a recorder's open segment. Empty if it was too large.
@@ -78,7 +78,7 @@ struct Open {
 
 /// The open segments of all streams.
 #[derive(Debug)]
-pub struct Live {
+pub struct LiveSegments {
     open: Mutex<Feeds>,
     tap: broadcast::Sender<Arc<LivePart>>,
 }
@@ -91,14 +91,14 @@ struct Feeds {
     kept_max: usize,
 }
 
-impl Default for Live {
+impl Default for LiveSegments {
     /// Unlimited, for a site: its memory use is limited by its number of streams.
     fn default() -> Self {
         Self::bounded(u64::MAX)
     }
 }
 
-impl Live {
+impl LiveSegments {
     /// Keeps at most `bytes` for all sites together.
     pub fn bounded(bytes: u64) -> Self {
         let kept_max = usize::try_from(bytes).unwrap_or(usize::MAX);
@@ -143,7 +143,7 @@ impl Live {
     }
 
     /// The channel for previews. It exists while the stream has an open segment or is followed.
-    pub fn previews(&self, site: &SiteId, stream: &StreamId) -> Option<Previews> {
+    pub fn previews(&self, site: &SiteId, stream: &StreamId) -> Option<PreviewSender> {
         self.feeds().of.get(&(site.clone(), stream.clone())).map(|feed| feed.previews.clone())
     }
 
@@ -213,7 +213,7 @@ impl Feed {
         Self {
             open: Vec::new(),
             followers: broadcast::channel(FOLLOWER_PARTS).0,
-            previews: Previews::new(None),
+            previews: PreviewSender::new(None),
         }
     }
 
@@ -272,7 +272,7 @@ mod tests {
 
     #[test]
     fn eviction_hits_the_site_that_uses_most_memory() {
-        let live = Live::bounded(1000);
+        let live = LiveSegments::bounded(1000);
         let kept =
             |site: &str, stream: &str| live.open(&SiteId::new(site).unwrap(), &stream.parse().unwrap()).len();
         live.publish(part("shop-1", "till-1/main", 0, 100));
@@ -288,7 +288,7 @@ mod tests {
 
     #[test]
     fn closed_segments_no_longer_count() {
-        let live = Live::bounded(1000);
+        let live = LiveSegments::bounded(1000);
         let one = part("shop-1", "till-1/main", 0, 900);
         live.publish(one.clone());
         live.closed(&one.site, &one.ledger, one.segment);

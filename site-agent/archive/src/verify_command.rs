@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::store::verify::{Progress, Report, verify_with};
+use crate::store::verify::{VerifyProgress, VerifyReport, verify_with};
 
 #[derive(clap::Args, Clone, Debug)]
 pub struct VerifyArgs {
@@ -20,7 +20,7 @@ pub struct VerifyArgs {
 /// archive is intact.
 pub fn run_verify(VerifyArgs { dir, disks, json }: &VerifyArgs) -> anyhow::Result<bool> {
     let mut shown = 0;
-    let show = |progress: Progress| {
+    let show = |progress: VerifyProgress| {
         if progress.done - shown >= 1000 {
             shown = progress.done;
             eprintln!("{} of {} entries", progress.done, progress.total);
@@ -35,7 +35,7 @@ pub fn run_verify(VerifyArgs { dir, disks, json }: &VerifyArgs) -> anyhow::Resul
     Ok(report.ok)
 }
 
-fn print_report(dir: &Path, report: &Report) {
+fn print_report(dir: &Path, report: &VerifyReport) {
     for bad in &report.bad {
         println!("BAD   {bad}");
     }

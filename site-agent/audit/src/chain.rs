@@ -6,7 +6,7 @@ const HASH_CHARACTERS: usize = 64;
 
 /// How far a log goes: the number of its lines, and the hash that stands in front of the last one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Position {
+pub struct ChainPosition {
     pub lines: u64,
     pub hash: Hash,
 }
@@ -18,7 +18,7 @@ pub struct BrokenChain {
     pub line: u64,
 }
 
-impl Position {
+impl ChainPosition {
     /// Before the first line.
     pub const START: Self = Self { lines: 0, hash: Hash::from_bytes([0; 32]) };
 
@@ -62,12 +62,12 @@ mod tests {
 
     #[test]
     fn no_line_can_be_changed_removed_or_moved() {
-        let (mut end, mut text) = (Position::START, String::new());
+        let (mut end, mut text) = (ChainPosition::START, String::new());
         for line in ["one", "two", "three"] {
             end.append(line, &mut text);
         }
         let check = |lines: &[&str]| {
-            let mut position = Position::START;
+            let mut position = ChainPosition::START;
             lines.iter().try_for_each(|line| position.accept(line).map(drop)).map(|()| position)
         };
         let lines: Vec<&str> = text.lines().collect();

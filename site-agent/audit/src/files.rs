@@ -10,7 +10,7 @@ use blake3::Hash;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
-use crate::chain::{BrokenChain, Position, split};
+use crate::chain::{BrokenChain, ChainPosition, split};
 use crate::record::Record;
 
 /// A file is read as a whole, so it stays small.
@@ -30,7 +30,7 @@ struct Header {
 #[derive(Debug)]
 pub(crate) struct LogFiles {
     dir: PathBuf,
-    end: Position,
+    end: ChainPosition,
     /// The time of the last record.
     last: UnixMicros,
     /// The newest file and its length. `None`: the next line begins a new one.
@@ -39,7 +39,7 @@ pub(crate) struct LogFiles {
 
 /// The content of one file.
 pub(crate) struct LogFile {
-    pub(crate) start: Position,
+    pub(crate) start: ChainPosition,
     pub(crate) began: UnixMicros,
     /// The lines, with their hashes.
     pub(crate) text: String,
@@ -49,7 +49,7 @@ impl LogFiles {
     /// Opens or creates a log. A line that a power cut has left incomplete is removed.
     pub(crate) fn open(dir: PathBuf) -> io::Result<Self> {
         fs::create_dir_all(&dir)?;
-        let mut log = Self { dir, end: Position::START, last: UnixMicros(0), current: None };
+        let mut log = Self { dir, end: ChainPosition::START, last: UnixMicros(0), current: None };
         let Some(newest) = paths(&log.dir)?.pop() else { return Ok(log) };
         let text = fs::read_to_string(&newest)?;
         let complete = text.rfind('\n').map_or(0, |end| end + 1);
@@ -79,7 +79,7 @@ impl LogFiles {
         Ok(log)
     }
 
-    pub(crate) fn end(&self) -> Position {
+    pub(crate) fn end(&self) -> ChainPosition {
         self.end
     }
 
@@ -96,7 +96,7 @@ impl LogFiles {
 
     /// Appends lines of the log of which this is a copy. `start` is the position before them, which is later than the end of
     /// this copy if records between were too old to be kept.
-    pub(crate) fn append_copy(&mut self, start: Position, lines: &str) -> io::Result<()> {
+    pub(crate) fn append_copy(&mut self, start: ChainPosition, lines: &str) -> io::Result<()> {
         if start.lines < self.end.lines {
             return Ok(()); // they were sent twice
         }
@@ -113,7 +113,7 @@ impl LogFiles {
         self.write(lines, end, last)
     }
 
-    fn write(&mut self, text: &str, end: Position, last: UnixMicros) -> io::Result<()> {
+    fn write(&mut self, text: &str, end: ChainPosition, last: UnixMicros) -> io::Result<()> {
         // After an error the end of the file is unknown, so a new file begins.
         let current = self.current.take().filter(|(_, bytes)| *bytes < FILE_BYTES);
         let (mut file, bytes) = match current {
@@ -145,8 +145,8 @@ impl LogFiles {
 
     /// Lines from number `from` on, or from the oldest that is left: `bytes_max` at most, but at least one. Also returns the
     /// position before the first of them.
-    pub(crate) fn lines_from(dir: &Path, from: u64, bytes_max: usize) -> io::Result<(Position, String)> {
-        let (mut position, mut lines) = (Position::START, String::new());
+    pub(crate) fn lines_from(dir: &Path, from: u64, bytes_max: usize) -> io::Result<(ChainPosition, String)> {
+        let (mut position, mut lines) = (ChainPosition::START, String::new());
         for path in paths(dir)?.into_iter().rev() {
             let Some(file) = LogFile::read(&path)? else { continue };
             let is_it = file.start.lines <= from;
@@ -188,12 +188,12 @@ impl LogFile {
         let end = text.find('\n')?;
         let header: Header = serde_json::from_str(text.get(..end)?).ok()?;
         text.drain(..=end);
-        let start = Position { lines: header.first, hash: Hash::from_hex(header.after).ok()? };
+        let start = ChainPosition { lines: header.first, hash: Hash::from_hex(header.after).ok()? };
         Some(Self { start, began: header.began_us, text })
     }
 }
 
-fn take(file: &LogFile, from: u64, bytes_max: usize) -> (Position, String) {
+fn take(file: &LogFile, from: u64, bytes_max: usize) -> (ChainPosition, String) {
     let (mut position, mut taken) = (file.start, String::new());
     for line in file.text.lines() {
         if position.lines >= from.max(file.start.lines) {
@@ -203,7 +203,7 @@ fn take(file: &LogFile, from: u64, bytes_max: usize) -> (Position, String) {
             taken.push_str(line);
             taken.push('\n');
         } else if let Some((hash, _)) = split(line) {
-            position = Position { lines: position.lines + 1, hash };
+            position = ChainPosition { lines: position.lines + 1, hash };
         }
     }
     (position, taken)

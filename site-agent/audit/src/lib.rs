@@ -12,7 +12,7 @@ mod log;
 mod query;
 mod record;
 
-pub use chain::{BrokenChain, Position};
-pub use log::{AuditLog, Batch, Head, LogName};
-pub use query::{Cursor, Filter, Found, Page};
+pub use chain::{BrokenChain, ChainPosition};
+pub use log::{AuditLog, LogHead, LogName, ReplicationBatch};
+pub use query::{Cursor, Filter, MatchedRecord, Page};
 pub use record::{Outcome, Record};

@@ -11,7 +11,7 @@ use blake3::Hash;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::chain::Position;
+use crate::chain::ChainPosition;
 use crate::files::LogFiles;
 use crate::query::{Cursor, Filter, Page, search};
 use crate::record::Record;
@@ -30,14 +30,14 @@ pub struct LogName(String);
 
 /// How far a log goes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Head {
+pub struct LogHead {
     pub log: LogName,
     pub lines: u64,
 }
 
 /// Lines of a log, for a copy of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Batch {
+pub struct ReplicationBatch {
     pub log: LogName,
     /// The number of lines before these.
     first: u64,
@@ -55,7 +55,7 @@ struct Inner {
     name: LogName,
     keep: Duration,
     queue: mpsc::Sender<(Record, oneshot::Sender<()>)>,
-    end: Arc<Mutex<Position>>,
+    end: Arc<Mutex<ChainPosition>>,
     copies: Mutex<BTreeMap<LogName, LogFiles>>,
 }
 
@@ -139,30 +139,35 @@ impl AuditLog {
     }
 
     /// How far this daemon's own log goes.
-    pub fn head(&self) -> Head {
-        Head { log: self.0.name.clone(), lines: lock(&self.0.end).lines }
+    pub fn head(&self) -> LogHead {
+        LogHead { log: self.0.name.clone(), lines: lock(&self.0.end).lines }
     }
 
     /// The part of another daemon's log that the local copy lacks.
-    pub fn missing(&self, theirs: &Head) -> Option<Head> {
+    pub fn missing(&self, theirs: &LogHead) -> Option<LogHead> {
         let copies = lock(&self.0.copies);
         let lines = copies.get(&theirs.log).map_or(0, |copy| copy.end().lines);
-        (lines < theirs.lines).then(|| Head { log: theirs.log.clone(), lines })
+        (lines < theirs.lines).then(|| LogHead { log: theirs.log.clone(), lines })
     }
 
     /// Lines of this daemon's own log that follow `from`, about `bytes_max` at most.
-    pub fn lines_after(&self, from: &Head, bytes_max: usize) -> io::Result<Option<Batch>> {
+    pub fn lines_after(&self, from: &LogHead, bytes_max: usize) -> io::Result<Option<ReplicationBatch>> {
         if from.log != self.0.name {
             return Ok(None);
         }
         let dir = self.0.dir.join(self.0.name.as_str());
         let (start, lines) = LogFiles::lines_from(&dir, from.lines, bytes_max)?;
         let after = start.hash.to_hex().to_string();
-        Ok((!lines.is_empty()).then(|| Batch { log: from.log.clone(), first: start.lines, after, lines }))
+        Ok((!lines.is_empty()).then(|| ReplicationBatch {
+            log: from.log.clone(),
+            first: start.lines,
+            after,
+            lines,
+        }))
     }
 
     /// Stores lines of another daemon's log. Fails if they don't continue what is here.
-    pub fn store_copy(&self, batch: &Batch) -> io::Result<()> {
+    pub fn store_copy(&self, batch: &ReplicationBatch) -> io::Result<()> {
         let after = Hash::from_hex(&batch.after).map_err(io::Error::other)?;
         let mut copies = lock(&self.0.copies);
         if !copies.contains_key(&batch.log) {
@@ -172,7 +177,7 @@ impl AuditLog {
             copies.insert(batch.log.clone(), LogFiles::open(self.0.dir.join(batch.log.as_str()))?);
         }
         let Some(copy) = copies.get_mut(&batch.log) else { return Ok(()) };
-        copy.append_copy(Position { lines: batch.first, hash: after }, &batch.lines)
+        copy.append_copy(ChainPosition { lines: batch.first, hash: after }, &batch.lines)
     }
 
     /// Deletes records that are too old.
@@ -191,7 +196,7 @@ impl AuditLog {
 fn write(
     mut files: LogFiles,
     mut waiting: mpsc::Receiver<(Record, oneshot::Sender<()>)>,
-    end: &Mutex<Position>,
+    end: &Mutex<ChainPosition>,
 ) {
     let mut batch = Vec::new();
     while let Some(first) = waiting.blocking_recv() {
@@ -233,7 +238,8 @@ mod tests {
     fn found(log: &AuditLog, filter: &Filter) -> Vec<(String, String)> {
         let page = log.search(filter, None, 100).unwrap();
         assert_eq!(page.broken, []);
-        let pair = |found: crate::query::Found| (found.record.who, found.record.site.unwrap_or_default());
+        let pair =
+            |found: crate::query::MatchedRecord| (found.record.who, found.record.site.unwrap_or_default());
         page.records.into_iter().map(pair).collect()
     }
 

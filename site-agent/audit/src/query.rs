@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
-use crate::chain::{BrokenChain, Position, split};
+use crate::chain::{BrokenChain, ChainPosition, split};
 use crate::files::{LogFile, paths};
 use crate::record::{Outcome, Record};
 
@@ -34,7 +34,7 @@ pub struct Cursor {
 
 /// A record, and where it is.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Found {
+pub struct MatchedRecord {
     /// The log of the daemon that wrote it.
     pub log: String,
     /// Its number in that log.
@@ -47,7 +47,7 @@ pub struct Found {
 #[derive(Clone, Debug, Default)]
 pub struct Page {
     /// The newest first.
-    pub records: Vec<Found>,
+    pub records: Vec<MatchedRecord>,
     /// Where the next page begins, if there may be one.
     pub next: Option<Cursor>,
     /// Records that were changed, or that follow one that was removed: log and number.
@@ -80,7 +80,7 @@ impl Cursor {
         Some(Self { at: UnixMicros(at.parse().ok()?), line: line.parse().ok()?, log: log.to_owned() })
     }
 
-    fn of(found: &Found) -> Self {
+    fn of(found: &MatchedRecord) -> Self {
         Self { at: found.record.at_us, log: found.log.clone(), line: found.number }
     }
 }
@@ -131,7 +131,7 @@ fn search_log(
         bytes += file.text.len();
         let mut last = None;
         for (number, record) in records(name, &file, &mut page.broken).into_iter().rev() {
-            let found = Found { log: name.to_owned(), number, record };
+            let found = MatchedRecord { log: name.to_owned(), number, record };
             let at = Cursor::of(&found);
             if before.is_some_and(|before| at >= *before) {
                 continue;
@@ -167,7 +167,7 @@ fn records(log: &str, file: &LogFile, broken: &mut Vec<(String, u64)>) -> Vec<(u
                 broken.push((log.to_owned(), number));
                 let parts = split(line);
                 position =
-                    Position { lines: number + 1, hash: parts.map_or(position.hash, |(hash, _)| hash) };
+                    ChainPosition { lines: number + 1, hash: parts.map_or(position.hash, |(hash, _)| hash) };
                 parts.map(|(_, text)| text)
             }
         };

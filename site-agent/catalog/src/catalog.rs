@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-use crate::change::{CameraSettings, Change, ChangeId, Edit, Rejection};
+use crate::change::{CameraEdit, CameraSettings, CatalogChange, ChangeId, Rejection};
 
 /// Including those in the site's file. A standby accepts no more.
 pub const CAMERAS_MAX: usize = 256;
@@ -29,7 +29,7 @@ pub struct Catalog {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Revision {
     pub number: u64,
-    pub change: Change,
+    pub change: CatalogChange,
     /// A rejected change of the hub keeps its number, so that its author can look it up.
     pub rejection: Option<Rejection>,
 }
@@ -49,7 +49,7 @@ impl Catalog {
     }
 
     /// Whether the edits fit the present cameras. The settings themselves aren't validated.
-    pub fn check(&self, edits: &[Edit]) -> Result<(), Rejection> {
+    pub fn check(&self, edits: &[CameraEdit]) -> Result<(), Rejection> {
         if edits.len() > EDITS_MAX {
             return Err(Rejection::TooManyEdits(EDITS_MAX));
         }
@@ -58,7 +58,7 @@ impl Catalog {
         }
         let mut ids: BTreeSet<_> = self.cameras.keys().collect();
         let mut edited = BTreeSet::new();
-        for Edit { camera, before, after } in edits {
+        for CameraEdit { camera, before, after } in edits {
             if after.is_some() && self.in_file.contains_key(camera) {
                 return Err(Rejection::InFile(camera.clone()));
             }
@@ -79,16 +79,16 @@ impl Catalog {
     }
 
     /// Fails if one of the edited cameras was changed after revision `base`, or if that can't be ruled out.
-    pub fn check_unchanged_since(&self, base: u64, edits: &[Edit]) -> Result<(), Rejection> {
+    pub fn check_unchanged_since(&self, base: u64, edits: &[CameraEdit]) -> Result<(), Rejection> {
         let since = self.edits_since(base);
-        let is_changed = |edit: &&Edit| {
+        let is_changed = |edit: &&CameraEdit| {
             since.as_ref().is_none_or(|since| since.iter().any(|other| other.camera == edit.camera))
         };
         edits.iter().find(is_changed).map_or(Ok(()), |edit| Err(Rejection::Conflict(edit.camera.clone())))
     }
 
     /// Adds the next revision. It takes effect if it passes [`Self::check`] and the cameras passed their `trial`.
-    pub fn record(&mut self, change: Change, trial: Result<(), Rejection>) -> Revision {
+    pub fn record(&mut self, change: CatalogChange, trial: Result<(), Rejection>) -> Revision {
         let rejection = self.check(&change.edits).and(trial).err();
         for edit in change.edits.iter().filter(|_| rejection.is_none()) {
             match &edit.after {
@@ -105,12 +105,12 @@ impl Catalog {
     }
 
     /// The edits that restore the cameras as they were after revision `number`.
-    pub fn roll_back(&self, number: u64) -> Result<Vec<Edit>, Rejection> {
+    pub fn roll_back(&self, number: u64) -> Result<Vec<CameraEdit>, Rejection> {
         let mut then = BTreeMap::new();
         for edit in self.edits_since(number).ok_or(Rejection::UnknownRevision(number))? {
             then.entry(&edit.camera).or_insert(&edit.before);
         }
-        let edits = then.into_iter().map(|(camera, settings)| Edit {
+        let edits = then.into_iter().map(|(camera, settings)| CameraEdit {
             camera: camera.clone(),
             before: self.cameras.get(camera).cloned(),
             after: settings.clone(),
@@ -129,7 +129,7 @@ impl Catalog {
     }
 
     /// Oldest first. `None` if the history doesn't reach this revision.
-    fn edits_since(&self, number: u64) -> Option<Vec<&Edit>> {
+    fn edits_since(&self, number: u64) -> Option<Vec<&CameraEdit>> {
         let oldest = self.history.front().map_or(0, |revision| revision.number.saturating_sub(1));
         let later = self.history.iter().filter(|later| later.number > number && later.rejection.is_none());
         (oldest..=self.revision())

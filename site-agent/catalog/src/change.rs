@@ -11,7 +11,7 @@ pub struct CameraSettings {
     pub sub_url: Option<String>,
     /// The URL of the ONVIF device service.
     pub onvif: Option<String>,
-    pub login: Option<Login>,
+    pub login: Option<CameraLogin>,
     /// Of the main stream, approximately.
     pub rate_bps: Option<u64>,
     pub audio: bool,
@@ -20,7 +20,7 @@ pub struct CameraSettings {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Login {
+pub struct CameraLogin {
     pub username: String,
     pub password: SealedPassword,
 }
@@ -31,13 +31,13 @@ pub struct SealedPassword(pub String);
 
 /// Adds, changes or removes one camera.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Edit {
+pub struct CameraEdit {
     pub camera: String,
     pub before: Option<CameraSettings>,
     pub after: Option<CameraSettings>,
 }
 
-impl Edit {
+impl CameraEdit {
     /// The new settings, if they reach the camera in a way that hasn't been tried yet.
     pub fn new_access(&self) -> Option<&CameraSettings> {
         let after = self.after.as_ref()?;
@@ -54,13 +54,13 @@ pub struct ChangeId(pub u64);
 
 /// Applied completely or not at all.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Change {
+pub struct CatalogChange {
     pub id: ChangeId,
     pub by: String,
     pub at: UnixMicros,
     /// The site doesn't try the cameras first.
     pub force: bool,
-    pub edits: Vec<Edit>,
+    pub edits: Vec<CameraEdit>,
 }
 
 /// Why a change had no effect.

@@ -1,7 +1,7 @@
 //! The cameras that were set up through the API, with their revisions. Pure.
 //!
 //! A site owns its [`Catalog`] and numbers the revisions. The hub keeps a [`CatalogMirror`] of it in the control log,
-//! together with the changes that wait for the site. Every [`Change`] names the settings that it replaces and is
+//! together with the changes that wait for the site. Every [`CatalogChange`] names the settings that it replaces and is
 //! rejected if they differ by then, so no change overwrites another unnoticed.
 
 mod catalog;
@@ -11,5 +11,7 @@ mod mirror;
 mod tests;
 
 pub use catalog::{CAMERAS_MAX, Catalog, EDITS_MAX, Revision};
-pub use change::{CameraSettings, Change, ChangeId, Edit, Login, Rejection, SealedPassword};
+pub use change::{
+    CameraEdit, CameraLogin, CameraSettings, CatalogChange, ChangeId, Rejection, SealedPassword,
+};
 pub use mirror::{CatalogMirror, MirrorCommand};

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::{CAMERAS_MAX, Catalog};
-use crate::change::{Change, Rejection};
+use crate::change::{CatalogChange, Rejection};
 
 /// Fewer than the history holds, so that the outcome of each can be looked up.
 const WAITING_MAX: usize = 16;
@@ -13,14 +13,14 @@ pub struct CatalogMirror {
     /// As the site last reported it.
     pub catalog: Catalog,
     /// Delivered one at a time, oldest first.
-    pub waiting: Vec<Change>,
+    pub waiting: Vec<CatalogChange>,
     /// Why the site can't store the first waiting change.
     pub stalled: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MirrorCommand {
-    Submit(Change),
+    Submit(CatalogChange),
     /// The site's present catalog. The changes in it are no longer waiting.
     Report(Catalog),
     Stall(String),
@@ -45,7 +45,7 @@ impl CatalogMirror {
     }
 
     /// Whether the change can be submitted.
-    pub fn check(&self, change: &Change) -> Result<(), Rejection> {
+    pub fn check(&self, change: &CatalogChange) -> Result<(), Rejection> {
         self.expected().check(&change.edits)?;
         let edits: usize = self.waiting.iter().chain([change]).map(|change| change.edits.len()).sum();
         if self.waiting.len() >= WAITING_MAX || edits > CAMERAS_MAX {

@@ -3,18 +3,24 @@ use wire::UnixMicros;
 use super::*;
 
 /// Renames a camera. An empty name stands for no camera.
-fn edit(camera: &str, before: &str, after: &str) -> Edit {
+fn edit(camera: &str, before: &str, after: &str) -> CameraEdit {
     let named = |name: &str| {
         (!name.is_empty()).then(|| CameraSettings { name: name.to_owned(), ..CameraSettings::default() })
     };
-    Edit { camera: camera.to_owned(), before: named(before), after: named(after) }
+    CameraEdit { camera: camera.to_owned(), before: named(before), after: named(after) }
 }
 
-fn change(id: u64, edits: impl Into<Vec<Edit>>) -> Change {
-    Change { id: ChangeId(id), by: "root".to_owned(), at: UnixMicros(0), force: false, edits: edits.into() }
+fn change(id: u64, edits: impl Into<Vec<CameraEdit>>) -> CatalogChange {
+    CatalogChange {
+        id: ChangeId(id),
+        by: "root".to_owned(),
+        at: UnixMicros(0),
+        force: false,
+        edits: edits.into(),
+    }
 }
 
-fn catalog(edits: impl IntoIterator<Item = Edit>) -> Catalog {
+fn catalog(edits: impl IntoIterator<Item = CameraEdit>) -> Catalog {
     let mut catalog = Catalog::default();
     for (id, edit) in (1000..).zip(edits) {
         assert_eq!(catalog.record(change(id, [edit]), Ok(())).rejection, None);

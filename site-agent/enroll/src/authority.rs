@@ -20,7 +20,7 @@ use wire::UnixMicros;
 use wire::transport::{CERTIFICATE_BACKDATE, CertificateSubject, hub_dns_names, site_dns_name};
 use x509_parser::extensions::GeneralName;
 
-use crate::certificate::{self, ISSUER_NAME, LIFETIME, each_of, first_of, read_text};
+use crate::certificate::{self, ISSUER_NAME, LIFETIME, each_of, first_in_pem, read_text};
 use crate::messages::Certificates;
 
 pub use rcgen::KeyPair;
@@ -33,12 +33,12 @@ pub const ISSUER_FILES: [&str; 2] = ["issuer.pem", "issuer-key.pem"];
 const AUTHORITY_LIFETIME: Duration = Duration::from_secs(3653 * 24 * 3600);
 const LOCAL_NAMES: [&str; 2] = ["localhost", "127.0.0.1"];
 
-pub struct Authority {
+pub struct CertificateAuthority {
     certificate: String,
     signer: Issuer<'static, KeyPair>,
 }
 
-impl Authority {
+impl CertificateAuthority {
     /// Creates a root and its issuing authority, which expire together.
     pub fn create(now: UnixMicros) -> Result<(Self, Self)> {
         let root = Self::new("Holdfast CA", None, now).context("create the root authority")?;
@@ -62,7 +62,7 @@ impl Authority {
         let [certificate, key] = files.map(|name| read_text(&folder.join(name)));
         let (certificate, key) = (certificate?, key?);
         let key = KeyPair::from_pem(&key).with_context(|| format!("understand {}", files[1]))?;
-        let der = first_of(&certificate).with_context(|| format!("understand {}", files[0]))?;
+        let der = first_in_pem(&certificate).with_context(|| format!("understand {}", files[0]))?;
         let fits = certificate::parse(&der)?.public_key().raw == key.subject_public_key_info();
         ensure!(fits, "{} and {} in {} don't belong together", files[0], files[1], folder.display());
         Ok(Self { signer: Issuer::from_ca_cert_der(&der, key)?, certificate })
@@ -78,15 +78,15 @@ impl Authority {
 
     /// The start of its own validity.
     pub fn issued(&self) -> Result<UnixMicros> {
-        Ok(certificate::issued(&certificate::parse(&first_of(&self.certificate)?)?))
+        Ok(certificate::issued(&certificate::parse(&first_in_pem(&self.certificate)?)?))
     }
 
     /// The root that signed this authority. While a root is being replaced, the file has several.
     pub fn root_in(&self, file: &Path) -> Result<String> {
-        let own = first_of(&self.certificate)?;
+        let own = first_in_pem(&self.certificate)?;
         let own = certificate::parse(&own)?;
         let verify = |root: &str| -> Result<()> {
-            Ok(own.verify_signature(Some(certificate::parse(&first_of(root)?)?.public_key()))?)
+            Ok(own.verify_signature(Some(certificate::parse(&first_in_pem(root)?)?.public_key()))?)
         };
         let root = each_of(&read_text(file)?).find(|root| verify(root).is_ok());
         root.with_context(|| {
@@ -164,7 +164,7 @@ pub fn check_https_name(name: &str) -> Result<()> {
 
 /// The host names and IP addresses in a certificate file.
 pub fn https_names_in(file: &Path) -> Result<Vec<String>> {
-    let der = first_of(&read_text(file)?)?;
+    let der = first_in_pem(&read_text(file)?)?;
     let parsed = certificate::parse(&der)?;
     let text = |name: &GeneralName<'_>| match *name {
         GeneralName::DNSName(name) => Some(name.to_owned()),

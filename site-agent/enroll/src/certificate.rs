@@ -9,7 +9,7 @@ use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 use wire::UnixMicros;
 use wire::transport::CertificateSubject;
-use wire::transport::names::{expires, holder_of};
+use wire::transport::names::{expires, subject_of};
 use x509_parser::prelude::{FromDer, X509Certificate};
 
 pub use rcgen::SubjectPublicKeyInfo;
@@ -39,7 +39,7 @@ impl MachineCertificate {
         let parsed = parse(der)?;
         let is_renewable = parsed.issuer().iter_common_name().any(|name| name.as_str() == Ok(ISSUER_NAME));
         Ok(Self {
-            holder: holder_of(der)?,
+            holder: subject_of(der)?,
             key: SubjectPublicKeyInfo::from_der(parsed.public_key().raw)?,
             issued: issued(&parsed),
             expires: expires(der)?,
@@ -48,7 +48,7 @@ impl MachineCertificate {
     }
 
     pub fn read(file: &Path) -> Result<Self> {
-        Self::parse(&first_of(&read_text(file)?)?)
+        Self::parse(&first_in_pem(&read_text(file)?)?)
     }
 
     pub fn is_due(&self, now: UnixMicros) -> bool {
@@ -64,7 +64,7 @@ pub fn requested_key(request: &str) -> Result<SubjectPublicKeyInfo> {
 }
 
 /// The first certificate in PEM text.
-pub fn first_of(pem: &str) -> Result<CertificateDer<'static>> {
+pub fn first_in_pem(pem: &str) -> Result<CertificateDer<'static>> {
     CertificateDer::from_pem_slice(pem.as_bytes()).context("not a certificate in PEM format")
 }
 

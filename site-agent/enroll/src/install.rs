@@ -48,7 +48,7 @@ pub fn https_file(certificate: &Path) -> PathBuf {
 }
 
 /// Text as a TOML string, whose escapes include those of JSON.
-pub fn quote(text: &str) -> String {
+pub fn toml_string(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }
 

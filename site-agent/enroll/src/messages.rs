@@ -68,7 +68,7 @@ pub struct Certificates {
 /// The hub's answer on a connection for renewal.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Renewal {
+pub enum RenewalResponse {
     Renewed(Certificates),
     NotDue,
     Refused(String),

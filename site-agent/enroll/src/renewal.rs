@@ -12,11 +12,11 @@ use service::private_file;
 use service::workers::Worker;
 use wire::dial::ATTEMPT_TIMEOUT;
 use wire::text::with_causes;
-use wire::transport::{self, Egress, Identity, QuicHandle, Settings};
+use wire::transport::{self, Egress, Identity, QuicHandle, TransportSettings};
 
-use crate::certificate::{MachineCertificate, first_of};
+use crate::certificate::{MachineCertificate, first_in_pem};
 use crate::install::https_file;
-use crate::messages::{Certificates, MESSAGE_BYTES_MAX, Renewal};
+use crate::messages::{Certificates, MESSAGE_BYTES_MAX, RenewalResponse};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 const RETRY_MIN: Duration = Duration::from_secs(1);
@@ -79,9 +79,9 @@ pub async fn ask_nodes(
     for (egress, address) in routes {
         match ask_node(&egress, address, identity, quic).await {
             Ok((node, _)) if is_revoked(&node) => failures.push(format!("{node} is revoked")),
-            Ok((_, Renewal::Renewed(certificates))) => return Ok(Some(certificates)),
-            Ok((_, Renewal::NotDue)) => return Ok(None),
-            Ok((node, Renewal::Refused(why))) => failures.push(format!("{node} refused: {why}")),
+            Ok((_, RenewalResponse::Renewed(certificates))) => return Ok(Some(certificates)),
+            Ok((_, RenewalResponse::NotDue)) => return Ok(None),
+            Ok((node, RenewalResponse::Refused(why))) => failures.push(format!("{node} refused: {why}")),
             Err(error) => failures.push(with_causes(&*error)),
         }
     }
@@ -94,8 +94,8 @@ async fn ask_node(
     address: SocketAddr,
     identity: &Identity,
     quic: &QuicHandle,
-) -> Result<(String, Renewal)> {
-    let settings = Settings::default();
+) -> Result<(String, RenewalResponse)> {
+    let settings = TransportSettings::default();
     let mut endpoint = transport::site_endpoint(egress, identity, &settings, quic)?;
     endpoint.set_default_client_config(transport::renewal_config(identity, &settings)?);
     let connection = transport::connect(&endpoint, address, ATTEMPT_TIMEOUT).await?;
@@ -105,7 +105,7 @@ async fn ask_node(
 }
 
 /// The handshake is the whole request.
-async fn read_answer(connection: &quinn::Connection) -> Result<Renewal> {
+async fn read_answer(connection: &quinn::Connection) -> Result<RenewalResponse> {
     let mut stream = connection.accept_uni().await.map_err(|error| anyhow!(transport::explain(&error)))?;
     Ok(serde_json::from_slice(&stream.read_to_end(MESSAGE_BYTES_MAX).await?)?)
 }
@@ -123,10 +123,10 @@ fn store(certificates: &Certificates, files: &IdentityFiles, identity: &Identity
     let renewed = renewed?;
     renewed.check(renewed.expires())?;
     ensure!(renewed.holder() == identity.holder(), "the hub sent a certificate for another name");
-    first_of(&certificates.https)?;
+    first_in_pem(&certificates.https)?;
     write(&https_file(&files.certificate), &certificates.https)?;
     write(&files.certificate, &certificates.identity)?;
-    identity.replace(&service::startup::load(files)?);
+    identity.replace(&service::startup::load_identity(files)?);
     Ok(())
 }
 
@@ -136,16 +136,16 @@ mod tests {
     use wire::transport::CertificateSubject;
 
     use super::*;
-    use crate::authority::{Authority, KeyPair};
+    use crate::authority::{CertificateAuthority, KeyPair};
     use crate::install::{Credentials, Installer};
     use crate::messages::MachineKind;
 
     #[test]
     fn a_certificate_that_would_not_work_replaces_nothing() {
         let (dir, now) = (tempfile::tempdir().unwrap(), wire::clock::wall());
-        let (root, issuer) = Authority::create(now).unwrap();
+        let (root, issuer) = CertificateAuthority::create(now).unwrap();
         let own = Credentials { root: root.certificate_pem().to_owned(), key: KeyPair::generate().unwrap() };
-        let issue = |issuer: &Authority, site: &str, key: &KeyPair| {
+        let issue = |issuer: &CertificateAuthority, site: &str, key: &KeyPair| {
             issuer.issue((&CertificateSubject::Site(SiteId::new(site).unwrap()), key), now, &[], now).unwrap()
         };
         let first = issue(&issuer, "shop-1", &own.key);
@@ -155,11 +155,11 @@ mod tests {
         let [ca, certificate, key] =
             ["ca.pem", "certificates/site.pem", "site-key.pem"].map(|name| dir.path().join(name));
         let files = IdentityFiles { ca, certificate, key };
-        let identity = service::startup::load(&files).unwrap();
+        let identity = service::startup::load_identity(&files).unwrap();
         for wrong in [
             issue(&issuer, "shop-2", &own.key),
             issue(&issuer, "shop-1", &KeyPair::generate().unwrap()),
-            issue(&Authority::create(now).unwrap().1, "shop-1", &own.key),
+            issue(&CertificateAuthority::create(now).unwrap().1, "shop-1", &own.key),
         ] {
             assert!(store(&wrong, &files, &identity).is_err());
             assert_eq!(std::fs::read_to_string(&files.certificate).unwrap(), first.identity);

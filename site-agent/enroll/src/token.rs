@@ -8,7 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sha2::{Digest, Sha256};
 
-use crate::certificate::{each_of, first_of};
+use crate::certificate::{each_of, first_in_pem};
 
 /// The secret authenticates the machine to the hub, and the fingerprint the hub to the machine.
 pub struct Token {
@@ -37,7 +37,7 @@ impl Token {
 }
 
 fn fingerprint(pem: &str) -> Result<[u8; 32]> {
-    Ok(Sha256::digest(first_of(pem)?).into())
+    Ok(Sha256::digest(first_in_pem(pem)?).into())
 }
 
 impl FromStr for Token {
@@ -56,11 +56,12 @@ impl FromStr for Token {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::authority::Authority;
+    use crate::authority::CertificateAuthority;
 
     #[test]
     fn a_token_accepts_only_its_own_root() {
-        let root = || Authority::create(wire::clock::wall()).unwrap().0.certificate_pem().to_owned();
+        let root =
+            || CertificateAuthority::create(wire::clock::wall()).unwrap().0.certificate_pem().to_owned();
         let (own, other) = (root(), root());
         let text = Token::new(&own).unwrap().reveal();
         let token: Token = text.parse().unwrap();

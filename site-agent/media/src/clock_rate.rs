@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use crate::VIDEO_TIMESCALE;
-use crate::frame::Arrival;
+use crate::frame::ArrivalTime;
 
 /// The duration of one measurement.
 const WINDOW: Duration = Duration::from_secs(10);
@@ -65,7 +65,7 @@ impl ClockRate {
     }
 
     /// Takes a frame's timestamp into account. Returns true if this changes the measured rate.
-    pub(crate) fn observe(&mut self, pts_90k: i64, arrival: Arrival) -> bool {
+    pub(crate) fn observe(&mut self, pts_90k: i64, arrival: ArrivalTime) -> bool {
         let pts_us = i128::from(pts_90k) * 1_000_000 / i128::from(VIDEO_TIMESCALE);
         let (Ok(pts_us), Ok(boot_us)) = (i64::try_from(pts_us), i64::try_from(arrival.boot_us)) else {
             return false;
@@ -117,7 +117,7 @@ mod tests {
         let mut rate = ClockRate::default();
         for n in 0..frames {
             let boot_us = u64::try_from(1_000_000 + n * real_us + delay_us(n)).unwrap();
-            rate.observe(n * 3_600, Arrival { wall: UnixMicros(0), boot_us });
+            rate.observe(n * 3_600, ArrivalTime { wall: UnixMicros(0), boot_us });
         }
         rate.ppm()
     }

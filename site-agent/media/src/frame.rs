@@ -53,7 +53,7 @@ pub struct AudioTrack {
 
 /// The arrival time of a frame, by two clocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Arrival {
+pub struct ArrivalTime {
     pub wall: UnixMicros,
     /// Microseconds since boot. This clock never jumps.
     pub boot_us: u64,
@@ -63,7 +63,7 @@ pub struct Arrival {
 /// only shift arrival times slightly.
 const CLOCK_STEP_MIN_US: u64 = 500_000;
 
-impl Arrival {
+impl ArrivalTime {
     /// How far the wall clock was set forward since `earlier`, in microseconds. `None` if it wasn't
     /// adjusted.
     pub fn clock_step_since(self, earlier: Self) -> Option<i64> {
@@ -105,7 +105,7 @@ pub struct VideoFrame {
     /// NAL units with four-byte lengths.
     pub data: Bytes,
     /// When its last packet arrived.
-    pub arrival: Arrival,
+    pub arrival: ArrivalTime,
     /// The last sender report before it arrived.
     pub sender_report: Option<SenderReport>,
 }
@@ -116,5 +116,5 @@ pub struct AudioFrame {
     /// Presentation time in units of the track's clock rate, from an arbitrary origin.
     pub pts: i64,
     pub data: Bytes,
-    pub arrival: Arrival,
+    pub arrival: ArrivalTime,
 }

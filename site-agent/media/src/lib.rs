@@ -20,11 +20,12 @@ mod segmenter;
 mod timeline;
 
 pub use frame::{
-    Arrival, AudioCodec, AudioFrame, AudioTrack, SenderReport, VideoCodec, VideoFrame, VideoTrack,
+    ArrivalTime, AudioCodec, AudioFrame, AudioTrack, SenderReport, VideoCodec, VideoFrame, VideoTrack,
 };
 pub use sample::{Sample, samples_hash};
 pub use segmenter::{
-    FRAGMENT_BYTES_MAX, FRAGMENTS_MAX, FRAME_BYTES_MAX, Output, Part, Preview, Segmenter, SegmenterConfig,
+    FRAGMENT_BYTES_MAX, FRAGMENTS_MAX, FRAME_BYTES_MAX, FragmentPreview, SegmentPart, Segmenter,
+    SegmenterConfig, SegmenterOutput,
 };
 
 /// Ticks per second of every video track, and of the ledger's media timeline.

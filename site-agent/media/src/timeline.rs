@@ -6,7 +6,7 @@
 
 use crate::VIDEO_TIMESCALE;
 use crate::clock_rate::{ClockRate, NOMINAL_PPM};
-use crate::frame::Arrival;
+use crate::frame::ArrivalTime;
 
 /// If a camera's timestamps change by more than this, its clock has jumped.
 pub(crate) const JUMP_SECONDS: u32 = 10;
@@ -58,7 +58,7 @@ impl VideoClock {
 
     /// Measures the camera's clock. Returns true if the measured rate has changed; then the offset of audio
     /// has to be calculated again.
-    pub(crate) fn measure(&mut self, pts: i64, arrival: Arrival) -> bool {
+    pub(crate) fn measure(&mut self, pts: i64, arrival: ArrivalTime) -> bool {
         let now = self.media_time(pts);
         let changed = self.rate.observe(pts, arrival);
         if let (true, Some(now)) = (changed, now) {
@@ -78,7 +78,7 @@ impl VideoClock {
 
     /// The media time of a frame to be recorded. For the first frame of a connection it is calculated from
     /// its arrival.
-    pub(crate) fn place(&mut self, pts: i64, arrival: Arrival) -> i64 {
+    pub(crate) fn place(&mut self, pts: i64, arrival: ArrivalTime) -> i64 {
         let time = self.media_time(pts).unwrap_or_else(|| {
             let first = match self.last {
                 None => 0,
@@ -92,7 +92,7 @@ impl VideoClock {
     }
 
     /// The media time that corresponds to an arrival time.
-    pub(crate) fn at_arrival(&self, arrival: Arrival) -> Option<i64> {
+    pub(crate) fn at_arrival(&self, arrival: ArrivalTime) -> Option<i64> {
         self.last.map(|last| after(last, arrival))
     }
 
@@ -107,7 +107,7 @@ impl VideoClock {
     }
 }
 
-fn after((time, boot_us): (i64, u64), arrival: Arrival) -> i64 {
+fn after((time, boot_us): (i64, u64), arrival: ArrivalTime) -> i64 {
     time.saturating_add(ticks(arrival.boot_us.saturating_sub(boot_us), VIDEO_TIMESCALE))
 }
 
@@ -160,8 +160,8 @@ mod tests {
     use super::*;
     use wire::UnixMicros;
 
-    fn at(boot_us: u64) -> Arrival {
-        Arrival { wall: UnixMicros(0), boot_us }
+    fn at(boot_us: u64) -> ArrivalTime {
+        ArrivalTime { wall: UnixMicros(0), boot_us }
     }
 
     #[test]

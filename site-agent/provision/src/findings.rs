@@ -1,6 +1,6 @@
 //! The results of searching for cameras and of trying one.
 
-use recorder::camera::Problem;
+use recorder::camera::CameraFailureKind;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -79,14 +79,14 @@ pub enum TrialProblem {
     Unsupported,
 }
 
-impl From<Problem> for TrialProblem {
-    fn from(problem: Problem) -> Self {
+impl From<CameraFailureKind> for TrialProblem {
+    fn from(problem: CameraFailureKind) -> Self {
         match problem {
-            Problem::Down | Problem::AddressNotAllowed => Self::Unreachable,
-            Problem::LogInRefused => Self::LoginRefused,
-            Problem::NoSuchStream => Self::NoSuchStream,
-            Problem::NoSession => Self::NoSession,
-            Problem::Unsupported => Self::Unsupported,
+            CameraFailureKind::Down | CameraFailureKind::AddressNotAllowed => Self::Unreachable,
+            CameraFailureKind::LogInRefused => Self::LoginRefused,
+            CameraFailureKind::NoSuchStream => Self::NoSuchStream,
+            CameraFailureKind::NoSession => Self::NoSession,
+            CameraFailureKind::Unsupported => Self::Unsupported,
         }
     }
 }

@@ -6,7 +6,7 @@ use access::Caller;
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::{Extension, Json};
-use catalog::{Change, ChangeId, Edit, Rejection, Revision};
+use catalog::{CameraEdit, CatalogChange, ChangeId, Rejection, Revision};
 use recorder::camera::Device;
 use serve::{ApiError, AuditNote, ErrorKind};
 use utoipa_axum::router::OpenApiRouter;
@@ -18,14 +18,14 @@ use crate::bodies::{CameraDefinition, CameraPatch, CameraRollback, CameraSearch,
 use crate::findings::{CameraTrial, FoundDevices};
 use crate::messages::{Request, Response};
 use crate::plan::{Planner, check_login};
-use crate::provisioner::{Provisioner, SiteCameras, SubmittedChange, rejected};
+use crate::provisioner::{Provisioner, SiteCameras, SubmittedChange, rejection_error};
 use crate::views::{CameraRevision, CameraRevisions, ConfiguredCameras, RevisionState};
 
 type Daemon = State<Arc<dyn Provisioner>>;
 type Audited<T> = Result<(StatusCode, Extension<AuditNote>, Json<T>), ApiError>;
 
 /// Operations below `/api/v1`.
-pub fn operations() -> OpenApiRouter<Arc<dyn Provisioner>> {
+pub fn routes() -> OpenApiRouter<Arc<dyn Provisioner>> {
     OpenApiRouter::default()
         .routes(routes!(find_cameras))
         .routes(routes!(try_camera))
@@ -72,7 +72,7 @@ async fn try_camera(
 ) -> Audited<CameraTrial> {
     let site = Site::open(daemon, &site).await?;
     let planner = Planner { site: &site.id, catalog: &site.cameras.mirror.catalog };
-    let (camera, settings) = (definition.id.clone(), planner.settings(definition).map_err(rejected)?);
+    let (camera, settings) = (definition.id.clone(), planner.settings(definition).map_err(rejection_error)?);
     let note = format!("tried {}", settings.url);
     match site.ask(Request::Try { camera, settings: Box::new(settings) }).await? {
         Response::Tried(trial) => audited(StatusCode::OK, note, trial),
@@ -195,17 +195,17 @@ impl Site {
     async fn change(
         &self,
         options: Options,
-        plan: impl FnOnce(Planner<'_>) -> Result<Vec<Edit>, Rejection>,
+        plan: impl FnOnce(Planner<'_>) -> Result<Vec<CameraEdit>, Rejection>,
     ) -> Audited<CameraRevision> {
         let catalog = self.cameras.mirror.expected();
-        let edits = plan(Planner { site: &self.id, catalog: &catalog }).map_err(rejected)?;
+        let edits = plan(Planner { site: &self.id, catalog: &catalog }).map_err(rejection_error)?;
         if let Some(base) = options.base_revision {
-            catalog.check_unchanged_since(base, &edits).map_err(rejected)?;
+            catalog.check_unchanged_since(base, &edits).map_err(rejection_error)?;
         }
         let by = options.caller.name().to_owned();
         let change =
-            Change { id: ChangeId(clock::seed()), by, at: clock::wall(), force: options.force, edits };
-        self.cameras.mirror.check(&change).map_err(rejected)?;
+            CatalogChange { id: ChangeId(clock::seed()), by, at: clock::wall(), force: options.force, edits };
+        self.cameras.mirror.check(&change).map_err(rejection_error)?;
         let revision =
             if options.dry_run { self.preview(change).await? } else { self.submit(change).await? };
         let status =
@@ -213,7 +213,7 @@ impl Site {
         audited(status, revision.message.clone(), revision)
     }
 
-    async fn preview(&self, change: Change) -> Result<CameraRevision, ApiError> {
+    async fn preview(&self, change: CatalogChange) -> Result<CameraRevision, ApiError> {
         let preview = CameraRevision::preview(&self.cameras, &change);
         if !self.cameras.connected {
             return Ok(preview);
@@ -224,10 +224,12 @@ impl Site {
         }
     }
 
-    async fn submit(&self, change: Change) -> Result<CameraRevision, ApiError> {
+    async fn submit(&self, change: CatalogChange) -> Result<CameraRevision, ApiError> {
         match self.daemon.submit(&self.id, change.clone()).await? {
             SubmittedChange::Waiting(cameras) => Ok(CameraRevision::waiting(&cameras, &change)),
-            SubmittedChange::Decided(Revision { rejection: Some(rejection), .. }) => Err(rejected(rejection)),
+            SubmittedChange::Decided(Revision { rejection: Some(rejection), .. }) => {
+                Err(rejection_error(rejection))
+            }
             // The audit log gets the change as it was requested, whatever the site reports.
             SubmittedChange::Decided(revision) => {
                 Ok(CameraRevision::decided(&Revision { change, ..revision }))
@@ -242,7 +244,7 @@ fn audited<T>(status: StatusCode, note: String, body: T) -> Audited<T> {
 
 fn failure(response: Response) -> ApiError {
     match response {
-        Response::Rejected(rejection) => rejected(rejection),
+        Response::Rejected(rejection) => rejection_error(rejection),
         Response::Failed(why) => ApiError::new(ErrorKind::SiteUnavailable, excerpt(&why)),
         _ => {
             ApiError::new(ErrorKind::SiteUnavailable, "the site gave an unexpected answer: update its agent")

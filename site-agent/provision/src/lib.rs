@@ -11,5 +11,5 @@ mod provisioner;
 pub mod settings;
 pub mod views;
 
-pub use http::operations;
-pub use provisioner::{Answer, Provisioner, SiteCameras, SubmittedChange, rejected};
+pub use http::routes;
+pub use provisioner::{ProvisionFuture, Provisioner, SiteCameras, SubmittedChange, rejection_error};

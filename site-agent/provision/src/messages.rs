@@ -2,7 +2,7 @@
 
 use std::io;
 
-use catalog::{CameraSettings, Catalog, Change, Rejection};
+use catalog::{CameraSettings, Catalog, CatalogChange, Rejection};
 use serde::{Deserialize, Serialize};
 
 use crate::bodies::CameraSearch;
@@ -21,9 +21,9 @@ pub enum Request {
     /// Gives a site that has lost its catalog the hub's copy. Other sites ignore it.
     Restore(Catalog),
     /// The answer is the catalog, which shows whether the change was applied.
-    Apply(Change),
+    Apply(CatalogChange),
     /// Tries the cameras of a change without applying it.
-    Preview(Change),
+    Preview(CatalogChange),
     Search(CameraSearch),
     Try {
         camera: String,

@@ -1,6 +1,6 @@
 //! Turns requests into edits of a catalog. Passwords are encrypted here, before anything is stored.
 
-use catalog::{CameraSettings, Catalog, EDITS_MAX, Edit, Login, Rejection};
+use catalog::{CameraEdit, CameraLogin, CameraSettings, Catalog, EDITS_MAX, Rejection};
 use recorder::settings::defaults;
 use wire::SiteId;
 use wire::text::excerpt;
@@ -15,12 +15,12 @@ pub(crate) struct Planner<'a> {
 }
 
 impl Planner<'_> {
-    pub(crate) fn add(&self, cameras: Vec<CameraDefinition>) -> Result<Vec<Edit>, Rejection> {
+    pub(crate) fn add(&self, cameras: Vec<CameraDefinition>) -> Result<Vec<CameraEdit>, Rejection> {
         if cameras.len() > EDITS_MAX {
             return Err(Rejection::TooManyEdits(EDITS_MAX));
         }
         let add = |camera: CameraDefinition| {
-            Ok(Edit { camera: camera.id.clone(), before: None, after: Some(self.settings(camera)?) })
+            Ok(CameraEdit { camera: camera.id.clone(), before: None, after: Some(self.settings(camera)?) })
         };
         cameras.into_iter().map(add).collect()
     }
@@ -43,7 +43,7 @@ impl Planner<'_> {
         Ok(settings)
     }
 
-    pub(crate) fn change(&self, id: &str, patch: CameraPatch) -> Result<Vec<Edit>, Rejection> {
+    pub(crate) fn change(&self, id: &str, patch: CameraPatch) -> Result<Vec<CameraEdit>, Rejection> {
         let before = self.existing(id)?;
         let old = before.clone();
         let mut after = CameraSettings {
@@ -64,11 +64,11 @@ impl Planner<'_> {
             after.login =
                 self.login(&after, username, patch.password).map_err(|detail| invalid(id, detail))?;
         }
-        Ok(vec![Edit { camera: id.to_owned(), before: Some(before), after: Some(after) }])
+        Ok(vec![CameraEdit { camera: id.to_owned(), before: Some(before), after: Some(after) }])
     }
 
-    pub(crate) fn remove(&self, id: &str) -> Result<Vec<Edit>, Rejection> {
-        Ok(vec![Edit { camera: id.to_owned(), before: Some(self.existing(id)?), after: None }])
+    pub(crate) fn remove(&self, id: &str) -> Result<Vec<CameraEdit>, Rejection> {
+        Ok(vec![CameraEdit { camera: id.to_owned(), before: Some(self.existing(id)?), after: None }])
     }
 
     fn existing(&self, id: &str) -> Result<CameraSettings, Rejection> {
@@ -84,11 +84,14 @@ impl Planner<'_> {
         settings: &CameraSettings,
         username: Option<String>,
         password: Option<CameraPassword>,
-    ) -> Result<Option<Login>, String> {
+    ) -> Result<Option<CameraLogin>, String> {
         check_login(username.as_deref(), password.as_ref())?;
         let Some((username, password)) = username.zip(password) else { return Ok(None) };
         let sealed = password::seal(&self.catalog.sealing_key, self.site, &host(settings), &password);
-        Ok(Some(Login { username, password: sealed.ok_or("the site has sent an invalid encryption key")? }))
+        Ok(Some(CameraLogin {
+            username,
+            password: sealed.ok_or("the site has sent an invalid encryption key")?,
+        }))
     }
 }
 
@@ -114,7 +117,7 @@ mod tests {
 
     use super::*;
 
-    fn patched(patch: Value) -> Result<Edit, Rejection> {
+    fn patched(patch: Value) -> Result<CameraEdit, Rejection> {
         let site = &SiteId::new("shop-1").unwrap();
         let sealing_key = password::encode_key(OpeningKey::derive(&[1; 32]).sealing_key());
         let mut catalog = Catalog { sealing_key, ..Catalog::default() };

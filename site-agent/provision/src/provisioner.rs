@@ -2,24 +2,24 @@
 
 use std::sync::Arc;
 
-use catalog::{CatalogMirror, Change, Rejection, Revision};
+use catalog::{CatalogChange, CatalogMirror, Rejection, Revision};
 use futures::future::BoxFuture;
 use serve::{ApiError, ErrorKind};
 use wire::SiteId;
 
 use crate::messages::{Request, Response};
 
-pub type Answer<'a, T> = BoxFuture<'a, Result<T, ApiError>>;
+pub type ProvisionFuture<'a, T> = BoxFuture<'a, Result<T, ApiError>>;
 
 pub trait Provisioner: Send + Sync {
     /// Fails if the site is unknown. Every operation calls this first.
-    fn cameras<'a>(&'a self, site: &'a SiteId) -> Answer<'a, SiteCameras>;
+    fn cameras<'a>(&'a self, site: &'a SiteId) -> ProvisionFuture<'a, SiteCameras>;
 
     /// For requests that change nothing. Fails if the site isn't connected.
-    fn ask<'a>(&'a self, site: &'a SiteId, request: Request) -> Answer<'a, Response>;
+    fn ask<'a>(&'a self, site: &'a SiteId, request: Request) -> ProvisionFuture<'a, Response>;
 
     /// The change is stored durably when this returns `Ok`.
-    fn submit<'a>(&'a self, site: &'a SiteId, change: Change) -> Answer<'a, SubmittedChange>;
+    fn submit<'a>(&'a self, site: &'a SiteId, change: CatalogChange) -> ProvisionFuture<'a, SubmittedChange>;
 }
 
 pub struct SiteCameras {
@@ -34,7 +34,7 @@ pub enum SubmittedChange {
     Waiting(SiteCameras),
 }
 
-pub fn rejected(rejection: Rejection) -> ApiError {
+pub fn rejection_error(rejection: Rejection) -> ApiError {
     let kind = match rejection {
         Rejection::Conflict(_) | Rejection::Exists(_) => ErrorKind::Conflict,
         Rejection::UnknownCamera(_) => ErrorKind::UnknownCamera,

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use catalog::{CameraSettings, Rejection};
-use recorder::camera::{AllowedAddresses, LoginBudget, LoginLimiter, Onvif};
+use recorder::camera::{AllowedAddresses, LoginBudget, LoginLimiter, OnvifClient};
 use recorder::settings::sections::{holds_password, onvif_url, rtsp_url};
 use recorder::settings::{Camera, Quirks, Stream, defaults};
 use url::Url;
 use wire::text::excerpt;
-use wire::{Replicate, StreamId};
+use wire::{ReplicationMode, StreamId};
 
 /// For names, user names and passwords.
 pub const TEXT_BYTES_MAX: usize = 100;
@@ -51,7 +51,7 @@ fn convert(id: &str, settings: &CameraSettings) -> Result<Camera, String> {
         metadata: defaults::METADATA,
         priority: settings.priority,
         single_session: settings.single_session,
-        onvif: onvif.map(|service| Arc::new(Onvif::new(service))),
+        onvif: onvif.map(|service| Arc::new(OnvifClient::new(service))),
         addresses: AllowedAddresses::Any,
         login_limiter: Arc::new(LoginLimiter::in_memory(LoginBudget::Site)),
         keep: None,
@@ -88,7 +88,7 @@ fn stream(camera: &str, name: &str, url: &str, rate_mbit: f64) -> Result<Stream,
         id: StreamId::new(camera, name).map_err(|error| error.to_string())?,
         url,
         rate_bps: (rate_mbit * 1e6) as u64,
-        replicate: Replicate::Live,
+        replicate: ReplicationMode::Live,
         credentials: None,
         connect_timeout: defaults::CONNECT_TIMEOUT,
         quirks: Quirks::default(),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use catalog::{CameraSettings, Change, Edit, Revision};
+use catalog::{CameraEdit, CameraSettings, CatalogChange, Revision};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -137,12 +137,12 @@ impl CameraRevision {
         }
     }
 
-    pub(crate) fn waiting(site: &SiteCameras, change: &Change) -> Self {
+    pub(crate) fn waiting(site: &SiteCameras, change: &CatalogChange) -> Self {
         let outcome = format!("waits at the hub: {}", outlook(site, change));
         Self::new(expected_number(site, change), RevisionState::Waiting, change, &outcome)
     }
 
-    pub(crate) fn preview(site: &SiteCameras, change: &Change) -> Self {
+    pub(crate) fn preview(site: &SiteCameras, change: &CatalogChange) -> Self {
         let outcome = match site.connected && site.mirror.stalled.is_none() {
             true => "would be applied".to_owned(),
             false => format!("would wait at the hub: {}", outlook(site, change)),
@@ -150,7 +150,7 @@ impl CameraRevision {
         Self::new(expected_number(site, change), RevisionState::Preview, change, &outcome)
     }
 
-    fn new(revision: u64, state: RevisionState, change: &Change, outcome: &str) -> Self {
+    fn new(revision: u64, state: RevisionState, change: &CatalogChange, outcome: &str) -> Self {
         let changes: Vec<_> = change.edits.iter().map(CameraChange::of).collect();
         let summary = changes.iter().map(CameraChange::summary).collect::<Vec<_>>().join(", ");
         let message = format!("Revision {revision} ({summary}) {outcome}.");
@@ -158,13 +158,13 @@ impl CameraRevision {
     }
 }
 
-fn expected_number(site: &SiteCameras, change: &Change) -> u64 {
+fn expected_number(site: &SiteCameras, change: &CatalogChange) -> u64 {
     let ahead = site.mirror.waiting.iter().take_while(|other| other.id != change.id).count();
     site.mirror.catalog.revision().saturating_add(ahead as u64 + 1)
 }
 
 /// Why a change waits, and what will become of it.
-fn outlook(site: &SiteCameras, change: &Change) -> String {
+fn outlook(site: &SiteCameras, change: &CatalogChange) -> String {
     let why = match (&site.mirror.stalled, site.connected) {
         (_, false) => "the site is not connected",
         (Some(why), true) => why,
@@ -178,7 +178,7 @@ fn outlook(site: &SiteCameras, change: &Change) -> String {
 }
 
 impl CameraChange {
-    fn of(Edit { camera, before, after }: &Edit) -> Self {
+    fn of(CameraEdit { camera, before, after }: &CameraEdit) -> Self {
         let action = match (before, after) {
             (None, _) => CameraAction::Add,
             (_, None) => CameraAction::Remove,

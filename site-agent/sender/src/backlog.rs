@@ -15,11 +15,11 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use wire::entry::part_span;
-use wire::transport::Settings;
+use wire::transport::TransportSettings;
 use wire::{LedgerId, SegmentNumber, Seq, frame, proto};
 
-use super::shared::{Shared, priority};
-use crate::settings::Class;
+use super::context::{SenderContext, priority};
+use crate::settings::TrafficClass;
 
 /// A segment to send.
 pub(crate) struct Job {
@@ -37,14 +37,14 @@ pub(crate) struct QueuedPart {
     part: u32,
     offset: u64,
     length: u64,
-    class: Class,
+    class: TrafficClass,
     /// The segment is completely sent when all clones of this sender are dropped.
     _unfinished: mpsc::Sender<Infallible>,
 }
 
 /// Splits segments into parts, and tells the session when all parts of a segment are sent.
 pub(crate) async fn split_jobs(
-    shared: Arc<Shared>,
+    shared: Arc<SenderContext>,
     mut jobs: mpsc::Receiver<Job>,
     parts: mpsc::Sender<QueuedPart>,
 ) -> anyhow::Result<()> {
@@ -80,11 +80,11 @@ pub(crate) async fn split_jobs(
 }
 
 fn missing_parts(
-    shared: &Shared,
+    shared: &SenderContext,
     &Job { ref ledger, seq, requested }: &Job,
     job: &mpsc::Sender<Infallible>,
 ) -> anyhow::Result<Vec<QueuedPart>> {
-    let class = if requested { Class::Fetch } else { Class::Backlog };
+    let class = if requested { TrafficClass::Fetch } else { TrafficClass::Backlog };
     if !shared.source.archive.holds(ledger, seq) {
         return Ok(Vec::new());
     }
@@ -102,10 +102,10 @@ fn missing_parts(
 
 /// Sends each part over the first idle stream.
 pub(crate) async fn send_parts(
-    shared: Arc<Shared>,
+    shared: Arc<SenderContext>,
     mut parts: mpsc::Receiver<QueuedPart>,
 ) -> anyhow::Result<()> {
-    let settings = Settings::default();
+    let settings = TransportSettings::default();
     let mut streams: Vec<Option<quinn::SendStream>> = Vec::new();
     let mut free = BTreeSet::new();
     let mut busy = JoinSet::new();
@@ -148,12 +148,16 @@ pub(crate) async fn send_parts(
 /// (`Settings::backlog_streams`), and there must be room for the congestion window to grow by a quarter. With fewer streams
 /// they become the bottleneck and the congestion window shrinks with them: with three times over, a third of 50 Mbit/s at
 /// 600 ms and 5 % loss stayed unused for minutes.
-fn stream_count(window: u64, settings: &Settings) -> usize {
+fn stream_count(window: u64, settings: &TransportSettings) -> usize {
     let wanted = 2 + 6 * window / u64::from(settings.stream_receive_window);
     usize::try_from(wanted).unwrap_or(usize::MAX).min(settings.backlog_streams.into())
 }
 
-async fn send_part(shared: &Shared, stream: &mut quinn::SendStream, part: &QueuedPart) -> anyhow::Result<()> {
+async fn send_part(
+    shared: &SenderContext,
+    stream: &mut quinn::SendStream,
+    part: &QueuedPart,
+) -> anyhow::Result<()> {
     let archive = shared.source.archive.clone();
     let QueuedPart { ledger, seq, segment, part, offset, length, class, .. } = part;
     let (read_ledger, segment, offset, length) = (ledger.clone(), *segment, *offset, *length);
@@ -190,14 +194,16 @@ mod tests {
 
     #[test]
     fn as_many_streams_as_the_line_can_fill() {
-        let streams =
-            |mbit: f64, rtt_ms: f64| stream_count((mbit * 1e3 / 8.0 * rtt_ms) as u64, &Settings::default());
+        let streams = |mbit: f64, rtt_ms: f64| {
+            stream_count((mbit * 1e3 / 8.0 * rtt_ms) as u64, &TransportSettings::default())
+        };
         assert_eq!(streams(5.0, 20.0), 2);
         assert_eq!(streams(100.0, 100.0), 9);
         assert_eq!(streams(500.0, 200.0), 32);
         assert_eq!(streams(10_000.0, 1000.0), 32);
         // Although every stream loses packets twice, the window can still grow.
-        let carried = streams(50.0, 600.0) as f64 * f64::from(Settings::default().stream_receive_window);
+        let carried =
+            streams(50.0, 600.0) as f64 * f64::from(TransportSettings::default().stream_receive_window);
         assert!(carried * 8.0 / 1e6 / (4.9 * 0.6) > 50.0 * 1.25);
     }
 }

@@ -86,7 +86,7 @@ pub fn unpack(message: &proto::Entries) -> anyhow::Result<Vec<Entry>> {
 
 #[cfg(test)]
 mod tests {
-    use archive::Change;
+    use archive::ArchiveChange;
     use archive::fixtures::{check, gap, ledger, open_ledger, record, site, store_unchecked};
     use wire::UnixMicros;
     use wire::proto::entry::Kind;
@@ -120,7 +120,12 @@ mod tests {
         for message in messages {
             let (first, entries) = (Seq(message.first_seq), unpack(&message).unwrap());
             vault
-                .submit_blocking(Change::Entries { site: site(), ledger: ledger.clone(), first, entries })
+                .submit_blocking(ArchiveChange::Entries {
+                    site: site(),
+                    ledger: ledger.clone(),
+                    first,
+                    entries,
+                })
                 .unwrap();
         }
         let head = |archive: &Archive| archive.ledger(&ledger).unwrap().head();

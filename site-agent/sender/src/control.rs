@@ -4,15 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use archive::Change;
+use archive::ArchiveChange;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
-use wire::session::site::Output;
+use wire::session::site::SiteAction;
 use wire::{LedgerId, Seq, SiteId, frame, proto};
 
 use super::backlog::Job;
 use super::batch;
-use super::shared::Shared;
+use super::context::SenderContext;
 
 /// Retry interval while the disk is completely full.
 const DISK_FULL_RETRY: Duration = Duration::from_secs(1);
@@ -21,7 +21,7 @@ const STATUS_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Passes the hub's messages to the session.
 pub(crate) async fn read(
-    shared: Arc<Shared>,
+    shared: Arc<SenderContext>,
     mut reader: frame::Reader<quinn::RecvStream>,
 ) -> anyhow::Result<()> {
     while let Some(message) = reader.next::<proto::HubMessage>().await.context("read control stream")? {
@@ -35,8 +35,8 @@ pub(crate) async fn read(
         {
             return Err(rejected(refuse));
         }
-        if let Some(proto::hub_message::Kind::ScrubRequest(wish)) = &message.kind
-            && let Some(scrubbed) = shared.side.verify_archive(wish)
+        if let Some(proto::hub_message::Kind::ScrubRequest(request)) = &message.kind
+            && let Some(scrubbed) = shared.side.verify_archive(request)
         {
             shared.answer(proto::site_message::Kind::ScrubReport(scrubbed));
         }
@@ -91,7 +91,7 @@ fn rejected(refuse: &proto::Refuse) -> anyhow::Error {
 
 /// Performs the session's outputs.
 pub(crate) async fn write(
-    shared: Arc<Shared>,
+    shared: Arc<SenderContext>,
     mut stream: quinn::SendStream,
     jobs: mpsc::Sender<Job>,
     cancel: CancellationToken,
@@ -135,14 +135,16 @@ pub(crate) async fn write(
 }
 
 async fn perform(
-    shared: &Shared,
+    shared: &SenderContext,
     stream: &mut quinn::SendStream,
     jobs: &mpsc::Sender<Job>,
-    output: Output,
+    output: SiteAction,
 ) -> anyhow::Result<()> {
     match output {
-        Output::Control(message) => frame::write(stream, &message).await.context("write control stream")?,
-        Output::Entries { ledger, seqs } => {
+        SiteAction::Control(message) => {
+            frame::write(stream, &message).await.context("write control stream")?
+        }
+        SiteAction::Entries { ledger, seqs } => {
             let archive = shared.source.archive.clone();
             let packed = tokio::task::spawn_blocking(move || batch::pack(&archive, &ledger, seqs));
             for message in packed.await.context("read entries")?? {
@@ -150,13 +152,13 @@ async fn perform(
             }
         }
         // The session has never more segments in progress than the channel's capacity.
-        Output::Backlog { ledger, seq, requested: asked } => {
+        SiteAction::Backlog { ledger, seq, requested: asked } => {
             jobs.send(Job { ledger, seq, requested: asked }).await.context("backlog senders are gone")?
         }
-        Output::Acked { ledger, seqs, all } => {
+        SiteAction::Acked { ledger, seqs, all } => {
             let known = shared.source.archive.acked(&ledger);
             if (all && known != seqs) || (!all && !seqs.is_empty()) {
-                let acked = || Change::Acked { ledger: ledger.clone(), seqs: seqs.clone(), all };
+                let acked = || ArchiveChange::Acked { ledger: ledger.clone(), seqs: seqs.clone(), all };
                 while let Err(error) = shared.source.archive.submit(acked()).await {
                     // The disk is so full that not even space can be freed: keep the connection until others have freed some.
                     if !error.is_out_of_space() {
@@ -168,12 +170,12 @@ async fn perform(
             let unacked = shared.session().unacked();
             shared.source.status.update(|state| state.unacked = unacked);
         }
-        Output::TailAcked { ledger, segment, parts } => {
+        SiteAction::TailAcked { ledger, segment, parts } => {
             shared.lag().acked(&ledger, segment, &parts, wire::clock::now());
             let summary = shared.lag().summary();
             shared.source.status.update(|state| state.live_lag_ms = summary);
         }
-        Output::Quarantined { ledger, detail } => {
+        SiteAction::Quarantined { ledger, detail } => {
             tracing::error!(%ledger, detail, "Ledger differs from the hub's copy and is no longer sent; check why before resuming");
             let line = format!("{ledger}: {detail}");
             shared.source.status.update(|state| {
@@ -182,7 +184,7 @@ async fn perform(
                 }
             });
         }
-        Output::Refused(refuse) => return Err(rejected(&refuse)),
+        SiteAction::Refused(refuse) => return Err(rejected(&refuse)),
     }
     Ok(())
 }
@@ -193,13 +195,13 @@ async fn send(stream: &mut quinn::SendStream, kind: proto::site_message::Kind) -
 }
 
 /// Allows or blocks scheduled streams, depending on the site's transfer windows.
-fn update_window(shared: &Shared) {
+fn update_window(shared: &SenderContext) {
     let rules = shared.source.replication.rules();
     shared.session().set_window(rules.is_open(rules.local(wire::clock::wall())));
 }
 
 /// Updates the parts of the status that change without an event.
-fn update_status(shared: &Shared) {
+fn update_status(shared: &SenderContext) {
     let (unacked, line) = (shared.session().unacked(), shared.shaper.link_metrics());
     shared.source.status.update(|state| {
         state.unacked = unacked;

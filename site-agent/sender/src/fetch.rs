@@ -12,8 +12,8 @@ use tokio::io::AsyncWriteExt;
 use wire::proto::{Chunk, Fetch, Fetched, FetchedCode};
 use wire::{SegmentNumber, frame};
 
+use super::context::priority;
 use super::limits::TokenBucket;
-use super::shared::priority;
 
 /// A hub that takes longer may be busy, or too old for this request.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);

@@ -1,7 +1,7 @@
 //! Regularly forecasts which footage will be deleted before the hub has it.
 //!
 //! The forecast is computed by [`crate::reconcile::plan`]. It determines the order in which the backlog is sent
-//! ([`Replication::set_send_order`]) and is exported as metrics. If footage of a camera is going to be lost, an event is
+//! ([`ReplicationRulesWatch::set_send_order`]) and is exported as metrics. If footage of a camera is going to be lost, an event is
 //! logged and entered into the camera's ledger, and again when the danger is over.
 
 use std::collections::BTreeMap;
@@ -9,18 +9,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use archive::timeline::runs::FORECAST;
-use archive::{Archive, Change};
+use archive::{Archive, ArchiveChange};
 use serde_json::{Value, json};
 use service::metrics::Encoder;
 use service::workers::Worker;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, SiteId, StreamId, UnixMicros, proto};
 
-use crate::reconcile::View;
-use crate::reconcile::plan::{ExpectedLoss, Plan};
-use crate::replication::Replication;
+use crate::reconcile::BacklogPlanner;
+use crate::reconcile::plan::{BacklogPlan, ExpectedLoss};
+use crate::replication::ReplicationRulesWatch;
 use crate::state::{ForecastSummary, UplinkStatus};
-use crate::storage::{Estimate, Usage};
+use crate::storage::{StorageEstimate, StorageUsage};
 
 /// Interval between forecasts.
 const INTERVAL: Duration = Duration::from_secs(15);
@@ -31,10 +31,10 @@ const PERIODS_MAX: usize = 100;
 
 /// Runs the forecast of one site.
 pub struct Forecaster {
-    pub view: Arc<View>,
+    pub view: Arc<BacklogPlanner>,
     pub site: SiteId,
     /// Receives the order in which to send.
-    pub replication: Arc<Replication>,
+    pub replication: Arc<ReplicationRulesWatch>,
     /// The archive to which events are written.
     pub archive: Archive,
     /// The current run, whose ledgers receive the events.
@@ -45,7 +45,7 @@ pub struct Forecaster {
 
 /// The last forecast.
 #[derive(Default)]
-pub struct ForecastCache(Mutex<Option<Plan>>);
+pub struct ForecastCache(Mutex<Option<BacklogPlan>>);
 
 impl Forecaster {
     /// Updates the forecast regularly. Never returns.
@@ -105,25 +105,28 @@ impl Forecaster {
         if self.archive.ledger(&ledger).is_none_or(|record| record.ended) {
             return; // the camera isn't recorded anymore, so the event is only logged
         }
-        let change = Change::Append { ledger, at: now, kind: Kind::Event(event), file: None };
+        let change = ArchiveChange::Append { ledger, at: now, kind: Kind::Event(event), file: None };
         if let Err(error) = self.archive.submit(change).await {
             tracing::warn!(%stream, %error, "Can't save the forecast of footage loss as a camera event");
         }
     }
 }
 
-fn forecast(view: &View, site: &SiteId) -> archive::Result<Option<(Plan, Option<Estimate>)>> {
+fn forecast(
+    view: &BacklogPlanner,
+    site: &SiteId,
+) -> archive::Result<Option<(BacklogPlan, Option<StorageEstimate>)>> {
     let Some((plan, _)) = view.plan(site, UnixMicros::MAX)? else { return Ok(None) };
     let storage = view.rules.as_ref().and_then(|rules| {
         let (rules, kept_bytes) = rules();
-        let usage = Usage::measure(&view.archive, &rules, kept_bytes, wire::clock::wall())?;
+        let usage = StorageUsage::measure(&view.archive, &rules, kept_bytes, wire::clock::wall())?;
         Some(if rules.acked_by_hub { usage.until_loss(plan.bytes, plan.lag) } else { usage.until_full() })
     });
     Ok(Some((plan, storage)))
 }
 
 impl ForecastCache {
-    fn lock(&self) -> MutexGuard<'_, Option<Plan>> {
+    fn lock(&self) -> MutexGuard<'_, Option<BacklogPlan>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

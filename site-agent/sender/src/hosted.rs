@@ -9,13 +9,13 @@ use tokio_util::sync::CancellationToken;
 use wire::dial::PathIndex;
 use wire::{OriginId, proto};
 
+use super::context::SessionOwner;
 use super::control::check_welcome;
 use super::session::ReplicationSession;
-use super::shared::SessionOwner;
-use super::source::Source;
+use super::source::ReplicationSource;
 
 struct Host {
-    source: Source,
+    source: ReplicationSource,
 }
 
 impl SessionOwner for Host {
@@ -31,7 +31,7 @@ impl SessionOwner for Host {
 /// Sends existing and new recordings until the connection breaks or, after a goodbye, until `cancel`. `origin` is the run
 /// of this machine, `software` its version.
 pub async fn serve(
-    source: &Source,
+    source: &ReplicationSource,
     connection: &quinn::Connection,
     (origin, software): (OriginId, &str),
     cancel: &CancellationToken,

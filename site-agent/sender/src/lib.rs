@@ -16,6 +16,7 @@
 
 mod backlog;
 pub mod batch;
+mod context;
 mod control;
 mod fetch;
 pub mod forecast;
@@ -34,19 +35,18 @@ mod restorer;
 mod session;
 pub mod settings;
 mod shaper;
-mod shared;
 mod source;
 mod state;
 pub mod storage;
 mod stored_policies;
 
+pub use context::{SenderContext, SessionOwner, priority};
 pub use control::check_welcome;
 pub use lag::LagSummary;
 pub use link_metrics::LinkMetrics;
 pub use restore_progress::RestoreProgress;
 pub use restorer::RestoreSettings;
 pub use session::ReplicationSession;
-pub use shared::{SessionOwner, Shared, priority};
-pub use source::{RecorderKind, Source};
+pub use source::{RecorderKind, ReplicationSource};
 pub use state::{ForecastSummary, LinkState, UplinkStatus};
 pub use stored_policies::StoredPolicies;

@@ -6,10 +6,10 @@
 use std::time::{Duration, Instant};
 
 use jiff::civil::Time;
-use wire::transport::Settings;
+use wire::transport::TransportSettings;
 
-use crate::replication::within;
-use crate::settings::{Class, ClassLimit, RateAllowance};
+use crate::replication::is_in_daily_window;
+use crate::settings::{ClassLimit, RateAllowance, TrafficClass};
 
 /// Maximum burst after a pause.
 const BURST_MAX: Duration = Duration::from_millis(250);
@@ -22,14 +22,14 @@ const WAIT_MAX: Duration = Duration::from_millis(500);
 /// UDP payload per second. `None` if there is no limit, or if it depends on a capacity that isn't known yet.
 pub(crate) fn rate_limit(
     limits: &[ClassLimit],
-    class: Class,
+    class: TrafficClass,
     local: Time,
     capacity: Option<f64>,
 ) -> Option<f64> {
-    let limit = limits
-        .iter()
-        .find(|limit| limit.class == class && limit.hours.is_none_or(|hours| within(hours, local)))?;
-    let settings = Settings::default();
+    let limit = limits.iter().find(|limit| {
+        limit.class == class && limit.hours.is_none_or(|hours| is_in_daily_window(hours, local))
+    })?;
+    let settings = TransportSettings::default();
     match limit.most {
         RateAllowance::Rate(bits) => Some(settings.stream_rate(settings.udp_rate(bits))),
         RateAllowance::Share(share) => capacity.map(|udp| settings.stream_rate(udp) * share),
@@ -102,7 +102,7 @@ mod tests {
         Time::constant(hour, minute, 0, 0)
     }
 
-    fn limit(class: Class, hours: Option<(Time, Time)>, mbit: f64) -> ClassLimit {
+    fn limit(class: TrafficClass, hours: Option<(Time, Time)>, mbit: f64) -> ClassLimit {
         ClassLimit { class, hours, most: RateAllowance::Rate(mbit * 1e6) }
     }
 
@@ -110,26 +110,26 @@ mod tests {
     fn the_first_limit_that_fits_class_and_hour_counts() {
         let night = Some((at(22, 0), at(6, 30)));
         let limits = [
-            limit(Class::Backlog, night, 8.0),
-            limit(Class::Live, None, 3.0),
-            limit(Class::Backlog, Some((at(6, 0), at(12, 0))), 2.0),
+            limit(TrafficClass::Backlog, night, 8.0),
+            limit(TrafficClass::Live, None, 3.0),
+            limit(TrafficClass::Backlog, Some((at(6, 0), at(12, 0))), 2.0),
         ];
         let mbit = |class, hour, minute| {
             let rate = rate_limit(&limits, class, at(hour, minute), None)?;
             Some((rate * 8.0 / 1e6 / (1416.0 / 1500.0)).round())
         };
-        assert_eq!(mbit(Class::Backlog, 23, 59), Some(8.0));
-        assert_eq!(mbit(Class::Backlog, 6, 29), Some(8.0));
-        assert_eq!(mbit(Class::Backlog, 6, 30), Some(2.0));
-        assert_eq!(mbit(Class::Backlog, 12, 0), None);
-        assert_eq!(mbit(Class::Live, 12, 0), Some(3.0));
+        assert_eq!(mbit(TrafficClass::Backlog, 23, 59), Some(8.0));
+        assert_eq!(mbit(TrafficClass::Backlog, 6, 29), Some(8.0));
+        assert_eq!(mbit(TrafficClass::Backlog, 6, 30), Some(2.0));
+        assert_eq!(mbit(TrafficClass::Backlog, 12, 0), None);
+        assert_eq!(mbit(TrafficClass::Live, 12, 0), Some(3.0));
     }
 
     #[test]
     fn a_relative_limit_applies_only_once_the_rate_is_measured() {
-        let half = ClassLimit { class: Class::Backlog, hours: None, most: RateAllowance::Share(0.5) };
-        assert_eq!(rate_limit(std::slice::from_ref(&half), Class::Backlog, at(1, 0), None), None);
-        let rate = rate_limit(&[half], Class::Backlog, at(1, 0), Some(1e6)).unwrap();
+        let half = ClassLimit { class: TrafficClass::Backlog, hours: None, most: RateAllowance::Share(0.5) };
+        assert_eq!(rate_limit(std::slice::from_ref(&half), TrafficClass::Backlog, at(1, 0), None), None);
+        let rate = rate_limit(&[half], TrafficClass::Backlog, at(1, 0), Some(1e6)).unwrap();
         assert!((rate - 0.5e6 * 1416.0 / 1452.0).abs() < 1.0, "{rate}");
     }
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use serde::Serialize;
 use service::metrics::Encoder;
-use wire::congestion::{Estimate, Phase};
-use wire::transport::Settings;
+use wire::congestion::{PathEstimate, Phase};
+use wire::transport::TransportSettings;
 
 /// Rates are in bits per second, including packet headers.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -37,11 +37,11 @@ impl LinkMetrics {
     pub(crate) fn new(
         path: &quinn::PathStats,
         measured: f64,
-        estimate: Option<&Estimate>,
+        estimate: Option<&PathEstimate>,
         live: Option<f64>,
         backlog: Option<f64>,
     ) -> Self {
-        let settings = Settings::default();
+        let settings = TransportSettings::default();
         let limit = |parts: f64| settings.line_bits(parts / settings.stream_rate(1.0)).round() as u64;
         let lost = path.lost_packets as f64 / path.sent_packets.max(1) as f64;
         Self {
@@ -64,12 +64,12 @@ impl LinkMetrics {
 impl LinkMetrics {
     /// Converts a link rate to bytes of UDP payload per second.
     pub fn udp_rate(bits: u64) -> f64 {
-        Settings::default().udp_rate(bits as f64)
+        TransportSettings::default().udp_rate(bits as f64)
     }
 
     /// Converts a link rate to payload bytes of streams per second.
     pub fn parts_rate(bits: u64) -> f64 {
-        let settings = Settings::default();
+        let settings = TransportSettings::default();
         settings.stream_rate(settings.udp_rate(bits as f64))
     }
 

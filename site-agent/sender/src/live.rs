@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::Context;
-use archive::Event;
+use archive::ArchiveEvent;
 use archive::live::LivePart;
 use tokio::sync::broadcast::{self, error::RecvError};
 use tokio::sync::mpsc;
@@ -11,13 +11,13 @@ use tokio::task::JoinSet;
 use wire::session::site;
 use wire::{LedgerId, frame};
 
-use super::shared::{Shared, part_message, priority};
-use crate::settings::Class;
+use super::context::{SenderContext, part_message, priority};
+use crate::settings::TrafficClass;
 
 /// Passes recorded parts and commits to the session.
 pub(crate) async fn watch_archive(
-    shared: Arc<Shared>,
-    mut events: broadcast::Receiver<Event>,
+    shared: Arc<SenderContext>,
+    mut events: broadcast::Receiver<ArchiveEvent>,
     open: Vec<Arc<LivePart>>,
     mut parts: broadcast::Receiver<Arc<LivePart>>,
     new_queues: mpsc::Sender<LedgerId>,
@@ -46,7 +46,7 @@ pub(crate) async fn watch_archive(
 }
 
 async fn handle_part(
-    shared: &Shared,
+    shared: &SenderContext,
     part: Arc<LivePart>,
     new_queues: &mpsc::Sender<LedgerId>,
 ) -> anyhow::Result<()> {
@@ -72,27 +72,27 @@ async fn handle_part(
     Ok(())
 }
 
-fn handle_event(shared: &Shared, event: Event) {
+fn handle_event(shared: &SenderContext, event: ArchiveEvent) {
     match event {
-        Event::Opened(ledger) => {
+        ArchiveEvent::Opened(ledger) => {
             if let Some(facts) = shared.source.ledger_facts(&ledger) {
                 shared.session().ledger_opened(facts);
             }
         }
-        Event::Appended { ledger, seq, head, segment } => {
+        ArchiveEvent::Appended { ledger, seq, head, segment } => {
             shared.session().committed(&ledger, seq, head, segment);
         }
-        Event::Damaged { .. } => {}     // handled in `repair`
-        Event::DiskChanged { .. } => {} // handled in `repair`
-        Event::Forwarded(_) => {}       // only occurs at the hub
-        Event::Freed { ledger, seqs } => shared.session().gone(&ledger, &seqs),
+        ArchiveEvent::Damaged { .. } => {}     // handled in `repair`
+        ArchiveEvent::DiskChanged { .. } => {} // handled in `repair`
+        ArchiveEvent::Forwarded(_) => {}       // only occurs at the hub
+        ArchiveEvent::Freed { ledger, seqs } => shared.session().gone(&ledger, &seqs),
     }
     shared.wake.notify_one();
 }
 
 /// Runs a sender for each ledger that has live parts.
 pub(crate) async fn run_senders(
-    shared: Arc<Shared>,
+    shared: Arc<SenderContext>,
     mut ledgers: mpsc::Receiver<LedgerId>,
 ) -> anyhow::Result<()> {
     let mut senders = JoinSet::new();
@@ -107,7 +107,7 @@ pub(crate) async fn run_senders(
     }
 }
 
-async fn send(shared: Arc<Shared>, ledger: LedgerId) -> anyhow::Result<()> {
+async fn send(shared: Arc<SenderContext>, ledger: LedgerId) -> anyhow::Result<()> {
     let Some(queue) = shared.queues().get(&ledger).cloned() else { return Ok(()) };
     let mut stream = shared.open_data_stream(priority::LIVE).await?;
     loop {
@@ -124,7 +124,7 @@ async fn send(shared: Arc<Shared>, ledger: LedgerId) -> anyhow::Result<()> {
             shared.lag().sent(&ledger, part.segment, part.part, part.since);
         }
         let message = frame::encode(&part_message(&part, true)).context("encode live part")?;
-        shared.shaper.write(&mut stream, Class::Live, &message).await.context("send live part")?;
+        shared.shaper.write(&mut stream, TrafficClass::Live, &message).await.context("send live part")?;
         shared.source.status.update(|state| {
             state.live_parts += 1;
             state.live_bytes += part.data.len() as u64;

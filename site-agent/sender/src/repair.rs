@@ -4,8 +4,8 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use archive::scrub::give_up;
-use archive::{Change, Event, LedgerSegment};
+use archive::scrub::record_as_lost;
+use archive::{ArchiveChange, ArchiveEvent, LedgerSegment};
 use service::failpoint;
 use tokio::sync::broadcast::{self, error::RecvError};
 use tokio::task::spawn_blocking;
@@ -109,7 +109,7 @@ async fn repair(restorer: &Restorer, placed: &LedgerSegment) -> anyhow::Result<R
     {
         FetchResponse::Received(file) => {
             failpoint::reached("repair/fetched");
-            let change = Change::Bytes { ledger: ledger.clone(), seq: *seq, file };
+            let change = ArchiveChange::Bytes { ledger: ledger.clone(), seq: *seq, file };
             archive.submit(change).await.context("replace the damaged file")?;
             failpoint::reached("repair/taken-in");
             tracing::info!(%ledger, %seq, "Repaired a damaged segment with the hub's copy");
@@ -128,19 +128,19 @@ async fn mark_lost(restorer: &Restorer, placed: &LedgerSegment) -> anyhow::Resul
     let (archive, writer, placed) = (restorer.archive().clone(), restorer.settings.writer, placed.clone());
     let given_up = spawn_blocking(move || {
         let cause = archive.cause_of_loss(&placed);
-        give_up(&archive, writer, &placed, cause)
+        record_as_lost(&archive, writer, &placed, cause)
     });
     given_up.await.context("mark segment as lost")?.context("mark segment as lost")
 }
 
 /// Waits until damage is found or a disk becomes unavailable. Returns `true` in the latter case, or if events were missed.
-async fn until_damaged(events: &mut broadcast::Receiver<Event>) -> anyhow::Result<bool> {
+async fn until_damaged(events: &mut broadcast::Receiver<ArchiveEvent>) -> anyhow::Result<bool> {
     loop {
         match events.recv().await {
-            Ok(Event::Damaged { .. }) => return Ok(false),
-            Ok(Event::DiskChanged { back: false }) | Err(RecvError::Lagged(_)) => return Ok(true),
+            Ok(ArchiveEvent::Damaged { .. }) => return Ok(false),
+            Ok(ArchiveEvent::DiskChanged { back: false }) | Err(RecvError::Lagged(_)) => return Ok(true),
             // Its unsent segments were skipped, and only a new session lists all.
-            Ok(Event::DiskChanged { back: true }) => {
+            Ok(ArchiveEvent::DiskChanged { back: true }) => {
                 anyhow::bail!("a disk is available again; reconnecting to send what it contains")
             }
             Ok(_) => {}

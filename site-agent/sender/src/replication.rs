@@ -14,9 +14,9 @@ use jiff::civil::Time;
 use jiff::tz::TimeZone;
 use service::state_file::StateFile;
 use tokio::sync::watch;
-use wire::{LedgerId, Policies, Policy, Replicate, Seq, StreamId, UnixMicros};
+use wire::{LedgerId, ReplicationMode, Seq, StreamId, StreamPolicies, StreamPolicy, UnixMicros};
 
-use crate::settings::{ClassLimit, Window};
+use crate::settings::{ClassLimit, DailyWindow};
 use crate::stored_policies::StoredPolicies;
 
 /// The file with the policies of all streams that were ever configured, except `live` ones.
@@ -25,17 +25,17 @@ const FILE: &str = "replicate";
 /// The replication settings of a configuration.
 #[derive(Clone, Debug)]
 pub struct ReplicationConfig {
-    pub streams: BTreeMap<StreamId, Policy>,
+    pub streams: BTreeMap<StreamId, StreamPolicy>,
     /// See [`ReplicationRules::limits`].
     pub limits: Vec<ClassLimit>,
     /// See [`ReplicationRules::windows`].
-    pub windows: Vec<Window>,
+    pub windows: Vec<DailyWindow>,
     /// See [`ReplicationRules::zone`].
     pub zone: TimeZone,
 }
 
 impl ReplicationConfig {
-    fn policies(&self) -> Policies {
+    fn policies(&self) -> StreamPolicies {
         self.streams.iter().map(|(stream, policy)| (stream.clone(), *policy)).collect()
     }
 }
@@ -43,17 +43,17 @@ impl ReplicationConfig {
 /// The rules that apply at a certain time.
 #[derive(Clone, Debug)]
 pub struct ReplicationRules {
-    pub policies: Policies,
+    pub policies: StreamPolicies,
     /// The first limit that matches class and time of day applies.
     pub limits: Vec<ClassLimit>,
     /// When scheduled streams are sent.
-    pub windows: Vec<Window>,
+    pub windows: Vec<DailyWindow>,
     /// The time zone of limits and windows.
     pub zone: TimeZone,
 }
 
 impl ReplicationRules {
-    fn new(configured: &ReplicationConfig, policies: Policies) -> Self {
+    fn new(configured: &ReplicationConfig, policies: StreamPolicies) -> Self {
         let ReplicationConfig { limits, windows, zone, .. } = configured.clone();
         Self { policies, limits, windows, zone }
     }
@@ -65,18 +65,18 @@ impl ReplicationRules {
 
     /// Whether scheduled streams are sent at this time of day.
     pub fn is_open(&self, local: Time) -> bool {
-        self.windows.iter().any(|window| within((window.from, window.to), local))
+        self.windows.iter().any(|window| is_in_daily_window((window.from, window.to), local))
     }
 }
 
 /// Whether `local` is in the period, which may span midnight.
-pub fn within((from, to): (Time, Time), local: Time) -> bool {
+pub fn is_in_daily_window((from, to): (Time, Time), local: Time) -> bool {
     if from <= to { from <= local && local < to } else { from <= local || local < to }
 }
 
 /// Holds the current rules and notifies about changes.
 #[derive(Debug)]
-pub struct Replication {
+pub struct ReplicationRulesWatch {
     file: Option<StateFile<StoredPolicies>>,
     rules: watch::Sender<Arc<ReplicationRules>>,
     send_order: watch::Sender<Arc<SendOrder>>,
@@ -85,7 +85,7 @@ pub struct Replication {
 /// The next segments of the backlog, in the order of sending.
 pub type SendOrder = Vec<(LedgerId, Seq)>;
 
-impl Replication {
+impl ReplicationRulesWatch {
     /// Uses the configuration, and the stored policies for streams that were removed from it.
     pub fn open(configured: &ReplicationConfig, archive: &Path) -> io::Result<Self> {
         let opened = Self { file: Some(StateFile::new(archive.join(FILE))), ..Self::from_config(configured) };
@@ -100,7 +100,10 @@ impl Replication {
     ) -> Self {
         let mut policies = configured.policies();
         for stream in others.into_iter().filter(|stream| !is_configured(configured, stream)) {
-            policies.set(stream, Policy { replicate: Replicate::OnDemand, ..Policy::default() });
+            policies.set(
+                stream,
+                StreamPolicy { replicate: ReplicationMode::OnDemand, ..StreamPolicy::default() },
+            );
         }
         Self::new(ReplicationRules::new(configured, policies))
     }
@@ -124,7 +127,7 @@ impl Replication {
 
     /// Sends everything immediately and at full speed.
     pub fn unlimited() -> Self {
-        let (policies, zone) = (Policies::default(), TimeZone::UTC);
+        let (policies, zone) = (StreamPolicies::default(), TimeZone::UTC);
         Self::new(ReplicationRules { policies, limits: Vec::new(), windows: Vec::new(), zone })
     }
 
@@ -143,7 +146,7 @@ impl Replication {
         for (stream, replicate) in
             stored.streams.iter().filter(|(stream, _)| !is_configured(configured, stream))
         {
-            policies.set(stream.clone(), Policy { replicate: *replicate, ..Policy::default() });
+            policies.set(stream.clone(), StreamPolicy { replicate: *replicate, ..StreamPolicy::default() });
         }
         self.save_policies(&stored, &policies)?;
         self.rules.send_replace(Arc::new(ReplicationRules::new(configured, policies)));
@@ -156,7 +159,7 @@ impl Replication {
         Ok(file.load().map_err(named)?.unwrap_or_default())
     }
 
-    fn save_policies(&self, stored: &StoredPolicies, policies: &Policies) -> io::Result<()> {
+    fn save_policies(&self, stored: &StoredPolicies, policies: &StreamPolicies) -> io::Result<()> {
         let new = StoredPolicies::from(policies);
         match &self.file {
             Some(file) if new != *stored => file.save(&new),
@@ -170,8 +173,8 @@ fn is_configured(configured: &ReplicationConfig, stream: &StreamId) -> bool {
 }
 
 /// The policies of all streams that aren't `live`.
-pub fn policies_json(policies: &Policies) -> serde_json::Value {
-    let others = policies.iter().filter(|(_, policy)| policy.replicate != Replicate::Live);
+pub fn policies_json(policies: &StreamPolicies) -> serde_json::Value {
+    let others = policies.iter().filter(|(_, policy)| policy.replicate != ReplicationMode::Live);
     others.map(|(stream, policy)| (stream.to_string(), policy.replicate.name())).collect()
 }
 
@@ -183,10 +186,10 @@ mod tests {
 
     fn configured(cameras: &[(&str, &str)]) -> ReplicationConfig {
         let stream = |(camera, word): &(&str, &str)| {
-            let replicate = Replicate::from_name(word).unwrap();
-            (format!("{camera}/main").parse().unwrap(), Policy { replicate, ..Policy::default() })
+            let replicate = ReplicationMode::from_name(word).unwrap();
+            (format!("{camera}/main").parse().unwrap(), StreamPolicy { replicate, ..StreamPolicy::default() })
         };
-        let night = Window { from: Time::constant(22, 0, 0, 0), to: Time::constant(6, 0, 0, 0) };
+        let night = DailyWindow { from: Time::constant(22, 0, 0, 0), to: Time::constant(6, 0, 0, 0) };
         let streams = cameras.iter().map(stream).collect();
         ReplicationConfig { streams, limits: Vec::new(), windows: vec![night], zone: TimeZone::UTC }
     }
@@ -195,10 +198,10 @@ mod tests {
     fn a_camera_that_is_taken_out_keeps_its_policy_and_one_that_comes_back_has_its_own() {
         let dir = tempfile::tempdir().unwrap();
         let of = |cameras: &[(&str, &str)]| {
-            let now = Replication::open(&configured(cameras), dir.path()).unwrap().rules();
+            let now = ReplicationRulesWatch::open(&configured(cameras), dir.path()).unwrap().rules();
             ["a", "b", "c"].map(|camera| now.policies.replicate(&format!("{camera}/main").parse().unwrap()))
         };
-        use Replicate::{Live, Never, OnDemand, Scheduled};
+        use ReplicationMode::{Live, Never, OnDemand, Scheduled};
         assert_eq!(of(&[("a", "never"), ("b", "live"), ("c", "on_demand")]), [Never, Live, OnDemand]);
         assert_eq!(of(&[("b", "live")]), [Never, Live, OnDemand]);
         assert_eq!(of(&[("a", "live"), ("b", "scheduled")]), [Live, Scheduled, OnDemand]);
@@ -210,17 +213,17 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join(FILE), "a/main perhaps\n").unwrap();
         let configured = configured(&[("b", "live")]);
-        assert!(Replication::open(&configured, dir.path()).is_err());
+        assert!(ReplicationRulesWatch::open(&configured, dir.path()).is_err());
         let streams = ["a/main", "b/main"].map(|stream| stream.parse::<StreamId>().unwrap());
-        let now = Replication::without_stored_policies(&configured, streams.clone()).rules();
+        let now = ReplicationRulesWatch::without_stored_policies(&configured, streams.clone()).rules();
         let of = streams.map(|stream| now.policies.replicate(&stream));
-        assert_eq!(of, [Replicate::OnDemand, Replicate::Live]);
+        assert_eq!(of, [ReplicationMode::OnDemand, ReplicationMode::Live]);
     }
 
     #[test]
     fn changes_are_published_and_no_ops_leave_the_file_alone() {
         let dir = tempfile::tempdir().unwrap();
-        let replication = Replication::open(&configured(&[("a", "never")]), dir.path()).unwrap();
+        let replication = ReplicationRulesWatch::open(&configured(&[("a", "never")]), dir.path()).unwrap();
         let mut changes = replication.changes();
         let written = fs::metadata(dir.path().join(FILE)).unwrap().modified().unwrap();
         assert!(!changes.has_changed().unwrap());
@@ -229,18 +232,23 @@ mod tests {
         changes.mark_unchanged();
         assert_eq!(fs::metadata(dir.path().join(FILE)).unwrap().modified().unwrap(), written);
         replication.replace(&configured(&[("a", "on_demand")])).unwrap();
-        assert_eq!(replication.rules().policies.replicate(&"a/main".parse().unwrap()), Replicate::OnDemand);
+        assert_eq!(
+            replication.rules().policies.replicate(&"a/main".parse().unwrap()),
+            ReplicationMode::OnDemand
+        );
         let stored: StoredPolicies = StateFile::new(dir.path().join(FILE)).load().unwrap().unwrap();
-        assert_eq!(stored.streams, [("a/main".parse().unwrap(), Replicate::OnDemand)].into());
+        assert_eq!(stored.streams, [("a/main".parse().unwrap(), ReplicationMode::OnDemand)].into());
     }
 
     #[test]
     fn windows_are_hours_at_the_site() {
         let _dir = tempfile::tempdir().unwrap();
-        let mut rules = (*Replication::from_config(&configured(&[])).rules()).clone();
+        let mut rules = (*ReplicationRulesWatch::from_config(&configured(&[])).rules()).clone();
         let at = |hour, minute| Time::constant(hour, minute, 0, 0);
-        rules.windows =
-            vec![Window { from: at(22, 0), to: at(6, 0) }, Window { from: at(12, 0), to: at(13, 0) }];
+        rules.windows = vec![
+            DailyWindow { from: at(22, 0), to: at(6, 0) },
+            DailyWindow { from: at(12, 0), to: at(13, 0) },
+        ];
         let open = [(21, 59), (22, 0), (0, 0), (5, 59), (6, 0), (12, 30), (13, 0)];
         let open = open.map(|(hour, minute)| rules.is_open(at(hour, minute)));
         assert_eq!(open, [false, true, true, true, false, true, false]);

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use archive::Archive;
-use archive::retention::Writer;
-use archive::retention::plan::Rules;
+use archive::retention::TombstoneWriter;
+use archive::retention::plan::DeletionRules;
 
+use crate::context::SenderContext;
 use crate::settings::Restore;
-use crate::shared::Shared;
 
 /// What is restored, and the limits for it.
 #[derive(Clone, Debug)]
@@ -17,16 +17,16 @@ pub struct RestoreSettings {
     /// Bits per second; unlimited if `None`.
     pub rate_max: Option<f64>,
     /// Retention rules: what they would delete immediately isn't restored.
-    pub rules: Rules,
+    pub rules: DeletionRules,
     /// Approximate length of a segment.
     pub segment: Duration,
     /// Writes entries for what is lost permanently.
-    pub writer: Writer,
+    pub writer: TombstoneWriter,
 }
 
 #[derive(Clone)]
 pub(crate) struct Restorer {
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<SenderContext>,
     pub(crate) settings: Arc<RestoreSettings>,
 }
 

@@ -17,8 +17,8 @@ use wire::transport::explain;
 use wire::{frame, proto};
 
 use super::backlog::{self, Job};
-use super::shared::{SessionOwner, Shared, priority};
-use super::source::Source;
+use super::context::{SenderContext, SessionOwner, priority};
+use super::source::ReplicationSource;
 use super::{control, live, repair, restore};
 use crate::restorer::{RestoreSettings, Restorer};
 
@@ -27,7 +27,7 @@ const HAVE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A running replication session.
 pub struct ReplicationSession {
-    pub shared: Arc<Shared>,
+    pub shared: Arc<SenderContext>,
     /// The session's tasks. The caller may add others for the same connection.
     pub tasks: JoinSet<anyhow::Result<()>>,
     cancel: CancellationToken,
@@ -36,7 +36,7 @@ pub struct ReplicationSession {
 impl ReplicationSession {
     /// Sends the hello message and starts the tasks. After `cancel` the session says goodbye and ends.
     pub async fn start(
-        (side, source): (Arc<dyn SessionOwner>, Source),
+        (side, source): (Arc<dyn SessionOwner>, ReplicationSource),
         (path, connection): (PathIndex, quinn::Connection),
         hello: proto::Hello,
         cancel: &CancellationToken,
@@ -47,7 +47,7 @@ impl ReplicationSession {
         let events = source.archive.events();
         let (open, parts) = source.live.tap();
         let session = SiteSession::new(hello, source.facts(), SiteLimits::default());
-        let shared = Arc::new(Shared::new((side, source), (path, connection), session));
+        let shared = Arc::new(SenderContext::new((side, source), (path, connection), session));
         // Each connection checks the ledgers again, since the hub's archive may have been replaced.
         shared.source.status.update(|state| state.quarantined.clear());
         let (jobs, waiting) = mpsc::channel::<Job>(2 * SiteLimits::default().backlog_jobs);
@@ -111,7 +111,7 @@ impl ReplicationSession {
 }
 
 /// Ends the connection if the hub doesn't report what it has.
-async fn check_progress(shared: Arc<Shared>) -> anyhow::Result<()> {
+async fn check_progress(shared: Arc<SenderContext>) -> anyhow::Result<()> {
     tokio::time::sleep(HAVE_TIMEOUT).await;
     if shared.running_since.get().is_none() {
         anyhow::bail!("the hub didn't report what it has within {} s", HAVE_TIMEOUT.as_secs());

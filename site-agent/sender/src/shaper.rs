@@ -5,12 +5,12 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use wire::congestion::{self, Metrics};
+use wire::congestion::{self, PathMetrics};
 
 use super::limits::{LinkCapacity, TokenBucket, rate_limit};
 use super::link_metrics::LinkMetrics;
-use crate::replication::Replication;
-use crate::settings::Class;
+use crate::replication::ReplicationRulesWatch;
+use crate::settings::TrafficClass;
 
 /// Parts are sent in chunks of this size, which take a quarter of a second at 2 Mbit/s. A whole part would delay other
 /// traffic for a second.
@@ -20,8 +20,8 @@ const CHUNK_BYTES: usize = 64 << 10;
 pub(crate) struct TrafficShaper {
     connection: quinn::Connection,
     /// Present if our own congestion controller is in use.
-    metrics: Option<Arc<Metrics>>,
-    replication: Arc<Replication>,
+    metrics: Option<Arc<PathMetrics>>,
+    replication: Arc<ReplicationRulesWatch>,
     state: Mutex<State>,
 }
 
@@ -33,7 +33,7 @@ struct State {
 }
 
 impl TrafficShaper {
-    pub(crate) fn new(connection: quinn::Connection, replication: Arc<Replication>) -> Self {
+    pub(crate) fn new(connection: quinn::Connection, replication: Arc<ReplicationRulesWatch>) -> Self {
         let now = wire::clock::now();
         let [live, backlog, fetch] = [0; 3].map(|_| TokenBucket::new(now));
         let state = State { live, backlog, fetch, capacity: LinkCapacity::default() };
@@ -45,7 +45,7 @@ impl TrafficShaper {
     pub(crate) async fn write(
         &self,
         stream: &mut quinn::SendStream,
-        class: Class,
+        class: TrafficClass,
         message: &Bytes,
     ) -> Result<(), quinn::WriteError> {
         if !self.replication.rules().limits.iter().any(|limit| limit.class == class) {
@@ -60,13 +60,13 @@ impl TrafficShaper {
         Ok(())
     }
 
-    fn take(&self, class: Class, bytes: usize) -> Result<(), std::time::Duration> {
+    fn take(&self, class: TrafficClass, bytes: usize) -> Result<(), std::time::Duration> {
         let (mut state, now) = (self.lock(), wire::clock::now());
         let rate = self.rate(&mut state.capacity, class);
         let bucket = match class {
-            Class::Live => &mut state.live,
-            Class::Backlog => &mut state.backlog,
-            Class::Fetch => &mut state.fetch,
+            TrafficClass::Live => &mut state.live,
+            TrafficClass::Backlog => &mut state.backlog,
+            TrafficClass::Fetch => &mut state.fetch,
         };
         let taken = bucket.take(now, rate, bytes);
         if taken.is_err() {
@@ -76,7 +76,7 @@ impl TrafficShaper {
     }
 
     /// The rate limit of a class, in payload bytes per second.
-    fn rate(&self, capacity: &mut LinkCapacity, class: Class) -> Option<f64> {
+    fn rate(&self, capacity: &mut LinkCapacity, class: TrafficClass) -> Option<f64> {
         let rules = self.replication.rules();
         let capacity = capacity.add_measurement(wire::clock::now(), self.measured_rate());
         rate_limit(&rules.limits, class, rules.local(wire::clock::wall()), capacity)
@@ -95,8 +95,8 @@ impl TrafficShaper {
 
     /// Current metrics of the link.
     pub(crate) fn link_metrics(&self) -> LinkMetrics {
-        let [live, backlog] =
-            [Class::Live, Class::Backlog].map(|class| self.rate(&mut self.lock().capacity, class));
+        let [live, backlog] = [TrafficClass::Live, TrafficClass::Backlog]
+            .map(|class| self.rate(&mut self.lock().capacity, class));
         let estimate = self.metrics.as_ref().map(|metrics| metrics.get());
         LinkMetrics::new(
             &self.connection.stats().path,
@@ -123,11 +123,11 @@ mod tests {
     use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
     use wire::SiteId;
     use wire::transport::{
-        Egress, Identity, QuicHandle, Settings, connect, hub_dns_names, hub_endpoint, site_dns_name,
+        Egress, Identity, QuicHandle, TransportSettings, connect, hub_dns_names, hub_endpoint, site_dns_name,
         site_endpoint,
     };
 
-    use super::super::shared::priority;
+    use super::super::context::priority;
     use super::*;
     use crate::replication::ReplicationConfig;
     use crate::settings::{ClassLimit, RateAllowance};
@@ -153,10 +153,11 @@ mod tests {
         })
     }
 
-    fn limited() -> Replication {
-        let limit = ClassLimit { class: Class::Backlog, hours: None, most: RateAllowance::Rate(MBIT * 1e6) };
+    fn limited() -> ReplicationRulesWatch {
+        let limit =
+            ClassLimit { class: TrafficClass::Backlog, hours: None, most: RateAllowance::Rate(MBIT * 1e6) };
         let (streams, windows, zone) = (BTreeMap::new(), Vec::new(), TimeZone::UTC);
-        Replication::from_config(&ReplicationConfig { streams, limits: vec![limit], windows, zone })
+        ReplicationRulesWatch::from_config(&ReplicationConfig { streams, limits: vec![limit], windows, zone })
     }
 
     async fn count(mut stream: quinn::RecvStream, bytes: &AtomicU64) -> quinn::RecvStream {
@@ -178,7 +179,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let [hub, site] = certificates(dir.path());
         let quic: QuicHandle = tokio::runtime::Handle::current().into();
-        let settings = Settings::default();
+        let settings = TransportSettings::default();
         let hub = hub_endpoint(([127, 0, 0, 1], 0).into(), &hub, &settings, &quic).unwrap();
         let site = site_endpoint(&Egress::default(), &site, &settings, &quic).unwrap();
         let accept = async { hub.accept().await.unwrap().await.unwrap() };
@@ -195,12 +196,13 @@ mod tests {
         let (part, fragment) = (Bytes::from(vec![1; 200_000]), Bytes::from(vec![2; 50_000]));
         let mut lags = Vec::new();
         let began = wire::clock::now();
-        let send_backlog = async { while shaper.write(&mut backlog, Class::Backlog, &part).await.is_ok() {} };
+        let send_backlog =
+            async { while shaper.write(&mut backlog, TrafficClass::Backlog, &part).await.is_ok() {} };
         let send_live = async {
             let mut sent = 1;
             while began.elapsed() < LENGTH {
                 let since = wire::clock::now();
-                shaper.write(&mut live, Class::Live, &fragment).await.unwrap();
+                shaper.write(&mut live, TrafficClass::Live, &fragment).await.unwrap();
                 sent += fragment.len() as u64;
                 lags.push(arrived(&live_bytes, sent, since).await);
                 tokio::time::sleep(Duration::from_millis(250)).await;

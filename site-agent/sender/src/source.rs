@@ -5,14 +5,14 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::live::{Live, LivePart};
-use archive::{Archive, Event, LedgerRecord};
+use archive::live::{LivePart, LiveSegments};
+use archive::{Archive, ArchiveEvent, LedgerRecord};
 use tokio_util::sync::CancellationToken;
-use wire::session::site::LedgerFacts;
+use wire::session::site::LedgerSummary;
 use wire::{LedgerId, SiteId};
 
 use super::UplinkStatus;
-use crate::replication::Replication;
+use crate::replication::ReplicationRulesWatch;
 
 /// A session is closed after this time with nothing to send.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -29,17 +29,17 @@ pub enum RecorderKind {
 }
 
 #[derive(Clone)]
-pub struct Source {
+pub struct ReplicationSource {
     pub site: SiteId,
     pub recorder: RecorderKind,
     pub archive: Archive,
     /// The parts that are being recorded.
-    pub live: Arc<Live>,
-    pub replication: Arc<Replication>,
+    pub live: Arc<LiveSegments>,
+    pub replication: Arc<ReplicationRulesWatch>,
     pub status: Arc<UplinkStatus>,
 }
 
-impl Source {
+impl ReplicationSource {
     /// Whether the ledger is sent. Ledgers of other sites' recorders and those restored from the hub are not.
     pub fn sends(&self, record: &LedgerRecord) -> bool {
         let by = match self.recorder {
@@ -50,7 +50,7 @@ impl Source {
     }
 
     /// The state of all ledgers to send.
-    pub fn facts(&self) -> Vec<LedgerFacts> {
+    pub fn facts(&self) -> Vec<LedgerSummary> {
         let ledgers = self.archive.ledgers().into_iter();
         ledgers
             .filter(|(_, record)| self.sends(record))
@@ -68,7 +68,7 @@ impl Source {
         let mut events = self.archive.events();
         while !self.has_pending() {
             // A new run starts by opening a ledger. If events were missed, check again.
-            while matches!(events.recv().await, Ok(event) if !matches!(event, Event::Opened(_))) {}
+            while matches!(events.recv().await, Ok(event) if !matches!(event, ArchiveEvent::Opened(_))) {}
         }
     }
 
@@ -86,7 +86,7 @@ impl Source {
         }
     }
 
-    pub(crate) fn ledger_facts(&self, ledger: &LedgerId) -> Option<LedgerFacts> {
+    pub(crate) fn ledger_facts(&self, ledger: &LedgerId) -> Option<LedgerSummary> {
         let record = self.archive.ledger(ledger).filter(|record| self.sends(record))?;
         Some(record.facts(ledger.clone()))
     }

@@ -11,7 +11,7 @@ use wire::UnixMicros;
 use super::lag::{Lag, LagSummary};
 use super::link_metrics::LinkMetrics;
 use crate::restore_progress::RestoreProgress;
-use crate::storage::Estimate;
+use crate::storage::StorageEstimate;
 
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct LinkState {
@@ -49,7 +49,7 @@ pub struct LinkState {
 /// The result of the last forecast.
 #[derive(Clone, Debug)]
 pub struct ForecastSummary {
-    pub storage: Option<Estimate>,
+    pub storage: Option<StorageEstimate>,
     /// When footage is expected to be deleted before the hub has it.
     pub first_loss: Option<UnixMicros>,
     pub backlog_bytes: u64,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use archive::retention::plan::{CameraKey, Policy, Rules};
+use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use archive::{Archive, LedgerRecord};
 use serde::Serialize;
 use wire::UnixMicros;
@@ -13,27 +13,32 @@ pub const DAY_S: f64 = 86_400.0;
 const IDLE_AFTER: Duration = Duration::from_secs(3600);
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Estimate {
+pub struct StorageEstimate {
     pub recording_bps: u64,
     /// Days of footage that fit on the disks.
     pub capacity_days: f64,
-    /// See [`Usage::until_full`] and [`Usage::until_loss`].
+    /// See [`StorageUsage::until_full`] and [`StorageUsage::until_loss`].
     pub days_left: Option<f64>,
 }
 
-pub struct Usage {
+pub struct StorageUsage {
     /// Above the mark at which retention frees space.
     free_bytes: u64,
     stored_bytes: u64,
     /// Under holds.
     kept_bytes: u64,
     /// Bytes per second and retention policy of each camera that is being recorded. Never empty.
-    cameras: Vec<(f64, Policy)>,
+    cameras: Vec<(f64, RetentionPolicy)>,
 }
 
-impl Usage {
+impl StorageUsage {
     /// `None` while nothing is being recorded. `kept_bytes` is the size of footage under holds.
-    pub fn measure(archive: &Archive, rules: &Rules, kept_bytes: u64, now: UnixMicros) -> Option<Self> {
+    pub fn measure(
+        archive: &Archive,
+        rules: &DeletionRules,
+        kept_bytes: u64,
+        now: UnixMicros,
+    ) -> Option<Self> {
         let rates = archive.map_ledgers(|ledger, record| {
             let rate = rate(record, now)?;
             Some((CameraKey::of(&record.site().ok()?, ledger), rate))
@@ -53,20 +58,20 @@ impl Usage {
     }
 
     /// The days until the disks are full; `None` if retention keeps the archive smaller than they are.
-    pub fn until_full(&self) -> Estimate {
+    pub fn until_full(&self) -> StorageEstimate {
         let needed: f64 = self.cameras.iter().map(|camera| camera.0 * retained_s(camera)).sum();
         self.estimate((needed > self.capacity_bytes()).then(|| self.free_bytes as f64 / self.rate()))
     }
 
     /// The days that a site can record without its hub before footage is lost. Acknowledged footage counts as free space.
-    pub fn until_loss(&self, backlog_bytes: u64, backlog_age: Duration) -> Estimate {
+    pub fn until_loss(&self, backlog_bytes: u64, backlog_age: Duration) -> StorageEstimate {
         let by_space = (self.capacity_bytes() - backlog_bytes as f64) / self.rate();
         let by_policy = self.cameras.iter().map(|camera| retained_s(camera) - backlog_age.as_secs_f64());
         self.estimate(Some(by_policy.fold(by_space, f64::min).max(0.0)))
     }
 
-    fn estimate(&self, left_s: Option<f64>) -> Estimate {
-        Estimate {
+    fn estimate(&self, left_s: Option<f64>) -> StorageEstimate {
+        StorageEstimate {
             recording_bps: (self.rate() * 8.0) as u64,
             capacity_days: self.capacity_bytes() / self.rate() / DAY_S,
             days_left: left_s.map(|seconds| seconds / DAY_S),
@@ -83,7 +88,7 @@ impl Usage {
 }
 
 /// How long a camera's footage is kept; infinite without a limit.
-fn retained_s((rate, policy): &(f64, Policy)) -> f64 {
+fn retained_s((rate, policy): &(f64, RetentionPolicy)) -> f64 {
     let by_age = policy.age_max.map_or(f64::INFINITY, |age| age.as_secs_f64());
     policy.bytes_max.map_or(by_age, |bytes| by_age.min(bytes as f64 / rate))
 }
@@ -107,14 +112,19 @@ mod tests {
     const BYTES_PER_DAY: u64 = 86_400_000;
 
     /// Room for ten days, of which six are used.
-    fn usage(age_max: Option<Duration>, bytes_max: Option<u64>) -> Usage {
-        let cameras = vec![(500.0, Policy { age_max, bytes_max }); 2];
-        Usage { free_bytes: 4 * BYTES_PER_DAY, stored_bytes: 6 * BYTES_PER_DAY, kept_bytes: 0, cameras }
+    fn usage(age_max: Option<Duration>, bytes_max: Option<u64>) -> StorageUsage {
+        let cameras = vec![(500.0, RetentionPolicy { age_max, bytes_max }); 2];
+        StorageUsage {
+            free_bytes: 4 * BYTES_PER_DAY,
+            stored_bytes: 6 * BYTES_PER_DAY,
+            kept_bytes: 0,
+            cameras,
+        }
     }
 
     #[test]
     fn disks_fill_up_unless_retention_frees_space_in_time() {
-        let expected = Estimate { recording_bps: 8000, capacity_days: 10.0, days_left: Some(4.0) };
+        let expected = StorageEstimate { recording_bps: 8000, capacity_days: 10.0, days_left: Some(4.0) };
         assert_eq!(usage(None, None).until_full(), expected);
         assert_eq!(usage(Some(11 * DAY), None).until_full(), expected);
         assert_eq!(usage(Some(9 * DAY), None).until_full().days_left, None);
@@ -123,9 +133,9 @@ mod tests {
 
     #[test]
     fn backlog_holds_and_retention_shorten_the_time_without_a_hub() {
-        let left = |usage: Usage| usage.until_loss(2 * BYTES_PER_DAY, 2 * DAY).days_left;
+        let left = |usage: StorageUsage| usage.until_loss(2 * BYTES_PER_DAY, 2 * DAY).days_left;
         assert_eq!(left(usage(None, None)), Some(8.0));
-        assert_eq!(left(Usage { kept_bytes: BYTES_PER_DAY, ..usage(None, None) }), Some(7.0));
+        assert_eq!(left(StorageUsage { kept_bytes: BYTES_PER_DAY, ..usage(None, None) }), Some(7.0));
         assert_eq!(left(usage(Some(3 * DAY), None)), Some(1.0));
         assert_eq!(left(usage(Some(DAY), None)), Some(0.0));
     }

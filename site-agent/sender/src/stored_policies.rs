@@ -4,21 +4,21 @@ use std::collections::BTreeMap;
 use std::io;
 
 use serde::{Deserialize, Serialize};
-use service::state_file::State;
-use wire::{Policies, Policy, Replicate, StreamId};
+use service::state_file::VersionedState;
+use wire::{ReplicationMode, StreamId, StreamPolicies, StreamPolicy};
 
 /// Streams that are missing are `live`.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct StoredPolicies {
-    pub(crate) streams: BTreeMap<StreamId, Replicate>,
+    pub(crate) streams: BTreeMap<StreamId, ReplicationMode>,
 }
 
-impl State for StoredPolicies {
+impl VersionedState for StoredPolicies {
     /// Files without a format have a line for each stream, such as `till-1/main never`.
     fn upgrade(text: &[u8]) -> io::Result<Self> {
         let line = |line: &str| {
             let (stream, word) = line.split_once(' ')?;
-            Some((stream.parse().ok()?, Replicate::from_name(word)?))
+            Some((stream.parse().ok()?, ReplicationMode::from_name(word)?))
         };
         // Ignoring an invalid line could send footage that must stay at the site.
         let bad = |text: &str| io::Error::other(format!("invalid line `{text}`"));
@@ -28,16 +28,16 @@ impl State for StoredPolicies {
     }
 }
 
-impl From<&Policies> for StoredPolicies {
-    fn from(policies: &Policies) -> Self {
-        let others = policies.iter().filter(|(_, policy)| policy.replicate != Replicate::Live);
+impl From<&StreamPolicies> for StoredPolicies {
+    fn from(policies: &StreamPolicies) -> Self {
+        let others = policies.iter().filter(|(_, policy)| policy.replicate != ReplicationMode::Live);
         Self { streams: others.map(|(stream, policy)| (stream.clone(), policy.replicate)).collect() }
     }
 }
 
-impl From<StoredPolicies> for Policies {
+impl From<StoredPolicies> for StreamPolicies {
     fn from(stored: StoredPolicies) -> Self {
-        let policy = |replicate| Policy { replicate, ..Policy::default() };
+        let policy = |replicate| StreamPolicy { replicate, ..StreamPolicy::default() };
         stored.streams.into_iter().map(|(stream, replicate)| (stream, policy(replicate))).collect()
     }
 }

@@ -10,11 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use archive::retention::plan::{
-    Age, CameraKey, DeletionReason, DiskRoom, Hold, Rules, Segment, State, UnackedPolicy, Watermarks, cause,
-    plan as retain,
+    CameraKey, DeletionOrder, DeletionReason, DeletionRules, DiskFreeSpace, Hold, RetentionInputs, Segment,
+    UnackedPolicy, Watermarks, plan as retain, tombstone_cause,
 };
-use sender::reconcile::link_schedule::Period;
-use sender::reconcile::plan::{Facts, PendingSegments, plan as forecast};
+use sender::reconcile::link_schedule::LinkPeriod;
+use sender::reconcile::plan::{BacklogInputs, PendingSegments, plan as forecast};
 use wire::proto::GapCause;
 use wire::{LedgerId, OriginId, Seq, SiteId, UnixMicros};
 
@@ -65,13 +65,13 @@ struct Site {
 }
 
 impl Site {
-    fn rules() -> Rules {
-        Rules {
+    fn rules() -> DeletionRules {
+        DeletionRules {
             marks: Some(MARKS),
             unacked: UnackedPolicy::Free,
             acked_by_hub: true,
             holds: vec![hold()],
-            ..Rules::default()
+            ..DeletionRules::default()
         }
     }
 
@@ -96,7 +96,7 @@ impl Site {
             end,
             bytes: SEGMENT_BYTES,
             acked: self.acked.contains(&(step, index)),
-            age: Age { own: true, current: true, end },
+            age: DeletionOrder { own: true, current: true, end },
             disk: 0,
             unindexed: None,
             in_order: true,
@@ -114,10 +114,10 @@ impl Site {
 
     fn make_room(&mut self, now: u64) {
         loop {
-            let state = State {
+            let state = RetentionInputs {
                 now: end_of(now),
                 clock_good: true,
-                disks: [(0, DiskRoom { free_bytes: self.free_bytes(), making_room: self.making_room })]
+                disks: [(0, DiskFreeSpace { free_bytes: self.free_bytes(), making_room: self.making_room })]
                     .into(),
                 held: BTreeMap::new(),
                 kept: BTreeMap::new(),
@@ -141,10 +141,10 @@ impl Site {
         let end = end_of(name.0);
         assert!(!hold().keeps(end, &camera(name.1), end - STEP, end), "held footage was freed");
         if self.acked.remove(&name) {
-            assert_eq!(cause(&Self::rules(), segment), GapCause::Expired);
+            assert_eq!(tombstone_cause(&Self::rules(), segment), GapCause::Expired);
             return;
         }
-        assert_eq!(cause(&Self::rules(), segment), GapCause::LostBeforeReplication);
+        assert_eq!(tombstone_cause(&Self::rules(), segment), GapCause::LostBeforeReplication);
         let safe = self.acked.iter().any(|name| !Self::is_held(*name));
         assert!(!safe, "the hub had others, that could have gone before");
         let oldest = self.unacked.iter().find(|name| !Self::is_held(**name)).unwrap();
@@ -166,11 +166,11 @@ impl Site {
                 .count() as u64;
         let acked = SEGMENT_BYTES * self.acked.len() as u64;
         let unkept = (self.free_bytes() - MARKS.low.min(self.free_bytes()) + acked).saturating_sub(kept);
-        let facts = Facts {
+        let facts = BacklogInputs {
             now: end_of(now),
             waiting,
             carried: Some(LINE_BYTES_PER_S),
-            periods: Period::always(None, true),
+            periods: LinkPeriod::always(None, true),
             room: Some(unkept),
         };
         for lost in forecast(facts).lost {

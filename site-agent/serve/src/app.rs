@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use archive::live::Live;
+use archive::live::LiveSegments;
 use archive::scrub;
-use archive::tails::Tails;
-use archive::{Archive, Footage};
+use archive::unfinished::UnfinishedSegments;
+use archive::{Archive, FootageFilter};
 use audit::AuditLog;
 use axum::extract::State;
 use daemon_status::Status;
@@ -14,7 +14,7 @@ use tokio::sync::Semaphore;
 use wire::SiteId;
 
 use crate::bar_span::Strips;
-use crate::camera_info::Cameras;
+use crate::camera_info::CameraInfoSource;
 use crate::change_log::Changes;
 use crate::error::ApiError;
 use crate::export_jobs::Exports;
@@ -23,7 +23,7 @@ use crate::picture_cache::PictureCache;
 
 /// Whose cameras are served.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Role {
+pub enum DaemonRole {
     /// Of one site.
     Site(SiteId),
     /// Of all sites.
@@ -35,9 +35,9 @@ pub struct ApiSources {
     /// Committed footage.
     pub archive: Archive,
     /// Footage that is just being recorded.
-    pub live: Arc<Live>,
+    pub live: Arc<LiveSegments>,
     /// Footage that is synced to disk but not committed yet.
-    pub tails: Arc<dyn Tails>,
+    pub tails: Arc<dyn UnfinishedSegments>,
     /// Returns the daemon's status, without problems.
     pub status: Arc<dyn Fn() -> serde_json::Result<Status> + Send + Sync>,
     /// Returns why `/healthz` must report an error although the archive works.
@@ -45,14 +45,14 @@ pub struct ApiSources {
     /// The response to `/metrics`.
     pub metrics: Metrics,
     /// Status and control of the archive's verification.
-    pub scrub: Arc<scrub::Status>,
+    pub scrub: Arc<scrub::ScrubStatus>,
     /// The configured cameras and their state.
-    pub cameras: Arc<dyn Cameras>,
-    pub role: Role,
+    pub cameras: Arc<dyn CameraInfoSource>,
+    pub role: DaemonRole,
 }
 
 /// State shared by all handlers.
-pub struct Shared {
+pub struct ApiState {
     pub(crate) served: ApiSources,
     pub(crate) audit: Option<AuditLog>,
     pub(crate) readers: Arc<Semaphore>,
@@ -68,23 +68,23 @@ pub struct Shared {
     pub(crate) backgrounds: Arc<Semaphore>,
 }
 
-pub(crate) type App = State<Arc<Shared>>;
+pub(crate) type App = State<Arc<ApiState>>;
 
 /// Runs work with disk access on a blocking thread, limiting how much runs concurrently.
 pub(super) async fn blocking<T: Send + 'static>(
-    shared: &Arc<Shared>,
-    work: impl FnOnce(&Shared) -> Result<T, ApiError> + Send + 'static,
+    shared: &Arc<ApiState>,
+    work: impl FnOnce(&ApiState) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
     let _turn = shared.queries.acquire().await.map_err(ApiError::internal)?;
     let shared = Arc::clone(shared);
     tokio::task::spawn_blocking(move || work(&shared)).await.map_err(ApiError::internal)?
 }
 
-impl Role {
-    pub(crate) fn footage(&self) -> Footage {
+impl DaemonRole {
+    pub(crate) fn footage(&self) -> FootageFilter {
         match self {
-            Self::Site(_) => Footage::Held,
-            Self::Hub => Footage::HeldOrAtSite,
+            Self::Site(_) => FootageFilter::Held,
+            Self::Hub => FootageFilter::HeldOrAtSite,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Reads the audit log.
 
-use audit::{Cursor, Filter, Found, Outcome};
+use audit::{Cursor, Filter, MatchedRecord, Outcome};
 use axum::Json;
 use axum::extract::{Query, State};
 use serde::{Deserialize, Serialize};
@@ -114,7 +114,7 @@ pub(super) async fn list_audit_records(
 }
 
 impl AuditRecord {
-    fn new(Found { log, number, record }: Found) -> Self {
+    fn new(MatchedRecord { log, number, record }: MatchedRecord) -> Self {
         Self {
             id: RecordId { log, number },
             at_us: record.at_us,

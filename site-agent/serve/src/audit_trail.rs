@@ -12,7 +12,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use wire::UnixMicros;
 
-use crate::client::Client;
+use crate::client::RemoteClient;
 
 /// A player asks for the same playlist every few seconds. That is one view, until this time has passed.
 const SAME_VIEW: Duration = Duration::from_secs(600);
@@ -76,7 +76,7 @@ pub(crate) async fn record(
     let is_change = !matches!(*request.method(), Method::GET | Method::HEAD);
     let operation = format!("{} {}", request.method(), path.as_str());
     let mut record = Record {
-        from: request.extensions().get::<Client>().and_then(|client| client.address),
+        from: request.extensions().get::<RemoteClient>().and_then(|client| client.address),
         action: auditor.operations.get(&operation).cloned().unwrap_or(operation),
         site: parameter("site"),
         camera: parameter("camera"),

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use access::{Caller, Right};
-use archive::coverage::State as CoverageState;
+use archive::coverage::CoverageState;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use wire::{SiteId, StreamId, UnixMicros};
 
-use crate::app::{App, Shared, blocking};
+use crate::app::{ApiState, App, blocking};
 use crate::bar_span::{BarSpan, BarState, join, worst};
 use crate::coverage::Period;
 use crate::error::{ApiError, ErrorKind};
@@ -88,7 +88,7 @@ pub(super) async fn get_bars(
 }
 
 /// The main streams of these cameras.
-fn select(shared: &Shared, caller: &Caller, cameras: &str) -> Result<Vec<(SiteId, StreamId)>, ApiError> {
+fn select(shared: &ApiState, caller: &Caller, cameras: &str) -> Result<Vec<(SiteId, StreamId)>, ApiError> {
     let known = LazyCell::new(|| shared.known());
     let names: Vec<&str> = cameras.split(',').filter(|name| !name.is_empty()).collect();
     if names.is_empty() || names.len() > CAMERAS_MAX {
@@ -112,7 +112,7 @@ fn select(shared: &Shared, caller: &Caller, cameras: &str) -> Result<Vec<(SiteId
 
 /// The spans to draw for a range, in order and without overlaps.
 pub(crate) fn spans(
-    shared: &Shared,
+    shared: &ApiState,
     ledgers: &SiteLedgers<'_>,
     (site, stream): (&SiteId, &StreamId),
     (from, to): (UnixMicros, UnixMicros),

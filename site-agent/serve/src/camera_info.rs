@@ -6,7 +6,7 @@ use daemon_status::SiteOutlook;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::proto::GapCause;
-use wire::{Replicate, SiteId, StreamId, UnixMicros};
+use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
 
 #[derive(Clone, Debug)]
 pub struct CameraInfo {
@@ -98,7 +98,7 @@ impl SiteFigures {
 }
 
 /// Provides information about the cameras of a daemon.
-pub trait Cameras: Send + Sync {
+pub trait CameraInfoSource: Send + Sync {
     fn cameras(&self) -> Vec<CameraInfo>;
 
     /// One stream of a configured camera.
@@ -131,8 +131,8 @@ pub trait Cameras: Send + Sync {
     }
 
     /// Whether and when the stream is sent to the hub.
-    fn replicate(&self, _site: &SiteId, _stream: &StreamId) -> Replicate {
-        Replicate::Live
+    fn replicate(&self, _site: &SiteId, _stream: &StreamId) -> ReplicationMode {
+        ReplicationMode::Live
     }
 }
 

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use wire::{SiteId, StreamId};
 
-use crate::app::{App, Shared, blocking};
+use crate::app::{ApiState, App, blocking};
 use crate::camera_info::CameraInfo;
 use crate::error::ApiError;
 use crate::holdings::{Footage, Holdings};
@@ -74,7 +74,7 @@ pub(super) async fn list_cameras(
 }
 
 fn list(
-    shared: &Shared,
+    shared: &ApiState,
     caller: &Caller,
     filter: &CameraFilter,
     page: &PageQuery,
@@ -95,7 +95,7 @@ fn list(
 
 impl Camera {
     fn new(
-        shared: &Shared,
+        shared: &ApiState,
         info: Option<&CameraInfo>,
         (site, camera): (SiteId, String),
         streams: Vec<(StreamId, Holdings)>,

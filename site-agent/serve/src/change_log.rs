@@ -17,7 +17,7 @@ const RECENT_MAX: usize = 5000;
 pub(crate) const CLIENTS_MAX: usize = 200;
 
 /// The present things of one kind, by id.
-pub type Topic = Arc<dyn Fn() -> BTreeMap<String, Value> + Send + Sync>;
+pub type TopicSnapshot = Arc<dyn Fn() -> BTreeMap<String, Value> + Send + Sync>;
 
 pub(crate) struct Changes {
     /// A restarted daemon counts from 0 again.

@@ -20,8 +20,8 @@ use serde_json::{Value, json};
 use tokio::sync::{OwnedSemaphorePermit, broadcast};
 use wire::SiteId;
 
-use crate::app::{App, Shared};
-use crate::change_log::{CLIENTS_MAX, Change, Changes, Topic};
+use crate::app::{ApiState, App};
+use crate::change_log::{CLIENTS_MAX, Change, Changes, TopicSnapshot};
 use crate::error::{ApiError, ErrorKind};
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -32,7 +32,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(4);
 const LENGTH: Duration = Duration::from_secs(300);
 
 /// Runs until the API has ended.
-pub(crate) async fn watch(shared: Weak<Shared>, topics: Vec<(&'static str, Topic)>) {
+pub(crate) async fn watch(shared: Weak<ApiState>, topics: Vec<(&'static str, TopicSnapshot)>) {
     let mut ticks = tokio::time::interval(INTERVAL);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let topics = Arc::new(topics);
@@ -63,7 +63,7 @@ pub(crate) async fn watch(shared: Weak<Shared>, topics: Vec<(&'static str, Topic
     }
 }
 
-fn sites(shared: &Shared) -> BTreeMap<(&'static str, String), Value> {
+fn sites(shared: &ApiState) -> BTreeMap<(&'static str, String), Value> {
     let statuses = shared.served.cameras.site_statuses().into_iter();
     let site = |(site, status): (SiteId, crate::SiteStatus)| {
         let value = json!({
@@ -75,7 +75,7 @@ fn sites(shared: &Shared) -> BTreeMap<(&'static str, String), Value> {
     statuses.map(site).collect()
 }
 
-fn cameras(shared: &Shared) -> impl Iterator<Item = ((&'static str, String), Value)> {
+fn cameras(shared: &ApiState) -> impl Iterator<Item = ((&'static str, String), Value)> {
     shared.served.cameras.cameras().into_iter().map(|camera| {
         let state = camera.streams.first().map(|stream| &stream.state);
         let value =
@@ -85,7 +85,7 @@ fn cameras(shared: &Shared) -> impl Iterator<Item = ((&'static str, String), Val
 }
 
 /// Without texts and times, some of which change every second.
-fn problems(shared: &Shared) -> Vec<((&'static str, String), Value)> {
+fn problems(shared: &ApiState) -> Vec<((&'static str, String), Value)> {
     let problem = |Problem { id, kind, severity, site, camera, .. }: &Problem| {
         let value = json!({ "kind": kind, "severity": severity, "site": site, "camera": camera });
         (("problem", id.clone()), value)

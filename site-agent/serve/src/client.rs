@@ -11,7 +11,7 @@ use service::config::Network;
 
 /// The machine that sent a request. Handlers find it as an `Extension<Client>`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Client {
+pub struct RemoteClient {
     pub address: Option<IpAddr>,
     /// Whether it uses HTTPS, to this daemon or to a proxy in front of it.
     pub is_https: bool,
@@ -19,24 +19,29 @@ pub struct Client {
 
 /// What is needed to tell a client from a proxy.
 #[derive(Clone, Debug, Default)]
-pub struct Listener {
+pub struct ListenerInfo {
     pub is_https: bool,
     /// Proxies whose `X-Forwarded-For` and `X-Forwarded-Proto` count.
     pub trusted_proxies: Arc<[Network]>,
 }
 
-pub(crate) async fn identify(State(listener): State<Listener>, mut request: Request, next: Next) -> Response {
+pub(crate) async fn identify(
+    State(listener): State<ListenerInfo>,
+    mut request: Request,
+    next: Next,
+) -> Response {
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|info| info.0.ip());
     let client = listener.client(peer, request.headers());
     request.extensions_mut().insert(client);
     next.run(request).await
 }
 
-impl Listener {
-    fn client(&self, peer: Option<IpAddr>, headers: &HeaderMap) -> Client {
+impl ListenerInfo {
+    fn client(&self, peer: Option<IpAddr>, headers: &HeaderMap) -> RemoteClient {
         let is_proxy =
             |address: &IpAddr| self.trusted_proxies.iter().any(|network| network.contains(*address));
-        let direct = Client { address: peer.map(|address| address.to_canonical()), is_https: self.is_https };
+        let direct =
+            RemoteClient { address: peer.map(|address| address.to_canonical()), is_https: self.is_https };
         if !direct.address.as_ref().is_some_and(is_proxy) {
             return direct;
         }
@@ -47,7 +52,10 @@ impl Listener {
         let forwarded = chain.iter().rev().map(|address| address.parse::<IpAddr>().ok());
         let client = forwarded.take_while(Option::is_some).flatten().find(|address| !is_proxy(address));
         let scheme = headers.get("x-forwarded-proto").map(|value| value.as_bytes());
-        Client { address: client.or(direct.address), is_https: direct.is_https || scheme == Some(b"https") }
+        RemoteClient {
+            address: client.or(direct.address),
+            is_https: direct.is_https || scheme == Some(b"https"),
+        }
     }
 }
 
@@ -57,7 +65,7 @@ mod tests {
 
     #[test]
     fn only_trusted_proxies_tell_where_a_request_came_from() {
-        let listener = Listener {
+        let listener = ListenerInfo {
             is_https: false,
             trusted_proxies: ["10.0.0.0/24", "127.0.0.1"].map(|text| text.parse().unwrap()).into(),
         };

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use archive::coverage::{Conflict, GapCause, Span, SpanKind, SummarySpan, summary, totals};
+use archive::coverage::{GapCause, RecordingOverlap, Span, SpanKind, SummarySpan, summary, totals};
 use archive::timeline::Timeline;
 use axum::Json;
 use axum::extract::{Path, Query, State};
@@ -168,7 +168,7 @@ impl Coverage {
 }
 
 impl ConflictingPeriod {
-    fn new(conflict: &Conflict) -> Self {
+    fn new(conflict: &RecordingOverlap) -> Self {
         let period = Period::new(conflict.start, conflict.end);
         Self { period, first: conflict.first.origin, later: conflict.later.origin }
     }

@@ -13,8 +13,8 @@ use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::audit_trail::AuditNote;
-use crate::describe::operations;
 use crate::error::{ApiError, ErrorKind};
+use crate::openapi::operations;
 use crate::params::Flag;
 
 const BODY_BYTES_MAX: usize = 2 << 20;

@@ -68,7 +68,7 @@ pub(crate) struct Jobs {
     pub(crate) jobs: BTreeMap<String, Job>,
 }
 
-impl state_file::State for Jobs {}
+impl state_file::VersionedState for Jobs {}
 
 /// All exports of this daemon.
 pub(crate) struct Exports {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use archive::{Archive, Footage, Result};
+use archive::{Archive, FootageFilter, Result};
 use wire::{LedgerId, RangeSet, SiteId, StreamId, UnixMicros};
 
 /// Further streams are not cached.
@@ -24,7 +24,7 @@ type Period = (UnixMicros, UnixMicros);
 type Ledgers = BTreeMap<LedgerId, RangeSet>;
 
 pub(crate) struct FootageCache {
-    footage: Footage,
+    footage: FootageFilter,
     streams: Mutex<BTreeMap<(SiteId, StreamId), Arc<Known>>>,
 }
 
@@ -34,7 +34,7 @@ struct Known {
 }
 
 impl FootageCache {
-    pub(crate) fn new(footage: Footage) -> Self {
+    pub(crate) fn new(footage: FootageFilter) -> Self {
         Self { footage, streams: Mutex::default() }
     }
 
@@ -75,8 +75,8 @@ impl FootageCache {
     fn ledgers(&self, archive: &Archive, (site, stream): &(SiteId, StreamId)) -> Ledgers {
         let ledgers = archive.map_ledgers(|ledger, record| {
             let entries = || match self.footage {
-                Footage::Held => record.held(),
-                Footage::HeldOrAtSite => {
+                FootageFilter::Held => record.held(),
+                FootageFilter::HeldOrAtSite => {
                     RangeSet::from(0..record.next).difference(&record.gone()).difference(&record.damaged())
                 }
             };
@@ -114,7 +114,7 @@ fn micros((from, to): Period) -> Range<u64> {
 
 #[cfg(test)]
 mod tests {
-    use archive::Change;
+    use archive::ArchiveChange;
     use wire::proto::entry::Kind;
     use wire::proto::{Fragment, GapCause, Segment};
     use wire::{OriginId, Seq};
@@ -125,7 +125,7 @@ mod tests {
         UnixMicros(1_750_000_000_000_000 + segment.cast_signed() * 20_000_000)
     }
 
-    fn append(ledger: &LedgerId, number: u64) -> Change {
+    fn append(ledger: &LedgerId, number: u64) -> ArchiveChange {
         let (start_us, end_us, hash) = (at(number).0, at(number + 1).0, bytes::Bytes::from(vec![0; 32]));
         let fragments = vec![Fragment {
             bytes: 9,
@@ -145,7 +145,7 @@ mod tests {
             fragments,
             ..Segment::default()
         };
-        Change::Append {
+        ArchiveChange::Append {
             ledger: ledger.clone(),
             at: at(number + 1),
             kind: Kind::Segment(segment),
@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     fn new_damaged_and_deleted_segments_show_at_once() {
-        for footage in [Footage::Held, Footage::HeldOrAtSite] {
+        for footage in [FootageFilter::Held, FootageFilter::HeldOrAtSite] {
             let dir = tempfile::tempdir().unwrap();
             let (archive, cache) = (Archive::open(dir.path()).unwrap(), FootageCache::new(footage));
             let key = (SiteId::new("shop-1").unwrap(), StreamId::new("till-1", "main").unwrap());
@@ -164,7 +164,7 @@ mod tests {
                 archive.submit_blocking(change).unwrap();
                 cache.holes(&archive, &key, (at(0), at(70))).unwrap()
             };
-            holes_after(Change::Open { ledger: ledger.clone(), site: key.0.clone(), opened: at(0) });
+            holes_after(ArchiveChange::Open { ledger: ledger.clone(), site: key.0.clone(), opened: at(0) });
             for number in 0..60 {
                 assert_eq!(holes_after(append(&ledger, number)), [(at(number + 1), at(70))]);
             }
@@ -173,9 +173,12 @@ mod tests {
                 RangeSet::from(micros((at(0), at(60))))
             );
             let expected = [(at(0), at(5)), (at(30), at(31)), (at(60), at(70))];
-            assert_eq!(holes_after(Change::Damaged { ledger: ledger.clone(), seq: Seq(30) }), expected[1..]);
+            assert_eq!(
+                holes_after(ArchiveChange::Damaged { ledger: ledger.clone(), seq: Seq(30) }),
+                expected[1..]
+            );
             let (of, seqs, cause) = (ledger.clone(), RangeSet::from(0..5), GapCause::Expired);
-            assert_eq!(holes_after(Change::Free { ledger, at: at(61), of, seqs, cause }), expected);
+            assert_eq!(holes_after(ArchiveChange::Free { ledger, at: at(61), of, seqs, cause }), expected);
         }
     }
 }

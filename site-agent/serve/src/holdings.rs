@@ -8,9 +8,9 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
-use crate::app::Shared;
+use crate::app::ApiState;
 
-impl Shared {
+impl ApiState {
     /// All streams that are configured or were ever recorded, restricted to the daemon's role.
     pub(crate) fn known(&self) -> BTreeSet<(SiteId, StreamId)> {
         let configured = self.served.cameras.cameras().into_iter().flat_map(|camera| {

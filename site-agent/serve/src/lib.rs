@@ -18,7 +18,6 @@ mod change_log;
 mod changes;
 mod client;
 mod coverage;
-mod describe;
 mod disks;
 mod dry_run;
 mod error;
@@ -32,6 +31,7 @@ mod gaps;
 mod hls;
 mod holdings;
 mod live;
+mod openapi;
 mod page;
 mod params;
 mod picture_cache;
@@ -52,26 +52,27 @@ mod ui;
 mod verifier;
 
 pub use crate::audit_trail::AuditNote;
-pub use app::{ApiSources, Role, Shared};
+pub use app::{ApiSources, ApiState, DaemonRole};
 pub use auth::{
     Authenticator, Credentials, LOCAL_SESSION_COOKIE, SESSION_COOKIE, bearer, cookie, forbidden,
     session_cookie,
 };
 pub use camera_info::{
-    CameraCounts, CameraInfo, Cameras, SiteFigures, SiteState, SiteStatus, StandbySummary, StreamInfo,
+    CameraCounts, CameraInfo, CameraInfoSource, SiteFigures, SiteState, SiteStatus, StandbySummary,
+    StreamInfo,
 };
-pub use change_log::Topic;
-pub use client::{Client, Listener};
+pub use change_log::TopicSnapshot;
+pub use client::{ListenerInfo, RemoteClient};
 pub use coverage::{Period, cause_name};
-pub use describe::describe;
 pub use dry_run::{DryRun, Outcome};
 pub use error::{ApiError, ErrorKind, READERS_MAX};
 pub use export::{ExportError, ExportSummary, export_range};
+pub use openapi::openapi_document;
 pub use page::PageQuery;
 pub use params::{Flag, Instant, Range};
-pub use router::{DaemonRoutes, operations, router};
-pub use server::{Tls, bind, serve};
-pub use sign_in::{About, SignIn, SignedIn};
+pub use router::{DaemonRoutes, archive_routes, router};
+pub use server::{ReloadingCertificate, bind, serve};
+pub use sign_in::{SignIn, SignInOptions, SignedIn};
 pub use status::archive_status;
 pub use still::decoder::decode as decode_still;
 pub use token::Token;

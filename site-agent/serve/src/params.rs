@@ -7,7 +7,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use wire::{SiteId, StreamId, UnixMicros};
 
-use crate::app::{Role, Shared};
+use crate::app::{ApiState, DaemonRole};
 use crate::error::{ApiError, ErrorKind};
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -110,7 +110,7 @@ impl StreamQuery {
 
 /// The camera stream of a request. Fails if it is unknown.
 pub(crate) fn target(
-    shared: &Shared,
+    shared: &ApiState,
     site: &str,
     camera: &str,
     query: &StreamQuery,
@@ -135,7 +135,7 @@ pub(crate) fn target(
     Err(ApiError::new(ErrorKind::UnknownCamera, detail).with("known", names))
 }
 
-impl Role {
+impl DaemonRole {
     pub(super) fn shows(&self, site: &SiteId) -> bool {
         match self {
             Self::Site(own) => own == site,

@@ -5,10 +5,10 @@ use archive::coverage::TimelineLocation;
 use archive::timeline::{RuntimeContext, Timeline, timeline};
 use wire::{SiteId, StreamId, UnixMicros};
 
-use crate::app::{Role, Shared};
+use crate::app::{ApiState, DaemonRole};
 use crate::camera_info::StreamInfo;
 
-impl Shared {
+impl ApiState {
     /// The current timeline of a stream.
     pub(super) fn timeline(
         &self,
@@ -21,24 +21,24 @@ impl Shared {
         timeline(&self.served.archive, &*self.served.tails, (site, stream), range, present)
     }
 
-    /// What is known about a stream besides its footage. `told` is its state as reported by the recorder.
+    /// What is known about a stream besides its footage. `reported` is its state as reported by the recorder.
     pub(super) fn present(
         &self,
         site: &SiteId,
         stream: &StreamId,
-        told: Option<&StreamInfo>,
+        reported: Option<&StreamInfo>,
         now: UnixMicros,
     ) -> RuntimeContext {
         let viewpoint = match self.served.role {
-            Role::Site(_) => TimelineLocation::Recorder,
-            Role::Hub => TimelineLocation::Vault { late: self.served.cameras.late(site) },
+            DaemonRole::Site(_) => TimelineLocation::Recorder,
+            DaemonRole::Hub => TimelineLocation::Vault { late: self.served.cameras.late(site) },
         };
         RuntimeContext {
-            current: told.and_then(|info| info.not_recording.clone()),
+            current: reported.and_then(|info| info.not_recording.clone()),
             unrecorded: self.served.cameras.unrecorded(site, stream),
             viewpoint,
             replicate: self.served.cameras.replicate(site, stream),
-            configured: told.is_some(),
+            configured: reported.is_some(),
             now,
         }
     }

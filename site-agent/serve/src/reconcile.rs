@@ -16,9 +16,9 @@ use wire::{SiteId, UnixMicros};
 use crate::error::{ApiError, ErrorKind};
 
 /// Returns the plan for a site as JSON, limited to segments that ended before a time. `None` if the site is unknown.
-pub type Plan = Arc<dyn Fn(&SiteId, UnixMicros) -> Result<Option<Value>> + Send + Sync>;
+pub type BacklogPlanLookup = Arc<dyn Fn(&SiteId, UnixMicros) -> Result<Option<Value>> + Send + Sync>;
 
-pub fn operations() -> OpenApiRouter<Plan> {
+pub fn routes() -> OpenApiRouter<BacklogPlanLookup> {
     OpenApiRouter::default().routes(routes!(get_backlog))
 }
 
@@ -38,7 +38,7 @@ pub(crate) struct Until {
     responses((status = 200, body = Backlog)),
 )]
 async fn get_backlog(
-    State(plan): State<Plan>,
+    State(plan): State<BacklogPlanLookup>,
     Path(site): Path<String>,
     Query(until): Query<Until>,
 ) -> std::result::Result<Json<Backlog>, ApiError> {

@@ -15,15 +15,15 @@ use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::app::{ApiSources, App, Shared};
+use crate::app::{ApiSources, ApiState, App};
 use crate::audit_trail::Auditor;
 use crate::auth::Authenticator;
-use crate::change_log::Topic;
-use crate::client::Listener;
-use crate::describe::{DESCRIPTION_PATH, describe, operation_names};
+use crate::change_log::TopicSnapshot;
+use crate::client::ListenerInfo;
 use crate::error::{ApiError, ErrorKind, READERS_MAX};
 use crate::export_jobs::Exports;
 use crate::footage_cache::FootageCache;
+use crate::openapi::{DESCRIPTION_PATH, openapi_document, operation_names};
 use crate::token::Token;
 use crate::{
     audit_query, audit_trail, auth, bars, cameras, changes, client, coverage, disks, dry_run, error, events,
@@ -42,9 +42,9 @@ pub struct DaemonRoutes {
     pub open_operations: OpenApiRouter,
     /// `None`: nothing is recorded.
     pub audit: Option<AuditLog>,
-    pub listener: Listener,
+    pub listener: ListenerInfo,
     /// What `/changes` follows besides the sites.
-    pub topics: Vec<(&'static str, Topic)>,
+    pub topics: Vec<(&'static str, TopicSnapshot)>,
 }
 
 impl DaemonRoutes {
@@ -55,14 +55,14 @@ impl DaemonRoutes {
             operations: OpenApiRouter::default(),
             open_operations: OpenApiRouter::default(),
             audit: None,
-            listener: Listener::default(),
+            listener: ListenerInfo::default(),
             topics: Vec::new(),
         }
     }
 }
 
 /// The operations of every archive.
-pub fn operations() -> OpenApiRouter<Arc<Shared>> {
+pub fn archive_routes() -> OpenApiRouter<Arc<ApiState>> {
     OpenApiRouter::default()
         .routes(routes!(status::get_status))
         .routes(routes!(status::list_problems))
@@ -90,7 +90,7 @@ pub fn operations() -> OpenApiRouter<Arc<Shared>> {
 
 pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
     let exports = Arc::new(Exports::load(served.archive.dir()));
-    let shared = Arc::new(Shared {
+    let shared = Arc::new(ApiState {
         exports,
         footage: FootageCache::new(served.role.footage()),
         served,
@@ -106,10 +106,10 @@ pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
     tokio::spawn(strips::keep_up_to_date(Arc::downgrade(&shared)));
     tokio::spawn(exports::work(Arc::downgrade(&shared)));
     tokio::spawn(changes::watch(Arc::downgrade(&shared), extras.topics));
-    let signed_in = operations().with_state(shared.clone()).merge(extras.operations);
+    let signed_in = archive_routes().with_state(shared.clone()).merge(extras.operations);
     let (signed_in, description) = signed_in.split_for_parts();
     let (open, open_description) = extras.open_operations.split_for_parts();
-    let mut description = describe(&description, &open_description);
+    let mut description = openapi_document(&description, &open_description);
     let dry_runs = Arc::new(dry_run::Support::of(&mut description));
     let auditor = Arc::new(Auditor {
         log: extras.audit,

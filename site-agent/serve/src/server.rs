@@ -24,14 +24,14 @@ const FIRST_REQUEST: Duration = Duration::from_secs(10);
 const CERTIFICATE_CHECKS: Duration = Duration::from_secs(5);
 
 /// A certificate and its key, which are reloaded when their files change.
-pub struct Tls {
+pub struct ReloadingCertificate {
     certificate: PathBuf,
     key: PathBuf,
     read: Vec<u8>,
     config: RustlsConfig,
 }
 
-impl Tls {
+impl ReloadingCertificate {
     /// Both files are in PEM format.
     pub fn load(certificate: PathBuf, key: PathBuf) -> anyhow::Result<Self> {
         let read = read(&certificate, &key)?;
@@ -95,7 +95,7 @@ pub async fn bind(listen: SocketAddr) -> anyhow::Result<TcpListener> {
 /// Serves until `cancel`, over HTTPS if there is a certificate.
 pub async fn serve(
     listener: TcpListener,
-    tls: Option<Tls>,
+    tls: Option<ReloadingCertificate>,
     router: Router,
     cancel: CancellationToken,
 ) -> anyhow::Result<()> {

@@ -12,7 +12,7 @@ use utoipa::ToSchema;
 use wire::UnixMicros;
 
 use crate::auth::{LOCAL_SESSION_COOKIE, SESSION_COOKIE};
-use crate::client::Client;
+use crate::client::RemoteClient;
 
 #[derive(Deserialize, ToSchema)]
 pub struct SignIn {
@@ -33,7 +33,7 @@ pub struct SignedIn {
 
 /// What a sign-in page has to know.
 #[derive(Serialize, ToSchema)]
-pub struct About {
+pub struct SignInOptions {
     /// False at a site, where people sign in with access codes.
     pub is_hub: bool,
     /// Whether single sign-on is configured.
@@ -58,7 +58,7 @@ pub(crate) async fn get_session(Extension(caller): Extension<Caller>) -> Json<Wh
     Json(Whoami { name: caller.name().to_owned(), grants: caller.grants().to_vec() })
 }
 
-impl Client {
+impl RemoteClient {
     /// Tests without a network have no address.
     pub fn address(&self) -> IpAddr {
         self.address.unwrap_or(Ipv4Addr::UNSPECIFIED.into())

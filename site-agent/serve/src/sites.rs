@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use wire::{SiteId, UnixMicros};
 
-use crate::app::{App, Shared, blocking};
+use crate::app::{ApiState, App, blocking};
 use crate::bar_span::BarSpan;
 use crate::camera_info::{CameraCounts, SiteFigures, SiteState, SiteStatus};
 use crate::error::ApiError;
@@ -100,7 +100,7 @@ pub(super) async fn list_sites(
 }
 
 fn list(
-    shared: &Shared,
+    shared: &ApiState,
     caller: &Caller,
     filter: &SiteFilter,
     page: &PageQuery,
@@ -141,7 +141,7 @@ fn list(
 }
 
 /// Sites in service, and others of which there is footage.
-fn statuses(shared: &Shared, caller: &Caller) -> BTreeMap<SiteId, (SiteStatus, Holdings)> {
+fn statuses(shared: &ApiState, caller: &Caller) -> BTreeMap<SiteId, (SiteStatus, Holdings)> {
     let in_service = shared.served.cameras.site_statuses().into_iter();
     let seen = in_service.filter(|(site, _)| caller.may(Right::View, site));
     let mut sites: BTreeMap<_, _> =

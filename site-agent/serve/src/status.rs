@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use wire::SiteId;
 
-use crate::app::{App, Shared};
+use crate::app::{ApiState, App};
 use crate::error::ApiError;
 use crate::page::PageQuery;
 use crate::params::Flag;
@@ -90,7 +90,7 @@ fn position(problem: &Problem) -> String {
 }
 
 async fn with_status<T: Serialize>(
-    shared: Arc<Shared>,
+    shared: Arc<ApiState>,
     caller: Caller,
     answer: impl FnOnce(Status) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<Response, ApiError> {
@@ -108,7 +108,7 @@ async fn with_status<T: Serialize>(
     tokio::task::spawn_blocking(work).await.map_err(ApiError::internal)?
 }
 
-impl Shared {
+impl ApiState {
     pub(crate) fn status(&self) -> Result<Status, ApiError> {
         Ok((self.served.status)().map_err(ApiError::internal)?.diagnosed(wire::clock::wall()))
     }
@@ -117,8 +117,8 @@ impl Shared {
 /// Without an estimate of the storage left, which differs between sites and hubs.
 pub fn archive_status(
     archive: &Archive,
-    retention: &retention::Status,
-    scrub: &scrub::Status,
+    retention: &retention::RetentionStatus,
+    scrub: &scrub::ScrubStatus,
 ) -> serde_json::Result<ArchiveStatus> {
     let sizes = archive.map_ledgers(|_, record| Some(record.bytes));
     Ok(ArchiveStatus {

@@ -8,7 +8,7 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-use crate::app::Shared;
+use crate::app::ApiState;
 use crate::error::ApiError;
 
 /// Maximum number of chunks read ahead of the client.
@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Permit for one reader.
 pub(super) type Room = tokio::sync::OwnedSemaphorePermit;
 
-pub(super) fn room(shared: &Shared) -> Result<Room, ApiError> {
+pub(super) fn room(shared: &ApiState) -> Result<Room, ApiError> {
     shared.readers.clone().try_acquire_owned().map_err(|_| ApiError::busy())
 }
 

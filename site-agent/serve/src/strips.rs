@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use wire::{SiteId, StreamId, UnixMicros};
 
-use crate::app::Shared;
+use crate::app::ApiState;
 use crate::background;
 use crate::bar_span::{BarSpan, worst};
 use crate::bars::spans;
@@ -22,7 +22,7 @@ const SHARE: u32 = 10;
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 
 /// Runs until the API has ended.
-pub(crate) async fn keep_up_to_date(shared: Weak<Shared>) {
+pub(crate) async fn keep_up_to_date(shared: Weak<ApiState>) {
     loop {
         let began = wire::clock::now();
         let mut streams: Vec<_> = match shared.upgrade() {
@@ -52,7 +52,7 @@ pub(crate) async fn keep_up_to_date(shared: Weak<Shared>) {
 }
 
 /// The worst of all cameras of a site.
-fn strip(shared: &Shared, site: &SiteId, streams: &[StreamId]) -> archive::Result<Vec<BarSpan>> {
+fn strip(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> archive::Result<Vec<BarSpan>> {
     let now: UnixMicros = wire::clock::wall();
     let ledgers = SiteLedgers::of(&shared.served.archive, site);
     let mut all = Vec::new();

@@ -49,7 +49,7 @@ pub struct Certificate {
 }
 
 /// A daemon's own certificate and that of its authority.
-pub fn own(identity: &Identity) -> [Certificate; 2] {
+pub fn of_this_daemon(identity: &Identity) -> [Certificate; 2] {
     let own = Certificate { holder: Some(identity.holder().clone()), expires: identity.expires() };
     [own, Certificate { holder: None, expires: identity.authority_expires() }]
 }
@@ -115,7 +115,10 @@ pub fn encode_metrics(certificates: &[Certificate], metrics: &mut Encoder) {
 }
 
 /// Logs warnings about certificates that expire soon.
-pub fn watch(certificates: impl Fn() -> Vec<Certificate> + Send + Sync + 'static, workers: &Workers) {
+pub fn warn_before_expiry(
+    certificates: impl Fn() -> Vec<Certificate> + Send + Sync + 'static,
+    workers: &Workers,
+) {
     workers.spawn_until_shutdown("certificate expiry", |_| warn(certificates));
 }
 
@@ -183,12 +186,16 @@ mod tests {
     #[test]
     fn each_threshold_warns_once_until_renewal() {
         let (mut warned, expires) = (Warned::default(), NOW + 40 * DAY);
-        let mut said = Vec::new();
+        let mut messages = Vec::new();
         for hour in 0..42 * 24 {
             let now = NOW + Duration::from_secs(3600) * hour;
-            said.extend(warned.news(&[site(expires)], now).into_iter().map(|(stage, _)| (hour / 24, stage)));
+            messages
+                .extend(warned.news(&[site(expires)], now).into_iter().map(|(stage, _)| (hour / 24, stage)));
         }
-        assert_eq!(said, [(10, Stage::Days30), (33, Stage::Days7), (39, Stage::Day1), (40, Stage::Ended)]);
+        assert_eq!(
+            messages,
+            [(10, Stage::Days30), (33, Stage::Days7), (39, Stage::Day1), (40, Stage::Ended)]
+        );
         assert_eq!(warned.news(&[site(expires + 800 * DAY)], expires), []);
         assert_eq!(warned.news(&[site(expires + 800 * DAY)], expires + 795 * DAY).len(), 1);
     }

@@ -40,14 +40,14 @@ pub fn init_logging() {
 /// The signals that stop a daemon: SIGTERM, SIGINT and, for an agent, SIGUSR2. A second signal ends the
 /// process immediately.
 #[derive(Clone, Debug)]
-pub struct Stop {
+pub struct StopSignals {
     /// Cancelled at the first signal.
     pub token: CancellationToken,
     /// Was it SIGUSR2, which announces a restart?
     restart: Arc<AtomicBool>,
 }
 
-impl Stop {
+impl StopSignals {
     /// Will the daemon be started again immediately?
     pub fn is_restart(&self) -> bool {
         self.restart.load(Ordering::Relaxed)
@@ -60,11 +60,11 @@ pub fn stop_signal() -> anyhow::Result<CancellationToken> {
 }
 
 /// Listens for SIGTERM, SIGINT and SIGUSR2.
-pub fn stop_or_restart_signal() -> anyhow::Result<Stop> {
+pub fn stop_or_restart_signal() -> anyhow::Result<StopSignals> {
     listen(true)
 }
 
-fn listen(restarts: bool) -> anyhow::Result<Stop> {
+fn listen(restarts: bool) -> anyhow::Result<StopSignals> {
     use tokio::signal::unix::{SignalKind, signal};
     let mut terminate = signal(SignalKind::terminate()).context("listen for SIGTERM")?;
     let mut interrupt = signal(SignalKind::interrupt()).context("listen for SIGINT")?;
@@ -72,8 +72,8 @@ fn listen(restarts: bool) -> anyhow::Result<Stop> {
         true => Some(signal(SignalKind::user_defined2()).context("listen for SIGUSR2")?),
         false => None,
     };
-    let stop = Stop { token: CancellationToken::new(), restart: Arc::default() };
-    let told = stop.clone();
+    let stop = StopSignals { token: CancellationToken::new(), restart: Arc::default() };
+    let on_signal = stop.clone();
     tokio::spawn(async move {
         for last in [false, true] {
             let restarted = async {
@@ -91,8 +91,8 @@ fn listen(restarts: bool) -> anyhow::Result<Stop> {
                 std::process::exit(130);
             }
             tracing::info!(restart, "stopping after a signal; a second one ends the process immediately");
-            told.restart.store(restart, Ordering::Relaxed);
-            told.token.cancel();
+            on_signal.restart.store(restart, Ordering::Relaxed);
+            on_signal.token.cancel();
         }
     });
     Ok(stop)
@@ -111,7 +111,7 @@ pub fn exit_code(program: &str, done: anyhow::Result<bool>) -> std::process::Exi
 }
 
 /// Returns a valid configuration and logs its warnings. Problems are printed and returned as an error.
-pub fn valid_config<T>(file: &Path, outcome: crate::config::Outcome<T>) -> anyhow::Result<T> {
+pub fn valid_config<T>(file: &Path, outcome: crate::config::ValidationResult<T>) -> anyhow::Result<T> {
     match outcome {
         Ok((config, warnings)) => {
             warnings.iter().for_each(|warning| tracing::warn!("{warning}"));

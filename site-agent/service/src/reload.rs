@@ -10,20 +10,20 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 use wire::text::with_causes;
 
-use crate::config::Outcome;
+use crate::config::ValidationResult;
 use crate::workers::Worker;
 
 /// The current configuration, which a reload replaces. Shared by all clones.
 #[derive(Debug)]
-pub struct Running<T>(Arc<watch::Sender<Arc<T>>>);
+pub struct ReloadableConfig<T>(Arc<watch::Sender<Arc<T>>>);
 
-impl<T> Clone for Running<T> {
+impl<T> Clone for ReloadableConfig<T> {
     fn clone(&self) -> Self {
         Self(self.0.clone())
     }
 }
 
-impl<T> Running<T> {
+impl<T> ReloadableConfig<T> {
     pub fn new(config: T) -> Self {
         Self(Arc::new(watch::Sender::new(Arc::new(config))))
     }
@@ -69,7 +69,7 @@ pub fn listen() -> anyhow::Result<Signal> {
 pub async fn run<T: 'static>(
     mut signal: Signal,
     file: PathBuf,
-    load: fn(&Path) -> Outcome<T>,
+    load: fn(&Path) -> ValidationResult<T>,
     apply: impl Fn(T) -> anyhow::Result<NeedsRestart> + Send + Sync + 'static,
     worker: Worker,
 ) {
@@ -87,7 +87,7 @@ pub async fn run<T: 'static>(
 /// Applies a loaded configuration, or logs why it is invalid.
 pub fn reload<T>(
     file: &Path,
-    loaded: Outcome<T>,
+    loaded: ValidationResult<T>,
     apply: &dyn Fn(T) -> anyhow::Result<NeedsRestart>,
     worker: &Worker,
 ) {

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::private_file;
 
 /// The content of a state file: a JSON object, to which the file adds the version of its `format`.
-pub trait State: Serialize + DeserializeOwned {
+pub trait VersionedState: Serialize + DeserializeOwned {
     /// Increase it when files of before can't be read as this type any more, and convert them in
     /// [`upgrade`](Self::upgrade).
     const FORMAT: u32 = 1;
@@ -30,7 +30,7 @@ struct Versioned<'a, T> {
 }
 
 /// Reads a file's text.
-pub fn parse<T: State>(text: &[u8]) -> io::Result<T> {
+pub fn parse<T: VersionedState>(text: &[u8]) -> io::Result<T> {
     #[derive(Default, Deserialize)]
     #[serde(default)]
     struct Header {
@@ -51,7 +51,7 @@ pub struct StateFile<T> {
     content: PhantomData<fn() -> T>,
 }
 
-impl<T: State> StateFile<T> {
+impl<T: VersionedState> StateFile<T> {
     pub fn new(path: impl Into<PathBuf>) -> Self {
         Self { path: path.into(), content: PhantomData }
     }
@@ -91,7 +91,7 @@ impl<T: State> StateFile<T> {
     }
 }
 
-fn to_text<T: State>(content: &T) -> io::Result<Vec<u8>> {
+fn to_text<T: VersionedState>(content: &T) -> io::Result<Vec<u8>> {
     Ok(serde_json::to_vec_pretty(&Versioned { format: T::FORMAT, content })?)
 }
 
@@ -104,14 +104,14 @@ mod tests {
         name: String,
     }
 
-    impl State for First {}
+    impl VersionedState for First {}
 
     #[derive(Debug, PartialEq, Serialize, Deserialize)]
     struct Second {
         names: Vec<String>,
     }
 
-    impl State for Second {
+    impl VersionedState for Second {
         const FORMAT: u32 = 2;
 
         fn upgrade(text: &[u8]) -> io::Result<Self> {

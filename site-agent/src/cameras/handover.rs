@@ -4,7 +4,7 @@ use catalog::Catalog;
 use provision::password;
 use provision::settings::host;
 use serde::{Deserialize, Serialize};
-use service::state_file::State;
+use service::state_file::VersionedState;
 use wire::SiteId;
 use wire::seal::OpeningKey;
 
@@ -17,7 +17,7 @@ pub(crate) struct Handover {
     pub(crate) catalog: Catalog,
 }
 
-impl State for Handover {}
+impl VersionedState for Handover {}
 
 impl Handover {
     /// Beside the site's certificate, where the agent may delete it.

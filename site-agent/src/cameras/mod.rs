@@ -12,9 +12,9 @@ mod trials;
 use std::sync::Arc;
 use std::time::Duration;
 
-use catalog::{Catalog, CatalogMirror, Change, Revision};
+use catalog::{Catalog, CatalogChange, CatalogMirror, Revision};
 use provision::messages::{Request, Response, digest};
-use provision::{Answer, Provisioner, SiteCameras, SubmittedChange, rejected};
+use provision::{ProvisionFuture, Provisioner, SiteCameras, SubmittedChange, rejection_error};
 use serve::{ApiError, ErrorKind};
 use service::state_file::StateFile;
 use tokio::sync::{Mutex, Semaphore};
@@ -118,7 +118,7 @@ impl CameraService {
         self.report(self.store.update(restore).await)
     }
 
-    async fn apply_from_hub(self, change: Change) -> Response {
+    async fn apply_from_hub(self, change: CatalogChange) -> Response {
         let _changing = self.changing.lock().await;
         let catalog = self.store.catalog();
         if catalog.has_seen(change.id) {
@@ -135,10 +135,10 @@ impl CameraService {
         self.report(self.store.update(record).await.map(|revision| log(&revision)))
     }
 
-    async fn apply_here(self, change: Change) -> Result<Revision, ApiError> {
+    async fn apply_here(self, change: CatalogChange) -> Result<Revision, ApiError> {
         let _changing = self.changing.lock().await;
-        self.store.catalog().check(&change.edits).map_err(rejected)?;
-        trials::check(&self.store, &change).await.map_err(rejected)?;
+        self.store.catalog().check(&change.edits).map_err(rejection_error)?;
+        trials::check(&self.store, &change).await.map_err(rejection_error)?;
         let saved = self.store.update(|catalog| catalog.record(change, Ok(()))).await;
         saved
             .inspect(log)
@@ -161,7 +161,7 @@ fn log(Revision { number, change, rejection }: &Revision) {
 }
 
 impl Provisioner for CameraService {
-    fn cameras<'a>(&'a self, site: &'a SiteId) -> Answer<'a, SiteCameras> {
+    fn cameras<'a>(&'a self, site: &'a SiteId) -> ProvisionFuture<'a, SiteCameras> {
         Box::pin(async move {
             let own = self.store.config.now().site.id.clone();
             if *site != own {
@@ -172,11 +172,11 @@ impl Provisioner for CameraService {
         })
     }
 
-    fn ask<'a>(&'a self, _: &'a SiteId, request: Request) -> Answer<'a, Response> {
+    fn ask<'a>(&'a self, _: &'a SiteId, request: Request) -> ProvisionFuture<'a, Response> {
         Box::pin(async move { Ok(self.answer(request).await) })
     }
 
-    fn submit<'a>(&'a self, _: &'a SiteId, change: Change) -> Answer<'a, SubmittedChange> {
+    fn submit<'a>(&'a self, _: &'a SiteId, change: CatalogChange) -> ProvisionFuture<'a, SubmittedChange> {
         let applying = tokio::spawn(self.clone().apply_here(change));
         Box::pin(async move { applying.await.map_err(ApiError::internal)?.map(SubmittedChange::Decided) })
     }

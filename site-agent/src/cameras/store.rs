@@ -8,9 +8,9 @@ use provision::password;
 use provision::settings::{host, to_recorder_camera};
 use recorder::camera::LoginLimiter;
 use recorder::settings::{Camera, Credentials};
-use sender::replication::Replication;
+use sender::replication::ReplicationRulesWatch;
 use serde::{Deserialize, Serialize};
-use service::state_file::{State, StateFile};
+use service::state_file::{StateFile, VersionedState};
 use tokio::sync::watch;
 use wire::seal::OpeningKey;
 use wire::text::excerpt;
@@ -30,7 +30,7 @@ struct Stored {
     catalog: Catalog,
 }
 
-impl State for Stored {}
+impl VersionedState for Stored {}
 
 #[derive(Debug, thiserror::Error)]
 #[error("the site can't save its camera settings: {0}")]
@@ -39,7 +39,7 @@ pub(super) struct NotSaved(#[from] io::Error);
 pub struct CameraStore {
     pub(super) config: RunningConfig,
     pub(super) login_limiter: Arc<LoginLimiter>,
-    replication: Arc<Replication>,
+    replication: Arc<ReplicationRulesWatch>,
     file: StateFile<Stored>,
     secret: [u8; 32],
     key: OpeningKey,
@@ -52,7 +52,7 @@ impl CameraStore {
     /// Adds the stored cameras to `config`.
     pub fn open(
         config: RunningConfig,
-        replication: Arc<Replication>,
+        replication: Arc<ReplicationRulesWatch>,
         logins: &LoginHistory,
         identity: Option<&Identity>,
     ) -> Self {
@@ -83,7 +83,7 @@ impl CameraStore {
         let mut from_file = self.lock();
         let catalog = self.catalog();
         let config = self.combine(&new, &catalog);
-        self.replication.replace(&config.crossing())?;
+        self.replication.replace(&config.replication_config())?;
         self.publish(&new, config, catalog);
         *from_file = new;
         Ok(())
@@ -134,7 +134,7 @@ impl CameraStore {
     fn activate(&self, from_file: &SiteConfig, catalog: Catalog) {
         let config = self.combine(from_file, &catalog);
         // The catalog affects only the priorities, which are no reason not to record.
-        if let Err(error) = self.replication.replace(&config.crossing()) {
+        if let Err(error) = self.replication.replace(&config.replication_config()) {
             tracing::warn!(%error, "Can't update the priorities of the cameras");
         }
         self.publish(from_file, config, catalog);

@@ -6,27 +6,28 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use catalog::{CameraSettings, Change, Edit, Rejection};
+use catalog::{CameraEdit, CameraSettings, CatalogChange, Rejection};
 use futures::future::join_all;
 use provision::findings::{CameraTrial, PICTURE_PREFIX};
 use provision::settings::{host, invalid};
 use recorder::camera::{
-    AllowedAddresses, CameraTask, LoginBudget, Problem, Sample, Unavailable, sample, test_stream,
+    AllowedAddresses, CameraFailureKind, CameraTask, CameraUnavailable, LoginBudget, StreamSample, sample,
+    test_stream,
 };
 use recorder::settings::Camera;
-use wire::Replicate;
+use wire::ReplicationMode;
 
 use super::store::CameraStore;
 
 const PICTURE_WIDTH: u32 = 640;
 
 /// Logs in to the cameras whose URL or login is new. This takes no session, so it doesn't disturb recording.
-pub(super) async fn check(store: &CameraStore, change: &Change) -> Result<(), Rejection> {
+pub(super) async fn check(store: &CameraStore, change: &CatalogChange) -> Result<(), Rejection> {
     let checks: Vec<_> = change.edits.iter().map(|edit| check_edit(store, edit, change.force)).collect();
     join_all(checks).await.into_iter().collect()
 }
 
-async fn check_edit(store: &CameraStore, edit: &Edit, force: bool) -> Result<(), Rejection> {
+async fn check_edit(store: &CameraStore, edit: &CameraEdit, force: bool) -> Result<(), Rejection> {
     let Some(settings) = edit.new_access() else {
         return edit.after.iter().try_for_each(|settings| store.camera(&edit.camera, settings).map(drop));
     };
@@ -44,8 +45,9 @@ async fn check_edit(store: &CameraStore, edit: &Edit, force: bool) -> Result<(),
         match test_stream(CameraTask::of(&camera, stream)).await {
             Ok(()) => {}
             // The recorder itself may hold the camera's only session.
-            Err(Unavailable { problem: Problem::NoSession, .. }) if edit.before.is_some() => {}
-            Err(Unavailable { detail, .. }) => {
+            Err(CameraUnavailable { problem: CameraFailureKind::NoSession, .. }) if edit.before.is_some() => {
+            }
+            Err(CameraUnavailable { detail, .. }) => {
                 return Err(Rejection::Unusable { camera: edit.camera.clone(), detail });
             }
         }
@@ -59,9 +61,9 @@ pub(super) async fn picture(
     settings: &CameraSettings,
 ) -> Result<CameraTrial, Rejection> {
     let camera = candidate(store, id, settings).await?;
-    let Sample { video, mp4 } = match sample(CameraTask::of(&camera, &camera.streams[0])).await {
+    let StreamSample { video, mp4 } = match sample(CameraTask::of(&camera, &camera.streams[0])).await {
         Ok(sample) => sample,
-        Err(Unavailable { problem, detail }) => {
+        Err(CameraUnavailable { problem, detail }) => {
             return Ok(CameraTrial { problem: Some(problem.into()), detail, ..CameraTrial::default() });
         }
     };
@@ -97,7 +99,7 @@ pub(super) async fn check_may_leave_site(
 ) -> Result<(), Rejection> {
     let config = store.config.now();
     let streams = config.cameras.iter().flat_map(|camera| &camera.streams);
-    let private: Vec<_> = streams.filter(|stream| stream.replicate == Replicate::Never).collect();
+    let private: Vec<_> = streams.filter(|stream| stream.replicate == ReplicationMode::Never).collect();
     if private.is_empty() {
         return Ok(());
     }

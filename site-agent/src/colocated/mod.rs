@@ -12,21 +12,21 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use archive::Archive;
-use archive::live::Live;
+use archive::live::LiveSegments;
 use bytes::Bytes;
 use recorder::camera::LoginBudget;
 use recorder::settings::Camera;
 use recorder::virtual_server::{ServerContext, StreamStatuses, VirtualServer};
-use sender::replication::Replication;
-use sender::{RecorderKind, Source, UplinkStatus};
+use sender::replication::ReplicationRulesWatch;
+use sender::{RecorderKind, ReplicationSource, UplinkStatus};
 use serde_json::{Value, json};
-use service::config::check::Choice;
+use service::config::check::EnumSetting;
 use service::workers::{Task, Worker, Workers};
 use wire::OriginId;
 use wire::proto;
 
-use crate::config::{Host, When};
-use crate::heartbeats::{ColocatedRecorder, Heartbeats, stream_beat};
+use crate::config::{HostedSiteConfig, When};
+use crate::heartbeats::{ColocatedRecorder, HeartbeatSender, stream_beat};
 
 use probes::ProbeResults;
 
@@ -36,7 +36,7 @@ const OVERLAP: Duration = Duration::from_secs(10);
 /// The state of recording for one other site.
 #[derive(Clone)]
 pub struct HostedSite {
-    pub host: Host,
+    pub host: HostedSiteConfig,
     /// The status of sending the footage to the hub.
     pub link: Arc<UplinkStatus>,
     recording: Arc<Mutex<Option<Run>>>,
@@ -50,7 +50,7 @@ struct Run {
 }
 
 impl HostedSite {
-    pub fn new(host: &Host) -> Self {
+    pub fn new(host: &HostedSiteConfig) -> Self {
         Self {
             host: host.clone(),
             link: Arc::default(),
@@ -68,19 +68,19 @@ impl HostedSite {
     }
 
     /// What the uplink sends for the site.
-    pub fn source(&self, archive: &Archive, live: &Arc<Live>) -> Source {
-        Source {
+    pub fn source(&self, archive: &Archive, live: &Arc<LiveSegments>) -> ReplicationSource {
+        ReplicationSource {
             site: self.host.site.clone(),
             recorder: RecorderKind::Standby,
             archive: archive.clone(),
             live: live.clone(),
-            replication: Arc::new(Replication::unlimited()),
+            replication: Arc::new(ReplicationRulesWatch::unlimited()),
             status: self.link.clone(),
         }
     }
 
     /// The status as JSON.
-    pub fn shown(&self) -> Value {
+    pub fn status_json(&self) -> Value {
         let link = self.link.snapshot();
         json!({
             "site": self.host.site, "when": self.host.when.name(), "recording": self.recording().is_some(),
@@ -91,7 +91,7 @@ impl HostedSite {
 
 impl ColocatedRecorder for HostedSite {
     fn beat(&self, hosting: &[proto::Hosting]) -> proto::ColocatedReport {
-        let told = hosting.iter().find(|told| told.site == self.host.site.as_str());
+        let order = hosting.iter().find(|order| order.site == self.host.site.as_str());
         let (probe_results, run) = (self.probe_results(), self.recording());
         let (unbroken_ms, age_ms) = probe_results.held(wire::clock::now()).unwrap_or_default();
         let now = wire::clock::wall();
@@ -105,8 +105,8 @@ impl ColocatedRecorder for HostedSite {
             site: self.host.site.as_str().to_owned(),
             cameras: self.host.cameras.iter().map(camera).collect(),
             origin: run.as_ref().map(|run| Bytes::copy_from_slice(&run.origin.0)).unwrap_or_default(),
-            epoch: told.and_then(|told| told.epoch),
-            log: told.map_or(0, |told| told.log),
+            epoch: order.and_then(|order| order.epoch),
+            log: order.map_or(0, |order| order.log),
             unbroken_ms,
             age_ms,
         }
@@ -123,7 +123,7 @@ impl Run {
 pub fn start(
     hosted: &HostedSite,
     context: ServerContext,
-    heartbeats: &Arc<Heartbeats>,
+    heartbeats: &Arc<HeartbeatSender>,
     workers: &Workers,
 ) -> Task {
     let (hosted, heartbeats) = (hosted.clone(), heartbeats.clone());
@@ -135,7 +135,7 @@ pub fn start(
     })
 }
 
-async fn record(hosted: &HostedSite, base: ServerContext, heartbeats: &Heartbeats, worker: &Worker) {
+async fn record(hosted: &HostedSite, base: ServerContext, heartbeats: &HeartbeatSender, worker: &Worker) {
     let (host, stop) = (&hosted.host, worker.stop_token());
     loop {
         worker.set_waiting("the hub to request it");
@@ -164,20 +164,20 @@ async fn record(hosted: &HostedSite, base: ServerContext, heartbeats: &Heartbeat
     }
 }
 
-async fn until_wanted(host: &Host, heartbeats: &Heartbeats) {
+async fn until_wanted(host: &HostedSiteConfig, heartbeats: &HeartbeatSender) {
     if host.when == When::Lost {
-        heartbeats.until_hosting(&host.site, |told| told.record).await;
+        heartbeats.until_hosting(&host.site, |order| order.record).await;
     }
 }
 
 /// Waits until recording hasn't been needed for a while.
-async fn until_unwanted(host: &Host, heartbeats: &Heartbeats) {
+async fn until_unwanted(host: &HostedSiteConfig, heartbeats: &HeartbeatSender) {
     loop {
         match host.when {
             When::Always => std::future::pending().await,
-            When::Lost => heartbeats.until_hosting(&host.site, |told| !told.record).await,
+            When::Lost => heartbeats.until_hosting(&host.site, |order| !order.record).await,
         }
-        let again = tokio::time::timeout(OVERLAP, heartbeats.until_hosting(&host.site, |told| told.record));
+        let again = tokio::time::timeout(OVERLAP, heartbeats.until_hosting(&host.site, |order| order.record));
         if again.await.is_err() {
             return;
         }

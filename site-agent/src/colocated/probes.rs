@@ -10,8 +10,8 @@ use wire::UnixMicros;
 use wire::proto::{CameraAnswer, CameraProblem, CameraTrial};
 
 use super::HostedSite;
-use crate::heartbeats::Heartbeats;
-use recorder::camera::Problem;
+use crate::heartbeats::HeartbeatSender;
+use recorder::camera::CameraFailureKind;
 use recorder::probe::{self, CameraTester, ProbeAnswer, ProbeResult, ProbeTarget, TrialResult};
 
 /// Maximum number of queued probe results.
@@ -57,12 +57,12 @@ impl ProbeResults {
     pub(super) fn trial(&self, camera: &str, now: UnixMicros) -> Option<CameraTrial> {
         let TrialResult { at, last_success, failure } = self.tried.get(camera)?;
         let problem = failure.as_ref().map_or(CameraProblem::None, |failure| match failure.problem {
-            Problem::Down => CameraProblem::Down,
-            Problem::LogInRefused => CameraProblem::LogInRefused,
-            Problem::NoSuchStream => CameraProblem::NoSuchStream,
-            Problem::NoSession => CameraProblem::NoSession,
-            Problem::Unsupported => CameraProblem::Unsupported,
-            Problem::AddressNotAllowed => CameraProblem::AddressNotAllowed,
+            CameraFailureKind::Down => CameraProblem::Down,
+            CameraFailureKind::LogInRefused => CameraProblem::LogInRefused,
+            CameraFailureKind::NoSuchStream => CameraProblem::NoSuchStream,
+            CameraFailureKind::NoSession => CameraProblem::NoSession,
+            CameraFailureKind::Unsupported => CameraProblem::Unsupported,
+            CameraFailureKind::AddressNotAllowed => CameraProblem::AddressNotAllowed,
         });
         Some(CameraTrial {
             age_s: now.since(*at).as_secs(),
@@ -82,14 +82,14 @@ impl ProbeResults {
 }
 
 /// Probes the cameras while this machine is a standby for the site.
-pub(super) async fn run(hosted: &HostedSite, heartbeats: &Heartbeats) {
+pub(super) async fn run(hosted: &HostedSite, heartbeats: &HeartbeatSender) {
     let site = &hosted.host.site;
     let cameras = hosted.host.cameras.iter();
     let targets: Vec<_> =
         cameras.filter_map(|camera| ProbeTarget::of(camera.id.clone(), camera)).map(Arc::new).collect();
     let mut trials = CameraTester::new();
     loop {
-        heartbeats.until_hosting(site, |told| told.ask).await;
+        heartbeats.until_hosting(site, |order| order.ask).await;
         tracing::info!(%site, "This machine is now a standby for another site; probing its cameras");
         let (asked, mut answers) = mpsc::channel(ASKED);
         let probes = probe::probe_all(&targets, &asked);
@@ -104,7 +104,7 @@ pub(super) async fn run(hosted: &HostedSite, heartbeats: &Heartbeats) {
         };
         tokio::select! {
             () = take => {}
-            () = heartbeats.until_hosting(site, |told| !told.ask) => {}
+            () = heartbeats.until_hosting(site, |order| !order.ask) => {}
         }
         drop(probes);
         *hosted.probe_results() = ProbeResults::default();

@@ -8,7 +8,8 @@ fn load(folder: &std::path::Path, disks: &[&str]) -> Result<Vec<String>, Vec<Str
     let sections: String = disks.iter().map(|disk| format!("[[archive.disk]]\n{disk}\n")).collect();
     let text = format!("[site]\nid = \"shop-1\"\n[archive]\ndir = \"first\"\n{sections}");
     std::fs::write(&file, text).unwrap();
-    let keys = |problems: Vec<service::config::Problem>| problems.into_iter().map(|problem| problem.key);
+    let keys =
+        |problems: Vec<service::config::ConfigProblem>| problems.into_iter().map(|problem| problem.key);
     match load_site_with(&file, std::iter::empty()) {
         Ok((config, warnings)) => {
             assert_eq!(config.archive.disks.len(), disks.len());

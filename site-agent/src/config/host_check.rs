@@ -2,19 +2,19 @@
 
 use std::collections::HashSet;
 
-use archive::retention::plan::Policy;
+use archive::retention::plan::RetentionPolicy;
 use recorder::settings::sections::cameras;
-use service::config::check::Check;
+use service::config::check::Validator;
 use wire::SiteId;
 
 use super::schema::HostSection;
-use super::site::Host;
+use super::site::HostedSiteConfig;
 
 pub(super) fn hosts(
     sections: Vec<HostSection>,
-    (own, has_hub, keep): (Option<&SiteId>, bool, Policy),
-    check: &mut Check,
-) -> Vec<Host> {
+    (own, has_hub, keep): (Option<&SiteId>, bool, RetentionPolicy),
+    check: &mut Validator,
+) -> Vec<HostedSiteConfig> {
     if !sections.is_empty() && !has_hub {
         check.problem("host", "footage of another site is sent to its hub; add [hub], or remove [[host]]");
     }
@@ -41,14 +41,14 @@ pub(super) fn hosts(
         if own == Some(&site) || !known.insert(site.clone()) {
             check.problem(&key, format!("`{site}` is this site itself or is listed twice; remove it"));
         }
-        Some(Host { site, when, cameras })
+        Some(HostedSiteConfig { site, when, cameras })
     };
     sections.into_iter().enumerate().filter_map(&mut host).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use service::config::report::Outcome;
+    use service::config::report::ValidationResult;
 
     use super::super::load_site_with;
     use super::super::site::{SiteConfig, When};
@@ -57,7 +57,7 @@ mod tests {
     const CAMERA: &str = "[[host.camera]]\nid = \"till-1\"\n[[host.camera.stream]]\nname = \"main\"\n\
                           url = \"rtsp://10.0.0.5/a\"\n";
 
-    fn load(standby: &str, host: &str, hub: bool) -> Outcome<SiteConfig> {
+    fn load(standby: &str, host: &str, hub: bool) -> ValidationResult<SiteConfig> {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("site.toml");
         let hub = if hub {
@@ -72,7 +72,7 @@ mod tests {
         load_site_with(&file, std::iter::empty())
     }
 
-    fn said(outcome: Outcome<SiteConfig>) -> String {
+    fn messages(outcome: ValidationResult<SiteConfig>) -> String {
         outcome
             .expect_err("there is a problem")
             .iter()
@@ -94,13 +94,13 @@ mod tests {
     fn invalid_values_are_reported_with_their_key() {
         let host = |of: &str, camera: &str| format!("[[host]]\nsite = \"{of}\"\n{camera}");
         assert!(
-            said(load("", &host("shop-b", CAMERA), true)).contains("host[0].site: `shop-b` is this site")
+            messages(load("", &host("shop-b", CAMERA), true)).contains("host[0].site: `shop-b` is this site")
         );
-        assert!(said(load("", &host("shop-a", ""), true)).contains("host[0].camera"));
-        assert!(said(load("", &host("shop-a", CAMERA), false)).contains("host: footage of another site"));
+        assert!(messages(load("", &host("shop-a", ""), true)).contains("host[0].camera"));
+        assert!(messages(load("", &host("shop-a", CAMERA), false)).contains("host: footage of another site"));
         let one = CAMERA.replace("id = \"till-1\"\n", "id = \"till-1\"\nsingle_session = true\n");
-        assert!(said(load("", &host("shop-a", &one), true)).contains("host[0].camera[0].single_session"));
-        let own = said(load("[standby]\nhosts = [\"shop-b\"]\n", "", true));
+        assert!(messages(load("", &host("shop-a", &one), true)).contains("host[0].camera[0].single_session"));
+        let own = messages(load("[standby]\nhosts = [\"shop-b\"]\n", "", true));
         assert!(own.contains("standby.hosts[0]: `shop-b` is this site"), "{own}");
     }
 }

@@ -1,13 +1,13 @@
 //! Warns about retention limits that are too small for the cameras' data rates.
 
-use service::config::check::Check;
+use service::config::check::Validator;
 
-use super::site::Archive;
+use super::site::ArchiveConfig;
 use recorder::settings::Camera;
 
 const MB: u64 = 1_000_000;
 
-pub(super) fn fits(archive: &Archive, cameras: &[Camera], check: &mut Check) {
+pub(super) fn fits(archive: &ArchiveConfig, cameras: &[Camera], check: &mut Validator) {
     let rates =
         || cameras.iter().map(|camera| camera.streams.iter().map(|stream| stream.rate_bps).sum::<u64>());
     let half_minute = rates().sum::<u64>() / 8 * 30;

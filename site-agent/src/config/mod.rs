@@ -20,32 +20,38 @@ mod schema;
 mod site;
 mod site_check;
 #[cfg(test)]
-mod tests;
+mod standby_config_tests;
 #[cfg(test)]
-mod told_tests;
+mod tests;
 mod uplink_check;
 mod windows_check;
 
 use std::path::Path;
 
-use service::config::{Outcome, keys, loader};
-use service::reload::Running;
+use service::config::{ValidationResult, keys, loader};
+use service::reload::ReloadableConfig;
 
 pub use schema::SITE_SECTIONS;
-pub use sender::settings::{Class, ClassLimit, RateAllowance, Restore, Window};
-pub use service::config::Http;
-pub use site::{Archive, Host, Hub, LoginHistory, Site, SiteConfig, Uplink, UplinkPath, When};
+pub use sender::settings::{ClassLimit, DailyWindow, RateAllowance, Restore, TrafficClass};
+pub use service::config::HttpConfig;
+pub use site::{
+    ArchiveConfig, HostedSiteConfig, HubConnectionConfig, LoginHistory, Site, SiteConfig, UplinkConfig,
+    UplinkPath, When,
+};
 
 /// The current configuration, which a reload replaces.
-pub type RunningConfig = Running<SiteConfig>;
+pub type RunningConfig = ReloadableConfig<SiteConfig>;
 
 /// Loads and validates a site's configuration, using this process's environment variables. `Ok` may contain warnings.
-pub fn load_site(file: &Path) -> Outcome<SiteConfig> {
+pub fn load_site(file: &Path) -> ValidationResult<SiteConfig> {
     load_site_with(file, loader::environment())
 }
 
 /// Like [`load_site`], with the given environment variables.
-pub fn load_site_with(file: &Path, env: impl Iterator<Item = (String, String)>) -> Outcome<SiteConfig> {
+pub fn load_site_with(
+    file: &Path,
+    env: impl Iterator<Item = (String, String)>,
+) -> ValidationResult<SiteConfig> {
     let (check, schema) = loader::load::<schema::SiteFile>(file, env, removed::KEYS).into_check();
     match schema {
         Some(schema) => site_check::check(schema, check),

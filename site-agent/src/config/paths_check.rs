@@ -1,6 +1,6 @@
 //! Validates `[[uplink.path]]`: the network interfaces over which the hub is reached.
 
-use service::config::check::Check;
+use service::config::check::Validator;
 use wire::PATHS_MAX;
 use wire::dial::CAMERA_PATH;
 use wire::transport::Egress;
@@ -9,7 +9,7 @@ use super::schema::PathSection;
 use super::site::UplinkPath;
 
 /// Without any section there is one path, which follows the routing table.
-pub(super) fn paths(sections: Vec<PathSection>, check: &mut Check) -> Vec<UplinkPath> {
+pub(super) fn paths(sections: Vec<PathSection>, check: &mut Validator) -> Vec<UplinkPath> {
     if sections.len() > PATHS_MAX {
         check.problem(
             "uplink.path",
@@ -75,7 +75,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("site.toml");
         std::fs::write(&file, format!("[site]\nid = \"shop-1\"\n{sections}")).unwrap();
-        let keys = |problems: Vec<service::config::Problem>| problems.into_iter().map(|problem| problem.key);
+        let keys =
+            |problems: Vec<service::config::ConfigProblem>| problems.into_iter().map(|problem| problem.key);
         match load_site_with(&file, std::iter::empty()) {
             Ok((config, warnings)) => {
                 Ok((config.uplink.paths, keys(warnings).filter(|key| key.contains("path")).collect()))

@@ -5,20 +5,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use archive::disks::DiskConfig;
-use archive::live::Live;
-use archive::retention::plan::{self, Policy, Rules, UnackedPolicy, Watermarks};
-use archive::scrub::plan::Rules as Scrub;
+use archive::live::LiveSegments;
+use archive::retention::plan::{self, DeletionRules, RetentionPolicy, UnackedPolicy, Watermarks};
+use archive::scrub::plan::ScrubRules;
 use jiff::tz::TimeZone;
 use recorder::camera::{LoginBudget, LoginLimiter};
-use recorder::settings::{Camera, Standby, Stream, standby_config};
+use recorder::settings::{Camera, StandbySettings, Stream, standby_config};
 use recorder::virtual_server::ServerContext;
 use sender::replication::ReplicationConfig;
-use sender::settings::{ClassLimit, Restore, Window};
-use service::config::{Http, IdentityFiles};
+use sender::settings::{ClassLimit, DailyWindow, Restore};
+use service::config::{HttpConfig, IdentityFiles};
 use service::setting_enum;
 use wire::discover::HubAddress;
-use wire::transport::{Congestion, Egress};
-use wire::{Policies, Policy as Crossing, SiteId, StreamId, proto};
+use wire::transport::{CongestionAlgorithm, Egress};
+use wire::{SiteId, StreamId, StreamPolicies, StreamPolicy, proto};
 
 #[derive(Clone, Debug)]
 pub struct SiteConfig {
@@ -26,21 +26,21 @@ pub struct SiteConfig {
     /// The files exist if there is a hub.
     pub identity: IdentityFiles,
     /// `None` if the site records without a hub.
-    pub hub: Option<Hub>,
-    pub uplink: Uplink,
-    pub archive: Archive,
-    pub http: Http,
+    pub hub: Option<HubConnectionConfig>,
+    pub uplink: UplinkConfig,
+    pub archive: ArchiveConfig,
+    pub http: HttpConfig,
     /// What happens if the site's recorder fails.
-    pub standby: Standby,
+    pub standby: StandbySettings,
     /// May be empty.
     pub cameras: Vec<Camera>,
     /// Other sites nearby whose cameras this machine records.
-    pub hosts: Vec<Host>,
+    pub hosts: Vec<HostedSiteConfig>,
 }
 
 /// Another site whose cameras this machine records.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Host {
+pub struct HostedSiteConfig {
     pub site: SiteId,
     pub when: When,
     /// With the same ids as at their own site. Only the first stream of each is recorded.
@@ -70,14 +70,14 @@ pub struct Site {
 
 /// How the connection to the hub is used.
 #[derive(Clone, Debug)]
-pub struct Uplink {
-    pub congestion: Congestion,
+pub struct UplinkConfig {
+    pub congestion: CongestionAlgorithm,
     /// At least one, in order of preference.
     pub paths: Vec<UplinkPath>,
     /// The first limit that matches traffic class and time of day applies.
     pub limits: Vec<ClassLimit>,
     /// When scheduled streams are sent.
-    pub windows: Vec<Window>,
+    pub windows: Vec<DailyWindow>,
 }
 
 /// A network path to the hub.
@@ -90,13 +90,13 @@ pub struct UplinkPath {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Hub {
+pub struct HubConnectionConfig {
     pub address: HubAddress,
 }
 
 /// Where and for how long recordings are stored.
 #[derive(Clone, Debug)]
-pub struct Archive {
+pub struct ArchiveConfig {
     pub dir: PathBuf,
     /// Additional disks for segments.
     pub disks: Vec<DiskConfig>,
@@ -105,13 +105,13 @@ pub struct Archive {
     /// Maximum length of a fragment.
     pub fragment: Duration,
     /// The retention policy for cameras without their own.
-    pub keep: Policy,
+    pub keep: RetentionPolicy,
     /// When to free disk space, and how much.
     pub marks: Watermarks,
     /// What to do with footage that the hub hasn't acknowledged when the disk is full.
     pub unacked: UnackedPolicy,
     /// How often all footage is verified.
-    pub scrub: Scrub,
+    pub scrub: ScrubRules,
     /// What is restored from the hub.
     pub restore: Restore,
     /// Bits per second for restoring footage; unlimited if `None`.
@@ -143,7 +143,7 @@ impl LoginHistory {
 
 impl SiteConfig {
     /// The rules for what is sent to the hub, when and how fast.
-    pub fn crossing(&self) -> ReplicationConfig {
+    pub fn replication_config(&self) -> ReplicationConfig {
         let (limits, windows) = (self.uplink.limits.clone(), self.uplink.windows.clone());
         ReplicationConfig {
             streams: self.streams().collect(),
@@ -154,8 +154,8 @@ impl SiteConfig {
     }
 
     /// The context for the site's own recorder.
-    pub fn recorder(&self, archive: archive::Archive, live: Arc<Live>) -> ServerContext {
-        let Archive { segment, fragment, .. } = self.archive;
+    pub fn recorder(&self, archive: archive::Archive, live: Arc<LiveSegments>) -> ServerContext {
+        let ArchiveConfig { segment, fragment, .. } = self.archive;
         ServerContext { site: self.site.id.clone(), archive, live, segment, fragment }
     }
 
@@ -173,24 +173,24 @@ impl SiteConfig {
     }
 
     /// Which streams are sent to the hub, and when.
-    pub fn policies(&self) -> Policies {
+    pub fn policies(&self) -> StreamPolicies {
         self.streams().collect()
     }
 
-    fn streams(&self) -> impl Iterator<Item = (StreamId, Crossing)> {
+    fn streams(&self) -> impl Iterator<Item = (StreamId, StreamPolicy)> {
         self.cameras.iter().flat_map(|camera| {
             let policy =
-                |stream: &Stream| Crossing { replicate: stream.replicate, priority: camera.priority };
+                |stream: &Stream| StreamPolicy { replicate: stream.replicate, priority: camera.priority };
             camera.streams.iter().map(move |stream| (stream.id.clone(), policy(stream)))
         })
     }
 
     /// The retention rules, without holds.
-    pub fn retention(&self) -> Rules {
+    pub fn retention(&self) -> DeletionRules {
         let camera = |camera: &Camera| {
             Some((plan::CameraKey { site: self.site.id.clone(), id: camera.id.clone() }, camera.keep?))
         };
-        Rules {
+        DeletionRules {
             policy: self.archive.keep,
             cameras: self.cameras.iter().filter_map(camera).collect(),
             // Recording has precedence over existing footage.

@@ -2,25 +2,25 @@
 
 use std::time::Duration;
 
-use archive::retention::plan::Policy;
+use archive::retention::plan::RetentionPolicy;
 use archive::settings::{disks, keep};
 use jiff::tz::TimeZone;
 use recorder::settings::sections::cameras;
 use recorder::settings::standby::standby;
-use service::config::check::Check;
+use service::config::check::Validator;
 use service::config::identity::IdentityDefaults;
-use service::config::report::Outcome;
+use service::config::report::ValidationResult;
 use wire::SiteId;
 use wire::discover::{AddressError, HubAddress};
 
 use super::schema::{ArchiveSection, HubSection, SiteFile, SiteSection};
-use super::site::{Archive, Hub, Site, SiteConfig};
+use super::site::{ArchiveConfig, HubConnectionConfig, Site, SiteConfig};
 use super::{defaults, host_check, keep_check, uplink_check, windows_check};
 
 const IDENTITY: IdentityDefaults =
     IdentityDefaults { certificate: defaults::SITE_CERTIFICATE, key: defaults::SITE_KEY };
 
-pub(super) fn check(file: SiteFile, mut check: Check) -> Outcome<SiteConfig> {
+pub(super) fn check(file: SiteFile, mut check: Validator) -> ValidationResult<SiteConfig> {
     let site = site(file.site.unwrap_or_default(), &mut check);
     let identity = file.identity.unwrap_or_default().check(&IDENTITY, file.hub.is_some(), &mut check);
     let hub = file.hub.map(|section| hub(section, &mut check));
@@ -51,7 +51,7 @@ pub(super) fn check(file: SiteFile, mut check: Check) -> Outcome<SiteConfig> {
     check.finish(config)
 }
 
-fn site(section: SiteSection, check: &mut Check) -> Option<Site> {
+fn site(section: SiteSection, check: &mut Validator) -> Option<Site> {
     let id = check.required("site.id", section.id, "id = \"shop-1\"");
     let id = id.and_then(|id| check.parsed("site.id", &id, |id| SiteId::new(id)))?;
     let name = section.name.map_or_else(|| id.to_string(), |name| name.0);
@@ -68,17 +68,17 @@ fn time_zone(name: &str) -> Result<TimeZone, String> {
     })
 }
 
-fn hub(section: HubSection, check: &mut Check) -> Option<Hub> {
+fn hub(section: HubSection, check: &mut Validator) -> Option<HubConnectionConfig> {
     let address = check.required(
         "hub.address",
         section.address,
         "address = \"HOST:7443\", or remove [hub] to record without a hub",
     );
     let parse = |text: &str| text.parse::<HubAddress>().map_err(|error: AddressError| error.to_string());
-    Some(Hub { address: address.and_then(|text| check.parsed("hub.address", &text, parse))? })
+    Some(HubConnectionConfig { address: address.and_then(|text| check.parsed("hub.address", &text, parse))? })
 }
 
-fn archive(section: ArchiveSection, check: &mut Check) -> Archive {
+fn archive(section: ArchiveSection, check: &mut Validator) -> ArchiveConfig {
     let dir = check.folder("archive.dir", section.dir, defaults::ARCHIVE_DIR);
     let segment_s =
         check.whole("archive.segment_s", section.segment_s, defaults::SEGMENT_S, defaults::SEGMENT_S_RANGE);
@@ -97,15 +97,15 @@ fn archive(section: ArchiveSection, check: &mut Check) -> Archive {
     let keep = (section.keep_days_max, section.keep_gb_max);
     let restore_rate_max =
         check.number("archive.restore_mbit_max", section.restore_mbit_max, defaults::RATE_MBIT_RANGE);
-    Archive {
+    ArchiveConfig {
         disks: disks::configured_disks("archive", &dir, section.disk.unwrap_or_default(), check),
         dir,
         segment: Duration::from_secs(segment_s),
         fragment: Duration::from_millis(fragment_ms),
-        keep: keep::policy("archive", keep, Policy::default(), check).unwrap_or_default(),
-        marks: keep::marks(section.free_low_mb, check),
+        keep: keep::retention_policy("archive", keep, RetentionPolicy::default(), check).unwrap_or_default(),
+        marks: keep::watermarks(section.free_low_mb, check),
         unacked: check.choice("archive.unacked", section.unacked),
-        scrub: keep::scrub("archive", section.scrub_days, check),
+        scrub: keep::scrub_interval("archive", section.scrub_days, check),
         restore: check.choice("archive.restore", section.restore),
         restore_rate_max: restore_rate_max.map(|mbit| mbit * 1e6),
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use recorder::settings::Quirks;
 use recorder::settings::quirks::Transport;
-use service::config::Problem;
+use service::config::ConfigProblem;
 use service::config::report::render;
 use tempfile::TempDir;
 use wire::discover::HubAddress;
@@ -41,32 +41,32 @@ impl Case {
         Self { folder, file }
     }
 
-    fn load(&self, env: &[(&str, &str)]) -> Outcome<SiteConfig> {
+    fn load(&self, env: &[(&str, &str)]) -> ValidationResult<SiteConfig> {
         load_site_with(&self.file, env.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())))
     }
 }
 
-fn load(text: &str) -> Outcome<SiteConfig> {
+fn load(text: &str) -> ValidationResult<SiteConfig> {
     Case::new(text).load(&[])
 }
 
 /// `key: message` of every problem.
-fn problems(outcome: Outcome<SiteConfig>) -> Vec<String> {
-    said(&outcome.expect_err("there are problems"))
+fn problems(outcome: ValidationResult<SiteConfig>) -> Vec<String> {
+    messages(&outcome.expect_err("there are problems"))
 }
 
-fn warnings(outcome: Outcome<SiteConfig>) -> Vec<String> {
-    said(&outcome.expect("there are no problems").1)
+fn warnings(outcome: ValidationResult<SiteConfig>) -> Vec<String> {
+    messages(&outcome.expect("there are no problems").1)
 }
 
-fn said(problems: &[Problem]) -> Vec<String> {
+fn messages(problems: &[ConfigProblem]) -> Vec<String> {
     problems.iter().map(|problem| format!("{}: {}", problem.key, problem.message)).collect()
 }
 
 #[track_caller]
-fn assert_says(said: &[String], key: &str, words: &str) {
-    let found = said.iter().any(|line| line.starts_with(&format!("{key}: ")) && line.contains(words));
-    assert!(found, "no `{key}: …{words}…` in {said:#?}");
+fn assert_says(messages: &[String], key: &str, words: &str) {
+    let found = messages.iter().any(|line| line.starts_with(&format!("{key}: ")) && line.contains(words));
+    assert!(found, "no `{key}: …{words}…` in {messages:#?}");
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn a_short_configuration_gets_every_default() {
 
 #[test]
 fn all_problems_are_found_at_once() {
-    let said = problems(load(
+    let messages = problems(load(
         r#"
         [site]
         id = "Shop 1"
@@ -145,13 +145,13 @@ fn all_problems_are_found_at_once() {
         ("camera[1].stream[0].quirks[0]", "requires a number of seconds"),
     ] {
         // A camera whose stream was refused is still compared with the others.
-        assert_says(&said, key, words);
+        assert_says(&messages, key, words);
     }
 }
 
 #[test]
 fn contradictions_are_found() {
-    let said = problems(load(
+    let messages = problems(load(
         r#"
         [site]
         id = "shop-1"
@@ -183,9 +183,9 @@ fn contradictions_are_found() {
         ("camera[1].stream[2].name", "choose another one"),
         ("camera[1].stream[2].password_file", "can't be read"),
     ] {
-        assert_says(&said, key, words);
+        assert_says(&messages, key, words);
     }
-    assert!(!said.join("").contains("hunter2"), "{said:#?}");
+    assert!(!messages.join("").contains("hunter2"), "{messages:#?}");
 }
 
 #[test]
@@ -242,7 +242,7 @@ fn suspicious_settings_cause_warnings() {
     fs::write(&secret, "from-file\n").unwrap();
     fs::set_permissions(&secret, fs::Permissions::from_mode(0o640)).unwrap();
     let (config, warnings) = case.load(&[]).unwrap();
-    assert_says(&said(&warnings), "camera[0].stream[0].password_file", "chmod 600");
+    assert_says(&messages(&warnings), "camera[0].stream[0].password_file", "chmod 600");
     let credentials = config.cameras[0].streams[0].credentials.as_ref().unwrap();
     assert_eq!(credentials.password.reveal(), "from-file");
 
@@ -291,22 +291,22 @@ fn the_environment_is_named_when_it_is_wrong() {
         ])
         .unwrap_err();
     assert!(problems.iter().all(|problem| problem.file == Path::new("environment")), "{problems:#?}");
-    let said = said(&problems);
-    assert_says(&said, "HOLDFAST__ARCHIVE__SEGMNT_S", "did you mean `segment_s`?");
-    assert_says(&said, "HOLDFAST__ARCHIVE__FRAGMENT_MS", "must be from 200");
-    assert_says(&said, "HOLDFAST__CAMERA__7__NAME", "the file has no camera[7]");
-    assert_says(&said, "HOLDFAST__", "is not a setting");
+    let messages = messages(&problems);
+    assert_says(&messages, "HOLDFAST__ARCHIVE__SEGMNT_S", "did you mean `segment_s`?");
+    assert_says(&messages, "HOLDFAST__ARCHIVE__FRAGMENT_MS", "must be from 200");
+    assert_says(&messages, "HOLDFAST__CAMERA__7__NAME", "the file has no camera[7]");
+    assert_says(&messages, "HOLDFAST__", "is not a setting");
 }
 
 #[test]
 fn a_syntax_error_names_its_line_and_not_its_text() {
-    let said = problems(load("[site]\nid = \"shop-1\"\npassword = \"hunter2\n"));
-    assert_eq!(said.len(), 1);
-    assert_says(&said, "", "line 3, column ");
-    assert!(!said[0].contains("hunter2") && !said[0].contains('\n'), "{said:?}");
+    let messages = problems(load("[site]\nid = \"shop-1\"\npassword = \"hunter2\n"));
+    assert_eq!(messages.len(), 1);
+    assert_says(&messages, "", "line 3, column ");
+    assert!(!messages[0].contains("hunter2") && !messages[0].contains('\n'), "{messages:?}");
 
-    let said = problems(load("[site]\nid = \"a\"\nid = \"b\"\n"));
-    assert_says(&said, "", "line 3, column 1: duplicate key");
+    let messages = problems(load("[site]\nid = \"a\"\nid = \"b\"\n"));
+    assert_says(&messages, "", "line 3, column 1: duplicate key");
 }
 
 #[test]
@@ -321,10 +321,10 @@ fn a_missing_file_says_how_to_make_one() {
 
 #[test]
 fn sections_of_the_wrong_shape_are_explained() {
-    let said = problems(load("site = \"hunter2\"\n[camera]\nid = \"a\"\n"));
-    assert_says(&said, "site", "is text, but must be a section, [site]");
-    assert_says(&said, "camera", "is a section, but must be a");
-    assert!(!said.join("").contains("hunter2"), "{said:#?}");
+    let messages = problems(load("site = \"hunter2\"\n[camera]\nid = \"a\"\n"));
+    assert_says(&messages, "site", "is text, but must be a section, [site]");
+    assert_says(&messages, "camera", "is a section, but must be a");
+    assert!(!messages.join("").contains("hunter2"), "{messages:#?}");
 }
 
 #[test]
@@ -391,7 +391,7 @@ fn retention_is_set_globally_and_per_camera() {
     let marks = rules.marks.unwrap();
     assert_eq!((marks.low, marks.high), (100_000_000, 200_000_000));
     assert!(!rules.acked_by_hub, "there is no hub");
-    assert_says(&said(&warnings), "camera[0].keep_gb_max", "about 16 minutes");
+    assert_says(&messages(&warnings), "camera[0].keep_gb_max", "about 16 minutes");
 
     let bad = problems(load(&format!("{GOOD}\n[archive]\nfree_high_mb = 500\nkeep_days_max = 0\n")));
     assert_says(&bad, "archive.free_high_mb", "twice archive.free_low_mb");

@@ -1,14 +1,14 @@
 //! Validates the section `[uplink]`: how the connection to the hub is used.
 
 use sender::settings::{ClassLimit, congestion, limit};
-use service::config::check::Check;
+use service::config::check::Validator;
 use wire::SiteId;
 
 use super::paths_check;
 use super::schema::UplinkSection;
-use super::site::Uplink;
+use super::site::UplinkConfig;
 
-pub(super) fn uplink(section: UplinkSection, site: Option<&SiteId>, check: &mut Check) -> Uplink {
+pub(super) fn uplink(section: UplinkSection, site: Option<&SiteId>, check: &mut Validator) -> UplinkConfig {
     let controller = ("uplink.congestion", section.congestion);
     let congestion = congestion::check(check, controller, ("uplink.rate_mbit_max", section.rate_mbit_max));
     let paths = paths_check::paths(section.path.unwrap_or_default(), check);
@@ -23,20 +23,20 @@ pub(super) fn uplink(section: UplinkSection, site: Option<&SiteId>, check: &mut 
         limits.push(limit);
     }
     let windows = sender::settings::windows(section.window.unwrap_or_default(), site, check);
-    Uplink { congestion, paths, limits, windows }
+    UplinkConfig { congestion, paths, limits, windows }
 }
 
 #[cfg(test)]
 mod tests {
     use jiff::civil::Time;
-    use sender::settings::{Class, RateAllowance};
-    use service::config::report::Outcome;
-    use wire::transport::{Congestion, Settings};
+    use sender::settings::{RateAllowance, TrafficClass};
+    use service::config::report::ValidationResult;
+    use wire::transport::{CongestionAlgorithm, TransportSettings};
 
     use super::super::{SiteConfig, load_site_with};
     use super::*;
 
-    fn load(uplink: &str) -> Outcome<SiteConfig> {
+    fn load(uplink: &str) -> ValidationResult<SiteConfig> {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("site.toml");
         std::fs::write(&file, format!("[site]\nid = \"shop-1\"\n{uplink}")).unwrap();
@@ -52,14 +52,15 @@ mod tests {
     #[test]
     fn defaults_are_no_limit_and_the_standard_controller() {
         let uplink = load("").unwrap().0.uplink;
-        assert_eq!(uplink.congestion, Settings::default().congestion);
+        assert_eq!(uplink.congestion, TransportSettings::default().congestion);
         assert!(uplink.limits.is_empty());
     }
 
     #[test]
     fn a_contracted_rate_is_a_ceiling_without_the_headers() {
         let written = "[uplink]\ncongestion = \"holdfast\"\nrate_mbit_max = 1.5\n";
-        let Congestion::Holdfast { ceiling: Some(ceiling) } = load(written).unwrap().0.uplink.congestion
+        let CongestionAlgorithm::Holdfast { ceiling: Some(ceiling) } =
+            load(written).unwrap().0.uplink.congestion
         else {
             panic!("no ceiling")
         };
@@ -75,8 +76,8 @@ mod tests {
         assert_eq!(
             limits,
             [
-                ClassLimit { class: Class::Backlog, hours, most: RateAllowance::Rate(0.0) },
-                ClassLimit { class: Class::Live, hours: None, most: RateAllowance::Share(0.5) },
+                ClassLimit { class: TrafficClass::Backlog, hours, most: RateAllowance::Rate(0.0) },
+                ClassLimit { class: TrafficClass::Live, hours: None, most: RateAllowance::Share(0.5) },
             ]
         );
     }
@@ -110,8 +111,8 @@ mod tests {
             ],
             "{found:#?}"
         );
-        let (_, said) = found.iter().find(|(key, _)| key == "uplink.congestion").unwrap();
-        assert!(said.contains("did you mean `cubic`?"), "{said}");
+        let (_, description) = found.iter().find(|(key, _)| key == "uplink.congestion").unwrap();
+        assert!(description.contains("did you mean `cubic`?"), "{description}");
     }
 
     #[test]

@@ -1,23 +1,23 @@
 //! Checks that the streams' replication policies fit the other settings.
 
 use recorder::settings::{Camera, Tier};
-use service::config::check::Check;
-use wire::Replicate;
+use service::config::check::Validator;
+use wire::ReplicationMode;
 
 use super::SiteConfig;
 
-pub(super) fn fits(config: &SiteConfig, check: &mut Check) {
+pub(super) fn fits(config: &SiteConfig, check: &mut Validator) {
     let streams = config.cameras.iter().enumerate().flat_map(|(at, camera): (usize, &Camera)| {
         let streams = camera.streams.iter().enumerate();
         streams
             .map(move |(stream, known)| (format!("camera[{at}].stream[{stream}].replicate"), known.replicate))
     });
     for (key, replicate) in streams {
-        if replicate == Replicate::Scheduled && config.uplink.windows.is_empty() {
+        if replicate == ReplicationMode::Scheduled && config.uplink.windows.is_empty() {
             let message = "nothing would be sent: there is no [[uplink.window]]; add one, with from and to";
             check.problem(&key, message);
         }
-        if replicate == Replicate::Never && config.hub.is_some() && config.standby.tier != Tier::None {
+        if replicate == ReplicationMode::Never && config.hub.is_some() && config.standby.tier != Tier::None {
             let message = "the hub still records this camera itself if this recorder fails; set standby.tier = \
                            \"none\" if its footage must not leave the site";
             check.warn(&key, message);
@@ -31,12 +31,12 @@ mod tests {
 
     use jiff::civil::Time;
     use sender::settings::length;
-    use service::config::report::Outcome;
+    use service::config::report::ValidationResult;
 
     use super::super::load_site_with;
     use super::*;
 
-    fn load(site: &str, uplink: &str, replicate: &str) -> Outcome<SiteConfig> {
+    fn load(site: &str, uplink: &str, replicate: &str) -> ValidationResult<SiteConfig> {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("site.toml");
         let camera =
@@ -62,8 +62,8 @@ mod tests {
             assert_eq!(config.policies().replicate(&stream.id), stream.replicate);
             stream.replicate
         };
-        assert_eq!(of(""), Replicate::Live);
-        for (word, replicate) in Replicate::NAMES {
+        assert_eq!(of(""), ReplicationMode::Live);
+        for (word, replicate) in ReplicationMode::NAMES {
             assert_eq!(of(&format!("replicate = \"{word}\"")), replicate);
         }
         let (key, message) = problem("", "replicate = \"on-demand\"");

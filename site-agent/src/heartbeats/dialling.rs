@@ -9,7 +9,7 @@ use rand::rngs::SmallRng;
 use wire::SiteId;
 use wire::dial::ReconnectBackoff;
 use wire::dial::{self, AddressBook, DialFailure};
-use wire::transport::{Identity, QuicHandle, Settings, TcpDialer};
+use wire::transport::{Identity, QuicHandle, TcpDialer, TransportSettings};
 
 use crate::cameras::CameraService;
 
@@ -20,7 +20,7 @@ pub(crate) struct Dialling {
     pub(crate) identity: Identity,
     pub(crate) tcp: TcpDialer,
     pub(crate) quic: QuicHandle,
-    pub(crate) settings: Settings,
+    pub(crate) settings: TransportSettings,
     /// Addresses of the configured hub.
     pub(crate) book: Arc<AddressBook>,
     /// Answers the node's requests about cameras.

@@ -31,7 +31,7 @@ pub(super) struct AnnouncedDrill {
     allowed: Drills,
     last: Option<Known>,
     /// Whether the hub's latest message still contained the drill.
-    told: bool,
+    announced: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -54,9 +54,9 @@ impl AnnouncedDrill {
 
     /// Processes the hub's latest message. The same drill is announced repeatedly but starts only once. It is over when it is no
     /// longer announced.
-    pub(super) fn told(&mut self, drill: Option<&proto::Drill>, boot_us: u64) {
+    pub(super) fn handle_order(&mut self, drill: Option<&proto::Drill>, boot_us: u64) {
         let drill = drill.filter(|drill| self.allowed.allow(drill.shadow));
-        self.told = drill.is_some();
+        self.announced = drill.is_some();
         let Some(drill) = drill else { return };
         if self.last.is_none_or(|known| known.index != drill.index) {
             let length = Duration::from_millis(drill.length_ms.into()).min(LENGTH_MAX);
@@ -76,7 +76,7 @@ impl AnnouncedDrill {
     }
 
     fn running(&self, boot_us: u64) -> Option<Known> {
-        self.last.filter(|known| self.told && boot_us < known.until_us)
+        self.last.filter(|known| self.announced && boot_us < known.until_us)
     }
 }
 
@@ -101,33 +101,33 @@ mod tests {
     #[test]
     fn a_drill_ends_by_itself_and_does_not_begin_again() {
         let mut drilling = AnnouncedDrill::default();
-        let told = drill(7, DrillKind::Recorder, false);
-        drilling.told(Some(&told), 1_000_000);
+        let announced = drill(7, DrillKind::Recorder, false);
+        drilling.handle_order(Some(&announced), 1_000_000);
         let lost = SimulatedFailures { heartbeats: true, link: false, recording: true };
         assert_eq!(drilling.lost(30_999_999), lost);
         assert_eq!(drilling.left(1_000_000), Some(Duration::from_secs(30)));
         assert_eq!(drilling.lost(31_000_000), SimulatedFailures::default());
-        drilling.told(Some(&told), 40_000_000);
+        drilling.handle_order(Some(&announced), 40_000_000);
         assert_eq!(
             drilling.lost(40_000_000),
             SimulatedFailures::default(),
             "a node that lags behind repeats it"
         );
-        drilling.told(Some(&drill(8, DrillKind::Wan, false)), 41_000_000);
+        drilling.handle_order(Some(&drill(8, DrillKind::Wan, false)), 41_000_000);
         assert!(drilling.lost(41_000_000).link, "another drill is another");
     }
 
     #[test]
     fn the_hub_ends_it_early_and_a_moment_of_doubt_does_not_lengthen_it() {
         let mut drilling = AnnouncedDrill::default();
-        let told = drill(7, DrillKind::Recorder, true);
-        drilling.told(Some(&told), 0);
-        drilling.told(None, 5_000_000);
+        let announced = drill(7, DrillKind::Recorder, true);
+        drilling.handle_order(Some(&announced), 0);
+        drilling.handle_order(None, 5_000_000);
         assert_eq!(
             (drilling.lost(5_000_000), drilling.left(5_000_000)),
             (SimulatedFailures::default(), None)
         );
-        drilling.told(Some(&told), 6_000_000);
+        drilling.handle_order(Some(&announced), 6_000_000);
         assert_eq!(drilling.left(6_000_000), Some(Duration::from_secs(24)));
     }
 
@@ -151,7 +151,7 @@ mod tests {
         {
             for (over_shadow, takes_part) in [(false, real), (true, shadow)] {
                 let mut drilling = AnnouncedDrill::allowing(allowed);
-                drilling.told(Some(&drill(1, DrillKind::Recorder, over_shadow)), 0);
+                drilling.handle_order(Some(&drill(1, DrillKind::Recorder, over_shadow)), 0);
                 assert_eq!(
                     drilling.lost(0) != SimulatedFailures::default(),
                     takes_part,
@@ -165,7 +165,7 @@ mod tests {
     fn nobody_can_ask_for_a_drill_without_end() {
         let mut drilling = AnnouncedDrill::default();
         let long = proto::Drill { length_ms: u32::MAX, ..drill(1, DrillKind::Site, false) };
-        drilling.told(Some(&long), 0);
+        drilling.handle_order(Some(&long), 0);
         assert_eq!(drilling.left(0), Some(LENGTH_MAX));
     }
 }

@@ -19,11 +19,11 @@
 
 mod dialling;
 mod drill;
-mod facts;
 mod outbox;
 mod paths;
 mod reach;
 mod roster;
+mod sources;
 mod stream;
 mod voter;
 
@@ -43,9 +43,9 @@ use wire::{SiteId, UnixMicros, frame, proto};
 
 pub(crate) use dialling::Dialling;
 pub use drill::{LENGTH_MAX as DRILL_MAX, SimulatedFailures};
-pub(crate) use facts::stream_beat;
-pub use facts::{ColocatedRecorder, Facts};
 pub(crate) use paths::{HeartbeatPath, HeartbeatTransport, SwitchReason};
+pub(crate) use sources::stream_beat;
+pub use sources::{ColocatedRecorder, HeartbeatSources};
 pub(crate) use stream::send_heartbeats;
 pub(crate) use voter::Voter;
 
@@ -56,12 +56,12 @@ use wire::dial::{AddressBook, PathIndex};
 
 use crate::access_codes::AccessCodes;
 use crate::config::{SiteConfig, UplinkPath};
-use crate::hub_clock::{Exchange, HubClock};
+use crate::hub_clock::{HubClock, TimeExchange};
 
 use drill::AnnouncedDrill;
-use facts::HubState;
 use outbox::Outbox;
 use roster::Roster;
+use sources::HubState;
 
 /// Limits the size of a voter's messages.
 pub(crate) const BYTES_MAX: usize = 64 << 10;
@@ -75,7 +75,7 @@ const HOLDS_AGAIN: Duration = Duration::from_secs(10);
 const HAND_OVER_MAX: Duration = Duration::from_secs(10);
 
 /// Sends heartbeats and keeps what the voters respond.
-pub struct Heartbeats {
+pub struct HeartbeatSender {
     configured: Mutex<Arc<Configured>>,
     /// In order of preference.
     paths: Vec<UplinkPath>,
@@ -86,11 +86,11 @@ pub struct Heartbeats {
     /// Compares this machine's clock with those of hub nodes.
     clock: Option<Arc<HubClock>>,
     /// The latest holds received from the hub.
-    told_holds: watch::Sender<Option<proto::Holds>>,
+    announced_holds: watch::Sender<Option<proto::Holds>>,
     /// The configured hub. What its voters have said is stored in `file`.
     hub: HubAddress,
     file: PathBuf,
-    said: watch::Sender<Outbox>,
+    outgoing: watch::Sender<Outbox>,
     roster: watch::Sender<Roster>,
     /// The failures that are simulated in a drill.
     lost: watch::Sender<SimulatedFailures>,
@@ -104,7 +104,7 @@ pub struct Heartbeats {
 /// What changes when the configuration is reloaded.
 #[derive(Clone)]
 struct Configured {
-    facts: Facts,
+    facts: HeartbeatSources,
     /// The permitted drills.
     drills: Drills,
     /// The camera configuration for hub nodes that may be a standby.
@@ -113,14 +113,14 @@ struct Configured {
 
 /// While this exists, the session counts as connected to the node.
 pub(crate) struct AtNode<'a> {
-    heartbeats: &'a Heartbeats,
+    heartbeats: &'a HeartbeatSender,
     node: String,
 }
 
 /// The hub's instructions for another site; the default if there are none.
 fn hosting_for(roster: &Roster, site: &SiteId) -> proto::Hosting {
-    let told = roster.hosting.iter().find(|hosting| hosting.site == site.as_str());
-    told.cloned().unwrap_or_default()
+    let announced = roster.hosting.iter().find(|hosting| hosting.site == site.as_str());
+    announced.cloned().unwrap_or_default()
 }
 
 impl Drop for AtNode<'_> {
@@ -129,9 +129,9 @@ impl Drop for AtNode<'_> {
     }
 }
 
-impl Heartbeats {
+impl HeartbeatSender {
     /// Sends heartbeats over the given paths. Loads from `file` what the voters of this hub have said to earlier runs.
-    pub fn new(facts: Facts, paths: Vec<UplinkPath>, hub: HubAddress, file: PathBuf) -> Self {
+    pub fn new(facts: HeartbeatSources, paths: Vec<UplinkPath>, hub: HubAddress, file: PathBuf) -> Self {
         let roster = roster::load(&file, &hub).unwrap_or_default();
         let configured = Configured { facts, drills: Drills::default(), configuration: None };
         Self {
@@ -140,10 +140,10 @@ impl Heartbeats {
             holds: None,
             access_codes: None,
             clock: None,
-            told_holds: watch::Sender::default(),
+            announced_holds: watch::Sender::default(),
             hub,
             file,
-            said: watch::Sender::default(),
+            outgoing: watch::Sender::default(),
             roster: watch::Sender::new(roster),
             lost: watch::Sender::default(),
             voters: Mutex::default(),
@@ -170,16 +170,16 @@ impl Heartbeats {
         Self { clock: Some(clock), ..self }
     }
 
-    /// Applies a new configuration. `told` is what standbys receive of it.
+    /// Applies a new configuration. `announced` is what standbys receive of it.
     ///
     /// Must only be called while there are no connections: heartbeats refer to cameras by their position in the list with which
     /// a connection began.
-    pub fn configure(&self, config: &SiteConfig, told: Option<proto::Configuration>) {
+    pub fn configure(&self, config: &SiteConfig, announced: Option<proto::Configuration>) {
         let facts = self.configured().facts.clone().with_cameras(&config.cameras);
-        let configuration = told.map(|told| (config.site.id.clone(), told));
+        let configuration = announced.map(|announced| (config.site.id.clone(), announced));
         let configured = Configured { facts, drills: config.standby.drills, configuration };
         *self.configured.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(configured);
-        self.said.send_modify(Outbox::discard_beat);
+        self.outgoing.send_modify(Outbox::discard_beat);
         self.update_beat();
     }
 
@@ -228,9 +228,9 @@ impl Heartbeats {
         let holds = self.holds.as_ref().and_then(|holds| holds.confirms());
         let hosting = self.roster.borrow().hosting.clone();
         let clock_offset = self.clock.as_ref().and_then(|clock| clock.offset());
-        let told = HubState { epoch, drilled, holds, hosting, clock_offset };
+        let announced = HubState { epoch, drilled, holds, hosting, clock_offset };
         let configured = self.configured();
-        self.said.send_modify(|said| said.beat(&configured.facts, &told));
+        self.outgoing.send_modify(|outgoing| outgoing.beat(&configured.facts, &announced));
     }
 
     /// Uses the timestamp in a hub node's response to a message that was sent at `asked_boot_us`.
@@ -239,7 +239,7 @@ impl Heartbeats {
             let answered_boot_us = wire::clock::boot_us();
             clock.handle_response(
                 node,
-                &Exchange { asked_boot_us, answered_boot_us, hub: UnixMicros(hub_us) },
+                &TimeExchange { asked_boot_us, answered_boot_us, hub: UnixMicros(hub_us) },
             );
         }
     }
@@ -250,7 +250,7 @@ impl Heartbeats {
         loop {
             let now = wire::clock::boot_us();
             drilling.allow(self.configured().drills);
-            drilling.told(roster.borrow_and_update().drill.as_ref(), now);
+            drilling.handle_order(roster.borrow_and_update().drill.as_ref(), now);
             let lost = drilling.lost(now);
             self.lost.send_if_modified(|known| {
                 let before = std::mem::replace(known, lost);
@@ -274,16 +274,16 @@ impl Heartbeats {
 
     /// Stores holds that the hub requests. Never returns.
     async fn keep_holds(&self) -> std::convert::Infallible {
-        let mut told = self.told_holds.subscribe();
+        let mut announced = self.announced_holds.subscribe();
         let Some(kept) = self.holds.clone() else { return std::future::pending().await };
         loop {
-            let newest = told.borrow_and_update().clone();
+            let newest = announced.borrow_and_update().clone();
             let failed = match newest {
                 Some(newest) => keep(kept.clone(), newest).await,
                 None => false,
             };
             tokio::select! {
-                _ = told.changed() => {} // never fails: the sender exists
+                _ = announced.changed() => {} // never fails: the sender exists
                 () = tokio::time::sleep(HOLDS_AGAIN), if failed => {}
             }
         }
@@ -341,7 +341,7 @@ impl Heartbeats {
         let back_in_s = u32::try_from(back_in.as_secs()).unwrap_or(u32::MAX);
         let bye = proto::Bye { reason: reason.into(), back_in_s, number: 0 };
         let mut number = 0;
-        self.said.send_modify(|said| number = said.goodbye(bye));
+        self.outgoing.send_modify(|outgoing| number = outgoing.goodbye(bye));
         let voters = self.heard();
         let acks = join_all(voters.iter().map(|voter| voter.await_ack(number)));
         if tokio::time::timeout(GOODBYE_MAX, acks).await.is_err() {
@@ -393,7 +393,7 @@ impl Heartbeats {
     /// Processes what a hub node says about this site. `trusted` is true for the node of the replication session.
     pub(crate) fn handle_standing(&self, mut standing: proto::Standing, trusted: bool) {
         if let Some(holds) = standing.holds.take() {
-            self.told_holds.send_if_modified(|known| {
+            self.announced_holds.send_if_modified(|known| {
                 // Nodes that lag behind must not overwrite newer holds.
                 let newer = known
                     .as_ref()
@@ -520,14 +520,14 @@ impl Heartbeats {
     }
 
     fn listen(&self) -> watch::Receiver<Outbox> {
-        self.said.subscribe()
+        self.outgoing.subscribe()
     }
 }
 
 /// Saves holds on a blocking thread. Returns `true` if that failed.
-async fn keep(kept: Arc<SiteHolds>, told: proto::Holds) -> bool {
-    let revision = told.revision;
-    match tokio::task::spawn_blocking(move || kept.take(&told)).await {
+async fn keep(kept: Arc<SiteHolds>, announced: proto::Holds) -> bool {
+    let revision = announced.revision;
+    match tokio::task::spawn_blocking(move || kept.take(&announced)).await {
         Ok(Ok(new)) => {
             if new {
                 tracing::info!(revision, "Saved the hub's holds");

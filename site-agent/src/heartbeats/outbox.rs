@@ -4,8 +4,8 @@ use bytes::Bytes;
 use wire::proto::site_message::Kind;
 use wire::{frame, proto};
 
-use super::Facts;
-use super::facts::HubState;
+use super::HeartbeatSources;
+use super::sources::HubState;
 
 /// An encoded message and its number within the run.
 #[derive(Clone, Debug)]
@@ -25,9 +25,9 @@ pub(super) struct Outbox {
 
 impl Outbox {
     /// Replaces the heartbeat with a new one.
-    pub(super) fn beat(&mut self, facts: &Facts, told: &HubState) {
+    pub(super) fn beat(&mut self, facts: &HeartbeatSources, announced: &HubState) {
         self.number += 1;
-        let beat = facts.beat(self.number, told);
+        let beat = facts.beat(self.number, announced);
         self.beat = encode(self.number, Kind::Beat(beat)).or(self.beat.take());
     }
 

@@ -62,7 +62,7 @@ struct Open {
     /// Start of the current period without interruptions. `None` until the first acknowledgement.
     heard_since: Option<Instant>,
     /// When the last heartbeat was sent.
-    said: Option<Instant>,
+    last_sent: Option<Instant>,
 }
 
 /// The open connections to one voter.
@@ -85,7 +85,8 @@ impl HeartbeatPaths {
     pub(super) fn opened(&mut self, heartbeat_path: HeartbeatPath, now: Instant) -> ConnectionId {
         self.tickets += 1;
         let connection_id = ConnectionId(self.tickets);
-        self.open.insert(heartbeat_path, Open { connection_id, acked: now, heard_since: None, said: None });
+        self.open
+            .insert(heartbeat_path, Open { connection_id, acked: now, heard_since: None, last_sent: None });
         connection_id
     }
 
@@ -121,16 +122,17 @@ impl HeartbeatPaths {
     }
 
     /// A heartbeat was sent.
-    pub(super) fn said(&mut self, heartbeat_path: HeartbeatPath, now: Instant) {
+    pub(super) fn note_sent(&mut self, heartbeat_path: HeartbeatPath, now: Instant) {
         if let Some(open) = self.open.get_mut(&heartbeat_path) {
-            open.said = Some(now);
+            open.last_sent = Some(now);
         }
     }
 
     /// Whether to send the latest heartbeat over this connection now.
     pub(super) fn takes(&self, heartbeat_path: HeartbeatPath, now: Instant) -> bool {
-        let due =
-            |open: &Open| open.said.is_none_or(|said| now.saturating_duration_since(said) >= KEEP_ALIVE);
+        let due = |open: &Open| {
+            open.last_sent.is_none_or(|last_sent| now.saturating_duration_since(last_sent) >= KEEP_ALIVE)
+        };
         let needed = !self.before(heartbeat_path).any(|open| self.is_fresh(open, now));
         needed || self.open.get(&heartbeat_path).is_some_and(due)
     }
@@ -210,7 +212,7 @@ mod tests {
         let mut heartbeat_paths = HeartbeatPaths::new(BEAT);
         let quic = heartbeat_paths.opened(QUIC, now);
         let tcp = heartbeat_paths.opened(TCP, now);
-        heartbeat_paths.said(TCP, now);
+        heartbeat_paths.note_sent(TCP, now);
         heartbeat_paths.acked(QUIC, quic, 1, now);
         (heartbeat_paths, quic, tcp)
     }
@@ -232,7 +234,7 @@ mod tests {
             "QUIC is always tried, to notice when it works again"
         );
         heartbeat_paths.acked(QUIC, quic, 9, began + ms(5000));
-        heartbeat_paths.said(TCP, began + ms(4500));
+        heartbeat_paths.note_sent(TCP, began + ms(4500));
         assert!(!heartbeat_paths.takes(TCP, began + ms(5001)));
     }
 
@@ -263,7 +265,7 @@ mod tests {
         let (mut heartbeat_paths, quic, tcp) = standing(began);
         heartbeat_paths.acked(QUIC, quic, 8, began + ms(4000));
         assert!(heartbeat_paths.takes(TCP, began + ms(4000)));
-        heartbeat_paths.said(TCP, began + ms(4000));
+        heartbeat_paths.note_sent(TCP, began + ms(4000));
         heartbeat_paths.acked(TCP, tcp, 8, began + ms(4100));
         assert!(!heartbeat_paths.takes(TCP, began + ms(4500)));
         assert!(!heartbeat_paths.is_dead(TCP, began + ms(16_000)));
@@ -286,7 +288,7 @@ mod tests {
         let began = wire::clock::now();
         let (mut heartbeat_paths, _, tcp) = standing(began);
         let beside = heartbeat_paths.opened(TCP_BESIDE, began);
-        heartbeat_paths.said(TCP_BESIDE, began);
+        heartbeat_paths.note_sent(TCP_BESIDE, began);
         assert!(!heartbeat_paths.takes(TCP_BESIDE, began + ms(999)));
         assert!(
             heartbeat_paths.takes(TCP, began + ms(1000))
@@ -295,7 +297,7 @@ mod tests {
         heartbeat_paths.acked(TCP_BESIDE, beside, 3, began + ms(1050));
         assert_eq!(heartbeat_paths.heard_over(began + ms(1100)), Some(TCP_BESIDE));
         assert!(heartbeat_paths.takes(TCP, began + ms(1500)), "a preferred way is tried all the time");
-        heartbeat_paths.said(TCP_BESIDE, began + ms(1500));
+        heartbeat_paths.note_sent(TCP_BESIDE, began + ms(1500));
         heartbeat_paths.acked(TCP, tcp, 4, began + ms(1600));
         assert!(!heartbeat_paths.takes(TCP_BESIDE, began + ms(2000)));
     }

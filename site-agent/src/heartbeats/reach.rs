@@ -25,7 +25,7 @@ use super::dialling::{Dialling, RetryDelays, resolve};
 use super::paths::{HeartbeatPath, HeartbeatTransport};
 use super::roster::{Member, Roster};
 use super::stream::send_heartbeats;
-use super::{BYTES_MAX, Heartbeats};
+use super::{BYTES_MAX, HeartbeatSender};
 use crate::cameras::serve_hub;
 
 /// Timeout for the hub's welcome message.
@@ -42,7 +42,7 @@ struct Target {
     books: Vec<Arc<AddressBook>>,
 }
 
-impl Heartbeats {
+impl HeartbeatSender {
     /// Keeps connections to all voters. Never returns.
     pub(crate) async fn reach(self: &Arc<Self>, dialling: Dialling) -> std::convert::Infallible {
         let mut roster = self.roster.subscribe();
@@ -89,20 +89,20 @@ impl Heartbeats {
         if voters.is_empty() {
             return configured;
         }
-        let told = resolve(&voters).await;
+        let announced = resolve(&voters).await;
         match self.roster.borrow().revoked.is_empty() {
-            true => either(configured, told),
+            true => either(configured, announced),
             // The node at the configured address may be a revoked one.
-            false => either(told, configured),
+            false => either(announced, configured),
         }
     }
 
     async fn keep(self: Arc<Self>, member: Option<Member>, dialling: Dialling) {
-        let told = member.as_ref().map(|member| member.addresses.as_slice()).unwrap_or_default();
+        let announced = member.as_ref().map(|member| member.addresses.as_slice()).unwrap_or_default();
         let node = member.as_ref().map_or("", |member| &member.node);
         let mut books = Vec::new();
         let mut keeping = FuturesUnordered::new();
-        for (place, address) in told.iter().enumerate() {
+        for (place, address) in announced.iter().enumerate() {
             let book = Arc::<AddressBook>::default();
             let cache = self.file.with_file_name(format!("hub-addresses-{node}-{place}"));
             let discovery = Discovery::new(address.clone(), DnsConfig::System, wire::clock::seed());

@@ -8,7 +8,7 @@ use std::io;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use service::state_file::{State, StateFile};
+use service::state_file::{StateFile, VersionedState};
 use wire::discover::{ADDRESSES_MAX, HubAddress};
 use wire::id::check_slug;
 use wire::proto;
@@ -54,31 +54,31 @@ pub(super) struct Member {
 impl Roster {
     /// Processes a hub node's message. Returns `true` if something has changed. `trusted` is true for the node of the replication
     /// session: it may also send an older revision, after its control log was restored from a backup.
-    pub(super) fn take(&mut self, told: proto::Standing, trusted: bool) -> Result<bool, String> {
-        if told.revision < self.revision && !trusted {
+    pub(super) fn take(&mut self, announced: proto::Standing, trusted: bool) -> Result<bool, String> {
+        if announced.revision < self.revision && !trusted {
             return Ok(false);
         }
-        let voters = told.voters.into_iter().map(Member::read).collect::<Result<Vec<_>, _>>()?;
+        let voters = announced.voters.into_iter().map(Member::read).collect::<Result<Vec<_>, _>>()?;
         if voters.is_empty() || voters.len() > VOTERS_MAX {
             return Err(format!("it has {} voters, but 1 to {VOTERS_MAX} are possible", voters.len()));
         }
         let mut revoked = self.revoked.clone();
-        revoked.extend(told.revoked.into_iter().filter(|node| check_slug(node).is_ok()));
+        revoked.extend(announced.revoked.into_iter().filter(|node| check_slug(node).is_ok()));
         if revoked.len() > REVOKED_MAX {
             return Err(format!("it has more than {REVOKED_MAX} revoked nodes"));
         }
-        let owner = Some(told.owner).filter(|owner| !owner.is_empty());
+        let owner = Some(announced.owner).filter(|owner| !owner.is_empty());
         let new = Self {
-            revision: told.revision,
+            revision: announced.revision,
             voters,
             owner,
-            epoch: told.epoch.into_iter().chain(self.epoch).max_by_key(order),
-            covered: told.covered,
-            away: told.away,
-            recorded: told.recorded.into_iter().collect(),
-            drill: told.drill,
+            epoch: announced.epoch.into_iter().chain(self.epoch).max_by_key(order),
+            covered: announced.covered,
+            away: announced.away,
+            recorded: announced.recorded.into_iter().collect(),
+            drill: announced.drill,
             revoked,
-            hosting: told.hosting.into_iter().take(HOSTING_MAX).collect(),
+            hosting: announced.hosting.into_iter().take(HOSTING_MAX).collect(),
         };
         let changed = new != *self;
         *self = new;
@@ -121,7 +121,7 @@ struct SavedRoster {
     revoked: BTreeSet<String>,
 }
 
-impl State for SavedRoster {}
+impl VersionedState for SavedRoster {}
 
 pub(super) fn save(path: &Path, hub: &HubAddress, roster: &Roster) -> io::Result<()> {
     let voter = |voter: &Member| {
@@ -146,7 +146,7 @@ pub(super) fn load(path: &Path, hub: &HubAddress) -> Option<Roster> {
         return None;
     }
     let voter = |(node, addresses)| proto::Voter { node, id: 0, addresses };
-    let told = proto::Standing {
+    let announced = proto::Standing {
         revision: saved.revision,
         voters: saved.voters.into_iter().map(voter).collect(),
         owner: saved.owner.unwrap_or_default(),
@@ -155,7 +155,7 @@ pub(super) fn load(path: &Path, hub: &HubAddress) -> Option<Roster> {
         ..Default::default()
     };
     let mut roster = Roster::default();
-    roster.take(told, true).ok().map(|_| roster)
+    roster.take(announced, true).ok().map(|_| roster)
 }
 
 #[cfg(test)]
@@ -166,7 +166,7 @@ mod tests {
         "hub.example.test:7443".parse().unwrap()
     }
 
-    fn told(revision: u64, nodes: &[&str]) -> proto::Standing {
+    fn announced(revision: u64, nodes: &[&str]) -> proto::Standing {
         let voter = |node: &&str| proto::Voter {
             node: (*node).to_owned(),
             id: 1,
@@ -185,11 +185,11 @@ mod tests {
     #[test]
     fn an_older_standing_is_accepted_only_from_the_session() {
         let mut roster = Roster::default();
-        assert_eq!(roster.take(told(5, &["hub-1", "hub-2"]), false), Ok(true));
-        assert_eq!(roster.take(told(5, &["hub-1", "hub-2"]), false), Ok(false));
-        assert_eq!(roster.take(told(4, &["hub-3"]), false), Ok(false));
+        assert_eq!(roster.take(announced(5, &["hub-1", "hub-2"]), false), Ok(true));
+        assert_eq!(roster.take(announced(5, &["hub-1", "hub-2"]), false), Ok(false));
+        assert_eq!(roster.take(announced(4, &["hub-3"]), false), Ok(false));
         assert_eq!(roster.voters.len(), 2);
-        assert_eq!(roster.take(told(4, &["hub-3"]), true), Ok(true));
+        assert_eq!(roster.take(announced(4, &["hub-3"]), true), Ok(true));
         assert_eq!(roster.owner.as_deref(), Some("hub-3"));
         assert_eq!(roster.epoch.unwrap().n, 5, "an epoch never falls");
     }
@@ -199,9 +199,9 @@ mod tests {
         let cameras = BTreeSet::from(["till-1".to_owned(), "door-1".to_owned()]);
         let mut roster = Roster::default();
         assert!(roster.has_taken_over(&cameras), "nobody would");
-        roster.take(told(1, &["hub-1"]), true).unwrap();
+        roster.take(announced(1, &["hub-1"]), true).unwrap();
         assert!(!roster.has_taken_over(&cameras));
-        let away = proto::Standing { away: true, covered: false, ..told(2, &["hub-1"]) };
+        let away = proto::Standing { away: true, covered: false, ..announced(2, &["hub-1"]) };
         roster.take(away.clone(), true).unwrap();
         assert!(!roster.has_taken_over(&cameras), "it has authority, and records nothing yet");
         let some = proto::Standing { recorded: vec!["till-1".to_owned()], ..away };
@@ -216,11 +216,11 @@ mod tests {
     #[test]
     fn an_invalid_standing_changes_nothing() {
         let mut roster = Roster::default();
-        roster.take(told(5, &["hub-1"]), true).unwrap();
+        roster.take(announced(5, &["hub-1"]), true).unwrap();
         let before = roster.clone();
         let nobody = proto::Standing { revision: 6, ..Default::default() };
-        let mut unnamed = told(6, &["Hub 1"]);
-        let mut homeless = told(6, &["hub-1"]);
+        let mut unnamed = announced(6, &["Hub 1"]);
+        let mut homeless = announced(6, &["hub-1"]);
         homeless.voters[0].addresses = vec!["hub-1".to_owned()];
         unnamed.voters[0].addresses.clear();
         for wrong in [nobody, unnamed, homeless] {
@@ -234,7 +234,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("hub-voters");
         let mut roster = Roster::default();
-        roster.take(told(5, &["hub-1", "hub-2"]), true).unwrap();
+        roster.take(announced(5, &["hub-1", "hub-2"]), true).unwrap();
         save(&path, &hub(), &roster).unwrap();
         let loaded = load(&path, &hub()).unwrap();
         assert_eq!((loaded.revision, &loaded.voters, &loaded.owner), (5, &roster.voters, &roster.owner));
@@ -251,15 +251,16 @@ mod tests {
     #[test]
     fn a_revoked_node_stays_so_whatever_is_told_later_and_after_a_restart() {
         let mut roster = Roster::default();
-        let revoking = proto::Standing { revoked: vec!["hub-3".to_owned()], ..told(4, &["hub-1", "hub-2"]) };
+        let revoking =
+            proto::Standing { revoked: vec!["hub-3".to_owned()], ..announced(4, &["hub-1", "hub-2"]) };
         assert_eq!(roster.take(revoking, false), Ok(true));
-        assert_eq!(roster.take(told(5, &["hub-1", "hub-2", "hub-3"]), true), Ok(true));
+        assert_eq!(roster.take(announced(5, &["hub-1", "hub-2", "hub-3"]), true), Ok(true));
         assert!(roster.revoked.contains("hub-3"));
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("voters");
         save(&file, &hub(), &roster).unwrap();
         assert_eq!(load(&file, &hub()).unwrap().revoked, roster.revoked);
         let many = (0..=REVOKED_MAX).map(|at| format!("old-{at}")).collect();
-        assert!(roster.take(proto::Standing { revoked: many, ..told(6, &["hub-1"]) }, true).is_err());
+        assert!(roster.take(proto::Standing { revoked: many, ..announced(6, &["hub-1"]) }, true).is_err());
     }
 }

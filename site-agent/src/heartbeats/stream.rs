@@ -10,7 +10,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::time::{sleep_until, timeout};
 use wire::{frame, proto};
 
-use super::Heartbeats;
+use super::HeartbeatSender;
 use super::paths::HeartbeatPath;
 use super::voter::{OpenPath, Voter};
 
@@ -23,7 +23,7 @@ const WRITE_MAX: Duration = Duration::from_secs(5);
 /// the hub closes it. Always returns an error. Continues after a goodbye, because the site may keep recording until a standby
 /// has taken over.
 pub(crate) async fn send_heartbeats<R, W>(
-    heartbeats: &Heartbeats,
+    heartbeats: &HeartbeatSender,
     voter: &Arc<Voter>,
     (heartbeat_path, sealing_key): (HeartbeatPath, Bytes),
     send: &mut W,
@@ -33,7 +33,7 @@ where
     R: AsyncRead + Unpin,
     W: AsyncWrite + Unpin,
 {
-    let mut said = heartbeats.listen();
+    let mut outgoing = heartbeats.listen();
     let open_path = voter.open(heartbeat_path);
     match heartbeats.sealed_to(&sealing_key) {
         Ok(Some(configuration)) => write(send, &configuration).await?,
@@ -48,7 +48,7 @@ where
     loop {
         // Subscribed before checking the state, so that no change is missed.
         let changed_ways = open_path.changed();
-        let saying = said.borrow_and_update().clone();
+        let saying = outgoing.borrow_and_update().clone();
         if let Some(bye) = saying.bye.filter(|_| !said_bye) {
             write(send, &bye.frame).await?;
             said_bye = true;
@@ -57,7 +57,7 @@ where
             unanswered.truncate(UNANSWERED_MAX - 1);
             unanswered.push_front((beat.number, wire::clock::boot_us()));
             write(send, &beat.frame).await?;
-            open_path.said();
+            open_path.note_sent();
             last = beat.number;
         }
         if open_path.is_dead() {
@@ -79,7 +79,7 @@ where
                 }
                 handle_message(heartbeats, &open_path, kind)?;
             }
-            changed = said.changed() => changed.context("the agent is shutting down")?,
+            changed = outgoing.changed() => changed.context("the agent is shutting down")?,
             () = changed_ways => {}
             () = until_next_check(&open_path) => {}
         }
@@ -87,7 +87,7 @@ where
 }
 
 fn handle_message(
-    heartbeats: &Heartbeats,
+    heartbeats: &HeartbeatSender,
     open_path: &OpenPath,
     kind: proto::hub_message::Kind,
 ) -> anyhow::Result<()> {

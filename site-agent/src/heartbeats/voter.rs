@@ -82,8 +82,8 @@ impl OpenPath {
         self.voter.heartbeat_paths().takes(self.heartbeat_path, wire::clock::now())
     }
 
-    pub(super) fn said(&self) {
-        self.voter.heartbeat_paths().said(self.heartbeat_path, wire::clock::now());
+    pub(super) fn note_sent(&self) {
+        self.voter.heartbeat_paths().note_sent(self.heartbeat_path, wire::clock::now());
     }
 
     pub(super) fn acked(&self, number: u64) {

@@ -21,7 +21,7 @@ use wire::time::ClockOffset;
 use discipline::{Discipline, Reading};
 use estimate::Estimate;
 
-pub use estimate::Exchange;
+pub use estimate::TimeExchange;
 
 /// File with the correct time for later runs since the same boot.
 const FILE: &str = "hub-clock";
@@ -55,7 +55,7 @@ struct Saved {
     booted_us: i64,
 }
 
-impl state_file::State for Saved {}
+impl state_file::VersionedState for Saved {}
 
 impl HubClock {
     /// Uses what the last run has stored in `dir`, unless the machine was rebooted since.
@@ -72,7 +72,7 @@ impl HubClock {
     }
 
     /// Uses the timestamp in a hub node's response. Ignores responses of old versions without one.
-    pub(crate) fn handle_response(&self, node: &str, exchange: &Exchange) {
+    pub(crate) fn handle_response(&self, node: &str, exchange: &TimeExchange) {
         if exchange.hub.0 == 0 {
             return;
         }
@@ -100,7 +100,7 @@ impl HubClock {
     }
 
     /// The status as JSON.
-    pub fn shown(&self) -> Value {
+    pub fn status_json(&self) -> Value {
         let state = self.state();
         let corrected = matches!(state.discipline.machine_clock(), MachineClock::Wrong { .. });
         let seconds = |us: i64| us as f64 / 1e6;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use enroll::client::{self, HubUrl};
-use enroll::install::{Installer, quote};
+use enroll::install::{Installer, toml_string};
 use enroll::messages::{JoinResponse, MachineKind};
 use serde_json::{Value, json};
 use service::config::loader;
@@ -62,9 +62,9 @@ fn new_config(joined: &JoinResponse, url: &HubUrl) -> String {
     let host = joined.hub_host.as_deref().unwrap_or(url.host()).to_owned();
     let text = format!(
         include_str!("site.toml"),
-        id = quote(&joined.name),
-        hub = quote(&HubAddress::Fixed { host, port: joined.hub_port }.to_string()),
-        restore = quote(if joined.restore { "all" } else { "standby" }),
+        id = toml_string(&joined.name),
+        hub = toml_string(&HubAddress::Fixed { host, port: joined.hub_port }.to_string()),
+        restore = toml_string(if joined.restore { "all" } else { "standby" }),
         http = if joined.serves_https { HTTPS_SECTION } else { "" },
     );
     format!("{}\n", text.trim_end())

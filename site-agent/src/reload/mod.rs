@@ -33,7 +33,7 @@ pub struct Reloader {
 impl Reloader {
     /// Reloads `file` at each signal. Never returns.
     pub async fn run(self, signal: Signal, file: PathBuf, worker: Worker) {
-        let load = |file: &std::path::Path| for_run(file, config::load_site(file), startup::look);
+        let load = |file: &std::path::Path| for_run(file, config::load_site(file), startup::check_machine);
         reload::run(signal, file, load, move |config| self.apply(config), worker).await;
     }
 
@@ -64,9 +64,9 @@ impl Reloader {
 
 #[cfg(test)]
 mod tests {
-    use sender::replication::Replication;
-    use service::config::Outcome;
-    use wire::Replicate;
+    use sender::replication::ReplicationRulesWatch;
+    use service::config::ValidationResult;
+    use wire::ReplicationMode;
 
     use super::*;
 
@@ -74,7 +74,7 @@ mod tests {
     fn a_good_file_is_applied_and_a_bad_one_changes_nothing() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("site.toml");
-        let load = |word: &str| -> Outcome<SiteConfig> {
+        let load = |word: &str| -> ValidationResult<SiteConfig> {
             let camera =
                 "[[camera]]\nid = \"a\"\n[[camera.stream]]\nname = \"main\"\nurl = \"rtsp://10.0.0.5/a\"\n";
             std::fs::write(&file, format!("[site]\nid = \"shop-1\"\n{camera}replicate = \"{word}\"\n"))
@@ -83,7 +83,8 @@ mod tests {
         };
         let mut config = load("never").unwrap().0;
         config.archive.dir = dir.path().to_owned();
-        let replication = Arc::new(Replication::open(&config.crossing(), dir.path()).unwrap());
+        let replication =
+            Arc::new(ReplicationRulesWatch::open(&config.replication_config(), dir.path()).unwrap());
         let (config, login_history) = (RunningConfig::new(config), LoginHistory::open(dir.path()));
         let reloader = Reloader {
             cameras: Arc::new(CameraStore::open(config.clone(), replication.clone(), &login_history, None)),
@@ -97,8 +98,8 @@ mod tests {
             (policies.replicate(&"a/main".parse().unwrap()), config.cameras[0].streams[0].replicate)
         };
         reload::reload(&file, load("sometimes"), &|config| reloader.apply(config), &Worker::default());
-        assert_eq!(policy(), (Replicate::Never, Replicate::Never));
+        assert_eq!(policy(), (ReplicationMode::Never, ReplicationMode::Never));
         reload::reload(&file, load("on_demand"), &|config| reloader.apply(config), &Worker::default());
-        assert_eq!(policy(), (Replicate::OnDemand, Replicate::OnDemand));
+        assert_eq!(policy(), (ReplicationMode::OnDemand, ReplicationMode::OnDemand));
     }
 }

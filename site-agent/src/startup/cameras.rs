@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use futures::future::join_all;
-use service::config::Problem;
+use service::config::ConfigProblem;
 
 use crate::config::SiteConfig;
 use recorder::camera::{CameraTask, LoginBudget, LoginLimiter, test_stream};
@@ -13,7 +13,7 @@ use recorder::settings::Camera;
 /// Sends DESCRIBE with the configured login for all streams concurrently. Occupies no session at the cameras.
 ///
 /// Uses and updates the login history of the agent, so that no camera locks out the agent, but doesn't create its file.
-pub async fn ask_cameras(file: &Path, config: &SiteConfig) -> Vec<Problem> {
+pub async fn check_cameras(file: &Path, config: &SiteConfig) -> Vec<ConfigProblem> {
     let log_ins = |name: &str, share| {
         let known = config.archive.dir.join(name);
         Arc::new(if known.exists() {
@@ -35,7 +35,7 @@ pub async fn ask_cameras(file: &Path, config: &SiteConfig) -> Vec<Problem> {
     let answers = join_all(asked.into_iter().map(async |(key, task): (String, CameraTask)| {
         let stream = task.stream.id.clone();
         let unavailable = test_stream(task).await.err()?;
-        Some(Problem::with_key(file, &key, format!("{stream}: {}", unavailable.detail)))
+        Some(ConfigProblem::with_key(file, &key, format!("{stream}: {}", unavailable.detail)))
     }));
     answers.await.into_iter().flatten().collect()
 }

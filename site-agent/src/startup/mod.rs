@@ -5,16 +5,16 @@ mod cameras;
 use std::path::Path;
 
 use archive::startup::{FOLDERS, is_in_use};
-use service::startup::{Findings, check_identity, http_listen_error, load, why_not_writable};
+use service::startup::{StartupProblems, check_identity, http_listen_error, load_identity, why_not_writable};
 use wire::SiteId;
 use wire::transport::Identity;
 
 use crate::config::SiteConfig;
 
-pub use cameras::ask_cameras;
+pub use cameras::check_cameras;
 
-pub fn look(config: &SiteConfig) -> Findings {
-    let mut found = Findings::default();
+pub fn check_machine(config: &SiteConfig) -> StartupProblems {
+    let mut found = StartupProblems::default();
     if config.hub.is_some() {
         check_identity(&config.identity, |identity| is_of_site(config, identity), &mut found);
     }
@@ -31,7 +31,7 @@ pub fn look(config: &SiteConfig) -> Findings {
 
 /// Loads the site's certificate and checks that it belongs to this site.
 pub fn site_identity(config: &SiteConfig) -> Result<Identity, String> {
-    let identity = load(&config.identity).map_err(|error| error.to_string())?;
+    let identity = load_identity(&config.identity).map_err(|error| error.to_string())?;
     is_of_site(config, &identity)?;
     Ok(identity)
 }

@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use anyhow::Context;
 use quinn::ConnectionError;
-use sender::replication::Replication;
-use sender::{ReplicationSession, SessionOwner, Shared, priority};
+use sender::replication::ReplicationRulesWatch;
+use sender::{ReplicationSession, SenderContext, SessionOwner, priority};
 use tokio_util::sync::CancellationToken;
 use wire::dial::DialledConnection;
 use wire::transport::{explain, peer_node, probe_silence};
-use wire::{Policies, frame, proto};
+use wire::{StreamPolicies, frame, proto};
 
 use super::{Dialler, Uplink};
 use crate::cameras::serve_hub;
-use crate::heartbeats::{self, HeartbeatPath, HeartbeatTransport, Heartbeats, SwitchReason};
+use crate::heartbeats::{self, HeartbeatPath, HeartbeatSender, HeartbeatTransport, SwitchReason};
 
 /// Retry interval for a preferred network path on which only heartbeats work.
 const TRY_PREFERRED: Duration = Duration::from_secs(30);
@@ -93,7 +93,7 @@ pub(super) async fn serve(
 }
 
 /// Waits for policies that differ from those of the session.
-async fn until_policies_change(replication: &Replication, policies: &Policies) {
+async fn until_policies_change(replication: &ReplicationRulesWatch, policies: &StreamPolicies) {
     let mut changes = replication.changes();
     if changes.wait_for(|rules| rules.policies != *policies).await.is_err() {
         std::future::pending().await // the sender is gone, so there are no more changes
@@ -106,7 +106,7 @@ fn is_replaced(reason: &ConnectionError) -> bool {
 }
 
 /// Sends heartbeats on a separate stream of the session's connection, so that they aren't delayed by other messages.
-async fn send_heartbeats(heartbeats: Arc<Heartbeats>, shared: Arc<Shared>) -> anyhow::Result<()> {
+async fn send_heartbeats(heartbeats: Arc<HeartbeatSender>, shared: Arc<SenderContext>) -> anyhow::Result<()> {
     let sealing_key = shared.welcomed.wait().await.clone();
     let (mut send, receive) = shared.connection.open_bi().await.context("open stream for heartbeats")?;
     let _ = shared.heartbeats_open.set(());

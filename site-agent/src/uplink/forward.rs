@@ -7,10 +7,10 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::Context;
-use sender::{Source, hosted};
+use sender::{ReplicationSource, hosted};
 use tokio_util::sync::CancellationToken;
 use wire::dial::{ATTEMPT_TIMEOUT, AddressBook, ReconnectBackoff};
-use wire::transport::{self, Settings, connect, host_config};
+use wire::transport::{self, TransportSettings, connect, host_config};
 
 use super::Uplink;
 
@@ -19,13 +19,18 @@ const SOFTWARE: &str = concat!("holdfast site-agent ", env!("CARGO_PKG_VERSION")
 
 impl Uplink {
     /// Sends new footage of all other sites. Never returns.
-    pub(super) async fn forward(&self, book: &AddressBook, settings: &Settings) -> Infallible {
+    pub(super) async fn forward(&self, book: &AddressBook, settings: &TransportSettings) -> Infallible {
         let each = self.hosted.iter().map(|source| self.forward_site(source, book, settings));
         futures::future::join_all(each).await;
         std::future::pending().await // there are no other sites
     }
 
-    async fn forward_site(&self, source: &Source, book: &AddressBook, settings: &Settings) -> Infallible {
+    async fn forward_site(
+        &self,
+        source: &ReplicationSource,
+        book: &AddressBook,
+        settings: &TransportSettings,
+    ) -> Infallible {
         let mut backoff = ReconnectBackoff::new(wire::clock::now());
         loop {
             source.wait_for_pending().await;
@@ -56,9 +61,9 @@ impl Uplink {
     /// Opens one connection. Returns `Ok` when everything is sent.
     async fn forward_to(
         &self,
-        source: &Source,
+        source: &ReplicationSource,
         address: SocketAddr,
-        settings: &Settings,
+        settings: &TransportSettings,
     ) -> anyhow::Result<()> {
         let (_, path) = self.heartbeats.paths().next().context("there is no path")?;
         let mut endpoint = transport::site_endpoint(&path.egress, &self.identity, settings, &self.quic)?;

@@ -14,28 +14,28 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use archive::Archive;
-use archive::live::Live;
-use archive::retention::Writer;
+use archive::live::LiveSegments;
+use archive::retention::TombstoneWriter;
 use archive::scrub;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
-use sender::replication::Replication;
-use sender::{RecorderKind, RestoreSettings, Source, UplinkStatus};
+use sender::replication::ReplicationRulesWatch;
+use sender::{RecorderKind, ReplicationSource, RestoreSettings, UplinkStatus};
 use service::workers::Worker;
 use tokio_util::sync::CancellationToken;
 use wire::dial::PathIndex;
 use wire::dial::{self, AddressBook, DialFailure, DialIdentity, DialledConnection, ReconnectBackoff};
 use wire::discover::{Discovery, DnsConfig};
 use wire::proto;
-use wire::transport::{Identity, QuicHandle, Settings, TcpDialer};
+use wire::transport::{Identity, QuicHandle, TcpDialer, TransportSettings};
 
 use crate::cameras::CameraService;
 use crate::config::{RunningConfig, SiteConfig};
-use crate::heartbeats::{Dialling, Heartbeats};
+use crate::heartbeats::{Dialling, HeartbeatSender};
 
 use connection::SessionEnd;
 
-pub use revision::numbered;
+pub use revision::with_revision;
 
 /// A connection that lasted this long was healthy, so retry delays start again from the shortest.
 const HEALTHY_AFTER: Duration = Duration::from_secs(10);
@@ -49,22 +49,22 @@ pub struct Uplink {
     /// Shows whether there is a connection.
     pub worker: Worker,
     /// The rules for what is sent, when and how fast.
-    pub replication: Arc<Replication>,
+    pub replication: Arc<ReplicationRulesWatch>,
     /// The site's certificate and key.
     pub identity: Identity,
     /// The runtime for QUIC.
     pub quic: QuicHandle,
     pub archive: Archive,
-    pub live: Arc<Live>,
-    pub heartbeats: Arc<Heartbeats>,
+    pub live: Arc<LiveSegments>,
+    pub heartbeats: Arc<HeartbeatSender>,
     /// Writes entries for footage that is lost permanently.
-    pub writer: Writer,
+    pub writer: TombstoneWriter,
     /// Status and control of the archive's verification.
-    pub scrub: Arc<scrub::Status>,
+    pub scrub: Arc<scrub::ScrubStatus>,
     /// Updated with the state of the connection.
     pub status: Arc<UplinkStatus>,
     /// Footage recorded for other sites.
-    pub hosted: Vec<Source>,
+    pub hosted: Vec<ReplicationSource>,
     /// Answers the hub's requests about cameras.
     pub cameras: Option<CameraService>,
 }
@@ -79,7 +79,8 @@ impl Uplink {
         let discovery =
             Discovery::new(hub.address.clone(), DnsConfig::System, wire::clock::seed()).with_cache(cache);
         let book = Arc::<AddressBook>::default();
-        let settings = Settings { congestion: config.uplink.congestion, ..Settings::default() };
+        let settings =
+            TransportSettings { congestion: config.uplink.congestion, ..TransportSettings::default() };
         let tcp = match TcpDialer::new(&self.identity) {
             Ok(tcp) => tcp,
             Err(error) => return self.worker.fail(error),
@@ -125,9 +126,9 @@ impl Uplink {
     /// The part of the configuration that standbys need. `None` if its revision can't be saved.
     async fn standby_configuration(&self, config: &Arc<SiteConfig>) -> Option<proto::Configuration> {
         let (config, dir) = (config.clone(), self.archive.dir().to_owned());
-        let numbered = move || numbered(&config, &dir, wire::clock::wall());
-        let told = tokio::task::spawn_blocking(numbered).await.map_err(io::Error::other).flatten();
-        told.inspect_err(|error| {
+        let numbered = move || with_revision(&config, &dir, wire::clock::wall());
+        let message = tokio::task::spawn_blocking(numbered).await.map_err(io::Error::other).flatten();
+        message.inspect_err(|error| {
             tracing::error!(%error, "Can't save the revision of the configuration; standbys don't receive changes");
         })
         .ok()
@@ -149,8 +150,8 @@ impl Uplink {
         }
     }
 
-    fn source(&self) -> Source {
-        Source {
+    fn source(&self) -> ReplicationSource {
+        ReplicationSource {
             site: self.config.now().site.id.clone(),
             recorder: RecorderKind::Own,
             archive: self.archive.clone(),
@@ -172,7 +173,12 @@ impl Uplink {
         }
     }
 
-    async fn keep_connected(&self, book: &AddressBook, settings: &Settings, cancel: &CancellationToken) {
+    async fn keep_connected(
+        &self,
+        book: &AddressBook,
+        settings: &TransportSettings,
+        cancel: &CancellationToken,
+    ) {
         let mut random = SmallRng::seed_from_u64(wire::clock::seed());
         let mut backoff = ReconnectBackoff::new(wire::clock::now());
         let dialler = Dialler { uplink: self, book, settings };
@@ -234,7 +240,7 @@ fn needs_new_connections(before: &SiteConfig, now: &SiteConfig) -> bool {
 struct Dialler<'a> {
     uplink: &'a Uplink,
     book: &'a AddressBook,
-    settings: &'a Settings,
+    settings: &'a TransportSettings,
 }
 
 impl Dialler<'_> {

@@ -20,7 +20,7 @@ use crate::config::SiteConfig;
 const FILE: &str = "config-revision";
 
 /// Returns the configuration with its revision, which is saved before.
-pub fn numbered(config: &SiteConfig, dir: &Path, now: UnixMicros) -> io::Result<Configuration> {
+pub fn with_revision(config: &SiteConfig, dir: &Path, now: UnixMicros) -> io::Result<Configuration> {
     let mut config = config.for_standbys(0);
     if config.encoded_len() > frame::CONTROL_BYTES_MAX / 2 {
         return Err(io::Error::other("the camera configuration is too long to be sent to the hub"));
@@ -127,7 +127,7 @@ mod tests {
     #[test]
     fn the_number_rises_with_every_change_and_with_nothing_else() {
         let dir = tempfile::tempdir().unwrap();
-        let number = |url, now| numbered(&config(dir.path(), url), dir.path(), now).unwrap().revision;
+        let number = |url, now| with_revision(&config(dir.path(), url), dir.path(), now).unwrap().revision;
         assert_eq!(number("rtsp://10.0.0.5/a", NOW), 1_000);
         assert_eq!(number("rtsp://10.0.0.5/a", UnixMicros(NOW.0 * 2)), 1_000);
         assert_eq!(number("rtsp://10.0.0.5/b", NOW), 1_001);
@@ -151,7 +151,7 @@ mod tests {
                     camera
                 })
                 .collect();
-            let config = numbered(&config, dir.path(), NOW).unwrap();
+            let config = with_revision(&config, dir.path(), NOW).unwrap();
             (config.revision, config.log_ins_since)
         };
         assert_eq!(config(["a", "b"]), (1_000, 0), "they may be older than this file");
@@ -167,9 +167,9 @@ mod tests {
     #[test]
     fn the_revision_keeps_rising_after_a_lost_disk() {
         let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let before = numbered(&config(one.path(), "rtsp://10.0.0.5/a"), one.path(), NOW).unwrap();
+        let before = with_revision(&config(one.path(), "rtsp://10.0.0.5/a"), one.path(), NOW).unwrap();
         let later = UnixMicros(NOW.0 + 5_000_000);
-        let after = numbered(&config(other.path(), "rtsp://10.0.0.5/a"), other.path(), later).unwrap();
+        let after = with_revision(&config(other.path(), "rtsp://10.0.0.5/a"), other.path(), later).unwrap();
         assert!(after.revision > before.revision);
     }
 }

@@ -31,7 +31,7 @@ impl SessionOwner for Uplink {
         self.heartbeats.path(path).name.clone()
     }
 
-    fn verify_archive(&self, wish: &proto::ScrubRequest) -> Option<proto::ScrubReport> {
-        Some(self.scrub.answer(wish))
+    fn verify_archive(&self, request: &proto::ScrubRequest) -> Option<proto::ScrubReport> {
+        Some(self.scrub.answer(request))
     }
 }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use archive::retention::plan::{Policy, Rules};
-use archive::retention::{self, Settings, Status, Writer};
+use archive::retention::plan::{DeletionRules, RetentionPolicy};
+use archive::retention::{self, RetentionSettings, RetentionStatus, TombstoneWriter};
 use archive::{Archive, new_origin};
 use recorder::virtual_server;
 use serde_json::json;
@@ -117,13 +117,13 @@ fn retain(archive: &Archive, shape: &Shape) -> anyhow::Result<(Duration, Duratio
     let each = shape.segments / shape.streams * SEGMENT_BYTES;
     let freed = STEPS * STEP / shape.streams * SEGMENT_BYTES;
     ensure!(each > freed, "too few segments to free any");
-    let policy = Policy { age_max: None, bytes_max: Some(each - freed) };
-    let status = Arc::<Status>::default();
-    let settings = Settings {
-        rules: Arc::new(move || Rules { policy, ..Rules::default() }),
+    let policy = RetentionPolicy { age_max: None, bytes_max: Some(each - freed) };
+    let status = Arc::<RetentionStatus>::default();
+    let settings = RetentionSettings {
+        rules: Arc::new(move || DeletionRules { policy, ..DeletionRules::default() }),
         holds: Arc::default(),
         ballast_bytes: 0,
-        writer: Writer::Run(new_origin()),
+        writer: TombstoneWriter::Run(new_origin()),
     };
     let began = wire::clock::now();
     let _retention = retention::start(archive, settings, status.clone(), &Default::default())?;

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::Context;
-use archive::Change;
+use archive::ArchiveChange;
 use dc_hub::vault::Vault;
 use holdfast_tests::browser;
 use holdfast_tests::scene::{Scene, site, try_play};
@@ -52,9 +52,13 @@ pub(crate) fn timeline(args: &TimelineArgs) -> anyhow::Result<bool> {
     })
 }
 
-fn ledger(camera: u32, opened: UnixMicros, entries: u32) -> anyhow::Result<impl Iterator<Item = Change>> {
+fn ledger(
+    camera: u32,
+    opened: UnixMicros,
+    entries: u32,
+) -> anyhow::Result<impl Iterator<Item = ArchiveChange>> {
     let ledger = LedgerId { origin: OriginId([1; 16]), stream: format!("cam-{camera}/main").parse()? };
-    let open = Change::Open { ledger: ledger.clone(), site: archives::site()?, opened };
+    let open = ArchiveChange::Open { ledger: ledger.clone(), site: archives::site()?, opened };
     let append = move |seq: u32| {
         let (start, end) = (opened + SEGMENT * seq, opened + SEGMENT * (seq + 1));
         let gap = Gap {
@@ -65,7 +69,7 @@ fn ledger(camera: u32, opened: UnixMicros, entries: u32) -> anyhow::Result<impl 
         };
         let is_gap = (seq + 211 * camera).is_multiple_of(GAP_EVERY);
         let kind = if is_gap { Kind::Gap(gap) } else { archives::segment(seq.into(), start..end) };
-        Change::Append { ledger: ledger.clone(), at: end, kind, file: None }
+        ArchiveChange::Append { ledger: ledger.clone(), at: end, kind, file: None }
     };
     Ok(std::iter::once(open).chain((0..entries).map(append)))
 }

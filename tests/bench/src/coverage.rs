@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use archive::Archive;
-use archive::tails::NoTails;
+use archive::unfinished::NoUnfinishedSegments;
 use daemon_status::Status;
 use ops::client::Client;
 use serde_json::json;
-use serve::{ApiSources, CameraInfo, Cameras, DaemonRoutes, Role, SiteStatus, Token};
+use serve::{ApiSources, CameraInfo, CameraInfoSource, DaemonRole, DaemonRoutes, SiteStatus, Token};
 use wire::SiteId;
 
 use crate::latency::Latency;
@@ -83,13 +83,13 @@ async fn listen(archive: Archive, token: Token) -> anyhow::Result<String> {
     let served = ApiSources {
         archive,
         live: Arc::default(),
-        tails: Arc::new(NoTails),
+        tails: Arc::new(NoUnfinishedSegments),
         status: Arc::new(|| Ok(Status::Hub(Box::default()))),
         unhealthy: Arc::new(|| None),
         metrics: Default::default(),
         scrub: Arc::default(),
         cameras: Arc::new(OnlyFootage),
-        role: Role::Hub,
+        role: DaemonRole::Hub,
     };
     let listener = serve::bind(([127, 0, 0, 1], 0).into()).await?;
     let base = format!("http://{}", listener.local_addr()?);
@@ -104,7 +104,7 @@ async fn listen(archive: Archive, token: Token) -> anyhow::Result<String> {
 
 struct OnlyFootage;
 
-impl Cameras for OnlyFootage {
+impl CameraInfoSource for OnlyFootage {
     fn cameras(&self) -> Vec<CameraInfo> {
         Vec::new()
     }

@@ -73,7 +73,7 @@ impl Machine {
             processor: processor.unwrap_or_default().trim_start_matches([' ', '\t', ':']).to_owned(),
             kernel: read("/proc/sys/kernel/osrelease").trim().to_owned(),
             commit: commit().unwrap_or_default(),
-            udp_payload_max: wire::transport::Settings::default().udp_payload_max,
+            udp_payload_max: wire::transport::TransportSettings::default().udp_payload_max,
             tcp_send_buffer_max: buffer
                 .split_whitespace()
                 .last()

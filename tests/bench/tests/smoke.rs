@@ -20,9 +20,9 @@ fn a_line_is_measured_and_reported() {
     let quick = "wan --mbit 20 --rtt-ms 20 --loss-percent 0 --contender ours,rsync-cubic \
                  --warm-s 1.5 --steady-s 3 --idle-s 1 --json";
     let done = bench(quick, &results);
-    let said = String::from_utf8_lossy(&done.stdout).into_owned();
+    let printed = String::from_utf8_lossy(&done.stdout).into_owned();
     let errors = String::from_utf8_lossy(&done.stderr).into_owned();
-    let summary: Value = serde_json::from_str(said.lines().last().unwrap_or_default())
+    let summary: Value = serde_json::from_str(printed.lines().last().unwrap_or_default())
         .unwrap_or_else(|_| panic!("no summary; it said:\n{errors}"));
     assert_eq!(summary["failed"], serde_json::json!([]), "{errors}");
     let records = std::fs::read_to_string(&results).unwrap();

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 
 use dc_hub::config::load_hub_with;
-use service::config::Outcome;
+use service::config::ValidationResult;
 use site_agent::config::load_site_with;
 
 pub(crate) fn site(input: &[u8]) -> bool {
@@ -18,7 +18,7 @@ pub(crate) fn hub(input: &[u8]) -> bool {
 }
 
 /// Ignores `identity.*` errors, because the certificate files don't exist.
-fn is_good<T>(outcome: &Outcome<T>) -> bool {
+fn is_good<T>(outcome: &ValidationResult<T>) -> bool {
     outcome.as_ref().map_or_else(|found| found.iter().all(|one| one.key.starts_with("identity.")), |_| true)
 }
 

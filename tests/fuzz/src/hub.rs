@@ -10,13 +10,13 @@ use dc_hub::journal::Journal;
 use prost::Message;
 use recorder::settings::StandbyConfig;
 use sender::batch;
-use wire::chain::Head;
+use wire::chain::ChainHead;
 use wire::entry::{Entry, part_count};
 use wire::proto::{self, SiteMessage, site_message};
 use wire::session::hub::{
-    AssemblyResult, HubSession, KnownSegment, Output, SiteView, VaultView, offered_ledgers,
+    AssemblyResult, HubAction, HubSession, KnownSegment, SiteView, VaultView, offered_ledgers,
 };
-use wire::session::settled::{Digest, SettledLedgers};
+use wire::session::settled::{LedgerSetDigest, SettledLedgers};
 use wire::session::site::recovered_from;
 use wire::transport::SiteCertificate;
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, VaultId};
@@ -42,9 +42,10 @@ impl Vault {
 }
 
 impl VaultView for Vault {
-    fn ledger(&self, ledger: &LedgerId) -> (Seq, Head) {
-        let head =
-            self.entries(ledger).fold(Head::genesis(ledger), |head, (_, entry)| head.after(entry.bytes()));
+    fn ledger(&self, ledger: &LedgerId) -> (Seq, ChainHead) {
+        let head = self
+            .entries(ledger)
+            .fold(ChainHead::genesis(ledger), |head, (_, entry)| head.after(entry.bytes()));
         (Seq(self.entries(ledger).count() as u64), head)
     }
 
@@ -73,7 +74,7 @@ impl VaultView for Vault {
 }
 
 impl SiteView for Vault {
-    fn digest(&self, except: &BTreeSet<LedgerId>) -> Digest {
+    fn digest(&self, except: &BTreeSet<LedgerId>) -> LedgerSetDigest {
         self.settled(except).digest()
     }
 
@@ -96,7 +97,7 @@ pub(crate) fn site_messages(input: &[u8]) -> bool {
             break;
         }
         while let Some(output) = session.poll_output() {
-            if let Output::Assemble { ledger, number, seq } = output {
+            if let HubAction::Assemble { ledger, number, seq } = output {
                 session.completed(&ledger, number, seq, AssemblyResult::Held);
             }
         }

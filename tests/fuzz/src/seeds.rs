@@ -5,15 +5,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use dc_hub::journal::{Journal, TailPart};
+use dc_hub::journal::{Journal, PartToJournal};
 use media::export::{Exporter, proof_box};
-use media::proof::{Document, ProvenSegment};
+use media::proof::{ProofDocument, ProvenSegment};
 use media::read::Header;
 use media::{
-    Arrival, AudioCodec, AudioFrame, AudioTrack, Output, Segmenter, SegmenterConfig, VideoCodec, VideoFrame,
-    VideoTrack,
+    ArrivalTime, AudioCodec, AudioFrame, AudioTrack, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec,
+    VideoFrame, VideoTrack,
 };
-use wire::chain::Head;
+use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::{Segment, entry::Kind};
 use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, UnixMicros};
@@ -99,7 +99,7 @@ fn recorded() -> (Vec<Bytes>, Segment) {
     let mut outputs = segmenter.connected(video, Some(sound));
     for number in 0..9_i64 {
         let boot_us = number.unsigned_abs() * 333_333;
-        let arrival = Arrival { wall: UnixMicros(1_700_000_000_000_000 + number * 333_333), boot_us };
+        let arrival = ArrivalTime { wall: UnixMicros(1_700_000_000_000_000 + number * 333_333), boot_us };
         let key = number % 3 == 0;
         let data = Bytes::from(vec![0, 0, 0, 3, if key { 0x65 } else { 0x41 }, 1, number as u8]);
         let (pts_90k, sender_report) = (number * 30_000, None);
@@ -111,8 +111,8 @@ fn recorded() -> (Vec<Bytes>, Segment) {
     let (mut parts, mut entry) = (Vec::new(), None);
     for output in outputs {
         match output {
-            Output::Part(part) => parts.push(part.data),
-            Output::Closed(segment) => entry = Some(*segment),
+            SegmenterOutput::Part(part) => parts.push(part.data),
+            SegmenterOutput::Closed(segment) => entry = Some(*segment),
         }
     }
     (parts, entry.unwrap())
@@ -134,12 +134,12 @@ fn exported() -> Vec<u8> {
         segment: SegmentNumber(0),
         seq: Some(Seq(0)),
         entry: Some(hex(entry.bytes())),
-        head_before: Some(Head::genesis(&ledger()).to_string()),
+        head_before: Some(ChainHead::genesis(&ledger()).to_string()),
         fragments: (1, 3),
         shown_us: (from_us, to_us),
     };
-    let document = Document {
-        format: Document::FORMAT,
+    let document = ProofDocument {
+        format: ProofDocument::FORMAT,
         site: site(),
         stream: ledger().stream,
         from_us,
@@ -164,7 +164,8 @@ fn journal() -> Vec<u8> {
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     for (part, data) in (0..).zip(recorded().0) {
         let (ledger, segment, at) = (ledger(), SegmentNumber(0), UnixMicros(i64::from(part)));
-        let part = TailPart { site: site(), ledger, segment, part, start: at, end: at, key: part > 0, data };
+        let part =
+            PartToJournal { site: site(), ledger, segment, part, start: at, end: at, key: part > 0, data };
         runtime.block_on(journal.append(part)).unwrap();
     }
     let mut files = std::fs::read_dir(dir.path().join("journal")).unwrap();

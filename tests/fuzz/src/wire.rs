@@ -3,12 +3,12 @@
 use bytes::Bytes;
 use prost::Message;
 use sender::batch;
-use wire::chain::Head;
+use wire::chain::ChainHead;
 use wire::entry::{Entry, part_span};
 use wire::frame::{CONTROL_BYTES_MAX, Decoder};
 use wire::proto::{self, HubMessage, Part, SiteMessage, hub_message};
 use wire::session::recall::RecallSender;
-use wire::session::site::{LedgerFacts, SiteLimits, SiteSession, recovered_from};
+use wire::session::site::{LedgerSummary, SiteLimits, SiteSession, recovered_from};
 use wire::{LedgerId, OriginId, RangeSet, Seq, UnixMicros};
 
 /// Decodes frames as every message type, and checks that chunking doesn't affect the result.
@@ -64,11 +64,11 @@ pub(crate) fn entries(input: &[u8]) -> bool {
 }
 
 /// A ledger with some entries.
-fn facts(origin: u8, ended: bool) -> LedgerFacts {
+fn facts(origin: u8, ended: bool) -> LedgerSummary {
     let ledger = LedgerId { origin: OriginId([origin; 16]), stream: stream() };
-    let head = Head::genesis(&ledger);
+    let head = ChainHead::genesis(&ledger);
     let (gone, acked, opened) = (RangeSet::from(0..1), RangeSet::from(0..2), UnixMicros(0));
-    LedgerFacts { ledger, next: Seq(9), head, ended, gone, acked, opened }
+    LedgerSummary { ledger, next: Seq(9), head, ended, gone, acked, opened }
 }
 
 fn stream() -> wire::StreamId {
@@ -92,7 +92,7 @@ pub(crate) fn hub_messages(input: &[u8]) -> bool {
     });
     let have = hub_message::Kind::Have(proto::Have { last: true, ..Default::default() });
     let first = [welcome, have].map(|kind| HubMessage { kind: Some(kind) });
-    let head_at = |ledger: &LedgerId, _: Seq| Some(Head::genesis(ledger));
+    let head_at = |ledger: &LedgerId, _: Seq| Some(ChainHead::genesis(ledger));
     for message in first.into_iter().chain(messages) {
         if session.handle_message(message, &head_at).is_err() {
             break;

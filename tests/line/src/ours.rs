@@ -12,7 +12,7 @@ use quinn::{Connection, RecvStream, TransportConfig};
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use wire::transport::endpoint::site_endpoint_with;
-use wire::transport::{self, Egress, Settings, hub_endpoint};
+use wire::transport::{self, Egress, TransportSettings, hub_endpoint};
 
 use crate::arrivals::Arrivals;
 use crate::live;
@@ -55,19 +55,19 @@ pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
 }
 
-fn settings(options: &Options) -> Settings {
+fn settings(options: &Options) -> TransportSettings {
     let ceiling = options.ceiling_mbit.map(|mbit| (mbit * 125_000.0) as u64);
     let congestion = match options.congestion {
-        Congestion::Holdfast => transport::Congestion::Holdfast { ceiling },
+        Congestion::Holdfast => transport::CongestionAlgorithm::Holdfast { ceiling },
         // For BBR, `sending` overrides the sender's controller.
-        Congestion::Cubic | Congestion::Bbr => transport::Congestion::Cubic,
+        Congestion::Cubic | Congestion::Bbr => transport::CongestionAlgorithm::Cubic,
     };
-    let standard = Settings::default();
+    let standard = TransportSettings::default();
     let stream_receive_window =
         options.stream_window_kib.map_or(standard.stream_receive_window, |kib| kib * 1024);
     let socket_buffer_bytes =
         options.socket_buffer_kib.map_or(standard.socket_buffer_bytes, |kib| kib * 1024);
-    Settings { congestion, stream_receive_window, socket_buffer_bytes, ..standard }
+    TransportSettings { congestion, stream_receive_window, socket_buffer_bytes, ..standard }
 }
 
 /// Applies measurement-only overrides to the sender's transport configuration.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use quinn::ConnectionStats;
 use wan::{End, Report, Way};
-use wire::congestion::{Estimate, Metrics, metrics};
+use wire::congestion::{PathEstimate, PathMetrics, metrics};
 
 use crate::run::Stage;
 
@@ -31,7 +31,7 @@ pub(crate) struct Row {
     pub(crate) at: f64,
     pub(crate) queue: Option<Duration>,
     pub(crate) stats: Option<ConnectionStats>,
-    pub(crate) estimate: Option<Estimate>,
+    pub(crate) estimate: Option<PathEstimate>,
 }
 
 /// A snapshot of the counters.
@@ -49,7 +49,7 @@ pub(crate) struct Mark {
 /// Samples until the run ends.
 pub(crate) fn watch(stage: &Stage) -> Result<Observations> {
     let (mut queue, mut rows, mut first) = (Vec::new(), Vec::new(), None);
-    let mut controller: Option<Arc<Metrics>> = None;
+    let mut controller: Option<Arc<PathMetrics>> = None;
     let from = Duration::from_secs_f64(stage.options.from_s);
     let ends = [&stage.lab.a, &stage.lab.b];
     let [a_before, b_before] = [overflowed(ends[0])?, overflowed(ends[1])?];

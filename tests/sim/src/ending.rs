@@ -26,7 +26,7 @@ impl World {
         let sites = self.newest_state().frozen().clone();
         if !sites.is_empty() {
             let by = Some("operator".to_owned());
-            self.propose_directly(decide::control::Command::Unfreeze { sites, by });
+            self.propose_directly(decide::control::ControlCommand::Unfreeze { sites, by });
         }
     }
 

@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use decide::Epoch;
-use decide::control::Command;
-use decide::evidence::CameraAnswers;
+use decide::control::ControlCommand;
+use decide::evidence::CameraProbeResults;
 use wire::{LedgerId, SegmentNumber, proto};
 
 use crate::conn::{ConnIx, End};
 use crate::control::HubIx;
-use crate::control::beats::BeatMessage;
+use crate::control::heartbeats::BeatMessage;
 use crate::model::disk::Sync;
 use crate::node::{NodeIx, SiteIx};
 use crate::place::PlaceIx;
@@ -84,19 +84,19 @@ pub enum Event {
     /// A camera probe completes or times out.
     ProbeDone { hub: HubIx, incarnation: u32, site: SiteIx, reached: bool },
     /// A probe report arrives at a hub node.
-    AnswersArrive { hub: HubIx, answers: Arc<CameraAnswers> },
+    AnswersArrive { hub: HubIx, answers: Arc<CameraProbeResults> },
     /// A runner may take its next step.
     Step { hub: HubIx, incarnation: u32, site: SiteIx },
     /// A hub node's timer fires.
     Wake { hub: HubIx, incarnation: u32 },
     /// A hint for the leader arrives.
-    Hint { to: HubIx, from: HubIx, hint: Box<decide::quorum::Hint> },
+    Hint { to: HubIx, from: HubIx, hint: Box<decide::quorum::LeaderHint> },
     /// Heartbeat gossip arrives from another node.
     Gossip { to: HubIx, from: HubIx, gossip: Box<decide::quorum::HeartbeatGossip> },
     /// A proposal arrives at the leader.
-    Proposed { proposal: Box<(HubIx, Command)> },
+    Proposed { proposal: Box<(HubIx, ControlCommand)> },
     /// A duplicate proposal arrives.
-    ProposedAgain { command: Box<Command> },
+    ProposedAgain { command: Box<ControlCommand> },
     /// A verdict is proposed without waiting for the round's outcome.
     Hasty { site: SiteIx },
     /// The leader's oldest pending proposal commits.

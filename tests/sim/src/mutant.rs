@@ -6,7 +6,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use wire::commit::{COMMIT_ORDER, Step};
+use wire::commit::{COMMIT_ORDER, CommitStep};
 
 use crate::run::Suite;
 
@@ -51,20 +51,20 @@ impl Mutant {
     ];
 
     /// The commit order of recorders' archives: [`COMMIT_ORDER`], unless the mutant changes it.
-    pub fn order_at_places(mutant: Option<Self>) -> [Step; 4] {
+    pub fn order_at_places(mutant: Option<Self>) -> [CommitStep; 4] {
         match mutant {
             Some(Self::IndexBeforeFile) => {
-                [Step::WriteIndex, Step::PlaceFiles, Step::SyncFolders, Step::Publish]
+                [CommitStep::WriteIndex, CommitStep::PlaceFiles, CommitStep::SyncFolders, CommitStep::Publish]
             }
             _ => COMMIT_ORDER,
         }
     }
 
     /// The commit order of vaults.
-    pub fn order_at_vaults(mutant: Option<Self>) -> [Step; 4] {
+    pub fn order_at_vaults(mutant: Option<Self>) -> [CommitStep; 4] {
         match mutant {
             Some(Self::AckBeforeSync) => {
-                [Step::PlaceFiles, Step::SyncFolders, Step::Publish, Step::WriteIndex]
+                [CommitStep::PlaceFiles, CommitStep::SyncFolders, CommitStep::Publish, CommitStep::WriteIndex]
             }
             _ => COMMIT_ORDER,
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use wire::{Policies, Policy, Replicate};
+use wire::{ReplicationMode, StreamPolicies, StreamPolicy};
 
 use crate::chance::Chance;
 use crate::place::stream_name;
@@ -59,10 +59,10 @@ pub struct Params {
     pub clean_beats: bool,
     /// Whether to check that no site is activated twice within `stable_min`. Requires that standbys don't fail.
     pub backoff_holds: bool,
-    pub settings: decide::quorum::Settings,
+    pub settings: decide::quorum::QuorumSettings,
     pub runner: decide::standby::StandbyRunnerSettings,
     /// Replication mode by camera index. Cameras beyond the end replicate live.
-    pub replicate: Vec<Replicate>,
+    pub replicate: Vec<ReplicationMode>,
     /// Whether camera status is polled and checked.
     pub status_asked: bool,
     /// Length of the fault injection phase.
@@ -108,7 +108,7 @@ impl Params {
             stable_min: chance.span(secs(5), secs(30)),
             clean_beats: true,
             backoff_holds: false,
-            settings: decide::quorum::Settings { hand_over_again: secs(120), ..Default::default() },
+            settings: decide::quorum::QuorumSettings { hand_over_again: secs(120), ..Default::default() },
             runner: decide::standby::StandbyRunnerSettings::default(),
             replicate: replicate(seed),
             status_asked: false,
@@ -121,8 +121,8 @@ impl Params {
     }
 
     /// The replication policies that a site announces.
-    pub fn policies(&self) -> Policies {
-        let policy = |replicate| Policy { replicate, ..Policy::default() };
+    pub fn policies(&self) -> StreamPolicies {
+        let policy = |replicate| StreamPolicy { replicate, ..StreamPolicy::default() };
         let cameras = self.replicate.iter().enumerate();
         cameras.map(|(camera, replicate)| (stream_name(camera), policy(*replicate))).collect()
     }
@@ -183,8 +183,8 @@ impl Params {
 }
 
 /// Two runs in three replicate everything live, like most sites. Uses its own generator to leave other draws unchanged.
-fn replicate(seed: u64) -> Vec<Replicate> {
-    use Replicate::{Live, Never, OnDemand, Scheduled};
+fn replicate(seed: u64) -> Vec<ReplicationMode> {
+    use ReplicationMode::{Live, Never, OnDemand, Scheduled};
     let mut chance = Chance::of(seed, "replicate");
     if !chance.permille(333) {
         return Vec::new();

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use wire::commit::Step;
+use wire::commit::CommitStep;
 
 use crate::chance::Chance;
 use crate::conn::{Conn, ConnIx};
@@ -63,7 +63,7 @@ impl Stage {
     }
 
     /// The order in which archives at sites and hosts commit.
-    pub fn place_commit(&self) -> [Step; 4] {
+    pub fn place_commit(&self) -> [CommitStep; 4] {
         Mutant::order_at_places(self.mutant)
     }
 

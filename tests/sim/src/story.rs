@@ -1,29 +1,29 @@
 //! Formats control log events for a scenario's story.
 
-use decide::control::{Alert, AuthorityReason, Event, RoundOutcome};
+use decide::control::{AuthorityReason, ControlEvent, OperatorAlert, RoundOutcome};
 
 /// Describes `event` if it belongs in the story.
-pub fn describe(event: &Event) -> Option<String> {
+pub fn describe(event: &ControlEvent) -> Option<String> {
     Some(match event {
-        Event::StageChanged { site, from, to } => format!("{site}: {from:?} -> {to:?}"),
-        Event::AuthorityMoved { site, epoch, host, decision } => {
+        ControlEvent::StageChanged { site, from, to } => format!("{site}: {from:?} -> {to:?}"),
+        ControlEvent::AuthorityMoved { site, epoch, host, decision } => {
             format!("{site}: {host} has authority, epoch {}, {}", epoch.n, describe_reason(&decision.reason))
         }
-        Event::StandbyArmed { site, host: Some(host), .. } => format!("{site}: {host} is armed"),
-        Event::StandbyArmed { site, host: None, .. } => format!("{site}: nobody could be armed"),
-        Event::RoundClosed { site, outcome: RoundOutcome::Heard { by, .. }, .. } => {
+        ControlEvent::StandbyArmed { site, host: Some(host), .. } => format!("{site}: {host} is armed"),
+        ControlEvent::StandbyArmed { site, host: None, .. } => format!("{site}: nobody could be armed"),
+        ControlEvent::RoundClosed { site, outcome: RoundOutcome::Heard { by, .. }, .. } => {
             format!("{site}: heard by {by}")
         }
-        Event::AssistedCamerasChanged { site, cameras } if cameras.is_empty() => {
+        ControlEvent::AssistedCamerasChanged { site, cameras } if cameras.is_empty() => {
             format!("{site}: needs no help")
         }
-        Event::AssistedCamerasChanged { site, cameras } => {
+        ControlEvent::AssistedCamerasChanged { site, cameras } => {
             format!("{site}: helped with {} cameras", cameras.len())
         }
-        Event::OperatorNeeded(Alert::ManySitesDark { sites, total_sites }) => {
+        ControlEvent::OperatorNeeded(OperatorAlert::ManySitesDark { sites, total_sites }) => {
             format!("a person is called: {} of {total_sites} sites are dark", sites.len())
         }
-        Event::OperatorNeeded(Alert::NoStandbyFree { site }) => {
+        ControlEvent::OperatorNeeded(OperatorAlert::NoStandbyFree { site }) => {
             format!("a person is called: {site} is unprotected")
         }
         _ => return None,

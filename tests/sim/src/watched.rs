@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use decide::control::{Command, Event, Membership, Refusal};
+use decide::control::{CommandRefusal, ControlCommand, ControlEvent, Membership};
 use decide::recording::RecordedBy;
 use decide::{Epoch, HostId, NodeId, SiteId};
 
@@ -21,7 +21,7 @@ type WrongSince = (Error, Time);
 #[derive(Debug, Default)]
 pub struct Watched {
     /// The result of each entry on the first node that applied it.
-    pub applied: Vec<Result<Vec<Event>, Refusal>>,
+    pub applied: Vec<Result<Vec<ControlEvent>, CommandRefusal>>,
     /// The host that was granted each epoch.
     pub given: BTreeMap<(SiteId, Epoch), HostId>,
     /// The highest epoch of each site.
@@ -61,7 +61,7 @@ impl World {
         hub: HubIx,
         index: usize,
         entry: &Entry,
-        applied: &Result<Vec<Event>, Refusal>,
+        applied: &Result<Vec<ControlEvent>, CommandRefusal>,
     ) {
         while self.watched.applied.len() < index {
             self.watched.applied.push(Ok(Vec::new())); // a leader's first entry
@@ -89,7 +89,7 @@ impl World {
         majority::follow(&mut self.watched, index, entry, command, applied.is_ok());
         self.schedule_hasty_verdicts(applied.as_deref().unwrap_or_default());
         for event in applied.as_deref().unwrap_or_default() {
-            if let Event::AuthorityMoved { site, epoch, host, decision } = event {
+            if let ControlEvent::AuthorityMoved { site, epoch, host, decision } = event {
                 authority::check(&mut self.stage, &mut self.watched, (site, *epoch, host));
                 majority::check(&mut self.stage, &self.watched, entry.term, site, decision);
                 self.note_moved(site, host);
@@ -97,34 +97,38 @@ impl World {
         }
     }
 
-    fn note_reached(&mut self, command: &Command, applied: &Result<Vec<Event>, Refusal>) {
+    fn note_reached(
+        &mut self,
+        command: &ControlCommand,
+        applied: &Result<Vec<ControlEvent>, CommandRefusal>,
+    ) {
         let reach = &mut self.stage.reach;
         match command {
-            Command::VoteHeard { site, .. } => {
+            ControlCommand::VoteHeard { site, .. } => {
                 let away = self.watched.left_home.contains_key(site);
                 reach.note_if(applied.is_err() && away, State::HeardAfterVerdict);
             }
-            Command::Verdict(_) => reach.note_if(applied.is_err(), State::VerdictRefused),
-            Command::Membership(membership) => {
+            ControlCommand::Verdict(_) => reach.note_if(applied.is_err(), State::VerdictRefused),
+            ControlCommand::Membership(membership) => {
                 let open = self.watched.rounds.values().any(|round| round.open);
                 reach.note_if(membership.sets.len() > 1 && open, State::JointDuringRound);
             }
-            Command::OpenRound { .. } => {
+            ControlCommand::OpenRound { .. } => {
                 reach.note_if(self.watched.membership.sets.len() > 1, State::JointDuringRound);
             }
             _ => {}
         }
         for event in applied.as_deref().unwrap_or_default() {
             match event {
-                Event::StandbyArmed { host, .. } => reach.note_if(host.is_some(), State::Armed),
-                Event::StageChanged { from, to, .. } if from == to => reach.note(State::StandbyMoved),
-                Event::StageChanged { to: decide::authority::AuthorityStage::Failback, .. } => {
+                ControlEvent::StandbyArmed { host, .. } => reach.note_if(host.is_some(), State::Armed),
+                ControlEvent::StageChanged { from, to, .. } if from == to => reach.note(State::StandbyMoved),
+                ControlEvent::StageChanged { to: decide::authority::AuthorityStage::Failback, .. } => {
                     reach.note(State::Failback)
                 }
-                Event::OperatorNeeded(decide::control::Alert::ManySitesDark { .. }) => {
+                ControlEvent::OperatorNeeded(decide::control::OperatorAlert::ManySitesDark { .. }) => {
                     reach.note(State::ManyDark)
                 }
-                Event::AssistedCamerasChanged { cameras, .. } => {
+                ControlEvent::AssistedCamerasChanged { cameras, .. } => {
                     reach.note_if(!cameras.is_empty(), State::Assisting)
                 }
                 _ => {}
@@ -169,12 +173,12 @@ impl World {
 }
 
 /// Abbreviates a command for the trace.
-fn brief(command: &Command) -> String {
+fn brief(command: &ControlCommand) -> String {
     let text = format!("{command:?}");
     text.chars().take(150).collect()
 }
 
-fn brief_events(events: &[Event]) -> String {
+fn brief_events(events: &[ControlEvent]) -> String {
     let text = format!("{events:?}");
     text.chars().take(200).collect()
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use decide::fence::EpochFence;
-use decide::{NodeId, Rules};
+use decide::{MutantSwitch, NodeId};
 use wire::VaultId;
 
 use crate::chance::Chance;
@@ -124,9 +124,9 @@ impl World {
         }
         let params = &stage.params;
         let names = Rc::new(Names::new(params.sites, params.hubs, params.cameras));
-        let rules = mutant.and_then(Mutant::rule).map_or_else(Rules::default, Rules::without);
+        let rules = mutant.and_then(Mutant::rule).map_or_else(MutantSwitch::default, MutantSwitch::without);
         let hub = |_| HubNode {
-            state: decide::control::State::default().with_rules(rules),
+            state: decide::control::ControlState::default().with_rules(rules),
             applied: 0,
             delivered: 0,
             leader_term: None,
@@ -182,7 +182,7 @@ impl World {
         self.log.leader = Some(HubIx(0));
         let time = self.stage.nodes[0].clock.wall(Time::ZERO);
         for command in commands {
-            if let decide::control::Command::Membership(membership) = &command {
+            if let decide::control::ControlCommand::Membership(membership) = &command {
                 self.log.membership = membership.clone();
                 self.voted = membership.voters();
             }

@@ -9,7 +9,7 @@ use anyhow::{Context, ensure};
 use ops::client::Client;
 use serde_json::Value;
 use testbed::rig::{Process, programs};
-use wan::netns::{self, Made};
+use wan::netns::{self, OwnedNamespace};
 use wire::UnixMicros;
 
 use crate::disk::Disk;
@@ -26,7 +26,7 @@ pub struct Machine {
     /// The node's or the site's name.
     pub name: String,
     pub(super) address: Ipv4Addr,
-    pub(super) netns: Made,
+    pub(super) netns: OwnedNamespace,
     pub(super) daemon: &'static str,
     pub(super) config: PathBuf,
     /// The vault, or the archive.
@@ -38,7 +38,7 @@ pub struct Machine {
 
 /// A virtual network switch.
 pub(super) struct Switch {
-    pub(super) netns: Made,
+    pub(super) netns: OwnedNamespace,
     /// The interface name on connected machines.
     pub(super) cable: &'static str,
     /// The third byte of its subnet.
@@ -47,7 +47,7 @@ pub(super) struct Switch {
 
 impl Switch {
     pub(super) fn new(cable: &'static str, net: u8) -> anyhow::Result<Self> {
-        let netns = Made::new(&format!("hfw-{}-switch-{cable}", std::process::id()))?;
+        let netns = OwnedNamespace::new(&format!("hfw-{}-switch-{cable}", std::process::id()))?;
         ip(&["-n", &name(&netns), "link", "add", "switch", "type", "bridge"])?;
         ip(&["-n", &name(&netns), "link", "set", "switch", "up"])?;
         Ok(Self { netns, cable, net })
@@ -72,7 +72,7 @@ impl Machine {
         called: &str,
         (daemon, config, store): (&'static str, PathBuf, PathBuf),
     ) -> anyhow::Result<Self> {
-        let netns = Made::new(&format!("hfw-{}-{called}", std::process::id()))?;
+        let netns = OwnedNamespace::new(&format!("hfw-{}-{called}", std::process::id()))?;
         switches.iter().try_for_each(|switch| switch.plug(&name(&netns), called, number))?;
         let address = Ipv4Addr::new(198, 19, LAN, number);
         let machine = Self {
@@ -170,10 +170,10 @@ impl Machine {
     }
 
     /// POSTs to the daemon with its local token.
-    pub fn post(&self, path: &str, wish: &Value) -> anyhow::Result<Value> {
+    pub fn post(&self, path: &str, body: &Value) -> anyhow::Result<Value> {
         let token = self.store.join("http-token");
         let base = format!("http://127.0.0.1:{HTTP_PORT}");
-        self.netns.netns().inside(|| Client::open(&base, &token, SILENCE)?.post(path, wish))?
+        self.netns.netns().inside(|| Client::open(&base, &token, SILENCE)?.post(path, body))?
     }
 
     /// Downloads a path under `/api/v1`.
@@ -243,7 +243,7 @@ impl Machine {
     }
 }
 
-pub(super) fn name(netns: &Made) -> String {
+pub(super) fn name(netns: &OwnedNamespace) -> String {
     match netns.netns() {
         netns::Netns::Named(name) => name,
         netns::Netns::Own => "-".to_owned(),
@@ -252,7 +252,7 @@ pub(super) fn name(netns: &Made) -> String {
 
 pub(super) fn ip(arguments: &[&str]) -> anyhow::Result<()> {
     let output = Command::new("ip").args(arguments).output().context("start ip: run ops/setup.sh")?;
-    let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-    ensure!(output.status.success(), "ip {}: {said}", arguments.join(" "));
+    let printed = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+    ensure!(output.status.success(), "ip {}: {printed}", arguments.join(" "));
     Ok(())
 }

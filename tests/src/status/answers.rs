@@ -52,8 +52,8 @@ impl Hub {
         let mut command = self.command(programs::beside_this("holdfast")?.as_os_str());
         command.args(arguments).args(["--json", "--at", &self.url]).arg("--token-file").arg(&self.token);
         let output = command.output().context("start holdfast")?;
-        let said = String::from_utf8_lossy(&output.stdout);
-        Ok(said.lines().last().and_then(|line| serde_json::from_str(line).ok()).unwrap_or_default())
+        let printed = String::from_utf8_lossy(&output.stdout);
+        Ok(printed.lines().last().and_then(|line| serde_json::from_str(line).ok()).unwrap_or_default())
     }
 
     fn metrics(&self) -> anyhow::Result<String> {
@@ -78,12 +78,12 @@ impl Hub {
     }
 }
 
-fn read_status(told: &Value) -> Vec<(String, Answer)> {
-    list(&told["sites"]).flat_map(read_cameras).collect()
+fn read_status(response: &Value) -> Vec<(String, Answer)> {
+    list(&response["sites"]).flat_map(read_cameras).collect()
 }
 
-fn read_cameras(told: &Value) -> Vec<(String, Answer)> {
-    let cameras = list(&told["cameras"]);
+fn read_cameras(response: &Value) -> Vec<(String, Answer)> {
+    let cameras = list(&response["cameras"]);
     cameras.filter_map(|camera| Some((camera["id"].as_str()?.to_owned(), read_camera(camera)))).collect()
 }
 
@@ -119,8 +119,8 @@ fn read_metrics(text: &str) -> Vec<(String, Answer)> {
 }
 
 /// Derives the answer from the last seconds of a timeline.
-fn read_coverage(told: &Value) -> Option<Answer> {
-    let spans: Vec<&Value> = list(&told["spans"]).filter(|span| span["state"] != "future").collect();
+fn read_coverage(response: &Value) -> Option<Answer> {
+    let spans: Vec<&Value> = list(&response["spans"]).filter(|span| span["state"] != "future").collect();
     let last = spans.last()?;
     let newest = last["to_us"].as_i64()? - NEWEST_US;
     let is_recorded = |span: &&&Value| {

@@ -69,7 +69,7 @@ pub struct History {
     grew: BTreeMap<Recorder, Vec<At>>,
     /// When the hub could not hear the site's recorder.
     unheard: Vec<At>,
-    said: Vec<(At, Source, Answer)>,
+    answers: Vec<(At, Source, Answer)>,
 }
 
 /// An answer that was wrong for too long.
@@ -105,13 +105,13 @@ impl History {
     }
 
     /// Records a source's answer.
-    pub fn said(&mut self, at: At, source: Source, answer: Answer) {
-        self.said.push((at, source, answer));
+    pub fn add_answer(&mut self, at: At, source: Source, answer: Answer) {
+        self.answers.push((at, source, answer));
     }
 
     /// Each source's latest answer.
     pub fn last_said(&self) -> BTreeMap<Source, Answer> {
-        self.said.iter().map(|(_, source, answer)| (*source, *answer)).collect()
+        self.answers.iter().map(|(_, source, answer)| (*source, *answer)).collect()
     }
 
     /// The recorders that are active at `now`.
@@ -127,7 +127,7 @@ impl History {
         let truth = Truth::new(self, now);
         let mut wrong: BTreeMap<Source, Untrue> = BTreeMap::new();
         let mut untrue = Vec::new();
-        for (at, source, answer) in &self.said {
+        for (at, source, answer) in &self.answers {
             if truth.allows(*at, *answer) {
                 untrue.extend(wrong.remove(source));
                 continue;
@@ -216,13 +216,13 @@ mod tests {
         Duration::from_secs(seconds)
     }
 
-    /// The site recorded from 0 to 20 s, a standby from 24 to 40 s; `answer` was given every second of `said`.
-    fn untrue(said: RangeInclusive<u64>, answer: Answer) -> Vec<String> {
+    /// The site recorded from 0 to 20 s, a standby from 24 to 40 s; `answer` was given every second of `answers`.
+    fn untrue(answers: RangeInclusive<u64>, answer: Answer) -> Vec<String> {
         let mut history = History::default();
         (0..=20).for_each(|at| history.grew(s(at), Recorder::Site));
         (24..=40).for_each(|at| history.grew(s(at), Recorder::Standby));
         (21..=45).for_each(|at| history.unheard(s(at)));
-        said.for_each(|at| history.said(s(at), Source::Status, answer));
+        answers.for_each(|at| history.add_answer(s(at), Source::Status, answer));
         history.untrue(s(60)).iter().map(ToString::to_string).collect()
     }
 

@@ -139,7 +139,7 @@ impl Shared {
         for source in Source::ALL {
             let at = self.began.elapsed();
             for (camera, answer) in hub.ask(source, &self.sites)? {
-                lock(&self.cameras).entry(camera).or_default().said(at, source, answer);
+                lock(&self.cameras).entry(camera).or_default().add_answer(at, source, answer);
             }
         }
         Ok(())

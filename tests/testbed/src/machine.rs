@@ -68,10 +68,10 @@ impl Machine {
             .stdin(input)
             .output()
             .context("start nsenter")?;
-        let (said, errors) =
+        let (printed, errors) =
             (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-        ensure!(output.status.success(), "`{command}` failed:\n{said}{errors}");
-        Ok(said.into_owned())
+        ensure!(output.status.success(), "`{command}` failed:\n{printed}{errors}");
+        Ok(printed.into_owned())
     }
 }
 

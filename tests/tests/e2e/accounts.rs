@@ -104,9 +104,9 @@ impl Person {
     /// Runs `holdfast … --json` and parses the output.
     fn run(&self, scene: &Scene, arguments: &[&str], input: &str) -> anyhow::Result<Value> {
         let output = self.start(scene, &[arguments, &["--json"]].concat(), input)?;
-        let said = String::from_utf8_lossy(&output.stdout);
-        serde_json::from_str(said.lines().last().unwrap_or_default()).with_context(|| {
-            format!("holdfast said `{said}`, and `{}`", String::from_utf8_lossy(&output.stderr))
+        let printed = String::from_utf8_lossy(&output.stdout);
+        serde_json::from_str(printed.lines().last().unwrap_or_default()).with_context(|| {
+            format!("holdfast said `{printed}`, and `{}`", String::from_utf8_lossy(&output.stderr))
         })
     }
 

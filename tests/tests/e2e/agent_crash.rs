@@ -75,10 +75,11 @@ fn one_kill_is_one_cause_for_all_cameras_at_both_sides() {
         scene.start()?;
         scene.await_protected(0)?;
         scene.rig.kill_agent(0)?;
-        scene.await_life(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
+        scene
+            .await_authority(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
         scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 3.0)?;
         scene.rig.start_agent(0)?;
-        scene.await_life(0, "authority is back home", |life| life == "Home")?;
+        scene.await_authority(0, "authority is back home", |life| life == "Home")?;
         scene.await_protected(0)?;
         let from = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, from, 2.0)?;
@@ -86,7 +87,8 @@ fn one_kill_is_one_cause_for_all_cameras_at_both_sides() {
         // The standby has just let go of both cameras, and takes them again.
         let killed = wire::clock::wall();
         scene.rig.kill_agent(0)?;
-        scene.await_life(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
+        scene
+            .await_authority(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
         let taken = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, taken, 3.0)?;
         let around = (killed - FRAGMENT, taken + Duration::from_secs(1));
@@ -94,19 +96,19 @@ fn one_kill_is_one_cause_for_all_cameras_at_both_sides() {
         ensure!(away.iter().all(|cause| cause == "pending"), "while the site is away: {away:?}");
 
         scene.rig.start_agent(0)?;
-        scene.await_life(0, "authority is back home", |life| life == "Home")?;
+        scene.await_authority(0, "authority is back home", |life| life == "Home")?;
         let back = wire::clock::wall();
         scene.await_recorded(Side::Site, 0, back, 3.0)?;
         scene.await_acked(0, around)?;
         let causes = causes(scene, &[Side::Site, Side::Hub], around)?;
         ensure!(causes.len() == 1 && causes.contains("host_down"), "both sides and cameras: {causes:?}");
 
-        let told = scene.holdfast(Side::Hub, 0, &["gaps", "--since", "10m"])?;
-        let rows = told["gaps"].as_array().context("gaps are listed")?;
+        let response = scene.holdfast(Side::Hub, 0, &["gaps", "--since", "10m"])?;
+        let rows = response["gaps"].as_array().context("gaps are listed")?;
         let of_kill = rows.iter().filter(|row| ends(row).1 > killed && ends(row).0 < taken);
         let cameras: BTreeSet<_> = of_kill.filter_map(|row| row["camera"].as_str()).collect();
-        ensure!(told["ok"] == true && cameras.len() == 2, "{told:#}");
-        ensure!(rows.iter().all(|row| row["cause"] == "host_down"), "{told:#}");
+        ensure!(response["ok"] == true && cameras.len() == 2, "{response:#}");
+        ensure!(rows.iter().all(|row| row["cause"] == "host_down"), "{response:#}");
         Ok(())
     });
 }

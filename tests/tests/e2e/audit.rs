@@ -26,25 +26,25 @@ fn whoever_sees_or_changes_something_is_in_the_audit_log() {
         ensure!(wall.download(&path("export.mp4")).is_err(), "a viewer has exported footage");
         scene.holdfast(Side::Hub, 0, &["maintenance", "on", "shop-1", "--by", "ada"])?;
 
-        let told = scene.holdfast(Side::Hub, 0, &["audit", "--from", "-5m"])?;
+        let response = scene.holdfast(Side::Hub, 0, &["audit", "--from", "-5m"])?;
         let is = |record: &&Value, who: &str, action: &str, outcome: &str| {
             record["who"] == who && record["action"] == action && record["outcome"] == outcome
         };
         let count = |who, action, outcome| {
-            told["records"]
+            response["records"]
                 .as_array()
                 .into_iter()
                 .flatten()
                 .filter(|record| is(record, who, action, outcome))
                 .count()
         };
-        ensure!(count("root", "createToken", "done") == 1, "{told:#}");
+        ensure!(count("root", "createToken", "done") == 1, "{response:#}");
         ensure!(
             count("token wall", "play", "done") == 1,
-            "a player that repeats its request is one view: {told:#}"
+            "a player that repeats its request is one view: {response:#}"
         );
-        ensure!(count("token wall", "export", "refused") == 1, "{told:#}");
-        ensure!(count("root", "changeSite", "done") == 1, "{told:#}");
+        ensure!(count("token wall", "export", "refused") == 1, "{response:#}");
+        ensure!(count("root", "changeSite", "done") == 1, "{response:#}");
         let seen = scene.holdfast(
             Side::Hub,
             0,

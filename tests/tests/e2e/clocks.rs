@@ -10,7 +10,7 @@ use media::export::exported_fragments;
 use serde_json::Value;
 use testbed::oracle;
 use testbed::rig::{CameraPlan, wait_until};
-use wire::{Replicate, UnixMicros};
+use wire::{ReplicationMode, UnixMicros};
 
 /// Tolerance for the delay from camera to agent, plus one fragment.
 const NEAR: Duration = Duration::from_secs(2);
@@ -57,7 +57,7 @@ impl Clock {
 
 #[test]
 fn what_a_site_with_a_wrong_clock_records_has_the_right_time_everywhere() {
-    let asked = CameraPlan { replicate: Replicate::OnDemand, ..camera("yard-1") };
+    let asked = CameraPlan { replicate: ReplicationMode::OnDemand, ..camera("yard-1") };
     let sites = [
         site("shop-1", vec![camera("till-1"), asked]),
         site("shop-2", vec![camera("till-2")]),
@@ -165,8 +165,8 @@ fn warns(scene: &Scene, index: usize) -> anyhow::Result<()> {
         // The site's own log doesn't name it.
         let is_of_site = |line: &&str| log != "hub.log" || line.contains(id.as_str());
         let warnings = text.lines().filter(|line| line.contains("WARN") && line.contains("clock is "));
-        let told = warnings.filter(is_of_site).count();
-        ensure!(told == 1, "{log} tells {told} times of the clock of {id}");
+        let warned = warnings.filter(is_of_site).count();
+        ensure!(warned == 1, "{log} tells {warned} times of the clock of {id}");
     }
     Ok(())
 }

@@ -18,11 +18,11 @@ fn drills_of_several_nodes_are_known_everywhere_and_interrupted_by_another_leade
         let known = cluster.hubs[asked].get(&format!("/drills/{good}"))?;
         ensure!(known["running"] == json!(["shop-1"]), "who was asked knows it at once: {known:#}");
         for hub in 0..3 {
-            let told = await_told(cluster, hub, &good)?;
-            ensure!(told["ok"] == true && told["sites"]["shop-1"] == true, "{told:#}");
-            let elsewhere = &told["elsewhere"]["shop-1"]["node"];
-            let (report, node) = (&told["reports"][0]["ok"], json!(cluster.hubs[keeper].name));
-            ensure!(if hub == keeper { *report == true } else { *elsewhere == node }, "{told:#}");
+            let response = await_reported(cluster, hub, &good)?;
+            ensure!(response["ok"] == true && response["sites"]["shop-1"] == true, "{response:#}");
+            let elsewhere = &response["elsewhere"]["shop-1"]["node"];
+            let (report, node) = (&response["reports"][0]["ok"], json!(cluster.hubs[keeper].name));
+            ensure!(if hub == keeper { *report == true } else { *elsewhere == node }, "{response:#}");
             let listed = cluster.hubs[hub].get("/drills")?;
             ensure!(listed["drills"][0]["id"] == json!(good), "{listed:#}");
             ensure!((8..300).contains(&age(cluster, hub)?), "the age of the last good one is wrong");
@@ -43,11 +43,11 @@ fn drills_of_several_nodes_are_known_everywhere_and_interrupted_by_another_leade
         ensure!(took < Duration::from_secs(110), "it went on for {took:?}");
         cluster.start_hub(leader)?;
         for hub in 0..3 {
-            let told = await_told(cluster, hub, &cut_short)?;
-            ensure!(told["ok"] == false, "{told:#}");
-            let problem = told["reports"][0]["problems"][0].as_str().unwrap_or_default();
-            let interrupted = told["elsewhere"]["shop-1"]["interrupted"] == true;
-            ensure!(interrupted || problem.starts_with("interrupted: "), "{told:#}");
+            let response = await_reported(cluster, hub, &cut_short)?;
+            ensure!(response["ok"] == false, "{response:#}");
+            let problem = response["reports"][0]["problems"][0].as_str().unwrap_or_default();
+            let interrupted = response["elsewhere"]["shop-1"]["interrupted"] == true;
+            ensure!(interrupted || problem.starts_with("interrupted: "), "{response:#}");
             let after = wire::clock::wall().since(began).as_secs();
             ensure!(age(cluster, hub)? > after, "what was interrupted counts as good");
         }
@@ -76,10 +76,10 @@ fn drills_that_a_sites_operator_refuses_do_not_begin_and_the_others_do() {
         let shadow = json!({ "sites": ["shop-1"], "kind": "recorder", "shadow": true, "length_s": 8, "by": "tester", "dry_run": true });
         let came = cluster.hubs[0].post("/drills", &shadow)?;
         ensure!(came["ok"] == true, "{came:#}");
-        let told = await_told(cluster, 0, &id)?;
+        let response = await_reported(cluster, 0, &id)?;
         ensure!(
-            told["ok"] == true && told["sites"].as_object().is_some_and(|sites| sites.len() == 1),
-            "{told:#}"
+            response["ok"] == true && response["sites"].as_object().is_some_and(|sites| sites.len() == 1),
+            "{response:#}"
         );
         Ok(())
     });
@@ -94,14 +94,15 @@ fn begin(cluster: &Cluster, hub: usize, length_s: u64) -> anyhow::Result<String>
 }
 
 /// Waits until a node knows a drill's result.
-fn await_told(cluster: &Cluster, hub: usize, id: &str) -> anyhow::Result<Value> {
-    let told = || cluster.hubs[hub].get(&format!("/drills/{id}"));
+fn await_reported(cluster: &Cluster, hub: usize, id: &str) -> anyhow::Result<Value> {
+    let response = || cluster.hubs[hub].get(&format!("/drills/{id}"));
     let known = || {
-        let all = told().ok().and_then(|told| told["sites"].as_object().cloned()).unwrap_or_default();
+        let all =
+            response().ok().and_then(|response| response["sites"].as_object().cloned()).unwrap_or_default();
         Ok(!all.is_empty() && all.values().all(Value::is_boolean))
     };
     wait_until("it is known how the drill went", 3 * PATIENCE, known)?;
-    told()
+    response()
 }
 
 /// The age of the last successful drill, from a node's metrics.

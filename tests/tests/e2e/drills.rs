@@ -21,10 +21,13 @@ fn a_shadow_drill_of_all_sites_shows_takeovers_and_touches_nothing() {
     play(&two, &LATE, |scene| {
         start(scene)?;
         let began = wire::clock::wall();
-        let told = drill(scene, &["--all", "--shadow", "--for", "12s"])?;
-        ensure!(told["ok"] == true && told["cameras"] == 3 && told["frames_lost"] == 0, "{told:#}");
-        let reports = told["reports"].as_array().cloned().unwrap_or_default();
-        ensure!(reports.len() == 2, "{told:#}");
+        let response = drill(scene, &["--all", "--shadow", "--for", "12s"])?;
+        ensure!(
+            response["ok"] == true && response["cameras"] == 3 && response["frames_lost"] == 0,
+            "{response:#}"
+        );
+        let reports = response["reports"].as_array().cloned().unwrap_or_default();
+        ensure!(reports.len() == 2, "{response:#}");
         for report in &reports {
             ensure!(report["course"]["verdict"] == "recorder-lost" && report["shadow"] == true, "{report:#}");
             for camera in report["cameras"].as_array().into_iter().flatten() {
@@ -65,13 +68,13 @@ fn a_drill_report_excludes_the_preceding_failback() {
         start(scene)?;
         scene.rig.kill_agent(0)?;
         let is_recording = |life: &Value| life["Standby"]["mode"] == "Recording";
-        scene.await_life(0, "the standby has authority", is_recording)?;
+        scene.await_authority(0, "the standby has authority", is_recording)?;
         scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 3.0)?;
         scene.rig.start_agent(0)?;
-        scene.await_life(0, "authority is back home", |life| life == "Home")?;
-        let told = drill(scene, &["shop-1", "--shadow", "--for", "15s"])?;
-        ensure!(told["ok"] == true && told["frames_lost"] == 0, "{told:#}");
-        let (report, camera) = (&told["reports"][0], &told["reports"][0]["cameras"][0]);
+        scene.await_authority(0, "authority is back home", |life| life == "Home")?;
+        let response = drill(scene, &["shop-1", "--shadow", "--for", "15s"])?;
+        ensure!(response["ok"] == true && response["frames_lost"] == 0, "{response:#}");
+        let (report, camera) = (&response["reports"][0], &response["reports"][0]["cameras"][0]);
         let missing = camera["frames_missing"].as_f64().zip(camera["gap_ms"].as_f64());
         let is_frame_rate = |(frames, ms): (f64, f64)| (2.0..60.0).contains(&(1000.0 * frames / ms));
         ensure!(missing.is_some_and(is_frame_rate) && report["steps"][2]["name"] == "record", "{report:#}");
@@ -102,10 +105,10 @@ fn a_drill_for_real_stops_the_recorder_and_lets_it_come_back_by_itself() {
     play(&[site("shop-1", vec![camera("till-1")])], &LATE, |scene| {
         start(scene)?;
         let began = wire::clock::wall();
-        let told = drill(scene, &["shop-1", "--for", "12s"])?;
-        ensure!(told["ok"] == true && told["reports"][0]["shadow"] == false, "{told:#}");
-        let gap = told["gap_ms"]["max"].as_u64().context("there is a gap")?;
-        ensure!((1_000..TAKEOVER_MS).contains(&gap), "{told:#}");
+        let response = drill(scene, &["shop-1", "--for", "12s"])?;
+        ensure!(response["ok"] == true && response["reports"][0]["shadow"] == false, "{response:#}");
+        let gap = response["gap_ms"]["max"].as_u64().context("there is a gap")?;
+        ensure!((1_000..TAKEOVER_MS).contains(&gap), "{response:#}");
         let back = wire::clock::wall();
         scene.await_recorded(Side::Site, 0, back, 3.0)?;
         let coverage = scene.coverage(Side::Site, 0, "till-1", (began, back))?;
@@ -130,18 +133,18 @@ fn a_drill_outlives_the_node_that_was_asked_for_it() {
         // Avoid the leader: its death ends a drill, which another test covers.
         let leader = cluster.leader()?;
         let asked = (0..3).find(|hub| *hub != keeper && *hub != leader).context("a third node")?;
-        let wish = json!({ "sites": ["shop-1"], "kind": "recorder", "shadow": true, "length_s": 30, "by": "tester" });
-        let came = cluster.hubs[asked].post("/drills", &wish)?;
+        let body = json!({ "sites": ["shop-1"], "kind": "recorder", "shadow": true, "length_s": 30, "by": "tester" });
+        let came = cluster.hubs[asked].post("/drills", &body)?;
         let (id, at) = (came["id"].as_str().context("it has a name")?.to_owned(), &came["sites"]["shop-1"]);
         ensure!(at["ok"] == true && at["here"] == false, "{came:#}");
         ensure!(at["vault"] == cluster.hubs[keeper].name.as_str(), "{came:#}");
         cluster.hubs[asked].kill()?;
-        let mut told = Value::Null;
+        let mut response = Value::Null;
         wait_until("the drill is told of", 3 * PATIENCE, || {
-            told = cluster.hubs[keeper].get(&format!("/drills/{id}")).unwrap_or_default();
-            Ok(told["reports"].as_array().is_some_and(|reports| reports.len() == 1))
+            response = cluster.hubs[keeper].get(&format!("/drills/{id}")).unwrap_or_default();
+            Ok(response["reports"].as_array().is_some_and(|reports| reports.len() == 1))
         })?;
-        ensure!(told["ok"] == true && told["frames_lost"] == 0, "{told:#}");
+        ensure!(response["ok"] == true && response["frames_lost"] == 0, "{response:#}");
         for hub in (0..3).filter(|hub| *hub != asked) {
             let good = || {
                 let metrics = cluster.hubs[hub].metrics()?;
@@ -158,17 +161,17 @@ fn a_link_drill_activates_no_standby() {
     play(&[site("shop-1", vec![camera("till-1")])], &STANDBY, |scene| {
         start(scene)?;
         let began = wire::clock::wall();
-        let told = drill(scene, &["shop-1", "--kind", "wan", "--for", "30s"])?;
-        ensure!(told["ok"] == true, "{told:#}");
-        ensure!(told["reports"][0]["course"]["verdict"] == "dark", "{told:#}");
+        let response = drill(scene, &["shop-1", "--kind", "wan", "--for", "30s"])?;
+        ensure!(response["ok"] == true, "{response:#}");
+        ensure!(response["reports"][0]["course"]["verdict"] == "dark", "{response:#}");
         ensure!(scene.moves(0)? == 0, "authority moved, though the recorder lived");
         scene.await_link(0, true)?;
         scene.await_acked(0, (began, wire::clock::wall()))?;
         let refused = drill(scene, &["shop-1", "--kind", "site"]).err().map(|error| error.to_string());
         ensure!(refused.is_some_and(|why| why.contains("accept the loss")), "a whole site was lost");
         scene.await_protected(0)?;
-        let wish = json!({ "action": "maintenance", "for_s": 600, "by": "tester" });
-        scene.rig.hub()?.post("/sites/shop-1/actions", &wish)?;
+        let body = json!({ "action": "maintenance", "for_s": 600, "by": "tester" });
+        scene.rig.hub()?.post("/sites/shop-1/actions", &body)?;
         let asked = json!({ "sites": ["shop-1"], "kind": "wan", "length_s": 30, "by": "tester" });
         let came = scene.rig.hub()?.post("/drills", &asked)?;
         let says = came["sites"]["shop-1"]["message"].as_str().unwrap_or_default().to_owned();
@@ -177,7 +180,7 @@ fn a_link_drill_activates_no_standby() {
             .rig
             .hub()?
             .post("/sites/shop-1/actions", &json!({ "action": "maintenance", "by": "tester" }))?;
-        scene.await_life(0, "authority is home", |life| life == "Home")?;
+        scene.await_authority(0, "authority is home", |life| life == "Home")?;
         scene.await_acked(0, (began, wire::clock::wall()))?;
         merged(scene)?.iter().try_for_each(|account| {
             ensure!(account.holes.is_empty(), "{}: {:?}", account.camera, account.holes);
@@ -212,17 +215,18 @@ fn drill(scene: &Scene, arguments: &[&str]) -> anyhow::Result<Value> {
     command.args(["--at", &format!("http://{}", scene.rig.hub_http)]);
     command.arg("--token-file").arg(scene.rig.vault.join("http-token"));
     let output = command.output().context("start holdfast drill")?;
-    let said = String::from_utf8_lossy(&output.stdout);
-    let told: Value = serde_json::from_str(said.lines().last().unwrap_or_default()).with_context(|| {
-        format!("holdfast drill said `{said}`, and `{}`", String::from_utf8_lossy(&output.stderr))
-    })?;
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let response: Value =
+        serde_json::from_str(printed.lines().last().unwrap_or_default()).with_context(|| {
+            format!("holdfast drill said `{printed}`, and `{}`", String::from_utf8_lossy(&output.stderr))
+        })?;
     ensure!(
-        output.status.success() == (told["ok"] == true),
-        "its exit status is {:?}: {told:#}",
+        output.status.success() == (response["ok"] == true),
+        "its exit status is {:?}: {response:#}",
         output.status
     );
-    match told["error"].as_str() {
+    match response["error"].as_str() {
         Some(error) => anyhow::bail!("{error}"),
-        None => Ok(told),
+        None => Ok(response),
     }
 }

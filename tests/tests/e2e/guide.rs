@@ -48,10 +48,10 @@ fn the_first_page_leads_from_packages_to_replicated_footage() -> anyhow::Result<
         })?;
         let add_with =
             |password: &str| hub.run(&format!("{{\n{}}} <<< {password} 2>&1", shop.adapt(add_found)));
-        let said = add_with("usual")?;
+        let message = add_with("usual")?;
         let listed = hub.run(&shop.adapt("holdfast camera list shop-1"))?;
-        ensure!(listed.contains("till") && !listed.contains("door"), "{said}{listed}");
-        ensure!(said.contains("refused this login"), "the wrong password isn't reported: {said}");
+        ensure!(listed.contains("till") && !listed.contains("door"), "{message}{listed}");
+        ensure!(message.contains("refused this login"), "the wrong password isn't reported: {message}");
         add_with("different")?;
         hub.run(&shop.adapt(add_by_url))?;
         done("its cameras are added");

@@ -138,12 +138,13 @@ fn holdfast(scene: &Scene, arguments: &[String]) -> anyhow::Result<Value> {
     command.args(["--at", &format!("http://{}", scene.rig.hub_http)]);
     command.arg("--token-file").arg(scene.rig.vault.join("http-token"));
     let output = command.output().context("start holdfast")?;
-    let said = String::from_utf8_lossy(&output.stdout);
-    let told: Value = serde_json::from_str(said.lines().last().unwrap_or_default()).with_context(|| {
-        format!("holdfast said `{said}`, and `{}`", String::from_utf8_lossy(&output.stderr))
-    })?;
-    ensure!(output.status.success() == (told["ok"] == true), "its exit status is {:?}", output.status);
-    Ok(told)
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let response: Value =
+        serde_json::from_str(printed.lines().last().unwrap_or_default()).with_context(|| {
+            format!("holdfast said `{printed}`, and `{}`", String::from_utf8_lossy(&output.stderr))
+        })?;
+    ensure!(output.status.success() == (response["ok"] == true), "its exit status is {:?}", output.status);
+    Ok(response)
 }
 
 fn release(scene: &Scene, id: u64) -> anyhow::Result<Value> {
@@ -152,8 +153,8 @@ fn release(scene: &Scene, id: u64) -> anyhow::Result<Value> {
 
 /// The holds according to the hub.
 fn holds(scene: &Scene) -> anyhow::Result<Vec<Value>> {
-    let told = scene.rig.hub()?.get("/sites/shop-1/holds")?;
-    Ok(told["holds"].as_array().context("a list of holds")?.clone())
+    let response = scene.rig.hub()?.get("/sites/shop-1/holds")?;
+    Ok(response["holds"].as_array().context("a list of holds")?.clone())
 }
 
 /// The holds according to the site.

@@ -55,8 +55,11 @@ fn strangers_are_refused(scene: &Scene) -> anyhow::Result<()> {
         )
     {
         for token in [None, Some("0123456789abcdef0123456789abcdef")] {
-            let (status, said) = get(&format!("{base}{path}"), token)?;
-            ensure!(status == 401 && !said.contains("till-1"), "{path} with {token:?}: {status} {said}");
+            let (status, printed) = get(&format!("{base}{path}"), token)?;
+            ensure!(
+                status == 401 && !printed.contains("till-1"),
+                "{path} with {token:?}: {status} {printed}"
+            );
         }
         let (status, _) = get(&format!("{base}{path}?token=wrong-wrong-wrong-wrong"), None)?;
         ensure!(status == 401, "{path} with a wrong token in the query: {status}");
@@ -76,13 +79,13 @@ fn cameras_are_listed(scene: &Scene) -> anyhow::Result<()> {
 
 /// Checks that both sides report the same entries for a committed and acked range.
 fn both_sides_tell_the_same(scene: &Scene, range: (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
-    let told = |side| {
+    let reply = |side| {
         let mut coverage = scene.coverage(side, 0, "till-1", range)?;
         let spans = coverage["spans"].as_array_mut().context("a timeline has spans")?;
         spans.iter_mut().filter_map(|span| span.as_object_mut()).for_each(|span| drop(span.remove("acked")));
         anyhow::Ok(coverage)
     };
-    let (at_site, at_hub) = (told(Side::Site)?, told(Side::Hub)?);
+    let (at_site, at_hub) = (reply(Side::Site)?, reply(Side::Hub)?);
     ensure!(at_site == at_hub, "the site says {at_site:#}, the hub {at_hub:#}");
     ensure!(at_hub["unexplained_s"] == 0.0 && at_hub["gaps_s"] == 0.0, "{at_hub:#}");
     let all = spans(&at_hub)?;

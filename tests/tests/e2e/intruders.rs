@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Context, ensure};
 use holdfast_tests::account::{CameraAccount, settle};
 use holdfast_tests::scene::{PATIENCE, QUICK, Side, camera, number, play, site};
-use ops::init::{Plan, SitePlan, init};
+use ops::init::{InstallationPlan, SitePlan, init};
 use serde_json::json;
 use testbed::rig::wait_until;
 use wire::SiteId;
@@ -70,7 +70,7 @@ fn take_certificate(folder: &Path) -> anyhow::Result<Vec<(&'static str, Vec<u8>)
 
 /// Takes a certificate from a newly created, unrelated installation.
 fn strange_certificate(elsewhere: &Path, folder: &Path) -> anyhow::Result<()> {
-    let mut plan = Plan::new(elsewhere);
+    let mut plan = InstallationPlan::new(elsewhere);
     plan.sites.push(SitePlan::new(SiteId::new("shop-2")?));
     let made = init(&plan)?;
     let theirs = made.sites[0].1.parent().context("the other site's folder")?;
@@ -87,8 +87,8 @@ fn a_revoked_site_is_cut_at_once_and_records_on() {
         scene.start()?;
         let known = || Ok(scene.why(1).is_ok_and(|why| why["known"]["vault"].is_number()));
         wait_until("the control log knows the site", PATIENCE, known)?;
-        let wish = json!({ "action": "revoke", "by": "tester", "dry_run": true });
-        scene.rig.hub()?.post("/sites/shop-2/actions", &wish)?;
+        let request = json!({ "action": "revoke", "by": "tester", "dry_run": true });
+        scene.rig.hub()?.post("/sites/shop-2/actions", &request)?;
         ensure!(scene.uplink(1)?["connected"] == true, "a dry run revoked it");
         scene.rig.hub()?.post("/sites/shop-2/actions", &json!({ "action": "revoke", "by": "tester" }))?;
         let took = scene.await_link(1, false)?;

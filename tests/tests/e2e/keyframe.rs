@@ -38,11 +38,12 @@ fn a_standby_that_asks_for_a_keyframe_begins_sooner() {
         await_keyframe(scene, "plain")?;
         scene.rig.kill_agent(0)?;
         let killed = wire::clock::wall();
-        scene.await_life(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
+        scene
+            .await_authority(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
         scene.await_recorded(Side::Hub, 0, killed, 14.0)?;
         ensure!(keyframes_asked(scene)? > asked, "the standby asked for none");
         scene.rig.start_agent(0)?;
-        scene.await_life(0, "authority is back home", |life| life == "Home")?;
+        scene.await_authority(0, "authority is back home", |life| life == "Home")?;
         let back = wire::clock::wall();
         scene.await_recorded(Side::Site, 0, back, 3.0)?;
         scene.await_acked(0, (began, back))?;

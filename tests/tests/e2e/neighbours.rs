@@ -59,16 +59,16 @@ fn a_colocated_host_takes_over_when_no_node_has_capacity() {
         let began = wire::clock::wall();
         cluster.await_recorded(&cluster.hubs[0], 0, began, 4.0)?;
         ensure!(cluster.origins(&cluster.hubs[0], 0, began)?.len() == 1, "two record a site that is well");
-        let told = cluster.hubs[0].get("/sites/shop-1/why")?;
-        ensure!(told["known"]["neighbours"] == serde_json::json!(["shop-2"]), "{told:#}");
-        ensure!(told["beside"]["shop-2"]["recording"] == 0, "{told:#}");
+        let response = cluster.hubs[0].get("/sites/shop-1/why")?;
+        ensure!(response["known"]["neighbours"] == serde_json::json!(["shop-2"]), "{response:#}");
+        ensure!(response["beside"]["shop-2"]["recording"] == 0, "{response:#}");
         let killed = cluster.sites[0].kill()?;
         cluster.await_recorded(&cluster.hubs[0], 0, killed + Duration::from_secs(2), 5.0)?;
         let known = cluster.why(0, 0)?["known"].clone();
         ensure!(recorder(&known) == Some("shop-2") && cluster.moves(0, 0)? == 1, "{known:#}");
-        let told = cluster.hubs[0].get("/sites/shop-1/why")?["beside"]["shop-2"].clone();
-        let all = told["recording"] == told["cameras"] && told["recording"].as_u64() > Some(0);
-        ensure!(all && told["last_durable_us"].as_i64() > Some(killed.0), "{told:#}");
+        let response = cluster.hubs[0].get("/sites/shop-1/why")?["beside"]["shop-2"].clone();
+        let all = response["recording"] == response["cameras"] && response["recording"].as_u64() > Some(0);
+        ensure!(all && response["last_durable_us"].as_i64() > Some(killed.0), "{response:#}");
         come_home(cluster, began)?;
         let back = wire::clock::wall();
         let rests = || Ok(cluster.sites[1].get("/status")?["hosted"][0]["recording"] == false);
@@ -100,8 +100,8 @@ fn a_machine_that_is_preferred_stands_by_takes_over_with_authority_and_gives_it_
             cluster.why(0, 0)?["known"]["placement"] != "shop-2",
             "it is lost with its place, and comes last"
         );
-        let wish = serde_json::json!({ "action": "prefer", "hosts": ["shop-2"], "by": "tester" });
-        let came = cluster.hubs[0].post("/sites/shop-1/actions", &wish)?;
+        let request = serde_json::json!({ "action": "prefer", "hosts": ["shop-2"], "by": "tester" });
+        let came = cluster.hubs[0].post("/sites/shop-1/actions", &request)?;
         ensure!(
             came["message"].as_str().is_some_and(|says| says.contains("shop-2 is its standby now")),
             "{came:#}"

@@ -10,18 +10,18 @@ use holdfast_tests::rot::names;
 use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, ends, number, play, site, spans};
 use serde_json::Value;
 use testbed::rig::{CameraPlan, programs, wait_until};
-use wire::{Replicate, UnixMicros};
+use wire::{ReplicationMode, UnixMicros};
 
-fn with(id: &str, replicate: Replicate) -> CameraPlan {
+fn with(id: &str, replicate: ReplicationMode) -> CameraPlan {
     CameraPlan { replicate, ..camera(id) }
 }
 
 #[test]
 fn entries_always_replicate_and_media_follows_policy_or_fetch() {
     let cameras = vec![
-        with("live-1", Replicate::Live),
-        with("asked-1", Replicate::OnDemand),
-        with("never-1", Replicate::Never),
+        with("live-1", ReplicationMode::Live),
+        with("asked-1", ReplicationMode::OnDemand),
+        with("never-1", ReplicationMode::Never),
     ];
     play(&[site("shop-1", cameras)], &QUICK, |scene| {
         scene.start()?;
@@ -102,7 +102,7 @@ fn entries_always_replicate_and_media_follows_policy_or_fetch() {
 
 #[test]
 fn a_reloaded_policy_applies_to_earlier_footage() {
-    let cameras = vec![with("live-1", Replicate::Live), with("never-1", Replicate::Never)];
+    let cameras = vec![with("live-1", ReplicationMode::Live), with("never-1", ReplicationMode::Never)];
     play(&[site("shop-1", cameras)], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();
@@ -142,7 +142,7 @@ fn a_reloaded_policy_applies_to_earlier_footage() {
 #[test]
 fn scheduled_streams_wait_for_their_window_and_the_forecast_knows_when_it_opens() {
     // The plan's configuration has no window yet, without which `scheduled` is refused.
-    let cameras = vec![with("live-1", Replicate::Live), with("night-1", Replicate::OnDemand)];
+    let cameras = vec![with("live-1", ReplicationMode::Live), with("night-1", ReplicationMode::OnDemand)];
     play(&[site("shop-1", cameras)], &QUICK, |scene| {
         rewrite(scene, "#time_zone = \"Europe/Berlin\"", "time_zone = \"UTC\"")?;
         rewrite(scene, "replicate = \"on_demand\"", "replicate = \"scheduled\"")?;
@@ -192,17 +192,17 @@ fn scheduled_streams_wait_for_their_window_and_the_forecast_knows_when_it_opens(
 fn it_is_said_what_will_be_lost(scene: &Scene, (from, to): (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
     let foreseen = || scene.holdfast(Side::Hub, 0, &["events", "night-1", "--kind", "replication.forecast"]);
     let events = wait_until("the hub has the event", PATIENCE, || {
-        let told = foreseen()?;
-        ensure!(told["ok"] == true, "{told:#}");
-        Ok(told["events"].as_array().is_some_and(|events| !events.is_empty()))
+        let response = foreseen()?;
+        ensure!(response["ok"] == true, "{response:#}");
+        Ok(response["events"].as_array().is_some_and(|events| !events.is_empty()))
     });
     events.map(drop)?;
-    let told = foreseen()?;
-    let lost = &told["events"][0]["json"]["lost"][0];
+    let response = foreseen()?;
+    let lost = &response["events"][0]["json"]["lost"][0];
     let at = UnixMicros(lost["at"].as_i64().context("it says when")?);
     let hours = at.since(from).as_secs_f64() / 3600.0;
-    ensure!(lost["stream"] == "night-1/main" && lost["why"] == "age", "{told:#}");
-    ensure!((2.3..2.5).contains(&hours) && lost["bytes"].as_u64() > Some(0), "{told:#}");
+    ensure!(lost["stream"] == "night-1/main" && lost["why"] == "age", "{response:#}");
+    ensure!((2.3..2.5).contains(&hours) && lost["bytes"].as_u64() > Some(0), "{response:#}");
     let none = scene.holdfast(Side::Hub, 0, &["events", "live-1", "--kind", "replication"])?;
     ensure!(none["events"] == serde_json::json!([]), "{none:#}");
     let status = scene.client(Side::Site, 0)?.get("/status")?;
@@ -288,8 +288,8 @@ fn verify(scene: &Scene) -> anyhow::Result<()> {
     for (daemon, archive) in [("site-agent", &scene.rig.sites[0].archive), ("dc-hub", &scene.rig.vault)] {
         let mut command = Command::new(programs::beside_this(daemon)?);
         let output = command.args(["verify", "--json"]).arg(archive).output().context("start verify")?;
-        let told = String::from_utf8_lossy(&output.stdout);
-        ensure!(output.status.success(), "{daemon} verify: {told}");
+        let response = String::from_utf8_lossy(&output.stdout);
+        ensure!(output.status.success(), "{daemon} verify: {response}");
     }
     Ok(())
 }

@@ -41,14 +41,14 @@ fn await_protection(scene: &Scene, id: &str, expected: &str, within: Duration) -
 }
 
 /// Waits until the hub reports `expected` for a camera.
-fn await_said(scene: &Scene, id: &str, expected: &str) -> anyhow::Result<Duration> {
-    let mut told = Value::Null;
+fn await_description(scene: &Scene, id: &str, expected: &str) -> anyhow::Result<Duration> {
+    let mut response = Value::Null;
     let says = || {
-        told = standby_camera(scene, id);
-        Ok(told["description"].as_str().is_some_and(|says| says.contains(expected)))
+        response = standby_camera(scene, id);
+        Ok(response["description"].as_str().is_some_and(|says| says.contains(expected)))
     };
     let waited = wait_until(&format!("{id} is said to be {expected}"), KNOWN_WITHIN, says);
-    waited.with_context(|| format!("{told:#}"))
+    waited.with_context(|| format!("{response:#}"))
 }
 
 #[test]
@@ -58,8 +58,8 @@ fn protected_is_only_what_its_standby_could_record() {
         edit(scene, "/door-1\"", "/nowhere\"")?;
         scene.rig.start()?;
         let refused =
-            await_said(scene, "safe-1", "NOT protected: the camera rejects the username or password")?;
-        let missing = await_said(scene, "door-1", "NOT protected: the camera has no stream")?;
+            await_description(scene, "safe-1", "NOT protected: the camera rejects the username or password")?;
+        let missing = await_description(scene, "door-1", "NOT protected: the camera has no stream")?;
         let good = await_protection(scene, "till-1", "Protected", KNOWN_WITHIN)?;
         println!("known after {refused:?}, {missing:?} and {good:?}");
         let till = standby_camera(scene, "till-1");
@@ -101,8 +101,9 @@ fn a_corrected_password_reaches_a_standby_that_has_taken_over() {
             // A way that has just opened accuses nobody for 12 s.
             scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 13.0)?;
             scene.rig.kill_agent(0)?;
-            scene
-                .await_life(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
+            scene.await_authority(0, "the standby has authority", |life| {
+                life["Standby"]["mode"] == "Recording"
+            })?;
             scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 2.0)?;
             edit(scene, "password = \"wrong-7431\"", "password = \"right-7431\"")?;
             scene.rig.start_agent(0)?;
@@ -145,8 +146,8 @@ fn a_camera_that_is_not_recorded_is_one_line_of_the_log() {
             Ok(log.lines().filter(of).map(str::to_owned).collect())
         };
         let await_lines = |scene: &Scene, camera: &str, what: &str, count: usize| {
-            let said = || Ok(lines(scene, camera, what)?.len() == count);
-            wait_until(&format!("{camera}: {what}, {count} times"), KNOWN_WITHIN, said)
+            let printed = || Ok(lines(scene, camera, what)?.len() == count);
+            wait_until(&format!("{camera}: {what}, {count} times"), KNOWN_WITHIN, printed)
         };
         await_lines(scene, "safe-1", "Camera is not being recorded", 1)?;
         await_lines(scene, "till-1", "Camera is being recorded", 1)?;

@@ -11,7 +11,7 @@ const KNOWN_WITHIN: Duration = Duration::from_secs(10);
 
 /// The first camera's `recorded_now`, `by` and `cause` from `holdfast status`. A newly connected site may have no cameras
 /// yet.
-fn told(scene: &Scene, side: Side) -> anyhow::Result<[Value; 3]> {
+fn response(scene: &Scene, side: Side) -> anyhow::Result<[Value; 3]> {
     let status = scene.holdfast(side, 0, &["status"])?;
     let camera = &status["sites"][0]["cameras"][0];
     ensure!(camera["id"] == "till-1" || status["ok"] == false, "all is well, without a camera: {status:#}");
@@ -20,15 +20,15 @@ fn told(scene: &Scene, side: Side) -> anyhow::Result<[Value; 3]> {
     Ok(["recorded_now", "by", "cause"].map(|key| camera[key].clone()))
 }
 
-fn await_told(scene: &Scene, what: &str, expected: [Value; 3]) -> anyhow::Result<()> {
+fn await_reported(scene: &Scene, what: &str, expected: [Value; 3]) -> anyhow::Result<()> {
     let mut last = None;
-    let is_told = || {
-        let now = told(scene, Side::Hub)?;
+    let is_reported = || {
+        let now = response(scene, Side::Hub)?;
         let right = now == expected;
         last = Some(now);
         Ok(right)
     };
-    wait_until(what, KNOWN_WITHIN, is_told).with_context(|| format!("it says {last:?}"))?;
+    wait_until(what, KNOWN_WITHIN, is_reported).with_context(|| format!("it says {last:?}"))?;
     let why = scene.why(0)?;
     let camera = &why["recording"]["cameras"][0];
     ensure!(camera["recorded_now"] == expected[0] && camera["by"] == expected[1], "{why:#}");
@@ -66,26 +66,26 @@ fn unknown() -> [Value; 3] {
 fn without_a_standby_a_dead_recorder_is_told_from_a_cut_line() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
-        await_told(scene, "the site records", by_site())?;
-        ensure!(told(scene, Side::Site)? == by_site(), "the agent says otherwise");
+        await_reported(scene, "the site records", by_site())?;
+        ensure!(response(scene, Side::Site)? == by_site(), "the agent says otherwise");
         scene.rig.kill_agent(0)?;
-        await_told(scene, "the recorder is dead", by_nobody("host_down"))?;
+        await_reported(scene, "the recorder is dead", by_nobody("host_down"))?;
 
         scene.rig.kill_hub()?;
         scene.rig.start_hub()?;
-        await_told(scene, "a hub that has heard nothing knows nothing", unknown())?;
+        await_reported(scene, "a hub that has heard nothing knows nothing", unknown())?;
         scene.rig.start_agent(0)?;
-        await_told(scene, "the site records again", by_site())?;
+        await_reported(scene, "the site records again", by_site())?;
 
         scene.rig.sites[0].cable.cut()?;
-        await_told(scene, "the line is cut", unknown())?;
-        ensure!(told(scene, Side::Site)? == by_site(), "the site records on");
+        await_reported(scene, "the line is cut", unknown())?;
+        ensure!(response(scene, Side::Site)? == by_site(), "the site records on");
         scene.rig.sites[0].cable.heal()?;
-        await_told(scene, "the line works again", by_site())?;
+        await_reported(scene, "the line works again", by_site())?;
 
         scene.rig.kill_cameras(0)?;
-        await_told(scene, "the camera is gone", by_nobody("camera_down"))?;
-        ensure!(told(scene, Side::Site)? == by_nobody("camera_down"), "the agent says otherwise");
+        await_reported(scene, "the camera is gone", by_nobody("camera_down"))?;
+        ensure!(response(scene, Side::Site)? == by_nobody("camera_down"), "the agent says otherwise");
         scene.rig.start_cameras(0)
     });
 }
@@ -96,7 +96,7 @@ fn a_standby_with_authority_is_said_to_record_only_while_it_does() {
         scene.start()?;
         scene.await_protected(0)?;
         scene.rig.kill_agent(0)?;
-        await_told(scene, "the standby records", [json!(true), json!("standby"), Value::Null])?;
+        await_reported(scene, "the standby records", [json!(true), json!("standby"), Value::Null])?;
 
         // The site disables its standby, and its recorder dies before failback.
         let config = scene.rig.sites[0].config.clone();
@@ -104,14 +104,14 @@ fn a_standby_with_authority_is_said_to_record_only_while_it_does() {
         ensure!(text.contains("tier = \"warm\""), "{text}");
         std::fs::write(&config, text.replace("tier = \"warm\"", "tier = \"none\""))?;
         scene.rig.start_agent(0)?;
-        await_told(scene, "the site records again", by_site())?;
+        await_reported(scene, "the site records again", by_site())?;
         wait_until("the hub knows that", KNOWN_WITHIN, || {
             Ok(scene.why(0)?["known"]["spec"]["tier"] == "None")
         })?;
         scene.rig.kill_agent(0)?;
-        await_told(scene, "nobody records", by_nobody("host_down"))?;
+        await_reported(scene, "nobody records", by_nobody("host_down"))?;
         scene.rig.start_agent(0)?;
-        await_told(scene, "the site records at last", by_site())
+        await_reported(scene, "the site records at last", by_site())
     });
 }
 
@@ -121,9 +121,9 @@ fn a_revoked_site_is_reported_as_not_recorded() {
         scene.start()?;
         scene.await_protected(0)?;
         scene.rig.kill_agent(0)?;
-        await_told(scene, "the standby records", [json!(true), json!("standby"), Value::Null])?;
-        let wish = json!({ "action": "revoke", "for_ever": true, "by": "tester" });
-        scene.rig.hub()?.post("/sites/shop-1/actions", &wish)?;
-        await_told(scene, "nobody records", by_nobody("revoked"))
+        await_reported(scene, "the standby records", [json!(true), json!("standby"), Value::Null])?;
+        let request = json!({ "action": "revoke", "for_ever": true, "by": "tester" });
+        scene.rig.hub()?.post("/sites/shop-1/actions", &request)?;
+        await_reported(scene, "nobody records", by_nobody("revoked"))
     });
 }

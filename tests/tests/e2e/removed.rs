@@ -24,11 +24,11 @@ fn a_closed_shop_is_removed_and_opens_again_with_a_new_certificate() {
         scene.rig.kill_cameras(1)?;
         let missed = || Ok(scene.holdfast(Side::Hub, 0, &["status"])?["ok"] == false);
         wait_until("shop-2 is missed", PATIENCE, missed)?;
-        let told = || {
+        let response = || {
             let dry = scene.holdfast(Side::Hub, 0, &[&remove[..], &["--dry-run"]].concat())?;
             Ok(dry["message"].as_str().is_some_and(|says| says.starts_with("would: shop-2 is removed")))
         };
-        wait_until("it could be removed", PATIENCE, told)?;
+        wait_until("it could be removed", PATIENCE, response)?;
         ensure!(!scene.why(1)?["known"]["removed"].is_object(), "a dry run did something");
         let removed = scene.holdfast(Side::Hub, 0, &remove)?;
         ensure!(removed["ok"] == true, "{removed:#}");

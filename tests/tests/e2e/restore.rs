@@ -22,11 +22,12 @@ fn what_a_standby_recorded_comes_back_to_the_site() {
         scene.await_recorded(Side::Hub, 0, began, 3.0)?;
         scene.rig.kill_agent(0)?;
         let killed = wire::clock::wall();
-        scene.await_life(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
+        scene
+            .await_authority(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
         let taken = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, taken, 6.0)?;
         scene.rig.start_agent(0)?;
-        scene.await_life(0, "authority is back home", |life| life == "Home")?;
+        scene.await_authority(0, "authority is back home", |life| life == "Home")?;
         let back = wire::clock::wall();
         scene.await_recorded(Side::Site, 0, back, 10.0)?;
         // The site now has everything that was recorded.
@@ -131,12 +132,12 @@ fn the_old_disk_in_a_new_box_is_adopted_with_its_backlog() {
             let refused = adopt(scene, &dir)?;
             ensure!(!refused.0 && refused.1.contains(why), "{}", refused.1);
         }
-        let (ok, said) = adopt(scene, &old)?;
-        let told: Value =
-            serde_json::from_str(said.lines().last().unwrap_or_default()).context("what it says")?;
+        let (ok, printed) = adopt(scene, &old)?;
+        let response: Value =
+            serde_json::from_str(printed.lines().last().unwrap_or_default()).context("what it says")?;
         ensure!(
-            ok && number(&told["unacked"])? >= 3 && told["bad"].as_array().is_some_and(Vec::is_empty),
-            "{said}"
+            ok && number(&response["unacked"])? >= 3 && response["bad"].as_array().is_some_and(Vec::is_empty),
+            "{printed}"
         );
         let (ok, again) = adopt(scene, &old)?;
         let again: Value = serde_json::from_str(again.lines().last().unwrap_or_default())?;
@@ -229,8 +230,8 @@ fn adopt(scene: &Scene, old: &Path) -> anyhow::Result<(bool, String)> {
     command.args(["adopt", "--json", "--config"]).arg(&scene.rig.sites[0].config).arg(old);
     let output = command.output().context("start site-agent adopt")?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let said = if output.status.success() { text(&output.stdout) } else { text(&output.stderr) };
-    Ok((output.status.success(), said))
+    let printed = if output.status.success() { text(&output.stdout) } else { text(&output.stderr) };
+    Ok((output.status.success(), printed))
 }
 
 /// Waits until the site has restored everything that the hub has in a range.

@@ -20,24 +20,32 @@ fn a_lost_control_log_is_begun_anew_from_its_backup_and_stands_by_again() {
             .arg(scene.rig.vault.join("http-token"))
             .arg(&backup)
             .output()?;
-        ensure!(saved.status.success() && said(&saved).contains("1 sites"), "{}", said(&saved));
+        ensure!(saved.status.success() && printed(&saved).contains("1 sites"), "{}", printed(&saved));
 
         scene.rig.stop_hub()?;
         std::fs::rename(scene.file("control"), scene.file("control-lost")).context("lose the control log")?;
         let again = restore(scene, &backup)?;
-        ensure!(!again.status.success() && said(&again).contains("choose a new id"), "{}", said(&again));
+        ensure!(
+            !again.status.success() && printed(&again).contains("choose a new id"),
+            "{}",
+            printed(&again)
+        );
         let config = scene.rig.hub_config();
         let text = std::fs::read_to_string(config).context("read the hub's configuration")?;
         let changed = text.replace("\nnode = 1\n", "\nnode = 2\n");
         ensure!(changed != text, "its id is written otherwise");
         std::fs::write(config, changed).context("give it a new id")?;
         let restored = restore(scene, &backup)?;
-        ensure!(restored.status.success() && said(&restored).contains("of 1 sites"), "{}", said(&restored));
+        ensure!(
+            restored.status.success() && printed(&restored).contains("of 1 sites"),
+            "{}",
+            printed(&restored)
+        );
         let twice = restore(scene, &backup)?;
         ensure!(
-            !twice.status.success() && said(&twice).contains("already has a control log"),
+            !twice.status.success() && printed(&twice).contains("already has a control log"),
             "{}",
-            said(&twice)
+            printed(&twice)
         );
 
         scene.rig.start_hub()?;
@@ -50,7 +58,7 @@ fn a_lost_control_log_is_begun_anew_from_its_backup_and_stands_by_again() {
         ensure!(scene.rig.hub()?.get("/control")?["deletion_suspended"] == false, "it was confirmed");
         scene.rig.kill_agent(0)?;
         let away = |life: &Value| life["Standby"]["mode"] == "Recording";
-        scene.await_life(0, "the standby records", away)?;
+        scene.await_authority(0, "the standby records", away)?;
         Ok(())
     });
 }
@@ -62,6 +70,6 @@ fn restore(scene: &Scene, backup: &std::path::Path) -> anyhow::Result<Output> {
     command.output().context("start dc-hub restore")
 }
 
-fn said(output: &Output) -> String {
+fn printed(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
 }

@@ -22,22 +22,23 @@ fn a_revoked_node_is_cut_off_and_its_passwords_must_be_changed() {
             .find(|hub| *hub != keeper && Ok(*hub) != cluster.leader().map_err(drop))
             .context("a third")?;
         let (name, asked) = (cluster.hubs[gone].name.clone(), keeper);
-        let wish = |dry_run| json!({ "action": "revoke", "name": name, "by": "tester", "dry_run": dry_run });
+        let request =
+            |dry_run| json!({ "action": "revoke", "name": name, "by": "tester", "dry_run": dry_run });
 
         let refused = json!({ "action": "revoke", "name": cluster.hubs[keeper].name, "by": "tester" });
         let refused =
             cluster.hubs[asked].post("/nodes", &refused).err().context("the vault's keeper was revoked")?;
         ensure!(format!("{refused:#}").contains("keeps the vault"), "{refused:#}");
-        let told = cluster.hubs[asked].post("/nodes", &wish(true))?;
-        let says = told["message"].as_str().unwrap_or_default();
-        ensure!(says.starts_with("would: ") && says.contains("shop-1"), "{told:#}");
+        let response = cluster.hubs[asked].post("/nodes", &request(true))?;
+        let says = response["message"].as_str().unwrap_or_default();
+        ensure!(says.starts_with("would: ") && says.contains("shop-1"), "{response:#}");
         ensure!(
             control(cluster, asked)?["sites"]["shop-1"]["new_passwords"].is_null(),
             "a dry run did something"
         );
 
-        let told = cluster.hubs[asked].post("/nodes", &wish(false))?;
-        ensure!(told["message"].as_str().is_some_and(|says| says.contains("shop-1")), "{told:#}");
+        let response = cluster.hubs[asked].post("/nodes", &request(false))?;
+        ensure!(response["message"].as_str().is_some_and(|says| says.contains("shop-1")), "{response:#}");
         let took = wait_until("the site beats to two nodes, and to no third", PATIENCE, || {
             let voters = cluster.sites[0].get("/status")?["voters"].clone();
             let heard =
@@ -89,11 +90,11 @@ fn the_node_that_leads_can_be_revoked() {
         let gone = cluster.leader()?;
         let asked = (gone + 1) % 3;
         let name = cluster.hubs[gone].name.clone();
-        let wish = json!({ "action": "revoke", "name": name, "by": "tester", "lost": true });
-        let told = cluster.hubs[asked].post("/nodes", &wish)?;
+        let request = json!({ "action": "revoke", "name": name, "by": "tester", "lost": true });
+        let response = cluster.hubs[asked].post("/nodes", &request)?;
         ensure!(
-            told["message"].as_str().is_some_and(|says| says.contains("no camera passwords")),
-            "{told:#}"
+            response["message"].as_str().is_some_and(|says| says.contains("no camera passwords")),
+            "{response:#}"
         );
         wait_until("both others know", PATIENCE, || {
             let knows = |hub: usize| {
@@ -104,7 +105,7 @@ fn the_node_that_leads_can_be_revoked() {
             let others = (0..3).filter(|hub| *hub != gone).map(knows);
             Ok(!others.collect::<anyhow::Result<Vec<_>>>()?.contains(&false))
         })?;
-        let again = cluster.hubs[asked].post("/nodes", &wish).err().context("it was revoked twice")?;
+        let again = cluster.hubs[asked].post("/nodes", &request).err().context("it was revoked twice")?;
         ensure!(format!("{again:#}").contains("revoked already"), "{again:#}");
         await_protected(cluster, asked, gone)?;
         cluster.sites[0].kill()?;

@@ -99,9 +99,12 @@ fn a_scrub_through_the_hub_reports_unreachable_sites() {
         let new: BTreeSet<_> = names(&ours)?.into_iter().filter(|name| !at_hub.contains(name)).collect();
         let rotten = flip_bits(&ours, 2, 5, &new)?;
 
-        let told = scene.holdfast(Side::Hub, 0, &["scrub", "shop-1"])?;
-        let right = told["ok"] == true && told["bad"] == 2 && told["repaired"] == 2 && told["wanted"] == 0;
-        ensure!(right, "{told:#}");
+        let response = scene.holdfast(Side::Hub, 0, &["scrub", "shop-1"])?;
+        let right = response["ok"] == true
+            && response["bad"] == 2
+            && response["repaired"] == 2
+            && response["wanted"] == 0;
+        ensure!(right, "{response:#}");
         for name in &rotten {
             ensure!(same(&ours, &vault, name)?, "{} is not the same on both sides", name.display());
         }

@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::{STANDBY, Scene, Side, camera, play, site};
 use serde_json::{Value, json};
-use wan::netns::Made;
+use wan::netns::OwnedNamespace;
 
 const PASSWORD: &str = "a password that no answer contains";
 /// The last two are in `tests/schemathesis/hooks.py`.
@@ -29,7 +29,7 @@ fn answers_match_the_description_for_ten_minutes() {
 
 /// Generated requests contain addresses that the daemons may dial, so everything runs in a network without a route out.
 fn run(at_hub: &[&str], at_site: &[&str]) {
-    let network = Made::new(&format!("hfw-{}-api-{:x}", std::process::id(), wire::clock::seed()))
+    let network = OwnedNamespace::new(&format!("hfw-{}-api-{:x}", std::process::id(), wire::clock::seed()))
         .expect("create a network namespace");
     let mut camera = camera("till-1");
     camera.credentials = Some(("viewer".to_owned(), "camera-password-7431".to_owned()));

@@ -25,12 +25,12 @@ fn a_dead_recorder_is_taken_over_and_gets_its_authority_back() {
         let began = start(scene)?;
         scene.rig.kill_agent(0)?;
         let killed = wire::clock::wall();
-        let took = scene.await_life(0, "the standby has authority", is_recording)?;
+        let took = scene.await_authority(0, "the standby has authority", is_recording)?;
         ensure!(took < TAKEOVER, "it took {took:?}");
         let taken = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, taken, 4.0)?;
         scene.rig.start_agent(0)?;
-        scene.await_life(0, "authority is back home", is_home)?;
+        scene.await_authority(0, "authority is back home", is_home)?;
         let back = wire::clock::wall();
         scene.await_recorded(Side::Site, 0, back, 3.0)?;
         scene.await_acked(0, (began, back))?;
@@ -55,7 +55,7 @@ fn a_cut_wan_is_no_reason_to_take_over() {
         scene.rig.sites[0].cable.heal()?;
         let healed = wire::clock::wall();
         scene.await_acked(0, (began, healed))?;
-        scene.await_life(0, "the site is at home", is_home)?;
+        scene.await_authority(0, "the site is at home", is_home)?;
         ensure!(scene.moves(0)? == 0, "authority moved, though the recorder lived: {:#}", scene.why(0)?);
         for account in merged(scene)? {
             ensure!(account.holes.is_empty(), "{}: {:?}", account.camera, account.holes);
@@ -68,16 +68,16 @@ fn a_cut_wan_is_no_reason_to_take_over() {
 fn a_manual_takeover_loses_no_frame() {
     play(&[site("shop-1", vec![camera("till-1")])], &STANDBY, |scene| {
         let began = start(scene)?;
-        let wish = json!({ "action": "failover", "reason": "a test", "by": "tester", "dry_run": true });
-        scene.rig.hub()?.post("/sites/shop-1/actions", &wish)?;
+        let request = json!({ "action": "failover", "reason": "a test", "by": "tester", "dry_run": true });
+        scene.rig.hub()?.post("/sites/shop-1/actions", &request)?;
         ensure!(scene.moves(0)? == 0, "a dry run moved authority");
-        let wish = json!({ "action": "failover", "reason": "a test", "by": "tester" });
-        scene.rig.hub()?.post("/sites/shop-1/actions", &wish)?;
-        scene.await_life(0, "the standby has authority", |life| !is_home(life))?;
+        let request = json!({ "action": "failover", "reason": "a test", "by": "tester" });
+        scene.rig.hub()?.post("/sites/shop-1/actions", &request)?;
+        scene.await_authority(0, "the standby has authority", |life| !is_home(life))?;
         let taken = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, taken, 3.0)?;
         scene.rig.hub()?.post("/sites/shop-1/actions", &json!({ "action": "failback", "by": "tester" }))?;
-        scene.await_life(0, "authority is back home", is_home)?;
+        scene.await_authority(0, "authority is back home", is_home)?;
         let back = wire::clock::wall();
         scene.await_recorded(Side::Site, 0, back, 3.0)?;
         scene.await_acked(0, (began, back))?;

@@ -10,9 +10,9 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use archive::retention::Writer;
+use archive::retention::TombstoneWriter;
 use archive::{Archive, new_origin};
-use ops::init::{HubPlan, Plan, SitePlan, init};
+use ops::init::{HubPlan, InstallationPlan, SitePlan, init};
 use serde_json::Value;
 use testbed::rig::{CameraPlan, Process, programs};
 use wire::SiteId;
@@ -50,7 +50,7 @@ impl Daemon {
 
 /// Creates an installation whose certificates were issued `age` ago.
 fn install(dir: &Path, age: Duration) -> anyhow::Result<()> {
-    let mut plan = Plan::new(dir);
+    let mut plan = InstallationPlan::new(dir);
     plan.now = plan.now - age;
     plan.hub_address = "127.0.0.1:7443".parse()?;
     let (any, any_port) = (Some("127.0.0.1:0".to_owned()), Some("127.0.0.1:0".to_owned()));
@@ -122,14 +122,14 @@ impl Installation {
         let before = tree(self.dir.path())?;
         let output =
             self.command(daemon, "check").arg("--json").args(arguments).output().context("start it")?;
-        let said = String::from_utf8(output.stdout)?;
-        let told: Value =
-            serde_json::from_str(said.lines().last().unwrap_or_default()).with_context(|| {
-                format!("it said `{said}`, and `{}`", String::from_utf8_lossy(&output.stderr))
+        let printed = String::from_utf8(output.stdout)?;
+        let response: Value =
+            serde_json::from_str(printed.lines().last().unwrap_or_default()).with_context(|| {
+                format!("it said `{printed}`, and `{}`", String::from_utf8_lossy(&output.stderr))
             })?;
-        ensure!(output.status.success() == (told["ok"] == true), "{}: {told:#}", output.status);
+        ensure!(output.status.success() == (response["ok"] == true), "{}: {response:#}", output.status);
         ensure!(tree(self.dir.path())? == before, "`check` has changed something");
-        Ok(told)
+        Ok(response)
     }
 
     /// The output of `run` until it exits or has started.
@@ -284,7 +284,7 @@ const CASES: &[Broken] = &[
         break_it: |own| {
             let archive = Archive::open(&own.folder(Site).join("data/archive"))?;
             let (site, stream) = (SiteId::new("shop-2")?, "till-1/main".parse()?);
-            Writer::Run(new_origin()).ledger(&archive, &site, &stream, wire::clock::wall())?;
+            TombstoneWriter::Run(new_origin()).ledger(&archive, &site, &stream, wire::clock::wall())?;
             Ok(None)
         },
     },
@@ -430,14 +430,14 @@ fn told_alike(case: &Broken) -> anyhow::Result<()> {
     let _held = (case.break_it)(&own)?;
     // Run the check as root on behalf of the service's user.
     let user: &[&str] = if case.user.is_some() { &["--user", "nobody"] } else { &["--user", "root"] };
-    let told = own.check(case.daemon, user)?;
-    let problems = told["problems"].as_array().context("problems")?;
-    ensure!(told["ok"] == false && !problems.is_empty(), "nothing was found: {told:#}");
-    ensure!(problems.iter().any(|problem| problem["key"] == case.key), "another key is named: {told:#}");
-    let said = own.run(case.daemon, case.user)?;
+    let response = own.check(case.daemon, user)?;
+    let problems = response["problems"].as_array().context("problems")?;
+    ensure!(response["ok"] == false && !problems.is_empty(), "nothing was found: {response:#}");
+    ensure!(problems.iter().any(|problem| problem["key"] == case.key), "another key is named: {response:#}");
+    let printed = own.run(case.daemon, case.user)?;
     for problem in problems {
         let message = problem["message"].as_str().context("a message")?;
-        ensure!(said.contains(message), "`check` says\n  {message}\n`run` says\n{said}");
+        ensure!(printed.contains(message), "`check` says\n  {message}\n`run` says\n{printed}");
     }
     Ok(())
 }
@@ -467,9 +467,9 @@ fn a_certificate_that_is_about_to_end_is_a_warning() {
     let story = || -> anyhow::Result<()> {
         let own = Installation::of_age((825 - 6) * DAY)?;
         for daemon in [Site, Hub] {
-            let told = own.check(daemon, &[])?;
-            let warnings = told["warnings"].to_string();
-            ensure!(told["ok"] == true && warnings.contains("expires in 5 days"), "{told:#}");
+            let response = own.check(daemon, &[])?;
+            let warnings = response["warnings"].to_string();
+            ensure!(response["ok"] == true && warnings.contains("expires in 5 days"), "{response:#}");
             own.start(daemon)?.await_line("expires in 5 days", START)?;
         }
         Ok(())
@@ -498,8 +498,8 @@ fn cameras_are_asked_all_at_once_and_each_that_fails_is_named() {
         };
         let good = fs::read_to_string(own.config(Site))? + &camera("good", port, "till-1", "right");
         fs::write(own.config(Site), &good)?;
-        let told = own.check(Site, &["--cameras"])?;
-        ensure!(told["ok"] == true, "{told:#}");
+        let response = own.check(Site, &["--cameras"])?;
+        ensure!(response["ok"] == true, "{response:#}");
 
         let bad = [
             camera("wrong-password", port, "till-1", "wrong"),
@@ -507,9 +507,9 @@ fn cameras_are_asked_all_at_once_and_each_that_fails_is_named() {
             camera("nobody-there", 1, "till-1", "right"),
         ];
         fs::write(own.config(Site), good + &bad.concat())?;
-        let told = own.check(Site, &["--cameras"])?;
-        let problems = told["problems"].as_array().context("problems")?;
-        ensure!(problems.len() == 3, "{told:#}");
+        let response = own.check(Site, &["--cameras"])?;
+        let problems = response["problems"].as_array().context("problems")?;
+        ensure!(problems.len() == 3, "{response:#}");
         for (problem, (at, words)) in problems.iter().zip([
             (1, "wrong-password/main: camera at rtsp://127.0.0.1"),
             (2, "wrong-path/main"),
@@ -519,8 +519,8 @@ fn cameras_are_asked_all_at_once_and_each_that_fails_is_named() {
             ensure!(problem["key"] == format!("camera[{at}].stream[0]"), "{problem:#}");
             ensure!(message.starts_with(words), "{problem:#}");
         }
-        ensure!(problems[0]["message"].to_string().contains("(401)"), "{told:#}");
-        ensure!(problems[1]["message"].to_string().contains("(404)"), "{told:#}");
+        ensure!(problems[0]["message"].to_string().contains("(401)"), "{response:#}");
+        ensure!(problems[1]["message"].to_string().contains("(404)"), "{response:#}");
         cameras.stop()
     };
     story().unwrap_or_else(|error| panic!("{error:#}"));

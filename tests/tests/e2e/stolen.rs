@@ -85,8 +85,9 @@ fn confirmed(scene: &Scene) -> anyhow::Result<bool> {
 
 /// Checks that the site learns why it is refused, and what to do.
 fn refused(scene: &Scene) -> anyhow::Result<()> {
-    let told = || Ok(scene.uplink(0)?["detail"].as_str().is_some_and(|why| why.contains("`holdfast init`")));
-    wait_until("the site is told that its certificate is revoked", PATIENCE, told).map(drop)
+    let response =
+        || Ok(scene.uplink(0)?["detail"].as_str().is_some_and(|why| why.contains("`holdfast init`")));
+    wait_until("the site is told that its certificate is revoked", PATIENCE, response).map(drop)
 }
 
 fn copy_certificate(from: &Path, to: &Path) -> anyhow::Result<()> {
@@ -106,8 +107,8 @@ fn a_stolen_machine_is_cut_off_by_every_node_as_a_host_too() {
             Ok(brought.iter().any(|one| one["host"] == "shop-2" && one["site"] == "shop-1"))
         };
         wait_until("shop-2 brings what it records of shop-1", PATIENCE, || brings(cluster))?;
-        let wish = json!({ "action": "revoke", "by": "tester" });
-        cluster.hubs[(keeper + 1) % 3].post("/sites/shop-2/actions", &wish)?;
+        let request = json!({ "action": "revoke", "by": "tester" });
+        cluster.hubs[(keeper + 1) % 3].post("/sites/shop-2/actions", &request)?;
         let took = wait_until("no node hears it any more", PATIENCE, || {
             let status = cluster.sites[1].get("/status")?;
             let voters = status["voters"].as_object().cloned().unwrap_or_default();

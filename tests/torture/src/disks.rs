@@ -155,7 +155,7 @@ fn conclude(
 }
 
 fn segments(folder: &Path) -> usize {
-    let files: Vec<PathBuf> = archive::layout::files(folder).unwrap_or_default();
+    let files: Vec<PathBuf> = archive::layout::list_files(folder).unwrap_or_default();
     files.len()
 }
 

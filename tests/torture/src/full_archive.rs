@@ -5,11 +5,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::retention::plan::Rules;
-use archive::retention::{self, Holds, Settings, Writer};
+use archive::retention::plan::DeletionRules;
+use archive::retention::{self, Holds, RetentionSettings, TombstoneWriter};
 use archive::verify::verify;
-use archive::{Archive, ArchiveError, Change, Done, Event, OpenSegment};
-use dc_hub::journal::{Journal, JournalError, TailPart};
+use archive::{Archive, ArchiveChange, ArchiveError, ArchiveEvent, ChangeOutcome, OpenSegment};
+use dc_hub::journal::{Journal, JournalError, PartToJournal};
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, UnixMicros, proto};
@@ -32,30 +32,30 @@ fn ledger() -> LedgerId {
 }
 
 fn open_ledger(archive: &Archive) {
-    let change = Change::Open { ledger: ledger(), site: site(), opened: UnixMicros(0) };
+    let change = ArchiveChange::Open { ledger: ledger(), site: site(), opened: UnixMicros(0) };
     archive.submit_blocking(change).unwrap();
 }
 
 /// Writes a segment file and returns the change that commits it.
-fn recorded(archive: &Path, number: u64, picture_bytes: usize) -> Change {
+fn recorded(archive: &Path, number: u64, picture_bytes: usize) -> ArchiveChange {
     let (parts, segment) = make(&ledger(), number, picture_bytes, &mut chance(number)).unwrap();
     let mut open = OpenSegment::create(archive, &ledger(), SegmentNumber(number)).unwrap();
     parts.iter().for_each(|part| open.append(part).unwrap());
     let (ledger, at, kind) = (ledger(), UnixMicros(0), Kind::Segment(segment));
-    Change::Append { ledger, at, kind, file: Some(open.close()) }
+    ArchiveChange::Append { ledger, at, kind, file: Some(open.close()) }
 }
 
-fn gap() -> Change {
+fn gap() -> ArchiveChange {
     let gap =
         proto::Gap { start_us: 1, end_us: 2, cause: GapCause::CameraDown.into(), detail: String::new() };
-    Change::Append { ledger: ledger(), at: UnixMicros(0), kind: Kind::Gap(gap), file: None }
+    ArchiveChange::Append { ledger: ledger(), at: UnixMicros(0), kind: Kind::Gap(gap), file: None }
 }
 
 /// Commits one segment, fills the disk during the commit of a second, and calls `then`. The archive must recover.
 fn filled_during_a_commit(
     disk: &Disk,
     ballast_bytes: u64,
-    then: impl FnOnce(&Archive, std::thread::ScopedJoinHandle<'_, Result<Done, ArchiveError>>),
+    then: impl FnOnce(&Archive, std::thread::ScopedJoinHandle<'_, Result<ChangeOutcome, ArchiveError>>),
 ) {
     let archive = Archive::open(disk.at()).unwrap();
     archive.room().keep_ballast(ballast_bytes).unwrap();
@@ -86,7 +86,7 @@ fn a_full_disk_during_an_index_write_releases_the_ballast() {
     let dir = tempfile::tempdir().unwrap();
     let disk = Disk::mount(&dir.path().join("disk"), 1 << 30).unwrap();
     filled_during_a_commit(&disk, 16 * MIB, |archive, submitted| {
-        assert!(matches!(submitted.join().unwrap(), Ok(Done::Appended { .. })));
+        assert!(matches!(submitted.join().unwrap(), Ok(ChangeOutcome::Appended { .. })));
         assert_eq!(archive.room().ballast_bytes(), 0);
     });
 }
@@ -100,7 +100,7 @@ fn without_a_ballast_later_changes_are_refused_until_there_is_room() {
         assert!(matches!(refused, Err(ArchiveError::Full(_))), "{refused:?}");
         assert!(!submitted.is_finished(), "the commit must stay pending");
         disk.set_free(64 * MIB);
-        assert!(matches!(submitted.join().unwrap(), Ok(Done::Appended { .. })));
+        assert!(matches!(submitted.join().unwrap(), Ok(ChangeOutcome::Appended { .. })));
     });
 }
 
@@ -114,7 +114,9 @@ fn a_full_disk_without_a_ballast_does_not_keep_an_archive_from_opening() {
         archive.submit_blocking(recorded(disk.at(), number, 2_000_000)).unwrap();
     }
     // The acked segments are deliberately not the oldest.
-    archive.submit_blocking(Change::Acked { ledger: ledger(), seqs: (5..8).into(), all: false }).unwrap();
+    archive
+        .submit_blocking(ArchiveChange::Acked { ledger: ledger(), seqs: (5..8).into(), all: false })
+        .unwrap();
     drop(archive);
     disk.set_free(0);
     let opened = Archive::open(disk.at());
@@ -122,11 +124,11 @@ fn a_full_disk_without_a_ballast_does_not_keep_an_archive_from_opening() {
 
     let archive = Archive::open_freeing(disk.at(), &[], &|_, _| true).unwrap();
     let mut events = archive.events();
-    let settings = Settings {
-        rules: Arc::new(|| Rules { acked_by_hub: true, ..Rules::default() }),
+    let settings = RetentionSettings {
+        rules: Arc::new(|| DeletionRules { acked_by_hub: true, ..DeletionRules::default() }),
         holds: Holds::default().into(),
         ballast_bytes: 0,
-        writer: Writer::Run(ledger().origin),
+        writer: TombstoneWriter::Run(ledger().origin),
     };
     let retention = retention::start(&archive, settings, Default::default(), &Default::default()).unwrap();
     let is_there = |number: &u64| archive.segment_path(&ledger(), SegmentNumber(*number)).unwrap().exists();
@@ -137,7 +139,7 @@ fn a_full_disk_without_a_ballast_does_not_keep_an_archive_from_opening() {
         "acked segments are deleted first: {unreported:?}"
     );
     while !unreported.is_empty() {
-        if let Event::Freed { seqs, .. } = events.blocking_recv().unwrap() {
+        if let ArchiveEvent::Freed { seqs, .. } = events.blocking_recv().unwrap() {
             unreported.retain(|number| !seqs.contains(*number));
         }
     }
@@ -154,7 +156,7 @@ async fn the_tail_journal_recovers_from_a_full_disk() {
     let disk = Disk::mount(&dir.path().join("disk"), 1 << 30).unwrap();
     // Each group gets a new file, whose directory entry is synced before the write.
     let journal = Journal::open(&disk.at().join("tails"), 1, |_, _, _| false).unwrap();
-    let part = |part| TailPart {
+    let part = |part| PartToJournal {
         site: site(),
         ledger: ledger(),
         segment: SegmentNumber(7),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ::recorder::virtual_server;
 use anyhow::{Context, ensure};
-use archive::{Archive, Change, OpenSegment, layout};
+use archive::{Archive, ArchiveChange, OpenSegment, layout};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use wire::proto::entry::Kind;
@@ -62,7 +62,7 @@ async fn fill(dir: &Path, segments: u64) -> anyhow::Result<()> {
     let archive = Archive::open(dir)?;
     let ledger = LedgerId { origin: archive::new_origin(), stream: "till-1/main".parse()? };
     let (site, opened) = (SiteId::new(SITE)?, wire::clock::wall());
-    archive.submit(Change::Open { ledger: ledger.clone(), site, opened }).await?;
+    archive.submit(ArchiveChange::Open { ledger: ledger.clone(), site, opened }).await?;
     let folder = layout::open_segment(dir, &ledger, SegmentNumber(0));
     std::fs::create_dir_all(folder.parent().context("a folder")?)?;
     let mut chance = chance(1);
@@ -74,7 +74,7 @@ async fn fill(dir: &Path, segments: u64) -> anyhow::Result<()> {
             std::fs::write(&file, parts.concat()).context("write a segment")?;
             let (archive, at) = (archive.clone(), wire::clock::wall());
             let kind = Kind::Segment(segment);
-            let change = Change::Append { ledger: ledger.clone(), at, kind, file: Some(file) };
+            let change = ArchiveChange::Append { ledger: ledger.clone(), at, kind, file: Some(file) };
             group.spawn(async move { archive.submit(change).await });
         }
         while let Some(done) = group.join_next().await {

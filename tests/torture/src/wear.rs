@@ -99,7 +99,7 @@ fn die(
     if salvages {
         // Delete the site's open files, so that only the hub's tails remain.
         Victim::Agent.kill(scene)?;
-        for file in layout::files(&scene.rig.sites[0].archive.join("open"))? {
+        for file in layout::list_files(&scene.rig.sites[0].archive.join("open"))? {
             std::fs::remove_file(&file).with_context(|| format!("delete {}", file.display()))?;
         }
     }

@@ -5,8 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::ensure;
-use control_log::{Answered, ControlLog, Member, Options, PeerError, Peers, Timing, TwoVoters};
-use decide::control::{Command, HostKind, HostSpec, Load, Role};
+use control_log::{
+    ControlLog, LogOptions, Member, PeerError, PeerResponseFuture, PeerTransport, RaftTimeouts,
+    TwoVoterPolicy,
+};
+use decide::control::{ControlCommand, HostKind, HostSpec, NodeRole, RecordingLoad};
 use decide::{HostId, NodeId};
 use holdfast_tests::cluster::{Cluster, Parts, play_in};
 use holdfast_tests::scene::PATIENCE;
@@ -20,25 +23,25 @@ const MIB: u64 = 1 << 20;
 
 struct NoPeers;
 
-impl Peers for NoPeers {
-    fn call(&self, node: NodeId, _: bytes::Bytes) -> Answered<'_> {
+impl PeerTransport for NoPeers {
+    fn call(&self, node: NodeId, _: bytes::Bytes) -> PeerResponseFuture<'_> {
         Box::pin(async move { Err(PeerError::NotSent { node, why: "no peers".to_owned() }) })
     }
 }
 
 async fn open(dir: &Path) -> ControlLog {
-    let options = Options { me: NodeId(1), dir: dir.to_owned(), timing: Timing::default() };
+    let options = LogOptions { me: NodeId(1), dir: dir.to_owned(), timing: RaftTimeouts::default() };
     ControlLog::open(options, Arc::new(NoPeers)).await.expect("open the log")
 }
 
-fn host(number: u8) -> Command {
+fn host(number: u8) -> ControlCommand {
     let spec = HostSpec {
         kind: HostKind::Node(NodeId(1)),
-        capacity: Load::default(),
+        capacity: RecordingLoad::default(),
         domain: "here".to_owned(),
         draining: false,
     };
-    Command::SetHost { host: HostId::new(format!("host-{number}")).expect("a slug"), spec }
+    ControlCommand::SetHost { host: HostId::new(format!("host-{number}")).expect("a slug"), spec }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -47,8 +50,8 @@ async fn acknowledged_entries_survive_power_cuts() {
     let disk = Disk::mount(&folder.path().join("disk"), 256 * MIB).expect("mount a disk");
     let dir = disk.at().join("control");
     let mut log = open(&dir).await;
-    let member = Member { role: Role::Full, name: "hub-1".to_owned(), address: String::new() };
-    log.found([(NodeId(1), member)].into(), TwoVoters::Refuse).await.expect("begin the log");
+    let member = Member { role: NodeRole::Full, name: "hub-1".to_owned(), address: String::new() };
+    log.found([(NodeId(1), member)].into(), TwoVoterPolicy::Refuse).await.expect("begin the log");
     for cut in 1..=3u8 {
         log.leadership().wait_for(|now| now.own_term.is_some()).await.expect("become leader");
         log.propose(host(cut)).await.expect("commit the proposal");

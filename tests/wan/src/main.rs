@@ -9,7 +9,7 @@ use anyhow::{Context, ensure};
 use arguments::Arguments;
 use clap::Parser;
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use wan::netns::{Made, Netns};
+use wan::netns::{Netns, OwnedNamespace};
 use wan::prove::{self, Check};
 use wan::{Report, Wan};
 
@@ -39,7 +39,7 @@ fn run(arguments: &Arguments) -> anyhow::Result<bool> {
         for netns in [&a.netns, &b.netns].into_iter().filter(|netns| !netns.exists()) {
             ensure!(arguments.create, "{netns} does not exist: create it, or pass --create");
             if let Netns::Named(name) = netns {
-                made.push(Made::new(name)?);
+                made.push(OwnedNamespace::new(name)?);
             }
         }
         let wan = Wan::start(&a, &b, &settings)?;

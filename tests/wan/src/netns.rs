@@ -88,9 +88,9 @@ impl Open {
 
 /// A namespace that is removed when this is dropped.
 #[derive(Debug)]
-pub struct Made(String);
+pub struct OwnedNamespace(String);
 
-impl Made {
+impl OwnedNamespace {
     /// Creates a namespace and brings up its loopback device.
     pub fn new(name: &str) -> anyhow::Result<Self> {
         ip(&["netns", "add", name]).context("make a network namespace: this needs root")?;
@@ -104,7 +104,7 @@ impl Made {
     }
 }
 
-impl Drop for Made {
+impl Drop for OwnedNamespace {
     fn drop(&mut self) {
         if let Err(error) = ip(&["netns", "delete", &self.0]) {
             eprintln!("holdfast-wan: {error:#}");

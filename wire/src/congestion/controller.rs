@@ -1,4 +1,4 @@
-//! Connects the [`Model`] to quinn, and publishes its estimates for status pages.
+//! Connects the [`PathModel`] to quinn, and publishes its estimates for status pages.
 //!
 //! It only converts times and forwards calls. All decisions are made by the model.
 
@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use quinn::congestion::{Controller, ControllerFactory, ControllerMetrics};
 
-use super::model::{Estimate, INITIAL_PACKETS, Model, Phase};
-use super::pace::Pace;
+use super::model::{INITIAL_PACKETS, PathEstimate, PathModel, Phase};
+use super::pace::PacingRate;
 use crate::clock;
 
 /// Creates the controller for each connection and path, for
@@ -20,13 +20,13 @@ pub struct HoldfastConfig {
     /// A contracted rate that is never exceeded over a round trip, in bytes of UDP payload per second.
     pub ceiling: Option<u64>,
     /// Where the controller stores the pace at which packets should leave.
-    pub pace: Arc<Pace>,
+    pub pace: Arc<PacingRate>,
 }
 
 impl ControllerFactory for HoldfastConfig {
     fn build(self: Arc<Self>, now: Instant, current_mtu: u16) -> Box<dyn Controller> {
-        Box::new(Holdfast {
-            model: Model::new(u64::from(current_mtu), self.ceiling),
+        Box::new(HoldfastController {
+            model: PathModel::new(u64::from(current_mtu), self.ceiling),
             began: now,
             metrics: Arc::default(),
             pace: Arc::clone(&self.pace),
@@ -36,16 +36,16 @@ impl ControllerFactory for HoldfastConfig {
 
 /// The controller of one path.
 #[derive(Clone, Debug)]
-pub struct Holdfast {
-    model: Model,
+pub struct HoldfastController {
+    model: PathModel,
     began: Instant,
-    metrics: Arc<Metrics>,
-    pace: Arc<Pace>,
+    metrics: Arc<PathMetrics>,
+    pace: Arc<PacingRate>,
 }
 
-impl Holdfast {
+impl HoldfastController {
     /// The current estimates. The handle stays valid and up to date as long as the path exists.
-    pub fn metrics(&self) -> Arc<Metrics> {
+    pub fn metrics(&self) -> Arc<PathMetrics> {
         self.metrics.clone()
     }
 
@@ -61,12 +61,12 @@ impl Holdfast {
 
 /// The estimates for `connection`'s current path. `None` if another controller is in use. Call it again
 /// after a migration or `path_changed`.
-pub fn metrics(connection: &quinn::Connection) -> Option<Arc<Metrics>> {
-    let ours = connection.congestion_state().into_any().downcast::<Holdfast>().ok()?;
+pub fn metrics(connection: &quinn::Connection) -> Option<Arc<PathMetrics>> {
+    let ours = connection.congestion_state().into_any().downcast::<HoldfastController>().ok()?;
     Some(ours.metrics())
 }
 
-impl Controller for Holdfast {
+impl Controller for HoldfastController {
     fn on_sent(&mut self, now: Instant, bytes: u64, _last_packet_number: u64) {
         self.model.on_sent(self.since(now), bytes);
     }
@@ -130,7 +130,7 @@ impl Controller for Holdfast {
 ///
 /// The values are stored individually, so a reader may see values from two consecutive acknowledgements.
 #[derive(Debug, Default)]
-pub struct Metrics {
+pub struct PathMetrics {
     rate: AtomicU64,
     min_rtt_us: AtomicU64,
     queue_us: AtomicU64,
@@ -139,8 +139,8 @@ pub struct Metrics {
     phase: AtomicU8,
 }
 
-impl Metrics {
-    fn publish(&self, estimate: &Estimate) {
+impl PathMetrics {
+    fn publish(&self, estimate: &PathEstimate) {
         let micros = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         self.rate.store(estimate.rate as u64, Relaxed);
         self.min_rtt_us.store(micros(estimate.min_rtt), Relaxed);
@@ -151,8 +151,8 @@ impl Metrics {
     }
 
     /// The last published values. All are zero before the first acknowledgement.
-    pub fn get(&self) -> Estimate {
-        Estimate {
+    pub fn get(&self) -> PathEstimate {
+        PathEstimate {
             rate: self.rate.load(Relaxed) as f64,
             min_rtt: Duration::from_micros(self.min_rtt_us.load(Relaxed)),
             queue: Duration::from_micros(self.queue_us.load(Relaxed)),
@@ -178,7 +178,7 @@ mod tests {
         let factory = Arc::new(HoldfastConfig { ceiling: Some(1_000_000), ..HoldfastConfig::default() });
         let mut controller = factory.build(now, 1200);
         assert_eq!(controller.window(), controller.initial_window());
-        let handle = controller.clone_box().into_any().downcast::<Holdfast>().unwrap().metrics();
+        let handle = controller.clone_box().into_any().downcast::<HoldfastController>().unwrap().metrics();
         controller.on_sent(now, 12_000, 9);
         controller.on_end_acks(now + Duration::from_millis(50), 0, false, Some(9));
         controller.on_congestion_event(now + Duration::from_millis(60), now, false, 1200);

@@ -38,7 +38,7 @@ pub enum Phase {
 
 /// What the model has measured.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Estimate {
+pub struct PathEstimate {
     /// The delivery rate, in bytes per second.
     pub rate: f64,
     /// The round trip without a queue. Zero before the first sample.
@@ -54,7 +54,7 @@ pub struct Estimate {
 
 /// The state of the congestion controller. See the module's documentation.
 #[derive(Clone, Debug)]
-pub struct Model {
+pub struct PathModel {
     pub(super) packet: f64,
     pub(super) ceiling: Option<f64>,
     pub(super) window: f64,
@@ -99,7 +99,7 @@ const NUDGE: f64 = 0.25;
 /// does the same.
 const PACE: f64 = 1.25;
 
-impl Model {
+impl PathModel {
     /// `packet` is the size of packets, `ceiling` a limit in bytes per second.
     pub fn new(packet: u64, ceiling: Option<u64>) -> Self {
         let packet = packet as f64;
@@ -225,7 +225,7 @@ impl Model {
         self.window as u64
     }
 
-    /// Like [`Model::window`]; during silence, one packet more than is in flight is allowed four times per
+    /// Like [`PathModel::window`]; during silence, one packet more than is in flight is allowed four times per
     /// second.
     pub fn window_at(&self, now: Duration) -> u64 {
         let now = now.as_secs_f64();
@@ -242,9 +242,9 @@ impl Model {
         matches!(self.state, State::Compete(_)).then(|| PACE * self.window / self.srtt.max(1e-3))
     }
 
-    pub fn estimate(&self) -> Estimate {
+    pub fn estimate(&self) -> PathEstimate {
         let min_rtt = if self.last_rtt > 0.0 { self.min_rtt.get() } else { 0.0 };
-        Estimate {
+        PathEstimate {
             rate: self.rates.max(),
             min_rtt: Duration::from_secs_f64(min_rtt),
             queue: Duration::from_secs_f64(self.queue()),

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 /// The rate at which the socket sends, in bytes per second. The congestion controller sets it, the socket
 /// reads it.
 #[derive(Debug, Default)]
-pub struct Pace(AtomicU64);
+pub struct PacingRate(AtomicU64);
 
-impl Pace {
+impl PacingRate {
     /// `None`: packets leave without pacing.
     pub(crate) fn set(&self, rate: Option<f64>) {
         self.0.store(rate.map_or(0, |rate| rate.max(1.0) as u64), Relaxed);

@@ -20,8 +20,8 @@ use rand::Rng;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
-use crate::discover::{Discovery, Source};
-use crate::transport::{self, ConnectError, Egress, Identity, QuicHandle, Settings};
+use crate::discover::{AddressSource, Discovery};
+use crate::transport::{self, ConnectError, Egress, Identity, QuicHandle, TransportSettings};
 
 pub use backoff::ReconnectBackoff;
 
@@ -80,7 +80,7 @@ impl AddressBook {
                 found.at = Some(crate::clock::now());
                 match answer {
                     Ok(resolved) => {
-                        if let Source::LastGood { why, .. } = &resolved.from {
+                        if let AddressSource::LastGood { why, .. } = &resolved.from {
                             tracing::warn!(
                                 why,
                                 "DNS doesn't answer: using the last known addresses of the hub"
@@ -153,7 +153,7 @@ where
 #[derive(Clone, Copy)]
 pub struct DialIdentity<'a> {
     pub identity: &'a Identity,
-    pub settings: &'a Settings,
+    pub settings: &'a TransportSettings,
     pub quic: &'a QuicHandle,
 }
 

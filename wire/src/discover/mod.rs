@@ -64,7 +64,7 @@ pub enum DnsConfig {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
+pub enum AddressSource {
     /// From DNS just now, or the configuration contains an IP address.
     Live,
     /// DNS gave no usable answer; these addresses are from an earlier one.
@@ -77,10 +77,10 @@ pub enum Source {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Resolved {
+pub struct ResolvedAddresses {
     /// In the order in which to dial them. Never empty.
     pub addresses: Vec<SocketAddr>,
-    pub from: Source,
+    pub from: AddressSource,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -134,19 +134,19 @@ impl Discovery {
     }
 
     /// The hub's current addresses, or the last known ones. `now` is the time of the wall clock.
-    pub async fn resolve(&mut self, now: UnixMicros) -> Result<Resolved, DiscoverError> {
+    pub async fn resolve(&mut self, now: UnixMicros) -> Result<ResolvedAddresses, DiscoverError> {
         if let Some(written_out) = self.address.literal() {
-            return Ok(Resolved { addresses: vec![written_out], from: Source::Live });
+            return Ok(ResolvedAddresses { addresses: vec![written_out], from: AddressSource::Live });
         }
         match self.query_dns().await {
             Ok(addresses) => {
                 self.remember(&addresses, now);
-                Ok(Resolved { addresses, from: Source::Live })
+                Ok(ResolvedAddresses { addresses, from: AddressSource::Live })
             }
             Err(why) => match &self.last_good {
-                Some(last) => Ok(Resolved {
+                Some(last) => Ok(ResolvedAddresses {
                     addresses: last.addresses.clone(),
-                    from: Source::LastGood { age: now.since(last.at), why },
+                    from: AddressSource::LastGood { age: now.since(last.at), why },
                 }),
                 None => Err(DiscoverError::NotFound { address: self.address.clone(), why }),
             },

@@ -79,8 +79,8 @@ fn addresses(list: &[&str]) -> Vec<SocketAddr> {
     list.iter().map(|text| text.parse().unwrap()).collect()
 }
 
-fn live(list: &[&str]) -> Resolved {
-    Resolved { addresses: addresses(list), from: Source::Live }
+fn live(list: &[&str]) -> ResolvedAddresses {
+    ResolvedAddresses { addresses: addresses(list), from: AddressSource::Live }
 }
 
 #[tokio::test]
@@ -133,7 +133,7 @@ async fn without_dns_the_last_good_answer_serves_and_a_new_one_replaces_it() {
     let kept = discovery.resolve(asked_at + Duration::from_secs(60)).await.unwrap();
     assert!(began.elapsed() < RESOLVE_LIMIT, "{:?}", began.elapsed());
     assert_eq!(kept.addresses, addresses(&["127.0.0.1:7443"]));
-    let Source::LastGood { age, why } = &kept.from else { panic!("{kept:?}") };
+    let AddressSource::LastGood { age, why } = &kept.from else { panic!("{kept:?}") };
     assert_eq!(*age, Duration::from_secs(60));
     assert!(why.contains(SRV), "{why}");
 
@@ -154,7 +154,7 @@ async fn the_last_good_answer_survives_a_restart_and_a_withdrawn_record() {
     let dns = Dns::start(dns.stop(), &[]).await;
     let kept = dns.discovery(SRV).with_cache(path).resolve(clock::wall()).await.unwrap();
     assert_eq!(kept.addresses, addresses(&["127.0.0.1:7443"]));
-    assert!(matches!(kept.from, Source::LastGood { .. }), "{kept:?}");
+    assert!(matches!(kept.from, AddressSource::LastGood { .. }), "{kept:?}");
 
     let nothing = dns.discovery(SRV).resolve(clock::wall()).await;
     assert!(matches!(nothing, Err(DiscoverError::NotFound { .. })), "{nothing:?}");

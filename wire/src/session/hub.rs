@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use prost::Message;
 
 use super::hub_messages::WANT_RANGES_MAX;
-use super::settled::{Bucket, Digest, FAN_OUT, Names, OFFERED_WHOLE, SettledLedgers};
-use crate::chain::Head;
+use super::settled::{FAN_OUT, LedgerBucket, LedgerSetDigest, Names, OFFERED_WHOLE, SettledLedgers};
+use crate::chain::ChainHead;
 use crate::entry::Entry;
 use crate::id::{LedgerId, NameError, SegmentNumber, Seq, VaultId};
 use crate::proto;
@@ -45,7 +45,7 @@ pub struct KnownSegment {
 /// What is durable in the vault.
 pub trait VaultView {
     /// `(next, head)` of a ledger; `(0, genesis)` if it is unknown.
-    fn ledger(&self, ledger: &LedgerId) -> (Seq, Head);
+    fn ledger(&self, ledger: &LedgerId) -> (Seq, ChainHead);
     /// Entries that are durable, including their footage.
     fn held(&self, ledger: &LedgerId) -> RangeSet;
     /// Entries whose footage is not in the vault and not needed, because it was deleted here or at the
@@ -63,7 +63,7 @@ pub trait VaultView {
 /// What the vault has from one site.
 pub trait SiteView {
     /// A digest of the site's ledgers from which nothing is missing, without those in `except`.
-    fn digest(&self, except: &BTreeSet<LedgerId>) -> Digest;
+    fn digest(&self, except: &BTreeSet<LedgerId>) -> LedgerSetDigest;
     /// The same ledgers, to split them into smaller digests.
     fn settled(&self, except: &BTreeSet<LedgerId>) -> SettledLedgers;
 }
@@ -71,7 +71,7 @@ pub trait SiteView {
 /// What the caller has to do.
 #[derive(Clone, Debug, PartialEq)]
 #[allow(clippy::large_enum_variant)] // one at a time, and sent at once
-pub enum Output {
+pub enum HubAction {
     /// Send this on the control stream.
     Control(proto::HubMessage),
     /// All parts of this segment are durable: assemble the file, then call [`HubSession::completed`].
@@ -109,7 +109,7 @@ pub struct HubSession {
     wanted: BTreeMap<LedgerId, RangeSet>,
     /// Recovered segments that wait for parts under their old name.
     aliases: BTreeMap<(LedgerId, SegmentNumber), (LedgerId, SegmentNumber)>,
-    out: VecDeque<Output>,
+    out: VecDeque<HubAction>,
 }
 
 impl HubSession {
@@ -131,7 +131,7 @@ impl HubSession {
     }
 
     /// The next thing to do, if any.
-    pub fn poll_output(&mut self) -> Option<Output> {
+    pub fn poll_output(&mut self) -> Option<HubAction> {
         self.out.pop_front()
     }
 
@@ -181,19 +181,19 @@ impl HubSession {
     ) -> Result<Vec<proto::Split>, TooManySplits> {
         let mut splits = Vec::new();
         if let Some(theirs) = &offer.settled
-            && Digest::from_proto(theirs) != Some(site.digest(&self.offered))
+            && LedgerSetDigest::from_proto(theirs) != Some(site.digest(&self.offered))
             && theirs.count > 0
         {
             let ours = site.settled(&self.offered);
             let whole = ours.digest().count == 0 || theirs.count <= OFFERED_WHOLE;
-            splits.push(ours.split(Bucket::ALL, whole));
+            splits.push(ours.split(LedgerBucket::ALL, whole));
             // Each level of the tree has at most as many buckets as the site has ledgers.
             self.splits_left = theirs.count.min(SPLITS_MAX);
             self.settled = Some(ours);
         }
         for bucket in &offer.split {
             let Some(ours) = &self.settled else { break };
-            let Some(bucket) = Bucket::from_proto(bucket) else { continue };
+            let Some(bucket) = LedgerBucket::from_proto(bucket) else { continue };
             self.splits_left = self.splits_left.checked_sub(1).ok_or(TooManySplits)?;
             splits.push(ours.split(bucket, false));
         }
@@ -350,7 +350,7 @@ impl HubSession {
     }
 
     fn control(&mut self, kind: proto::hub_message::Kind) {
-        self.out.push_back(Output::Control(proto::HubMessage { kind: Some(kind) }));
+        self.out.push_back(HubAction::Control(proto::HubMessage { kind: Some(kind) }));
     }
 
     fn ack(&mut self, ledger: &LedgerId, seqs: &RangeSet) {
@@ -399,7 +399,7 @@ impl HubSession {
         }
         let complete = parts.contains_all(0..u64::from(known.parts));
         if complete && self.completing.insert((ledger.clone(), number)) {
-            self.out.push_back(Output::Assemble { ledger: ledger.clone(), number, seq: known.seq });
+            self.out.push_back(HubAction::Assemble { ledger: ledger.clone(), number, seq: known.seq });
         }
     }
 }

@@ -1,7 +1,7 @@
 //! How a site's session handles messages of the hub.
 
-use super::site::{Output, Phase, SiteSession, reported_ledgers};
-use crate::chain::Head;
+use super::site::{Phase, SiteAction, SiteSession, reported_ledgers};
+use crate::chain::ChainHead;
 use crate::id::{LedgerId, NameError, SegmentNumber, Seq, VaultId};
 use crate::proto;
 use crate::range::RangeSet;
@@ -19,7 +19,7 @@ impl SiteSession {
     pub fn handle_message(
         &mut self,
         message: proto::HubMessage,
-        head_at: &dyn Fn(&LedgerId, Seq) -> Option<Head>,
+        head_at: &dyn Fn(&LedgerId, Seq) -> Option<ChainHead>,
     ) -> Result<(), NameError> {
         use proto::hub_message::Kind;
         match message.kind {
@@ -48,7 +48,7 @@ impl SiteSession {
     fn handle_have(
         &mut self,
         have: &proto::Have,
-        head_at: &dyn Fn(&LedgerId, Seq) -> Option<Head>,
+        head_at: &dyn Fn(&LedgerId, Seq) -> Option<ChainHead>,
     ) -> Result<(), NameError> {
         for (ledger, held) in reported_ledgers(have)?.into_iter().zip(&have.ledgers) {
             self.handle_held(ledger, held, head_at);
@@ -72,7 +72,7 @@ impl SiteSession {
         &mut self,
         ledger: LedgerId,
         held: &proto::LedgerHeld,
-        head_at: &dyn Fn(&LedgerId, Seq) -> Option<Head>,
+        head_at: &dyn Fn(&LedgerId, Seq) -> Option<ChainHead>,
     ) {
         // The hub may also report ledgers that weren't offered, because it has parts of them.
         let settled = self.settled.take(&ledger);
@@ -82,11 +82,11 @@ impl SiteSession {
         // nothing.
         if held.next <= view.facts.next.0 {
             let ours = head_at(&ledger, Seq(held.next));
-            if ours.is_none() || ours != Head::from_bytes(&held.head) {
+            if ours.is_none() || ours != ChainHead::from_bytes(&held.head) {
                 view.quarantined = true;
                 view.live.clear();
                 let detail = format!("the hub has different entries at or before seq {}", held.next);
-                self.out.push_back(Output::Quarantined { ledger, detail });
+                self.out.push_back(SiteAction::Quarantined { ledger, detail });
                 return;
             }
         }
@@ -107,7 +107,7 @@ impl SiteSession {
                 .any(|(segment, parts)| *segment == part.segment.0 && parts.contains(part.part.into()))
         });
         let seqs = view.acked.clone();
-        self.out.push_back(Output::Acked { ledger: ledger.clone(), seqs, all: true });
+        self.out.push_back(SiteAction::Acked { ledger: ledger.clone(), seqs, all: true });
         if self.phase == Phase::Running {
             self.queue_entries(&ledger);
         }
@@ -117,7 +117,11 @@ impl SiteSession {
         for acked in &ack.acked {
             let ledger = LedgerId::from_proto(acked.ledger.as_ref())?;
             let parts = RangeSet::from_proto(&acked.parts);
-            self.out.push_back(Output::TailAcked { ledger, segment: SegmentNumber(acked.segment), parts });
+            self.out.push_back(SiteAction::TailAcked {
+                ledger,
+                segment: SegmentNumber(acked.segment),
+                parts,
+            });
         }
         Ok(())
     }
@@ -146,7 +150,7 @@ impl SiteSession {
             view.parts.remove(&number);
             view.resends.remove(&number);
         }
-        self.out.push_back(Output::Acked { ledger, seqs, all: false });
+        self.out.push_back(SiteAction::Acked { ledger, seqs, all: false });
         Ok(())
     }
 
@@ -195,7 +199,7 @@ impl SiteSession {
             view.request(&RangeSet::from(seq.0..seq.0 + 1));
         }
         let seqs = view.acked.clone();
-        self.out.push_back(Output::Acked { ledger, seqs, all: true });
+        self.out.push_back(SiteAction::Acked { ledger, seqs, all: true });
         Ok(())
     }
 
@@ -212,7 +216,7 @@ impl SiteSession {
 
     fn handle_refuse(&mut self, refuse: proto::Refuse) -> Result<(), NameError> {
         if refuse.ledger.is_none() {
-            self.out.push_back(Output::Refused(refuse));
+            self.out.push_back(SiteAction::Refused(refuse));
             return Ok(());
         }
         let ledger = LedgerId::from_proto(refuse.ledger.as_ref())?;
@@ -220,7 +224,7 @@ impl SiteSession {
             view.quarantined = true;
             view.live.clear();
         }
-        self.out.push_back(Output::Quarantined { ledger, detail: refuse.detail });
+        self.out.push_back(SiteAction::Quarantined { ledger, detail: refuse.detail });
         Ok(())
     }
 }

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use crate::id::{SegmentNumber, Seq};
-use crate::policy::{Policy, Replicate};
+use crate::policy::{ReplicationMode, StreamPolicy};
 use crate::range::RangeSet;
-use crate::session::facts::{LedgerFacts, LivePart};
+use crate::session::ledger_summary::{LedgerSummary, LivePart};
 
 #[derive(Debug)]
 pub(super) struct Ledger {
-    pub(super) facts: LedgerFacts,
-    pub(super) policy: Policy,
+    pub(super) facts: LedgerSummary,
+    pub(super) policy: StreamPolicy,
     /// Entries that the hub has, or that were sent in this connection.
     pub(super) entries_sent: u64,
     pub(super) acked: RangeSet,
@@ -38,7 +38,7 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
-    pub(super) fn new(facts: LedgerFacts, policy: Policy) -> Self {
+    pub(super) fn new(facts: LedgerSummary, policy: StreamPolicy) -> Self {
         Self {
             policy,
             requested: RangeSet::new(),
@@ -68,7 +68,7 @@ impl Ledger {
 
     /// The hub requests the footage of these entries.
     pub(super) fn request(&mut self, seqs: &RangeSet) {
-        if self.policy.replicate != Replicate::Never {
+        if self.policy.replicate != ReplicationMode::Never {
             let to_come = RangeSet::from(self.facts.next.0..u64::MAX);
             let more = seqs.difference(&to_come).difference(&self.acked).difference(&self.facts.gone);
             self.requested = self.requested.union(&more);
@@ -99,9 +99,9 @@ impl Ledger {
     /// May backlog be sent now, without a request?
     fn may_send_backlog(&self, window: bool) -> bool {
         let now = match self.policy.replicate {
-            Replicate::Live => true,
-            Replicate::Scheduled => window,
-            Replicate::OnDemand | Replicate::Never => false,
+            ReplicationMode::Live => true,
+            ReplicationMode::Scheduled => window,
+            ReplicationMode::OnDemand | ReplicationMode::Never => false,
         };
         now && !self.quarantined
     }

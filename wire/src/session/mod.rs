@@ -11,10 +11,10 @@
 //! connection only costs what was in flight.
 
 mod backlog;
-mod facts;
 pub mod hub;
 mod hub_messages;
 mod ledger;
+mod ledger_summary;
 mod offering;
 pub mod recall;
 pub mod settled;

@@ -6,12 +6,12 @@
 
 use std::collections::BTreeMap;
 
-use super::settled::{Differences, Names, SettledLedgers, is_settled};
+use super::settled::{DifferingBuckets, Names, SettledLedgers, is_settled};
 use crate::id::LedgerId;
-use crate::policy::Policies;
+use crate::policy::StreamPolicies;
 use crate::proto;
 use crate::range::RangeSet;
-use crate::session::facts::LedgerFacts;
+use crate::session::ledger_summary::LedgerSummary;
 
 /// Ledgers in one Offer message, to stay far below the frame limit.
 const LEDGERS_MAX: usize = 1000;
@@ -19,10 +19,10 @@ const LEDGERS_MAX: usize = 1000;
 /// The ledgers that the site believes to be equal at the hub, and the differences found so far.
 #[derive(Debug)]
 pub(super) struct SettledOffers {
-    settled: BTreeMap<LedgerId, LedgerFacts>,
+    settled: BTreeMap<LedgerId, LedgerSummary>,
     /// Their heads at the beginning of the session, which are compared with the hub's.
     summary: SettledLedgers,
-    differs: Differences,
+    differs: DifferingBuckets,
     /// The hub has reported differences and waits for an answer, even if it is empty.
     owed: bool,
 }
@@ -30,15 +30,15 @@ pub(super) struct SettledOffers {
 impl SettledOffers {
     /// Returns the ledgers to offer individually, and all others. Ledgers whose footage stays at the site
     /// count as equal: their digest shows whether the hub has all entries.
-    pub(super) fn new(ledgers: Vec<LedgerFacts>, policies: &Policies) -> (Vec<LedgerFacts>, Self) {
-        let withheld = |facts: &LedgerFacts| policies.replicate(&facts.ledger.stream).stays_at_site();
+    pub(super) fn new(ledgers: Vec<LedgerSummary>, policies: &StreamPolicies) -> (Vec<LedgerSummary>, Self) {
+        let withheld = |facts: &LedgerSummary| policies.replicate(&facts.ledger.stream).stays_at_site();
         let equal =
-            |facts: &LedgerFacts| facts.ended && (withheld(facts) || is_settled(facts.next, &facts.acked));
+            |facts: &LedgerSummary| facts.ended && (withheld(facts) || is_settled(facts.next, &facts.acked));
         let (settled, others): (Vec<_>, Vec<_>) = ledgers.into_iter().partition(equal);
         let mut summary = SettledLedgers::default();
         settled.iter().for_each(|facts| summary.insert(&facts.ledger, &facts.head));
         let settled = settled.into_iter().map(|facts| (facts.ledger.clone(), facts)).collect();
-        (others, Self { settled, summary, differs: Differences::default(), owed: false })
+        (others, Self { settled, summary, differs: DifferingBuckets::default(), owed: false })
     }
 
     pub(super) fn contains(&self, ledger: &LedgerId) -> bool {
@@ -53,12 +53,12 @@ impl SettledOffers {
     }
 
     /// Moves a ledger to the individual ones.
-    pub(super) fn take(&mut self, ledger: &LedgerId) -> Option<LedgerFacts> {
+    pub(super) fn take(&mut self, ledger: &LedgerId) -> Option<LedgerSummary> {
         self.settled.remove(ledger)
     }
 
     /// The first messages of a connection.
-    pub(super) fn first<'a>(&self, others: impl Iterator<Item = &'a LedgerFacts>) -> Vec<proto::Offer> {
+    pub(super) fn first<'a>(&self, others: impl Iterator<Item = &'a LedgerSummary>) -> Vec<proto::Offer> {
         let mut offers = offers(others);
         if let Some(last) = offers.last_mut() {
             last.settled = Some(self.summary.digest().to_proto());
@@ -73,7 +73,7 @@ impl SettledOffers {
     }
 
     /// The next ledgers to offer individually, and the messages that offer them.
-    pub(super) fn next(&mut self) -> Option<(Vec<LedgerFacts>, Vec<proto::Offer>)> {
+    pub(super) fn next(&mut self) -> Option<(Vec<LedgerSummary>, Vec<proto::Offer>)> {
         if !std::mem::take(&mut self.owed) {
             return None;
         }
@@ -89,11 +89,11 @@ impl SettledOffers {
 }
 
 /// Offers ledgers. The last message is marked as such.
-fn offers<'a>(ledgers: impl Iterator<Item = &'a LedgerFacts>) -> Vec<proto::Offer> {
+fn offers<'a>(ledgers: impl Iterator<Item = &'a LedgerSummary>) -> Vec<proto::Offer> {
     let facts: Vec<_> = ledgers.collect();
-    let one = |facts: &[&LedgerFacts]| {
+    let one = |facts: &[&LedgerSummary]| {
         let mut names = Names::default();
-        let state = |facts: &&LedgerFacts| state_of(facts, names.write(&facts.ledger));
+        let state = |facts: &&LedgerSummary| state_of(facts, names.write(&facts.ledger));
         proto::Offer { ledgers: facts.iter().map(state).collect(), ..Default::default() }
     };
     let mut offers: Vec<_> = facts.chunks(LEDGERS_MAX).map(one).collect();
@@ -106,7 +106,7 @@ fn offers<'a>(ledgers: impl Iterator<Item = &'a LedgerFacts>) -> Vec<proto::Offe
     offers
 }
 
-pub(super) fn state_of(facts: &LedgerFacts, name: proto::Ledger) -> proto::LedgerState {
+pub(super) fn state_of(facts: &LedgerSummary, name: proto::Ledger) -> proto::LedgerState {
     proto::LedgerState {
         ledger: Some(name),
         floor: 0,

@@ -8,11 +8,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use crate::chain::Head;
+use crate::chain::ChainHead;
 use crate::id::{LedgerId, NameError, Seq};
 use crate::proto;
 
-use super::settled::{Digest, Names, SettledLedgers};
+use super::settled::{LedgerSetDigest, Names, SettledLedgers};
 
 /// Ledgers in one Recall message, to stay far below the frame limit.
 const LEDGERS_MAX: usize = 1000;
@@ -20,14 +20,14 @@ const LEDGERS_MAX: usize = 1000;
 const ENTRIES_MAX: u64 = 512;
 
 /// A digest of all ledgers' heads.
-pub fn digest<'a>(ledgers: impl IntoIterator<Item = (&'a LedgerId, Head)>) -> Digest {
+pub fn digest<'a>(ledgers: impl IntoIterator<Item = (&'a LedgerId, ChainHead)>) -> LedgerSetDigest {
     let mut all = SettledLedgers::default();
     ledgers.into_iter().for_each(|(ledger, head)| all.insert(ledger, &head));
     all.digest()
 }
 
 /// The messages in which a site lists what it has. The last one is marked as such.
-pub fn known(ledgers: &[(LedgerId, Seq)]) -> Vec<proto::Recall> {
+pub fn inventory_messages(ledgers: &[(LedgerId, Seq)]) -> Vec<proto::Recall> {
     let one = |ledgers: &[(LedgerId, Seq)]| {
         let mut names = Names::default();
         let state = |(ledger, next): &(LedgerId, Seq)| proto::RecallState {
@@ -48,7 +48,7 @@ pub fn known(ledgers: &[(LedgerId, Seq)]) -> Vec<proto::Recall> {
 
 /// What to send next.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Step {
+pub struct RecallStep {
     pub ledger: LedgerId,
     /// Is this the first step for this ledger? Then its description is sent before its entries.
     pub new: bool,
@@ -100,7 +100,7 @@ impl RecallSender {
     }
 
     /// The ledger, which may be new, has `next` entries.
-    pub fn grown(&mut self, ledger: LedgerId, next: Seq) {
+    pub fn set_ledger_length(&mut self, ledger: LedgerId, next: Seq) {
         let progress = self.ledgers.entry(ledger.clone()).or_default();
         progress.next = progress.next.max(next.0);
         if progress.sent < progress.next {
@@ -108,7 +108,7 @@ impl RecallSender {
         }
     }
 
-    pub fn next_step(&mut self) -> Option<Step> {
+    pub fn next_step(&mut self) -> Option<RecallStep> {
         let ledger = self.due.first().cloned()?;
         let progress = self.ledgers.get_mut(&ledger)?;
         let seqs = progress.sent..progress.next.min(progress.sent + ENTRIES_MAX);
@@ -117,7 +117,7 @@ impl RecallSender {
         if progress.sent >= progress.next {
             self.due.remove(&ledger);
         }
-        Some(Step { ledger, new, seqs })
+        Some(RecallStep { ledger, new, seqs })
     }
 }
 
@@ -132,39 +132,41 @@ mod tests {
         LedgerId { origin: OriginId([run; 16]), stream: "till-1/main".parse().unwrap() }
     }
 
-    fn steps(teller: &mut RecallSender) -> Vec<Step> {
-        std::iter::from_fn(|| teller.next_step()).collect()
+    fn steps(recall_sender: &mut RecallSender) -> Vec<RecallStep> {
+        std::iter::from_fn(|| recall_sender.next_step()).collect()
     }
 
     #[test]
     fn an_empty_site_receives_everything_in_order() {
-        let mut teller = RecallSender::default();
-        teller.grown(ledger(1), Seq(1000));
-        teller.grown(ledger(2), Seq(3));
-        known(&[]).iter().for_each(|recall| teller.knows(recall).unwrap());
-        let step = |run, new, seqs| Step { ledger: ledger(run), new, seqs };
+        let mut recall_sender = RecallSender::default();
+        recall_sender.set_ledger_length(ledger(1), Seq(1000));
+        recall_sender.set_ledger_length(ledger(2), Seq(3));
+        inventory_messages(&[]).iter().for_each(|recall| recall_sender.knows(recall).unwrap());
+        let step = |run, new, seqs| RecallStep { ledger: ledger(run), new, seqs };
         assert_eq!(
-            steps(&mut teller),
+            steps(&mut recall_sender),
             [step(1, true, 0..512), step(1, false, 512..1000), step(2, true, 0..3)]
         );
-        teller.grown(ledger(2), Seq(5));
-        assert_eq!(steps(&mut teller), [step(2, false, 3..5)]);
+        recall_sender.set_ledger_length(ledger(2), Seq(5));
+        assert_eq!(steps(&mut recall_sender), [step(2, false, 3..5)]);
     }
 
     #[test]
     fn a_site_that_is_ahead_receives_nothing() {
-        let mut teller = RecallSender::default();
-        teller.grown(ledger(1), Seq(3));
-        known(&[(ledger(1), Seq(7)), (ledger(9), Seq(2))]).iter().for_each(|r| teller.knows(r).unwrap());
-        assert!(steps(&mut teller).is_empty());
-        teller.grown(ledger(1), Seq(8));
-        assert_eq!(steps(&mut teller).len(), 1, "but what comes then");
+        let mut recall_sender = RecallSender::default();
+        recall_sender.set_ledger_length(ledger(1), Seq(3));
+        inventory_messages(&[(ledger(1), Seq(7)), (ledger(9), Seq(2))])
+            .iter()
+            .for_each(|r| recall_sender.knows(r).unwrap());
+        assert!(steps(&mut recall_sender).is_empty());
+        recall_sender.set_ledger_length(ledger(1), Seq(8));
+        assert_eq!(steps(&mut recall_sender).len(), 1, "but what comes then");
     }
 
     #[test]
     fn digests_say_whether_anything_is_to_be_listed() {
-        let heads = |next: u8| [(ledger(1), Head([next; 32])), (ledger(2), Head([7; 32]))];
-        let of = |heads: &[(LedgerId, Head)]| digest(heads.iter().map(|(ledger, head)| (ledger, *head)));
+        let heads = |next: u8| [(ledger(1), ChainHead([next; 32])), (ledger(2), ChainHead([7; 32]))];
+        let of = |heads: &[(LedgerId, ChainHead)]| digest(heads.iter().map(|(ledger, head)| (ledger, *head)));
         assert_eq!(of(&heads(1)), of(&heads(1)));
         assert_ne!(of(&heads(1)), of(&heads(2)));
         assert_ne!(of(&heads(1)), of(&heads(1)[..1]));
@@ -179,11 +181,11 @@ mod tests {
             knows in proptest::collection::btree_map(0u8..40, 0u64..1500, 0..20),
             grows in proptest::collection::vec((0u8..40, 0u64..1500), 0..20),
         ) {
-            let mut teller = RecallSender::default();
-            there.iter().for_each(|(run, next)| teller.grown(ledger(*run), Seq(*next)));
+            let mut recall_sender = RecallSender::default();
+            there.iter().for_each(|(run, next)| recall_sender.set_ledger_length(ledger(*run), Seq(*next)));
             let list: Vec<_> = knows.iter().map(|(run, next)| (ledger(*run), Seq(*next))).collect();
-            for recall in known(&list) {
-                teller.knows(&recall).unwrap();
+            for recall in inventory_messages(&list) {
+                recall_sender.knows(&recall).unwrap();
             }
             let mut has: BTreeMap<_, u64> = list.iter()
                 .filter(|(id, _)| there.keys().any(|run| ledger(*run) == *id))
@@ -191,7 +193,7 @@ mod tests {
             let mut want: BTreeMap<_, u64> = there.iter().map(|(run, next)| (ledger(*run), *next)).collect();
             let mut grows = grows.into_iter();
             loop {
-                while let Some(step) = teller.next_step() {
+                while let Some(step) = recall_sender.next_step() {
                     prop_assert_eq!(step.new, !has.contains_key(&step.ledger));
                     let next = has.entry(step.ledger).or_default();
                     prop_assert_eq!(step.seqs.start, *next);
@@ -199,7 +201,7 @@ mod tests {
                     *next = step.seqs.end;
                 }
                 let Some((run, next)) = grows.next() else { break };
-                teller.grown(ledger(run), Seq(next));
+                recall_sender.set_ledger_length(ledger(run), Seq(next));
                 let known = want.entry(ledger(run)).or_default();
                 *known = (*known).max(next);
             }

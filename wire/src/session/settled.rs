@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::chain::Head;
+use crate::chain::ChainHead;
 use crate::id::{LedgerId, Seq};
 use crate::proto;
 use crate::range::RangeSet;
@@ -34,22 +34,22 @@ pub fn is_settled(next: Seq, done: &RangeSet) -> bool {
 
 /// The position of a ledger in the tree. Positions are evenly distributed, and the same on both sides.
 fn place(ledger: &LedgerId) -> u128 {
-    mark(&Head::genesis(ledger))
+    mark(&ChainHead::genesis(ledger))
 }
 
-fn mark(head: &Head) -> u128 {
+fn mark(head: &ChainHead) -> u128 {
     head.0.iter().take(16).fold(0, |mark, byte| (mark << 8) | u128::from(*byte))
 }
 
 /// The digest of a set of ledgers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Digest {
+pub struct LedgerSetDigest {
     /// The number of ledgers.
     pub count: u64,
     sum: u128,
 }
 
-impl Digest {
+impl LedgerSetDigest {
     fn add(&mut self, mark: u128) {
         self.count += 1;
         self.sum = self.sum.wrapping_add(mark);
@@ -72,12 +72,12 @@ impl Digest {
 
 /// The ledgers whose positions begin with the same bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Bucket {
+pub struct LedgerBucket {
     prefix: u64,
     bits: u32,
 }
 
-impl Bucket {
+impl LedgerBucket {
     /// The bucket with all ledgers.
     pub const ALL: Self = Self { prefix: 0, bits: 0 };
 
@@ -111,15 +111,15 @@ impl Bucket {
 #[derive(Clone, Debug, Default)]
 pub struct SettledLedgers {
     marks: BTreeMap<u128, u128>,
-    all: Digest,
+    all: LedgerSetDigest,
 }
 
 impl SettledLedgers {
     /// Adds or updates a ledger. An empty ledger is left out, since it doesn't matter whether the other
     /// side knows it.
-    pub fn insert(&mut self, ledger: &LedgerId, head: &Head) {
+    pub fn insert(&mut self, ledger: &LedgerId, head: &ChainHead) {
         self.remove(ledger);
-        if *head == Head::genesis(ledger) {
+        if *head == ChainHead::genesis(ledger) {
             return;
         }
         let mark = mark(head);
@@ -134,7 +134,7 @@ impl SettledLedgers {
     }
 
     /// The digest of all ledgers but these.
-    pub fn digest_without<'a>(&self, except: impl IntoIterator<Item = &'a LedgerId>) -> Digest {
+    pub fn digest_without<'a>(&self, except: impl IntoIterator<Item = &'a LedgerId>) -> LedgerSetDigest {
         let mut digest = self.all;
         let marks = except.into_iter().filter_map(|ledger| self.marks.get(&place(ledger)));
         marks.for_each(|mark| digest.take(*mark));
@@ -142,20 +142,20 @@ impl SettledLedgers {
     }
 
     /// The digest of all ledgers.
-    pub fn digest(&self) -> Digest {
+    pub fn digest(&self) -> LedgerSetDigest {
         self.all
     }
 
     /// The digest of one bucket.
-    pub fn of(&self, bucket: Bucket) -> Digest {
-        let mut digest = Digest::default();
+    pub fn of(&self, bucket: LedgerBucket) -> LedgerSetDigest {
+        let mut digest = LedgerSetDigest::default();
         self.marks.range(bucket.places()).for_each(|(_, mark)| digest.add(*mark));
         digest
     }
 
     /// The digests of the smaller buckets in `bucket`. With `whole`, or if it can't be split further, it
     /// asks the other side to offer all ledgers in it.
-    pub fn split(&self, bucket: Bucket, whole: bool) -> proto::Split {
+    pub fn split(&self, bucket: LedgerBucket, whole: bool) -> proto::Split {
         let mut split = proto::Split { bucket: Some(bucket.to_proto()), ..Default::default() };
         if let Some(buckets) = bucket.split().filter(|_| !whole) {
             let digests: Vec<_> = buckets.map(|bucket| self.of(bucket)).collect();
@@ -166,17 +166,18 @@ impl SettledLedgers {
     }
 
     /// Compares the other side's digests of a bucket with ours.
-    pub fn compare(&self, split: &proto::Split) -> Differences {
-        let mut differs = Differences::default();
-        let Some(bucket) = split.bucket.as_ref().and_then(Bucket::from_proto) else { return differs };
-        let told = split.counts.iter().zip(split.sums.chunks_exact(16));
-        let Some(buckets) = bucket.split().filter(|_| told.len() == FAN_OUT) else {
+    pub fn compare(&self, split: &proto::Split) -> DifferingBuckets {
+        let mut differs = DifferingBuckets::default();
+        let Some(bucket) = split.bucket.as_ref().and_then(LedgerBucket::from_proto) else { return differs };
+        let reported = split.counts.iter().zip(split.sums.chunks_exact(16));
+        let Some(buckets) = bucket.split().filter(|_| reported.len() == FAN_OUT) else {
             differs.offer.push(bucket);
             return differs;
         };
-        for (bucket, (count, sum)) in buckets.zip(told) {
+        for (bucket, (count, sum)) in buckets.zip(reported) {
             let sum = bytes::Bytes::copy_from_slice(sum);
-            let (ours, theirs) = (self.of(bucket), Digest::from_proto(&proto::Digest { count: *count, sum }));
+            let (ours, theirs) =
+                (self.of(bucket), LedgerSetDigest::from_proto(&proto::Digest { count: *count, sum }));
             match theirs {
                 Some(theirs) if theirs == ours => {}
                 _ if ours.count == 0 => {} // we never had these ledgers, or lost them
@@ -190,14 +191,14 @@ impl SettledLedgers {
 
 /// The buckets in which two sides differ.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Differences {
+pub struct DifferingBuckets {
     /// Buckets to be offered ledger by ledger.
-    pub offer: Vec<Bucket>,
+    pub offer: Vec<LedgerBucket>,
     /// Buckets to be split further.
-    pub split: Vec<Bucket>,
+    pub split: Vec<LedgerBucket>,
 }
 
-impl Differences {
+impl DifferingBuckets {
     pub fn extend(&mut self, more: Self) {
         self.offer.extend(more.offer);
         self.split.extend(more.split);

@@ -15,14 +15,14 @@ use super::backlog::Jobs;
 use super::ledger::Ledger;
 use super::offering::{SettledOffers, state_of};
 use super::settled::Names;
-use crate::chain::Head;
+use crate::chain::ChainHead;
 use crate::entry::part_count;
 use crate::id::{LedgerId, NameError, SegmentNumber, Seq, VaultId};
-use crate::policy::{Policies, Replicate};
+use crate::policy::{ReplicationMode, StreamPolicies};
 use crate::proto;
 use crate::range::RangeSet;
 
-pub use super::facts::{LedgerFacts, LivePart};
+pub use super::ledger_summary::{LedgerSummary, LivePart};
 
 #[derive(Clone, Debug)]
 pub struct SiteLimits {
@@ -43,7 +43,7 @@ impl Default for SiteLimits {
 
 /// What the caller has to do.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Output {
+pub enum SiteAction {
     /// Send this on the control stream.
     Control(proto::SiteMessage),
     /// Read these entries and send them on the control stream.
@@ -83,7 +83,7 @@ pub(super) enum Phase {
 #[derive(Debug)]
 pub struct SiteSession {
     pub(super) limits: SiteLimits,
-    pub(super) policies: Policies,
+    pub(super) policies: StreamPolicies,
     /// Is a transfer window for scheduled streams open?
     pub(super) window: bool,
     pub(super) phase: Phase,
@@ -93,14 +93,14 @@ pub struct SiteSession {
     /// All other ledgers.
     pub(super) settled: SettledOffers,
     pub(super) jobs: Jobs,
-    pub(super) out: VecDeque<Output>,
+    pub(super) out: VecDeque<SiteAction>,
 }
 
 impl SiteSession {
     /// Begins a session and queues the Hello. Its policies also apply here.
-    pub fn new(hello: proto::Hello, ledgers: Vec<LedgerFacts>, limits: SiteLimits) -> Self {
+    pub fn new(hello: proto::Hello, ledgers: Vec<LedgerSummary>, limits: SiteLimits) -> Self {
         // The site creates its own Hello, so the policies in it are valid.
-        let policies = Policies::from_proto(&hello.policies).unwrap_or_default();
+        let policies = StreamPolicies::from_proto(&hello.policies).unwrap_or_default();
         let (others, settled) = SettledOffers::new(ledgers, &policies);
         let mut session = Self {
             limits,
@@ -129,7 +129,7 @@ impl SiteSession {
         self.jobs.set_backlog_order(order.into_iter().collect());
     }
 
-    pub(super) fn add_ledgers(&mut self, ledgers: impl IntoIterator<Item = LedgerFacts>) {
+    pub(super) fn add_ledgers(&mut self, ledgers: impl IntoIterator<Item = LedgerSummary>) {
         for facts in ledgers {
             let policy = self.policies.of(&facts.ledger.stream);
             self.ledgers.insert(facts.ledger.clone(), Ledger::new(facts, policy));
@@ -137,7 +137,7 @@ impl SiteSession {
     }
 
     /// The next thing to do, if any.
-    pub fn poll_output(&mut self) -> Option<Output> {
+    pub fn poll_output(&mut self) -> Option<SiteAction> {
         self.out.pop_front().or_else(|| self.next_backlog())
     }
 
@@ -158,7 +158,7 @@ impl SiteSession {
     }
 
     /// A new ledger was opened. Calling it again for the same ledger has no effect.
-    pub fn ledger_opened(&mut self, facts: LedgerFacts) {
+    pub fn ledger_opened(&mut self, facts: LedgerSummary) {
         if self.ledgers.contains_key(&facts.ledger) || self.settled.contains(&facts.ledger) {
             return;
         }
@@ -174,7 +174,7 @@ impl SiteSession {
     pub fn part_recorded(&mut self, ledger: &LedgerId, part: LivePart) -> bool {
         let behind = self.limits.live_age_max;
         let Some(view) = self.ledgers.get_mut(ledger).filter(|view| !view.quarantined) else { return false };
-        if view.policy.replicate != Replicate::Live {
+        if view.policy.replicate != ReplicationMode::Live {
             return false;
         }
         if view.sent_whole.contains(part.segment.0) {
@@ -200,7 +200,7 @@ impl SiteSession {
         &mut self,
         ledger: &LedgerId,
         seq: Seq,
-        head: Head,
+        head: ChainHead,
         segment: Option<(SegmentNumber, u32)>,
     ) {
         let running = self.phase == Phase::Running;
@@ -305,7 +305,7 @@ impl SiteSession {
     }
 
     pub(super) fn control(&mut self, kind: proto::site_message::Kind) {
-        self.out.push_back(Output::Control(proto::SiteMessage { kind: Some(kind) }));
+        self.out.push_back(SiteAction::Control(proto::SiteMessage { kind: Some(kind) }));
     }
 
     pub(super) fn offer(&mut self, offers: Vec<proto::Offer>) {
@@ -318,18 +318,18 @@ impl SiteSession {
         let Some(view) = self.ledgers.get_mut(ledger).filter(|view| !view.quarantined) else { return };
         while view.entries_sent < view.facts.next.0 {
             let end = (view.entries_sent + step).min(view.facts.next.0);
-            self.out.push_back(Output::Entries { ledger: ledger.clone(), seqs: view.entries_sent..end });
+            self.out.push_back(SiteAction::Entries { ledger: ledger.clone(), seqs: view.entries_sent..end });
             view.entries_sent = end;
         }
     }
 
-    fn next_backlog(&mut self) -> Option<Output> {
+    fn next_backlog(&mut self) -> Option<SiteAction> {
         if self.phase != Phase::Running {
             return None;
         }
         let (ledger, seq, requested) =
             self.jobs.next(&mut self.ledgers, (self.limits.backlog_jobs, self.window))?;
-        Some(Output::Backlog { ledger, seq: Seq(seq), requested })
+        Some(SiteAction::Backlog { ledger, seq: Seq(seq), requested })
     }
 }
 

@@ -21,7 +21,7 @@ use super::names::{HUB_NAME, hub_dns_names};
 use super::paced_socket::PacedSocket;
 use super::refusal::explain;
 use super::runtime::QuicHandle;
-use super::settings::Settings;
+use super::settings::TransportSettings;
 use super::tls;
 use super::{buffers, stateless_reset, tcp};
 use crate::transport::crypto::{HOST_ALPN, RENEWAL_ALPN, TlsError};
@@ -45,7 +45,7 @@ pub enum ConnectError {
 pub fn hub_endpoint(
     listen: SocketAddr,
     identity: &Identity,
-    settings: &Settings,
+    settings: &TransportSettings,
     quic: &QuicHandle,
 ) -> Result<Endpoint, EndpointError> {
     let config = hub_config(identity, settings)?;
@@ -56,7 +56,7 @@ pub fn hub_endpoint(
 
 /// Can a hub listen on this address, over QUIC and TCP? Not while another one does.
 pub fn can_listen(listen: SocketAddr) -> Result<(), EndpointError> {
-    drop(socket(listen, &Settings::default(), &Egress::default())?);
+    drop(socket(listen, &TransportSettings::default(), &Egress::default())?);
     tcp::listening(listen).map(drop)
 }
 
@@ -65,7 +65,7 @@ pub fn can_listen(listen: SocketAddr) -> Result<(), EndpointError> {
 pub fn site_endpoint(
     egress: &Egress,
     identity: &Identity,
-    settings: &Settings,
+    settings: &TransportSettings,
     quic: &QuicHandle,
 ) -> Result<Endpoint, EndpointError> {
     site_endpoint_with(egress, identity, settings, quic, |_| ())
@@ -75,7 +75,7 @@ pub fn site_endpoint(
 pub fn site_endpoint_with(
     egress: &Egress,
     identity: &Identity,
-    settings: &Settings,
+    settings: &TransportSettings,
     quic: &QuicHandle,
     adjust: impl FnOnce(&mut TransportConfig),
 ) -> Result<Endpoint, EndpointError> {
@@ -98,7 +98,7 @@ pub fn site_endpoint_with(
 
 /// The configuration for incoming connections. Pass it to `Endpoint::set_server_config` after certificates
 /// have changed.
-pub fn hub_config(identity: &Identity, settings: &Settings) -> Result<ServerConfig, TlsError> {
+pub fn hub_config(identity: &Identity, settings: &TransportSettings) -> Result<ServerConfig, TlsError> {
     let mut config = ServerConfig::with_crypto(tls::hub(identity)?);
     config
         .transport_config(without_pacing(settings))
@@ -109,28 +109,28 @@ pub fn hub_config(identity: &Identity, settings: &Settings) -> Result<ServerConf
 }
 
 /// The configuration for connections from one hub node to another, over the endpoint that sites connect to.
-pub fn hub_node_config(identity: &Identity, settings: &Settings) -> Result<ClientConfig, TlsError> {
+pub fn hub_node_config(identity: &Identity, settings: &TransportSettings) -> Result<ClientConfig, TlsError> {
     let mut config = ClientConfig::new(Arc::new(tls::hub_node(identity)?));
     config.transport_config(without_pacing(settings));
     Ok(config)
 }
 
 /// The configuration for connections on which a standby host forwards what it recorded.
-pub fn host_config(identity: &Identity, settings: &Settings) -> Result<ClientConfig, TlsError> {
+pub fn host_config(identity: &Identity, settings: &TransportSettings) -> Result<ClientConfig, TlsError> {
     let mut config = ClientConfig::new(Arc::new(tls::host(identity)?));
     config.transport_config(without_pacing(settings));
     Ok(config)
 }
 
 /// The configuration for connections on which a certificate is renewed.
-pub fn renewal_config(identity: &Identity, settings: &Settings) -> Result<ClientConfig, TlsError> {
+pub fn renewal_config(identity: &Identity, settings: &TransportSettings) -> Result<ClientConfig, TlsError> {
     let mut config = ClientConfig::new(Arc::new(tls::renewal(identity)?));
     config.transport_config(without_pacing(settings));
     Ok(config)
 }
 
 /// For endpoints with several connections; see `paced_socket`.
-fn without_pacing(settings: &Settings) -> Arc<TransportConfig> {
+fn without_pacing(settings: &TransportSettings) -> Arc<TransportConfig> {
     Arc::new(settings.transport(&Arc::default()))
 }
 
@@ -211,7 +211,11 @@ fn endpoint(
         .map_err(|source| EndpointError::Socket { what: "UDP", address, source })
 }
 
-fn socket(address: SocketAddr, settings: &Settings, egress: &Egress) -> Result<UdpSocket, EndpointError> {
+fn socket(
+    address: SocketAddr,
+    settings: &TransportSettings,
+    egress: &Egress,
+) -> Result<UdpSocket, EndpointError> {
     let open = || -> io::Result<Socket> {
         let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(Protocol::UDP))?;
         if address.is_ipv6() {

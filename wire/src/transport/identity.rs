@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use webpki::{EndEntityCert, KeyUsage};
 
 pub use super::names::CertificateSubject;
-use super::names::{self, NamesError, holder_of, issued};
+use super::names::{self, NamesError, issued, subject_of};
 use crate::id::SiteId;
 use crate::seal::OpeningKey;
 use crate::time::UnixMicros;
@@ -117,7 +117,7 @@ impl Identity {
             store.add(root).map_err(|error| file("authority", roots, error))?;
         }
         let chain = certificates("certificate", cert)?;
-        let holder = chain.first().map_or(Err(NamesError::Missing), holder_of);
+        let holder = chain.first().map_or(Err(NamesError::Missing), subject_of);
         let in_certificate = |source| IdentityError::Names { path: cert.to_owned(), source };
         let holder = holder.map_err(in_certificate)?;
         let expires: Result<Vec<_>, _> = chain.iter().map(names::expires).collect();

@@ -22,7 +22,7 @@ use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, 
 use rustls_pki_types::{CertificateDer, UnixTime};
 
 use super::identity::Identity;
-use super::names::{CertificateSubject, expires, holder_of};
+use super::names::{CertificateSubject, expires, subject_of};
 use crate::time::UnixMicros;
 use crate::transport::crypto::{ALPN, HOST_ALPN, HUB_ALPN, RENEWAL_ALPN, TlsError, provider};
 
@@ -148,7 +148,7 @@ impl ClientCertVerifier for Verifier {
             _ => now,
         };
         let verified = self.chain.verify_client_cert(end_entity, intermediates, now)?;
-        match (holder_of(end_entity), self.client_kind.get()) {
+        match (subject_of(end_entity), self.client_kind.get()) {
             (Ok(CertificateSubject::Site(_)), Some(ClientKind::Sites | ClientKind::Hosts))
             | (Ok(_), Some(ClientKind::Renewals))
             | (Ok(CertificateSubject::Hub(_)), Some(ClientKind::Hubs | ClientKind::Hosts)) => Ok(verified),

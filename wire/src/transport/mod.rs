@@ -44,10 +44,10 @@ pub use endpoint::{
 pub use identity::{CertificateSubject, Identity, IdentityError};
 pub use names::{
     CERTIFICATE_BACKDATE, HUB_NAME, NamesError, SiteCertificate, hub_dns_names, node_of, peer_expires,
-    peer_holder, peer_node, peer_site, site_certificate, site_dns_name, site_of,
+    peer_node, peer_site, peer_subject, site_certificate, site_dns_name, site_of,
 };
 pub use refusal::explain;
 pub use runtime::{QuicHandle, QuicThreads};
-pub use settings::{Congestion, Settings};
+pub use settings::{CongestionAlgorithm, TransportSettings};
 pub use silence::probe_silence;
 pub use tcp::{TcpConnection, TcpDialer, TcpError, TcpHub, TcpIncoming};

@@ -76,7 +76,7 @@ pub fn hub_dns_names(node: &str) -> Result<[String; 2], NameError> {
 }
 
 /// The owner of a certificate. The signature isn't checked here, but in the handshake.
-pub fn holder_of(cert: &CertificateDer<'_>) -> Result<CertificateSubject, NamesError> {
+pub fn subject_of(cert: &CertificateDer<'_>) -> Result<CertificateSubject, NamesError> {
     let cert =
         webpki::EndEntityCert::try_from(cert).map_err(|error| NamesError::Unreadable(error.to_string()))?;
     let names: Vec<&str> = cert.valid_dns_names().collect();
@@ -113,7 +113,7 @@ fn unusable(name: &str, source: NameError) -> NamesError {
 
 /// Fails for a hub's certificate.
 pub fn site_of(cert: &CertificateDer<'_>) -> Result<SiteId, NamesError> {
-    match holder_of(cert)? {
+    match subject_of(cert)? {
         CertificateSubject::Site(site) => Ok(site),
         CertificateSubject::Hub(node) => Err(NamesError::NotASite(node)),
     }
@@ -142,7 +142,7 @@ fn validity(cert: &CertificateDer<'_>) -> Result<(UnixMicros, UnixMicros), Names
 
 /// Fails for a site's certificate.
 pub fn node_of(cert: &CertificateDer<'_>) -> Result<String, NamesError> {
-    match holder_of(cert)? {
+    match subject_of(cert)? {
         CertificateSubject::Hub(node) => Ok(node),
         CertificateSubject::Site(site) => Err(NamesError::NotAHub(site)),
     }
@@ -159,9 +159,9 @@ pub fn peer_node(connection: &quinn::Connection) -> Result<String, NamesError> {
 }
 
 /// The owner of the certificate at the other end of a connection, and when it was issued.
-pub fn peer_holder(connection: &quinn::Connection) -> Result<(CertificateSubject, UnixMicros), NamesError> {
+pub fn peer_subject(connection: &quinn::Connection) -> Result<(CertificateSubject, UnixMicros), NamesError> {
     let cert = peer_certificate(connection)?;
-    Ok((holder_of(&cert)?, issued(&cert)?))
+    Ok((subject_of(&cert)?, issued(&cert)?))
 }
 
 /// When the certificate at the other end of a connection expires.

@@ -22,13 +22,13 @@ use tokio::time::{Sleep, sleep};
 
 use super::runtime::QuicHandle;
 use crate::clock;
-use crate::congestion::pace::{Pace, Spacing};
+use crate::congestion::pace::{PacingRate, Spacing};
 
 #[derive(Debug)]
 pub(super) struct PacedSocket {
     inner: Arc<dyn AsyncUdpSocket>,
     quic: QuicHandle,
-    pace: Arc<Pace>,
+    pace: Arc<PacingRate>,
     spacing: Mutex<Spacing>,
     /// The largest packet, in bytes of UDP payload.
     packet: f64,
@@ -38,7 +38,7 @@ impl PacedSocket {
     pub(super) fn new(
         inner: Arc<dyn AsyncUdpSocket>,
         quic: &QuicHandle,
-        pace: Arc<Pace>,
+        pace: Arc<PacingRate>,
         packet: u16,
     ) -> Arc<Self> {
         let spacing = Mutex::default();

@@ -56,8 +56,8 @@ pub fn explain_io(error: &io::Error) -> String {
     }
 }
 
-/// Explains a failure of our own check from the alert that it caused. `said` is rustls' message.
-fn finding(alert: u8, said: &str) -> String {
+/// Explains a failure of our own check from the alert that it caused. `message` is rustls' message.
+fn finding(alert: u8, message: &str) -> String {
     let finding = match alert {
         // For two authorities with the same name, only the signature is wrong.
         48 | 51 => {
@@ -65,7 +65,7 @@ fn finding(alert: u8, said: &str) -> String {
         }
         45 => "it has expired or is not valid yet, by this machine's clock: renew it, or set the clock",
         42 => "it was issued for another name: is the address correct?",
-        _ => return said.to_owned(),
+        _ => return message.to_owned(),
     };
     finding.to_owned()
 }

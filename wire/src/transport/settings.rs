@@ -6,11 +6,11 @@ use std::time::Duration;
 use quinn::congestion::CubicConfig;
 use quinn::{IdleTimeout, MtuDiscoveryConfig, TransportConfig, VarInt};
 
-use crate::congestion::{HoldfastConfig, Pace};
+use crate::congestion::{HoldfastConfig, PacingRate};
 
 /// The congestion controller of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Congestion {
+pub enum CongestionAlgorithm {
     /// Our model of the delivery rate; see `docs/design/congestion.md`.
     Holdfast {
         /// A contracted rate that is never exceeded over a round trip, in bytes of UDP payload per second.
@@ -20,14 +20,14 @@ pub enum Congestion {
     Cubic,
 }
 
-impl Default for Congestion {
+impl Default for CongestionAlgorithm {
     /// At 100 Mbit/s, 100 ms and 0.1 % loss, CUBIC only uses 5 % of the line.
     fn default() -> Self {
         Self::Holdfast { ceiling: None }
     }
 }
 
-/// The parameters of a connection, the same on both sides. [`Settings::default`] is what is tested and
+/// The parameters of a connection, the same on both sides. [`TransportSettings::default`] is what is tested and
 /// released.
 ///
 /// These are left at quinn's defaults:
@@ -41,8 +41,8 @@ impl Default for Congestion {
 /// * the frequency of acknowledgements (every second packet, or one for all packets that the kernel
 ///   delivers together, within 25 ms): fewer would make the congestion controller less precise.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Settings {
-    pub congestion: Congestion,
+pub struct TransportSettings {
+    pub congestion: CongestionAlgorithm,
     /// The longest pause between packets. It keeps NAT bindings open (some forget UDP after 30 s, the worst
     /// after 10 s). It is a third of the idle timeout, so that one or two lost packets don't end the
     /// connection.
@@ -103,10 +103,10 @@ pub struct Settings {
     pub reset_interval: Duration,
 }
 
-impl Default for Settings {
+impl Default for TransportSettings {
     fn default() -> Self {
         Self {
-            congestion: Congestion::default(),
+            congestion: CongestionAlgorithm::default(),
             keep_alive: Duration::from_secs(4),
             idle_timeout: Duration::from_secs(12),
             stream_receive_window: 1 << 20,
@@ -131,7 +131,7 @@ const PACKET_HEADERS: f64 = 48.0;
 /// Bytes that QUIC adds to a stream's data in each packet: header, frame and authentication.
 const QUIC_OVERHEAD: f64 = 36.0;
 
-impl Settings {
+impl TransportSettings {
     /// The rate of UDP payload, in bytes per second, that fills a line of `bits` per second with full
     /// packets.
     pub fn udp_rate(&self, bits: f64) -> f64 {
@@ -152,7 +152,7 @@ impl Settings {
     }
 
     /// quinn's configuration. The congestion controller stores its pace in `pace`.
-    pub fn transport(&self, pace: &Arc<Pace>) -> TransportConfig {
+    pub fn transport(&self, pace: &Arc<PacingRate>) -> TransportConfig {
         let mut mtu = MtuDiscoveryConfig::default();
         mtu.upper_bound(self.udp_payload_max);
         let idle_ms = u32::try_from(self.idle_timeout.as_millis()).unwrap_or(u32::MAX);
@@ -171,8 +171,10 @@ impl Settings {
             // Datagrams can be lost, so they aren't used.
             .datagram_receive_buffer_size(None);
         match self.congestion {
-            Congestion::Cubic => config.congestion_controller_factory(Arc::new(CubicConfig::default())),
-            Congestion::Holdfast { ceiling } => config
+            CongestionAlgorithm::Cubic => {
+                config.congestion_controller_factory(Arc::new(CubicConfig::default()))
+            }
+            CongestionAlgorithm::Holdfast { ceiling } => config
                 .congestion_controller_factory(Arc::new(HoldfastConfig { ceiling, pace: Arc::clone(pace) })),
         };
         config
@@ -185,7 +187,7 @@ mod tests {
 
     #[test]
     fn the_numbers_fit_each_other() {
-        let settings = Settings::default();
+        let settings = TransportSettings::default();
         // The smallest packet QUIC sends in bulk carries some 1,150 bytes of a stream.
         assert!(settings.stream_receive_window / 1150 < 1024, "a stream could gather too many gaps");
         assert!(settings.keep_alive * 3 <= settings.idle_timeout, "two lost packets would end a connection");
@@ -196,14 +198,14 @@ mod tests {
     }
 
     /// Backlog throughput in Mbit/s if each stream's window is filled once every `round_trips`.
-    fn carried_mbit(settings: &Settings, rtt_ms: f64, round_trips: f64) -> f64 {
+    fn carried_mbit(settings: &TransportSettings, rtt_ms: f64, round_trips: f64) -> f64 {
         let window = f64::from(settings.backlog_streams) * f64::from(settings.stream_receive_window);
         window * 8.0 / 1e6 / (round_trips * rtt_ms / 1e3)
     }
 
     #[test]
     fn long_fast_lossy_lines_are_not_limited_by_windows() {
-        let settings = Settings::default();
+        let settings = TransportSettings::default();
         let mended = 1.0 + f64::from(settings.time_threshold);
         // Without loss, and with a loss in every stream's every window.
         assert!(carried_mbit(&settings, 200.0, 1.0) >= 500.0 * 1.25);
@@ -216,7 +218,7 @@ mod tests {
 
     #[test]
     fn a_contracted_rate_is_not_passed() {
-        let settings = Settings::default();
+        let settings = TransportSettings::default();
         // 1,500 bytes of each packet are on the line, 1,452 of them UDP's payload, and 1,416 ours.
         assert!((settings.udp_rate(12e6) - 1.452e6).abs() < 1.0);
         assert!((settings.line_bits(1.452e6) - 12e6).abs() < 10.0);
@@ -225,7 +227,7 @@ mod tests {
 
     #[test]
     fn slight_reordering_is_not_loss() {
-        let settings = Settings::default();
+        let settings = TransportSettings::default();
         let late = Duration::from_millis(5);
         for (mbit, rtt_ms) in [(100.0, 20), (500.0, 20), (100.0, 100), (500.0, 200)] {
             let overtaking = mbit * 1e6 / 8.0 / f64::from(settings.udp_payload_max) * late.as_secs_f64();

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use quinn::{Connection, VarInt};
 
-use super::settings::Settings;
+use super::settings::TransportSettings;
 use crate::clock;
 
 /// How often to check for silence. The end of an outage is noticed after this time and a round trip.
@@ -27,7 +27,7 @@ const EVERY: Duration = Duration::from_millis(250);
 const PATIENCE: Duration = Duration::from_millis(500);
 
 /// Watches a connection until it ends. `settings` are those that it was opened with.
-pub async fn probe_silence(connection: &Connection, settings: &Settings) {
+pub async fn probe_silence(connection: &Connection, settings: &TransportSettings) {
     let mut silence = Silence::new(clock::now());
     let mut looks = tokio::time::interval(EVERY);
     looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -35,7 +35,7 @@ pub async fn probe_silence(connection: &Connection, settings: &Settings) {
     while connection.close_reason().is_none() {
         looks.tick().await;
         let stats = connection.stats();
-        if silence.look(clock::now(), stats.udp_rx.datagrams, stats.path.sent_packets, stats.path.rtt) {
+        if silence.update(clock::now(), stats.udp_rx.datagrams, stats.path.sent_packets, stats.path.rtt) {
             connection.set_receive_window(VarInt::from_u32(window.saturating_add(1)));
             connection.set_receive_window(VarInt::from_u32(window));
         }
@@ -58,7 +58,7 @@ impl Silence {
     }
 
     /// Should a probe be sent?
-    fn look(&mut self, now: Instant, heard: u64, sent: u64, rtt: Duration) -> bool {
+    fn update(&mut self, now: Instant, heard: u64, sent: u64, rtt: Duration) -> bool {
         if heard != self.heard || sent == self.sent {
             // Something was received, or nothing was sent.
             *self = Self { heard, sent, since: now };
@@ -83,7 +83,7 @@ mod tests {
         (0..8)
             .filter(|&look| {
                 let (heard, sent) = path(look);
-                silence.look(at(look), heard, sent, RTT)
+                silence.update(at(look), heard, sent, RTT)
             })
             .collect()
     }

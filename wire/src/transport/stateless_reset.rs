@@ -4,7 +4,7 @@
 //! timeout. A packet of an unknown connection is therefore answered with a reset token (RFC 9000, 10.3),
 //! which ends the connection at the site one round trip later. The tokens are derived from the hub's
 //! private key, so that they are the same after the restart. Invalid packets are answered, too, which has
-//! no effect, and not more often than [`Settings::reset_interval`] allows.
+//! no effect, and not more often than [`TransportSettings::reset_interval`] allows.
 //!
 //! Anybody who has the private key could reset connections, but could do anything else as well. Each hub
 //! node has its own key, so packets that reach the wrong node don't reset anything. The private key can't
@@ -17,7 +17,7 @@ use quinn::crypto::{CryptoError, HmacKey};
 use quinn_proto::RandomConnectionIdGenerator;
 
 use super::identity::Identity;
-use super::settings::Settings;
+use super::settings::TransportSettings;
 
 /// If this changes, sites wait for the idle timeout once, after the restart with the new version.
 const RESET_CONTEXT: &str = "holdfast 2026-11 hub stateless reset v1";
@@ -25,7 +25,7 @@ const RESET_CONTEXT: &str = "holdfast 2026-11 hub stateless reset v1";
 /// enough for a hundred thousand connections; ids in use are drawn again.
 const ID_BYTES: usize = 4;
 
-pub(super) fn endpoint_config(identity: &Identity, settings: &Settings) -> EndpointConfig {
+pub(super) fn endpoint_config(identity: &Identity, settings: &TransportSettings) -> EndpointConfig {
     let mut config = EndpointConfig::new(Arc::new(ResetKey(identity.derive(RESET_CONTEXT))));
     config
         .cid_generator(|| Box::new(RandomConnectionIdGenerator::new(ID_BYTES)))

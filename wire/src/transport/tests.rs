@@ -110,13 +110,13 @@ fn loopback() -> SocketAddr {
 
 fn hub(authority: &Authority) -> (Endpoint, SocketAddr) {
     let identity = authority.identity(for_hub("node-1"));
-    let hub = hub_endpoint(loopback(), &identity, &Settings::default(), &here()).unwrap();
+    let hub = hub_endpoint(loopback(), &identity, &TransportSettings::default(), &here()).unwrap();
     let address = hub.local_addr().unwrap();
     (hub, address)
 }
 
 fn site(identity: &Identity) -> Endpoint {
-    site_endpoint(&Egress::default(), identity, &Settings::default(), &here()).unwrap()
+    site_endpoint(&Egress::default(), identity, &TransportSettings::default(), &here()).unwrap()
 }
 
 /// Dials once. Returns the hub's result, and the site's error if its connection didn't stay up.
@@ -192,7 +192,7 @@ async fn a_site_and_a_hub_know_each_other_and_talk() {
 async fn a_replaced_certificate_is_shown_in_the_next_connection() {
     let authority = Authority::new();
     let node = authority.identity(for_hub("node-1"));
-    let hub = hub_endpoint(loopback(), &node, &Settings::default(), &here()).unwrap();
+    let hub = hub_endpoint(loopback(), &node, &TransportSettings::default(), &here()).unwrap();
     let address = hub.local_addr().unwrap();
     let shop = authority.identity(for_site("shop-7"));
     let (_near, far) = pair(&hub, &site(&shop), address).await;
@@ -212,7 +212,7 @@ async fn a_hub_on_every_address_is_reached_over_both_families() {
     let identity = authority.identity(for_hub("node-1"));
     let site = site(&authority.identity(for_site("shop-7")));
     let every = (Ipv6Addr::UNSPECIFIED, 0).into();
-    let Ok(hub) = hub_endpoint(every, &identity, &Settings::default(), &here()) else {
+    let Ok(hub) = hub_endpoint(every, &identity, &TransportSettings::default(), &here()) else {
         // A kernel without IPv6 has no dual stack to test.
         return;
     };
@@ -308,7 +308,7 @@ async fn hub_and_site_certificates_are_not_interchangeable() {
 
     // One authority signs everybody: a stolen recorder must not pass for the hub.
     let thief = authority.identity(for_site("shop-8"));
-    let thief = hub_endpoint(loopback(), &thief, &Settings::default(), &here()).unwrap();
+    let thief = hub_endpoint(loopback(), &thief, &TransportSettings::default(), &here()).unwrap();
     let site = site(&authority.identity(for_site("shop-7")));
     let site_error = refused(&thief, &site, thief.local_addr().unwrap()).await;
     assert!(site_error.contains("we rejected") && site_error.contains("name"), "{site_error}");
@@ -359,8 +359,8 @@ async fn a_taken_port_is_named() {
     let authority = Authority::new();
     let taken = std::net::UdpSocket::bind(loopback()).unwrap();
     let identity = authority.identity(for_hub("node-1"));
-    let error =
-        hub_endpoint(taken.local_addr().unwrap(), &identity, &Settings::default(), &here()).unwrap_err();
+    let error = hub_endpoint(taken.local_addr().unwrap(), &identity, &TransportSettings::default(), &here())
+        .unwrap_err();
     assert!(error.to_string().contains("is a second copy running?"), "{error}");
 }
 
@@ -445,8 +445,8 @@ async fn hub_nodes_call_each_other_on_the_sites_port() {
     let (node_1, address) = hub(&authority);
     let both = |name: &str| {
         let identity = authority.identity(for_hub(name));
-        let endpoint = hub_endpoint(loopback(), &identity, &Settings::default(), &here()).unwrap();
-        (endpoint, hub_node_config(&identity, &Settings::default()).unwrap())
+        let endpoint = hub_endpoint(loopback(), &identity, &TransportSettings::default(), &here()).unwrap();
+        (endpoint, hub_node_config(&identity, &TransportSettings::default()).unwrap())
     };
     let (node_2, calling) = both("node-2");
     let accept = async { node_1.accept().await.unwrap().await.unwrap() };
@@ -465,7 +465,7 @@ async fn hub_nodes_call_each_other_on_the_sites_port() {
 
     // A site that speaks the hubs' protocol is refused like a hub that speaks the sites'.
     let thief = authority.identity(for_site("shop-7"));
-    let speaking = hub_node_config(&thief, &Settings::default()).unwrap();
+    let speaking = hub_node_config(&thief, &TransportSettings::default()).unwrap();
     let endpoint = site(&thief);
     let dial = async {
         let connection = connect_node(&endpoint, speaking, ("node-1", address), SOON).await.unwrap();
@@ -484,14 +484,14 @@ async fn a_host_is_a_node_or_a_sites_machine_and_says_so() {
         (for_site("shop-7"), CertificateSubject::Site(SiteId::new("shop-7").unwrap())),
     ] {
         let identity = authority.identity(wanted);
-        let calling = host_config(&identity, &Settings::default()).unwrap();
+        let calling = host_config(&identity, &TransportSettings::default()).unwrap();
         let endpoint = site(&identity);
         let accept = async { node_1.accept().await.unwrap().await.unwrap() };
         let dial = connect_node(&endpoint, calling, ("node-1", address), SOON);
         let (near, far) = tokio::join!(accept, dial);
         let _far = far.unwrap();
         assert!(is_host_connection(&near));
-        assert_eq!(peer_holder(&near).map(|(shown, _)| shown), Ok(holder));
+        assert_eq!(peer_subject(&near).map(|(shown, _)| shown), Ok(holder));
     }
     let identity = authority.identity(for_site("shop-7"));
     let (near, _far) = pair(&node_1, &site(&identity), address).await;

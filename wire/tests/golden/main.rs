@@ -13,7 +13,7 @@ use std::path::PathBuf;
 
 use bytes::Bytes;
 use prost::Message;
-use wire::chain::Head;
+use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::frame::{CONTROL_BYTES_MAX, Decoder, PART_BYTES_MAX, encode};
 use wire::proto;
@@ -178,7 +178,7 @@ fn the_configuration_in_the_file_opens_with_its_nodes_key() {
 #[test]
 fn the_entries_in_the_file_hash_to_the_heads_in_the_file() {
     let heads = kept_under("head.");
-    let mut head = Head::genesis(&ledger());
+    let mut head = ChainHead::genesis(&ledger());
     assert_eq!(head.0.as_slice(), heads[0]);
     for (entry, expected) in kept_under("entry.").iter().zip(&heads[1..]) {
         head = head.after(entry);

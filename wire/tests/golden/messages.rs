@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 use prost::Message;
-use wire::chain::Head;
+use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::frame::PART_BYTES_MAX;
 use wire::proto::entry::Kind;
 use wire::proto::{self, hub_message, site_message};
 use wire::seal::OpeningKey;
-use wire::session::recall::{digest, known};
-use wire::session::settled::{Bucket, SettledLedgers};
+use wire::session::recall::{digest, inventory_messages};
+use wire::session::settled::{LedgerBucket, SettledLedgers};
 use wire::{LedgerId, OriginId, RangeSet, Seq, UnixMicros, holds};
 
 use super::unhex;
@@ -103,8 +103,8 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
 }
 
 /// The heads before and after each entry.
-pub(crate) fn heads() -> Vec<Head> {
-    let mut heads = vec![Head::genesis(&ledger())];
+pub(crate) fn heads() -> Vec<ChainHead> {
+    let mut heads = vec![ChainHead::genesis(&ledger())];
     for (_, entry) in entries() {
         heads.push(heads[heads.len() - 1].after(entry.bytes()));
     }
@@ -170,8 +170,8 @@ pub(crate) fn settled() -> LedgerId {
 }
 
 /// The bucket that it is in, of the 64.
-pub(crate) fn bucket(others: &SettledLedgers) -> Bucket {
-    Bucket::ALL.split().unwrap().find(|bucket| others.of(*bucket).count == 1).unwrap()
+pub(crate) fn bucket(others: &SettledLedgers) -> LedgerBucket {
+    LedgerBucket::ALL.split().unwrap().find(|bucket| others.of(*bucket).count == 1).unwrap()
 }
 
 pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
@@ -188,7 +188,7 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
     let mut second = state.clone();
     second.ledger = Some(proto::Ledger { origin: Bytes::new(), stream: "till-2/main".to_owned() });
     let mut others = SettledLedgers::default();
-    others.insert(&settled(), &Head::genesis(&settled()).after(b"its entry"));
+    others.insert(&settled(), &ChainHead::genesis(&settled()).after(b"its entry"));
     let offer = proto::Offer {
         ledgers: vec![state.clone(), second],
         last: true,
@@ -382,8 +382,8 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         gone: Vec::new(),
     };
     let mut others = SettledLedgers::default();
-    others.insert(&settled(), &Head::genesis(&settled()).after(b"an entry"));
-    let splits = vec![others.split(Bucket::ALL, false), others.split(bucket(&others), true)];
+    others.insert(&settled(), &ChainHead::genesis(&settled()).after(b"an entry"));
+    let splits = vec![others.split(LedgerBucket::ALL, false), others.split(bucket(&others), true)];
     let ack = proto::Ack {
         ledger: ledger.clone(),
         seqs: range(0, 2),
@@ -482,7 +482,7 @@ pub(crate) fn recalls() -> [proto::Recall; 3] {
         waits_for: "room on the disk".to_owned(),
     };
     let then = proto::Recall { restoring: Some(restoring), ..Default::default() };
-    [first, known(&[(ledger(), Seq(2))]).remove(0), then]
+    [first, inventory_messages(&[(ledger(), Seq(2))]).remove(0), then]
 }
 
 /// The hub's messages on a recall stream.

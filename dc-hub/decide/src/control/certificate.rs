@@ -7,7 +7,7 @@
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
-use crate::control::person::Person;
+use crate::control::person::OperatorName;
 
 /// The largest allowed step between two revision numbers. Sites number their configurations by the seconds
 /// since 1970. The limit keeps a wrong clock or a stolen certificate from exhausting the numbers.
@@ -31,7 +31,7 @@ pub struct RestoreApproval {
     /// Expires at this time, by the clock of the node that keeps the vault.
     pub until: UnixMicros,
     /// The person who approved it.
-    pub by: Person,
+    pub by: OperatorName,
 }
 
 /// Why a configuration doesn't replace the current one.

@@ -1,5 +1,5 @@
 //! Commands of the control log. Being committed doesn't mean that a command takes effect:
-//! [`State::apply`](super::State::apply) checks it on every replica and may refuse it.
+//! [`State::apply`](super::ControlState::apply) checks it on every replica and may refuse it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,25 +10,25 @@ use serde::{Deserialize, Serialize};
 use wire::{OriginId, UnixMicros};
 
 use super::certificate::RestoreApproval;
-use super::drill::{DrillOrder, DrillsAllowed};
-use super::hold::{HoldId, HoldOrder};
+use super::drill::{DrillSpec, DrillsAllowed};
+use super::hold::{HoldId, HoldSpec};
 use super::join::JoinCommand;
-use super::membership::{Membership, Role};
-use super::person::Person;
+use super::membership::{Membership, NodeRole};
+use super::person::OperatorName;
 use super::spec::{CameraSpec, HostSpec, SiteSpec};
 use crate::detector::ObservedSilence;
-use crate::epoch::{Epoch, Round};
-use crate::evidence::CameraAnswers;
+use crate::epoch::{Epoch, VoteRound};
+use crate::evidence::CameraProbeResults;
 use crate::heartbeat::Goodbye;
 use crate::ids::{CameraId, HostId, NodeId, PathId, SiteId};
 
 /// One entry of the control log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Command {
+pub enum ControlCommand {
     /// Registers a new hub node. Its id must never have been used.
     AddNode {
         node: NodeId,
-        role: Role,
+        role: NodeRole,
     },
     /// The set of voters has changed. Written by the log itself and never refused.
     Membership(Membership),
@@ -62,7 +62,7 @@ pub enum Command {
         site: SiteId,
         /// Certificates issued up to this time, and all that the site has used, are revoked.
         until: UnixMicros,
-        by: Person,
+        by: OperatorName,
         reason: String,
     },
     /// Allows the site's present machine to fetch what earlier machines recorded.
@@ -73,7 +73,7 @@ pub enum Command {
     },
     EndRestore {
         site: SiteId,
-        by: Person,
+        by: OperatorName,
     },
     /// The site has a new configuration.
     SetSiteConfig {
@@ -127,12 +127,12 @@ pub enum Command {
     PlaceHold {
         site: SiteId,
         /// The footage to keep, until when, and why.
-        order: HoldOrder,
+        order: HoldSpec,
     },
     ReleaseHold {
         site: SiteId,
         hold: HoldId,
-        by: Person,
+        by: OperatorName,
     },
     /// The site confirms that it has durably stored exactly these holds.
     ConfirmHolds {
@@ -151,12 +151,12 @@ pub enum Command {
         /// The host of the recorder in question.
         holder: HostId,
         /// The candidate host's report about the cameras, so that every voter can apply the short timeout.
-        answers: Option<CameraAnswers>,
+        answers: Option<CameraProbeResults>,
     },
     /// A voter's vote: the recorder has been silent for long enough.
     VoteSilent {
         site: SiteId,
-        round: Round,
+        round: VoteRound,
         /// Must be the node that proposes the command.
         voter: NodeId,
         quiet: ObservedSilence,
@@ -164,12 +164,12 @@ pub enum Command {
     /// A voter's vote: it heard a heartbeat after the round was opened. Closes the round.
     VoteHeard {
         site: SiteId,
-        round: Round,
+        round: VoteRound,
         voter: NodeId,
         path: PathId,
     },
     /// Acts on the result of a round.
-    Verdict(Verdict),
+    Verdict(RoundVerdict),
 
     /// Announces that the recorder will be silent, or that this is over.
     SetPlannedOutage {
@@ -200,7 +200,7 @@ pub enum Command {
         site: SiteId,
         expected: Epoch,
         /// The operator who asked for it, if any.
-        by: Option<Person>,
+        by: Option<OperatorName>,
     },
     CompleteFailback(FailbackCompletion),
     /// The standby records these cameras as well, since the site's recorder is running but records nothing of
@@ -221,7 +221,7 @@ pub enum Command {
     /// Begins a drill: a simulated failure of the site.
     BeginDrill {
         site: SiteId,
-        order: DrillOrder,
+        order: DrillSpec,
     },
     /// Ends the simulated failure: the site comes back.
     EndSimulatedFailure {
@@ -229,7 +229,7 @@ pub enum Command {
         /// The log index of the entry that began the drill.
         drill: u64,
         /// The operator who ended it early; `None` if its time has passed.
-        by: Option<Person>,
+        by: Option<OperatorName>,
     },
     /// Closes the drill: the site has its authority back, or the time for that has passed.
     FinishDrill {
@@ -257,7 +257,7 @@ pub enum Command {
     Unfreeze {
         sites: BTreeSet<SiteId>,
         /// The operator who ended it; `None` if the sites came back.
-        by: Option<Person>,
+        by: Option<OperatorName>,
     },
 
     /// The log was restored from a backup: begins a new generation above all epochs seen before.
@@ -278,11 +278,11 @@ pub enum Command {
     Accounts(AccountCommand),
     /// An operator has checked the holds: vaults may delete footage again.
     ConfirmDeletion {
-        by: Person,
+        by: OperatorName,
     },
 }
 
-impl Command {
+impl ControlCommand {
     /// The site that the command is about, if it is about a single one.
     pub fn site(&self) -> Option<&SiteId> {
         match self {
@@ -305,7 +305,7 @@ impl Command {
             | Self::OpenRound { site, .. }
             | Self::VoteSilent { site, .. }
             | Self::VoteHeard { site, .. }
-            | Self::Verdict(Verdict { site, .. })
+            | Self::Verdict(RoundVerdict { site, .. })
             | Self::SetPlannedOutage { site, .. }
             | Self::TakeOver { site, .. }
             | Self::MarkHealing { site, .. }
@@ -335,24 +335,24 @@ impl Command {
 
 /// Acts on the result of a round.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Verdict {
+pub struct RoundVerdict {
     pub site: SiteId,
     /// The round that it is based on.
-    pub round: Round,
+    pub round: VoteRound,
     /// The epoch under which it was decided.
     pub expected: Epoch,
     /// The proposer. It counts as silent only if it voted so, like any other node.
     pub proposer: NodeId,
-    pub finding: Finding,
+    pub finding: RoundFinding,
 }
 
 /// The result of a round.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Finding {
+pub enum RoundFinding {
     /// The site's cameras answer the standby's host: it takes over with a new epoch.
     RecorderLost {
         /// The report of the host that takes over.
-        answers: CameraAnswers,
+        answers: CameraProbeResults,
     },
     /// The cameras don't answer either: a standby is armed and keeps trying to reach them. Authority stays at
     /// the site.
@@ -366,7 +366,7 @@ pub enum Finding {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PlannedOutage {
     /// Declared by an operator.
-    Maintenance { until: UnixMicros, by: Person },
+    Maintenance { until: UnixMicros, by: OperatorName },
     #[serde(rename = "Bye")]
     Goodbye {
         origin: OriginId,
@@ -381,7 +381,7 @@ pub enum TakeoverReason {
     /// A planned outage is recorded in the log.
     Planned,
     /// An operator requested it. Authority is returned only at an operator's request.
-    Person { by: Person, reason: String },
+    Person { by: OperatorName, reason: String },
 }
 
 /// A camera that the site can't get while the standby records it, probably because it serves one client only.

@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
 use super::command::PlannedOutage;
-use super::membership::Tally;
-use crate::control::person::Person;
+use super::membership::VoteTally;
+use crate::control::person::OperatorName;
 use crate::detector::ObservedSilence;
-use crate::epoch::{Epoch, Round, Term};
-use crate::evidence::CameraAnswers;
+use crate::epoch::{Epoch, Term, VoteRound};
+use crate::evidence::CameraProbeResults;
 use crate::ids::{HostId, NodeId};
 
 /// A change of authority, or the arming of a standby, with its reason.
@@ -39,28 +39,28 @@ pub enum AuthorityReason {
     #[serde(rename = "Planned")]
     PlannedOutage(PlannedOutage),
     Person {
-        by: Person,
+        by: OperatorName,
         reason: String,
     },
     #[serde(rename = "Healed")]
     Failback {
         from: HostId,
         /// The person who asked, if it was one.
-        by: Option<Person>,
+        by: Option<OperatorName>,
     },
 }
 
 /// The result of a vote on whether a recorder is silent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoundResult {
-    pub round: Round,
+    pub round: VoteRound,
     pub holder: HostId,
     /// The voters that reported silence, with their evidence.
     #[serde(rename = "silent")]
     pub votes: BTreeMap<NodeId, ObservedSilence>,
     /// The count in each set of voters.
-    pub tallies: Vec<Tally>,
+    pub tallies: Vec<VoteTally>,
     pub proposer: NodeId,
     /// The candidate host's report, if cameras answered.
-    pub answers: Option<CameraAnswers>,
+    pub answers: Option<CameraProbeResults>,
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
-use crate::control::person::Person;
+use crate::control::person::OperatorName;
 use crate::control::stamp::LogStamp;
 use crate::ids::NodeId;
 
@@ -65,14 +65,14 @@ impl DrillsAllowed {
 
 /// A requested drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DrillOrder {
+pub struct DrillSpec {
     /// Shared by all sites that are drilled together.
     pub id: String,
     pub kind: DrillKind,
     /// The failure is only simulated at the hub; the site's recorder and network are not touched.
     pub shadow: bool,
     pub length: Duration,
-    pub by: Person,
+    pub by: OperatorName,
 }
 
 /// A running drill of one site.
@@ -80,7 +80,7 @@ pub struct DrillOrder {
 pub struct Drill {
     /// The entry of the log that began it.
     pub index: u64,
-    pub order: DrillOrder,
+    pub order: DrillSpec,
     /// When it began. A different term now means that another node leads.
     #[serde(default)]
     pub begun: Option<LogStamp>,
@@ -100,7 +100,7 @@ pub struct LastDrill {
     #[serde(rename = "good")]
     pub passed: Option<bool>,
     #[serde(default)]
-    pub order: Option<DrillOrder>,
+    pub order: Option<DrillSpec>,
     /// The leader changed during the drill: its figures don't describe the simulated failure alone, so it
     /// counts as not passed.
     #[serde(default)]
@@ -124,7 +124,7 @@ impl Drill {
 }
 
 impl LastDrill {
-    pub(super) fn begun(at: LogStamp, order: &DrillOrder) -> Self {
+    pub(super) fn begun(at: LogStamp, order: &DrillSpec) -> Self {
         let order = Some(order.clone());
         Self { index: at.index, begun: at.time, passed: None, order, interrupted: false, measured_by: None }
     }

@@ -10,26 +10,26 @@ use super::decision::AuthorityDecision;
 use super::drill::Drill;
 use super::hold::HoldId;
 use crate::authority::AuthorityStage;
-use crate::control::person::Person;
-use crate::epoch::{Epoch, Round};
-use crate::evidence::CameraAnswers;
+use crate::control::person::OperatorName;
+use crate::epoch::{Epoch, VoteRound};
+use crate::evidence::CameraProbeResults;
 use crate::ids::{CameraId, HostId, NodeId, PathId, SiteId};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Event {
+pub enum ControlEvent {
     /// All voters are asked whether this recorder is silent.
     RoundOpened {
         site: SiteId,
-        round: Round,
+        round: VoteRound,
         /// The host of the recorder in question.
         holder: HostId,
         /// The candidate host's report about the cameras, for voters that it can't reach.
-        answers: Option<Box<CameraAnswers>>,
+        answers: Option<Box<CameraProbeResults>>,
     },
     /// A round has ended.
     RoundClosed {
         site: SiteId,
-        round: Round,
+        round: VoteRound,
         #[serde(rename = "closed")]
         outcome: RoundOutcome,
     },
@@ -115,7 +115,7 @@ pub enum Event {
         site: SiteId,
         approval: Option<RestoreApproval>,
         /// Who gave it or took it back.
-        by: Person,
+        by: OperatorName,
     },
     /// Deletion of footage was suspended or resumed.
     #[serde(rename = "Deletion")]
@@ -125,10 +125,10 @@ pub enum Event {
     },
     /// An operator has to act.
     #[serde(rename = "CallPerson")]
-    OperatorNeeded(Alert),
+    OperatorNeeded(OperatorAlert),
 }
 
-impl Event {
+impl ControlEvent {
     /// The site it is about, if it is about one.
     pub fn site(&self) -> Option<&SiteId> {
         match self {
@@ -150,9 +150,9 @@ impl Event {
             | Self::RestoreApprovalChanged { site, .. }
             | Self::FootageReported { site, .. }
             | Self::SiteRevoked(site)
-            | Self::OperatorNeeded(Alert::NoStandbyFree { site } | Alert::ForeignEpoch { site, .. }) => {
-                Some(site)
-            }
+            | Self::OperatorNeeded(
+                OperatorAlert::NoStandbyFree { site } | OperatorAlert::ForeignEpoch { site, .. },
+            ) => Some(site),
             Self::HostRevoked(_) | Self::DeletionSuspended { .. } | Self::OperatorNeeded(_) => None,
         }
     }
@@ -162,10 +162,10 @@ impl Event {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HoldChange {
     Placed {
-        by: Person,
+        by: OperatorName,
     },
     Released {
-        by: Person,
+        by: OperatorName,
     },
     #[serde(rename = "Over")]
     Expired,
@@ -188,7 +188,7 @@ pub enum RoundOutcome {
 
 /// A problem that only an operator can solve.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Alert {
+pub enum OperatorAlert {
     /// Too many sites became unreachable at once.
     #[serde(rename = "ManyDark")]
     ManySitesDark {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 use wire::holds::{HOLD_CAMERAS_MAX, HOLD_REASON_BYTES_MAX};
 
-use crate::control::person::Person;
+use crate::control::person::OperatorName;
 use crate::ids::{CameraId, SiteId};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -29,7 +29,7 @@ impl std::fmt::Display for HoldId {
 
 /// A request to keep footage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HoldOrder {
+pub struct HoldSpec {
     /// Empty: all cameras of the site.
     pub cameras: BTreeSet<CameraId>,
     pub from: UnixMicros,
@@ -37,13 +37,13 @@ pub struct HoldOrder {
     /// When the hold expires.
     pub until: UnixMicros,
     pub reason: String,
-    pub by: Person,
+    pub by: OperatorName,
 }
 
 /// A hold in the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hold {
-    pub order: HoldOrder,
+    pub order: HoldSpec,
     /// When it was placed, by the leader's wall clock.
     pub placed: UnixMicros,
     /// When the site confirmed it, by the leader's wall clock. Until then only the hub protects the footage.
@@ -55,7 +55,7 @@ pub struct Hold {
 /// Records that a hold was lifted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoldRelease {
-    pub by: Person,
+    pub by: OperatorName,
     /// When, by the leader's wall clock.
     pub at: UnixMicros,
 }
@@ -111,7 +111,7 @@ pub enum InvalidHold {
     ForeignCamera(CameraId),
 }
 
-impl HoldOrder {
+impl HoldSpec {
     /// Checks a hold for this site.
     pub fn check(&self, site: &SiteId) -> Result<(), InvalidHold> {
         let foreign = self.cameras.iter().find(|camera| camera.site() != site.as_str());

@@ -10,35 +10,35 @@ use crate::ids::HostId;
 
 /// A host. Never removed from the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Host {
+pub struct HostRecord {
     pub spec: HostSpec,
     pub revoked: bool,
 }
 
 /// All hosts. The hub nodes among them are indexed, since they are few among the machines of many sites.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "BTreeMap<HostId, Host>", into = "BTreeMap<HostId, Host>")]
+#[serde(from = "BTreeMap<HostId, HostRecord>", into = "BTreeMap<HostId, HostRecord>")]
 pub(super) struct Hosts {
-    all: BTreeMap<HostId, Host>,
+    all: BTreeMap<HostId, HostRecord>,
     nodes: Vec<HostId>,
 }
 
-impl From<BTreeMap<HostId, Host>> for Hosts {
-    fn from(all: BTreeMap<HostId, Host>) -> Self {
+impl From<BTreeMap<HostId, HostRecord>> for Hosts {
+    fn from(all: BTreeMap<HostId, HostRecord>) -> Self {
         let mut hosts = Self::default();
         all.into_iter().for_each(|(id, host)| hosts.insert(id, host));
         hosts
     }
 }
 
-impl From<Hosts> for BTreeMap<HostId, Host> {
+impl From<Hosts> for BTreeMap<HostId, HostRecord> {
     fn from(hosts: Hosts) -> Self {
         hosts.all
     }
 }
 
 impl Deref for Hosts {
-    type Target = BTreeMap<HostId, Host>;
+    type Target = BTreeMap<HostId, HostRecord>;
 
     fn deref(&self) -> &Self::Target {
         &self.all
@@ -47,11 +47,11 @@ impl Deref for Hosts {
 
 impl Hosts {
     /// The caller must not change the host's kind.
-    pub(super) fn get_mut(&mut self, host: &HostId) -> Option<&mut Host> {
+    pub(super) fn get_mut(&mut self, host: &HostId) -> Option<&mut HostRecord> {
         self.all.get_mut(host)
     }
 
-    pub(super) fn insert(&mut self, host: HostId, what: Host) {
+    pub(super) fn insert(&mut self, host: HostId, what: HostRecord) {
         if matches!(what.spec.kind, HostKind::Node(_)) {
             let place = self.nodes.partition_point(|known| *known < host);
             self.nodes.insert(place, host.clone());
@@ -60,7 +60,7 @@ impl Hosts {
     }
 
     /// The hub nodes among them.
-    pub(super) fn nodes(&self) -> impl Iterator<Item = (&HostId, &Host)> {
+    pub(super) fn nodes(&self) -> impl Iterator<Item = (&HostId, &HostRecord)> {
         self.nodes.iter().filter_map(|id| Some((id, self.all.get(id)?)))
     }
 }

@@ -6,8 +6,8 @@ use access::SecretHash;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
-use super::membership::Role;
-use super::person::Person;
+use super::membership::NodeRole;
+use super::person::OperatorName;
 use crate::ids::{HostId, NodeId, SiteId};
 
 /// Number of stored tokens. Beyond it, the oldest one that can't be used any more is forgotten.
@@ -31,7 +31,7 @@ pub struct JoinToken {
     pub invitation: Invitation,
     /// By the leader's wall clock.
     pub expires: UnixMicros,
-    pub by: Person,
+    pub by: OperatorName,
     pub used: Option<UnixMicros>,
     pub cancelled: bool,
 }
@@ -59,7 +59,7 @@ pub struct NodeInvitation {
     pub name: HostId,
     /// `host:port`
     pub address: String,
-    pub role: Role,
+    pub role: NodeRole,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -11,7 +11,7 @@ use crate::ids::NodeId;
 
 /// What a node stores. Both kinds vote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Role {
+pub enum NodeRole {
     Full,
     Witness,
 }
@@ -42,27 +42,27 @@ impl Membership {
     }
 
     /// Counts the votes of `said` in each set.
-    pub fn count(&self, said: &BTreeSet<NodeId>) -> Vec<Tally> {
+    pub fn count(&self, said: &BTreeSet<NodeId>) -> Vec<VoteTally> {
         let tally =
-            |set: &BTreeSet<NodeId>| Tally { said: set.intersection(said).count(), voters: set.len() };
+            |set: &BTreeSet<NodeId>| VoteTally { said: set.intersection(said).count(), voters: set.len() };
         self.sets.iter().map(tally).collect()
     }
 
     /// Whether these nodes are a majority of the configured voters in every set.
     pub fn is_majority(&self, said: &BTreeSet<NodeId>) -> bool {
-        !self.sets.is_empty() && self.count(said).iter().all(Tally::is_majority)
+        !self.sets.is_empty() && self.count(said).iter().all(VoteTally::is_majority)
     }
 }
 
 /// A count in one set of voters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tally {
+pub struct VoteTally {
     pub said: usize,
     /// Number of configured voters, whether they are running or not.
     pub voters: usize,
 }
 
-impl Tally {
+impl VoteTally {
     pub fn is_majority(&self) -> bool {
         self.said * 2 > self.voters
     }

@@ -1,6 +1,6 @@
 //! The control log's state machine: everything that the hub's nodes agree on.
 //!
-//! [`State::apply`] applies committed commands in order and does all checks, since the state may have changed
+//! [`ControlState::apply`] applies committed commands in order and does all checks, since the state may have changed
 //! after a command was proposed. Every replica gets the same result. Time is only known as the leader's
 //! timestamp, and no safety check depends on it.
 //!
@@ -36,18 +36,22 @@ pub mod state;
 
 pub use certificate::{ConfigNotNewer, ConfigVersion, REVISION_STEP_MAX, RestoreApproval};
 pub use command::{
-    Command, FailbackCompletion, Finding, HandOverState, PlannedOutage, TakeoverReason, Verdict,
+    ControlCommand, FailbackCompletion, HandOverState, PlannedOutage, RoundFinding, RoundVerdict,
+    TakeoverReason,
 };
 pub use decision::{AuthorityDecision, AuthorityReason, RoundResult};
-pub use drill::{DRILL_MAX, DRILL_MIN, Drill, DrillKind, DrillOrder, DrillsAllowed, LastDrill};
-pub use event::{Alert, Event, HoldChange, RoundOutcome};
-pub use hold::{HOLD_MAX, HOLD_SPAN_MAX, Hold, HoldId, HoldOrder, HoldRelease, HoldStage, InvalidHold};
-pub use hosts::Host;
-pub use membership::{Membership, Role, Tally};
-pub use person::Person;
-pub use refusal::{IneligibleReason, Refusal};
-pub use spec::{BitsPerSecond, CameraSpec, FailbackPolicy, HostKind, HostSpec, Load, SiteSpec, Tier};
+pub use drill::{DRILL_MAX, DRILL_MIN, Drill, DrillKind, DrillSpec, DrillsAllowed, LastDrill};
+pub use event::{ControlEvent, HoldChange, OperatorAlert, RoundOutcome};
+pub use hold::{HOLD_MAX, HOLD_SPAN_MAX, Hold, HoldId, HoldRelease, HoldSpec, HoldStage, InvalidHold};
+pub use hosts::HostRecord;
+pub use membership::{Membership, NodeRole, VoteTally};
+pub use person::OperatorName;
+pub use refusal::{CommandRefusal, IneligibleReason};
+pub use spec::{
+    BitsPerSecond, CameraSpec, FailbackPolicy, HostKind, HostSpec, RecordingLoad, SiteSpec, StandbyTier,
+};
 pub use stamp::LogStamp;
 pub use state::{
-    ExposedCameraPasswords, Failback, Lineage, NodeRecord, OpenRound, Removal, Site, StandbyRejected, State,
+    ControlLogId, ControlState, ExposedCameraPasswords, Failback, NodeRecord, OpenRound, RemovedSite,
+    SiteRecord, StandbyRejected,
 };

@@ -1,4 +1,4 @@
 //! Names of operators.
 
 /// The name of an operator, for the audit log.
-pub type Person = String;
+pub type OperatorName = String;

@@ -7,14 +7,14 @@ use super::certificate::ConfigNotNewer;
 use super::drill::DrillsAllowed;
 use super::hold::{HoldId, InvalidHold};
 use super::join::JoinRefusal;
-use super::membership::Tally;
+use super::membership::VoteTally;
 use crate::authority::{AuthorityStage, InvalidTransition};
-use crate::epoch::{Epoch, Round, Term};
+use crate::epoch::{Epoch, Term, VoteRound};
 use crate::ids::{CameraId, HostId, NodeId, SiteId};
 
 /// Why a command was refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
-pub enum Refusal {
+pub enum CommandRefusal {
     /// The id was used before.
     #[error("{0} was used before: choose a new id")]
     NodeIdUsed(NodeId),
@@ -68,14 +68,14 @@ pub enum Refusal {
     Cameras(#[from] catalog::Rejection),
     /// A round of this term is open already.
     #[error("round {0:?} is open already")]
-    RoundAlreadyOpen(Round),
+    RoundAlreadyOpen(VoteRound),
     /// The round doesn't exist or was closed.
     #[error("round {0:?} is not open")]
-    RoundNotOpen(Round),
+    RoundNotOpen(VoteRound),
     /// The round was opened by an earlier leader.
     #[error("round {round:?} was opened in term {opened:?}, this is term {now:?}")]
     StaleTerm {
-        round: Round,
+        round: VoteRound,
         opened: Term,
         /// When the verdict was proposed.
         now: Term,
@@ -84,7 +84,7 @@ pub enum Refusal {
     #[error("{asked} has no authority over {site}, {holder} has")]
     NoAuthority { site: SiteId, asked: HostId, holder: HostId },
     #[error("not confirmed by a majority of the voters: {0:?}")]
-    NoMajority(Vec<Tally>),
+    NoMajority(Vec<VoteTally>),
     /// Authority has changed since this was decided.
     #[error("authority has changed meanwhile: the epoch is {now}, not {expected}")]
     EpochMoved { expected: Epoch, now: Epoch },

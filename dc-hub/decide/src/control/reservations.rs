@@ -6,27 +6,29 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::event::Event;
-use super::spec::Load;
-use super::state::{Site, State};
+use super::event::ControlEvent;
+use super::spec::RecordingLoad;
+use super::state::{ControlState, SiteRecord};
 use crate::ids::{HostId, SiteId};
 
-impl Site {
+impl SiteRecord {
     /// The load that its standby adds to a host: the main streams of all cameras, within the site's budget.
-    pub fn load(&self) -> Load {
-        let zero = Load::default();
-        let all =
-            self.cameras.values().fold(zero, |sum, camera| sum + Load { streams: 1, rate: camera.main_rate });
+    pub fn load(&self) -> RecordingLoad {
+        let zero = RecordingLoad::default();
+        let all = self
+            .cameras
+            .values()
+            .fold(zero, |sum, camera| sum + RecordingLoad { streams: 1, rate: camera.main_rate });
         let most = self.spec.standby_budget();
-        Load { streams: all.streams.min(most.streams), rate: all.rate.min(most.rate) }
+        RecordingLoad { streams: all.streams.min(most.streams), rate: all.rate.min(most.rate) }
     }
 
     /// The load that is reserved for the site on this host.
-    pub fn reserved_on(&self, host: &HostId) -> Load {
+    pub fn reserved_on(&self, host: &HostId) -> RecordingLoad {
         match self.has_place_on(host) {
             // A log of an earlier version noted nothing.
             true => self.reserved.get(host).copied().unwrap_or_else(|| self.load()),
-            false => Load::default(),
+            false => RecordingLoad::default(),
         }
     }
 
@@ -35,16 +37,16 @@ impl Site {
     }
 }
 
-impl State {
+impl ControlState {
     /// The load that is reserved on a host for all sites except `without`.
-    pub fn reserved_for_others(&self, host: &HostId, without: &SiteId) -> Load {
+    pub fn reserved_for_others(&self, host: &HostId, without: &SiteId) -> RecordingLoad {
         let others = self.sites.iter().filter(|(name, _)| *name != without);
-        others.fold(Load::default(), |sum, (_, site)| sum + site.reserved_on(host))
+        others.fold(RecordingLoad::default(), |sum, (_, site)| sum + site.reserved_on(host))
     }
 
     /// Updates the reservations of the changed sites. A site that has outgrown the capacity of its standby
     /// host loses it; a standby with authority stays, within its old reservation.
-    pub(super) fn update_reservations(&mut self, changed: BTreeSet<SiteId>) -> Vec<Event> {
+    pub(super) fn update_reservations(&mut self, changed: BTreeSet<SiteId>) -> Vec<ControlEvent> {
         let mut events = Vec::new();
         for name in changed {
             let Some(site) = self.sites.get(&name) else { continue };
@@ -56,14 +58,14 @@ impl State {
             site.reserved = reserved;
             if outgrown {
                 site.placement = None;
-                events.push(Event::StandbyAssigned { site: name, host: None });
+                events.push(ControlEvent::StandbyAssigned { site: name, host: None });
             }
         }
         events
     }
 
     /// The reservations of a site, and whether it has outgrown its standby host.
-    fn reservations(&self, name: &SiteId, site: &Site) -> (BTreeMap<HostId, Load>, bool) {
+    fn reservations(&self, name: &SiteId, site: &SiteRecord) -> (BTreeMap<HostId, RecordingLoad>, bool) {
         let (wanted, mut outgrown) = (site.load(), false);
         let mut reserved = BTreeMap::new();
         for host in site.places() {

@@ -14,12 +14,12 @@ pub struct BitsPerSecond(pub u64);
 
 /// The load of recording, and the capacity of a host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Load {
+pub struct RecordingLoad {
     pub streams: u32,
     pub rate: BitsPerSecond,
 }
 
-impl Load {
+impl RecordingLoad {
     /// Whether `self` fits into `capacity`.
     pub fn fits(self, capacity: Self) -> bool {
         self.streams <= capacity.streams && self.rate <= capacity.rate
@@ -34,7 +34,7 @@ impl Load {
     }
 }
 
-impl Add for Load {
+impl Add for RecordingLoad {
     type Output = Self;
     fn add(self, other: Self) -> Self {
         Self {
@@ -44,7 +44,7 @@ impl Add for Load {
     }
 }
 
-impl AddAssign for Load {
+impl AddAssign for RecordingLoad {
     fn add_assign(&mut self, other: Self) {
         *self = *self + other;
     }
@@ -53,10 +53,10 @@ impl AddAssign for Load {
 impl HostSpec {
     /// The capacity to plan with. It is unlimited for a site's machine, since that only records the cameras
     /// in its own configuration.
-    pub fn usable_capacity(&self) -> Load {
+    pub fn usable_capacity(&self) -> RecordingLoad {
         match self.kind {
             HostKind::Node(_) => self.capacity,
-            HostKind::Site(_) => Load { streams: u32::MAX, rate: BitsPerSecond(u64::MAX) },
+            HostKind::Site(_) => RecordingLoad { streams: u32::MAX, rate: BitsPerSecond(u64::MAX) },
         }
     }
 }
@@ -66,7 +66,7 @@ impl HostSpec {
 pub struct HostSpec {
     pub kind: HostKind,
     /// Its recording capacity as a standby.
-    pub capacity: Load,
+    pub capacity: RecordingLoad,
     /// The failure domain: hosts in the same room or datacenter share one.
     pub domain: String,
     /// It is being emptied and gets no further standbys.
@@ -89,7 +89,7 @@ pub struct SiteSpec {
     /// Sites with higher values get standby capacity first.
     pub priority: u8,
     /// How much of its standby is prepared in advance.
-    pub tier: Tier,
+    pub tier: StandbyTier,
     /// Who returns authority to the site, and when.
     pub failback: FailbackPolicy,
     /// The bandwidth of the site's uplink.
@@ -109,8 +109,8 @@ fn unlimited() -> u32 {
 
 impl SiteSpec {
     /// The largest load that its standby may add.
-    pub fn standby_budget(&self) -> Load {
-        Load { streams: self.streams_max, rate: budget(self.uplink) }
+    pub fn standby_budget(&self) -> RecordingLoad {
+        RecordingLoad { streams: self.streams_max, rate: standby_uplink_budget(self.uplink) }
     }
 }
 
@@ -130,7 +130,7 @@ pub struct CameraSpec {
 
 /// How much of a standby is prepared before a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Tier {
+pub enum StandbyTier {
     /// The standby always records, in parallel to the site.
     Hot,
     /// Stream descriptions are cached, so that the standby can connect at once.
@@ -159,6 +159,6 @@ impl Default for FailbackPolicy {
 }
 
 /// The share of an uplink that standbys may use: 80 %.
-pub fn budget(uplink: BitsPerSecond) -> BitsPerSecond {
+pub fn standby_uplink_budget(uplink: BitsPerSecond) -> BitsPerSecond {
     BitsPerSecond(uplink.0 / 5 * 4)
 }

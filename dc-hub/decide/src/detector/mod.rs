@@ -1,7 +1,7 @@
 //! Failure detection: how long has a recorder been silent, and how long must it be before it counts as
 //! failed?
 //!
-//! There is one [`Detector`] per voter, site and host from which heartbeats are expected. The required
+//! There is one [`FailureDetector`] per voter, site and host from which heartbeats are expected. The required
 //! silence depends on what is known about the network path. If the site's cameras have answered without
 //! interruption over the path of the last heartbeat, a few seconds are enough. After an interruption of that
 //! path, the recorder gets time to reconnect. Without any answers of cameras the timeout is longest.
@@ -19,14 +19,14 @@ pub mod timers;
 pub use fitness::{AbstainReason, NodeHealth, VoterFitness};
 pub(crate) use path::PathView;
 pub use silence::{ObservedSilence, SilenceEvidence};
-pub use timers::Timers;
+pub use timers::DetectorTimers;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use wire::OriginId;
 
-use crate::evidence::CameraAnswers;
+use crate::evidence::CameraProbeResults;
 use crate::heartbeat::Heartbeat;
 use crate::ids::{CameraId, PathId};
 use crate::time::BootInstant;
@@ -38,7 +38,7 @@ const RUNS_REMEMBERED: usize = 8;
 
 /// What one voter knows about one recorder.
 #[derive(Clone, Debug)]
-pub struct Detector {
+pub struct FailureDetector {
     /// Silence is counted from here at the earliest: the start of watching, or the end of a problem of this
     /// voter itself.
     watching_since: BootInstant,
@@ -85,7 +85,7 @@ pub enum HeartbeatAge {
     },
 }
 
-impl Detector {
+impl FailureDetector {
     pub fn new(now: BootInstant) -> Self {
         Self {
             watching_since: now,
@@ -103,7 +103,7 @@ impl Detector {
         now: BootInstant,
         path: &PathId,
         beat: &Heartbeat,
-        timers: &Timers,
+        timers: &DetectorTimers,
     ) -> HeartbeatAge {
         let first = match &mut self.last_heartbeat {
             Some(last) if last.origin == beat.origin && beat.number <= last.number => {
@@ -126,7 +126,7 @@ impl Detector {
     }
 
     /// A standby's host reported which cameras answer.
-    pub fn handle_answers(&mut self, now: BootInstant, answers: &CameraAnswers) {
+    pub fn handle_answers(&mut self, now: BootInstant, answers: &CameraProbeResults) {
         let view = PathView::of(now, answers);
         if let Some((from, to)) = self.pending
             && view.observed_until() >= to
@@ -171,18 +171,18 @@ impl Detector {
     }
 
     /// Whether the last heartbeat is recent enough to count the recorder as running.
-    pub fn is_fresh(&self, now: BootInstant, timers: &Timers) -> bool {
+    pub fn is_fresh(&self, now: BootInstant, timers: &DetectorTimers) -> bool {
         self.last_heartbeat().is_some_and(|at| now.since(at) <= timers.heartbeat_fresh)
     }
 
     /// The observed silence, if it is long enough to count the recorder as failed.
-    pub fn observed_silence(&self, now: BootInstant, timers: &Timers) -> Option<ObservedSilence> {
+    pub fn observed_silence(&self, now: BootInstant, timers: &DetectorTimers) -> Option<ObservedSilence> {
         let quiet = silence::observe(self, now, timers);
         (quiet.silent_for >= quiet.required).then_some(quiet)
     }
 
-    /// When to call [`Detector::observed_silence`] again, if nothing happens before.
-    pub fn next_check(&self, now: BootInstant, timers: &Timers) -> BootInstant {
+    /// When to call [`FailureDetector::observed_silence`] again, if nothing happens before.
+    pub fn next_check(&self, now: BootInstant, timers: &DetectorTimers) -> BootInstant {
         let first = self.silent_since() + timers.short_silence(self.gaps.p999());
         let last = self.silent_since() + timers.long_silence;
         match now {
@@ -193,14 +193,14 @@ impl Detector {
     }
 
     /// The candidate host's last report, if it is recent and a camera answered.
-    pub fn answers(&self, now: BootInstant, timers: &Timers) -> Option<&CameraAnswers> {
+    pub fn answers(&self, now: BootInstant, timers: &DetectorTimers) -> Option<&CameraProbeResults> {
         let view = self.path.as_ref()?;
         (view.is_fresh(now, timers) && view.answers.any_camera_answers()).then_some(&view.answers)
     }
 
     /// Cameras of which nothing new becomes durable although they answer the candidate host. Empty while no
     /// heartbeats are heard.
-    pub fn stalled(&self, now: BootInstant, timers: &Timers) -> BTreeSet<CameraId> {
+    pub fn stalled(&self, now: BootInstant, timers: &DetectorTimers) -> BTreeSet<CameraId> {
         let Some(answers) = self.answers(now, timers).filter(|_| self.is_fresh(now, timers)) else {
             return BTreeSet::new();
         };
@@ -237,7 +237,7 @@ impl Detector {
 
     /// Records the gap that ends now. A long one counts only if the path was up meanwhile, which the next
     /// report tells.
-    fn record_gap(&mut self, now: BootInstant, first: bool, timers: &Timers) {
+    fn record_gap(&mut self, now: BootInstant, first: bool, timers: &DetectorTimers) {
         let Some(last) = self.last_heartbeat().filter(|at| !first && *at >= self.watching_since) else {
             return;
         };
@@ -251,7 +251,7 @@ impl Detector {
 
     /// Runs have no order, so a late heartbeat of an earlier run looks like a restart. A run that was wrongly
     /// considered ended is accepted again once the run that seemed to replace it is silent.
-    fn is_new_run(&self, now: BootInstant, beat: &Heartbeat, timers: &Timers) -> bool {
+    fn is_new_run(&self, now: BootInstant, beat: &Heartbeat, timers: &DetectorTimers) -> bool {
         match self.ended.iter().find(|(origin, _)| *origin == beat.origin) {
             None => true,
             Some((_, number)) => beat.number > *number && !self.is_fresh(now, timers),

@@ -1,23 +1,23 @@
 //! A host's report about cameras, converted to this voter's boot clock.
 
-use super::Timers;
-use crate::evidence::CameraAnswers;
+use super::DetectorTimers;
+use crate::evidence::CameraProbeResults;
 use crate::time::BootInstant;
 
 /// A report and its time of arrival.
 #[derive(Clone, Debug)]
 pub(crate) struct PathView {
     pub(crate) received: BootInstant,
-    pub(crate) answers: CameraAnswers,
+    pub(crate) answers: CameraProbeResults,
 }
 
 impl PathView {
-    pub(crate) fn of(now: BootInstant, answers: &CameraAnswers) -> Self {
+    pub(crate) fn of(now: BootInstant, answers: &CameraProbeResults) -> Self {
         Self { received: now, answers: answers.clone() }
     }
 
     /// Whether it is recent enough to describe the present.
-    pub(crate) fn is_fresh(&self, now: BootInstant, timers: &Timers) -> bool {
+    pub(crate) fn is_fresh(&self, now: BootInstant, timers: &DetectorTimers) -> bool {
         now.since(self.received) <= timers.answers_fresh
     }
 

@@ -30,27 +30,28 @@ impl CameraProgress {
 
 /// Applies a heartbeat. Cameras usually come in the same order, so the lookup by position succeeds.
 pub(super) fn update(cameras: &mut Vec<CameraProgress>, now: BootInstant, beat: &Heartbeat) {
-    for (at, said) in beat.cameras.iter().enumerate() {
+    for (at, reported) in beat.cameras.iter().enumerate() {
         let place = match cameras.get(at) {
-            Some(known) if known.camera == said.camera => Some(at),
-            _ => cameras.iter().position(|known| known.camera == said.camera),
+            Some(known) if known.camera == reported.camera => Some(at),
+            _ => cameras.iter().position(|known| known.camera == reported.camera),
         };
         let Some(known) = place.map(|place| &mut cameras[place]) else {
             cameras.push(CameraProgress {
-                camera: said.camera.clone(),
-                keyframes: said.keyframes,
-                state: said.state,
-                durable: said.durable,
+                camera: reported.camera.clone(),
+                keyframes: reported.keyframes,
+                state: reported.state,
+                durable: reported.durable,
                 last_progress: now,
             });
             continue;
         };
-        if said.state == CameraState::Idle || said.durable > known.durable {
+        if reported.state == CameraState::Idle || reported.durable > known.durable {
             known.last_progress = now;
         }
-        (known.state, known.durable, known.keyframes) = (said.state, said.durable, said.keyframes);
+        (known.state, known.durable, known.keyframes) =
+            (reported.state, reported.durable, reported.keyframes);
     }
     if cameras.len() > beat.cameras.len() {
-        cameras.retain(|known| beat.cameras.iter().any(|said| said.camera == known.camera));
+        cameras.retain(|known| beat.cameras.iter().any(|reported| reported.camera == known.camera));
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Detector, Timers};
+use super::{DetectorTimers, FailureDetector};
 use crate::time::BootInstant;
 
 /// The silence of a recorder, as observed by one voter.
@@ -43,7 +43,11 @@ pub enum SilenceEvidence {
 }
 
 /// The silence observed now, and how long it must last.
-pub(super) fn observe(detector: &Detector, now: BootInstant, timers: &Timers) -> ObservedSilence {
+pub(super) fn observe(
+    detector: &FailureDetector,
+    now: BootInstant,
+    timers: &DetectorTimers,
+) -> ObservedSilence {
     let silent_for = detector.silent_for(now);
     let gap_p999 = detector.gaps.p999();
     let short = timers.short_silence(gap_p999);

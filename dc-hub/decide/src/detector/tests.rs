@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use super::fitness::FitnessLimits;
 use super::*;
-use crate::evidence::CameraAnswers;
+use crate::evidence::CameraProbeResults;
 use crate::fixtures::{answers, beat, camera, hub, ms, no_answers, secs, site, wan};
 use crate::heartbeat::CameraState;
 use crate::ids::PathId;
 
 /// A detector in virtual time. By default, heartbeats and reports arrive every 500 ms.
 struct Scene {
-    detector: Detector,
-    timers: Timers,
+    detector: FailureDetector,
+    timers: DetectorTimers,
     now: BootInstant,
     number: u64,
     run: u8,
@@ -25,9 +25,9 @@ struct Scene {
 impl Scene {
     /// After ten minutes of quiet work.
     fn running() -> Self {
-        let timers = Timers::default();
+        let timers = DetectorTimers::default();
         let mut scene = Self {
-            detector: Detector::new(BootInstant(0)),
+            detector: FailureDetector::new(BootInstant(0)),
             timers,
             now: BootInstant(0),
             number: 0,
@@ -40,10 +40,10 @@ impl Scene {
         scene
     }
 
-    fn report(&self) -> CameraAnswers {
+    fn report(&self) -> CameraProbeResults {
         let path_up_for = self.path.map(|since| self.now.since(since));
         let base = if path_up_for.is_some() { answers(1, hub(1)) } else { no_answers(1, hub(1)) };
-        CameraAnswers { path_up_for, path: self.via.clone(), ..base }
+        CameraProbeResults { path_up_for, path: self.via.clone(), ..base }
     }
 
     fn beat(&mut self) {
@@ -159,7 +159,7 @@ fn a_short_break_of_the_path_is_not_forgotten_when_the_silence_goes_on() {
 fn a_path_that_broke_with_the_last_beat_proves_nothing_however_late_that_is_noticed() {
     // Recorder and path go at once. The last report before the break is still fresh when two seconds are over.
     let mut scene = Scene::running();
-    let last = CameraAnswers { age: ms(400), ..scene.report() };
+    let last = CameraProbeResults { age: ms(400), ..scene.report() };
     let beat_at = scene.now;
     scene.detector.handle_answers(beat_at + ms(900), &last);
     let now = beat_at + ms(2_100);
@@ -183,7 +183,7 @@ fn the_short_timer_is_three_times_the_longest_usual_gap() {
     let p999 = scene.detector.gap_p999();
     assert!(p999 >= secs(2), "{p999:?}");
     assert!(
-        scene.silence_until_quiet() >= Timers::default().short_silence_max,
+        scene.silence_until_quiet() >= DetectorTimers::default().short_silence_max,
         "three times that, but for the cap"
     );
 }
@@ -223,9 +223,9 @@ fn stale_and_duplicate_heartbeats_do_not_prove_liveness() {
 #[test]
 fn a_late_beat_of_an_earlier_run_does_not_silence_the_living_one() {
     // A voter that has just started hears run 2, and then, out of a clogged link, run 1.
-    let timers = Timers::default();
-    let (mut detector, path, mut now) = (Detector::new(BootInstant(0)), wan(), BootInstant(0));
-    let hear = |detector: &mut Detector, now: BootInstant, run: u8, number: u64| {
+    let timers = DetectorTimers::default();
+    let (mut detector, path, mut now) = (FailureDetector::new(BootInstant(0)), wan(), BootInstant(0));
+    let hear = |detector: &mut FailureDetector, now: BootInstant, run: u8, number: u64| {
         detector.handle_heartbeat(now, &path, &beat(1, run, number), &timers)
     };
     hear(&mut detector, now, 2, 10);
@@ -245,7 +245,7 @@ fn a_late_beat_of_an_earlier_run_does_not_silence_the_living_one() {
 
 #[test]
 fn however_bad_the_gaps_a_recorder_is_given_up_in_four_seconds() {
-    let timers = Timers::default();
+    let timers = DetectorTimers::default();
     assert_eq!(timers.short_silence(ms(500)), secs(2));
     assert_eq!(timers.short_silence(ms(1_200)), ms(3_600));
     assert_eq!(timers.short_silence(secs(14)), secs(4));
@@ -266,8 +266,8 @@ fn an_unhealthy_voter_counts_silence_from_its_recovery() {
 
 #[test]
 fn a_voter_that_never_heard_it_waits_the_long_timer() {
-    let timers = Timers::default();
-    let mut detector = Detector::new(BootInstant(0));
+    let timers = DetectorTimers::default();
+    let mut detector = FailureDetector::new(BootInstant(0));
     detector.handle_answers(BootInstant(0) + secs(14), &answers(1, hub(1)));
     assert!(detector.observed_silence(BootInstant(0) + secs(14), &timers).is_none());
     assert!(detector.observed_silence(BootInstant(0) + secs(15), &timers).is_some());

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// Every timer of the detector.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Timers {
+pub struct DetectorTimers {
     pub heartbeat_interval: Duration,
     /// A recorder counts as running while its last heartbeat is younger than this.
     pub heartbeat_fresh: Duration,
@@ -30,7 +30,7 @@ pub struct Timers {
     pub recheck_interval: Duration,
 }
 
-impl Default for Timers {
+impl Default for DetectorTimers {
     fn default() -> Self {
         let heartbeat_interval = Duration::from_millis(500);
         Self {
@@ -49,7 +49,7 @@ impl Default for Timers {
     }
 }
 
-impl Timers {
+impl DetectorTimers {
     /// The short timeout for a recorder with this 99.9th percentile of gaps between heartbeats.
     pub fn short_silence(&self, gap_p999: Duration) -> Duration {
         (3 * gap_p999).min(self.short_silence_max).max(self.short_silence_min)

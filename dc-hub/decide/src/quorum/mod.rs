@@ -23,6 +23,6 @@ mod watch;
 mod tests;
 
 pub use node::QuorumNode;
-pub use output::{HeartbeatGossip, Hint, Output, VerdictReport};
-pub use settings::Settings;
-pub use verdict::{Facts, HeardBy, SiteVerdict, judge};
+pub use output::{HeartbeatGossip, LeaderHint, QuorumAction, VerdictReport};
+pub use settings::QuorumSettings;
+pub use verdict::{HeardBy, SiteVerdict, VerdictInputs, site_verdict};

@@ -8,18 +8,18 @@ use rand::rngs::SmallRng;
 use wire::OriginId;
 
 use super::leader::Leader;
-use super::output::{HeartbeatGossip, Hint, Output};
+use super::output::{HeartbeatGossip, LeaderHint, QuorumAction};
 use super::retry::{ProposalKind, Retry};
-use super::settings::Settings;
+use super::settings::QuorumSettings;
 use super::voter;
 use super::watch::Watch;
-use crate::control::{Event, State};
+use crate::control::{ControlEvent, ControlState};
 use crate::detector::{AbstainReason, NodeHealth};
 use crate::epoch::Term;
-use crate::evidence::CameraAnswers;
+use crate::evidence::CameraProbeResults;
 use crate::heartbeat::{Goodbye, Heartbeat};
 use crate::ids::{CameraId, HostId, NodeId, PathId, SiteId};
-use crate::recording::{CameraStatus, Recording};
+use crate::recording::{CameraStatus, RecordingTracker};
 use crate::time::BootInstant;
 
 /// The deciding part of one hub node. Its state is not stored; a restarted node begins anew.
@@ -27,21 +27,21 @@ use crate::time::BootInstant;
 pub struct QuorumNode {
     me: NodeId,
     watch: Watch,
-    recording: Recording,
+    recording: RecordingTracker,
     last_unheard_report: BootInstant,
     retry: Retry,
     leader: Option<Leader>,
     random: SmallRng,
-    out: VecDeque<Output>,
+    out: VecDeque<QuorumAction>,
     wake: BootInstant,
 }
 
 impl QuorumNode {
     /// A node that has heard nothing yet.
-    pub fn new(me: NodeId, settings: Settings, now: BootInstant, seed: u64) -> Self {
+    pub fn new(me: NodeId, settings: QuorumSettings, now: BootInstant, seed: u64) -> Self {
         Self {
             me,
-            recording: Recording::new(me, settings.timers.clone(), now),
+            recording: RecordingTracker::new(me, settings.timers.clone(), now),
             last_unheard_report: now,
             watch: Watch::new(settings),
             retry: Retry::default(),
@@ -110,7 +110,7 @@ impl QuorumNode {
     }
 
     /// A host reported which of a site's cameras answer.
-    pub fn handle_answers(&mut self, now: BootInstant, answers: &CameraAnswers) {
+    pub fn handle_answers(&mut self, now: BootInstant, answers: &CameraProbeResults) {
         self.notice_lateness(now);
         self.recording.handle_answers(now, answers);
         if self.watch.handle_answers(now, answers) {
@@ -119,7 +119,7 @@ impl QuorumNode {
     }
 
     /// Another node sent a hint.
-    pub fn handle_hint(&mut self, now: BootInstant, from: NodeId, hint: &Hint) {
+    pub fn handle_hint(&mut self, now: BootInstant, from: NodeId, hint: &LeaderHint) {
         self.notice_lateness(now);
         if let Some(leader) = &mut self.leader {
             leader.handle_hint(now, from, hint, &mut self.watch);
@@ -155,10 +155,10 @@ impl QuorumNode {
     }
 
     /// An entry of the log was applied here. `events` is empty if the command was refused.
-    pub fn handle_applied(&mut self, now: BootInstant, state: &State, events: &[Event]) {
+    pub fn handle_applied(&mut self, now: BootInstant, state: &ControlState, events: &[ControlEvent]) {
         self.notice_lateness(now);
         self.watch.handle_applied(now, state, events);
-        let touched: BTreeSet<&SiteId> = events.iter().filter_map(Event::site).collect();
+        let touched: BTreeSet<&SiteId> = events.iter().filter_map(ControlEvent::site).collect();
         if touched.is_empty() {
             // A vote changes nothing but its round.
             self.evaluate_open_rounds(now, state);
@@ -170,7 +170,7 @@ impl QuorumNode {
     }
 
     /// The time of [`Self::poll_timeout`] has come.
-    pub fn handle_timeout(&mut self, now: BootInstant, state: &State) {
+    pub fn handle_timeout(&mut self, now: BootInstant, state: &ControlState) {
         self.notice_lateness(now);
         self.retry.sweep(now, self.watch.settings.ask_again_after_heard);
         self.watch.handle_applied(now, state, &[]);
@@ -190,7 +190,7 @@ impl QuorumNode {
         now: BootInstant,
         from: NodeId,
         hearsay: &HeartbeatGossip,
-        state: &State,
+        state: &ControlState,
     ) {
         match hearsay {
             HeartbeatGossip::Unheard(sites) => {
@@ -198,7 +198,7 @@ impl QuorumNode {
                 for site in sites {
                     let Some(beat) = self.recording.heard_here(now, state, site) else { continue };
                     let gossip = HeartbeatGossip::Heard { site: site.clone(), beat };
-                    self.out.push_back(Output::Gossip { to: Some(from), gossip });
+                    self.out.push_back(QuorumAction::Gossip { to: Some(from), gossip });
                 }
             }
             HeartbeatGossip::Heard { site, beat } => {
@@ -209,11 +209,11 @@ impl QuorumNode {
     }
 
     /// Whether each camera of a site is recorded now, and by whom. Call it about once a second, see
-    /// [`Recording::cameras`].
+    /// [`RecordingTracker::cameras`].
     pub fn cameras(
         &mut self,
         now: BootInstant,
-        state: &State,
+        state: &ControlState,
         site: &SiteId,
     ) -> &BTreeMap<CameraId, CameraStatus> {
         self.recording.cameras(now, state, site)
@@ -232,7 +232,7 @@ impl QuorumNode {
     }
 
     /// The next action for the caller, if there is one.
-    pub fn poll_output(&mut self) -> Option<Output> {
+    pub fn poll_output(&mut self) -> Option<QuorumAction> {
         self.out.pop_front()
     }
 
@@ -242,7 +242,7 @@ impl QuorumNode {
         self.wake
     }
 
-    fn report_unheard(&mut self, now: BootInstant, state: &State) {
+    fn report_unheard(&mut self, now: BootInstant, state: &ControlState) {
         if state.membership().voters().len() < 2
             || now.since(self.last_unheard_report) < self.watch.settings.check_interval
         {
@@ -251,11 +251,11 @@ impl QuorumNode {
         self.last_unheard_report = now;
         let sites = self.recording.unheard(now, state);
         if !sites.is_empty() {
-            self.out.push_back(Output::Gossip { to: None, gossip: HeartbeatGossip::Unheard(sites) });
+            self.out.push_back(QuorumAction::Gossip { to: None, gossip: HeartbeatGossip::Unheard(sites) });
         }
     }
 
-    fn evaluate_open_rounds(&mut self, now: BootInstant, state: &State) {
+    fn evaluate_open_rounds(&mut self, now: BootInstant, state: &ControlState) {
         for (name, site) in state.sites() {
             if site.round.is_some() {
                 self.evaluate(now, state, name);
@@ -263,15 +263,15 @@ impl QuorumNode {
         }
     }
 
-    fn evaluate(&mut self, now: BootInstant, state: &State, name: &SiteId) {
+    fn evaluate(&mut self, now: BootInstant, state: &ControlState, name: &SiteId) {
         let Some(site) = state.site(name) else { return };
         self.watch.follow(now, name, site);
-        let mut said = Vec::new();
-        voter::evaluate((self.me, now), (name, site), state, &mut self.watch, &mut self.retry, &mut said);
+        let mut reports = Vec::new();
+        voter::evaluate((self.me, now), (name, site), state, &mut self.watch, &mut self.retry, &mut reports);
         if let Some(leader) = &mut self.leader {
-            leader.evaluate(now, (name, site), state, &self.watch, &mut self.retry, &mut said);
+            leader.evaluate(now, (name, site), state, &self.watch, &mut self.retry, &mut reports);
         }
-        self.out.extend(said);
+        self.out.extend(reports);
         if let Some(detector) = self.watch.sites.get(name).and_then(|known| known.detector(site.holder())) {
             self.wake = self.wake.min(detector.next_check(now, &self.watch.settings.timers));
         }

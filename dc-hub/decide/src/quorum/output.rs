@@ -2,18 +2,18 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::verdict::{Facts, SiteVerdict};
-use crate::control::Command;
+use super::verdict::{SiteVerdict, VerdictInputs};
+use crate::control::ControlCommand;
 use crate::heartbeat::Heartbeat;
 use crate::ids::{HostId, NodeId, SiteId};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Output {
+pub enum QuorumAction {
     /// Propose this command to the control log. It may be dropped, since it is proposed again while it is
     /// needed.
-    Propose(Command),
+    Propose(ControlCommand),
     /// Send this to the leader. It may get lost.
-    Hint(Hint),
+    Hint(LeaderHint),
     /// Send this to one node or to all others. It may get lost.
     Gossip {
         /// `None`: to all nodes.
@@ -26,7 +26,7 @@ pub enum Output {
 
 /// Messages to the leader that are not in the log. They only make it open a round.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Hint {
+pub enum LeaderHint {
     /// The sender hasn't heard this recorder for long enough.
     Silent { site: SiteId, holder: HostId },
 }
@@ -49,5 +49,5 @@ pub struct VerdictReport {
     #[serde(rename = "line")]
     pub verdict: SiteVerdict,
     /// What it is based on.
-    pub facts: Facts,
+    pub facts: VerdictInputs,
 }

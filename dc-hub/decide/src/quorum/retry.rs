@@ -38,31 +38,31 @@ impl Retry {
         now: BootInstant,
         every: Duration,
         site: &SiteId,
-        wish: ProposalKind,
+        kind: ProposalKind,
     ) -> bool {
-        if let Some(uttered) = self.0.get_mut(site).and_then(|wishes| wishes.get_mut(&wish)) {
+        if let Some(uttered) = self.0.get_mut(site).and_then(|proposals| proposals.get_mut(&kind)) {
             let due = now.since(*uttered) >= every;
             if due {
                 *uttered = now;
             }
             return due;
         }
-        self.0.entry(site.clone()).or_default().insert(wish, now);
+        self.0.entry(site.clone()).or_default().insert(kind, now);
         true
     }
 
     /// Allows the next proposal at once, since the situation has changed.
-    pub(super) fn reset(&mut self, site: &SiteId, wish: ProposalKind) {
-        if let Some(wishes) = self.0.get_mut(site) {
-            wishes.remove(&wish);
+    pub(super) fn reset(&mut self, site: &SiteId, kind: ProposalKind) {
+        if let Some(proposals) = self.0.get_mut(site) {
+            proposals.remove(&kind);
         }
     }
 
     /// Forgets proposals that are older than `every`.
     pub(super) fn sweep(&mut self, now: BootInstant, every: Duration) {
-        self.0.retain(|_, wishes| {
-            wishes.retain(|_, uttered| now.since(*uttered) < every);
-            !wishes.is_empty()
+        self.0.retain(|_, proposals| {
+            proposals.retain(|_, uttered| now.since(*uttered) < every);
+            !proposals.is_empty()
         });
     }
 }

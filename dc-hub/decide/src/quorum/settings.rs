@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use crate::detector::Timers;
+use crate::detector::DetectorTimers;
 use crate::detector::correlated::CorrelatedSilence;
 use crate::detector::fitness::FitnessLimits;
 
 /// Must be the same on all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Settings {
-    pub timers: Timers,
+pub struct QuorumSettings {
+    pub timers: DetectorTimers,
     /// When the silence of several sites counts as one event.
     pub correlation: CorrelatedSilence,
     pub fitness: FitnessLimits,
@@ -45,10 +45,10 @@ pub struct Settings {
     pub hand_over_again: Duration,
 }
 
-impl Default for Settings {
+impl Default for QuorumSettings {
     fn default() -> Self {
         Self {
-            timers: Timers::default(),
+            timers: DetectorTimers::default(),
             correlation: CorrelatedSilence::default(),
             fitness: FitnessLimits::default(),
             retry_interval: Duration::from_millis(500),

@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::control::{PlannedOutage, Tally};
+use crate::control::{PlannedOutage, VoteTally};
 use crate::detector::{AbstainReason, ObservedSilence, SilenceEvidence};
-use crate::epoch::Round;
-use crate::evidence::CameraAnswers;
+use crate::epoch::VoteRound;
+use crate::evidence::CameraProbeResults;
 use crate::heartbeat::Goodbye;
 use crate::ids::{CameraId, HostId, NodeId};
 
 /// What a verdict is based on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Facts {
+pub struct VerdictInputs {
     /// The host of the recorder with authority.
     pub holder: HostId,
     pub planned_outage: Option<PlannedOutage>,
@@ -23,14 +23,14 @@ pub struct Facts {
     pub heard_by: HeardBy,
     /// Cameras that answer, but are not being recorded.
     pub stalled: BTreeSet<CameraId>,
-    pub round: Option<Round>,
+    pub round: Option<VoteRound>,
     /// The voters that heard nothing, and for how long.
     pub votes: BTreeMap<NodeId, ObservedSilence>,
-    pub tallies: Vec<Tally>,
+    pub tallies: Vec<VoteTally>,
     /// Whether every voter has had the time to hear a heartbeat since the round was opened.
     pub voters_had_time: bool,
     /// The candidate host's report, if cameras answer.
-    pub answers: Option<CameraAnswers>,
+    pub answers: Option<CameraProbeResults>,
     /// Whether the candidate host's own node has voted for silence, if it is a voter.
     pub candidate_silent: bool,
     /// Whether the path has been up for long enough for the recorder to reconnect.
@@ -76,7 +76,7 @@ pub enum SiteVerdict {
 }
 
 /// The first matching case counts.
-pub fn judge(facts: &Facts) -> SiteVerdict {
+pub fn site_verdict(facts: &VerdictInputs) -> SiteVerdict {
     match facts.heard_by {
         _ if facts.is_planned() => SiteVerdict::PlannedOutage,
         _ if facts.abstain_reason.is_some() => SiteVerdict::Abstain,
@@ -93,7 +93,7 @@ pub fn judge(facts: &Facts) -> SiteVerdict {
     }
 }
 
-impl Facts {
+impl VerdictInputs {
     /// A restart is waited for, so it is no reason to take over.
     fn is_planned(&self) -> bool {
         !matches!(
@@ -108,7 +108,7 @@ impl Facts {
     }
 
     fn is_majority(&self) -> bool {
-        !self.tallies.is_empty() && self.tallies.iter().all(Tally::is_majority)
+        !self.tallies.is_empty() && self.tallies.iter().all(VoteTally::is_majority)
     }
 
     /// A voter that still hears the recorder needs the next heartbeat to say so. So the verdict waits for the

@@ -1,20 +1,20 @@
 //! The voter: answers rounds from what this node hears itself, and reports silent recorders to the leader.
 
-use super::output::{Hint, Output};
+use super::output::{LeaderHint, QuorumAction};
 use super::retry::{ProposalKind, Retry};
 use super::watch::Watch;
-use crate::control::{Command, OpenRound, PlannedOutage, Site, State};
+use crate::control::{ControlCommand, ControlState, OpenRound, PlannedOutage, SiteRecord};
 use crate::ids::{NodeId, SiteId};
 use crate::time::BootInstant;
 
 /// Checks one site and emits what a voter has to do.
 pub(super) fn evaluate(
     (me, now): (NodeId, BootInstant),
-    (name, site): (&SiteId, &Site),
-    state: &State,
+    (name, site): (&SiteId, &SiteRecord),
+    state: &ControlState,
     watch: &mut Watch,
     retry: &mut Retry,
-    out: &mut Vec<Output>,
+    out: &mut Vec<QuorumAction>,
 ) {
     if site.revoked || !state.membership().contains(me) {
         return;
@@ -32,11 +32,16 @@ pub(super) fn report_heard(
     name: &SiteId,
     watch: &Watch,
     retry: &mut Retry,
-) -> Option<Output> {
+) -> Option<QuorumAction> {
     let asked = watch.sites.get(name)?.open_round.as_ref()?;
     let path = asked.heard.clone()?;
     retry.claim(now, watch.settings.retry_interval, name, ProposalKind::Heard).then(|| {
-        Output::Propose(Command::VoteHeard { site: name.clone(), round: asked.round, voter: me, path })
+        QuorumAction::Propose(ControlCommand::VoteHeard {
+            site: name.clone(),
+            round: asked.round,
+            voter: me,
+            path,
+        })
     })
 }
 
@@ -45,7 +50,7 @@ fn vote(
     (name, open): (&SiteId, &OpenRound),
     watch: &Watch,
     retry: &mut Retry,
-    out: &mut Vec<Output>,
+    out: &mut Vec<QuorumAction>,
 ) {
     if let Some(heard) = report_heard((me, now), name, watch, retry) {
         out.push(heard);
@@ -64,17 +69,17 @@ fn vote(
     let Some(quiet) = quiet else { return };
     if !open.silent.contains_key(&me) && retry.claim(now, every, name, ProposalKind::Silent) {
         let (site, round) = (name.clone(), open.round);
-        out.push(Output::Propose(Command::VoteSilent { site, round, voter: me, quiet }));
+        out.push(QuorumAction::Propose(ControlCommand::VoteSilent { site, round, voter: me, quiet }));
     }
 }
 
 /// Reports a silent recorder to the leader, which may still hear it.
 fn hint(
     now: BootInstant,
-    (name, site): (&SiteId, &Site),
+    (name, site): (&SiteId, &SiteRecord),
     watch: &Watch,
     retry: &mut Retry,
-    out: &mut Vec<Output>,
+    out: &mut Vec<QuorumAction>,
 ) {
     let Some(detector) = watch.sites.get(name).and_then(|known| known.detector(site.holder())) else {
         return;
@@ -83,17 +88,20 @@ fn hint(
         && detector.observed_silence(now, &watch.settings.timers).is_some()
         && retry.claim(now, watch.settings.check_interval, name, ProposalKind::Hint)
     {
-        out.push(Output::Hint(Hint::Silent { site: name.clone(), holder: site.holder().clone() }));
+        out.push(QuorumAction::Hint(LeaderHint::Silent {
+            site: name.clone(),
+            holder: site.holder().clone(),
+        }));
     }
 }
 
 /// Records an announced end of the recorder in the log, and removes it when another run is heard.
 fn propose_planned_outage(
     now: BootInstant,
-    (name, site): (&SiteId, &Site),
+    (name, site): (&SiteId, &SiteRecord),
     watch: &mut Watch,
     retry: &mut Retry,
-    out: &mut Vec<Output>,
+    out: &mut Vec<QuorumAction>,
 ) {
     let (timers, every) = (&watch.settings.timers, watch.settings.retry_interval);
     let Some(known) = watch.sites.get_mut(name) else { return };
@@ -111,6 +119,6 @@ fn propose_planned_outage(
         _ => return,
     };
     if retry.claim(now, every, name, ProposalKind::PlannedOutage) {
-        out.push(Output::Propose(Command::SetPlannedOutage { site: name.clone(), plan }));
+        out.push(QuorumAction::Propose(ControlCommand::SetPlannedOutage { site: name.clone(), plan }));
     }
 }

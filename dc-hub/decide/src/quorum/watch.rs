@@ -6,18 +6,18 @@ use std::time::Duration;
 
 use wire::{OriginId, UnixMicros};
 
-use super::settings::Settings;
-use crate::control::{Event, HandOverState, LogStamp, RoundOutcome, Site, State};
-use crate::detector::{Detector, HeartbeatAge, NodeHealth, VoterFitness};
-use crate::epoch::Round;
-use crate::evidence::CameraAnswers;
+use super::settings::QuorumSettings;
+use crate::control::{ControlEvent, ControlState, HandOverState, LogStamp, RoundOutcome, SiteRecord};
+use crate::detector::{FailureDetector, HeartbeatAge, NodeHealth, VoterFitness};
+use crate::epoch::VoteRound;
+use crate::evidence::CameraProbeResults;
 use crate::heartbeat::{Goodbye, Heartbeat};
 use crate::ids::{CameraId, HostId, NodeId, PathId, SiteId};
 use crate::time::BootInstant;
 
 #[derive(Clone, Debug)]
 pub(super) struct Watch {
-    pub(super) settings: Settings,
+    pub(super) settings: QuorumSettings,
     pub(super) fitness: VoterFitness,
     pub(super) sites: BTreeMap<SiteId, SiteWatch>,
     /// When each host last sent a report about any site.
@@ -28,12 +28,12 @@ pub(super) struct Watch {
 /// Observations of one site.
 #[derive(Clone, Debug)]
 pub(super) struct SiteWatch {
-    pub(super) home: Detector,
+    pub(super) home: FailureDetector,
     home_host: HostId,
     /// The host whose reports about the cameras are used.
     candidate: Option<HostId>,
     /// The standby's recorder, while it has authority.
-    pub(super) standby: Option<(HostId, Detector)>,
+    pub(super) standby: Option<(HostId, FailureDetector)>,
     /// The open round.
     pub(super) open_round: Option<AskedRound>,
     /// The last vote that the recorder was heard.
@@ -65,7 +65,7 @@ pub(super) struct ObservedDrill {
 /// An open round, as seen by this node.
 #[derive(Clone, Debug)]
 pub(super) struct AskedRound {
-    pub(super) round: Round,
+    pub(super) round: VoteRound,
     pub(super) holder: HostId,
     /// When it was applied here.
     pub(super) at: BootInstant,
@@ -83,9 +83,9 @@ pub(super) struct HeardReport {
 }
 
 impl SiteWatch {
-    fn new(now: BootInstant, site: &Site) -> Self {
+    fn new(now: BootInstant, site: &SiteRecord) -> Self {
         Self {
-            home: Detector::new(now),
+            home: FailureDetector::new(now),
             home_host: site.spec.home.clone(),
             candidate: None,
             standby: None,
@@ -103,7 +103,7 @@ impl SiteWatch {
     }
 
     /// The detector of the site's recorder on `host`.
-    pub(super) fn detector(&self, host: &HostId) -> Option<&Detector> {
+    pub(super) fn detector(&self, host: &HostId) -> Option<&FailureDetector> {
         match &self.standby {
             Some((away, detector)) if away == host => Some(detector),
             _ if self.home_host == *host => Some(&self.home),
@@ -111,7 +111,7 @@ impl SiteWatch {
         }
     }
 
-    fn detector_mut(&mut self, host: &HostId) -> Option<&mut Detector> {
+    fn detector_mut(&mut self, host: &HostId) -> Option<&mut FailureDetector> {
         match &mut self.standby {
             Some((away, detector)) if away == host => Some(detector),
             _ if self.home_host == *host => Some(&mut self.home),
@@ -120,7 +120,7 @@ impl SiteWatch {
     }
 
     /// Applies the site's present state in the log.
-    fn follow(&mut self, now: BootInstant, site: &Site) {
+    fn follow(&mut self, now: BootInstant, site: &SiteRecord) {
         if self.stage != site.authority.stage() {
             (self.stage, self.stage_since) = (site.authority.stage(), now);
         }
@@ -130,7 +130,7 @@ impl SiteWatch {
         match site.authority.delegated_to() {
             None => self.standby = None,
             Some(host) if self.standby.as_ref().is_some_and(|(away, _)| away == host) => {}
-            Some(host) => self.standby = Some((host.clone(), Detector::new(now))),
+            Some(host) => self.standby = Some((host.clone(), FailureDetector::new(now))),
         }
         if self.handed_over != site.handed_over {
             self.handed_over.clone_from(&site.handed_over);
@@ -163,7 +163,7 @@ impl SiteWatch {
 }
 
 impl Watch {
-    pub(super) fn new(settings: Settings) -> Self {
+    pub(super) fn new(settings: QuorumSettings) -> Self {
         let fitness = VoterFitness::new(settings.fitness.clone());
         Self { settings, fitness, sites: BTreeMap::new(), reports: BTreeMap::new(), last_stamp: None }
     }
@@ -201,7 +201,7 @@ impl Watch {
     }
 
     /// Returns whether the report may change the verdict.
-    pub(super) fn handle_answers(&mut self, now: BootInstant, answers: &CameraAnswers) -> bool {
+    pub(super) fn handle_answers(&mut self, now: BootInstant, answers: &CameraProbeResults) -> bool {
         let timers = &self.settings.timers;
         let Some(watch) = self.sites.get_mut(&answers.site) else { return false };
         if let Some(at) = self.reports.get_mut(&answers.host) {
@@ -220,7 +220,7 @@ impl Watch {
         holder.silent_for(now) >= timers.short_silence_min || watch.open_round.is_some()
     }
 
-    pub(super) fn handle_applied(&mut self, now: BootInstant, state: &State, events: &[Event]) {
+    pub(super) fn handle_applied(&mut self, now: BootInstant, state: &ControlState, events: &[ControlEvent]) {
         if let Some(at) = state.at()
             && self.last_stamp.is_none_or(|(_, before)| before.index < at.index)
         {
@@ -236,7 +236,7 @@ impl Watch {
         }
     }
 
-    pub(super) fn follow(&mut self, now: BootInstant, name: &SiteId, site: &Site) {
+    pub(super) fn follow(&mut self, now: BootInstant, name: &SiteId, site: &SiteRecord) {
         if let Some(watch) = self.sites.get_mut(name) {
             watch.follow(now, site);
         } else {
@@ -283,14 +283,14 @@ impl Watch {
         now.since(last) >= limit
     }
 
-    fn handle_event(&mut self, now: BootInstant, event: &Event) {
+    fn handle_event(&mut self, now: BootInstant, event: &ControlEvent) {
         match event {
-            Event::RoundClosed { site, outcome: RoundOutcome::Heard { by, .. }, .. } => {
+            ControlEvent::RoundClosed { site, outcome: RoundOutcome::Heard { by, .. }, .. } => {
                 if let Some(watch) = self.sites.get_mut(site) {
                     watch.last_heard = Some(HeardReport { by: *by, at: now, retracted: false });
                 }
             }
-            Event::RoundOpened { site, answers: Some(answers), .. } => {
+            ControlEvent::RoundOpened { site, answers: Some(answers), .. } => {
                 let timers = &self.settings.timers;
                 if let Some(watch) = self.sites.get_mut(site) {
                     // Use the report in the log if this node has none of its own.

@@ -1,7 +1,7 @@
 //! Who records each camera now, since when, and if nobody does, why. Used by `holdfast status`, `holdfast
 //! why` and the metrics.
 //!
-//! [`Recording`] uses the heartbeats of all recorders and the reports of hosts about cameras. A heartbeat is
+//! [`RecordingTracker`] uses the heartbeats of all recorders and the reports of hosts about cameras. A heartbeat is
 //! valid for seconds only. When a site's recorder is silent, its cameras count as not recorded if the network
 //! connection to the site is known to work: because cameras answer a host, or because the recorder's machine
 //! closed its connection. Otherwise the recorder may still be recording, and the state is unknown.
@@ -18,9 +18,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use wire::OriginId;
 
-use crate::control::State;
-use crate::detector::Timers;
-use crate::evidence::CameraAnswers;
+use crate::control::ControlState;
+use crate::detector::DetectorTimers;
+use crate::evidence::CameraProbeResults;
 use crate::heartbeat::Heartbeat;
 use crate::ids::{CameraId, HostId, NodeId, PathId, SiteId};
 use crate::time::BootInstant;
@@ -55,14 +55,14 @@ pub enum RecordedBy {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NotRecordedReason {
     /// The problem of the site's own recorder or of the camera.
-    pub cause: Cause,
+    pub cause: OutageCause,
     /// Why no standby records it.
-    pub standby: NoStandby,
+    pub standby: NoStandbyReason,
 }
 
 /// Why the site's own recorder doesn't record a camera, or isn't known to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error, Serialize, Deserialize)]
-pub enum Cause {
+pub enum OutageCause {
     /// The site can't be reached. The only cause of [`RecordedBy::Unknown`].
     #[error("the site can't be reached: its network, its power or its recorder may be down")]
     NoContact,
@@ -95,7 +95,7 @@ pub enum Cause {
     NotScheduled,
 }
 
-impl Cause {
+impl OutageCause {
     /// A stable name for programs. The same as for a gap with this cause, if there is one.
     pub fn name(self) -> &'static str {
         match self {
@@ -121,7 +121,7 @@ impl Cause {
 
 /// Why no standby records a camera.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
-pub enum NoStandby {
+pub enum NoStandbyReason {
     /// The site is revoked.
     #[error("the site is revoked")]
     Revoked,
@@ -149,18 +149,18 @@ pub enum NoStandby {
 
 /// The recording state of all cameras, as known by one hub node.
 #[derive(Clone, Debug)]
-pub struct Recording {
+pub struct RecordingTracker {
     me: NodeId,
-    timers: Timers,
+    timers: DetectorTimers,
     sites: BTreeMap<SiteId, SiteRecorders>,
     began: BootInstant,
     /// Silence before this doesn't count: this node itself had a problem.
     since: BootInstant,
 }
 
-impl Recording {
+impl RecordingTracker {
     /// Begins at `now`, having heard nothing.
-    pub fn new(me: NodeId, timers: Timers, now: BootInstant) -> Self {
+    pub fn new(me: NodeId, timers: DetectorTimers, now: BootInstant) -> Self {
         Self { me, timers, sites: BTreeMap::new(), began: now, since: now }
     }
 
@@ -178,7 +178,7 @@ impl Recording {
     }
 
     /// A host reported which of a site's cameras answer.
-    pub fn handle_answers(&mut self, now: BootInstant, answers: &CameraAnswers) {
+    pub fn handle_answers(&mut self, now: BootInstant, answers: &CameraProbeResults) {
         self.site(&answers.site).handle_answers(now, answers);
     }
 
@@ -195,8 +195,8 @@ impl Recording {
     }
 
     /// Sites whose own recorder this node doesn't hear. Sent to the other nodes about once a second; they
-    /// answer with [`Recording::heard_here`].
-    pub fn unheard(&self, now: BootInstant, state: &State) -> Vec<SiteId> {
+    /// answer with [`RecordingTracker::heard_here`].
+    pub fn unheard(&self, now: BootInstant, state: &ControlState) -> Vec<SiteId> {
         let sites = state.sites().iter().filter(|(_, site)| !site.revoked);
         let silent = sites.filter(|(name, site)| self.home(now, name, &site.spec.home).is_none());
         silent.map(|(name, _)| name.clone()).collect()
@@ -204,7 +204,7 @@ impl Recording {
 
     /// The last heartbeat of a site's own recorder, if this node has just heard it, for nodes that don't hear
     /// it. They handle it without a path.
-    pub fn heard_here(&self, now: BootInstant, state: &State, name: &SiteId) -> Option<Heartbeat> {
+    pub fn heard_here(&self, now: BootInstant, state: &ControlState, name: &SiteId) -> Option<Heartbeat> {
         self.home(now, name, &state.site(name)?.spec.home).map(Recorder::last_heartbeat)
     }
 
@@ -228,7 +228,7 @@ impl Recording {
     pub fn cameras(
         &mut self,
         now: BootInstant,
-        state: &State,
+        state: &ControlState,
         name: &SiteId,
     ) -> &BTreeMap<CameraId, CameraStatus> {
         let site = self.sites.entry(name.clone()).or_default();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use wire::OriginId;
 
-use super::Cause;
+use super::OutageCause;
 use crate::epoch::Epoch;
 use crate::heartbeat::{CameraReport, CameraState, FragmentPosition, Heartbeat};
 use crate::ids::{CameraId, PathId};
@@ -181,10 +181,10 @@ impl Recorder {
     }
 
     /// Why it doesn't record this camera, by its last heartbeat; `None` if it does.
-    pub(super) fn not_recording_cause(&self, camera: &CameraId) -> Option<Cause> {
+    pub(super) fn not_recording_cause(&self, camera: &CameraId) -> Option<OutageCause> {
         self.cameras
             .get(camera)
-            .map_or(Some(Cause::NotScheduled), |camera| camera.not_recording_cause(self.at))
+            .map_or(Some(OutageCause::NotScheduled), |camera| camera.not_recording_cause(self.at))
     }
 
     /// Whether new footage of this camera was stored recently. The time is counted from `since` at the earliest.
@@ -223,18 +223,18 @@ impl Camera {
     }
 
     /// `at` is the time of the report.
-    fn not_recording_cause(&self, at: BootInstant) -> Option<Cause> {
+    fn not_recording_cause(&self, at: BootInstant) -> Option<OutageCause> {
         match self.state {
-            CameraState::Recording if self.last.is_none() => Some(Cause::Connecting),
+            CameraState::Recording if self.last.is_none() => Some(OutageCause::Connecting),
             CameraState::Recording => {
                 let moves = self.durable.is_some_and(|durable| at.since(durable) < self.rhythm.timeout());
-                (!moves).then_some(Cause::Stalled)
+                (!moves).then_some(OutageCause::Stalled)
             }
-            CameraState::Down => Some(Cause::CameraDown),
-            CameraState::Refused => Some(Cause::CameraRefused),
-            CameraState::DiskFull => Some(Cause::DiskFull),
-            CameraState::DiskFailed => Some(Cause::DiskFailed),
-            CameraState::Idle => Some(Cause::NotScheduled),
+            CameraState::Down => Some(OutageCause::CameraDown),
+            CameraState::Refused => Some(OutageCause::CameraRefused),
+            CameraState::DiskFull => Some(OutageCause::DiskFull),
+            CameraState::DiskFailed => Some(OutageCause::DiskFailed),
+            CameraState::Idle => Some(OutageCause::NotScheduled),
         }
     }
 }

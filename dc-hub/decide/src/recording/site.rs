@@ -6,10 +6,10 @@ use std::time::Duration;
 use wire::OriginId;
 
 use super::recorder::Recorder;
-use super::{CameraStatus, Cause, NoStandby, NotRecordedReason, RecordedBy};
-use crate::control::{Membership, Site, State, Tier};
-use crate::detector::{PathView, Timers};
-use crate::evidence::CameraAnswers;
+use super::{CameraStatus, NoStandbyReason, NotRecordedReason, OutageCause, RecordedBy};
+use crate::control::{ControlState, Membership, SiteRecord, StandbyTier};
+use crate::detector::{DetectorTimers, PathView};
+use crate::evidence::CameraProbeResults;
 use crate::heartbeat::Heartbeat;
 use crate::ids::{CameraId, HostId, NodeId, PathId, SiteId};
 use crate::time::BootInstant;
@@ -55,7 +55,7 @@ impl Ended {
 enum HomeRecorder<'a> {
     Heard(&'a Recorder),
     /// It doesn't record.
-    Down(Cause),
+    Down(OutageCause),
     /// It is silent, but may be recording.
     Unheard,
 }
@@ -67,10 +67,10 @@ struct SiteView<'a> {
     since: BootInstant,
     /// When this node was started.
     began: BootInstant,
-    timers: &'a Timers,
+    timers: &'a DetectorTimers,
     me: NodeId,
     membership: &'a Membership,
-    site: &'a Site,
+    site: &'a SiteRecord,
 }
 
 impl SiteRecorders {
@@ -87,7 +87,7 @@ impl SiteRecorders {
         }
     }
 
-    pub(super) fn handle_answers(&mut self, now: BootInstant, answers: &CameraAnswers) {
+    pub(super) fn handle_answers(&mut self, now: BootInstant, answers: &CameraProbeResults) {
         let view = PathView::of(now, answers);
         if answers.any_camera_answers() {
             self.answered = Some(now);
@@ -126,8 +126,8 @@ impl SiteRecorders {
     pub(super) fn update(
         &mut self,
         (now, since, began): (BootInstant, BootInstant, BootInstant),
-        (me, timers): (NodeId, &Timers),
-        state: &State,
+        (me, timers): (NodeId, &DetectorTimers),
+        state: &ControlState,
         name: &SiteId,
     ) -> &BTreeMap<CameraId, CameraStatus> {
         let Some(site) = state.site(name) else {
@@ -177,7 +177,7 @@ impl SiteRecorders {
         let standby = self.why_no_standby(look, camera);
         match trouble {
             Some(cause) => RecordedBy::Nobody(NotRecordedReason { cause, standby }),
-            None => RecordedBy::Unknown(NotRecordedReason { cause: Cause::NoContact, standby }),
+            None => RecordedBy::Unknown(NotRecordedReason { cause: OutageCause::NoContact, standby }),
         }
     }
 
@@ -195,15 +195,18 @@ impl SiteRecorders {
         recording.min_by_key(|host| site.authority.delegated_to() != Some(host))
     }
 
-    fn why_no_standby(&self, look: &SiteView<'_>, camera: &CameraId) -> NoStandby {
+    fn why_no_standby(&self, look: &SiteView<'_>, camera: &CameraId) -> NoStandbyReason {
         let site = look.site;
-        let Some(host) =
-            site.authority.standby_host().or(site.candidate()).filter(|_| site.spec.tier != Tier::None)
+        let Some(host) = site
+            .authority
+            .standby_host()
+            .or(site.candidate())
+            .filter(|_| site.spec.tier != StandbyTier::None)
         else {
             return match site.spec.tier {
-                _ if site.revoked => NoStandby::Revoked,
-                Tier::None => NoStandby::TierNone,
-                _ => NoStandby::NoPlace,
+                _ if site.revoked => NoStandbyReason::Revoked,
+                StandbyTier::None => NoStandbyReason::TierNone,
+                _ => NoStandbyReason::NoPlace,
             };
         };
         let recorder = self.by_host.get(host).filter(|recorder| recorder.is_heard(look.now, look.since));
@@ -211,12 +214,14 @@ impl SiteRecorders {
         let view = self.views.get(host).filter(|view| view.is_fresh(look.now, look.timers));
         let host = host.clone();
         match (trouble, view) {
-            _ if site.revoked => NoStandby::Revoked,
-            (_, None) if recorder.is_none() => NoStandby::HostSilent(host),
-            (_, Some(view)) if !view.answers.cameras.contains_key(camera) => NoStandby::CameraSilent(host),
-            (Some(trouble), _) if trouble != Cause::NotScheduled => NoStandby::Failing(host),
-            _ if site.authority.delegated_to() == Some(&host) => NoStandby::NotRecording(host),
-            _ => NoStandby::NotActive(host),
+            _ if site.revoked => NoStandbyReason::Revoked,
+            (_, None) if recorder.is_none() => NoStandbyReason::HostSilent(host),
+            (_, Some(view)) if !view.answers.cameras.contains_key(camera) => {
+                NoStandbyReason::CameraSilent(host)
+            }
+            (Some(trouble), _) if trouble != OutageCause::NotScheduled => NoStandbyReason::Failing(host),
+            _ if site.authority.delegated_to() == Some(&host) => NoStandbyReason::NotRecording(host),
+            _ => NoStandbyReason::NotActive(host),
         }
     }
 
@@ -249,17 +254,17 @@ impl SiteRecorders {
     fn home(&self, look: &SiteView<'_>) -> HomeRecorder<'_> {
         let SiteView { now, since, site, .. } = *look;
         if !site.trusts(site.certificate) {
-            return HomeRecorder::Down(Cause::Revoked);
+            return HomeRecorder::Down(OutageCause::Revoked);
         }
         let recorder = self.by_host.get(&site.spec.home);
         let silent_since = recorder.map_or(since, |recorder| recorder.at.max(since));
         let accused =
             || self.views.values().any(|view| answers_prove_loss(look, view, recorder, silent_since));
         match self.ended.filter(|ended| self.is_over(look, *ended, recorder, silent_since)) {
-            Some(ended) if ended.announced => return HomeRecorder::Down(Cause::Stopped),
-            Some(_) if self.is_silent_to_majority(look) => return HomeRecorder::Down(Cause::HostDown),
+            Some(ended) if ended.announced => return HomeRecorder::Down(OutageCause::Stopped),
+            Some(_) if self.is_silent_to_majority(look) => return HomeRecorder::Down(OutageCause::HostDown),
             None if accused() && self.is_silent_to_majority(look) => {
-                return HomeRecorder::Down(Cause::HostDown);
+                return HomeRecorder::Down(OutageCause::HostDown);
             }
             _ => {}
         }

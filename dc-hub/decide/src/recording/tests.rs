@@ -7,7 +7,7 @@ use crate::fixtures::{Log, answers, beat, camera, home, hub, ms, secs, site, wan
 use crate::heartbeat::CameraState;
 
 struct Scene {
-    recording: Recording,
+    recording: RecordingTracker,
     log: Log,
     now: BootInstant,
     number: u64,
@@ -16,7 +16,7 @@ struct Scene {
 
 impl Scene {
     fn new(every: Duration) -> Self {
-        let recording = Recording::new(NodeId(1), Timers::default(), BootInstant(0));
+        let recording = RecordingTracker::new(NodeId(1), DetectorTimers::default(), BootInstant(0));
         Self { recording, log: Log::fleet(1), now: BootInstant(0), number: 0, every }
     }
 
@@ -41,7 +41,7 @@ impl Scene {
         self.recording.cameras(self.now, &self.log.state, &site(1))[&camera(&site(1), 1)].clone()
     }
 
-    fn cause(&mut self) -> Option<Cause> {
+    fn cause(&mut self) -> Option<OutageCause> {
         match self.camera().recorded_by {
             RecordedBy::Nobody(why) | RecordedBy::Unknown(why) => Some(why.cause),
             RecordedBy::Site | RecordedBy::Standby(_) => None,
@@ -55,17 +55,17 @@ fn what_the_recorder_reports_is_the_cause() {
     scene.beats(secs(60), |_| {});
     assert_eq!(scene.cause(), None);
     for (state, cause) in [
-        (CameraState::Down, Cause::CameraDown),
-        (CameraState::Refused, Cause::CameraRefused),
-        (CameraState::DiskFull, Cause::DiskFull),
-        (CameraState::DiskFailed, Cause::DiskFailed),
-        (CameraState::Idle, Cause::NotScheduled),
+        (CameraState::Down, OutageCause::CameraDown),
+        (CameraState::Refused, OutageCause::CameraRefused),
+        (CameraState::DiskFull, OutageCause::DiskFull),
+        (CameraState::DiskFailed, OutageCause::DiskFailed),
+        (CameraState::Idle, OutageCause::NotScheduled),
     ] {
         scene.beats(ms(500), |beat| beat.cameras[0].state = state);
         assert_eq!(scene.cause(), Some(cause));
     }
     scene.beats(ms(500), |beat| beat.cameras[0].durable = None);
-    assert_eq!(scene.cause(), Some(Cause::Connecting));
+    assert_eq!(scene.cause(), Some(OutageCause::Connecting));
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn slow_heartbeats_and_long_fragments_are_waited_for() {
     let mut scene = Scene::new(secs(10));
     scene.beats(secs(60), |_| {});
     assert_eq!(scene.silence(secs(12)).cause(), None);
-    assert_eq!(scene.silence(secs(10)).cause(), Some(Cause::NoContact));
+    assert_eq!(scene.silence(secs(10)).cause(), Some(OutageCause::NoContact));
 
     let mut scene = Scene::new(ms(500));
     let long = |beat: &mut Heartbeat| {
@@ -94,7 +94,7 @@ fn one_long_gap_does_not_extend_the_timeout() {
     scene.beats(secs(60), |_| {});
     scene.silence(secs(40)).beats(secs(1), |_| {});
     assert_eq!(scene.cause(), None);
-    assert_eq!(scene.silence(secs(5)).cause(), Some(Cause::NoContact));
+    assert_eq!(scene.silence(secs(5)).cause(), Some(OutageCause::NoContact));
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn cameras_that_answer_accuse_a_recorder_that_is_silent_to_a_majority() {
                 scene.recording.handle_unheard(now, NodeId(2), &[site(1)]);
             }
         }
-        let expected = if others { Cause::HostDown } else { Cause::NoContact };
+        let expected = if others { OutageCause::HostDown } else { OutageCause::NoContact };
         assert_eq!(scene.cause(), Some(expected));
     }
 }

@@ -4,21 +4,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{HostCapacity, Placement, PlacementRequest, place};
-use crate::control::{Host, HostKind, IneligibleReason, Load, Site, State, Tier};
+use crate::control::{
+    ControlState, HostKind, HostRecord, IneligibleReason, RecordingLoad, SiteRecord, StandbyTier,
+};
 use crate::ids::{HostId, SiteId};
 
 /// Whether the site needs a standby. A site whose cameras aren't known yet gets none: the load is unknown,
 /// and the host might not have the capacity.
-pub fn wants_standby(site: &Site) -> bool {
-    !site.revoked && site.spec.tier != Tier::None && site.revision > 0
+pub fn wants_standby(site: &SiteRecord) -> bool {
+    !site.revoked && site.spec.tier != StandbyTier::None && site.revision > 0
 }
 
 /// Sums up the reservations of all sites by host; `of` selects the host to count a site's reservation for.
 pub fn reserved_by_host<'a>(
-    state: &'a State,
-    of: impl Fn(&'a Site) -> Option<&'a HostId>,
-) -> BTreeMap<&'a HostId, Load> {
-    let mut loads: BTreeMap<&HostId, Load> = BTreeMap::new();
+    state: &'a ControlState,
+    of: impl Fn(&'a SiteRecord) -> Option<&'a HostId>,
+) -> BTreeMap<&'a HostId, RecordingLoad> {
+    let mut loads: BTreeMap<&HostId, RecordingLoad> = BTreeMap::new();
     for site in state.sites().values() {
         if let Some(host) = of(site) {
             *loads.entry(host).or_default() += site.reserved_on(host);
@@ -28,10 +30,13 @@ pub fn reserved_by_host<'a>(
 }
 
 /// The capacity of each host that active standbys leave free. Hosts for which `without` is true are left out.
-pub fn free_capacity(state: &State, without: impl Fn(&HostId) -> bool) -> BTreeMap<HostId, HostCapacity> {
+pub fn free_capacity(
+    state: &ControlState,
+    without: impl Fn(&HostId) -> bool,
+) -> BTreeMap<HostId, HostCapacity> {
     let at_work = reserved_by_host(state, |site| site.authority.delegated_to());
-    let usable = |(name, host): &(&HostId, &Host)| !host.revoked && !without(name);
-    let room = |(name, host): (&HostId, &Host)| {
+    let usable = |(name, host): &(&HostId, &HostRecord)| !host.revoked && !without(name);
+    let room = |(name, host): (&HostId, &HostRecord)| {
         let taken = at_work.get(name).copied().unwrap_or_default();
         let room = HostCapacity {
             free: host.spec.usable_capacity().saturating_sub(taken),
@@ -44,8 +49,8 @@ pub fn free_capacity(state: &State, without: impl Fn(&HostId) -> bool) -> BTreeM
 
 /// What a standby for this site needs, if `holder` is the host of the recorder that it would replace.
 pub fn placement_request(
-    state: &State,
-    (name, site): (&SiteId, &Site),
+    state: &ControlState,
+    (name, site): (&SiteId, &SiteRecord),
     holder: &HostId,
     hosts: &BTreeMap<HostId, HostCapacity>,
 ) -> PlacementRequest {
@@ -66,8 +71,8 @@ pub fn placement_request(
 }
 
 /// The hosts that can run standbys for any site: hub nodes except witnesses.
-pub fn shared_hosts(state: &State) -> BTreeSet<HostId> {
-    let node = |host: &Host| match host.spec.kind {
+pub fn shared_hosts(state: &ControlState) -> BTreeSet<HostId> {
+    let node = |host: &HostRecord| match host.spec.kind {
         HostKind::Node(node) => state.nodes().get(&node).is_some_and(|node| node.keeps_vaults()),
         HostKind::Site(_) => false,
     };
@@ -76,7 +81,7 @@ pub fn shared_hosts(state: &State) -> BTreeSet<HostId> {
 
 /// Where every site's standby would run if all sites' own recorders failed at once and the hosts in `lost`
 /// were gone.
-pub fn place_without(state: &State, lost: &BTreeSet<HostId>) -> Placement {
+pub fn place_without(state: &ControlState, lost: &BTreeSet<HostId>) -> Placement {
     let hosts = free_capacity(state, |host| lost.contains(host));
     let wanting = state.sites().iter().filter(|(_, site)| wants_standby(site));
     // An active standby on a remaining host already has its capacity.
@@ -106,7 +111,7 @@ pub fn combinations(hosts: &BTreeSet<HostId>, count: usize) -> Vec<BTreeSet<Host
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::Command;
+    use crate::control::ControlCommand;
     use crate::fixtures::{Log, host_spec, hub, site};
     use crate::ids::NodeId;
 
@@ -131,7 +136,7 @@ mod tests {
         let mut log = Log::fleet(3);
         for n in 1..=3 {
             let spec = host_spec(HostKind::Node(NodeId(n)), &format!("dc-{n}"), 2);
-            log.must(Command::SetHost { host: hub(n), spec });
+            log.must(ControlCommand::SetHost { host: hub(n), spec });
         }
         assert!(place_without(&log.state, &set(&[])).unplaced.is_empty(), "one each");
         let plan = place_without(&log.state, &set(&[2]));

@@ -18,5 +18,5 @@ pub use placement::{HostCapacity, Placement, PlacementFailure, PlacementRequest,
 pub use prober::Prober;
 pub use runner::{StandbyAction, StandbyRunner, StandbyRunnerSettings};
 pub use streams::{
-    StandbyReadiness, Stream, StreamSelection, StreamTrial, UnprotectedReason, select_streams,
+    StandbyReadiness, StreamRole, StreamSelection, StreamTrial, UnprotectedReason, select_streams,
 };

@@ -8,7 +8,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::control::{IneligibleReason, Load};
+use crate::control::{IneligibleReason, RecordingLoad};
 use crate::ids::{HostId, SiteId};
 
 /// A site that needs a standby host.
@@ -17,7 +17,7 @@ pub struct PlacementRequest {
     pub site: SiteId,
     /// Higher values go first.
     pub priority: u8,
-    pub load: Load,
+    pub load: RecordingLoad,
     /// Preferred hosts, best first.
     pub prefer: Vec<HostId>,
     /// Its present standby host. It may get a better one, but never loses it without a replacement.
@@ -35,7 +35,7 @@ pub struct PlacementRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostCapacity {
     /// The capacity that is not taken by active standbys.
-    pub free: Load,
+    pub free: RecordingLoad,
     pub domain: String,
 }
 
@@ -54,7 +54,8 @@ pub struct PlacementFailure {
 }
 
 pub fn place(needs: &[PlacementRequest], hosts: &BTreeMap<HostId, HostCapacity>) -> Placement {
-    let mut room: BTreeMap<&HostId, Load> = hosts.iter().map(|(host, spec)| (host, spec.free)).collect();
+    let mut room: BTreeMap<&HostId, RecordingLoad> =
+        hosts.iter().map(|(host, spec)| (host, spec.free)).collect();
     let mut order: Vec<&PlacementRequest> = needs.iter().collect();
     order.sort_by_key(|need| (Reverse(need.priority), &need.site));
     // A host can keep all its sites, unless its capacity was reduced.
@@ -81,7 +82,10 @@ pub fn place(needs: &[PlacementRequest], hosts: &BTreeMap<HostId, HostCapacity>)
 }
 
 /// Reserves a site's load on its present host, if it may stay there.
-fn reserve_current<'a>(need: &'a PlacementRequest, room: &mut BTreeMap<&HostId, Load>) -> Option<&'a HostId> {
+fn reserve_current<'a>(
+    need: &'a PlacementRequest,
+    room: &mut BTreeMap<&HostId, RecordingLoad>,
+) -> Option<&'a HostId> {
     let host = need.current.as_ref().filter(|host| !need.ineligible.contains_key(*host))?;
     let left = room.get_mut(host).filter(|left| need.load.fits(**left))?;
     *left = left.saturating_sub(need.load);
@@ -92,7 +96,7 @@ fn reserve_current<'a>(need: &'a PlacementRequest, room: &mut BTreeMap<&HostId, 
 fn best_host<'a>(
     need: &PlacementRequest,
     hosts: &'a BTreeMap<HostId, HostCapacity>,
-    room: &BTreeMap<&HostId, Load>,
+    room: &BTreeMap<&HostId, RecordingLoad>,
 ) -> Result<&'a HostId, PlacementFailure> {
     let mut reasons = BTreeMap::new();
     let mut best = None;

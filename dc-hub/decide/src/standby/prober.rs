@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::evidence::{CameraAnswer, CameraAnswers};
+use crate::evidence::{CameraProbeResult, CameraProbeResults};
 use crate::ids::{CameraId, HostId, PathId, SiteId};
 use crate::time::BootInstant;
 
@@ -24,18 +24,18 @@ pub struct Prober {
     /// A drill simulates that the path is cut.
     cut_simulated: bool,
     // Shared with the reports, since it rarely changes.
-    cameras: Arc<BTreeMap<CameraId, CameraAnswer>>,
+    cameras: Arc<BTreeMap<CameraId, CameraProbeResult>>,
 }
 
 impl Prober {
     /// `break_after` is the probe interval plus the probe timeout: any longer interruption is noticed. It
-    /// must be at most half of [`Timers::short_silence_min`](crate::detector::Timers).
+    /// must be at most half of [`Timers::short_silence_min`](crate::detector::DetectorTimers).
     pub fn new(site: SiteId, host: HostId, path: PathId, break_after: Duration) -> Self {
         Self { site, host, path, break_after, path_up: None, cut_simulated: false, cameras: Arc::default() }
     }
 
     /// A camera answered a probe, or (`None`) didn't answer in time.
-    pub fn handle_answer(&mut self, now: BootInstant, camera: &CameraId, answer: Option<CameraAnswer>) {
+    pub fn handle_answer(&mut self, now: BootInstant, camera: &CameraId, answer: Option<CameraProbeResult>) {
         if self.cut_simulated {
             return;
         }
@@ -63,9 +63,9 @@ impl Prober {
     }
 
     /// The report to send after every round of probes, even if no camera answers.
-    pub fn report(&self, now: BootInstant) -> CameraAnswers {
+    pub fn report(&self, now: BootInstant) -> CameraProbeResults {
         let held = self.path_up.filter(|(_, last)| now.since(*last) <= self.break_after);
-        CameraAnswers {
+        CameraProbeResults {
             site: self.site.clone(),
             host: self.host.clone(),
             path: self.path.clone(),
@@ -76,7 +76,7 @@ impl Prober {
     }
 
     /// The cameras that answered their last probe.
-    pub fn answering(&self) -> &BTreeMap<CameraId, CameraAnswer> {
+    pub fn answering(&self) -> &BTreeMap<CameraId, CameraProbeResult> {
         &self.cameras
     }
 }

@@ -7,12 +7,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::streams::{Stream, select_streams, stream_rate};
+use super::streams::{StreamRole, select_streams, stream_rate};
 use crate::authority::{AuthorityState, StandbyMode};
-use crate::control::spec::budget;
-use crate::control::{BitsPerSecond, CameraSpec, ConfigVersion, HandOverState, Load, Site, State, Tier};
+use crate::control::spec::standby_uplink_budget;
+use crate::control::{
+    BitsPerSecond, CameraSpec, ConfigVersion, ControlState, HandOverState, RecordingLoad, SiteRecord,
+    StandbyTier,
+};
 use crate::epoch::Epoch;
-use crate::evidence::CameraAnswer;
+use crate::evidence::CameraProbeResult;
 use crate::ids::{CameraId, HostId, SiteId};
 use crate::time::BootInstant;
 
@@ -38,7 +41,7 @@ pub enum StandbyAction {
     Prepare(CameraId),
     Record {
         camera: CameraId,
-        stream: Stream,
+        stream: StreamRole,
     },
     /// Stop recording, or let go of what was prepared.
     Stop {
@@ -62,7 +65,7 @@ pub struct StandbyRunner {
     cameras: BTreeMap<CameraId, CameraSpec>,
     uplink: BitsPerSecond,
     /// The load that is reserved for the site on this host. The standby never exceeds it.
-    reserved: Load,
+    reserved: RecordingLoad,
     /// Cameras that were released to the site or taken back while this host has authority.
     handed_over: BTreeMap<CameraId, HandOverState>,
     authority: Option<Epoch>,
@@ -91,7 +94,7 @@ enum StandbyTask {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CameraUse {
     Prepared,
-    Recorded(Stream),
+    Recorded(StreamRole),
 }
 
 impl StandbyRunner {
@@ -104,7 +107,7 @@ impl StandbyRunner {
             config: ConfigVersion::default(),
             cameras: BTreeMap::new(),
             uplink: BitsPerSecond(0),
-            reserved: Load::default(),
+            reserved: RecordingLoad::default(),
             handed_over: BTreeMap::new(),
             authority: None,
             last_home_heartbeat: None,
@@ -115,7 +118,7 @@ impl StandbyRunner {
     }
 
     /// Takes in the control log's state, as applied by this host.
-    pub fn handle_state(&mut self, state: &State) -> Vec<StandbyAction> {
+    pub fn handle_state(&mut self, state: &ControlState) -> Vec<StandbyAction> {
         self.applied_index = state.at().map_or(0, |at| at.index);
         let site = state.site(&self.site).filter(|site| !site.revoked);
         self.task = site.map_or(StandbyTask::Nothing, |site| task_for(site, &self.host));
@@ -155,7 +158,7 @@ impl StandbyRunner {
     pub fn next(
         &mut self,
         now: BootInstant,
-        answering: &BTreeMap<CameraId, CameraAnswer>,
+        answering: &BTreeMap<CameraId, CameraProbeResult>,
     ) -> Option<StandbyAction> {
         if self.last_start.is_some_and(|begun| now < begun + self.settings.start_interval) {
             return None;
@@ -177,7 +180,7 @@ impl StandbyRunner {
     }
 
     /// The streams being recorded.
-    pub fn recording(&self) -> impl Iterator<Item = (&CameraId, Stream)> {
+    pub fn recording(&self) -> impl Iterator<Item = (&CameraId, StreamRole)> {
         self.cameras_in_use.iter().filter_map(|(camera, doing)| match doing {
             CameraUse::Recorded(stream) => Some((camera, *stream)),
             CameraUse::Prepared => None,
@@ -197,7 +200,7 @@ impl StandbyRunner {
     fn choose(
         &self,
         now: BootInstant,
-        answering: &BTreeMap<CameraId, CameraAnswer>,
+        answering: &BTreeMap<CameraId, CameraProbeResult>,
     ) -> Option<StandbyAction> {
         match &self.task {
             StandbyTask::Nothing => None,
@@ -222,10 +225,10 @@ impl StandbyRunner {
     /// The next camera to record that fits into the remaining budget.
     fn choose_among(
         &self,
-        answering: &BTreeMap<CameraId, CameraAnswer>,
+        answering: &BTreeMap<CameraId, CameraProbeResult>,
         only: Option<&BTreeSet<CameraId>>,
     ) -> Option<StandbyAction> {
-        let recorded: BTreeMap<&CameraId, Stream> = self.recording().collect();
+        let recorded: BTreeMap<&CameraId, StreamRole> = self.recording().collect();
         if u32::try_from(recorded.len()).is_ok_and(|streams| streams >= self.reserved.streams) {
             return None;
         }
@@ -240,7 +243,8 @@ impl StandbyRunner {
             .filter_map(|(camera, stream)| Some(stream_rate(self.cameras.get(*camera)?, *stream)));
         // Rates come from the site's configuration and may be arbitrarily high.
         let spent = rates.fold(0, u64::saturating_add);
-        let left = BitsPerSecond(budget(self.uplink).min(self.reserved.rate).0.saturating_sub(spent));
+        let left =
+            BitsPerSecond(standby_uplink_budget(self.uplink).min(self.reserved.rate).0.saturating_sub(spent));
         let (camera, stream) = select_streams(&wanted, answering, left).selected.into_iter().next()?;
         Some(StandbyAction::Record { camera, stream })
     }
@@ -250,13 +254,13 @@ impl StandbyRunner {
     }
 
     fn stop_unwanted(&mut self) -> Vec<StandbyAction> {
-        let (wish, cameras, handed_over) = (&self.task, &self.cameras, &self.handed_over);
+        let (assigned, cameras, handed_over) = (&self.task, &self.cameras, &self.handed_over);
         let mut stopped = Vec::new();
         self.cameras_in_use.retain(|camera, doing| {
             let let_go = is_released_to_site(handed_over, camera);
-            let keep = !let_go && is_still_needed(wish, cameras.get(camera), camera, *doing);
+            let keep = !let_go && is_still_needed(assigned, cameras.get(camera), camera, *doing);
             if !keep {
-                let hand_over = let_go || *wish == StandbyTask::KeepRecording;
+                let hand_over = let_go || *assigned == StandbyTask::KeepRecording;
                 stopped.push(StandbyAction::Stop { camera: camera.clone(), hand_over });
             }
             keep
@@ -266,7 +270,7 @@ impl StandbyRunner {
 }
 
 /// What the log asks of `host` for this site.
-fn task_for(site: &Site, host: &HostId) -> StandbyTask {
+fn task_for(site: &SiteRecord, host: &HostId) -> StandbyTask {
     let here = site.authority.standby_host() == Some(host);
     match &site.authority {
         // The takeover was planned or requested, so the site's own recorder may still be running.
@@ -282,7 +286,7 @@ fn task_for(site: &Site, host: &HostId) -> StandbyTask {
         }
         AuthorityState::Failback { .. } if here => StandbyTask::KeepRecording,
         _ if site.placement.as_ref() != Some(host) || site.is_away() => StandbyTask::Nothing,
-        _ if site.spec.tier == Tier::Hot => StandbyTask::RecordAlongside,
+        _ if site.spec.tier == StandbyTier::Hot => StandbyTask::RecordAlongside,
         _ if !site.assisted.is_empty() => StandbyTask::Assist(site.assisted.clone()),
         AuthorityState::Suspect | AuthorityState::Standby { mode: StandbyMode::Armed, .. } => {
             StandbyTask::Prepare
@@ -297,14 +301,14 @@ fn is_released_to_site(handed_over: &BTreeMap<CameraId, HandOverState>, camera: 
 }
 
 fn is_still_needed(
-    wish: &StandbyTask,
+    assigned: &StandbyTask,
     spec: Option<&CameraSpec>,
     camera: &CameraId,
     doing: CameraUse,
 ) -> bool {
     let Some(spec) = spec else { return false };
     let recorded = matches!(doing, CameraUse::Recorded(_));
-    match wish {
+    match assigned {
         StandbyTask::Nothing => false,
         StandbyTask::Prepare => !recorded,
         StandbyTask::Assist(cameras) => cameras.contains(camera),

@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::control::{BitsPerSecond, CameraSpec, Load};
-use crate::evidence::CameraAnswer;
+use crate::control::{BitsPerSecond, CameraSpec, RecordingLoad};
+use crate::evidence::CameraProbeResult;
 use crate::ids::CameraId;
 
 /// Which stream of a camera.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Stream {
+pub enum StreamRole {
     Main,
     Sub,
 }
@@ -24,7 +24,7 @@ pub enum Stream {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamSelection {
     /// In the order in which to start them.
-    pub selected: Vec<(CameraId, Stream)>,
+    pub selected: Vec<(CameraId, StreamRole)>,
     pub not_selected: BTreeMap<CameraId, UnprotectedReason>,
 }
 
@@ -79,7 +79,7 @@ pub enum StandbyReadiness {
 /// Selects which of `cameras` to record within `budget`.
 pub fn select_streams(
     cameras: &BTreeMap<CameraId, CameraSpec>,
-    answering: &BTreeMap<CameraId, CameraAnswer>,
+    answering: &BTreeMap<CameraId, CameraProbeResult>,
     budget: BitsPerSecond,
 ) -> StreamSelection {
     let mut order: Vec<(&CameraId, &CameraSpec)> = cameras.iter().collect();
@@ -97,12 +97,12 @@ pub fn select_streams(
             selection.selected.push((camera.clone(), stream));
         }
     }
-    for (camera, stream) in selection.selected.iter_mut().filter(|(_, stream)| *stream == Stream::Sub) {
+    for (camera, stream) in selection.selected.iter_mut().filter(|(_, stream)| *stream == StreamRole::Sub) {
         let spec = &cameras[camera];
         let more = spec.main_rate.0.saturating_sub(cheapest(spec).1);
         if more <= left {
             left -= more;
-            *stream = Stream::Main;
+            *stream = StreamRole::Main;
         }
     }
     selection
@@ -111,9 +111,9 @@ pub fn select_streams(
 /// The protection of each camera, given the last trial connection to each stream.
 pub fn protection(
     cameras: &BTreeMap<CameraId, CameraSpec>,
-    answering: &BTreeMap<CameraId, CameraAnswer>,
-    budget: Load,
-    trial: impl Fn(&CameraId, Stream) -> Option<StreamTrial>,
+    answering: &BTreeMap<CameraId, CameraProbeResult>,
+    budget: RecordingLoad,
+    trial: impl Fn(&CameraId, StreamRole) -> Option<StreamTrial>,
 ) -> BTreeMap<CameraId, StandbyReadiness> {
     let mut selection = select_streams(cameras, answering, budget.rate);
     let recorded = usize::try_from(budget.streams).unwrap_or(usize::MAX).min(selection.selected.len());
@@ -123,12 +123,12 @@ pub fn protection(
         .extend(others.into_iter().map(|(camera, _)| (camera, UnprotectedReason::TooManyCameras)));
     let chosen = selection.selected.into_iter().map(|(camera, stream)| {
         let protection = match (answering.get(&camera), trial(&camera, stream)) {
-            (Some(CameraAnswer::Busy), _) | (_, Some(StreamTrial::NoSession)) => {
+            (Some(CameraProbeResult::Busy), _) | (_, Some(StreamTrial::NoSession)) => {
                 StandbyReadiness::NoSpareSession
             }
             (_, None) => StandbyReadiness::NotTried,
             (_, Some(StreamTrial::Failed(why))) => StandbyReadiness::Unprotected(why),
-            (_, Some(StreamTrial::Succeeded)) if stream == Stream::Sub => StandbyReadiness::SubStreamOnly,
+            (_, Some(StreamTrial::Succeeded)) if stream == StreamRole::Sub => StandbyReadiness::SubStreamOnly,
             (_, Some(StreamTrial::Succeeded)) => StandbyReadiness::Protected,
         };
         (camera, protection)
@@ -138,17 +138,17 @@ pub fn protection(
     chosen.chain(rest).collect()
 }
 
-fn cheapest(spec: &CameraSpec) -> (Stream, u64) {
+fn cheapest(spec: &CameraSpec) -> (StreamRole, u64) {
     match spec.sub_rate {
-        Some(sub) if sub < spec.main_rate => (Stream::Sub, sub.0),
-        _ => (Stream::Main, spec.main_rate.0),
+        Some(sub) if sub < spec.main_rate => (StreamRole::Sub, sub.0),
+        _ => (StreamRole::Main, spec.main_rate.0),
     }
 }
 
 /// The bit rate of one stream.
-pub(super) fn stream_rate(spec: &CameraSpec, stream: Stream) -> u64 {
+pub(super) fn stream_rate(spec: &CameraSpec, stream: StreamRole) -> u64 {
     match stream {
-        Stream::Main => spec.main_rate.0,
-        Stream::Sub => spec.sub_rate.unwrap_or(spec.main_rate).0,
+        StreamRole::Main => spec.main_rate.0,
+        StreamRole::Sub => spec.sub_rate.unwrap_or(spec.main_rate).0,
     }
 }

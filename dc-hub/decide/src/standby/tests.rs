@@ -7,11 +7,11 @@ use super::streams::protection;
 use super::*;
 use crate::authority::{TRANSITIONS, checked_transition};
 use crate::control::{
-    BitsPerSecond, CameraSpec, Command, Finding, HandOverState, HostKind, IneligibleReason, Load, SiteSpec,
-    TakeoverReason, Tier, Verdict,
+    BitsPerSecond, CameraSpec, ControlCommand, HandOverState, HostKind, IneligibleReason, RecordingLoad,
+    RoundFinding, RoundVerdict, SiteSpec, StandbyTier, TakeoverReason,
 };
 use crate::epoch::Epoch;
-use crate::evidence::CameraAnswer;
+use crate::evidence::CameraProbeResult;
 use crate::fixtures::{
     Log, MEGABIT, answers, camera, camera_spec, home, host_spec, hub, ms, quiet, room_for, secs, site,
     site_spec, wan,
@@ -141,7 +141,7 @@ proptest::proptest! {
         }
         for (host, spec) in &hosts {
             let here = needs.iter().filter(|need| placement.placed.get(&need.site) == Some(host));
-            let load = here.fold(Default::default(), |sum: crate::control::Load, need| sum + need.load);
+            let load = here.fold(Default::default(), |sum: crate::control::RecordingLoad, need| sum + need.load);
             proptest::prop_assert!(load.fits(spec.free));
         }
     }
@@ -160,7 +160,7 @@ proptest::proptest! {
         let specs: BTreeMap<CameraId, CameraSpec> =
             (1..).zip(&cameras).map(|(c, camera_of)| (camera(&site(1), c), spec(camera_of))).collect();
         let answering = (1..).zip(&cameras).filter(|(_, camera_of)| camera_of.3);
-        let answering = answering.map(|(c, _)| (camera(&site(1), c), CameraAnswer::Free)).collect();
+        let answering = answering.map(|(c, _)| (camera(&site(1), c), CameraProbeResult::Free)).collect();
         let selection = select_streams(&specs, &answering, BitsPerSecond(budget));
         let spent: u64 = selection.selected.iter().map(|(camera, stream)| super::streams::stream_rate(&specs[camera], *stream)).sum();
         proptest::prop_assert!(spent <= budget);
@@ -173,8 +173,8 @@ fn cameras(n: u64) -> BTreeMap<CameraId, CameraSpec> {
     (1..=n).map(|c| (camera(&site(1), c), camera_spec())).collect()
 }
 
-fn answering(n: u64) -> BTreeMap<CameraId, CameraAnswer> {
-    (1..=n).map(|c| (camera(&site(1), c), CameraAnswer::Free)).collect()
+fn answering(n: u64) -> BTreeMap<CameraId, CameraProbeResult> {
+    (1..=n).map(|c| (camera(&site(1), c), CameraProbeResult::Free)).collect()
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn all_cameras_get_the_sub_stream_before_any_gets_the_main_stream() {
     specs.get_mut(&camera(&site(1), 3)).unwrap().priority = 7;
     let selection = select_streams(&specs, &answering(3), BitsPerSecond(11 * MEGABIT / 2));
     let chosen: Vec<_> = selection.selected.into_iter().collect();
-    let expected = [(3, Stream::Main), (1, Stream::Sub), (2, Stream::Sub)];
+    let expected = [(3, StreamRole::Main), (1, StreamRole::Sub), (2, StreamRole::Sub)];
     assert_eq!(chosen, expected.map(|(c, stream)| (camera(&site(1), c), stream)));
     assert_eq!(selection.not_selected, BTreeMap::from([(camera(&site(1), 4), UnprotectedReason::NoAnswer)]));
 }
@@ -192,8 +192,8 @@ fn all_cameras_get_the_sub_stream_before_any_gets_the_main_stream() {
 #[test]
 fn protection_is_reported_before_any_failure() {
     let mut seen = answering(3);
-    seen.insert(camera(&site(1), 2), CameraAnswer::Busy);
-    let budget = Load { streams: 4, rate: BitsPerSecond(5 * MEGABIT) };
+    seen.insert(camera(&site(1), 2), CameraProbeResult::Busy);
+    let budget = RecordingLoad { streams: 4, rate: BitsPerSecond(5 * MEGABIT) };
     let worked = |_: &CameraId, _| Some(StreamTrial::Succeeded);
     let protection_of = protection(&cameras(5), &seen, budget, worked);
     let of = |c| protection_of[&camera(&site(1), c)];
@@ -202,7 +202,7 @@ fn protection_is_reported_before_any_failure() {
         (StandbyReadiness::Protected, StandbyReadiness::NoSpareSession, StandbyReadiness::SubStreamOnly)
     );
     assert_eq!(of(4), StandbyReadiness::Unprotected(UnprotectedReason::NoAnswer));
-    let protection_of = protection(&cameras(5), &seen, Load { streams: 2, ..budget }, worked);
+    let protection_of = protection(&cameras(5), &seen, RecordingLoad { streams: 2, ..budget }, worked);
     assert_eq!(
         protection_of[&camera(&site(1), 3)],
         StandbyReadiness::Unprotected(UnprotectedReason::TooManyCameras)
@@ -212,7 +212,7 @@ fn protection_is_reported_before_any_failure() {
 #[test]
 fn protection_requires_a_successful_probe() {
     let refused = StandbyReadiness::Unprotected(UnprotectedReason::LogInRefused);
-    let unlimited = Load { streams: u32::MAX, rate: BitsPerSecond(u64::MAX) };
+    let unlimited = RecordingLoad { streams: u32::MAX, rate: BitsPerSecond(u64::MAX) };
     for (trial, expected) in [
         (None, StandbyReadiness::NotTried),
         (Some(StreamTrial::Succeeded), StandbyReadiness::Protected),
@@ -237,12 +237,12 @@ fn a_broken_path_is_detected_within_one_probe_interval_and_timeout() {
     let at = |tenths: u64| BootInstant(tenths * 100_000);
     assert_eq!(prober.report(at(0)).path_up_for, None);
     for tenths in [0, 5, 10, 15, 20] {
-        prober.handle_answer(at(tenths), &camera(&site(1), 1), Some(CameraAnswer::Busy));
+        prober.handle_answer(at(tenths), &camera(&site(1), 1), Some(CameraProbeResult::Busy));
     }
     let report = prober.report(at(24));
     assert_eq!((report.path_up_for, report.age), (Some(secs(2)), ms(400)));
     assert_eq!(prober.report(at(31)).path_up_for, None, "1.1 s without any answer");
-    prober.handle_answer(at(35), &camera(&site(1), 1), Some(CameraAnswer::Busy));
+    prober.handle_answer(at(35), &camera(&site(1), 1), Some(CameraProbeResult::Busy));
     assert_eq!(prober.report(at(35)).path_up_for, Some(ms(0)), "and counts anew");
     prober.handle_answer(at(40), &camera(&site(1), 1), None);
     assert!(!prober.report(at(40)).any_camera_answers(), "the path holds, and no camera answers");
@@ -253,7 +253,7 @@ struct Hub {
     log: Log,
     runner: StandbyRunner,
     now: BootInstant,
-    seen: BTreeMap<CameraId, CameraAnswer>,
+    seen: BTreeMap<CameraId, CameraProbeResult>,
 }
 
 impl Hub {
@@ -268,7 +268,7 @@ impl Hub {
         self.runner.handle_state(&self.log.state)
     }
 
-    fn must(&mut self, command: Command) -> Vec<StandbyAction> {
+    fn must(&mut self, command: ControlCommand) -> Vec<StandbyAction> {
         self.log.must(command);
         self.follow()
     }
@@ -283,29 +283,40 @@ impl Hub {
         acts
     }
 
-    fn round(&mut self) -> crate::epoch::Round {
-        self.must(Command::OpenRound { site: site(1), holder: home(1), answers: None });
+    fn round(&mut self) -> crate::epoch::VoteRound {
+        self.must(ControlCommand::OpenRound { site: site(1), holder: home(1), answers: None });
         self.log.state.site(&site(1)).unwrap().round.as_ref().unwrap().round
     }
 
     fn activate(&mut self) -> Vec<StandbyAction> {
         let (round, expected) = (self.round(), self.log.epoch(1));
         for voter in [1, 2] {
-            self.must(Command::VoteSilent { site: site(1), round, voter: NodeId(voter), quiet: quiet() });
+            self.must(ControlCommand::VoteSilent {
+                site: site(1),
+                round,
+                voter: NodeId(voter),
+                quiet: quiet(),
+            });
         }
-        let finding = Finding::RecorderLost { answers: answers(1, hub(1)) };
-        self.must(Command::Verdict(Verdict { site: site(1), round, expected, proposer: NodeId(1), finding }))
+        let finding = RoundFinding::RecorderLost { answers: answers(1, hub(1)) };
+        self.must(ControlCommand::Verdict(RoundVerdict {
+            site: site(1),
+            round,
+            expected,
+            proposer: NodeId(1),
+            finding,
+        }))
     }
 
     fn give_back(&mut self) -> Vec<StandbyAction> {
         let expected = self.log.epoch(1);
-        self.must(Command::MarkHealing { site: site(1), expected });
-        self.must(Command::BeginFailback { site: site(1), expected, by: None })
+        self.must(ControlCommand::MarkHealing { site: site(1), expected });
+        self.must(ControlCommand::BeginFailback { site: site(1), expected, by: None })
     }
 }
 
 fn record(c: u64) -> StandbyAction {
-    StandbyAction::Record { camera: camera(&site(1), c), stream: Stream::Main }
+    StandbyAction::Record { camera: camera(&site(1), c), stream: StreamRole::Main }
 }
 
 fn stop(c: u64, hand_over: bool) -> StandbyAction {
@@ -332,7 +343,7 @@ fn what_was_prepared_is_let_go_when_the_suspicion_was_wrong() {
     let round = hub.round();
     hub.begin();
     let path = wan();
-    let acts = hub.must(Command::VoteHeard { site: site(1), round, voter: NodeId(3), path });
+    let acts = hub.must(ControlCommand::VoteHeard { site: site(1), round, voter: NodeId(3), path });
     assert_eq!(acts, [stop(1, false), stop(2, false)]);
 }
 
@@ -364,7 +375,7 @@ fn a_failback_freezes_what_is_recorded_and_lets_single_sessions_go() {
     let mut log = Log::fleet(1);
     let mut specs = cameras(3);
     specs.get_mut(&camera(&site(1), 2)).unwrap().single_session = true;
-    log.must(Command::SetSiteConfig {
+    log.must(ControlCommand::SetSiteConfig {
         site: site(1),
         revision: 2,
         cameras: specs,
@@ -386,13 +397,13 @@ fn a_failback_freezes_what_is_recorded_and_lets_single_sessions_go() {
 #[test]
 fn a_standby_records_no_more_than_was_reserved_however_its_site_grows() {
     let mut log = Log::fleet(1);
-    log.must(Command::SetHost { host: hub(1), spec: host_spec(HostKind::Node(NodeId(1)), "dc-1", 2) });
+    log.must(ControlCommand::SetHost { host: hub(1), spec: host_spec(HostKind::Node(NodeId(1)), "dc-1", 2) });
     let mut hub = Hub::new(log);
     hub.activate();
     hub.begin();
     let mut specs = cameras(9);
     specs.values_mut().for_each(|spec| spec.main_rate = BitsPerSecond(u64::MAX));
-    hub.must(Command::SetSiteConfig {
+    hub.must(ControlCommand::SetSiteConfig {
         site: site(1),
         revision: 2,
         cameras: specs,
@@ -410,10 +421,10 @@ fn a_camera_that_is_handed_over_is_let_go_and_taken_back_beside_a_site_that_beat
     hub.activate();
     hub.begin();
     let expected = hub.log.epoch(1);
-    hub.must(Command::MarkHealing { site: site(1), expected });
+    hub.must(ControlCommand::MarkHealing { site: site(1), expected });
     let hand_over = |how| {
         let cameras = BTreeMap::from([(camera(&site(1), 2), how)]);
-        Command::HandOverCameras { site: site(1), expected, cameras }
+        ControlCommand::HandOverCameras { site: site(1), expected, cameras }
     };
     assert_eq!(hub.must(hand_over(HandOverState::ReleasedToSite)), [stop(2, true)]);
     assert_eq!(hub.begin(), [], "it is the site's now");
@@ -425,7 +436,10 @@ fn a_camera_that_is_handed_over_is_let_go_and_taken_back_beside_a_site_that_beat
 #[test]
 fn a_hot_standby_records_before_and_after() {
     let mut log = Log::fleet(1);
-    log.must(Command::SetSite { site: site(1), spec: SiteSpec { tier: Tier::Hot, ..site_spec(1) } });
+    log.must(ControlCommand::SetSite {
+        site: site(1),
+        spec: SiteSpec { tier: StandbyTier::Hot, ..site_spec(1) },
+    });
     let mut hub = Hub::new(log);
     assert_eq!(hub.begin(), [record(1), record(2)]);
     let epoch = hub.log.epoch(1).next();
@@ -438,10 +452,16 @@ fn an_armed_host_records_nothing() {
     let mut hub = Hub::new(Log::fleet(1));
     let (round, expected) = (hub.round(), hub.log.epoch(1));
     for voter in [1, 2] {
-        hub.must(Command::VoteSilent { site: site(1), round, voter: NodeId(voter), quiet: quiet() });
+        hub.must(ControlCommand::VoteSilent { site: site(1), round, voter: NodeId(voter), quiet: quiet() });
     }
-    let finding = Finding::SiteDark { host: Some(self::hub(1)) };
-    hub.must(Command::Verdict(Verdict { site: site(1), round, expected, proposer: NodeId(1), finding }));
+    let finding = RoundFinding::SiteDark { host: Some(self::hub(1)) };
+    hub.must(ControlCommand::Verdict(RoundVerdict {
+        site: site(1),
+        round,
+        expected,
+        proposer: NodeId(1),
+        finding,
+    }));
     hub.begin();
     assert_eq!((hub.runner.recording().count(), hub.runner.authority()), (0, None));
 }
@@ -449,10 +469,10 @@ fn an_armed_host_records_nothing() {
 #[test]
 fn help_with_one_camera_records_that_one() {
     let mut hub = Hub::new(Log::fleet(1));
-    hub.must(Command::AssistCameras { site: site(1), cameras: BTreeSet::from([camera(&site(1), 2)]) });
+    hub.must(ControlCommand::AssistCameras { site: site(1), cameras: BTreeSet::from([camera(&site(1), 2)]) });
     assert_eq!(hub.begin(), [record(2)]);
     assert_eq!(
-        hub.must(Command::AssistCameras { site: site(1), cameras: BTreeSet::new() }),
+        hub.must(ControlCommand::AssistCameras { site: site(1), cameras: BTreeSet::new() }),
         [stop(2, false)]
     );
 }
@@ -464,7 +484,7 @@ fn a_replaced_standby_stops_and_acts_no_more() {
     hub.begin();
     let reason = TakeoverReason::Person { by: "ada".into(), reason: "relocate".into() };
     let expected = hub.log.epoch(1);
-    let acts = hub.must(Command::TakeOver { site: site(1), expected, host: self::hub(2), reason });
+    let acts = hub.must(ControlCommand::TakeOver { site: site(1), expected, host: self::hub(2), reason });
     assert_eq!(acts, [StandbyAction::Authority(None), stop(1, false), stop(2, false)]);
 }
 
@@ -473,7 +493,7 @@ fn a_drill_hides_the_cameras_and_the_path_then_opens_anew() {
     let mut prober = Prober::new(site(1), hub(1), wan(), secs(1));
     let at = |tenths: u64| BootInstant(tenths * 100_000);
     let answer = |prober: &mut Prober, tenths| {
-        prober.handle_answer(at(tenths), &camera(&site(1), 1), Some(CameraAnswer::Free));
+        prober.handle_answer(at(tenths), &camera(&site(1), 1), Some(CameraProbeResult::Free));
     };
     [0, 5, 10].into_iter().for_each(|tenths| answer(&mut prober, tenths));
     prober.simulate_cut(true);

@@ -1,6 +1,6 @@
 //! The model's steps and invariants.
 
-use decide::Rules;
+use decide::MutantSwitch;
 use stateright::{Model, Property};
 
 use crate::world::{Age, World};
@@ -23,7 +23,7 @@ pub(crate) struct Fleet {
     pub(crate) dark: bool,
     pub(crate) home: bool,
     pub(crate) terms: u64,
-    pub(crate) rules: Rules,
+    pub(crate) rules: MutantSwitch,
 }
 
 /// A step. The names of sites, voters and hosts are their numbers.
@@ -62,7 +62,7 @@ impl Fleet {
             dark: true,
             home: true,
             terms: 2,
-            rules: Rules::default(),
+            rules: MutantSwitch::default(),
         }
     }
 
@@ -101,7 +101,7 @@ impl Fleet {
             }
             steps.push(Step::Failback(n));
         }
-        steps.extend(world.told(n).map(|host| Step::Act(n, host)));
+        steps.extend(world.announced(n).map(|host| Step::Act(n, host)));
         if self.restores > 0 {
             steps.push(Step::Show(n));
         }

@@ -65,7 +65,7 @@ pub(crate) struct Site {
     written: u8,
     segments: u8,
     /// Entries sent by the current run.
-    told: BTreeSet<(u8, u8)>,
+    announced: BTreeSet<(u8, u8)>,
     /// The hub's journal: fragments of each segment.
     journal: BTreeMap<Name, BTreeSet<u8>>,
     vault: BTreeSet<Entry>,
@@ -106,7 +106,7 @@ impl Model for Tails {
             up,
             written: 0,
             segments: 0,
-            told: BTreeSet::new(),
+            announced: BTreeSet::new(),
             journal: BTreeMap::new(),
             vault: BTreeSet::new(),
             salvaged: BTreeMap::new(),
@@ -234,7 +234,7 @@ impl Site {
         if self.up || self.run == RUNS_MAX {
             return false;
         }
-        (self.up, self.told) = (true, BTreeSet::new());
+        (self.up, self.announced) = (true, BTreeSet::new());
         self.run += 1;
         self.enter(self.run);
         true
@@ -261,11 +261,11 @@ impl Site {
 
     /// The hub takes the next entry with its bytes, and forgets the journal's part that the entry holds.
     fn tell(&mut self) -> bool {
-        let told = |entry: &&Entry| !self.told.contains(&(entry.run, entry.seq));
-        let Some(entry) = self.disk.entries.iter().find(told).cloned().filter(|_| self.up) else {
+        let announced = |entry: &&Entry| !self.announced.contains(&(entry.run, entry.seq));
+        let Some(entry) = self.disk.entries.iter().find(announced).cloned().filter(|_| self.up) else {
             return false;
         };
-        self.told.insert((entry.run, entry.seq));
+        self.announced.insert((entry.run, entry.seq));
         let twin = self.vault.iter().find(|known| (known.run, known.seq) == (entry.run, entry.seq));
         if twin.is_some_and(|known| *known != entry) {
             self.wrong = Some("one seq with two contents");
@@ -281,7 +281,7 @@ impl Site {
 
     /// Once the current run has sent all entries, the remaining tails of earlier runs will never be closed.
     fn salvage(&mut self, rule: Salvage) -> bool {
-        let all = self.disk.entries.iter().all(|entry| self.told.contains(&(entry.run, entry.seq)));
+        let all = self.disk.entries.iter().all(|entry| self.announced.contains(&(entry.run, entry.seq)));
         if !self.up || !all {
             return false;
         }

@@ -8,15 +8,15 @@ use std::time::Duration;
 
 use decide::authority::AuthorityStage;
 use decide::control::{
-    AuthorityReason, BitsPerSecond, CameraSpec, Command, Event, FailbackCompletion, FailbackPolicy, Finding,
-    HostKind, HostSpec, Load, LogStamp, Membership, Refusal, Role, RoundResult, SiteSpec, State, Tier,
-    Verdict,
+    AuthorityReason, BitsPerSecond, CameraSpec, CommandRefusal, ControlCommand, ControlEvent, ControlState,
+    FailbackCompletion, FailbackPolicy, HostKind, HostSpec, LogStamp, Membership, NodeRole, RecordingLoad,
+    RoundFinding, RoundResult, RoundVerdict, SiteSpec, StandbyTier,
 };
 use decide::detector::{ObservedSilence, SilenceEvidence};
 use decide::epoch::Generation;
-use decide::evidence::{CameraAnswer, CameraAnswers};
+use decide::evidence::{CameraProbeResult, CameraProbeResults};
 use decide::fence::EpochFence;
-use decide::{CameraId, Epoch, HostId, NodeId, PathId, Round, Rules, SiteId, Term};
+use decide::{CameraId, Epoch, HostId, MutantSwitch, NodeId, PathId, SiteId, Term, VoteRound};
 use wire::UnixMicros;
 
 use crate::fleet::Step;
@@ -40,8 +40,8 @@ pub(crate) struct Reached {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct World {
-    state: State,
-    backup: Option<(State, Vec<Past>)>,
+    state: ControlState,
+    backup: Option<(ControlState, Vec<Past>)>,
     pub(crate) restores: u8,
     term: u64,
     /// The term of the last committed entry: nothing of an earlier one comes after it.
@@ -58,14 +58,14 @@ pub(crate) struct World {
 /// The observed history of one site.
 #[derive(Clone, Debug, PartialEq)]
 struct Past {
-    rounds: Vec<Round>,
+    rounds: Vec<VoteRound>,
     epochs: Vec<Epoch>,
     given: BTreeMap<Epoch, HostId>,
     /// Who said Silent, and whether anybody was heard, in each round.
-    said: BTreeMap<Round, BTreeSet<NodeId>>,
-    heard: BTreeSet<Round>,
+    votes_cast: BTreeMap<VoteRound, BTreeSet<NodeId>>,
+    heard: BTreeSet<VoteRound>,
     /// The last epoch that each host received.
-    told: BTreeMap<HostId, Epoch>,
+    announced: BTreeMap<HostId, Epoch>,
     gate: EpochFence,
     /// The highest epoch whose effect was let through.
     effect: Option<(Epoch, HostId)>,
@@ -93,7 +93,7 @@ fn number(name: &SiteId) -> usize {
 }
 
 fn host_spec(kind: HostKind) -> HostSpec {
-    let capacity = Load { streams: 9, rate: BitsPerSecond(1 << 40) };
+    let capacity = RecordingLoad { streams: 9, rate: BitsPerSecond(1 << 40) };
     HostSpec { kind, capacity, domain: "dc".into(), draining: false }
 }
 
@@ -101,7 +101,7 @@ fn site_spec(n: u64) -> SiteSpec {
     SiteSpec {
         home: home(n),
         priority: 0,
-        tier: Tier::Cold,
+        tier: StandbyTier::Cold,
         failback: FailbackPolicy::default(),
         uplink: BitsPerSecond(1 << 30),
         streams_max: u32::MAX,
@@ -110,18 +110,18 @@ fn site_spec(n: u64) -> SiteSpec {
 }
 
 /// How a fleet is made.
-fn founding(sites: u64, voters: u64) -> Vec<Command> {
+fn founding(sites: u64, voters: u64) -> Vec<ControlCommand> {
     let mut commands = Vec::new();
     for n in 1..=voters {
-        commands.push(Command::AddNode { node: NodeId(n), role: Role::Full });
-        commands.push(Command::SetHost { host: hub(n), spec: host_spec(HostKind::Node(NodeId(n))) });
+        commands.push(ControlCommand::AddNode { node: NodeId(n), role: NodeRole::Full });
+        commands.push(ControlCommand::SetHost { host: hub(n), spec: host_spec(HostKind::Node(NodeId(n))) });
     }
-    commands.push(Command::Membership(Membership::of((1..=3).map(NodeId))));
+    commands.push(ControlCommand::Membership(Membership::of((1..=3).map(NodeId))));
     let spec = CameraSpec { priority: 0, main_rate: BitsPerSecond(1), sub_rate: None, single_session: false };
     for n in 1..=sites {
-        commands.push(Command::SetHost { host: home(n), spec: host_spec(HostKind::Site(site(n))) });
-        commands.push(Command::SetSite { site: site(n), spec: site_spec(n) });
-        commands.push(Command::SetSiteConfig {
+        commands.push(ControlCommand::SetHost { host: home(n), spec: host_spec(HostKind::Site(site(n))) });
+        commands.push(ControlCommand::SetSite { site: site(n), spec: site_spec(n) });
+        commands.push(ControlCommand::SetSiteConfig {
             site: site(n),
             revision: 1,
             cameras: [(camera(n), spec)].into(),
@@ -133,9 +133,9 @@ fn founding(sites: u64, voters: u64) -> Vec<Command> {
 }
 
 impl World {
-    pub(crate) fn new(sites: u64, rules: Rules, memberships: bool) -> Self {
+    pub(crate) fn new(sites: u64, rules: MutantSwitch, memberships: bool) -> Self {
         let mut world = Self {
-            state: State::default().with_rules(rules),
+            state: ControlState::default().with_rules(rules),
             backup: None,
             restores: 0,
             term: 1,
@@ -156,9 +156,9 @@ impl World {
                 rounds: Vec::new(),
                 epochs: vec![epoch],
                 given: [(epoch, home(n))].into(),
-                said: BTreeMap::new(),
+                votes_cast: BTreeMap::new(),
                 heard: BTreeSet::new(),
-                told: [(home(n), epoch)].into(),
+                announced: [(home(n), epoch)].into(),
                 gate: EpochFence::with_rules(rules),
                 effect: None,
                 was_armed: false,
@@ -201,11 +201,11 @@ impl World {
     }
 
     /// Hosts that have ever received an epoch.
-    pub(crate) fn told(&self, n: u64) -> impl Iterator<Item = u64> {
-        let told = self.past(n).told.clone();
+    pub(crate) fn announced(&self, n: u64) -> impl Iterator<Item = u64> {
+        let announced = self.past(n).announced.clone();
         [(0, home(n)), (1, hub(1)), (2, hub(2))]
             .into_iter()
-            .filter(move |(_, host)| told.contains_key(host))
+            .filter(move |(_, host)| announced.contains_key(host))
             .map(|(number, _)| number)
     }
 
@@ -236,7 +236,7 @@ impl World {
                 }
                 true
             }
-            Err(Refusal::RoundNotOpen(_)) => self.unheard(step),
+            Err(CommandRefusal::RoundNotOpen(_)) => self.unheard(step),
             Err(_) => false,
         }
     }
@@ -250,7 +250,7 @@ impl World {
         open || late
     }
 
-    fn commit(&mut self, term: u64, command: &Command) -> Result<Vec<Event>, Refusal> {
+    fn commit(&mut self, term: u64, command: &ControlCommand) -> Result<Vec<ControlEvent>, CommandRefusal> {
         self.index += 1;
         let at = LogStamp { index: self.index, term: Term(term), time: UnixMicros(0) };
         let events = self.state.apply(at, command)?;
@@ -259,7 +259,7 @@ impl World {
         Ok(events)
     }
 
-    fn command(&self, step: &Step) -> Option<(u64, Command)> {
+    fn command(&self, step: &Step) -> Option<(u64, ControlCommand)> {
         let quiet = ObservedSilence {
             silent_for: Duration::from_secs(2),
             required: Duration::from_secs(2),
@@ -270,28 +270,36 @@ impl World {
         let command = match *step {
             Step::Suspect(n) => {
                 let holder = self.state.site(&site(n))?.holder().clone();
-                Command::OpenRound { site: site(n), holder, answers: None }
+                ControlCommand::OpenRound { site: site(n), holder, answers: None }
             }
-            Step::Silent(n, voter, age) => {
-                Command::VoteSilent { site: site(n), round: self.round(n, age)?, voter: NodeId(voter), quiet }
-            }
-            Step::Heard(n, age) => {
-                Command::VoteHeard { site: site(n), round: self.round(n, age)?, voter: NodeId(3), path }
-            }
+            Step::Silent(n, voter, age) => ControlCommand::VoteSilent {
+                site: site(n),
+                round: self.round(n, age)?,
+                voter: NodeId(voter),
+                quiet,
+            },
+            Step::Heard(n, age) => ControlCommand::VoteHeard {
+                site: site(n),
+                round: self.round(n, age)?,
+                voter: NodeId(3),
+                path,
+            },
             Step::Lost { site: n, round, epoch, to, term: of } => {
                 term -= u64::from(of == Age::Before);
-                let finding = Finding::RecorderLost { answers: answers(n, to) };
+                let finding = RoundFinding::RecorderLost { answers: answers(n, to) };
                 self.verdict(n, self.round(n, round)?, self.epoch(n, epoch)?, finding)
             }
             Step::Dark(n) => {
-                let finding = Finding::SiteDark { host: Some(hub(1)) };
+                let finding = RoundFinding::SiteDark { host: Some(hub(1)) };
                 self.verdict(n, self.round(n, Age::Now)?, self.epoch(n, Age::Now)?, finding)
             }
-            Step::Heal(n, age) => Command::MarkHealing { site: site(n), expected: self.epoch(n, age)? },
-            Step::Failback(n) => {
-                Command::BeginFailback { site: site(n), expected: self.epoch(n, Age::Now)?, by: None }
+            Step::Heal(n, age) => {
+                ControlCommand::MarkHealing { site: site(n), expected: self.epoch(n, age)? }
             }
-            Step::Return(n, age) => Command::CompleteFailback(FailbackCompletion {
+            Step::Failback(n) => {
+                ControlCommand::BeginFailback { site: site(n), expected: self.epoch(n, Age::Now)?, by: None }
+            }
+            Step::Return(n, age) => ControlCommand::CompleteFailback(FailbackCompletion {
                 site: site(n),
                 expected: self.epoch(n, age)?,
                 standby_cameras: Some([camera(n)].into()),
@@ -299,19 +307,19 @@ impl World {
                 standby_silent_for: Duration::ZERO,
             }),
             Step::Show(n) => {
-                let epoch = *self.past(n).told.values().max()?;
-                Command::ReportForeignEpoch { site: site(n), epoch, salt: 3 }
+                let epoch = *self.past(n).announced.values().max()?;
+                ControlCommand::ReportForeignEpoch { site: site(n), epoch, salt: 3 }
             }
             _ => return None,
         };
         Some((term, command))
     }
 
-    fn verdict(&self, n: u64, round: Round, expected: Epoch, finding: Finding) -> Command {
-        Command::Verdict(Verdict { site: site(n), round, expected, proposer: NodeId(1), finding })
+    fn verdict(&self, n: u64, round: VoteRound, expected: Epoch, finding: RoundFinding) -> ControlCommand {
+        ControlCommand::Verdict(RoundVerdict { site: site(n), round, expected, proposer: NodeId(1), finding })
     }
 
-    fn round(&self, n: u64, age: Age) -> Option<Round> {
+    fn round(&self, n: u64, age: Age) -> Option<VoteRound> {
         nth_back(&self.past(n).rounds, age)
     }
 
@@ -320,26 +328,26 @@ impl World {
     }
 
     /// Records a command, whether or not the log accepts it.
-    fn remember(&mut self, command: &Command) {
+    fn remember(&mut self, command: &ControlCommand) {
         match command {
-            Command::VoteSilent { site, round, voter, .. } => {
-                self.sites[number(site)].said.entry(*round).or_default().insert(*voter);
+            ControlCommand::VoteSilent { site, round, voter, .. } => {
+                self.sites[number(site)].votes_cast.entry(*round).or_default().insert(*voter);
             }
-            Command::VoteHeard { site, round, .. } => {
+            ControlCommand::VoteHeard { site, round, .. } => {
                 self.sites[number(site)].heard.insert(*round);
             }
             _ => {}
         }
     }
 
-    fn look_at(&mut self, event: &Event) {
+    fn look_at(&mut self, event: &ControlEvent) {
         match event {
-            Event::RoundOpened { site, round, .. } => self.sites[number(site)].rounds.push(*round),
-            Event::StageChanged { site, to: AuthorityStage::Armed, .. } => {
+            ControlEvent::RoundOpened { site, round, .. } => self.sites[number(site)].rounds.push(*round),
+            ControlEvent::StageChanged { site, to: AuthorityStage::Armed, .. } => {
                 self.sites[number(site)].was_armed = true
             }
-            Event::EpochRaised { site, epoch, host } => self.give(number(site), *epoch, host),
-            Event::AuthorityMoved { site, epoch, host, decision } => {
+            ControlEvent::EpochRaised { site, epoch, host } => self.give(number(site), *epoch, host),
+            ControlEvent::AuthorityMoved { site, epoch, host, decision } => {
                 self.give(number(site), *epoch, host);
                 match &decision.reason {
                     AuthorityReason::RecorderSilent(silence) => self.look_at_silence(number(site), silence),
@@ -359,14 +367,14 @@ impl World {
         }
         past.given.insert(epoch, host.clone());
         past.epochs.push(epoch);
-        past.told.insert(host.clone(), epoch);
+        past.announced.insert(host.clone(), epoch);
     }
 
     /// Counted from what was said, not from what the log has recorded.
     fn look_at_silence(&mut self, at: usize, silence: &RoundResult) {
         let past = &self.sites[at];
-        let said = past.said.get(&silence.round).cloned().unwrap_or_default();
-        if !self.state.membership().is_majority(&said) {
+        let votes_cast = past.votes_cast.get(&silence.round).cloned().unwrap_or_default();
+        if !self.state.membership().is_majority(&votes_cast) {
             self.wrong = Some("no majority said Silent in this round");
         }
         if past.heard.contains(&silence.round) {
@@ -381,7 +389,7 @@ impl World {
     fn act(&mut self, n: u64, host: u64) -> bool {
         let host = if host == 0 { home(n) } else { hub(host) };
         let past = self.past_mut(n);
-        let epoch = past.told[&host];
+        let epoch = past.announced[&host];
         let before = (past.gate.clone(), past.effect.clone());
         if past.gate.accept(epoch, &host).is_err() {
             return false;
@@ -405,7 +413,7 @@ impl World {
             _ => return false,
         };
         self.membership += 1;
-        self.commit(self.term, &Command::Membership(next)).is_ok()
+        self.commit(self.term, &ControlCommand::Membership(next)).is_ok()
     }
 
     /// The log is lost and comes back as it was at the backup, knowing nothing of what was done since. Hosts,
@@ -419,7 +427,7 @@ impl World {
         }
         self.reached.activated_since_restore = false;
         let salt = 9 - u64::from(self.restores);
-        let recover = Command::BeginGeneration { seen: Generation::default(), salt };
+        let recover = ControlCommand::BeginGeneration { seen: Generation::default(), salt };
         let Ok(events) = self.commit(self.term, &recover) else { return false };
         events.iter().for_each(|event| self.look_at(event));
         true
@@ -431,14 +439,14 @@ fn nth_back<T: Copy>(all: &[T], age: Age) -> Option<T> {
     all.len().checked_sub(back).map(|at| all[at])
 }
 
-fn answers(n: u64, to: u64) -> CameraAnswers {
-    CameraAnswers {
+fn answers(n: u64, to: u64) -> CameraProbeResults {
+    CameraProbeResults {
         site: site(n),
         host: hub(to),
         path: PathId::new("wan").unwrap(),
         path_up_for: Some(Duration::from_secs(9)),
         age: Duration::ZERO,
-        cameras: Arc::new([(camera(n), CameraAnswer::Free)].into()),
+        cameras: Arc::new([(camera(n), CameraProbeResult::Free)].into()),
     }
 }
 
@@ -460,7 +468,7 @@ impl Hash for World {
 }
 
 impl Past {
-    fn hash_beside<H: Hasher>(&self, state: &State, at: usize, hasher: &mut H) {
+    fn hash_beside<H: Hasher>(&self, state: &ControlState, at: usize, hasher: &mut H) {
         let Some(known) = state.site(&site(at as u64 + 1)) else { return };
         let rank = |epoch: Epoch| self.given.keys().filter(|given| **given < epoch).count();
         (known.authority.stage(), known.authority.standby_host(), &known.placement, rank(known.epoch))
@@ -469,7 +477,7 @@ impl Past {
         for epoch in self.epochs.iter().rev().take(2) {
             rank(*epoch).hash(hasher);
         }
-        for (host, epoch) in &self.told {
+        for (host, epoch) in &self.announced {
             (host, rank(*epoch)).hash(hasher);
         }
         for (epoch, host) in &self.given {
@@ -481,7 +489,7 @@ impl Past {
         for round in self.rounds.iter().rev().take(2) {
             let open = open.filter(|open| open.round == *round);
             open.map(|open| (open.term, open.voters(), &open.holder)).hash(hasher);
-            (self.said.get(round), self.heard.contains(round)).hash(hasher);
+            (self.votes_cast.get(round), self.heard.contains(round)).hash(hasher);
         }
         self.rounds.len().min(2).hash(hasher);
     }

@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use decide::NodeId;
-use decide::control::{Command, HostKind, HostSpec, Load, Role};
+use decide::control::{ControlCommand, HostKind, HostSpec, NodeRole, RecordingLoad};
 use decide::ids::HostId;
 
 use crate::{
-    Answered, ControlLog, Leadership, Member, Options, PeerError, Peers, Proposed, Timing, TwoVoters,
+    CommittedProposal, ControlLog, Leadership, LogOptions, Member, PeerError, PeerResponseFuture,
+    PeerTransport, RaftTimeouts, TwoVoterPolicy,
 };
 
 /// For whatever must happen at all: far longer than it takes on a busy machine.
@@ -23,7 +24,7 @@ pub(super) async fn soon<T>(what: &str, happens: impl Future<Output = T>) -> T {
 }
 
 pub(super) fn member(id: u64) -> Member {
-    Member { role: Role::Full, name: format!("hub-{id}"), address: format!("hub-{id}:7443") }
+    Member { role: NodeRole::Full, name: format!("hub-{id}"), address: format!("hub-{id}:7443") }
 }
 
 pub(super) fn members(ids: impl IntoIterator<Item = u64>) -> BTreeMap<NodeId, Member> {
@@ -31,10 +32,10 @@ pub(super) fn members(ids: impl IntoIterator<Item = u64>) -> BTreeMap<NodeId, Me
 }
 
 /// A command that is identified by `name` and never refused.
-pub(super) fn host(name: &str) -> Command {
-    let (kind, capacity) = (HostKind::Node(NodeId(1)), Load::default());
+pub(super) fn host(name: &str) -> ControlCommand {
+    let (kind, capacity) = (HostKind::Node(NodeId(1)), RecordingLoad::default());
     let spec = HostSpec { kind, capacity, domain: "here".into(), draining: false };
-    Command::SetHost { host: HostId::new(name).unwrap(), spec }
+    ControlCommand::SetHost { host: HostId::new(name).unwrap(), spec }
 }
 
 pub(super) fn has_host(log: &ControlLog, name: &str) -> bool {
@@ -56,7 +57,7 @@ pub(super) async fn leadership(log: &ControlLog, want: impl Fn(&Leadership) -> b
 }
 
 /// Proposes until it is in: on a busy machine a leader may change at any moment, and this command may be repeated.
-pub(super) async fn agree(log: &ControlLog, name: &str) -> Proposed {
+pub(super) async fn agree(log: &ControlLog, name: &str) -> CommittedProposal {
     let proposing = async {
         loop {
             match log.propose(host(name)).await {
@@ -85,8 +86,8 @@ struct Wire {
     all: Arc<Wires>,
 }
 
-impl Peers for Wire {
-    fn call(&self, node: NodeId, request: Bytes) -> Answered<'_> {
+impl PeerTransport for Wire {
+    fn call(&self, node: NodeId, request: Bytes) -> PeerResponseFuture<'_> {
         Box::pin(async move {
             let cut = || [self.me, node].iter().any(|end| self.all.cut.lock().unwrap().contains(end));
             let there = self.all.nodes.lock().unwrap().get(&node).cloned();
@@ -111,7 +112,7 @@ impl Cluster {
 
     /// Opens a node's replica, anew or again.
     pub(super) async fn start(&self, id: u64) -> ControlLog {
-        let options = Options { me: NodeId(id), dir: self.folder(id), timing: Timing::default() };
+        let options = LogOptions { me: NodeId(id), dir: self.folder(id), timing: RaftTimeouts::default() };
         let peers = Arc::new(Wire { me: NodeId(id), all: self.wires.clone() });
         let log = ControlLog::open(options, peers).await.unwrap();
         self.wires.nodes.lock().unwrap().insert(NodeId(id), log.clone());
@@ -143,7 +144,7 @@ impl Cluster {
         for id in 1..=3 {
             logs.insert(id, cluster.start(id).await);
         }
-        logs[&1].found(members(1..=3), TwoVoters::Refuse).await.unwrap();
+        logs[&1].found(members(1..=3), TwoVoterPolicy::Refuse).await.unwrap();
         let leader = leads(logs.values()).await;
         (cluster, logs, leader)
     }

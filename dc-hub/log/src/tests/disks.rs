@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use decide::NodeId;
-use decide::control::Lineage;
+use decide::control::ControlLogId;
 
 use super::cluster::{
     Cluster, agree, has_host, host, host_arrives, leadership, leads, member, members, soon,
@@ -11,7 +11,7 @@ use super::cluster::{
 use crate::disk_id::DiskId;
 use crate::member::Replica;
 use crate::message::{Request, Response};
-use crate::{ChangeError, TwoVoters};
+use crate::{ChangeError, TwoVoterPolicy};
 
 fn wipe(cluster: &Cluster, id: u64) {
     std::fs::remove_dir_all(cluster.folder(id)).unwrap();
@@ -66,14 +66,14 @@ async fn a_wiped_node_is_refused_and_comes_back_under_a_new_id() {
     assert!(matches!(&asked, Response::NotDone(why) if why.contains("lost its control log")));
     excluded(&empty).await;
     // It was the founder, for all it knows.
-    let again = empty.found(members(1..=3), TwoVoters::Refuse).await.unwrap_err();
+    let again = empty.found(members(1..=3), TwoVoterPolicy::Refuse).await.unwrap_err();
     assert!(again.to_string().contains("lost its control log"), "{again}");
     agree(&logs[&leader], "without-it").await;
 
-    logs[&leader].remove_node(NodeId(wiped), TwoVoters::Accept).await.unwrap();
+    logs[&leader].remove_node(NodeId(wiped), TwoVoterPolicy::Accept).await.unwrap();
     cluster.stop(wiped).await;
     let anew = cluster.start(4).await;
-    logs[&leader].add_node(NodeId(4), member(4), TwoVoters::Refuse).await.unwrap();
+    logs[&leader].add_node(NodeId(4), member(4), TwoVoterPolicy::Refuse).await.unwrap();
     assert!(has_host(&anew, "without-it"));
     cluster.end().await;
 }
@@ -84,7 +84,7 @@ async fn a_log_begins_once_all_its_nodes_are_there_and_only_once() {
     let first = cluster.start(1).await;
     let founding = tokio::spawn({
         let first = first.clone();
-        async move { first.found(members(1..=3), TwoVoters::Refuse).await }
+        async move { first.found(members(1..=3), TwoVoterPolicy::Refuse).await }
     });
     let second = cluster.start(2).await;
     assert!(!founding.is_finished() && !first.has_entries() && !second.has_entries());
@@ -97,7 +97,7 @@ async fn a_log_begins_once_all_its_nodes_are_there_and_only_once() {
     let fourth = cluster.start(4).await;
     let mut others = members(2..=3);
     others.insert(NodeId(4), member(4));
-    assert_eq!(fourth.found(others, TwoVoters::Refuse).await, Err(ChangeError::OtherLog(NodeId(2))));
+    assert_eq!(fourth.found(others, TwoVoterPolicy::Refuse).await, Err(ChangeError::OtherLog(NodeId(2))));
     cluster.end().await;
 }
 
@@ -115,7 +115,7 @@ async fn a_log_of_an_earlier_version_gets_to_know_its_disks() {
         let named = async { while entries.next().await.unwrap().state.lineage().is_none() {} };
         soon("its disks are known", named).await;
         let DiskId(first) = logs[&1].calls().own_disk();
-        assert_eq!(log.state().lineage(), Some(Lineage(first)), "at node {id}");
+        assert_eq!(log.state().lineage(), Some(ControlLogId(first)), "at node {id}");
     }
     leadership(&logs[&1], |now| now.leader.is_some()).await;
     cluster.end().await;

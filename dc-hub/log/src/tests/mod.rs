@@ -1,11 +1,11 @@
 //! The log on real disks, its nodes in one process. Over real QUIC: `dc-hub/src/peers/tests.rs`.
 
-mod alone;
-mod broken;
 mod cluster;
+mod disk_failure;
 mod disks;
-mod figures;
+mod measurements;
 mod members;
 mod restore;
+mod single_node;
 mod suite;
-mod together;
+mod three_nodes;

@@ -1,12 +1,12 @@
 //! From a lost majority back to a log.
 
 use decide::NodeId;
-use decide::control::{Membership, Refusal};
+use decide::control::{CommandRefusal, Membership};
 use decide::epoch::Generation;
 use wire::UnixMicros;
 
 use super::cluster::{Cluster, agree, has_host, host_arrives, leadership, member};
-use crate::{Export, ExportError, TwoVoters, restore};
+use crate::{ExportError, LogBackup, TwoVoterPolicy, restore};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_export_becomes_a_log_of_one_new_node_above_every_epoch() {
@@ -16,11 +16,11 @@ async fn an_export_becomes_a_log_of_one_new_node_above_every_epoch() {
     let text = export.to_json().unwrap();
     cluster.end().await;
 
-    let export = Export::from_json(&text).unwrap_or_else(|error| panic!("{error}"));
+    let export = LogBackup::from_json(&text).unwrap_or_else(|error| panic!("{error}"));
     let seen = Generation { count: 5, salt: 9 };
     let at = (UnixMicros(77), 4711);
     let old = restore(cluster.folder(9), &export, (NodeId(2), member(2)), seen, at);
-    assert!(matches!(old, Err(ExportError::Refused(Refusal::NodeIdUsed(NodeId(2))))));
+    assert!(matches!(old, Err(ExportError::Refused(CommandRefusal::NodeIdUsed(NodeId(2))))));
     restore(cluster.folder(4), &export, (NodeId(4), member(4)), seen, at).unwrap();
     let twice = restore(cluster.folder(4), &export, (NodeId(4), member(4)), seen, at);
     assert!(matches!(twice, Err(ExportError::NotEmpty(_))));
@@ -37,7 +37,7 @@ async fn an_export_becomes_a_log_of_one_new_node_above_every_epoch() {
     let proposed = agree(&log, "new").await;
     assert!(proposed.index > export.state.at().unwrap().index + 3);
     let fifth = cluster.start(5).await;
-    log.add_node(NodeId(5), member(5), TwoVoters::Accept).await.unwrap();
+    log.add_node(NodeId(5), member(5), TwoVoterPolicy::Accept).await.unwrap();
     assert!(has_host(&fifth, "kept") && has_host(&fifth, "new"));
     agree(&log, "last").await;
     host_arrives(&fifth, "last").await;
@@ -47,6 +47,6 @@ async fn an_export_becomes_a_log_of_one_new_node_above_every_epoch() {
 
 #[test]
 fn other_documents_are_refused() {
-    assert!(matches!(Export::from_json("{\"version\": 2}"), Err(ExportError::Version(2))));
-    assert!(matches!(Export::from_json("[]"), Err(ExportError::NotAnExport(_))));
+    assert!(matches!(LogBackup::from_json("{\"version\": 2}"), Err(ExportError::Version(2))));
+    assert!(matches!(LogBackup::from_json("[]"), Err(ExportError::NotAnExport(_))));
 }

@@ -1,18 +1,18 @@
 use super::*;
 use decide::control::{
-    CameraSpec, ConfigVersion, DrillsAllowed, FailbackPolicy, HoldId, HoldOrder, LogStamp, Membership, Role,
-    Tier,
+    CameraSpec, ConfigVersion, DrillsAllowed, FailbackPolicy, HoldId, HoldSpec, LogStamp, Membership,
+    NodeRole, StandbyTier,
 };
 use decide::{CameraId, Term};
 
 const NODE: NodeId = NodeId(1);
 
 fn register() -> Registration {
-    Registration::new(OwnNode {
+    Registration::new(LocalNode {
         node: NODE,
         host: HostId::new("hub-1").unwrap(),
         full: true,
-        policy: Policy {
+        policy: StandbyPolicy {
             streams_max: 8,
             rate_bps_max: 100_000_000,
             domain: "here".into(),
@@ -23,7 +23,7 @@ fn register() -> Registration {
     })
 }
 
-fn facts(site: &str, revision: u64) -> SiteFacts {
+fn facts(site: &str, revision: u64) -> SiteStandbySpec {
     let spec = CameraSpec {
         priority: 1,
         main_rate: BitsPerSecond(4_000_000),
@@ -32,11 +32,11 @@ fn facts(site: &str, revision: u64) -> SiteFacts {
     };
     let camera = CameraId::new(format!("{site}/door")).unwrap();
     let site = SiteId::new(site).unwrap();
-    SiteFacts {
+    SiteStandbySpec {
         names: Default::default(),
         site,
         version: ConfigVersion { certificate: UnixMicros(1), revision },
-        tier: Tier::Warm,
+        tier: StandbyTier::Warm,
         cameras: BTreeMap::from([(camera, spec)]),
         log_ins_since: None,
         colocated_hosts: Default::default(),
@@ -45,7 +45,7 @@ fn facts(site: &str, revision: u64) -> SiteFacts {
 }
 
 /// Applies what it wants until it wants nothing; tells how many commands that took.
-fn settle(register: &mut Registration, state: &mut State) -> usize {
+fn settle(register: &mut Registration, state: &mut ControlState) -> usize {
     let mut index = state.at().map_or(0, |at| at.index);
     let mut count = 0;
     for round in 1..100 {
@@ -63,10 +63,12 @@ fn settle(register: &mut Registration, state: &mut State) -> usize {
     panic!("it never has enough");
 }
 
-fn founded() -> State {
-    let mut state = State::default();
-    let begin =
-        [Command::AddNode { node: NODE, role: Role::Full }, Command::Membership(Membership::of([NODE]))];
+fn founded() -> ControlState {
+    let mut state = ControlState::default();
+    let begin = [
+        ControlCommand::AddNode { node: NODE, role: NodeRole::Full },
+        ControlCommand::Membership(Membership::of([NODE])),
+    ];
     for (index, command) in (1..).zip(&begin) {
         state.apply(LogStamp { index, term: Term(1), time: UnixMicros(0) }, command).unwrap();
     }
@@ -91,11 +93,11 @@ fn registration_finishes_in_a_few_proposals() {
 #[test]
 fn the_latest_drill_permissions_of_a_site_apply() {
     let (mut register, mut state) = (register(), founded());
-    register.handle_site(SiteFacts { drills: DrillsAllowed::ShadowOnly, ..facts("shop-1", 3) });
+    register.handle_site(SiteStandbySpec { drills: DrillsAllowed::ShadowOnly, ..facts("shop-1", 3) });
     assert_eq!(settle(&mut register, &mut state), 6, "and what of drills it allows");
-    let allowed = |state: &State| state.site(&SiteId::new("shop-1").unwrap()).unwrap().drills_allowed;
+    let allowed = |state: &ControlState| state.site(&SiteId::new("shop-1").unwrap()).unwrap().drills_allowed;
     assert_eq!(allowed(&state), DrillsAllowed::ShadowOnly);
-    register.handle_site(SiteFacts { drills: DrillsAllowed::None, ..facts("shop-1", 2) });
+    register.handle_site(SiteStandbySpec { drills: DrillsAllowed::None, ..facts("shop-1", 2) });
     assert_eq!(settle(&mut register, &mut state), 0, "an older word");
     register.handle_site(facts("shop-1", 4));
     settle(&mut register, &mut state);
@@ -131,7 +133,7 @@ fn host_preferences_are_preserved() {
     let prefer = vec![HostId::new("hub-2").unwrap(), HostId::new("hub-1").unwrap()];
     let spec = SiteSpec { prefer: prefer.clone(), ..state.site(&site).unwrap().spec.clone() };
     let at = LogStamp { index: 100, term: Term(1), time: UnixMicros(0) };
-    state.apply(at, &Command::SetSite { site: site.clone(), spec }).unwrap();
+    state.apply(at, &ControlCommand::SetSite { site: site.clone(), spec }).unwrap();
     assert_eq!(settle(&mut register, &mut state), 0);
     assert_eq!(state.site(&site).unwrap().spec.prefer, prefer);
 }
@@ -151,12 +153,14 @@ fn only_the_node_with_the_vault_registers_a_site() {
     let (mut register, mut state) = (register(), founded());
     register.handle_site(facts("shop-1", 1));
     settle(&mut register, &mut state);
-    let other = OwnNode { node: NodeId(2), host: HostId::new("hub-2").unwrap(), ..register.own.clone() };
-    let mut other =
-        Registration::new(OwnNode { policy: Policy { uplink_bps: 1, ..other.policy.clone() }, ..other });
+    let other = LocalNode { node: NodeId(2), host: HostId::new("hub-2").unwrap(), ..register.own.clone() };
+    let mut other = Registration::new(LocalNode {
+        policy: StandbyPolicy { uplink_bps: 1, ..other.policy.clone() },
+        ..other
+    });
     other.handle_site(facts("shop-1", 9));
     let stamp = LogStamp { index: 100, term: Term(1), time: UnixMicros(0) };
-    state.apply(stamp, &Command::AddNode { node: NodeId(2), role: Role::Full }).unwrap();
+    state.apply(stamp, &ControlCommand::AddNode { node: NodeId(2), role: NodeRole::Full }).unwrap();
     assert_eq!(settle(&mut other, &mut state), 1, "its own host, and nothing of the site");
     assert_eq!(state.site(&SiteId::new("shop-1").unwrap()).unwrap().revision, 1);
 }
@@ -167,14 +171,14 @@ fn the_vault_of_a_node_that_was_taken_out_goes_to_the_one_that_has_the_session()
     register.handle_site(facts("shop-1", 1));
     settle(&mut register, &mut state);
     let out = [
-        Command::AddNode { node: NodeId(2), role: Role::Full },
-        Command::Membership(Membership::of([NODE, NodeId(2)])),
-        Command::Membership(Membership::of([NodeId(2)])),
+        ControlCommand::AddNode { node: NodeId(2), role: NodeRole::Full },
+        ControlCommand::Membership(Membership::of([NODE, NodeId(2)])),
+        ControlCommand::Membership(Membership::of([NodeId(2)])),
     ];
     for (index, command) in (100..).zip(&out) {
         state.apply(LogStamp { index, term: Term(1), time: UnixMicros(0) }, command).unwrap();
     }
-    let own = OwnNode { node: NodeId(2), host: HostId::new("hub-2").unwrap(), ..register.own.clone() };
+    let own = LocalNode { node: NodeId(2), host: HostId::new("hub-2").unwrap(), ..register.own.clone() };
     let mut other = Registration::new(own);
     other.handle_site(facts("shop-1", 9));
     settle(&mut other, &mut state);
@@ -186,13 +190,13 @@ fn the_vault_of_a_node_that_was_taken_out_goes_to_the_one_that_has_the_session()
 fn nothing_is_proposed_before_the_log_knows_the_node() {
     let mut register = register();
     register.handle_site(facts("shop-1", 1));
-    assert!(register.poll(BootInstant(1), None, &State::default()).is_empty());
+    assert!(register.poll(BootInstant(1), None, &ControlState::default()).is_empty());
 }
 
-fn hold(state: &mut State, until: UnixMicros) -> (SiteId, u64) {
+fn hold(state: &mut ControlState, until: UnixMicros) -> (SiteId, u64) {
     let site = SiteId::new("shop-1").unwrap();
     let index = state.at().unwrap().index + 1;
-    let order = HoldOrder {
+    let order = HoldSpec {
         cameras: Default::default(),
         from: UnixMicros(0),
         to: UnixMicros(1),
@@ -201,7 +205,7 @@ fn hold(state: &mut State, until: UnixMicros) -> (SiteId, u64) {
         by: "ada".into(),
     };
     let stamp = LogStamp { index, term: Term(1), time: UnixMicros(0) };
-    state.apply(stamp, &Command::PlaceHold { site: site.clone(), order }).unwrap();
+    state.apply(stamp, &ControlCommand::PlaceHold { site: site.clone(), order }).unwrap();
     (site, index)
 }
 
@@ -218,7 +222,7 @@ fn a_hold_confirmation_is_proposed_at_once_and_only_if_it_has_an_effect() {
     assert_eq!(register.poll(now, None, &state), [], "said before it was told");
     let digest = state.holds_digest(state.site(&site).unwrap());
     register.handle_holds(site.clone(), digest);
-    assert_eq!(register.poll(now, None, &state), [Command::ConfirmHolds { site, digest: digest.0 }]);
+    assert_eq!(register.poll(now, None, &state), [ControlCommand::ConfirmHolds { site, digest: digest.0 }]);
     assert_eq!(register.poll(now, None, &state), [], "once for each word");
 }
 
@@ -229,7 +233,7 @@ fn a_hold_that_ended_goes_from_the_log_a_day_later_by_a_clock_that_is_believed()
     settle(&mut register, &mut state);
     let (site, index) = hold(&mut state, UnixMicros(10));
     let day_later = UnixMicros(10 + 86_400_000_000);
-    let over = Command::ExpireHold { site, hold: HoldId(index) };
+    let over = ControlCommand::ExpireHold { site, hold: HoldId(index) };
     for (at, wall, expected) in
         [(3, None, vec![]), (4, Some(UnixMicros(day_later.0 - 1)), vec![]), (5, Some(day_later), vec![over])]
     {

@@ -5,7 +5,7 @@ use super::*;
 const NOW: UnixMicros = UnixMicros(1_700_000_000_000_000);
 
 fn described(life: Value, tier: &str, cameras: Value) -> String {
-    let told = json!({
+    let response = json!({
         "site": "shop-1", "quorum": "a single node",
         "known": {
             "life": life, "epoch": { "generation": { "count": 1 }, "n": 2 }, "revision": 3, "placement": null,
@@ -14,7 +14,7 @@ fn described(life: Value, tier: &str, cameras: Value) -> String {
         "verdict": { "since_us": NOW, "telling": { "line": "Well", "facts": { "holder": "hub-1" } } },
     });
     let recording = SiteRecording::deserialize(json!({ "cameras": cameras })).unwrap();
-    describe(&told, &recording, &Clock::utc(NOW))
+    describe(&response, &recording, &Clock::utc(NOW))
 }
 
 fn camera(id: &str, recorded_now: Value, by: Value, detail: Value) -> Value {

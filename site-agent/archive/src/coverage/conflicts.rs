@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use wire::{LedgerId, UnixMicros};
 
-use super::{Recording, StreamHistory};
+use super::{RecordedSegment, StreamHistory};
 
 /// Shorter conflicts are ignored, since small clock adjustments cause small overlaps.
 const OVERLAP_MIN: Duration = Duration::from_secs(5);
@@ -17,7 +17,7 @@ const CONFLICTS_MAX: usize = 1000;
 
 /// A time with two recordings.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Conflict {
+pub struct RecordingOverlap {
     pub start: UnixMicros,
     pub end: UnixMicros,
     /// The run with the first recording, which is shown if it is available.
@@ -27,12 +27,12 @@ pub struct Conflict {
 }
 
 /// The conflicts in `from..to`, in order; only the first thousand.
-pub fn conflicts(known: &StreamHistory, from: UnixMicros, to: UnixMicros) -> Vec<Conflict> {
-    let mut recordings: Vec<&Recording> = known.recordings.iter().filter(|one| one.by_site).collect();
+pub fn conflicts(known: &StreamHistory, from: UnixMicros, to: UnixMicros) -> Vec<RecordingOverlap> {
+    let mut recordings: Vec<&RecordedSegment> = known.recordings.iter().filter(|one| one.by_site).collect();
     recordings.sort_by_key(|one| (one.start, one.end));
-    let mut conflicts: Vec<Conflict> = Vec::new();
+    let mut conflicts: Vec<RecordingOverlap> = Vec::new();
     // The recording with the latest end among those that began earlier.
-    let mut longest: Option<&Recording> = None;
+    let mut longest: Option<&RecordedSegment> = None;
     for next in recordings {
         if let Some(before) = longest {
             let (start, end) = (next.start.max(from), next.end.min(before.end).min(to));
@@ -48,13 +48,18 @@ pub fn conflicts(known: &StreamHistory, from: UnixMicros, to: UnixMicros) -> Vec
     conflicts
 }
 
-fn drop_short(conflicts: &mut Vec<Conflict>) {
+fn drop_short(conflicts: &mut Vec<RecordingOverlap>) {
     conflicts.pop_if(|last| last.end.since(last.start) < OVERLAP_MIN);
 }
 
 /// Adds a conflict, or extends the last one.
-fn note(conflicts: &mut Vec<Conflict>, (start, end): (UnixMicros, UnixMicros), a: &Recording, b: &Recording) {
-    let order = |one: &Recording| (one.precedence(), !one.clock_checked, one.received, one.seq);
+fn note(
+    conflicts: &mut Vec<RecordingOverlap>,
+    (start, end): (UnixMicros, UnixMicros),
+    a: &RecordedSegment,
+    b: &RecordedSegment,
+) {
+    let order = |one: &RecordedSegment| (one.precedence(), !one.clock_checked, one.received, one.seq);
     let (first, later) = if order(a) <= order(b) { (a, b) } else { (b, a) };
     let goes_on = conflicts
         .last_mut()
@@ -66,6 +71,6 @@ fn note(conflicts: &mut Vec<Conflict>, (start, end): (UnixMicros, UnixMicros), a
     drop_short(conflicts);
     if conflicts.len() < CONFLICTS_MAX {
         let (first, later) = (first.ledger.clone(), later.ledger.clone());
-        conflicts.push(Conflict { start, end, first, later });
+        conflicts.push(RecordingOverlap { start, end, first, later });
     }
 }

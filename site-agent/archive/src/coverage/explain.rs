@@ -11,7 +11,9 @@ use std::time::Duration;
 
 use wire::UnixMicros;
 
-use super::{GapCause, GapEntry, Run, RunEnd, SETTLES_AFTER, SpanKind, StreamHistory, TimelineLocation};
+use super::{
+    GapCause, GapEntry, RecorderRun, RunEnd, SETTLES_AFTER, SpanKind, StreamHistory, TimelineLocation,
+};
 
 pub(super) struct GapExplainer<'a> {
     known: &'a StreamHistory,
@@ -35,7 +37,7 @@ impl<'a> GapExplainer<'a> {
         if self.live_runs(at).next().is_some() {
             return self.after_live_run(at);
         }
-        let inside = |run: &&Run| run.opened <= at && at < run.last;
+        let inside = |run: &&RecorderRun| run.opened <= at && at < run.last;
         if self.known.runs.iter().any(|run| inside(&run)) {
             return unexplained("the recorder was running, but wrote no entry for this time");
         }
@@ -75,7 +77,7 @@ impl<'a> GapExplainer<'a> {
     }
 
     /// Runs that may still write entries about `at`.
-    fn live_runs(&self, at: UnixMicros) -> impl Iterator<Item = &Run> {
+    fn live_runs(&self, at: UnixMicros) -> impl Iterator<Item = &RecorderRun> {
         self.known.runs.iter().filter(move |run| run.end.is_none() && run.last <= at && run.opened <= at)
     }
 

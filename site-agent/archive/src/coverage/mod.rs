@@ -7,7 +7,7 @@
 //! recording are explained by gap entries, or else by the recorder's runs. If nothing explains them, their
 //! cause is [`GapCause::Unspecified`], which is counted, since it is a bug.
 //!
-//! Guarantees: the spans of [`cover`] cover the range exactly and in order, and footage in this archive is
+//! Guarantees: the spans of [`coverage_spans`] cover the range exactly and in order, and footage in this archive is
 //! always shown as recorded. Pure: no disks, networks or clocks.
 
 mod conflicts;
@@ -21,11 +21,11 @@ mod tests;
 use std::time::Duration;
 
 pub use wire::proto::GapCause;
-use wire::{LedgerId, RangeSet, Replicate, SegmentNumber, Seq, UnixMicros};
+use wire::{LedgerId, RangeSet, ReplicationMode, SegmentNumber, Seq, UnixMicros};
 
-pub use conflicts::{Conflict, conflicts};
-pub use summary::{State, SummarySpan, Totals, summary, totals};
-pub use sweep::cover;
+pub use conflicts::{RecordingOverlap, conflicts};
+pub use summary::{CoverageState, CoverageTotals, SummarySpan, summary, totals};
+pub use sweep::coverage_spans;
 
 /// How long a running recorder may take to write an entry: it writes one per minute for a gap that
 /// continues, and one together with the next segment for a gap that has ended.
@@ -63,7 +63,7 @@ pub enum SpanKind {
     AtSite {
         ledger: LedgerId,
         seq: Seq,
-        replicate: Replicate,
+        replicate: ReplicationMode,
     },
     /// Not recorded, or deleted.
     Gap {
@@ -91,7 +91,7 @@ pub enum StoredAs {
 
 /// A segment's entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Recording {
+pub struct RecordedSegment {
     pub ledger: LedgerId,
     pub seq: Seq,
     pub segment: SegmentNumber,
@@ -119,7 +119,7 @@ pub struct Recording {
 
 /// The available part of an unfinished segment.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Tail {
+pub struct UnfinishedSegment {
     pub ledger: LedgerId,
     pub segment: SegmentNumber,
     pub start: UnixMicros,
@@ -165,7 +165,7 @@ pub struct Tombstone {
 
 /// One run of a recorder, as far as it concerns this stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Run {
+pub struct RecorderRun {
     pub ledger: LedgerId,
     /// When it began.
     pub opened: UnixMicros,
@@ -203,13 +203,13 @@ pub enum TimelineLocation {
 /// Everything that is known about a stream around a certain range.
 #[derive(Clone, Debug, Default)]
 pub struct StreamHistory {
-    pub recordings: Vec<Recording>,
-    pub tails: Vec<Tail>,
+    pub recordings: Vec<RecordedSegment>,
+    pub tails: Vec<UnfinishedSegment>,
     pub gaps: Vec<GapEntry>,
     pub gone: Vec<Tombstone>,
     /// All runs in the range, the last one before it, and the last one of the site's own recorder before
     /// it.
-    pub runs: Vec<Run>,
+    pub runs: Vec<RecorderRun>,
     /// When runs of the site's own recorder began that didn't include this stream.
     pub runs_without: Vec<UnixMicros>,
     /// Why nothing is being recorded at the moment, according to the running recorder.
@@ -219,6 +219,6 @@ pub struct StreamHistory {
     pub unrecorded: Option<(UnixMicros, GapCause, String)>,
     pub viewpoint: TimelineLocation,
     /// At the hub: the stream's replication policy.
-    pub replicate: Replicate,
+    pub replicate: ReplicationMode,
     pub now: UnixMicros,
 }

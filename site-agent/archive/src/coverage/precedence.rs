@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use wire::UnixMicros;
 
-use super::Recording;
+use super::RecordedSegment;
 
 /// An entry that arrives within this time after its end was sent while it was recorded.
 const PROMPT: Duration = Duration::from_secs(120);
@@ -34,7 +34,7 @@ pub(super) enum Precedence {
     Premature,
 }
 
-impl Recording {
+impl RecordedSegment {
     pub(super) fn precedence(&self) -> Precedence {
         match self.received {
             Some(received) if self.start > received + AHEAD_MAX => Precedence::Premature,

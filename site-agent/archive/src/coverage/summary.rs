@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use wire::{Replicate, UnixMicros};
+use wire::{ReplicationMode, UnixMicros};
 
 use super::{GapCause, Span, SpanKind, StoredAs};
 
 /// The state of a span.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum State {
+pub enum CoverageState {
     /// Recorded and complete.
     Recorded,
     /// Recorded, as part of an unfinished segment.
@@ -26,7 +26,7 @@ pub enum State {
     Future,
 }
 
-impl State {
+impl CoverageState {
     /// The name in the HTTP API.
     pub fn name(self) -> &'static str {
         match self {
@@ -43,16 +43,16 @@ impl State {
 }
 
 impl SpanKind {
-    pub fn state(&self) -> State {
+    pub fn state(&self) -> CoverageState {
         match self {
-            Self::Recorded { place: StoredAs::Held, .. } => State::Recorded,
-            Self::Recorded { place: StoredAs::Tail, .. } => State::Tail,
-            Self::Arriving { restoring: false, .. } => State::Arriving,
-            Self::Arriving { restoring: true, .. } => State::Restoring,
-            Self::AtSite { .. } => State::AtSite,
-            Self::Gap { .. } => State::Gap,
-            Self::Pending { .. } => State::Pending,
-            Self::Future => State::Future,
+            Self::Recorded { place: StoredAs::Held, .. } => CoverageState::Recorded,
+            Self::Recorded { place: StoredAs::Tail, .. } => CoverageState::Tail,
+            Self::Arriving { restoring: false, .. } => CoverageState::Arriving,
+            Self::Arriving { restoring: true, .. } => CoverageState::Restoring,
+            Self::AtSite { .. } => CoverageState::AtSite,
+            Self::Gap { .. } => CoverageState::Gap,
+            Self::Pending { .. } => CoverageState::Pending,
+            Self::Future => CoverageState::Future,
         }
     }
 
@@ -61,7 +61,7 @@ impl SpanKind {
         match self {
             Self::Gap { cause, detail } => (Some(*cause), detail),
             Self::Pending { detail } => (None, detail),
-            Self::AtSite { replicate: Replicate::Never, .. } => {
+            Self::AtSite { replicate: ReplicationMode::Never, .. } => {
                 (None, "only at the site, because the stream is never replicated")
             }
             Self::AtSite { .. } => (None, "only at the site, because the stream is replicated on demand"),
@@ -81,7 +81,7 @@ impl Span {
 pub struct SummarySpan {
     pub start: UnixMicros,
     pub end: UnixMicros,
-    pub state: State,
+    pub state: CoverageState,
     /// The cause of a gap.
     pub cause: Option<GapCause>,
     /// The message of its first span.
@@ -98,7 +98,7 @@ impl SummarySpan {
 
 /// The total duration of each state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Totals {
+pub struct CoverageTotals {
     /// Including unfinished segments.
     pub recorded: Duration,
     pub arriving: Duration,
@@ -134,8 +134,8 @@ pub fn summary(spans: &[Span]) -> Vec<SummarySpan> {
     stretches
 }
 
-pub fn totals(spans: &[Span]) -> Totals {
-    let mut totals = Totals::default();
+pub fn totals(spans: &[Span]) -> CoverageTotals {
+    let mut totals = CoverageTotals::default();
     for span in spans {
         let duration = span.duration();
         match &span.what {

@@ -44,7 +44,7 @@ struct Candidate<'a> {
 }
 
 /// The timeline of `from..to`. The spans are in order and cover the range exactly.
-pub fn cover(known: &StreamHistory, from: UnixMicros, to: UnixMicros) -> Vec<Span> {
+pub fn coverage_spans(known: &StreamHistory, from: UnixMicros, to: UnixMicros) -> Vec<Span> {
     let mut candidates = candidates(known);
     candidates
         .retain(|candidate| candidate.start < candidate.end && candidate.start < to && candidate.end > from);

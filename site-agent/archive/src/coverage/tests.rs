@@ -13,8 +13,8 @@ fn at(seconds: i64) -> UnixMicros {
     UnixMicros(seconds * S)
 }
 
-fn recording(origin: u8, seq: u64, start: i64, end: i64) -> Recording {
-    Recording {
+fn recording(origin: u8, seq: u64, start: i64, end: i64) -> RecordedSegment {
+    RecordedSegment {
         ledger: ledger(origin),
         seq: Seq(seq),
         segment: SegmentNumber(seq),
@@ -33,13 +33,13 @@ fn recording(origin: u8, seq: u64, start: i64, end: i64) -> Recording {
 }
 
 /// A recording of which was heard at some time.
-fn heard(recording: Recording, received: i64) -> Recording {
-    Recording { received: Some(at(received)), ..recording }
+fn heard(recording: RecordedSegment, received: i64) -> RecordedSegment {
+    RecordedSegment { received: Some(at(received)), ..recording }
 }
 
-fn run(origin: u8, opened: i64, last: i64, ended: bool) -> Run {
+fn run(origin: u8, opened: i64, last: i64, ended: bool) -> RecorderRun {
     let (ledger, opened, last) = (ledger(origin), at(opened), at(last));
-    Run { ledger, opened, last, end: ended.then_some(RunEnd::Crashed), by_site: true }
+    RecorderRun { ledger, opened, last, end: ended.then_some(RunEnd::Crashed), by_site: true }
 }
 
 fn gap(start: i64, end: i64, cause: GapCause) -> GapEntry {
@@ -63,15 +63,15 @@ fn describe(spans: &[Span]) -> Vec<(i64, i64, String)> {
     spans.iter().map(|span| (span.start.0 / S, span.end.0 / S, word(&span.what))).collect()
 }
 
-fn assert_told(known: &StreamHistory, range: (i64, i64), expected: &[(i64, i64, &str)]) {
+fn assert_spans(known: &StreamHistory, range: (i64, i64), expected: &[(i64, i64, &str)]) {
     let expected: Vec<_> =
         expected.iter().map(|(start, end, word)| (*start, *end, (*word).to_owned())).collect();
-    assert_eq!(describe(&cover(known, at(range.0), at(range.1))), expected);
+    assert_eq!(describe(&coverage_spans(known, at(range.0), at(range.1))), expected);
 }
 
 #[test]
 fn footage_at_the_site_is_marked_and_becomes_a_gap_when_deleted_there() {
-    let away = |seq, start, end| Recording { held: false, ..recording(1, seq, start, end) };
+    let away = |seq, start, end| RecordedSegment { held: false, ..recording(1, seq, start, end) };
     let mut known = StreamHistory {
         recordings: vec![recording(1, 0, 100, 110), away(1, 110, 120), away(2, 120, 130)],
         gone: vec![Tombstone {
@@ -86,22 +86,22 @@ fn footage_at_the_site_is_marked_and_becomes_a_gap_when_deleted_there() {
         now: at(130),
         ..StreamHistory::default()
     };
-    for (replicate, word) in Replicate::NAMES {
+    for (replicate, word) in ReplicationMode::NAMES {
         known.replicate = word;
         let between = match word.stays_at_site() {
             true => format!("at site#1 {replicate}"),
             false => "arriving#1".to_owned(),
         };
         let expected = [(100, 110, "1#0"), (110, 120, between.as_str()), (120, 130, "Expired")];
-        assert_told(&known, (100, 130), &expected);
+        assert_spans(&known, (100, 130), &expected);
     }
-    known.replicate = Replicate::OnDemand;
-    let spans = cover(&known, at(100), at(130));
+    known.replicate = ReplicationMode::OnDemand;
+    let spans = coverage_spans(&known, at(100), at(130));
     assert_eq!(totals(&spans).at_site, Duration::from_secs(10));
     assert_eq!(summary(&spans)[1].detail, "only at the site, because the stream is replicated on demand");
     // At the site itself bytes that are not there are missing.
     known.viewpoint = TimelineLocation::Recorder;
-    assert_told(&known, (110, 120), &[(110, 120, "Unspecified")]);
+    assert_spans(&known, (110, 120), &[(110, 120, "Unspecified")]);
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn every_kind_of_hole_is_named() {
         now: at(1000),
         ..StreamHistory::default()
     };
-    assert_told(
+    assert_spans(
         &known,
         (50, 1100),
         &[
@@ -141,20 +141,20 @@ fn every_kind_of_hole_is_named() {
 fn stops_and_crashes_differ_and_the_recorder_explains_the_present() {
     let mut known = StreamHistory {
         recordings: vec![recording(1, 0, 0, 10), recording(2, 0, 20, 30)],
-        runs: vec![Run { end: Some(RunEnd::Stopped), ..run(1, 0, 10, true) }, run(2, 20, 30, false)],
+        runs: vec![RecorderRun { end: Some(RunEnd::Stopped), ..run(1, 0, 10, true) }, run(2, 20, 30, false)],
         current: Some((GapCause::CameraRefused, "401".into())),
         now: at(300),
         ..StreamHistory::default()
     };
-    assert_told(
+    assert_spans(
         &known,
         (0, 300),
         &[(0, 10, "1#0"), (10, 20, "Stopped"), (20, 30, "2#0"), (30, 300, "CameraRefused")],
     );
     known.viewpoint = TimelineLocation::Vault { late: None };
-    assert_eq!(describe(&cover(&known, at(25), at(300)))[1], (30, 300, "CameraRefused".to_owned()));
+    assert_eq!(describe(&coverage_spans(&known, at(25), at(300)))[1], (30, 300, "CameraRefused".to_owned()));
     known.viewpoint = TimelineLocation::Vault { late: Some("the site is not connected".into()) };
-    assert_eq!(describe(&cover(&known, at(25), at(300)))[1], (30, 300, "pending".to_owned()));
+    assert_eq!(describe(&coverage_spans(&known, at(25), at(300)))[1], (30, 300, "pending".to_owned()));
 }
 
 /// A recorder is killed at 140 and is back at 150; its standby takes over where it can.
@@ -163,7 +163,7 @@ fn one_death_is_one_cause_whatever_the_standby_did_to_a_camera_before() {
     let killed = run(1, 100, 100, true); // within its first segment, which the next run recovers
     let again = run(3, 150, 180, false);
     let recovered = vec![recording(3, 0, 100, 140), recording(3, 1, 151, 180)];
-    let standby = |last, ended: bool| Run {
+    let standby = |last, ended: bool| RecorderRun {
         by_site: false,
         end: ended.then_some(RunEnd::Stopped),
         ..run(2, 50, last, ended)
@@ -177,34 +177,34 @@ fn one_death_is_one_cause_whatever_the_standby_did_to_a_camera_before() {
         ..StreamHistory::default()
     };
     let down = [(100, 140, "3#0"), (140, 151, "HostDown"), (151, 180, "3#1")];
-    assert_told(&alone, (100, 180), &down);
+    assert_spans(&alone, (100, 180), &down);
 
     // It gave this camera back a moment ago.
     let mut known = alone.clone();
     known.runs.push(standby(108, true));
-    known.recordings.push(Recording { by_site: false, ..recording(2, 0, 50, 108) });
-    assert_told(&known, (108, 180), &[(108, 140, "3#0"), (140, 151, "HostDown"), (151, 180, "3#1")]);
+    known.recordings.push(RecordedSegment { by_site: false, ..recording(2, 0, 50, 108) });
+    assert_spans(&known, (108, 180), &[(108, 140, "3#0"), (140, 151, "HostDown"), (151, 180, "3#1")]);
 
     // And takes it again, in the same run.
     known.runs[2] = standby(152, true);
-    known.recordings.push(Recording { by_site: false, ..recording(2, 1, 144, 152) });
+    known.recordings.push(RecordedSegment { by_site: false, ..recording(2, 1, 144, 152) });
     known.gaps.push(by_standby(gap(108, 144, GapCause::Stopped)));
-    assert_told(
+    assert_spans(
         &known,
         (108, 180),
         &[(108, 140, "3#0"), (140, 144, "HostDown"), (144, 152, "2#1"), (152, 180, "3#1")],
     );
 
     // While the site is away nobody knows whether it recorded.
-    known.runs = vec![Run { end: None, ..killed }, standby(152, false)];
+    known.runs = vec![RecorderRun { end: None, ..killed }, standby(152, false)];
     known.recordings.drain(..2);
     known.viewpoint = TimelineLocation::Vault { late: Some("the site is not connected".into()) };
-    assert_told(&known, (120, 152), &[(120, 144, "pending"), (144, 152, "2#1")]);
+    assert_spans(&known, (120, 152), &[(120, 144, "pending"), (144, 152, "2#1")]);
 }
 
 #[test]
 fn a_standby_that_was_told_to_stop_is_the_cause_only_where_nothing_is_known_of_the_site() {
-    let standby = Run { by_site: false, end: Some(RunEnd::Stopped), ..run(2, 10, 20, true) };
+    let standby = RecorderRun { by_site: false, end: Some(RunEnd::Stopped), ..run(2, 10, 20, true) };
     let mut known = StreamHistory {
         recordings: vec![recording(2, 0, 10, 19)],
         gaps: vec![GapEntry { by_site: false, ..gap(19, 20, GapCause::HandOver) }],
@@ -212,9 +212,9 @@ fn a_standby_that_was_told_to_stop_is_the_cause_only_where_nothing_is_known_of_t
         now: at(100),
         ..StreamHistory::default()
     };
-    assert_told(&known, (10, 30), &[(10, 19, "2#0"), (19, 20, "HandOver"), (20, 30, "Stopped")]);
+    assert_spans(&known, (10, 30), &[(10, 19, "2#0"), (19, 20, "HandOver"), (20, 30, "Stopped")]);
     known.runs.push(run(1, 0, 5, true));
-    assert_told(&known, (10, 30), &[(10, 19, "2#0"), (19, 30, "HostDown")]);
+    assert_spans(&known, (10, 30), &[(10, 19, "2#0"), (19, 30, "HostDown")]);
 }
 
 #[test]
@@ -228,9 +228,9 @@ fn a_camera_that_is_taken_out_of_the_configuration_is_not_missing() {
         ..StreamHistory::default()
     };
     let expected = [(0, 10, "1#0"), (10, 20, "HostDown"), (20, 61, "NotScheduled"), (61, 80, "4#0")];
-    assert_told(&known, (0, 80), &expected);
+    assert_spans(&known, (0, 80), &expected);
     let never = StreamHistory { runs_without: vec![at(20)], now: at(80), ..StreamHistory::default() };
-    assert_told(&never, (0, 80), &[(0, 20, "NotScheduled"), (20, 80, "NotScheduled")]);
+    assert_spans(&never, (0, 80), &[(0, 20, "NotScheduled"), (20, 80, "NotScheduled")]);
 }
 
 #[test]
@@ -247,11 +247,11 @@ fn overlapping_origins_change_hands_only_where_a_recording_ends() {
         now: at(100),
         ..StreamHistory::default()
     };
-    assert_told(&known, (0, 34), &[(0, 10, "1#0"), (10, 20, "1#1"), (20, 25, "2#1"), (25, 34, "1#2")]);
+    assert_spans(&known, (0, 34), &[(0, 10, "1#0"), (10, 20, "1#1"), (20, 25, "2#1"), (25, 34, "1#2")]);
 }
 
 /// Segments of 10 s of one run, from seq 0 on, each heard of `after` its end.
-fn run_of(origin: u8, start: i64, segments: u64, after: i64) -> Vec<Recording> {
+fn run_of(origin: u8, start: i64, segments: u64, after: i64) -> Vec<RecordedSegment> {
     let one = |seq: u64| {
         let start = start + i64::try_from(seq).unwrap() * 10;
         heard(recording(origin, seq, start, start + 10), start + 10 + after)
@@ -271,27 +271,27 @@ fn what_comes_later_hides_nothing_that_is_there() {
     };
     let expected =
         [(95, 100, "9#0"), (100, 110, "1#0"), (110, 120, "1#1"), (120, 130, "1#2"), (130, 700, "9#0")];
-    assert_told(&known, (95, 700), &expected);
-    let conflict = Conflict { start: at(100), end: at(130), first: ledger(1), later: ledger(9) };
+    assert_spans(&known, (95, 700), &expected);
+    let conflict = RecordingOverlap { start: at(100), end: at(130), first: ledger(1), later: ledger(9) };
     assert_eq!(conflicts(&known, at(0), at(1_000)), [conflict]);
 
     // Not even at once.
     let at_once = heard(forged.clone(), 131);
     let known = StreamHistory { recordings: [run_of(1, 100, 3, 1), vec![at_once]].concat(), ..known };
-    assert_told(&known, (95, 700), &expected);
+    assert_spans(&known, (95, 700), &expected);
 
     // Nor does what was sent beforehand, for a time that was to come.
     let known = StreamHistory {
         recordings: vec![heard(forged, -5_000), heard(recording(1, 0, 100, 110), 111)],
         ..known
     };
-    assert_told(&known, (99, 111), &[(99, 100, "9#0"), (100, 110, "1#0"), (110, 111, "9#0")]);
+    assert_spans(&known, (99, 111), &[(99, 100, "9#0"), (100, 110, "1#0"), (110, 111, "9#0")]);
     assert_eq!(conflicts(&known, at(0), at(1_000))[0].first, ledger(1));
 }
 
 #[test]
 fn two_recorders_side_by_side_don_t_take_turns() {
-    let standby = |recording| Recording { by_site: false, ..recording };
+    let standby = |recording| RecordedSegment { by_site: false, ..recording };
     let beside: Vec<_> = run_of(2, 4, 5, 1).into_iter().map(standby).collect();
     let known = StreamHistory {
         recordings: [run_of(1, 0, 4, 30), beside.clone()].concat(),
@@ -301,7 +301,7 @@ fn two_recorders_side_by_side_don_t_take_turns() {
     };
     let expected =
         [(0, 10, "1#0"), (10, 20, "1#1"), (20, 30, "1#2"), (30, 40, "1#3"), (40, 44, "2#3"), (44, 54, "2#4")];
-    assert_told(&known, (0, 54), &expected);
+    assert_spans(&known, (0, 54), &expected);
     assert_eq!(conflicts(&known, at(0), at(100)), [], "that is what a standby is for");
 
     // The site was cut off, and sent all of it an hour later: what the standby recorded came first.
@@ -309,13 +309,13 @@ fn two_recorders_side_by_side_don_t_take_turns() {
     let known = StreamHistory { recordings: late.chain(beside).collect(), ..known };
     let expected =
         [(0, 4, "1#0"), (4, 14, "2#0"), (14, 24, "2#1"), (24, 34, "2#2"), (34, 44, "2#3"), (44, 54, "2#4")];
-    assert_told(&known, (0, 54), &expected);
+    assert_spans(&known, (0, 54), &expected);
 }
 
 #[test]
 fn footage_from_a_repeated_time_range_is_hidden_after_the_clock_is_set_back() {
     // At the site its own clock tells when an entry was written.
-    let again = |mut one: Recording| {
+    let again = |mut one: RecordedSegment| {
         one.seq.0 += 3;
         one.segment.0 += 3;
         one
@@ -327,28 +327,28 @@ fn footage_from_a_repeated_time_range_is_hidden_after_the_clock_is_set_back() {
         ..StreamHistory::default()
     };
     let expected = [(0, 10, "1#0"), (10, 20, "1#1"), (20, 30, "1#2"), (30, 36, "1#5"), (36, 46, "1#6")];
-    assert_told(&known, (0, 46), &expected);
-    let conflict = Conflict { start: at(6), end: at(30), first: ledger(1), later: ledger(1) };
+    assert_spans(&known, (0, 46), &expected);
+    let conflict = RecordingOverlap { start: at(6), end: at(30), first: ledger(1), later: ledger(1) };
     assert_eq!(conflicts(&known, at(0), at(100)), [conflict]);
 }
 
 #[test]
 fn what_the_hub_gives_back_is_restoring_until_it_is_here_or_not_wanted() {
-    let returned = Recording { held: false, acked: true, missing: true, ..recording(2, 0, 10, 20) };
+    let returned = RecordedSegment { held: false, acked: true, missing: true, ..recording(2, 0, 10, 20) };
     let mut known = StreamHistory {
         recordings: vec![recording(1, 0, 0, 10), returned, recording(3, 0, 18, 30)],
         runs: vec![run(1, 0, 10, true), run(2, 10, 20, true), run(3, 18, 30, false)],
         now: at(40),
         ..StreamHistory::default()
     };
-    assert_told(&known, (0, 30), &[(0, 10, "1#0"), (10, 18, "restoring#0"), (18, 30, "3#0")]);
+    assert_spans(&known, (0, 30), &[(0, 10, "1#0"), (10, 18, "restoring#0"), (18, 30, "3#0")]);
     (known.recordings[1].missing, known.recordings[1].gone) = (false, true);
-    assert_told(&known, (0, 30), &[(0, 10, "1#0"), (10, 18, "Expired"), (18, 30, "3#0")]);
+    assert_spans(&known, (0, 30), &[(0, 10, "1#0"), (10, 18, "Expired"), (18, 30, "3#0")]);
 }
 
 #[test]
 fn precedence_is_held_then_tail_then_arriving_then_gone() {
-    let absent = |seq, start, end| Recording { held: false, ..recording(1, seq, start, end) };
+    let absent = |seq, start, end| RecordedSegment { held: false, ..recording(1, seq, start, end) };
     let gone = Tombstone {
         ledger: ledger(1),
         seqs: std::iter::once(0..1).collect(),
@@ -358,13 +358,18 @@ fn precedence_is_held_then_tail_then_arriving_then_gone() {
     };
     let known = StreamHistory {
         recordings: vec![absent(0, 0, 10), absent(1, 10, 20), recording(2, 0, 15, 18)],
-        tails: vec![Tail { ledger: ledger(3), segment: SegmentNumber(4), start: at(12), end: at(16) }],
+        tails: vec![UnfinishedSegment {
+            ledger: ledger(3),
+            segment: SegmentNumber(4),
+            start: at(12),
+            end: at(16),
+        }],
         gone: vec![gone],
         viewpoint: TimelineLocation::Vault { late: None },
         now: at(100),
         ..StreamHistory::default()
     };
-    assert_told(
+    assert_spans(
         &known,
         (0, 20),
         &[
@@ -385,17 +390,17 @@ fn a_summary_merges_and_totals_add_up() {
         now: at(30),
         ..StreamHistory::default()
     };
-    let spans = cover(&known, at(0), at(40));
+    let spans = coverage_spans(&known, at(0), at(40));
     let stretches = summary(&spans);
     let states: Vec<_> = stretches.iter().map(|stretch| (stretch.state, stretch.spans)).collect();
-    assert_eq!(states, [(State::Recorded, 2), (State::Gap, 1), (State::Future, 1)]);
+    assert_eq!(states, [(CoverageState::Recorded, 2), (CoverageState::Gap, 1), (CoverageState::Future, 1)]);
     let totals = totals(&spans);
     assert_eq!((totals.recorded.as_secs(), totals.gaps.as_secs(), totals.unexplained.as_secs()), (20, 10, 0));
 }
 
-fn recordings() -> impl Strategy<Value = Vec<Recording>> {
+fn recordings() -> impl Strategy<Value = Vec<RecordedSegment>> {
     let one = (0u8..3, 0u64..8, 0i64..200, 0i64..30, any::<bool>()).prop_map(
-        |(origin, seq, start, length, held)| Recording {
+        |(origin, seq, start, length, held)| RecordedSegment {
             held,
             ..recording(origin, seq, start, start + length)
         },
@@ -410,11 +415,11 @@ fn known() -> impl Strategy<Value = StreamHistory> {
     let runs = proptest::collection::vec((0u8..3, 0i64..150, 0i64..80, any::<bool>()), 0..4);
     (recordings(), tails, gaps, gone, runs, 0i64..300, (any::<bool>(), 0..4_usize)).prop_map(
         |(recordings, tails, gaps, gone, runs, now, (vault, word))| StreamHistory {
-            replicate: Replicate::NAMES[word].1,
+            replicate: ReplicationMode::NAMES[word].1,
             recordings,
             tails: tails
                 .into_iter()
-                .map(|(origin, start, length)| Tail {
+                .map(|(origin, start, length)| UnfinishedSegment {
                     ledger: ledger(origin),
                     segment: SegmentNumber(99),
                     start: at(start),
@@ -466,7 +471,7 @@ fn seen_until(start: UnixMicros, end: UnixMicros) -> UnixMicros {
 proptest! {
     #[test]
     fn spans_tile_the_range(known in known(), from in -20i64..250, length in 0i64..250) {
-        let spans = cover(&known, at(from), at(from + length));
+        let spans = coverage_spans(&known, at(from), at(from + length));
         prop_assert!(spans.iter().all(|span| span.start < span.end));
         prop_assert!(spans.windows(2).all(|pair| pair[0].end == pair[1].start && pair[0].what != pair[1].what));
         prop_assert_eq!(spans.first().map(|span| span.start), (length > 0).then(|| at(from)));
@@ -475,19 +480,19 @@ proptest! {
 
     #[test]
     fn all_held_footage_is_shown(known in known()) {
-        for span in cover(&known, at(0), at(250)) {
+        for span in coverage_spans(&known, at(0), at(250)) {
             let covers = |start, end| start <= span.start && span.start < seen_until(start, end);
             let held = known.recordings.iter().any(|one| one.held && covers(one.start, one.end));
             let tail = known.tails.iter().any(|tail| covers(tail.start, tail.end));
             let state = span.what.state();
-            prop_assert_eq!(state == State::Recorded, held);
-            prop_assert_eq!(state == State::Tail, tail && !held);
+            prop_assert_eq!(state == CoverageState::Recorded, held);
+            prop_assert_eq!(state == CoverageState::Tail, tail && !held);
         }
     }
 
     #[test]
     fn all_shown_footage_exists(known in known()) {
-        for span in cover(&known, at(0), at(250)) {
+        for span in coverage_spans(&known, at(0), at(250)) {
             if let SpanKind::Recorded { ledger, seq: Some(seq), .. }
             | SpanKind::Arriving { ledger, seq, .. }
             | SpanKind::AtSite { ledger, seq, .. } = &span.what
@@ -499,14 +504,14 @@ proptest! {
                 prop_assert!(there);
             }
             if span.start >= known.now && !known.recordings.iter().any(|one| one.end > span.start) {
-                prop_assert!(span.what.state() != State::Pending);
+                prop_assert!(span.what.state() != CoverageState::Pending);
             }
         }
     }
 
     #[test]
     fn an_entry_explains_before_the_runs_do(known in known()) {
-        for span in cover(&known, at(0), at(250)) {
+        for span in coverage_spans(&known, at(0), at(250)) {
             let gap = known.gaps.iter().any(|gap| gap.start <= span.start && span.start < gap.end);
             if gap {
                 let explained = !matches!(
@@ -521,7 +526,7 @@ proptest! {
 
 #[test]
 fn what_was_recorded_by_a_clock_that_was_wrong_hides_nothing() {
-    let by_checked = |recording| Recording { clock_checked: true, ..recording };
+    let by_checked = |recording| RecordedSegment { clock_checked: true, ..recording };
     // A clock that was ahead claimed 100 to 110 before it was set back, in this run or in the one before.
     for wrong in [recording(1, 0, 100, 110), recording(2, 0, 100, 110)] {
         let known = StreamHistory {
@@ -534,6 +539,6 @@ fn what_was_recorded_by_a_clock_that_was_wrong_hides_nothing() {
             now: at(115),
             ..StreamHistory::default()
         };
-        assert_told(&known, (95, 115), &[(95, 105, "1#7"), (105, 115, "1#8")]);
+        assert_spans(&known, (95, 115), &[(95, 105, "1#7"), (105, 115, "1#8")]);
     }
 }

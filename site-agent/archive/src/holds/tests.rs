@@ -85,7 +85,7 @@ fn what_cannot_be_written_is_obeyed_and_not_confirmed() {
     std::fs::create_dir_all(dir.path().join("holds.json.new/full")).unwrap();
     assert!(kept.take(&update(1, 6, &[5, 6])).is_err());
     assert_eq!((kept.confirms(), ids(&obeyed)), (None, vec![5, 6]));
-    assert!(kept.shown()["trouble"].is_string());
+    assert!(kept.status_json()["trouble"].is_string());
     std::fs::remove_dir_all(dir.path().join("holds.json.new")).unwrap();
     assert!(kept.take(&update(1, 6, &[5, 6])).unwrap(), "told again");
     assert_eq!(kept.confirms(), Some(Digest::of(&update(1, 6, &[5, 6]))));
@@ -102,12 +102,14 @@ fn an_unreadable_file_holds_everything_until_the_hub_resends() {
     // And still so at the next start: it was not replaced by one that says nothing.
     for _ in 0..2 {
         let (kept, obeyed) = run(dir.path(), HUB);
-        assert!(obeyed.is_unknown() && kept.confirms().is_none() && kept.shown()["trouble"].is_string());
+        assert!(
+            obeyed.is_unknown() && kept.confirms().is_none() && kept.status_json()["trouble"].is_string()
+        );
     }
     let (kept, obeyed) = run(dir.path(), HUB);
     kept.take(&update(1, 5, &[5])).unwrap();
     assert_eq!((ids(&obeyed), obeyed.is_unknown()), (vec![5], false));
-    assert!(kept.shown()["trouble"].is_null());
+    assert!(kept.status_json()["trouble"].is_null());
 }
 
 #[test]

@@ -14,12 +14,12 @@ use crate::store::{Archive, LedgerRecord, Result, StoredEntry};
 const AHEAD: Duration = Duration::from_secs(12 * 3600);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Amount {
+pub struct SegmentTotals {
     pub segments: u64,
     pub bytes: u64,
 }
 
-impl AddAssign<u64> for Amount {
+impl AddAssign<u64> for SegmentTotals {
     fn add_assign(&mut self, bytes: u64) {
         self.segments += 1;
         self.bytes += bytes;
@@ -29,11 +29,11 @@ impl AddAssign<u64> for Amount {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Availability {
     /// In the vault, or on another machine of the hub that will forward it.
-    pub at_hub: Amount,
+    pub at_hub: SegmentTotals,
     /// At the site, according to its entries.
-    pub at_site: Amount,
+    pub at_site: SegmentTotals,
     /// Recorded, but deleted in both places.
-    pub gone: Amount,
+    pub gone: SegmentTotals,
 }
 
 /// Searches a vault for what it and the site have of a stream.

@@ -3,7 +3,7 @@
 //! If the clock jumps, or is wrong when the machine starts, nothing must be deleted because it seems to
 //! have expired. The guard compares the wall clock with the clock since boot, which never jumps. As long as
 //! both advance equally, the wall clock is trusted. The last trusted time is stored for restarts
-//! ([`StoredReading`]). After a jump of more than an hour, the clock isn't trusted until both agree again or a
+//! ([`StoredClockReading`]). After a jump of more than an hour, the clock isn't trusted until both agree again or a
 //! person confirms it.
 //!
 //! A machine that was switched off doesn't know for how long. If it seems to be at most an hour, its clock
@@ -28,7 +28,7 @@ const BY_HUB_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// Both clocks at the same moment, and the boot that the second one counts from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reading {
+pub struct ClockReading {
     pub wall: UnixMicros,
     /// Microseconds since boot.
     pub boot_us: u64,
@@ -40,7 +40,7 @@ pub struct Reading {
 }
 
 /// Stored for restarts: the expected reading at the time when the clock was last trusted.
-pub type StoredReading = Reading;
+pub type StoredClockReading = ClockReading;
 
 /// How far the wall clock is trusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,23 +54,23 @@ pub enum ClockTrust {
 
 #[derive(Debug)]
 pub struct ClockGuard {
-    known: StoredReading,
+    known: StoredClockReading,
     /// The reading since which an unchecked clock has run without a jump.
-    settling: Option<Reading>,
+    settling: Option<ClockReading>,
     trust: ClockTrust,
 }
 
 impl ClockGuard {
     /// `known` is what the last run has stored.
-    pub fn new(known: Option<StoredReading>, now: &Reading) -> Self {
+    pub fn new(known: Option<StoredClockReading>, now: &ClockReading) -> Self {
         let known = known.unwrap_or_else(|| now.clone());
         let mut guard = Self { known, settling: None, trust: ClockTrust::Trusted };
-        guard.look(now);
+        guard.update(now);
         guard
     }
 
     /// Updates the result for new readings.
-    pub fn look(&mut self, now: &Reading) -> ClockTrust {
+    pub fn update(&mut self, now: &ClockReading) -> ClockTrust {
         let off = off(&self.known, now);
         self.trust = if off.unsigned_abs() <= micros(JUMP) {
             self.sure(now);
@@ -89,7 +89,7 @@ impl ClockGuard {
     }
 
     /// A person has confirmed that the clock is correct.
-    pub fn confirm(&mut self, now: &Reading) {
+    pub fn confirm(&mut self, now: &ClockReading) {
         self.known = now.clone();
         self.settling = None;
         self.trust = ClockTrust::Trusted;
@@ -100,22 +100,22 @@ impl ClockGuard {
     }
 
     /// What to store for the next start.
-    pub fn known(&self) -> &StoredReading {
+    pub fn known(&self) -> &StoredClockReading {
         &self.known
     }
 
-    fn sure(&mut self, now: &Reading) {
+    fn sure(&mut self, now: &ClockReading) {
         self.settling = None;
         self.known = if now.boot_id == self.known.boot_id {
             // The expected time, not the clock's, so that many small jumps can't add up unnoticed.
             let gone_by = Duration::from_micros(now.boot_us.saturating_sub(self.known.boot_us));
-            Reading { wall: self.known.wall + gone_by, ..now.clone() }
+            ClockReading { wall: self.known.wall + gone_by, ..now.clone() }
         } else {
             now.clone()
         };
     }
 
-    fn settle(&mut self, now: &Reading, off_us: i64) -> ClockTrust {
+    fn settle(&mut self, now: &ClockReading, off_us: i64) -> ClockTrust {
         let since = self.settling.take().filter(|since| off(since, now).unsigned_abs() <= micros(JUMP));
         let since = since.unwrap_or_else(|| now.clone());
         if now.boot_us.saturating_sub(since.boot_us) >= micros(SETTLED) {
@@ -128,7 +128,7 @@ impl ClockGuard {
 }
 
 /// How much more the wall clock has advanced than expected. After a reboot, the expected time is unknown.
-fn off(before: &Reading, now: &Reading) -> i64 {
+fn off(before: &ClockReading, now: &ClockReading) -> i64 {
     let wall = now.wall.0.saturating_sub(before.wall.0);
     let boot = if before.boot_id == now.boot_id { now.boot_us.saturating_sub(before.boot_us) } else { 0 };
     wall.saturating_sub(i64::try_from(boot).unwrap_or(i64::MAX))
@@ -146,31 +146,31 @@ mod tests {
     const HOURS: u64 = 60 * MINUTE;
 
     /// So long after the epoch by each clock.
-    fn reading(boot: &str, wall: u64, boot_us: u64) -> Reading {
+    fn reading(boot: &str, wall: u64, boot_us: u64) -> ClockReading {
         let wall = UnixMicros(i64::try_from(wall).unwrap());
-        Reading { wall, boot_us, boot_id: boot.to_owned(), by_hub: false }
+        ClockReading { wall, boot_us, boot_id: boot.to_owned(), by_hub: false }
     }
 
     #[test]
     fn a_hub_correction_is_trusted_at_once_backwards_and_after_a_day_forwards() {
-        let corrected = |wall, boot_us| Reading { by_hub: true, ..reading("a", wall, boot_us) };
+        let corrected = |wall, boot_us| ClockReading { by_hub: true, ..reading("a", wall, boot_us) };
         let begun = || ClockGuard::new(None, &reading("a", 1000 * HOURS, 0));
         let mut guard = begun();
-        assert_eq!(guard.look(&corrected(998 * HOURS, 0)), ClockTrust::Trusted);
-        assert_eq!(guard.look(&corrected(999 * HOURS, HOURS)), ClockTrust::Trusted);
+        assert_eq!(guard.update(&corrected(998 * HOURS, 0)), ClockTrust::Trusted);
+        assert_eq!(guard.update(&corrected(999 * HOURS, HOURS)), ClockTrust::Trusted);
         assert!(
-            matches!(guard.look(&reading("a", 1002 * HOURS, 2 * HOURS)), ClockTrust::Jumped(_)),
+            matches!(guard.update(&reading("a", 1002 * HOURS, 2 * HOURS)), ClockTrust::Jumped(_)),
             "ahead again"
         );
 
         let mut guard = begun();
-        assert!(matches!(guard.look(&corrected(1005 * HOURS, 0)), ClockTrust::Unconfirmed(_)));
-        assert!(matches!(guard.look(&corrected(1028 * HOURS, 23 * HOURS)), ClockTrust::Unconfirmed(_)));
-        assert_eq!(guard.look(&corrected(1029 * HOURS, 24 * HOURS)), ClockTrust::Trusted);
+        assert!(matches!(guard.update(&corrected(1005 * HOURS, 0)), ClockTrust::Unconfirmed(_)));
+        assert!(matches!(guard.update(&corrected(1028 * HOURS, 23 * HOURS)), ClockTrust::Unconfirmed(_)));
+        assert_eq!(guard.update(&corrected(1029 * HOURS, 24 * HOURS)), ClockTrust::Trusted);
 
         for far in [900 * HOURS, 1030 * HOURS] {
             assert!(
-                matches!(begun().look(&corrected(far, 0)), ClockTrust::Jumped(_)),
+                matches!(begun().update(&corrected(far, 0)), ClockTrust::Jumped(_)),
                 "that is for a person"
             );
         }
@@ -179,29 +179,32 @@ mod tests {
     #[test]
     fn a_jump_is_doubted_until_the_clocks_agree_or_a_person_says_so() {
         let mut guard = ClockGuard::new(None, &reading("a", 1000 * HOURS, HOURS));
-        assert_eq!(guard.look(&reading("a", 1010 * HOURS, 11 * HOURS)), ClockTrust::Trusted);
-        assert_eq!(guard.look(&reading("a", 1011 * HOURS + 50 * MINUTE, 12 * HOURS)), ClockTrust::Trusted);
+        assert_eq!(guard.update(&reading("a", 1010 * HOURS, 11 * HOURS)), ClockTrust::Trusted);
+        assert_eq!(guard.update(&reading("a", 1011 * HOURS + 50 * MINUTE, 12 * HOURS)), ClockTrust::Trusted);
         let jumped = reading("a", 9000 * HOURS, 12 * HOURS);
-        assert!(matches!(guard.look(&jumped), ClockTrust::Jumped(_)));
+        assert!(matches!(guard.update(&jumped), ClockTrust::Jumped(_)));
         assert!(
-            matches!(guard.look(&reading("a", 9100 * HOURS, 112 * HOURS)), ClockTrust::Jumped(_)),
+            matches!(guard.update(&reading("a", 9100 * HOURS, 112 * HOURS)), ClockTrust::Jumped(_)),
             "for good"
         );
         assert_eq!(
-            guard.look(&reading("a", 1200 * HOURS, 201 * HOURS)),
+            guard.update(&reading("a", 1200 * HOURS, 201 * HOURS)),
             ClockTrust::Trusted,
             "it agrees again"
         );
-        assert!(matches!(guard.look(&reading("a", HOURS, 201 * HOURS)), ClockTrust::Jumped(_)), "also back");
+        assert!(
+            matches!(guard.update(&reading("a", HOURS, 201 * HOURS)), ClockTrust::Jumped(_)),
+            "also back"
+        );
         guard.confirm(&jumped);
-        assert_eq!(guard.look(&reading("a", 9001 * HOURS, 13 * HOURS)), ClockTrust::Trusted);
+        assert_eq!(guard.update(&reading("a", 9001 * HOURS, 13 * HOURS)), ClockTrust::Trusted);
     }
 
     #[test]
     fn small_jumps_add_up() {
         let mut guard = ClockGuard::new(None, &reading("a", 1000 * HOURS, 0));
-        assert_eq!(guard.look(&reading("a", 1000 * HOURS + 50 * MINUTE, 0)), ClockTrust::Trusted);
-        assert!(matches!(guard.look(&reading("a", 1000 * HOURS + 100 * MINUTE, 0)), ClockTrust::Jumped(_)));
+        assert_eq!(guard.update(&reading("a", 1000 * HOURS + 50 * MINUTE, 0)), ClockTrust::Trusted);
+        assert!(matches!(guard.update(&reading("a", 1000 * HOURS + 100 * MINUTE, 0)), ClockTrust::Jumped(_)));
     }
 
     #[test]
@@ -224,18 +227,18 @@ mod tests {
         guard = ClockGuard::new(Some(known.clone()), &reading("b", 9000 * HOURS, MINUTE));
         assert!(matches!(guard.trust(), ClockTrust::Unconfirmed(_)));
         assert_eq!(
-            guard.look(&reading("b", 1000 * HOURS + 20 * MINUTE, HOURS)),
+            guard.update(&reading("b", 1000 * HOURS + 20 * MINUTE, HOURS)),
             ClockTrust::Trusted,
             "somebody set it"
         );
 
         guard = ClockGuard::new(Some(known), &reading("b", 1070 * HOURS, MINUTE));
-        assert!(matches!(guard.look(&reading("b", 1080 * HOURS, 10 * HOURS)), ClockTrust::Unconfirmed(_)));
+        assert!(matches!(guard.update(&reading("b", 1080 * HOURS, 10 * HOURS)), ClockTrust::Unconfirmed(_)));
         assert!(
-            matches!(guard.look(&reading("b", 2080 * HOURS, 11 * HOURS)), ClockTrust::Unconfirmed(_)),
+            matches!(guard.update(&reading("b", 2080 * HOURS, 11 * HOURS)), ClockTrust::Unconfirmed(_)),
             "from anew"
         );
-        assert!(matches!(guard.look(&reading("b", 2098 * HOURS, 29 * HOURS)), ClockTrust::Unconfirmed(_)));
-        assert_eq!(guard.look(&reading("b", 2104 * HOURS, 35 * HOURS)), ClockTrust::Trusted);
+        assert!(matches!(guard.update(&reading("b", 2098 * HOURS, 29 * HOURS)), ClockTrust::Unconfirmed(_)));
+        assert_eq!(guard.update(&reading("b", 2104 * HOURS, 35 * HOURS)), ClockTrust::Trusted);
     }
 }

@@ -2,7 +2,7 @@
 
 use wire::{OriginId, UnixMicros};
 
-use super::plan::{Rules, Segment};
+use super::plan::{DeletionRules, Segment};
 use crate::store::{Archive, DiskNumber};
 
 /// The oldest segments of one kind.
@@ -16,7 +16,7 @@ pub(super) struct Window {
 /// The inputs of a survey.
 pub(super) struct SurveyContext<'a> {
     pub(super) archive: &'a Archive,
-    pub(super) rules: &'a Rules,
+    pub(super) rules: &'a DeletionRules,
     /// The time for deciding whether a hold has expired.
     pub(super) holds_now: UnixMicros,
     /// Is this run still active?

@@ -5,14 +5,14 @@ use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::{RangeSet, UnixMicros, proto};
 
-use super::plan::{CameraKey, Rules, UnackedPolicy};
+use super::plan::{CameraKey, DeletionRules, UnackedPolicy};
 use super::{Holds, RetentionWorker};
 use crate::store::segment_files::SegmentFile;
-use crate::store::{Change, DeletedToOpen, Result};
+use crate::store::{ArchiveChange, EmergencyDeletion, Result};
 
 /// May a file be deleted before the archive is open? The clock isn't used here: no hold has expired, and
 /// nothing is too old.
-pub fn may_delete_to_open(rules: &Rules, holds: &Holds, file: &SegmentFile, acked: bool) -> bool {
+pub fn may_delete_to_open(rules: &DeletionRules, holds: &Holds, file: &SegmentFile, acked: bool) -> bool {
     let holds = holds.during();
     let camera = CameraKey::of(&file.site, &file.ledger);
     let keeps = |hold: &super::plan::Hold| hold.keeps(UnixMicros::MIN, &camera, file.start, file.end);
@@ -33,14 +33,18 @@ impl RetentionWorker {
         Ok(())
     }
 
-    fn gone_to_open(&self, DeletedToOpen { file, acked }: &DeletedToOpen, at: UnixMicros) -> Result<Change> {
+    fn gone_to_open(
+        &self,
+        EmergencyDeletion { file, acked }: &EmergencyDeletion,
+        at: UnixMicros,
+    ) -> Result<ArchiveChange> {
         let safe = *acked || !self.rules.acked_by_hub;
         let cause = if safe { GapCause::Expired } else { GapCause::LostBeforeReplication };
         let ledger = self.settings.writer.ledger(&self.archive, &file.site, &file.ledger.stream, at)?;
         let of = file.ledger.clone();
         if let Some(seq) = self.archive.seq_of(&of, file.number)? {
             let seqs = RangeSet::from(seq.0..seq.0 + 1);
-            return Ok(Change::Free { ledger, at, of, seqs, cause });
+            return Ok(ArchiveChange::Free { ledger, at, of, seqs, cause });
         }
         let gone = proto::Tombstone {
             ledger: Some(of.to_proto()),
@@ -49,6 +53,6 @@ impl RetentionWorker {
             start_us: file.start.0,
             end_us: file.end.0,
         };
-        Ok(Change::Append { ledger, at, kind: Kind::Tombstone(gone), file: None })
+        Ok(ArchiveChange::Append { ledger, at, kind: Kind::Tombstone(gone), file: None })
     }
 }

@@ -27,7 +27,7 @@ impl FileSizes {
     /// Adds the files of an earlier run.
     pub(super) fn add(&mut self, dir: &Path, site: &SiteId, ledger: &LedgerId) -> Result<()> {
         let media = layout::ledger_media(dir, site, ledger);
-        let folders = layout::names(&media)?.into_iter();
+        let folders = layout::list_names(&media)?.into_iter();
         self.folders.extend(folders.map(|name| (CameraKey::of(site, ledger), media.join(name))));
         Ok(())
     }
@@ -35,7 +35,7 @@ impl FileSizes {
     /// Counts the next few folders.
     pub(super) fn count_on(&mut self) -> Result<()> {
         for (camera, folder) in self.folders.drain(self.folders.len().saturating_sub(FOLDERS)..) {
-            let files = layout::names(&folder)?.into_iter().map(|name| folder.join(name));
+            let files = layout::list_names(&folder)?.into_iter().map(|name| folder.join(name));
             let files = files.filter(|file| layout::parse_number(file).is_some());
             // A file that was deleted meanwhile has no length.
             let bytes: u64 = files.filter_map(|file| Some(fs::metadata(file).ok()?.len())).sum();

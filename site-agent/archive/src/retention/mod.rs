@@ -33,18 +33,19 @@ use wire::{LedgerId, OriginId, RangeSet, SiteId, StreamId, UnixMicros};
 
 use crate::store::disks::FIRST;
 use crate::store::{
-    Archive, ArchiveError, Change, DeletedToOpen, DiskNumber, Done, LedgerRecord, Result, TOMBSTONE_SPAN_MAX,
+    Archive, ArchiveChange, ArchiveError, ChangeOutcome, DiskNumber, EmergencyDeletion, LedgerRecord, Result,
+    TOMBSTONE_SPAN_MAX,
 };
 
-pub use availability::{Amount, Availability, availability};
+pub use availability::{Availability, SegmentTotals, availability};
 pub use deleted_to_open::may_delete_to_open;
 pub use holds::Holds;
-pub use status::{Snapshot, Status};
+pub use status::{RetentionSnapshot, RetentionStatus};
 
-use clock_guard::{ClockGuard, ClockTrust, Reading, StoredReading};
+use clock_guard::{ClockGuard, ClockReading, ClockTrust, StoredClockReading};
 use context::SurveyContext;
 use holds::{KeptBytes, Measure};
-use plan::{CameraKey, DiskRoom, Hold, Rules, Segment, State};
+use plan::{CameraKey, DeletionRules, DiskFreeSpace, Hold, RetentionInputs, Segment};
 use survey::Survey;
 
 /// How often to run, if nobody asks for space.
@@ -58,14 +59,14 @@ const NOTE_EVERY: Duration = Duration::from_secs(300);
 
 /// Which ledgers record deletions.
 #[derive(Clone, Copy, Debug)]
-pub enum Writer {
+pub enum TombstoneWriter {
     /// The ledgers of a site's current run.
     Run(OriginId),
     /// The ledgers in which a vault salvages footage.
     Vault(OriginId),
 }
 
-impl Writer {
+impl TombstoneWriter {
     pub fn origin(self) -> OriginId {
         match self {
             Self::Run(origin) | Self::Vault(origin) => origin,
@@ -91,9 +92,9 @@ impl Writer {
         if archive.ledger(&ledger).is_none() {
             let (ledger, site) = (ledger.clone(), site.clone());
             archive.submit_blocking(match self {
-                Self::Run(_) if hosted => Change::OpenStandby { ledger, site, opened: at },
-                Self::Run(_) => Change::Open { ledger, site, opened: at },
-                Self::Vault(_) => Change::OpenSalvage { ledger, site, opened: at },
+                Self::Run(_) if hosted => ArchiveChange::OpenStandby { ledger, site, opened: at },
+                Self::Run(_) => ArchiveChange::Open { ledger, site, opened: at },
+                Self::Vault(_) => ArchiveChange::OpenSalvage { ledger, site, opened: at },
             })?;
         }
         Ok(ledger)
@@ -110,23 +111,23 @@ fn beside(run: OriginId, site: &SiteId) -> OriginId {
 }
 
 /// Returns the current rules, which change when the configuration is reloaded.
-pub type CurrentRules = dyn Fn() -> Rules + Send + Sync;
+pub type CurrentRules = dyn Fn() -> DeletionRules + Send + Sync;
 
 #[derive(Clone)]
-pub struct Settings {
+pub struct RetentionSettings {
     /// What is deleted and when. The holds in it are replaced by `holds`.
     pub rules: Arc<CurrentRules>,
     pub holds: Arc<Holds>,
     /// The size of the reserve for a full disk.
     pub ballast_bytes: u64,
-    pub writer: Writer,
+    pub writer: TombstoneWriter,
 }
 
 /// Starts the retention thread. It is stopped after its current step.
 pub fn start(
     archive: &Archive,
-    settings: Settings,
-    status: Arc<Status>,
+    settings: RetentionSettings,
+    status: Arc<RetentionStatus>,
     workers: &Workers,
 ) -> Result<Thread> {
     let mut keeper = RetentionWorker::new(archive.clone(), settings, status, reading());
@@ -150,37 +151,42 @@ const CONFIRMED: &str = "clock-confirmed";
 /// The file with the expected clock readings, for the next start.
 const CLOCK: &str = "clock";
 
-impl state_file::State for StoredReading {}
+impl state_file::VersionedState for StoredClockReading {}
 
-fn clock_file(archive: &Archive) -> StateFile<StoredReading> {
+fn clock_file(archive: &Archive) -> StateFile<StoredClockReading> {
     StateFile::new(archive.dir().join(CLOCK))
 }
 
 /// The current readings of the clocks.
-fn reading() -> Reading {
+fn reading() -> ClockReading {
     let (wall, boot_us) = wire::clock::wall_and_boot();
     let by_hub = matches!(wire::clock::machine_clock(), MachineClock::Wrong { .. });
-    Reading { wall, boot_us, boot_id: wire::clock::boot_id(), by_hub }
+    ClockReading { wall, boot_us, boot_id: wire::clock::boot_id(), by_hub }
 }
 
 /// Carries out the steps.
 struct RetentionWorker {
     archive: Archive,
-    settings: Settings,
+    settings: RetentionSettings,
     /// The rules of the current step.
-    rules: Rules,
-    status: Arc<Status>,
+    rules: DeletionRules,
+    status: Arc<RetentionStatus>,
     survey: Survey,
     measure: Measure,
     clock: ClockGuard,
     noted_boot_us: u64,
     making_room: BTreeSet<DiskNumber>,
     /// Files that were deleted to open the archive and aren't recorded yet.
-    deleted_to_open: Vec<DeletedToOpen>,
+    deleted_to_open: Vec<EmergencyDeletion>,
 }
 
 impl RetentionWorker {
-    fn new(archive: Archive, settings: Settings, status: Arc<Status>, now: Reading) -> Self {
+    fn new(
+        archive: Archive,
+        settings: RetentionSettings,
+        status: Arc<RetentionStatus>,
+        now: ClockReading,
+    ) -> Self {
         let known =
             clock_file(&archive).load_or_set_aside("a jump of the clock while it was off isn't noticed");
         let clock = ClockGuard::new(known, &now);
@@ -260,7 +266,7 @@ impl RetentionWorker {
     }
 
     /// Runs one step and returns how many segments it has deleted. `free` are the free bytes on each disk.
-    fn step(&mut self, now: &Reading, free: &BTreeMap<DiskNumber, u64>) -> Result<usize> {
+    fn step(&mut self, now: &ClockReading, free: &BTreeMap<DiskNumber, u64>) -> Result<usize> {
         self.enter_freed_to_open(now.wall)?;
         self.archive.delete_freed(STEP)?;
         self.rules = (self.settings.rules)();
@@ -285,7 +291,7 @@ impl RetentionWorker {
         }
         let in_force: Vec<_> = holds.iter().filter(|hold| holds_now < hold.until).cloned().collect();
         let kept = self.measure.kept(&self.archive, &in_force);
-        let state = State {
+        let state = RetentionInputs {
             now: now.wall,
             clock_good,
             disks: free.iter().map(|(disk, free)| (*disk, self.room_on(*disk, *free))).collect(),
@@ -314,8 +320,8 @@ impl RetentionWorker {
         Ok(freed)
     }
 
-    fn room_on(&self, disk: DiskNumber, free_bytes: u64) -> DiskRoom {
-        DiskRoom { free_bytes, making_room: self.making_room.contains(&disk) }
+    fn room_on(&self, disk: DiskNumber, free_bytes: u64) -> DiskFreeSpace {
+        DiskFreeSpace { free_bytes, making_room: self.making_room.contains(&disk) }
     }
 
     /// Records deletions of all groups with a single sync. Returns the number of segments.
@@ -323,12 +329,12 @@ impl RetentionWorker {
         let change = |group: &Group| {
             let ledger = self.settings.writer.ledger(&self.archive, &group.site, &group.of.stream, at)?;
             let (of, seqs, cause) = (group.of.clone(), group.seqs.clone(), group.cause);
-            Ok(Change::Free { ledger, at, of, seqs, cause })
+            Ok(ArchiveChange::Free { ledger, at, of, seqs, cause })
         };
         let changes = groups.iter().map(change).collect::<Result<Vec<_>>>()?;
         let mut freed = 0;
         for (group, done) in groups.iter().zip(self.archive.submit_all_blocking(changes)) {
-            if !matches!(done?, Done::Appended { .. }) {
+            if !matches!(done?, ChangeOutcome::Appended { .. }) {
                 continue;
             }
             service::failpoint::reached("free/recorded");
@@ -344,7 +350,7 @@ impl RetentionWorker {
         Ok(freed)
     }
 
-    fn look_at_clock(&mut self, now: &Reading) -> ClockTrust {
+    fn look_at_clock(&mut self, now: &ClockReading) -> ClockTrust {
         let before = self.clock.trust();
         let confirmed = self.archive.dir().join(CONFIRMED);
         if confirmed.exists() && fs::remove_file(&confirmed).is_ok() {
@@ -352,7 +358,7 @@ impl RetentionWorker {
             self.clock.confirm(now);
             self.noted_boot_us = 0;
         }
-        let trust = self.clock.look(now);
+        let trust = self.clock.update(now);
         if trust != ClockTrust::Trusted && before == ClockTrust::Trusted {
             tracing::error!(
                 ?trust,
@@ -366,7 +372,7 @@ impl RetentionWorker {
         trust
     }
 
-    fn note_clock(&mut self, now: &Reading) {
+    fn note_clock(&mut self, now: &ClockReading) {
         self.noted_boot_us = now.boot_us;
         // Without it, the next start is more careful than necessary.
         if let Err(error) = clock_file(&self.archive).save(self.clock.known()) {
@@ -397,11 +403,11 @@ struct Group {
     count: usize,
 }
 
-fn groups(rules: &Rules, segments: impl Iterator<Item = Segment>) -> Vec<Group> {
+fn groups(rules: &DeletionRules, segments: impl Iterator<Item = Segment>) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
     let mut last: BTreeMap<(LedgerId, i32), usize> = BTreeMap::new();
     for segment in segments {
-        let cause = plan::cause(rules, &segment);
+        let cause = plan::tombstone_cause(rules, &segment);
         let key = (segment.ledger.clone(), i32::from(cause));
         let known = last.get(&key).and_then(|at| groups.get_mut(*at)).filter(|group| {
             let (start, end) = (group.span.0.min(segment.start), group.span.1.max(segment.end));

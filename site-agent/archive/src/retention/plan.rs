@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use wire::proto::GapCause;
-use wire::{LedgerId, Policies, SegmentNumber, Seq, SiteId, UnixMicros};
+use wire::{LedgerId, SegmentNumber, Seq, SiteId, StreamPolicies, UnixMicros};
 
 use crate::store::DiskNumber;
 
@@ -31,7 +31,7 @@ impl CameraKey {
 
 /// The limits for a camera's footage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Policy {
+pub struct RetentionPolicy {
     /// Older footage is deleted, even if it isn't acknowledged.
     pub age_max: Option<Duration>,
     pub bytes_max: Option<u64>,
@@ -87,11 +87,11 @@ impl Hold {
 
 /// The rules for deletion.
 #[derive(Clone, Debug, Default)]
-pub struct Rules {
+pub struct DeletionRules {
     /// The default for all cameras.
-    pub policy: Policy,
+    pub policy: RetentionPolicy,
     /// Exceptions for single cameras.
-    pub cameras: BTreeMap<CameraKey, Policy>,
+    pub cameras: BTreeMap<CameraKey, RetentionPolicy>,
     /// A camera's size limit doesn't delete footage younger than this. In a vault, anybody with a site's
     /// certificate could otherwise displace existing footage by sending more.
     pub spared_for: Duration,
@@ -102,12 +102,12 @@ pub struct Rules {
     pub acked_by_hub: bool,
     pub holds: Vec<Hold>,
     /// The replication policies. Footage that isn't sent counts as acknowledged.
-    pub withheld: Policies,
+    pub withheld: StreamPolicies,
 }
 
-impl Rules {
+impl DeletionRules {
     /// The limits for a camera.
-    pub fn of(&self, camera: &CameraKey) -> Policy {
+    pub fn of(&self, camera: &CameraKey) -> RetentionPolicy {
         self.cameras.get(camera).copied().unwrap_or(self.policy)
     }
 
@@ -132,7 +132,7 @@ impl Rules {
 pub struct Segment {
     pub ledger: LedgerId,
     pub seq: Seq,
-    /// See [`crate::store::HeldSegment::from`].
+    /// See [`crate::store::StoredSegment::from`].
     pub from: Seq,
     pub camera: CameraKey,
     pub start: UnixMicros,
@@ -141,7 +141,7 @@ pub struct Segment {
     /// Has the hub acknowledged it, or doesn't it need it?
     pub acked: bool,
     /// Its position in the order of deletion.
-    pub age: Age,
+    pub age: DeletionOrder,
     pub disk: DiskNumber,
     /// The segment's number, if its file has no entry. Then `seq` and `from` have no meaning.
     pub unindexed: Option<SegmentNumber>,
@@ -153,7 +153,7 @@ pub struct Segment {
 /// recorded here. Then come ended runs before the current one, which is newer whatever its clock said, and
 /// then older footage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Age {
+pub struct DeletionOrder {
     /// Was it recorded here?
     pub own: bool,
     /// Was it recorded by the current run?
@@ -164,7 +164,7 @@ pub struct Age {
 
 /// The space on one disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct DiskRoom {
+pub struct DiskFreeSpace {
     pub free_bytes: u64,
     /// Has the last step freed space on it without reaching the upper watermark?
     pub making_room: bool,
@@ -172,12 +172,12 @@ pub struct DiskRoom {
 
 /// The current state.
 #[derive(Clone, Debug)]
-pub struct State {
+pub struct RetentionInputs {
     pub now: UnixMicros,
     /// Is the wall clock trusted?
     pub clock_good: bool,
     /// Disks that are in use.
-    pub disks: BTreeMap<DiskNumber, DiskRoom>,
+    pub disks: BTreeMap<DiskNumber, DiskFreeSpace>,
     /// Bytes stored for each camera.
     pub held: BTreeMap<CameraKey, u64>,
     /// Bytes under holds, for cameras that have any. They don't count towards a camera's limit. `None` if
@@ -185,14 +185,14 @@ pub struct State {
     pub kept: BTreeMap<CameraKey, Option<u64>>,
 }
 
-impl State {
+impl RetentionInputs {
     /// The time for deciding whether holds have expired. None expire if the clock isn't trusted.
     pub fn holds_now(&self) -> UnixMicros {
         holds_now(self.now, self.clock_good)
     }
 }
 
-/// See [`State::holds_now`].
+/// See [`RetentionInputs::holds_now`].
 pub fn holds_now(now: UnixMicros, clock_good: bool) -> UnixMicros {
     if clock_good { now } else { UnixMicros::MIN }
 }
@@ -209,7 +209,7 @@ pub enum DeletionReason {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Plan {
+pub struct DeletionPlan {
     /// The segments to delete, in this order.
     pub free: Vec<(Segment, DeletionReason)>,
     /// Disks on which more space is needed, and may be available.
@@ -219,12 +219,17 @@ pub struct Plan {
 }
 
 /// The cause to record in the ledger.
-pub fn cause(rules: &Rules, segment: &Segment) -> GapCause {
+pub fn tombstone_cause(rules: &DeletionRules, segment: &Segment) -> GapCause {
     if rules.is_safe(segment) { GapCause::Expired } else { GapCause::LostBeforeReplication }
 }
 
 /// Plans a step that deletes at most `most` segments.
-pub fn plan(rules: &Rules, state: &State, mut segments: Vec<Segment>, most: usize) -> Plan {
+pub fn plan(
+    rules: &DeletionRules,
+    state: &RetentionInputs,
+    mut segments: Vec<Segment>,
+    most: usize,
+) -> DeletionPlan {
     segments.retain(|one| !rules.keeps(state.holds_now(), &one.camera, one.start, one.end));
     segments.sort_by(|a, b| (a.age, &a.ledger, a.seq).cmp(&(b.age, &b.ledger, b.seq)));
     let mut step = Step { rules, state, freed: vec![None; segments.len()], order: Vec::new(), most };
@@ -238,12 +243,12 @@ pub fn plan(rules: &Rules, state: &State, mut segments: Vec<Segment>, most: usiz
     }
     let Step { freed, order, .. } = step;
     let free = order.into_iter().filter_map(|at| Some((segments[at].clone(), freed[at]?))).collect();
-    Plan { free, making_room, stuck }
+    DeletionPlan { free, making_room, stuck }
 }
 
 struct Step<'a> {
-    rules: &'a Rules,
-    state: &'a State,
+    rules: &'a DeletionRules,
+    state: &'a RetentionInputs,
     freed: Vec<Option<DeletionReason>>,
     order: Vec<usize>,
     most: usize,
@@ -308,7 +313,7 @@ impl Step<'_> {
 
     /// Returns whether more space is needed on the disk in the next step, and whether nothing more can be
     /// deleted.
-    fn too_full(&mut self, segments: &[Segment], disk: DiskNumber, room: DiskRoom) -> (bool, bool) {
+    fn too_full(&mut self, segments: &[Segment], disk: DiskNumber, room: DiskFreeSpace) -> (bool, bool) {
         let Some(Watermarks { low, high }) = self.rules.marks else { return (false, false) };
         let here = |one: &Segment| one.disk == disk;
         let mut free = room.free_bytes.saturating_add(self.bytes_freed(segments, here));

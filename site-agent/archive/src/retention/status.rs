@@ -9,10 +9,10 @@ use wire::proto::GapCause;
 use super::clock_guard::ClockTrust;
 
 #[derive(Debug, Default)]
-pub struct Status(Mutex<Snapshot>);
+pub struct RetentionStatus(Mutex<RetentionSnapshot>);
 
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Snapshot {
+pub struct RetentionSnapshot {
     pub free_bytes: u64,
     /// Bytes reserved for a full disk.
     pub ballast_bytes: u64,
@@ -37,7 +37,7 @@ pub struct Snapshot {
     pub detail: String,
 }
 
-impl Snapshot {
+impl RetentionSnapshot {
     /// The metrics that sites and hubs share.
     pub fn encode_metrics(&self, metrics: &mut Encoder) {
         metrics
@@ -87,8 +87,8 @@ pub(super) struct Looked {
     pub(super) undeletable: Option<String>,
 }
 
-impl Status {
-    pub fn snapshot(&self) -> Snapshot {
+impl RetentionStatus {
+    pub fn snapshot(&self) -> RetentionSnapshot {
         self.shown().clone()
     }
 
@@ -150,7 +150,7 @@ impl Status {
         self.shown().detail = error.to_string();
     }
 
-    fn shown(&self) -> MutexGuard<'_, Snapshot> {
+    fn shown(&self) -> MutexGuard<'_, RetentionSnapshot> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

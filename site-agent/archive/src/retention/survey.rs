@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use wire::{LedgerId, RangeSet, SiteId, UnixMicros};
 
 use super::context::{SurveyContext, Window};
-use super::plan::{Age, CameraKey, Hold, Segment};
+use super::plan::{CameraKey, DeletionOrder, Hold, Segment};
 use super::unindexed::Unindexed;
-use crate::store::{DiskNumber, HeldSegment, LedgerRecord, Result};
+use crate::store::{DiskNumber, LedgerRecord, Result, StoredSegment};
 
 /// Segments per ledger, for acknowledged and other segments separately.
 const WINDOW: usize = 8;
@@ -73,7 +73,7 @@ impl Survey {
         let others = self.ledgers.iter().filter(other_policy).map(|(ledger, _)| ledger);
         changed.extend(others.filter_map(|ledger| Some((ledger.clone(), look.archive.ledger(ledger)?))));
         changed.iter().for_each(|(ledger, _)| self.unindexed.changed(ledger));
-        self.unindexed.look(look)?;
+        self.unindexed.update(look)?;
         for (ledger, record) in changed {
             self.look_at(look, ledger, &record)?;
         }
@@ -134,7 +134,7 @@ impl Survey {
     }
 
     /// The age up to which all segments on a disk are included. `None` if all of them are.
-    fn horizon(&self, disk: DiskNumber, kind: usize) -> Option<Age> {
+    fn horizon(&self, disk: DiskNumber, kind: usize) -> Option<DeletionOrder> {
         let ends = self.windows(disk, kind).filter(|window| window.more);
         ends.filter_map(|window| window.segments.last()).map(|last| last.age).min()
     }
@@ -176,7 +176,7 @@ fn window(
     let (mut found_kept, mut found_elsewhere) = (RangeSet::new(), RangeSet::new());
     let elsewhere = passed.elsewhere.entry(disk).or_default();
     let several = look.disks.len() > 1;
-    let wanted = |held: &HeldSegment| {
+    let wanted = |held: &StoredSegment| {
         if several && look.archive.disk_number(ledger, held.number)? != disk {
             found_elsewhere.insert_one(held.seq.0);
             return Ok(false);
@@ -194,7 +194,7 @@ fn window(
     let current = (look.current)(ledger.origin);
     let more = found.len() == WINDOW;
     let mut latest = UnixMicros::MIN;
-    let segment = |held: HeldSegment| {
+    let segment = |held: StoredSegment| {
         let end = record.recorded_at(held.seq, held.end);
         latest = latest.max(end);
         Segment {
@@ -206,7 +206,7 @@ fn window(
             end,
             bytes: held.bytes,
             acked,
-            age: Age { own: !record.restored, current, end: latest },
+            age: DeletionOrder { own: !record.restored, current, end: latest },
             disk,
             unindexed: None,
             in_order: true,

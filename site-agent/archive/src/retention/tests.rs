@@ -3,21 +3,21 @@
 use std::path::Path;
 
 use wire::proto::entry::Kind;
-use wire::{RangeSet, Replicate, SegmentNumber, Seq};
+use wire::{RangeSet, ReplicationMode, SegmentNumber, Seq};
 
-use super::plan::{Hold, Policy, UnackedPolicy, Watermarks};
+use super::plan::{Hold, RetentionPolicy, UnackedPolicy, Watermarks};
 use super::*;
 use crate::coverage::SpanKind;
 use crate::fixtures::{append, check, gap, ledger, open_ledger, record, segment, site};
-use crate::store::{ClockStep, layout, work};
-use crate::tails::NoTails;
+use crate::store::{ClockStep, layout, read_counts};
 use crate::timeline::{RuntimeContext, timeline};
+use crate::unfinished::NoUnfinishedSegments;
 
 /// The run that goes on; 1, 2, … ended.
 const RUN: u8 = 9;
 
-fn now(at_s: i64) -> Reading {
-    Reading {
+fn now(at_s: i64) -> ClockReading {
+    ClockReading {
         wall: UnixMicros(at_s * 1_000_000),
         boot_us: at_s.unsigned_abs() * 1_000_000,
         boot_id: "a".into(),
@@ -25,20 +25,25 @@ fn now(at_s: i64) -> Reading {
     }
 }
 
-fn keeper(archive: &Archive, rules: Rules) -> RetentionWorker {
+fn keeper(archive: &Archive, rules: DeletionRules) -> RetentionWorker {
     let holds = Arc::new(Holds::default());
     holds.set(rules.holds.clone());
-    let writer = Writer::Run(ledger(RUN).origin);
-    let settings = Settings { rules: Arc::new(move || rules.clone()), holds, ballast_bytes: 0, writer };
+    let writer = TombstoneWriter::Run(ledger(RUN).origin);
+    let settings =
+        RetentionSettings { rules: Arc::new(move || rules.clone()), holds, ballast_bytes: 0, writer };
     RetentionWorker::new(archive.clone(), settings, Arc::default(), now(0))
 }
 
-fn for_room(low: u64, more: u64) -> Rules {
-    Rules { marks: Some(Watermarks { low, high: low + more }), acked_by_hub: true, ..Rules::default() }
+fn for_room(low: u64, more: u64) -> DeletionRules {
+    DeletionRules {
+        marks: Some(Watermarks { low, high: low + more }),
+        acked_by_hub: true,
+        ..DeletionRules::default()
+    }
 }
 
 fn ack(archive: &Archive, run: u8, seqs: std::ops::Range<u64>) {
-    let change = Change::Acked { ledger: ledger(run), seqs: seqs.into(), all: false };
+    let change = ArchiveChange::Acked { ledger: ledger(run), seqs: seqs.into(), all: false };
     archive.submit_blocking(change).unwrap();
 }
 
@@ -57,14 +62,16 @@ fn bytes_of(archive: &Archive) -> u64 {
 }
 
 fn files(dir: &Path) -> usize {
-    layout::files(&dir.join("media")).unwrap().len()
+    layout::list_files(&dir.join("media")).unwrap().len()
 }
 
 /// The cause at an instant, or nothing where it is recorded.
 fn cause_at(archive: &Archive, at_s: i64) -> Option<GapCause> {
     let (from, to) = (UnixMicros(at_s * 1_000_000), UnixMicros(at_s * 1_000_000 + 1));
     let present = RuntimeContext { now: UnixMicros(10_000_000_000), ..RuntimeContext::default() };
-    let spans = timeline(archive, &NoTails, (&site(), &ledger(1).stream), (from, to), present).unwrap().spans;
+    let spans = timeline(archive, &NoUnfinishedSegments, (&site(), &ledger(1).stream), (from, to), present)
+        .unwrap()
+        .spans;
     match &spans[0].what {
         SpanKind::Gap { cause, .. } => Some(*cause),
         SpanKind::Recorded { .. } => None,
@@ -113,7 +120,7 @@ fn what_is_acked_goes_first_and_the_timeline_says_why() {
 fn having_nothing_to_free_is_reported_and_clears_itself() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 1);
-    let mut keeper = keeper(&archive, Rules { unacked: UnackedPolicy::Keep, ..for_room(1000, 1) });
+    let mut keeper = keeper(&archive, DeletionRules { unacked: UnackedPolicy::Keep, ..for_room(1000, 1) });
     assert_eq!(keeper.step(&now(100), &[(0, 999)].into()).unwrap(), 0);
     assert!(keeper.status.snapshot().stuck);
     ack(&archive, RUN, 0..1);
@@ -127,9 +134,9 @@ fn having_nothing_to_free_is_reported_and_clears_itself() {
 fn a_crash_leaves_files_that_the_next_step_deletes() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), 1, 4);
-    archive.submit_blocking(Change::End { ledger: ledger(1) }).unwrap();
+    archive.submit_blocking(ArchiveChange::End { ledger: ledger(1) }).unwrap();
     open_ledger(&archive, &ledger(RUN));
-    let free = Change::Free {
+    let free = ArchiveChange::Free {
         ledger: ledger(RUN),
         at: UnixMicros(0),
         of: ledger(1),
@@ -148,7 +155,7 @@ fn a_crash_leaves_files_that_the_next_step_deletes() {
     assert_eq!(archive.delete_freed(2).unwrap(), 2);
     drop(archive);
     let archive = Archive::open(dir.path()).unwrap();
-    keeper(&archive, Rules::default()).step(&now(1), &[(0, 0)].into()).unwrap();
+    keeper(&archive, DeletionRules::default()).step(&now(1), &[(0, 0)].into()).unwrap();
     assert_eq!(files(dir.path()), 1);
     assert_eq!(archive.delete_freed(9).unwrap(), 0);
     drop(archive);
@@ -161,9 +168,9 @@ fn footage_of_a_removed_camera_expires_too() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), 1, 4);
     append(&archive, &ledger(1), gap(35_000_000, 40_000_000), None).unwrap();
-    archive.submit_blocking(Change::End { ledger: ledger(1) }).unwrap();
-    let policy = Policy { age_max: Some(Duration::from_secs(60)), bytes_max: None };
-    let mut keeper = keeper(&archive, Rules { policy, ..Rules::default() });
+    archive.submit_blocking(ArchiveChange::End { ledger: ledger(1) }).unwrap();
+    let policy = RetentionPolicy { age_max: Some(Duration::from_secs(60)), bytes_max: None };
+    let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
     assert_eq!(keeper.step(&now(90), &[(0, 0)].into()).unwrap(), 3);
     assert_eq!(keeper.step(&now(95), &[(0, 0)].into()).unwrap(), 1);
     assert_eq!((files(dir.path()), bytes_of(&archive)), (0, 0));
@@ -182,9 +189,9 @@ fn footage_of_a_removed_camera_expires_too() {
 fn after_a_jump_of_the_clock_nothing_is_too_old() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 4);
-    let policy = Policy { age_max: Some(Duration::from_secs(86_400)), bytes_max: None };
-    let mut keeper = keeper(&archive, Rules { policy, ..Rules::default() });
-    let jumped = Reading { wall: UnixMicros(400 * 86_400 * 1_000_000), ..now(60) };
+    let policy = RetentionPolicy { age_max: Some(Duration::from_secs(86_400)), bytes_max: None };
+    let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
+    let jumped = ClockReading { wall: UnixMicros(400 * 86_400 * 1_000_000), ..now(60) };
     assert_eq!(keeper.step(&jumped, &[(0, 0)].into()).unwrap(), 0);
     assert!(keeper.status.snapshot().clock_in_doubt);
     assert_eq!(
@@ -195,11 +202,11 @@ fn after_a_jump_of_the_clock_nothing_is_too_old() {
     drop(keeper);
     record(&archive, &ledger(RUN), 4);
     // The next run knows what the clocks showed; then a person says that it is right.
-    let settings = Settings {
-        rules: Arc::new(move || Rules { policy, ..Rules::default() }),
+    let settings = RetentionSettings {
+        rules: Arc::new(move || DeletionRules { policy, ..DeletionRules::default() }),
         holds: Arc::default(),
         ballast_bytes: 0,
-        writer: Writer::Run(ledger(RUN).origin),
+        writer: TombstoneWriter::Run(ledger(RUN).origin),
     };
     let mut keeper = RetentionWorker::new(archive.clone(), settings, Arc::default(), jumped.clone());
     assert_eq!(keeper.step(&jumped, &[(0, 0)].into()).unwrap(), 0);
@@ -212,7 +219,7 @@ fn after_a_jump_of_the_clock_nothing_is_too_old() {
 fn a_hold_keeps_what_would_go() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 30);
-    let rules = Rules { holds: vec![hold(0, 201)], acked_by_hub: false, ..for_room(u64::MAX - 1, 1) };
+    let rules = DeletionRules { holds: vec![hold(0, 201)], acked_by_hub: false, ..for_room(u64::MAX - 1, 1) };
     let mut keeper = keeper(&archive, rules);
     while keeper.step(&now(4000), &[(0, 0)].into()).unwrap() > 0 {}
     assert_eq!(archive.ledger(&ledger(RUN)).unwrap().gone(), RangeSet::from(21..30), "all that is not held");
@@ -244,7 +251,7 @@ fn the_oldest_of_all_ledgers_go_however_few_are_seen_at_once() {
         archive.entry(&ledger(*run), seq_of(*number, *run)).unwrap().unwrap().segment().unwrap().bytes
     };
     let enough: u64 = expected[..70].iter().map(bytes).sum();
-    let mut keeper = keeper(&archive, Rules { acked_by_hub: false, ..for_room(1000, enough - 1) });
+    let mut keeper = keeper(&archive, DeletionRules { acked_by_hub: false, ..for_room(1000, enough - 1) });
     let before = bytes_of(&archive);
     let (mut freed, mut steps) = (0, 0);
     loop {
@@ -263,21 +270,23 @@ fn the_oldest_of_all_ledgers_go_however_few_are_seen_at_once() {
 
 #[test]
 fn footage_not_due_for_replication_expires_without_counting_as_lost() {
-    for replicate in [Replicate::OnDemand, Replicate::Never] {
+    for replicate in [ReplicationMode::OnDemand, ReplicationMode::Never] {
         let dir = tempfile::tempdir().unwrap();
         let archive = recorded(dir.path(), RUN, 3);
-        let policy = wire::Policy { replicate, ..wire::Policy::default() };
+        let policy = wire::StreamPolicy { replicate, ..wire::StreamPolicy::default() };
         let withheld = [(ledger(RUN).stream, policy)].into_iter().collect();
         // Also where what the hub waits for is kept: it waits for nothing here, and recording goes on.
-        let rules = Rules { unacked: UnackedPolicy::Keep, withheld, ..for_room(1000, 1) };
+        let rules = DeletionRules { unacked: UnackedPolicy::Keep, withheld, ..for_room(1000, 1) };
         let mut keeper = keeper(&archive, rules);
         assert_eq!(keeper.step(&now(100), &[(0, 999)].into()).unwrap(), 1);
         assert_eq!(cause_at(&archive, 1), Some(GapCause::Expired), "{replicate:?}");
         assert_eq!(keeper.status.snapshot().lost_segments, 0);
         // Other rules take effect with the next step.
-        keeper.settings.rules = Arc::new(|| Rules { unacked: UnackedPolicy::Keep, ..for_room(1000, 1) });
+        keeper.settings.rules =
+            Arc::new(|| DeletionRules { unacked: UnackedPolicy::Keep, ..for_room(1000, 1) });
         assert_eq!(keeper.step(&now(101), &[(0, 999)].into()).unwrap(), 0);
-        keeper.settings.rules = Arc::new(|| Rules { unacked: UnackedPolicy::Free, ..for_room(1000, 1) });
+        keeper.settings.rules =
+            Arc::new(|| DeletionRules { unacked: UnackedPolicy::Free, ..for_room(1000, 1) });
         assert_eq!(keeper.step(&now(102), &[(0, 999)].into()).unwrap(), 1);
         assert_eq!(cause_at(&archive, 11), Some(GapCause::LostBeforeReplication), "{replicate:?}");
     }
@@ -287,13 +296,13 @@ fn footage_not_due_for_replication_expires_without_counting_as_lost() {
 fn a_vault_learns_what_will_not_come() {
     let (source, vault) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let archive = recorded(source.path(), RUN, 3);
-    let mut keeper = keeper(&archive, Rules { acked_by_hub: true, ..for_room(1000, 1) });
+    let mut keeper = keeper(&archive, DeletionRules { acked_by_hub: true, ..for_room(1000, 1) });
     assert_eq!(keeper.step(&now(100), &[(0, 999)].into()).unwrap(), 1);
     let vault = Archive::open(vault.path()).unwrap();
     open_ledger(&vault, &ledger(RUN));
     let entries = archive.entries(&ledger(RUN), 0..4).unwrap();
     assert!(matches!(entries[3].kind(), Some(Kind::Tombstone(_))));
-    let take = Change::Entries { site: site(), ledger: ledger(RUN), first: Seq(0), entries };
+    let take = ArchiveChange::Entries { site: site(), ledger: ledger(RUN), first: Seq(0), entries };
     vault.submit_blocking(take).unwrap();
     let known = vault.ledger(&ledger(RUN)).unwrap();
     assert_eq!((known.gone(), known.held()), (RangeSet::from(0..1), RangeSet::from(3..4)));
@@ -301,7 +310,7 @@ fn a_vault_learns_what_will_not_come() {
     // Its parts may all have been on their way.
     let file = vault.dir().join("incoming/x.mp4");
     std::fs::write(&file, segment(&ledger(RUN), 0).0.concat()).unwrap();
-    vault.submit_blocking(Change::Bytes { ledger: ledger(RUN), seq: Seq(0), file }).unwrap();
+    vault.submit_blocking(ArchiveChange::Bytes { ledger: ledger(RUN), seq: Seq(0), file }).unwrap();
     assert_eq!(vault.ledger(&ledger(RUN)).unwrap().gone(), RangeSet::new());
     assert_eq!(cause_at(&vault, 1), None);
 }
@@ -332,8 +341,9 @@ fn held_footage_does_not_count_towards_the_camera_limit() {
     let archive = recorded(dir.path(), RUN, 10);
     let most = (7..10).map(|seq| segment_bytes(&archive, seq)).sum();
     let held = (0..4).map(|seq| segment_bytes(&archive, seq)).sum();
-    let policy = Policy { bytes_max: Some(most), age_max: None };
-    let mut keeper = keeper(&archive, Rules { policy, holds: vec![hold(0, 31)], ..Rules::default() });
+    let policy = RetentionPolicy { bytes_max: Some(most), age_max: None };
+    let mut keeper =
+        keeper(&archive, DeletionRules { policy, holds: vec![hold(0, 31)], ..DeletionRules::default() });
     // How much is held is measured beside; till then nothing goes.
     let patience = wire::clock::now() + Duration::from_secs(60);
     loop {
@@ -354,8 +364,8 @@ fn held_footage_does_not_count_towards_the_camera_limit() {
 fn nothing_is_freed_before_it_is_known_what_is_held() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 4);
-    let policy = Policy { age_max: Some(Duration::from_secs(60)), bytes_max: None };
-    let mut keeper = keeper(&archive, Rules { policy, ..Rules::default() });
+    let policy = RetentionPolicy { age_max: Some(Duration::from_secs(60)), bytes_max: None };
+    let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
     keeper.settings.holds.suspend("nobody has told".into());
     assert_eq!(keeper.step(&now(4000), &[(0, 0)].into()).unwrap(), 0);
     assert!(keeper.status.snapshot().detail.contains("nobody has told"));
@@ -373,9 +383,9 @@ fn nothing_is_freed_before_it_is_known_what_is_held() {
 fn a_jump_of_the_clock_ends_no_hold() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 12);
-    let rules = Rules { holds: vec![hold(0, 91)], ..for_room(1000, u64::MAX - 2000) };
+    let rules = DeletionRules { holds: vec![hold(0, 91)], ..for_room(1000, u64::MAX - 2000) };
     let mut keeper = keeper(&archive, rules);
-    let jumped = Reading { wall: second(9000), ..now(60) };
+    let jumped = ClockReading { wall: second(9000), ..now(60) };
     ack(&archive, RUN, 0..5);
     while keeper.step(&jumped, &[(0, 0)].into()).unwrap() > 0 {}
     ack(&archive, RUN, 0..12);
@@ -391,8 +401,8 @@ fn a_jump_of_the_clock_ends_no_hold() {
 fn a_hold_is_obeyed_once_it_is_set() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 200);
-    let policy = Policy { age_max: Some(Duration::from_secs(60)), bytes_max: None };
-    let mut keeper = keeper(&archive, Rules { policy, ..Rules::default() });
+    let policy = RetentionPolicy { age_max: Some(Duration::from_secs(60)), bytes_max: None };
+    let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
     let holds = keeper.settings.holds.clone();
     let stepping =
         std::thread::spawn(move || while keeper.step(&now(4000), &[(0, 0)].into()).unwrap() > 0 {});
@@ -412,22 +422,22 @@ fn availability_of_a_range_is_reported_for_each_side() {
     let send_entries = |entries: std::ops::Range<u64>| {
         let first = Seq(entries.start);
         let entries = archive.entries(&ledger(RUN), entries).unwrap();
-        let take = Change::Entries { site: site(), ledger: ledger(RUN), first, entries };
+        let take = ArchiveChange::Entries { site: site(), ledger: ledger(RUN), first, entries };
         vault.submit_blocking(take).unwrap();
     };
     send_entries(0..4);
     let file = vault.dir().join("incoming/x.mp4");
     std::fs::write(&file, segment(&ledger(RUN), 0).0.concat()).unwrap();
-    vault.submit_blocking(Change::Bytes { ledger: ledger(RUN), seq: Seq(0), file }).unwrap();
+    vault.submit_blocking(ArchiveChange::Bytes { ledger: ledger(RUN), seq: Seq(0), file }).unwrap();
     let found = || availability(&vault, (&site(), &ledger(RUN).stream), (second(0), second(25))).unwrap();
-    let amount = |seqs: &[u64]| Amount {
+    let amount = |seqs: &[u64]| SegmentTotals {
         segments: seqs.len() as u64,
         bytes: seqs.iter().map(|seq| bytes(*seq)).sum(),
     };
     let expected = Availability { at_hub: amount(&[0]), at_site: amount(&[0, 1, 2]), gone: amount(&[]) };
     assert_eq!(found(), expected, "3 is behind the range");
     // The site frees the first two.
-    let free = |seqs: std::ops::Range<u64>| Change::Free {
+    let free = |seqs: std::ops::Range<u64>| ArchiveChange::Free {
         ledger: ledger(RUN),
         at: second(100),
         of: ledger(RUN),
@@ -454,13 +464,13 @@ fn without_an_index_the_oldest_files_go_before_what_is_recorded_now() {
         record(&archive, &ledger(RUN), number);
     }
     let held = || {
-        let names = layout::files(&dir.path().join("media")).unwrap();
+        let names = layout::list_files(&dir.path().join("media")).unwrap();
         let mut numbers: Vec<_> =
             names.iter().filter_map(|file| layout::parse_number(file)).map(|number| number.0).collect();
         numbers.sort_unstable();
         numbers
     };
-    let rules = Rules { holds: vec![hold(0, 11)], ..for_room(1000, 1) };
+    let rules = DeletionRules { holds: vec![hold(0, 11)], ..for_room(1000, 1) };
     let mut keeper = keeper(&archive, rules);
     // Each step makes room for less than a segment.
     for freed in 1..=10 {
@@ -489,8 +499,8 @@ fn camera_limits_apply_without_an_index() {
     for number in 12..15 {
         record(&archive, &ledger(RUN), number);
     }
-    let policy = Policy { age_max: None, bytes_max: Some(5 * size + size / 2) };
-    let mut keeper = keeper(&archive, Rules { policy, ..Rules::default() });
+    let policy = RetentionPolicy { age_max: None, bytes_max: Some(5 * size + size / 2) };
+    let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
     while keeper.step(&now(200), &[(0, 0)].into()).unwrap() > 0 {}
     assert_eq!(files(dir.path()), 5);
     // Entries that come back change nothing.
@@ -506,8 +516,8 @@ fn a_file_that_cannot_be_deleted_stops_nothing() {
     let stubborn = archive.segment_path(&ledger(RUN), SegmentNumber(0)).unwrap();
     std::fs::remove_file(&stubborn).unwrap();
     std::fs::create_dir(&stubborn).unwrap();
-    let policy = Policy { age_max: Some(Duration::from_secs(60)), bytes_max: None };
-    let mut keeper = keeper(&archive, Rules { policy, ..Rules::default() });
+    let policy = RetentionPolicy { age_max: Some(Duration::from_secs(60)), bytes_max: None };
+    let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
     assert_eq!(keeper.step(&now(80), &[(0, 0)].into()).unwrap(), 2);
     assert_eq!(keeper.step(&now(90), &[(0, 0)].into()).unwrap(), 1);
     assert_eq!(files(dir.path()), 0, "both others are deleted");
@@ -528,7 +538,7 @@ fn a_step_reads_what_changed_and_not_all_ledgers() {
         }
     }
     let mut keeper = keeper(&archive, for_room(1000, 1));
-    let mut step = |free| work::of(|| keeper.step(&now(100), &[(0, free)].into()).unwrap());
+    let mut step = |free| read_counts::measure(|| keeper.step(&now(100), &[(0, free)].into()).unwrap());
     let (_, first) = step(1000);
     assert!(first.records >= 50 && first.rows >= 150, "{first:?}");
     let (freed, idle) = step(1000);
@@ -549,9 +559,9 @@ fn what_was_recorded_after_a_reset_of_the_clock_is_no_older_than_its_run() {
     let step = ClockStep { by_us: today * 1_000_000, recording_since_us: now(today).wall };
     let at = now(today + 40).wall;
     let kind = Kind::Event(step.to_event(at));
-    archive.submit_blocking(Change::Append { ledger: ledger(RUN), at, kind, file: None }).unwrap();
-    let policy = Policy { age_max: Some(Duration::from_secs(30 * 86_400)), bytes_max: None };
-    let mut keeper = keeper(&archive, Rules { policy, ..Rules::default() });
+    archive.submit_blocking(ArchiveChange::Append { ledger: ledger(RUN), at, kind, file: None }).unwrap();
+    let policy = RetentionPolicy { age_max: Some(Duration::from_secs(30 * 86_400)), bytes_max: None };
+    let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
     keeper.clock.confirm(&now(today));
     assert_eq!(keeper.step(&now(today + 29 * DAY), &[(0, 0)].into()).unwrap(), 0);
     assert_eq!(keeper.step(&now(today + 31 * DAY), &[(0, 0)].into()).unwrap(), 4);

@@ -14,9 +14,9 @@ use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 use super::RetentionWorker;
 use super::context::{SurveyContext, Window};
 use super::file_sizes::FileSizes;
-use super::plan::{self, Age, CameraKey, Segment};
+use super::plan::{self, CameraKey, DeletionOrder, Segment};
 use crate::store::segment_files::{self, SegmentFile};
-use crate::store::{Change, DiskNumber, Result, layout};
+use crate::store::{ArchiveChange, DiskNumber, Result, layout};
 
 /// Files per ledger and disk.
 const WINDOW: usize = 4;
@@ -40,7 +40,7 @@ struct Unread {
 
 impl Unindexed {
     /// Updates the candidates.
-    pub(super) fn look(&mut self, look: &SurveyContext<'_>) -> Result<()> {
+    pub(super) fn update(&mut self, look: &SurveyContext<'_>) -> Result<()> {
         if !look.archive.is_index_lost() {
             *self = Self::default();
             return Ok(());
@@ -112,7 +112,7 @@ fn read_oldest(
         let wanted = |number: SegmentNumber| {
             Ok(!passed.contains(number.0) && look.archive.seq_of(ledger, number)?.is_none())
         };
-        let mut files = segment_files::first_of(&dir, (&unread.site, ledger), WINDOW, wanted)?;
+        let mut files = segment_files::first_files(&dir, (&unread.site, ledger), WINDOW, wanted)?;
         let more = files.len() == WINDOW;
         let kept = |file: &mut SegmentFile| look.rules.keeps(look.holds_now, &camera, file.start, file.end);
         let kept: Vec<_> = files.extract_if(.., kept).map(|file| file.number.0).collect();
@@ -133,7 +133,7 @@ fn read_oldest(
             end: file.end,
             bytes: file.bytes,
             acked: false,
-            age: Age { own: true, current: false, end: latest },
+            age: DeletionOrder { own: true, current: false, end: latest },
             disk,
             unindexed: Some(file.number),
             in_order: true,
@@ -146,10 +146,10 @@ impl RetentionWorker {
     /// Records the deletion of these files in the current run's ledgers, then deletes them.
     pub(super) fn free_unindexed(&mut self, segments: &[Segment], at: UnixMicros) -> Result<usize> {
         let changes = segments.iter().map(|segment| self.gone(segment, at)).collect::<Result<Vec<_>>>()?;
-        let said = self.archive.submit_all_blocking(changes);
+        let results = self.archive.submit_all_blocking(changes);
         let (mut folders, mut freed) = (BTreeSet::new(), 0);
-        for (segment, said) in segments.iter().zip(said) {
-            said?;
+        for (segment, results) in segments.iter().zip(results) {
+            results?;
             let (Some(number), Some(path)) = (segment.unindexed, self.path_of(segment)) else { continue };
             let deleted = self.archive.delete_unindexed(&path, &segment.ledger, number);
             self.survey.unindexed.freed(segment, deleted.is_ok());
@@ -158,7 +158,7 @@ impl RetentionWorker {
                 continue;
             }
             freed += 1;
-            let cause = plan::cause(&self.rules, segment);
+            let cause = plan::tombstone_cause(&self.rules, segment);
             self.status.freed(1, segment.bytes, cause);
             tracing::info!(file = %path.display(), cause = cause.as_str_name(), "deleted a segment without an entry");
             folders.extend(path.parent().map(ToOwned::to_owned));
@@ -172,18 +172,18 @@ impl RetentionWorker {
 
     /// The entry that records the deletion. The original entry's number is unknown, so it only contains the
     /// time.
-    fn gone(&self, segment: &Segment, at: UnixMicros) -> Result<Change> {
+    fn gone(&self, segment: &Segment, at: UnixMicros) -> Result<ArchiveChange> {
         let ledger =
             self.settings.writer.ledger(&self.archive, &segment.camera.site, &segment.ledger.stream, at)?;
         let end = self.path_of(segment).and_then(|path| segment_files::end_of(&path)).unwrap_or(segment.end);
         let gone = proto::Tombstone {
             ledger: Some(segment.ledger.to_proto()),
             seqs: Vec::new(),
-            cause: plan::cause(&self.rules, segment).into(),
+            cause: plan::tombstone_cause(&self.rules, segment).into(),
             start_us: segment.start.0,
             end_us: end.0,
         };
-        Ok(Change::Append { ledger, at, kind: Kind::Tombstone(gone), file: None })
+        Ok(ArchiveChange::Append { ledger, at, kind: Kind::Tombstone(gone), file: None })
     }
 
     fn path_of(&self, segment: &Segment) -> Option<PathBuf> {

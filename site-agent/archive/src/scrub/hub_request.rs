@@ -2,9 +2,9 @@
 
 use wire::proto::{ScrubReport, ScrubRequest};
 
-use super::Status;
+use super::ScrubStatus;
 
-impl Status {
+impl ScrubStatus {
     /// Starts a pass if requested, and returns the status.
     pub fn answer(&self, request: &ScrubRequest) -> ScrubReport {
         if request.begin {
@@ -35,7 +35,7 @@ mod tests {
 
     #[test]
     fn starts_a_pass_only_if_requested_and_repeats_the_number() {
-        let status = Status::default();
+        let status = ScrubStatus::default();
         let report = status.answer(&ScrubRequest { number: 7, begin: false });
         assert!(report.number == 7 && !report.asked && !status.take_request());
         let report = status.answer(&ScrubRequest { number: 8, begin: true });

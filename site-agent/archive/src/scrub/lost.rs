@@ -11,8 +11,8 @@ use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
 
-use crate::retention::Writer;
-use crate::store::{Archive, Change, LedgerSegment, Result};
+use crate::retention::TombstoneWriter;
+use crate::store::{Archive, ArchiveChange, LedgerSegment, Result};
 
 /// Where intact copies of damaged segments may be.
 #[derive(Clone, Copy, Debug)]
@@ -20,9 +20,9 @@ pub enum RepairSource {
     /// At the hub.
     Hub,
     /// At the site that recorded them. The vault's run records what is lost.
-    Site(Writer),
+    Site(TombstoneWriter),
     /// Nowhere.
-    Nobody(Writer),
+    Nobody(TombstoneWriter),
 }
 
 /// Records segments as lost if no other copy exists. Looks at `most` damaged segments after `after`, and
@@ -46,7 +46,7 @@ pub(super) fn settle(
             _ => true,
         };
         if lost {
-            give_up(archive, writer, &placed, archive.cause_of_loss(&placed))?;
+            record_as_lost(archive, writer, &placed, archive.cause_of_loss(&placed))?;
         }
     }
     Ok(next)
@@ -60,9 +60,9 @@ fn is_lost(archive: &Archive, placed: &LedgerSegment) -> Result<bool> {
     }
     let (start, end) = (UnixMicros(placed.segment.start_us), UnixMicros(placed.segment.end_us));
     let site = record.site()?;
-    let told =
+    let entries =
         archive.query(&site, &placed.ledger.stream, start, end.max(start + Duration::from_micros(1)))?;
-    Ok(told.iter().any(|located| match located.entry.kind() {
+    Ok(entries.iter().any(|located| match located.entry.kind() {
         Some(Kind::Tombstone(gone)) => {
             let of = LedgerId::from_proto(gone.ledger.as_ref());
             of.is_ok_and(|of| of == placed.ledger) && RangeSet::from_proto(&gone.seqs).contains(placed.seq.0)
@@ -73,14 +73,19 @@ fn is_lost(archive: &Archive, placed: &LedgerSegment) -> Result<bool> {
 
 /// Records that a damaged or missing segment is lost. Its file, if there is one, is then moved to
 /// `discarded/`.
-pub fn give_up(archive: &Archive, writer: Writer, placed: &LedgerSegment, cause: GapCause) -> Result<()> {
+pub fn record_as_lost(
+    archive: &Archive,
+    writer: TombstoneWriter,
+    placed: &LedgerSegment,
+    cause: GapCause,
+) -> Result<()> {
     let site = site_of(archive, &placed.ledger)?;
     let at = wire::clock::wall();
     let ledger = writer.ledger(archive, &site, &placed.ledger.stream, at)?;
     tracing::error!(ledger = %placed.ledger, seq = %placed.seq, cause = cause.as_str_name(), "no intact copy of this segment exists: recorded it as lost");
     let seqs = RangeSet::from(placed.seq.0..placed.seq.0 + 1);
     let of = placed.ledger.clone();
-    archive.submit_blocking(Change::Free { ledger, at, of, seqs, cause }).map(drop)
+    archive.submit_blocking(ArchiveChange::Free { ledger, at, of, seqs, cause }).map(drop)
 }
 
 fn site_of(archive: &Archive, ledger: &LedgerId) -> Result<SiteId> {

@@ -3,7 +3,7 @@
 //!
 //! [`plan`], which is pure, decides how fast. This module runs it in a thread with idle priority, at sites
 //! and in vaults. Progress is stored in the index, so that it continues after a restart. Damaged segments
-//! don't count as held any more ([`Change::Damaged`]), so another copy is requested; [`lost`] handles those
+//! don't count as held any more ([`ArchiveChange::Damaged`]), so another copy is requested; [`lost`] handles those
 //! for which there is none.
 //!
 //! It never delays commits: while one is waiting, it pauses.
@@ -25,13 +25,13 @@ use service::workers::{Thread, Worker, Workers};
 use wire::{LedgerId, Seq};
 
 use crate::compare::{CheckResult, check};
-use crate::store::{Archive, ArchiveError, Change, LedgerSegment, Result};
+use crate::store::{Archive, ArchiveChange, ArchiveError, LedgerSegment, Result};
 
 pub use lost::RepairSource;
-pub use lost::give_up;
-pub use status::{Snapshot, Status};
+pub use lost::record_as_lost;
+pub use status::{ScrubSnapshot, ScrubStatus};
 
-use plan::{Progress, Rules};
+use plan::{ScrubProgress, ScrubRules};
 
 /// How often to look at damaged segments and at the rate.
 const TICK: Duration = Duration::from_secs(2);
@@ -45,8 +45,8 @@ const YIELD: Duration = Duration::from_millis(20);
 const YIELDS: usize = 50;
 
 #[derive(Clone, Debug)]
-pub struct Settings {
-    pub rules: Rules,
+pub struct ScrubSettings {
+    pub rules: ScrubRules,
     /// Where copies of damaged segments may be.
     pub repair_source: RepairSource,
 }
@@ -54,8 +54,8 @@ pub struct Settings {
 /// Starts the scrub thread. It can be stopped even within a file.
 pub fn start(
     archive: &Archive,
-    settings: Settings,
-    status: Arc<Status>,
+    settings: ScrubSettings,
+    status: Arc<ScrubStatus>,
     workers: &Workers,
 ) -> Result<Thread> {
     let mut scrubber = Scrubber::new(archive.clone(), settings, Arc::clone(&status))?;
@@ -74,12 +74,12 @@ pub fn start(
 
 struct Scrubber {
     archive: Archive,
-    settings: Settings,
-    status: Arc<Status>,
+    settings: ScrubSettings,
+    status: Arc<ScrubStatus>,
     worker: Worker,
-    progress: Progress,
+    progress: ScrubProgress,
     /// The archive's counters when `progress` was last updated.
-    counted: crate::store::Damage,
+    counted: crate::store::DamageCounts,
     /// When the last segment was read, and its length.
     last: Option<(Instant, u64)>,
     noted: (Instant, u64),
@@ -87,10 +87,10 @@ struct Scrubber {
 }
 
 impl Scrubber {
-    fn new(archive: Archive, settings: Settings, status: Arc<Status>) -> Result<Self> {
+    fn new(archive: Archive, settings: ScrubSettings, status: Arc<ScrubStatus>) -> Result<Self> {
         let note = archive.scrub_note()?;
         // If the stored progress is unreadable, it starts from the beginning.
-        let progress = note.and_then(|note| Progress::decode(&*note).ok()).unwrap_or_default();
+        let progress = note.and_then(|note| ScrubProgress::decode(&*note).ok()).unwrap_or_default();
         let noted = (wire::clock::now(), progress.totals.read_segments);
         let counted = archive.damage();
         let worker = Worker::default();
@@ -128,7 +128,8 @@ impl Scrubber {
     /// The time until the next segment should be read.
     fn wait(&self) -> Duration {
         let held = self.archive.held_bytes();
-        let Some(pace) = plan::pace(&self.settings.rules, &self.progress, wire::clock::wall(), held) else {
+        let Some(pace) = plan::read_rate(&self.settings.rules, &self.progress, wire::clock::wall(), held)
+        else {
             self.worker.set_waiting("footage to check, or a request");
             return TICK;
         };
@@ -137,13 +138,13 @@ impl Scrubber {
             tracing::warn!(held, "the archive is too large to be re-read in time: raise scrub_days");
         }
         let Some((at, bytes)) = self.last.filter(|_| !self.progress.asked) else { return Duration::ZERO };
-        (at + plan::rest(pace, bytes)).saturating_duration_since(wire::clock::now())
+        (at + plan::pause_between_segments(pace, bytes)).saturating_duration_since(wire::clock::now())
     }
 
     /// Reads the next segment, or ends the pass.
     fn step(&mut self) -> Result<()> {
         let Some(placed) = self.archive.next_held(self.progress.after().as_ref())? else {
-            let Progress { pass, segments, bytes, .. } = self.progress;
+            let ScrubProgress { pass, segments, bytes, .. } = self.progress;
             tracing::info!(pass, segments, bytes, "scrub finished: verified the checksums of all segments");
             self.progress.end(wire::clock::wall());
             self.note();
@@ -191,7 +192,7 @@ impl Scrubber {
         }
         tracing::error!(%ledger, %seq, ?finding, disk = %disk.dir().display(), "a segment is damaged: requesting another copy");
         failpoint::reached("scrub/found");
-        self.archive.submit_blocking(Change::Damaged { ledger: ledger.clone(), seq: *seq })?;
+        self.archive.submit_blocking(ArchiveChange::Damaged { ledger: ledger.clone(), seq: *seq })?;
         failpoint::reached("scrub/recorded");
         self.note();
         Ok(())
@@ -218,7 +219,7 @@ impl Scrubber {
                 let (rules, status) = (&self.settings.rules, &self.status);
                 let throttle = &mut |bytes, spent| status.rest(plan::throttle(rules, bytes, spent));
                 if matches!(check(&file, &segment, throttle), CheckResult::Intact) {
-                    self.archive.submit_blocking(Change::Bytes { ledger, seq, file })?;
+                    self.archive.submit_blocking(ArchiveChange::Bytes { ledger, seq, file })?;
                 }
             }
         }
@@ -258,7 +259,7 @@ impl Scrubber {
         self.noted = (wire::clock::now(), self.progress.totals.read_segments);
         let note = self.progress.encode_to_vec();
         // Without it, the next start only reads some files again.
-        if let Err(error) = self.archive.submit_blocking(Change::Scrubbed { note }) {
+        if let Err(error) = self.archive.submit_blocking(ArchiveChange::Scrubbed { note }) {
             self.failed("can't store the progress of re-reading the archive", &error);
         }
     }
@@ -272,7 +273,7 @@ impl Scrubber {
 }
 
 /// Pauses while commits are waiting, for at most a second. Returns `false` when the thread has to stop.
-fn yielded(archive: &Archive, status: &Status) -> bool {
+fn yielded(archive: &Archive, status: &ScrubStatus) -> bool {
     for _ in 0..YIELDS {
         if archive.changes_waiting() == 0 {
             return true;

@@ -15,7 +15,7 @@ use crate::store::disks::FIRST;
 const REST_MAX: Duration = Duration::from_secs(24 * 3600);
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Rules {
+pub struct ScrubRules {
     /// Everything is read once in this time. `None`: only on request.
     pub period: Option<Duration>,
     /// The highest rate, in bytes per second.
@@ -24,7 +24,7 @@ pub struct Rules {
 
 /// The progress, as stored in the index.
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Progress {
+pub struct ScrubProgress {
     /// The number of this pass; 0 before the first.
     #[prost(uint64, tag = "1")]
     pub pass: u64,
@@ -52,12 +52,12 @@ pub struct Progress {
     pub totals: Totals,
     /// The part of the totals for each additional disk.
     #[prost(message, repeated, tag = "10")]
-    pub disks: Vec<OnDisk>,
+    pub disks: Vec<DiskTotals>,
 }
 
 /// The results for one disk.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
-pub struct OnDisk {
+pub struct DiskTotals {
     #[prost(uint32, tag = "1")]
     pub disk: DiskNumber,
     #[prost(message, required, tag = "2")]
@@ -87,7 +87,7 @@ pub struct Totals {
     pub given_up: u64,
 }
 
-impl Progress {
+impl ScrubProgress {
     /// Begins the next pass.
     pub fn begin(&mut self, now: UnixMicros, asked: bool) {
         let (pass, ended_us, totals) = (self.pass + 1, self.ended_us, self.totals);
@@ -115,7 +115,7 @@ impl Progress {
         }
         let known = self.disks.iter().position(|known| known.disk == disk);
         let at = known.unwrap_or_else(|| {
-            self.disks.push(OnDisk { disk, ..OnDisk::default() });
+            self.disks.push(DiskTotals { disk, ..DiskTotals::default() });
             self.disks.len() - 1
         });
         one(&mut self.disks[at].totals);
@@ -123,7 +123,7 @@ impl Progress {
 
     /// The results for a disk. Repairs are only counted for the whole archive.
     pub fn of_disk(&self, disk: DiskNumber) -> Totals {
-        let of = |one: &OnDisk| Totals { repaired: 0, given_up: 0, ..one.totals };
+        let of = |one: &DiskTotals| Totals { repaired: 0, given_up: 0, ..one.totals };
         if disk != FIRST {
             return self.disks.iter().find(|one| one.disk == disk).map(of).unwrap_or_default();
         }
@@ -152,7 +152,7 @@ impl Progress {
 
 /// How fast to read.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Pace {
+pub struct ReadRate {
     /// Bytes per second.
     pub rate: f64,
     /// The period can't be kept at the allowed rate.
@@ -160,9 +160,14 @@ pub struct Pace {
 }
 
 /// How fast to read now. `None`: not at all.
-pub fn pace(rules: &Rules, progress: &Progress, now: UnixMicros, held_bytes: u64) -> Option<Pace> {
+pub fn read_rate(
+    rules: &ScrubRules,
+    progress: &ScrubProgress,
+    now: UnixMicros,
+    held_bytes: u64,
+) -> Option<ReadRate> {
     if progress.asked {
-        return Some(Pace { rate: rules.rate_max, late: false });
+        return Some(ReadRate { rate: rules.rate_max, late: false });
     }
     let period = rules.period.filter(|_| held_bytes > 0)?;
     // If the clock was adjusted, scrubbing must neither stop nor read everything at once.
@@ -171,17 +176,17 @@ pub fn pace(rules: &Rules, progress: &Progress, now: UnixMicros, held_bytes: u64
     let left = held_bytes.saturating_sub(progress.bytes) as f64 / time;
     // Never slower than the average rate, or the end of a pass would take too long.
     let wanted = left.max(held_bytes as f64 / period.as_secs_f64());
-    Some(Pace { rate: wanted.min(rules.rate_max), late: wanted > rules.rate_max })
+    Some(ReadRate { rate: wanted.min(rules.rate_max), late: wanted > rules.rate_max })
 }
 
 /// The time from reading `bytes` to the next segment.
-pub fn rest(pace: Pace, bytes: u64) -> Duration {
+pub fn pause_between_segments(pace: ReadRate, bytes: u64) -> Duration {
     Duration::try_from_secs_f64(bytes as f64 / pace.rate).map_or(REST_MAX, |rest| rest.min(REST_MAX))
 }
 
 /// The pause after reading `bytes` in `spent`. It is at least as long as reading took, so that a busy disk
 /// is used at most half the time.
-pub fn throttle(rules: &Rules, bytes: usize, spent: Duration) -> Duration {
+pub fn throttle(rules: &ScrubRules, bytes: usize, spent: Duration) -> Duration {
     let due = Duration::try_from_secs_f64(bytes as f64 / rules.rate_max).unwrap_or(REST_MAX);
     due.saturating_sub(spent).max(spent).min(Duration::from_secs(5))
 }
@@ -194,12 +199,12 @@ mod tests {
     const START: UnixMicros = UnixMicros(1_700_000_000_000_000);
     const SEGMENT: u64 = 5_000_000;
 
-    fn rules() -> Rules {
-        Rules { period: Some(30 * DAY), rate_max: 20e6 }
+    fn rules() -> ScrubRules {
+        ScrubRules { period: Some(30 * DAY), rate_max: 20e6 }
     }
 
-    fn begun() -> Progress {
-        let mut progress = Progress::default();
+    fn begun() -> ScrubProgress {
+        let mut progress = ScrubProgress::default();
         progress.begin(START, false);
         progress
     }
@@ -209,14 +214,14 @@ mod tests {
     }
 
     /// Reads `count` segments and tells when each was read, until the pass is over.
-    fn pass(progress: &mut Progress, mut now: UnixMicros, count: u64) -> (Vec<UnixMicros>, UnixMicros) {
+    fn pass(progress: &mut ScrubProgress, mut now: UnixMicros, count: u64) -> (Vec<UnixMicros>, UnixMicros) {
         let mut read = Vec::new();
         for seq in 0..count {
             read.push(now);
             progress.read(&ledger(), Seq(seq), (0, SEGMENT));
-            let pace = pace(&rules(), progress, now, count * SEGMENT).unwrap();
+            let pace = read_rate(&rules(), progress, now, count * SEGMENT).unwrap();
             assert!(!pace.late);
-            now = now + rest(pace, SEGMENT);
+            now = now + pause_between_segments(pace, SEGMENT);
         }
         progress.end(now);
         (read, now)
@@ -243,27 +248,27 @@ mod tests {
     fn a_pass_that_stood_still_catches_up_and_never_goes_faster_than_allowed() {
         let mut progress = begun();
         let held = 1_000 * SEGMENT;
-        let even = pace(&rules(), &progress, START, held).unwrap().rate;
-        let half = pace(&rules(), &progress, START + 15 * DAY, held).unwrap().rate;
+        let even = read_rate(&rules(), &progress, START, held).unwrap().rate;
+        let half = read_rate(&rules(), &progress, START + 15 * DAY, held).unwrap().rate;
         assert!((half / even - 2.0).abs() < 0.01, "{even} {half}");
         // Long past the period, or with a clock that was set back.
-        let past = pace(&rules(), &progress, START + 300 * DAY, held).unwrap().rate;
+        let past = read_rate(&rules(), &progress, START + 300 * DAY, held).unwrap().rate;
         assert!((past / even - 50.0).abs() < 0.01, "{even} {past}");
-        assert_eq!(pace(&rules(), &progress, START - 300 * DAY, held).unwrap().rate, even);
-        let much = pace(&rules(), &progress, START, 100_000_000_000_000).unwrap();
+        assert_eq!(read_rate(&rules(), &progress, START - 300 * DAY, held).unwrap().rate, even);
+        let much = read_rate(&rules(), &progress, START, 100_000_000_000_000).unwrap();
         assert_eq!((much.rate, much.late), (20e6, true));
         progress.begin(START, true);
-        assert_eq!(pace(&rules(), &progress, START, held).unwrap().rate, 20e6, "a person waits");
+        assert_eq!(read_rate(&rules(), &progress, START, held).unwrap().rate, 20e6, "a person waits");
     }
 
     #[test]
     fn nothing_is_read_without_a_period_or_without_anything_to_read() {
-        let never = Rules { period: None, ..rules() };
-        assert_eq!(pace(&never, &begun(), START, SEGMENT), None);
-        assert_eq!(pace(&rules(), &begun(), START, 0), None);
+        let never = ScrubRules { period: None, ..rules() };
+        assert_eq!(read_rate(&never, &begun(), START, SEGMENT), None);
+        assert_eq!(read_rate(&rules(), &begun(), START, 0), None);
         let mut asked = begun();
         asked.begin(START, true);
-        assert!(pace(&never, &asked, START, 0).is_some(), "it has to come to its end");
+        assert!(read_rate(&never, &asked, START, 0).is_some(), "it has to come to its end");
     }
 
     #[test]
@@ -272,7 +277,7 @@ mod tests {
         let mut progress = begun();
         progress.read(&ledger(), Seq(7), (1, SEGMENT));
         progress.totals.bad += 1;
-        let known = Progress::decode(&*progress.encode_to_vec()).unwrap();
+        let known = ScrubProgress::decode(&*progress.encode_to_vec()).unwrap();
         assert_eq!(known, progress);
         assert_eq!(known.after(), Some((ledger(), Seq(7))));
         let mut next = known;

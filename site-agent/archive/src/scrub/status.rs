@@ -8,24 +8,24 @@ use serde::Serialize;
 use service::metrics::Encoder;
 use wire::UnixMicros;
 
-use super::plan::{Progress, Totals};
-use crate::store::{Damage, DiskNumber};
+use super::plan::{ScrubProgress, Totals};
+use crate::store::{DamageCounts, DiskNumber};
 
 #[derive(Debug, Default)]
-pub struct Status {
+pub struct ScrubStatus {
     state: Mutex<State>,
     changed: Condvar,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    shown: Snapshot,
+    shown: ScrubSnapshot,
     asked: bool,
     ending: bool,
 }
 
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Snapshot {
+pub struct ScrubSnapshot {
     /// The archive's folder.
     pub disk: String,
     /// The results for each disk, by folder, if there are several.
@@ -49,12 +49,12 @@ pub struct Snapshot {
     pub detail: String,
 }
 
-impl Status {
-    pub fn snapshot(&self) -> Snapshot {
+impl ScrubStatus {
+    pub fn snapshot(&self) -> ScrubSnapshot {
         self.lock().shown.clone()
     }
 
-    /// Requests a pass. [`Snapshot::asked`] is true until it has ended.
+    /// Requests a pass. [`ScrubSnapshot::asked`] is true until it has ended.
     pub fn ask(&self) {
         let mut state = self.lock();
         (state.asked, state.shown.asked) = (true, true);
@@ -100,10 +100,15 @@ impl Status {
     }
 
     /// Updates the status. The archive's own disk is the first.
-    pub(super) fn show(&self, disks: Vec<(String, DiskNumber)>, progress: &Progress, damage: Damage) {
+    pub(super) fn show(
+        &self,
+        disks: Vec<(String, DiskNumber)>,
+        progress: &ScrubProgress,
+        damage: DamageCounts,
+    ) {
         let mut state = self.lock();
         let (late, detail) = (state.shown.late, std::mem::take(&mut state.shown.detail));
-        state.shown = Snapshot {
+        state.shown = ScrubSnapshot {
             disk: disks.first().map(|(dir, _)| dir.clone()).unwrap_or_default(),
             disks: if disks.len() > 1 { by_disk(disks, progress) } else { BTreeMap::new() },
             totals: progress.totals,
@@ -160,6 +165,6 @@ impl Status {
     }
 }
 
-fn by_disk(disks: Vec<(String, DiskNumber)>, progress: &Progress) -> BTreeMap<String, Totals> {
+fn by_disk(disks: Vec<(String, DiskNumber)>, progress: &ScrubProgress) -> BTreeMap<String, Totals> {
     disks.into_iter().map(|(dir, disk)| (dir, progress.of_disk(disk))).collect()
 }

@@ -10,13 +10,13 @@ use wire::{OriginId, SegmentNumber, UnixMicros, proto};
 use super::*;
 use crate::coverage::SpanKind;
 use crate::fixtures::{append, check as verify, ledger, open_ledger, record, segment, site};
-use crate::retention::Writer;
+use crate::retention::TombstoneWriter;
 use crate::store::layout;
-use crate::tails::NoTails;
 use crate::timeline::{RuntimeContext, timeline};
+use crate::unfinished::NoUnfinishedSegments;
 
-const OWN: Writer = Writer::Run(OriginId([9; 16]));
-const VAULT: Writer = Writer::Vault(OriginId([8; 16]));
+const OWN: TombstoneWriter = TombstoneWriter::Run(OriginId([9; 16]));
+const VAULT: TombstoneWriter = TombstoneWriter::Vault(OriginId([8; 16]));
 
 /// A run of four segments of ten seconds, four of which are recorded; number n begins at 10 n s.
 fn recorded(dir: &Path) -> Archive {
@@ -29,9 +29,9 @@ fn recorded(dir: &Path) -> Archive {
 }
 
 fn scrubber(archive: &Archive, repair_source: RepairSource) -> Scrubber {
-    let rules = Rules { period: None, rate_max: 1e9 };
+    let rules = ScrubRules { period: None, rate_max: 1e9 };
     let mut scrubber =
-        Scrubber::new(archive.clone(), Settings { rules, repair_source }, Arc::default()).unwrap();
+        Scrubber::new(archive.clone(), ScrubSettings { rules, repair_source }, Arc::default()).unwrap();
     if scrubber.progress.pass == 0 {
         scrubber.progress.begin(UnixMicros(1), false);
     }
@@ -61,7 +61,9 @@ fn flip(path: &Path) {
 fn cause_at(archive: &Archive, at_s: i64) -> Option<GapCause> {
     let (from, to) = (UnixMicros(at_s * 1_000_000), UnixMicros(at_s * 1_000_000 + 1));
     let present = RuntimeContext { now: UnixMicros(10_000_000_000), ..RuntimeContext::default() };
-    let spans = timeline(archive, &NoTails, (&site(), &ledger(1).stream), (from, to), present).unwrap().spans;
+    let spans = timeline(archive, &NoUnfinishedSegments, (&site(), &ledger(1).stream), (from, to), present)
+        .unwrap()
+        .spans;
     match &spans[0].what {
         SpanKind::Gap { cause, .. } => Some(*cause),
         SpanKind::Recorded { .. } => None,
@@ -100,7 +102,9 @@ fn what_is_damaged_is_held_no_more_and_right_bytes_repair_it() {
         let (parts, _) = segment(&ledger(1), number);
         let file = layout::incoming(dir.path(), &ledger(1), SegmentNumber(number));
         std::fs::write(&file, parts.concat()).unwrap();
-        archive.submit_blocking(Change::Bytes { ledger: placed.ledger, seq: placed.seq, file }).unwrap();
+        archive
+            .submit_blocking(ArchiveChange::Bytes { ledger: placed.ledger, seq: placed.seq, file })
+            .unwrap();
     }
     scrub.show();
     assert_eq!((archive.damage().wanted, scrub.progress.totals.repaired), (0, 2));
@@ -142,7 +146,7 @@ fn unrepairable_segments_are_written_off_and_their_files_set_aside() {
     assert_eq!(cause_at(&archive, 22), Some(GapCause::Corrupt));
     assert_eq!(cause_at(&archive, 12), None);
     assert!(!file(&archive, 2).exists());
-    let aside = layout::files(&dir.path().join("discarded")).unwrap();
+    let aside = layout::list_files(&dir.path().join("discarded")).unwrap();
     assert_eq!(aside.len(), 1);
     let (parts, _) = segment(&ledger(1), 2);
     assert_eq!(
@@ -182,7 +186,7 @@ fn what_is_freed_meanwhile_is_not_missing() {
     let mut scrub = scrubber(&archive, RepairSource::Hub);
     let placed = archive.next_held(None).unwrap().unwrap();
     let (at, of, seqs) = (UnixMicros(1), ledger(1), (0..1).into());
-    let free = Change::Free { ledger: ledger(9), at, of, seqs, cause: GapCause::Expired };
+    let free = ArchiveChange::Free { ledger: ledger(9), at, of, seqs, cause: GapCause::Expired };
     archive.submit_blocking(free).unwrap();
     scrub.found(&placed, CheckResult::Missing).unwrap();
     assert_eq!((scrub.progress.totals.missing, archive.damage().wanted), (0, 0));
@@ -211,10 +215,12 @@ fn a_vault_waits_for_the_site_and_gives_up_what_that_has_freed() {
     };
     let entry = wire::entry::Entry::new(UnixMicros(1), Kind::Tombstone(gone));
     let (ledger_2, first, entries) = (ledger(2), Seq(0), vec![entry]);
-    archive.submit_blocking(Change::Entries { site: site(), ledger: ledger_2, first, entries }).unwrap();
+    archive
+        .submit_blocking(ArchiveChange::Entries { site: site(), ledger: ledger_2, first, entries })
+        .unwrap();
     assert_eq!(archive.damage().wanted, 2, "why it is gone here has yet to be said");
     scrub.settle();
-    assert_eq!(archive.damage(), crate::store::Damage { wanted: 1, repaired: 0, given_up: 1 });
+    assert_eq!(archive.damage(), crate::store::DamageCounts { wanted: 1, repaired: 0, given_up: 1 });
     assert_eq!(archive.ledger(&ledger(1)).unwrap().gone().values().collect::<Vec<_>>(), [0]);
     assert_eq!([2, 12].map(|at| cause_at(&archive, at)), [Some(GapCause::Corrupt); 2]);
 }
@@ -226,9 +232,9 @@ fn a_thread_that_is_asked_reads_everything_and_ends_when_told() {
     flip(&file(&archive, 3));
     let gap = proto::Gap { start_us: 1, end_us: 2, ..proto::Gap::default() };
     append(&archive, &ledger(1), Kind::Gap(gap), None).unwrap();
-    let status = Arc::<Status>::default();
-    let rules = Rules { period: None, rate_max: 1e9 };
-    let settings = Settings { rules, repair_source: RepairSource::Nobody(OWN) };
+    let status = Arc::<ScrubStatus>::default();
+    let rules = ScrubRules { period: None, rate_max: 1e9 };
+    let settings = ScrubSettings { rules, repair_source: RepairSource::Nobody(OWN) };
     let scrub = start(&archive, settings, status.clone(), &Workers::default()).unwrap();
     status.ask();
     let began = wire::clock::now();

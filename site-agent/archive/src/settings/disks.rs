@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
-use service::config::check::Check;
+use service::config::check::Validator;
 use service::config::values::{Flag, Text};
 use service::startup::writable;
 
@@ -23,7 +23,7 @@ pub fn configured_disks(
     prefix: &str,
     first: &Path,
     sections: Vec<DiskSection>,
-    check: &mut Check,
+    check: &mut Validator,
 ) -> Vec<DiskConfig> {
     if sections.len() > DISKS_MAX {
         let message = format!("there are {}, but at most {DISKS_MAX} are supported", sections.len());
@@ -50,7 +50,7 @@ pub fn configured_disks(
 }
 
 /// Checks that depend on the machine. A missing disk is no error, since it may be connected later.
-fn fits(key: &str, (dir, same): (&Path, bool), used: &[(String, PathBuf)], check: &mut Check) {
+fn fits(key: &str, (dir, same): (&Path, bool), used: &[(String, PathBuf)], check: &mut Validator) {
     let Ok(found) = fs::metadata(dir) else {
         check.warn(
             key,

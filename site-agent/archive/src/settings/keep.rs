@@ -2,23 +2,23 @@
 
 use std::time::Duration;
 
-use service::config::check::{Check, Choice};
+use service::config::check::{EnumSetting, Validator};
 use service::config::values::{Integer, Number};
 
 use super::defaults;
-use crate::retention::plan::{Policy, UnackedPolicy, Watermarks};
-use crate::scrub::plan::Rules as Scrub;
+use crate::retention::plan::{RetentionPolicy, UnackedPolicy, Watermarks};
+use crate::scrub::plan::ScrubRules;
 
 const MB: u64 = 1_000_000;
 const DAY_S: f64 = 86_400.0;
 
 /// The limits in a section. Missing keys are taken from `otherwise`. `None` if both are missing.
-pub fn policy(
+pub fn retention_policy(
     section: &str,
     (days, gb): (Option<Number>, Option<Number>),
-    otherwise: Policy,
-    check: &mut Check,
-) -> Option<Policy> {
+    otherwise: RetentionPolicy,
+    check: &mut Validator,
+) -> Option<RetentionPolicy> {
     if days.is_none() && gb.is_none() {
         return None;
     }
@@ -26,24 +26,24 @@ pub fn policy(
     let gb = check.number(&format!("{section}.keep_gb_max"), gb, defaults::KEEP_GB_RANGE);
     let age = days.map(|days| Duration::from_secs_f64(days.max(0.0) * DAY_S));
     let bytes = gb.map(|gb| (gb * 1e9) as u64);
-    Some(Policy { age_max: age.or(otherwise.age_max), bytes_max: bytes.or(otherwise.bytes_max) })
+    Some(RetentionPolicy { age_max: age.or(otherwise.age_max), bytes_max: bytes.or(otherwise.bytes_max) })
 }
 
 /// The watermarks for free space. The upper one is twice the configured one.
-pub fn marks(low: Option<Integer>, check: &mut Check) -> Watermarks {
+pub fn watermarks(low: Option<Integer>, check: &mut Validator) -> Watermarks {
     let low = check.whole("archive.free_low_mb", low, defaults::FREE_LOW_MB, defaults::FREE_MB_RANGE);
     let low = low.saturating_mul(MB);
     Watermarks { low, high: low.saturating_mul(2) }
 }
 
 /// How often the whole archive is re-read.
-pub fn scrub(section: &str, days: Option<Number>, check: &mut Check) -> Scrub {
+pub fn scrub_interval(section: &str, days: Option<Number>, check: &mut Validator) -> ScrubRules {
     let days = check.number(&format!("{section}.scrub_days"), days, defaults::SCRUB_DAYS_RANGE);
     let days = days.unwrap_or(defaults::SCRUB_DAYS).max(0.0);
     let period = Some(Duration::from_secs_f64(days * DAY_S)).filter(|period| !period.is_zero());
-    Scrub { period, rate_max: defaults::SCRUB_RATE_MAX }
+    ScrubRules { period, rate_max: defaults::SCRUB_RATE_MAX }
 }
 
-impl Choice for UnackedPolicy {
+impl EnumSetting for UnackedPolicy {
     const NAMES: &'static [(&'static str, Self)] = &[("free", Self::Free), ("keep", Self::Keep)];
 }

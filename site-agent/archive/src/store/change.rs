@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use tokio::sync::oneshot;
-use wire::chain::Head;
+use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::GapCause;
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
@@ -11,12 +11,12 @@ use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 use super::Result;
 use super::disk_number::DiskNumber;
 use super::disk_space::SpaceReservation;
-use super::records::Sender;
+use super::records::LedgerSender;
 
 /// A change to an archive. It becomes durable completely or not at all.
 #[derive(Debug)]
 #[allow(clippy::large_enum_variant, reason = "a few a second, and each moved once")]
-pub enum Change {
+pub enum ArchiveChange {
     /// Opens a ledger: at a site one of its own, in a vault one that a site has offered.
     Open {
         ledger: LedgerId,
@@ -30,7 +30,7 @@ pub enum Change {
     OpenHosted {
         ledger: LedgerId,
         /// The host and the site.
-        by: Sender,
+        by: LedgerSender,
         /// When its run began.
         opened: UnixMicros,
     },
@@ -77,7 +77,7 @@ pub enum Change {
         /// It is created if it isn't known.
         ledger: LedgerId,
         /// Describes the ledger, if it isn't known.
-        about: Restored,
+        about: RestoredLedger,
         /// The seq of the first entry.
         first: Seq,
         entries: Vec<Entry>,
@@ -147,7 +147,7 @@ pub enum Change {
 
 /// Describes a ledger that is restored from the hub.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Restored {
+pub struct RestoredLedger {
     pub site: SiteId,
     /// When its run began.
     pub opened: UnixMicros,
@@ -157,11 +157,11 @@ pub struct Restored {
 
 /// A waiting change, and the channel for its result.
 pub(super) struct Job {
-    pub(super) change: Change,
-    pub(super) reply: oneshot::Sender<Result<Done>>,
+    pub(super) change: ArchiveChange,
+    pub(super) reply: oneshot::Sender<Result<ChangeOutcome>>,
 }
 
-impl Change {
+impl ArchiveChange {
     /// The kind of space that it needs.
     pub(super) fn purpose(&self) -> SpaceReservation {
         match self {
@@ -184,12 +184,12 @@ impl Change {
 
 /// The result of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Done {
+pub enum ChangeOutcome {
     /// An entry was appended.
     Appended {
         seq: Seq,
         /// The hash chain's head after it.
-        head: Head,
+        head: ChainHead,
     },
     /// The change is durable.
     Stored,

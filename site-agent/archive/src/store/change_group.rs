@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use wire::chain::Head;
+use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::{LedgerId, SegmentNumber, Seq, SiteId, UnixMicros};
 
 use super::disk_number::DiskNumber;
 use super::index::Batch;
-use super::records::{LedgerRecord, Sender};
-use super::{ArchiveError, Event, Inner, Result};
+use super::records::{LedgerRecord, LedgerSender};
+use super::{ArchiveError, ArchiveEvent, Inner, Result};
 
 /// The result of the accepted changes.
 #[derive(Default)]
@@ -20,7 +20,7 @@ pub(super) struct Staged {
     pub(super) removed: BTreeSet<LedgerId>,
     pub(super) batch: Batch,
     pub(super) numbers: BTreeSet<(LedgerId, SegmentNumber)>,
-    pub(super) events: Vec<Event>,
+    pub(super) events: Vec<ArchiveEvent>,
 }
 
 /// A group of changes that are committed together.
@@ -42,7 +42,7 @@ pub(super) struct ChangeGroup<'a> {
     /// Segment numbers used by the current change.
     pub(super) numbers: BTreeSet<(LedgerId, SegmentNumber)>,
     /// Additional notifications.
-    pub(super) events: Vec<Event>,
+    pub(super) events: Vec<ArchiveEvent>,
 }
 
 impl<'a> ChangeGroup<'a> {
@@ -63,7 +63,7 @@ impl<'a> ChangeGroup<'a> {
 
     /// A new ledger.
     pub(super) fn begin(&self, site: &SiteId, ledger: &LedgerId, opened: UnixMicros) -> LedgerRecord {
-        LedgerRecord { begun_us: self.now.0, ..LedgerRecord::new(site, Head::genesis(ledger), opened) }
+        LedgerRecord { begun_us: self.now.0, ..LedgerRecord::new(site, ChainHead::genesis(ledger), opened) }
     }
 
     pub(super) fn record(&self, ledger: &LedgerId) -> Option<LedgerRecord> {
@@ -88,7 +88,12 @@ impl<'a> ChangeGroup<'a> {
 
     /// Checks whether the sender may continue this ledger: one written by a standby host can't be continued
     /// by the site or another host.
-    pub(super) fn check_sender(&self, ledger: &LedgerId, record: &LedgerRecord, by: &Sender) -> Result<()> {
+    pub(super) fn check_sender(
+        &self,
+        ledger: &LedgerId,
+        record: &LedgerRecord,
+        by: &LedgerSender,
+    ) -> Result<()> {
         self.check_owner(ledger, record, &by.site)?;
         if record.host == by.host_name() { Ok(()) } else { Err(ArchiveError::NotTheirs(ledger.clone())) }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use wire::LedgerId;
 
 use super::records::LedgerRecord;
-use super::{Archive, work};
+use super::{Archive, read_counts};
 
 /// Ledgers in the order of their last change.
 #[derive(Default)]
@@ -42,7 +42,7 @@ impl Archive {
         let changed = changes.ledgers.range(revision.saturating_add(1)..).map(|(_, ledger)| ledger);
         let changed = changed.filter_map(|ledger| Some((ledger.clone(), ledgers.get(ledger)?.clone())));
         let changed: Vec<_> = changed.collect();
-        work::records_copied(changed.len());
+        read_counts::records_copied(changed.len());
         (changes.revision, changed)
     }
 }

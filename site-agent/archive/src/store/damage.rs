@@ -12,10 +12,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use wire::proto::Segment;
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq};
 
-use super::change::Done;
+use super::change::ChangeOutcome;
 use super::change_group::ChangeGroup;
 use super::records::LedgerRecord;
-use super::{Archive, ArchiveError, Event, Result, layout};
+use super::{Archive, ArchiveError, ArchiveEvent, Result, layout};
 
 /// A segment and its position in a ledger.
 #[derive(Clone, Debug, PartialEq)]
@@ -28,7 +28,7 @@ pub struct LedgerSegment {
 
 /// The number of damaged segments.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Damage {
+pub struct DamageCounts {
     /// Segments that need another copy, without those on missing disks.
     pub wanted: u64,
     /// Segments repaired since the archive was opened.
@@ -55,9 +55,9 @@ impl Counts {
 }
 
 impl Archive {
-    pub fn damage(&self) -> Damage {
+    pub fn damage(&self) -> DamageCounts {
         let counts = &self.inner.damage;
-        Damage {
+        DamageCounts {
             wanted: self
                 .inner
                 .read_ledgers()
@@ -156,7 +156,7 @@ impl Archive {
 /// Moves a file to `discarded/` on the same disk. The new name contains its former path.
 pub(super) fn move_to_discarded(dir: &Path, file: &Path) -> Result<()> {
     let folder = dir.join("discarded");
-    layout::make_synced(dir, &folder)?;
+    layout::create_folder_synced(dir, &folder)?;
     let flat = file.strip_prefix(dir).unwrap_or(file).to_string_lossy().replace('/', "_");
     let target = folder.join(flat);
     tracing::warn!(file = %file.display(), to = %target.display(), "moved a damaged file to `discarded/`");
@@ -170,17 +170,21 @@ pub(super) fn move_to_discarded(dir: &Path, file: &Path) -> Result<()> {
 
 impl ChangeGroup<'_> {
     /// A segment is damaged. Ignored if its footage isn't here anyway.
-    pub(super) fn damaged(&mut self, ledger: LedgerId, seq: Seq) -> Result<(Done, Option<Event>)> {
+    pub(super) fn damaged(
+        &mut self,
+        ledger: LedgerId,
+        seq: Seq,
+    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let mut record = self.known(&ledger)?;
         let entry = self.inner.index.entry(&ledger, seq)?;
         let segment = entry.as_ref().and_then(|(_, entry)| entry.segment());
         let Some(segment) = segment.filter(|_| record.held().contains(seq.0)) else {
-            return Ok((Done::Stored, None));
+            return Ok((ChangeOutcome::Stored, None));
         };
         record.damage(seq);
         record.bytes = record.bytes.saturating_sub(segment.bytes);
         self.changed.insert(ledger.clone(), record);
-        let event = Event::Damaged { ledger, seq, segment: SegmentNumber(segment.number) };
-        Ok((Done::Stored, Some(event)))
+        let event = ArchiveEvent::Damaged { ledger, seq, segment: SegmentNumber(segment.number) };
+        Ok((ChangeOutcome::Stored, Some(event)))
     }
 }

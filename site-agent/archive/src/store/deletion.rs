@@ -17,21 +17,21 @@ use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, UnixMicros, proto};
 
-use super::change::{Change, Done};
+use super::change::{ArchiveChange, ChangeOutcome};
 use super::change_group::ChangeGroup;
 use super::damage::move_to_discarded;
 use super::disk_number::DiskNumber;
 use super::index::FileDisposal;
-use super::records::Sender;
+use super::records::LedgerSender;
 use super::transient::retry_transient;
-use super::{Archive, ArchiveError, Event, Result, layout};
+use super::{Archive, ArchiveError, ArchiveEvent, Result, layout};
 
 /// The longest time that one entry about deletions covers. Queries rely on this ([`super::query`]).
 pub const TOMBSTONE_SPAN_MAX: std::time::Duration = std::time::Duration::from_secs(3600);
 
 /// A segment whose footage is here.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HeldSegment {
+pub struct StoredSegment {
     pub seq: Seq,
     /// The first of the entries without footage directly before it. They are included in the range, which
     /// keeps the number of ranges low.
@@ -50,7 +50,7 @@ impl Archive {
         seqs: &RangeSet,
         most: usize,
         mut wanted: impl FnMut(Seq, UnixMicros, UnixMicros) -> bool,
-    ) -> Result<Vec<HeldSegment>> {
+    ) -> Result<Vec<StoredSegment>> {
         self.held_segments_with(ledger, seqs, most, |held| Ok(wanted(held.seq, held.start, held.end)))
     }
 
@@ -60,14 +60,14 @@ impl Archive {
         ledger: &LedgerId,
         seqs: &RangeSet,
         most: usize,
-        mut wanted: impl FnMut(&HeldSegment) -> Result<bool>,
-    ) -> Result<Vec<HeldSegment>> {
+        mut wanted: impl FnMut(&StoredSegment) -> Result<bool>,
+    ) -> Result<Vec<StoredSegment>> {
         let mut found = Vec::new();
         for range in seqs.iter() {
             let mut from = Seq(range.start);
             self.inner.index.walk_while(ledger, range, |seq, _, entry| {
                 if let Some(segment) = entry.segment() {
-                    let held = HeldSegment {
+                    let held = StoredSegment {
                         seq,
                         from,
                         number: SegmentNumber(segment.number),
@@ -130,7 +130,7 @@ impl Archive {
         let deleted = files.len() + outdated.len();
         if deleted > 0 {
             let files = files.into_iter().map(|(ledger, number, _)| (ledger, number)).collect();
-            self.submit_blocking(Change::Deleted { files, outdated })?;
+            self.submit_blocking(ArchiveChange::Deleted { files, outdated })?;
             failpoint::reached("free/completed");
         }
         Ok(deleted)
@@ -170,7 +170,7 @@ impl Archive {
         remove(path)?;
         match self.seq_of(ledger, number)? {
             Some(seq) if self.holds(ledger, seq) => {
-                self.submit_blocking(Change::Damaged { ledger: ledger.clone(), seq }).map(drop)
+                self.submit_blocking(ArchiveChange::Damaged { ledger: ledger.clone(), seq }).map(drop)
             }
             _ => Ok(()),
         }
@@ -249,7 +249,7 @@ pub(super) struct Freed {
 
 impl ChangeGroup<'_> {
     /// Records a deletion, and adds the files to the list of files to delete.
-    pub(super) fn free(&mut self, freed: Freed) -> Result<(Done, Option<Event>)> {
+    pub(super) fn free(&mut self, freed: Freed) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let Freed { ledger, at, of, seqs, cause } = freed;
         let writer = self.known(&ledger)?;
         if writer.ended {
@@ -282,7 +282,7 @@ impl ChangeGroup<'_> {
                 Ok(())
             })?;
         }
-        let Some((start_us, end_us)) = span else { return Ok((Done::Stored, None)) };
+        let Some((start_us, end_us)) = span else { return Ok((ChangeOutcome::Stored, None)) };
         for (number, then) in freed {
             self.inner.index.put_freed(&mut self.batch, (&of, number), then);
             if then == FileDisposal::Discard {
@@ -292,7 +292,7 @@ impl ChangeGroup<'_> {
         record.lose(&seqs);
         record.bytes = record.bytes.saturating_sub(bytes);
         self.changed.insert(of.clone(), record);
-        self.events.push(Event::Freed { ledger: of.clone(), seqs: seqs.clone() });
+        self.events.push(ArchiveEvent::Freed { ledger: of.clone(), seqs: seqs.clone() });
         let gone = proto::Tombstone {
             ledger: Some(of.to_proto()),
             seqs: seqs.to_proto(),
@@ -305,16 +305,16 @@ impl ChangeGroup<'_> {
     }
 
     /// A ledger from elsewhere records deletions there: that footage won't arrive here any more.
-    pub(super) fn deleted_elsewhere(&mut self, by: &Sender, gone: &proto::Tombstone) {
+    pub(super) fn deleted_elsewhere(&mut self, by: &LedgerSender, gone: &proto::Tombstone) {
         let Ok(of) = LedgerId::from_proto(gone.ledger.as_ref()) else { return };
         let Some(mut record) = self.record(&of).filter(|record| by.owns(record)) else { return };
-        let told: RangeSet = RangeSet::from_proto(&gone.seqs)
+        let listed: RangeSet = RangeSet::from_proto(&gone.seqs)
             .iter()
             .map(|range| range.start..range.end.min(record.next))
             .collect();
         // Local damage is recorded locally, with its own cause.
         let here = record.held().union(&record.damaged());
-        record.gone_ranges = record.gone().union(&told.difference(&here)).to_proto();
+        record.gone_ranges = record.gone().union(&listed.difference(&here)).to_proto();
         self.changed.insert(of, record);
     }
 

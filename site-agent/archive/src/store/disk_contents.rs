@@ -10,11 +10,11 @@ use std::path::PathBuf;
 
 use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId};
 
-use crate::store::change::{Change, Done};
+use crate::store::change::{ArchiveChange, ChangeOutcome};
 use crate::store::change_group::ChangeGroup;
 use crate::store::disks::{ArchiveOwner, Disk};
 use crate::store::recover::{RecoveredFile, salvage_or_discard};
-use crate::store::{Archive, Event, LedgerRecord, Result, layout, new_origin};
+use crate::store::{Archive, ArchiveEvent, LedgerRecord, Result, layout, new_origin};
 
 /// Segments per change.
 const STEP: usize = 1024;
@@ -23,7 +23,7 @@ impl Archive {
     /// Marks the contents of this disk as away. New files must not be stored on it any more.
     pub(super) fn mark_away(&self, disk: &Disk) -> Result<u64> {
         // An empty change, to wait for all changes submitted before the disk failed.
-        self.submit_blocking(Change::Deleted { files: Vec::new(), outdated: Vec::new() })?;
+        self.submit_blocking(ArchiveChange::Deleted { files: Vec::new(), outdated: Vec::new() })?;
         let mut sent = 0;
         for (ledger, record) in self.ledgers() {
             let (held, mut seqs) = (record.held(), RangeSet::new());
@@ -37,7 +37,7 @@ impl Archive {
             })?;
             if !seqs.is_empty() {
                 sent += seqs.len();
-                self.submit_blocking(Change::Away { ledger, seqs })?;
+                self.submit_blocking(ArchiveChange::Away { ledger, seqs })?;
             }
         }
         Ok(sent)
@@ -62,7 +62,7 @@ impl Archive {
     /// path and length are held again, others are recorded under a new run.
     fn list(&self, disk: &Disk, owner: &ArchiveOwner) -> Result<u64> {
         let (mut listed, mut unknown) = (0, BTreeMap::<SiteId, Vec<RecoveredFile>>::new());
-        for file in layout::files(&disk.dir().join("media"))? {
+        for file in layout::list_files(&disk.dir().join("media"))? {
             let Some((site, ledger, number)) = layout::parse_any_segment(disk.dir(), &file) else { continue };
             let Some(seq) = self.seq_of(&ledger, number)? else {
                 if let Some(site) = owner.site_of(self, &ledger).filter(|own| *own == site)
@@ -75,7 +75,7 @@ impl Archive {
             let expected = self.entry(&ledger, seq)?.and_then(|entry| Some(entry.segment()?.bytes));
             let right = std::fs::metadata(&file).is_ok_and(|found| Some(found.len()) == expected);
             if right && !self.holds(&ledger, seq) {
-                self.submit_blocking(Change::Bytes { ledger, seq, file })?;
+                self.submit_blocking(ArchiveChange::Bytes { ledger, seq, file })?;
                 listed += 1;
             }
         }
@@ -104,14 +104,14 @@ impl Archive {
                 if right { whole.insert_one(seq.0) } else { not.insert_one(seq.0) }
             }
             back += whole.len();
-            self.submit_blocking(Change::Back { ledger: ledger.clone(), whole, not })?;
+            self.submit_blocking(ArchiveChange::Back { ledger: ledger.clone(), whole, not })?;
         }
         Ok(back)
     }
 
     /// Adds files without an entry: segments that were being recorded when the disk failed.
     fn recover_unknown_on(&self, disk: &Disk, owner: &ArchiveOwner) -> Result<u64> {
-        let mut files = layout::files(&disk.dir().join("open"))?;
+        let mut files = layout::list_files(&disk.dir().join("open"))?;
         for (ledger, record) in self.ledgers() {
             files.extend(self.without_entry_on(disk, &ledger, &record)?);
         }
@@ -159,27 +159,31 @@ impl Archive {
             if *number == 0 {
                 let site = site.clone();
                 self.submit_blocking(match standby {
-                    true => Change::OpenStandby { ledger, site, opened: at },
-                    false => Change::Open { ledger, site, opened: at },
+                    true => ArchiveChange::OpenStandby { ledger, site, opened: at },
+                    false => ArchiveChange::Open { ledger, site, opened: at },
                 })?;
             }
             self.submit_blocking(one.entered(origin, SegmentNumber(*number), at))?;
             *number += 1;
         }
         for stream in numbers.keys() {
-            self.submit_blocking(Change::End { ledger: LedgerId { origin, stream: stream.clone() } })?;
+            self.submit_blocking(ArchiveChange::End { ledger: LedgerId { origin, stream: stream.clone() } })?;
         }
         Ok(numbers.values().sum())
     }
 }
 
 impl ChangeGroup<'_> {
-    pub(super) fn away(&mut self, ledger: LedgerId, seqs: &RangeSet) -> Result<(Done, Option<Event>)> {
+    pub(super) fn away(
+        &mut self,
+        ledger: LedgerId,
+        seqs: &RangeSet,
+    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let mut record = self.known(&ledger)?;
         let gone = record.go_away(seqs);
         record.bytes = record.bytes.saturating_sub(self.bytes_of(&ledger, &gone)?);
         self.changed.insert(ledger, record);
-        Ok((Done::Stored, None))
+        Ok((ChangeOutcome::Stored, None))
     }
 
     pub(super) fn back(
@@ -187,12 +191,12 @@ impl ChangeGroup<'_> {
         ledger: LedgerId,
         whole: &RangeSet,
         not: &RangeSet,
-    ) -> Result<(Done, Option<Event>)> {
+    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let mut record = self.known(&ledger)?;
         let back = record.come_back(whole, not);
         record.bytes += self.bytes_of(&ledger, &back)?;
         self.changed.insert(ledger, record);
-        Ok((Done::Stored, None))
+        Ok((ChangeOutcome::Stored, None))
     }
 
     fn bytes_of(&self, ledger: &LedgerId, seqs: &RangeSet) -> Result<u64> {

@@ -6,13 +6,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use media::{Arrival, Output, Segmenter, SegmenterConfig, VideoCodec, VideoFrame, VideoTrack};
+use media::{ArrivalTime, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec, VideoFrame, VideoTrack};
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause};
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, UnixMicros};
 
-use super::verify::{Report, verify};
+use super::verify::{VerifyReport, verify};
 use super::*;
 
 pub fn site() -> SiteId {
@@ -51,7 +51,7 @@ pub fn segment(ledger: &LedgerId, number: u64) -> (Vec<Bytes>, proto::Segment) {
                 u8::try_from(number).unwrap(),
                 u8::try_from(n).unwrap(),
             ]),
-            arrival: Arrival { wall: UnixMicros(at * 1_000_000), boot_us: at.unsigned_abs() * 1_000_000 },
+            arrival: ArrivalTime { wall: UnixMicros(at * 1_000_000), boot_us: at.unsigned_abs() * 1_000_000 },
             sender_report: None,
         }));
     }
@@ -59,20 +59,20 @@ pub fn segment(ledger: &LedgerId, number: u64) -> (Vec<Bytes>, proto::Segment) {
     let (mut parts, mut closed) = (Vec::new(), None);
     for output in outputs {
         match output {
-            Output::Part(part) => parts.push(part.data),
-            Output::Closed(segment) => closed = Some(*segment),
+            SegmenterOutput::Part(part) => parts.push(part.data),
+            SegmenterOutput::Closed(segment) => closed = Some(*segment),
         }
     }
     (parts, closed.unwrap())
 }
 
 pub fn open_ledger(archive: &Archive, ledger: &LedgerId) {
-    let change = Change::Open { ledger: ledger.clone(), site: site(), opened: UnixMicros(0) };
+    let change = ArchiveChange::Open { ledger: ledger.clone(), site: site(), opened: UnixMicros(0) };
     archive.submit_blocking(change).unwrap();
 }
 
 /// Records a segment as a recorder does.
-pub fn record(archive: &Archive, ledger: &LedgerId, number: u64) -> Done {
+pub fn record(archive: &Archive, ledger: &LedgerId, number: u64) -> ChangeOutcome {
     let (parts, entry) = segment(ledger, number);
     let mut open = OpenSegment::create(archive.dir(), ledger, SegmentNumber(number)).unwrap();
     parts.iter().for_each(|part| open.append(part).unwrap());
@@ -84,8 +84,8 @@ pub fn append(
     ledger: &LedgerId,
     kind: Kind,
     file: Option<std::path::PathBuf>,
-) -> Result<Done> {
-    archive.submit_blocking(Change::Append { ledger: ledger.clone(), at: UnixMicros(1), kind, file })
+) -> Result<ChangeOutcome> {
+    archive.submit_blocking(ArchiveChange::Append { ledger: ledger.clone(), at: UnixMicros(1), kind, file })
 }
 
 pub fn gap(start: i64, end: i64) -> Kind {
@@ -107,6 +107,6 @@ pub fn store_unchecked(dir: &Path, ledger: &LedgerId, entries: impl IntoIterator
     archive.inner.index.write(&batch).unwrap();
 }
 
-pub fn check(dir: &Path) -> Report {
+pub fn check(dir: &Path) -> VerifyReport {
     verify(dir, |_| {}).unwrap()
 }

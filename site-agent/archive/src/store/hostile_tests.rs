@@ -16,16 +16,16 @@ fn entry(number: u64, of: u64) -> Entry {
     Entry::new(UnixMicros(1), Kind::Segment(segment))
 }
 
-fn send(vault: &Archive, ledger: &LedgerId, first: u64, entries: Vec<Entry>) -> Result<Done> {
+fn send(vault: &Archive, ledger: &LedgerId, first: u64, entries: Vec<Entry>) -> Result<ChangeOutcome> {
     let ledger = ledger.clone();
-    vault.submit_blocking(Change::Entries { site: site(), ledger, first: Seq(first), entries })
+    vault.submit_blocking(ArchiveChange::Entries { site: site(), ledger, first: Seq(first), entries })
 }
 
 /// Puts the bytes of segment `of` together, as if they were those of entry `seq`.
-fn bytes(vault: &Archive, seq: u64, of: u64) -> Result<Done> {
+fn bytes(vault: &Archive, seq: u64, of: u64) -> Result<ChangeOutcome> {
     let file = vault.incoming(&ledger(1), SegmentNumber(of), 0).unwrap();
     fs::write(&file, segment(&ledger(1), of).0.concat()).unwrap();
-    vault.submit_blocking(Change::Bytes { ledger: ledger(1), seq: Seq(seq), file })
+    vault.submit_blocking(ArchiveChange::Bytes { ledger: ledger(1), seq: Seq(seq), file })
 }
 
 fn path(vault: &Archive, number: u64) -> PathBuf {
@@ -79,7 +79,7 @@ fn right_bytes_replace_a_damaged_file() {
     let vault = vault(dir.path());
     let before = fs::read(path(&vault, 0)).unwrap();
     fs::write(path(&vault, 0), b"rot").unwrap();
-    vault.submit_blocking(Change::Damaged { ledger: ledger(1), seq: Seq(0) }).unwrap();
+    vault.submit_blocking(ArchiveChange::Damaged { ledger: ledger(1), seq: Seq(0) }).unwrap();
     bytes(&vault, 0, 0).unwrap();
     assert_eq!(fs::read(path(&vault, 0)).unwrap(), before);
     assert!(!dir.path().join("discarded").exists());
@@ -96,7 +96,7 @@ fn without_its_index_a_vault_still_destroys_no_file() {
     open_ledger(&vault, &ledger(1));
     send(&vault, &ledger(1), 0, vec![entry(0, 7)]).unwrap();
     bytes(&vault, 0, 7).unwrap();
-    let kept = layout::files(&dir.path().join("discarded")).unwrap();
+    let kept = layout::list_files(&dir.path().join("discarded")).unwrap();
     assert_eq!(kept.iter().map(|file| fs::read(file).unwrap()).collect::<Vec<_>>(), [before]);
 }
 
@@ -120,10 +120,10 @@ fn impossible_times_are_refused_and_wrong_clocks_are_not() {
 fn a_panic_refuses_the_change_that_it_happened_in() {
     let dir = tempfile::tempdir().unwrap();
     let vault = vault(dir.path());
-    let next = Change::End { ledger: ledger(1) };
-    let done = vault.submit_all_blocking(vec![Change::Test(|| panic!("a defect")), next]);
+    let next = ArchiveChange::End { ledger: ledger(1) };
+    let done = vault.submit_all_blocking(vec![ArchiveChange::Test(|| panic!("a defect")), next]);
     assert!(
-        matches!(&done[..], [Err(ArchiveError::Panicked(why)), Ok(Done::Stored)] if why == "a defect"),
+        matches!(&done[..], [Err(ArchiveError::Panicked(why)), Ok(ChangeOutcome::Stored)] if why == "a defect"),
         "{done:?}"
     );
     assert!(vault.poisoned().is_none() && vault.ledger(&ledger(1)).unwrap().ended);
@@ -139,8 +139,8 @@ fn an_archive_whose_writer_has_died_says_so() {
     }
     let dir = tempfile::tempdir().unwrap();
     let vault = vault(dir.path());
-    let dies = Change::Test(|| std::panic::panic_any(PanicsWhenDropped));
+    let dies = ArchiveChange::Test(|| std::panic::panic_any(PanicsWhenDropped));
     assert!(vault.submit_blocking(dies).is_err());
-    assert!(vault.submit_blocking(Change::End { ledger: ledger(1) }).is_err());
+    assert!(vault.submit_blocking(ArchiveChange::End { ledger: ledger(1) }).is_err());
     assert!(vault.poisoned().is_some_and(|why| why.contains("writer")), "{:?}", vault.poisoned());
 }

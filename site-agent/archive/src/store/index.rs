@@ -21,20 +21,23 @@ use prost::Message;
 use rocksdb::{
     ColumnFamily, ColumnFamilyDescriptor, DB, Direction, IteratorMode, Options, WriteBatch, WriteOptions,
 };
-use wire::chain::Head;
+use wire::chain::ChainHead;
 use wire::entry::Entry;
-use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros, VaultId};
+use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 use super::disk_number::{DiskNumber, FIRST};
 use super::records::LedgerRecord;
-use super::{ArchiveError, Result, long_entries, work};
+use super::{ArchiveError, Result, long_entries, read_counts};
 
 mod footage;
+mod keys;
+mod meta;
 
 pub(crate) use footage::SegmentRow;
+use keys::{entry_key, from_ordered, ledger_key, number, number_key, ordered, parse_ledger_key, time_prefix};
+pub(crate) use meta::FileDisposal;
 
 const FAMILIES: [&str; 5] = ["meta", "ledgers", "entries", "numbers", "times"];
-const SCHEMA: u32 = 1;
 /// The size of RocksDB's memory buffers. It is less than the space that [`super::SpaceReservation::Index`] leaves free,
 /// so that their contents can always be written. After the disk was full, RocksDB needs this much space to
 /// continue.
@@ -124,30 +127,6 @@ impl Index {
         Ok(Self { dir, db })
     }
 
-    /// The vault's id and generation, which are created at the first call.
-    pub(crate) fn identity(&self) -> Result<(VaultId, u64)> {
-        let meta = self.family("meta");
-        if let Some(schema) = self.get(meta, b"schema")?
-            && schema != SCHEMA.to_be_bytes()
-        {
-            let found = format!("it has schema {schema:?}, but this version only reads schema {SCHEMA}");
-            return Err(ArchiveError::Damaged(self.dir.display().to_string(), found));
-        }
-        if let Some(bytes) = self.get(meta, b"vault")? {
-            let id = VaultId::from_bytes(&bytes)
-                .map_err(|error| ArchiveError::Damaged("vault id".into(), error.to_string()))?;
-            let generation = self.get(meta, b"generation")?.map_or(0, |bytes| number(&bytes));
-            return Ok((id, generation));
-        }
-        let id = VaultId(wire::clock::random_id());
-        let mut batch = Batch::default();
-        batch.put("meta", b"schema", SCHEMA.to_be_bytes());
-        batch.put("meta", b"vault", id.0);
-        batch.put("meta", b"generation", 1u64.to_be_bytes());
-        self.write(&batch)?;
-        Ok((id, 1))
-    }
-
     pub(crate) fn ledgers(&self) -> Result<BTreeMap<LedgerId, LedgerRecord>> {
         let mut ledgers = BTreeMap::new();
         for row in self.db.iterator_cf(self.family("ledgers"), IteratorMode::Start) {
@@ -160,7 +139,7 @@ impl Index {
         Ok(ledgers)
     }
 
-    pub(crate) fn entry(&self, ledger: &LedgerId, seq: Seq) -> Result<Option<(Head, Entry)>> {
+    pub(crate) fn entry(&self, ledger: &LedgerId, seq: Seq) -> Result<Option<(ChainHead, Entry)>> {
         let value = self.get(self.family("entries"), &entry_key(ledger, seq))?;
         value.map(|value| parse_entry(ledger, seq, value)).transpose()
     }
@@ -179,7 +158,7 @@ impl Index {
         &self,
         ledger: &LedgerId,
         seqs: Range<u64>,
-        mut visit: impl FnMut(Seq, Head, Entry) -> Result<()>,
+        mut visit: impl FnMut(Seq, ChainHead, Entry) -> Result<()>,
     ) -> Result<()> {
         self.walk_while(ledger, seqs, |seq, head, entry| visit(seq, head, entry).map(|()| true))
     }
@@ -189,7 +168,7 @@ impl Index {
         &self,
         ledger: &LedgerId,
         seqs: Range<u64>,
-        mut visit: impl FnMut(Seq, Head, Entry) -> Result<bool>,
+        mut visit: impl FnMut(Seq, ChainHead, Entry) -> Result<bool>,
     ) -> Result<()> {
         let start = entry_key(ledger, Seq(seqs.start));
         let prefix = ledger_key(ledger);
@@ -200,7 +179,7 @@ impl Index {
             if seq >= seqs.end {
                 break;
             }
-            work::row_read();
+            read_counts::row_read();
             let (head, entry) = parse_entry(ledger, Seq(seq), value.into_vec())?;
             if !visit(Seq(seq), head, entry)? {
                 break;
@@ -254,96 +233,6 @@ impl Index {
         batch.put("numbers", number_key(ledger, segment), value);
     }
 
-    /// All disks that ever belonged to the archive, in their encoded form.
-    pub(crate) fn disks(&self) -> Result<Vec<(DiskNumber, Vec<u8>)>> {
-        self.rows(DISK, |rest| Some(DiskNumber::from_be_bytes(rest.try_into().ok()?)))
-    }
-
-    /// Stores a disk, durably.
-    pub(crate) fn put_disk(&self, disk: DiskNumber, row: &[u8]) -> Result<()> {
-        let mut batch = Batch::default();
-        batch.put("meta", [DISK, &disk.to_be_bytes()].concat(), row);
-        self.write(&batch)
-    }
-
-    /// The archive's id, if it has ever had additional disks.
-    pub(crate) fn archive_id(&self) -> Result<Option<String>> {
-        let id = self.get(self.family("meta"), ARCHIVE_ID)?;
-        Ok(id.map(|id| String::from_utf8_lossy(&id).into_owned()))
-    }
-
-    pub(crate) fn put_archive_id(&self, id: &str) -> Result<()> {
-        let mut batch = Batch::default();
-        batch.put("meta", ARCHIVE_ID, id);
-        self.write(&batch)
-    }
-
-    /// Marks a file on a disk as outdated, because another disk has a better copy.
-    pub(crate) fn put_outdated(
-        &self,
-        batch: &mut Batch,
-        disk: DiskNumber,
-        (ledger, segment): (&LedgerId, SegmentNumber),
-    ) {
-        batch.put("meta", outdated_key(disk, ledger, segment), Vec::new());
-    }
-
-    pub(crate) fn remove_outdated(
-        &self,
-        batch: &mut Batch,
-        disk: DiskNumber,
-        (ledger, segment): (&LedgerId, SegmentNumber),
-    ) {
-        batch.delete("meta", outdated_key(disk, ledger, segment));
-    }
-
-    pub(crate) fn is_outdated(
-        &self,
-        disk: DiskNumber,
-        ledger: &LedgerId,
-        segment: SegmentNumber,
-    ) -> Result<bool> {
-        Ok(self.get(self.family("meta"), &outdated_key(disk, ledger, segment))?.is_some())
-    }
-
-    /// The first outdated files of a disk that `may` accepts.
-    pub(crate) fn outdated(
-        &self,
-        disk: DiskNumber,
-        most: usize,
-        may: impl Fn(&LedgerId, SegmentNumber) -> bool,
-    ) -> Result<Vec<(LedgerId, SegmentNumber)>> {
-        let prefix = [OUTDATED, &disk.to_be_bytes()].concat();
-        let rows = self.first_rows(&prefix, most, segment_in, |(ledger, number)| may(ledger, *number))?;
-        Ok(rows.into_iter().map(|(file, _)| file).collect())
-    }
-
-    fn rows<T>(&self, prefix: &[u8], parse: impl Fn(&[u8]) -> Option<T>) -> Result<Vec<(T, Vec<u8>)>> {
-        self.first_rows(prefix, usize::MAX, parse, |_| true)
-    }
-
-    /// The first rows of `meta` whose keys begin with `prefix`, and that `wanted` accepts.
-    fn first_rows<T>(
-        &self,
-        prefix: &[u8],
-        most: usize,
-        parse: impl Fn(&[u8]) -> Option<T>,
-        wanted: impl Fn(&T) -> bool,
-    ) -> Result<Vec<(T, Vec<u8>)>> {
-        let mode = IteratorMode::From(prefix, Direction::Forward);
-        let mut found = Vec::new();
-        for row in self.db.iterator_cf(self.family("meta"), mode) {
-            let (key, value) = row.map_err(|source| self.error(source))?;
-            let Some(rest) = key.strip_prefix(prefix).filter(|_| found.len() < most) else { break };
-            let damaged = || ArchiveError::Damaged("a row".into(), format!("key {key:02x?}"));
-            let parsed = parse(rest).ok_or_else(damaged)?;
-            if wanted(&parsed) {
-                found.push((parsed, value.into_vec()));
-            }
-        }
-        Ok(found)
-    }
-
     /// Rows of a stream that overlap with `from..to`, ordered by start.
     pub(crate) fn spans(
         &self,
@@ -391,7 +280,7 @@ impl Index {
         site: &SiteId,
         ledger: &LedgerId,
         seq: Seq,
-        head: Head,
+        head: ChainHead,
         entry: &Entry,
     ) {
         self.replace_entry(batch, ledger, seq, head, entry);
@@ -418,60 +307,11 @@ impl Index {
         batch: &mut Batch,
         ledger: &LedgerId,
         seq: Seq,
-        head: Head,
+        head: ChainHead,
         entry: &Entry,
     ) {
         let value = [head.0.as_slice(), entry.bytes()].concat();
         batch.put("entries", entry_key(ledger, seq), value);
-    }
-
-    /// Adds a file to the list of files to delete.
-    pub(crate) fn put_freed(
-        &self,
-        batch: &mut Batch,
-        (ledger, number): (&LedgerId, SegmentNumber),
-        then: FileDisposal,
-    ) {
-        let value: &[u8] = if then == FileDisposal::Discard { &[1] } else { &[] };
-        batch.put("meta", freed_key(ledger, number), value);
-    }
-
-    pub(crate) fn put_scrub_note(&self, batch: &mut Batch, note: &[u8]) {
-        batch.put("meta", SCRUB, note);
-    }
-
-    pub(crate) fn scrub_note(&self) -> Result<Option<Vec<u8>>> {
-        self.get(self.family("meta"), SCRUB)
-    }
-
-    /// Removes a deleted file from the list.
-    pub(crate) fn remove_freed(&self, batch: &mut Batch, ledger: &LedgerId, number: SegmentNumber) {
-        batch.delete("meta", freed_key(ledger, number));
-    }
-
-    pub(crate) fn is_freed(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<bool> {
-        Ok(self.get(self.family("meta"), &freed_key(ledger, number))?.is_some())
-    }
-
-    /// The first files to delete that `may` accepts.
-    pub(crate) fn freed(
-        &self,
-        most: usize,
-        may: impl Fn(&LedgerId, SegmentNumber) -> Result<bool>,
-    ) -> Result<Vec<(LedgerId, SegmentNumber, FileDisposal)>> {
-        let mode = IteratorMode::From(FREED, Direction::Forward);
-        let mut files = Vec::new();
-        for row in self.db.iterator_cf(self.family("meta"), mode) {
-            let (key, value) = row.map_err(|source| self.error(source))?;
-            let Some(rest) = key.strip_prefix(FREED).filter(|_| files.len() < most) else { break };
-            let then = if value.is_empty() { FileDisposal::Delete } else { FileDisposal::Discard };
-            let damaged = || ArchiveError::Damaged("a freed file".into(), format!("key {key:02x?}"));
-            let (ledger, number) = segment_in(rest).ok_or_else(damaged)?;
-            if may(&ledger, number)? {
-                files.push((ledger, number, then));
-            }
-        }
-        Ok(files)
     }
 
     /// Writes and syncs a batch: this is the commit point. If it fails because the disk is full, it can be
@@ -490,7 +330,7 @@ impl Index {
     }
 
     fn get(&self, family: &ColumnFamily, key: &[u8]) -> Result<Option<Vec<u8>>> {
-        work::row_read();
+        read_counts::row_read();
         self.db.get_cf(family, key).map_err(|source| self.error(source))
     }
 
@@ -504,94 +344,18 @@ impl Index {
     }
 }
 
-/// What happens to the file of a freed segment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FileDisposal {
-    Delete,
-    /// Parts of it may still be readable.
-    Discard,
-}
-
-/// Key in `meta`: the progress of scrubbing.
-const SCRUB: &[u8] = b"scrub";
-
-/// Prefix in `meta`, followed by the key of a segment whose file has to be deleted.
-const FREED: &[u8] = b"freed/";
-
-/// Key in `meta`: the id of an archive with additional disks.
-const ARCHIVE_ID: &[u8] = b"archive-id";
-
-/// Prefix in `meta`, followed by the number of a disk.
-const DISK: &[u8] = b"disk/";
-
-/// Prefix in `meta`, followed by a disk's number and the key of a segment whose file there is outdated.
-const OUTDATED: &[u8] = b"outdated/";
-
-fn outdated_key(disk: DiskNumber, ledger: &LedgerId, number: SegmentNumber) -> Vec<u8> {
-    [OUTDATED, &disk.to_be_bytes(), number_key(ledger, number).as_slice()].concat()
-}
-
-/// Parses the key of a segment.
-fn segment_in(key: &[u8]) -> Option<(LedgerId, SegmentNumber)> {
-    let (ledger, number) = key.split_last_chunk::<8>()?;
-    Some((parse_ledger_key(ledger)?, SegmentNumber(u64::from_be_bytes(*number))))
-}
-
 /// The disk in a row of `numbers`. It follows the seq, unless it is the first disk.
 fn disk_in(value: &[u8]) -> DiskNumber {
     value.get(8..12).and_then(|disk| disk.try_into().ok()).map_or(FIRST, DiskNumber::from_be_bytes)
 }
 
-fn freed_key(ledger: &LedgerId, number: SegmentNumber) -> Vec<u8> {
-    [FREED, number_key(ledger, number).as_slice()].concat()
-}
-
-fn ledger_key(ledger: &LedgerId) -> Vec<u8> {
-    let name = ledger.stream.as_str().as_bytes();
-    // Two names and a slash: at most 127 bytes.
-    [ledger.origin.0.as_slice(), &[u8::try_from(name.len()).unwrap_or(u8::MAX)], name].concat()
-}
-
-fn parse_ledger_key(key: &[u8]) -> Option<LedgerId> {
-    let (origin, rest) = key.split_at_checked(16)?;
-    let (_, name) = rest.split_first()?;
-    let stream = std::str::from_utf8(name).ok()?.parse().ok()?;
-    Some(LedgerId { origin: OriginId::from_bytes(origin).ok()?, stream })
-}
-
-fn entry_key(ledger: &LedgerId, seq: Seq) -> Vec<u8> {
-    [ledger_key(ledger).as_slice(), &seq.0.to_be_bytes()].concat()
-}
-
-fn number_key(ledger: &LedgerId, number: SegmentNumber) -> Vec<u8> {
-    [ledger_key(ledger).as_slice(), &number.0.to_be_bytes()].concat()
-}
-
-fn time_prefix(magnitude: u8, site: &SiteId, stream: &StreamId) -> Vec<u8> {
-    let long: &[u8] = if magnitude == 0 { &[] } else { &[1, magnitude] };
-    [long, site.as_str().as_bytes(), b"\0", stream.as_str().as_bytes(), b"\0"].concat()
-}
-
-/// Encodes a time so that the bytes sort correctly.
-fn ordered(at: UnixMicros) -> [u8; 8] {
-    (at.0.cast_unsigned() ^ (1 << 63)).to_be_bytes()
-}
-
-fn from_ordered(bytes: &[u8]) -> UnixMicros {
-    UnixMicros((number(bytes) ^ (1 << 63)).cast_signed())
-}
-
-fn number(bytes: &[u8]) -> u64 {
-    bytes.iter().take(8).fold(0, |number, byte| (number << 8) | u64::from(*byte))
-}
-
-fn parse_entry(ledger: &LedgerId, seq: Seq, value: Vec<u8>) -> Result<(Head, Entry)> {
+fn parse_entry(ledger: &LedgerId, seq: Seq, value: Vec<u8>) -> Result<(ChainHead, Entry)> {
     let damaged = |what: String| ArchiveError::Damaged(format!("{ledger} entry {seq}"), what);
     let value = Bytes::from(value);
     if value.len() < 32 {
         return Err(damaged("it is too short".into()));
     }
-    let head = Head::from_bytes(&value[..32]).ok_or_else(|| damaged("no head".into()))?;
+    let head = ChainHead::from_bytes(&value[..32]).ok_or_else(|| damaged("no head".into()))?;
     let entry = Entry::decode_stored(value.slice(32..)).map_err(|error| damaged(error.to_string()))?;
     Ok((head, entry))
 }

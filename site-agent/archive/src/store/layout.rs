@@ -20,21 +20,23 @@ use std::sync::{Mutex, PoisonError};
 use wire::{LedgerId, SegmentNumber, SiteId};
 
 use super::transient::retry_transient;
-use super::{ArchiveError, Result, work};
+use super::{ArchiveError, Result, read_counts};
 
 const SEGMENTS_PER_FOLDER: u64 = 1000;
 
 /// Creates all folders, durably.
-pub fn make(dir: &Path) -> Result<()> {
+pub fn create_folders(dir: &Path) -> Result<()> {
     if let Some(there) = dir.ancestors().find(|folder| folder.is_dir()) {
-        make_synced(there, dir)?;
+        create_folder_synced(there, dir)?;
     }
-    ["index", "media", "open", "incoming"].iter().try_for_each(|part| make_synced(dir, &dir.join(part)))
+    ["index", "media", "open", "incoming"]
+        .iter()
+        .try_for_each(|part| create_folder_synced(dir, &dir.join(part)))
 }
 
 /// Creates the folders of a disk without an index.
 pub(super) fn make_segment_folders(dir: &Path) -> Result<()> {
-    ["media", "open", "incoming"].iter().try_for_each(|part| make_synced(dir, &dir.join(part)))
+    ["media", "open", "incoming"].iter().try_for_each(|part| create_folder_synced(dir, &dir.join(part)))
 }
 
 /// Locks the archive. The lock is released when the file is closed, also if the process crashes.
@@ -79,7 +81,7 @@ pub fn incoming(dir: &Path, ledger: &LedgerId, number: SegmentNumber) -> PathBuf
 
 /// Deletes incomplete files of the last run. They are assembled again.
 pub fn clear_incoming(dir: &Path) -> Result<()> {
-    for path in files(&dir.join("incoming"))? {
+    for path in list_files(&dir.join("incoming"))? {
         if let Err(error) = retry_transient(|| fs::remove_file(&path)) {
             tracing::error!(path = %path.display(), %error, "can't delete an incomplete file of the last run");
         }
@@ -103,12 +105,12 @@ pub fn parse_number(path: &Path) -> Option<SegmentNumber> {
 }
 
 /// The names in `dir`. Empty if the folder doesn't exist.
-pub fn names(dir: &Path) -> Result<Vec<String>> {
+pub fn list_names(dir: &Path) -> Result<Vec<String>> {
     use std::io::ErrorKind::{NotADirectory, NotFound};
     match retry_transient(|| fs::read_dir(dir)) {
         Ok(listed) => {
             let names = listed.flatten().filter_map(|entry| entry.file_name().into_string().ok());
-            Ok(names.inspect(|_| work::names_listed(1)).collect())
+            Ok(names.inspect(|_| read_counts::names_listed(1)).collect())
         }
         Err(error) if matches!(error.kind(), NotFound | NotADirectory) => Ok(Vec::new()),
         Err(source) => Err(ArchiveError::Io { what: "list folder", path: dir.to_owned(), source }),
@@ -117,7 +119,7 @@ pub fn names(dir: &Path) -> Result<Vec<String>> {
 
 /// All files in `dir` and its subfolders, sorted. Empty if the folder doesn't exist. Subfolders that can't
 /// be read are reported and skipped.
-pub fn files(dir: &Path) -> Result<Vec<PathBuf>> {
+pub fn list_files(dir: &Path) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     let mut folders = vec![dir.to_owned()];
     while let Some(folder) = folders.pop() {
@@ -132,7 +134,7 @@ pub fn files(dir: &Path) -> Result<Vec<PathBuf>> {
             Err(source) => return Err(ArchiveError::Io { what: "list folder", path: folder, source }),
         };
         for entry in listed.flatten() {
-            work::names_listed(1);
+            read_counts::names_listed(1);
             let path = entry.path();
             if path.is_dir() { folders.push(path) } else { found.push(path) }
         }
@@ -171,13 +173,13 @@ pub(super) fn forget_durable(dir: &Path) {
 
 /// Creates a folder in `root` and all folders in between, durably. Existing folders are synced, too,
 /// because a process may have been killed between creating and syncing them.
-pub fn make_synced(root: &Path, folder: &Path) -> Result<()> {
+pub fn create_folder_synced(root: &Path, folder: &Path) -> Result<()> {
     let durable = || DURABLE.lock().unwrap_or_else(PoisonError::into_inner);
     let Some(parent) = folder.parent().filter(|_| folder != root) else { return Ok(()) };
     if folder.is_dir() && durable().contains(folder) {
         return Ok(());
     }
-    make_synced(root, parent)?;
+    create_folder_synced(root, parent)?;
     match fs::create_dir(folder) {
         Err(error) if error.kind() != std::io::ErrorKind::AlreadyExists => {
             return Err(ArchiveError::Io { what: "create folder", path: folder.to_owned(), source: error });

@@ -13,7 +13,6 @@
 //! After a failed sync, the state of the disk is unknown. The archive is then *poisoned*: it rejects all
 //! further changes and reports this. It doesn't know about networks or cameras.
 
-pub mod adopt;
 mod change;
 mod change_group;
 mod changes;
@@ -29,12 +28,15 @@ pub mod fixtures;
 mod full_disk;
 #[cfg(test)]
 mod hostile_tests;
+pub mod import;
 mod index;
 pub mod layout;
 mod long_entries;
 mod open_segment;
 mod place_files;
 mod query;
+#[doc(hidden)]
+pub mod read_counts;
 mod rebuild;
 mod records;
 mod recover;
@@ -50,8 +52,6 @@ pub mod transient;
 mod uncovered;
 mod usage;
 pub mod verify;
-#[doc(hidden)]
-pub mod work;
 mod writer;
 
 use std::collections::BTreeMap;
@@ -60,23 +60,23 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, RwLock};
 
 use tokio::sync::{broadcast, oneshot};
-use wire::chain::Head;
+use wire::chain::ChainHead;
 use wire::entry::{Entry, EntryError};
 use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, VaultId};
 
-pub use change::{Change, Done, Restored};
+pub use change::{ArchiveChange, ChangeOutcome, RestoredLedger};
 pub use clock_step::ClockStep;
-pub use damage::{Damage, LedgerSegment};
-pub use deletion::{HeldSegment, TOMBSTONE_SPAN_MAX};
+pub use damage::{DamageCounts, LedgerSegment};
+pub use deletion::{StoredSegment, TOMBSTONE_SPAN_MAX};
 pub use disk_number::DiskNumber;
 pub use disk_space::{DiskSpace, SpaceReservation};
 pub use disks::{Disk, Disks, WriteOffError, WrittenOffDisk};
 pub use open_segment::OpenSegment;
 pub use query::StoredEntry;
-pub use records::{LedgerRecord, Sender};
+pub use records::{LedgerRecord, LedgerSender};
 pub use recover::{PreviousRuns, RecoveredFile, recover, recover_standby_runs};
-pub use space_to_open::{DeletedToOpen, MayDelete};
-pub use uncovered::Footage;
+pub use space_to_open::{EmergencyDeletion, EmergencyDeletionFilter};
+pub use uncovered::FootageFilter;
 pub use usage::Usage;
 
 use index::Index;
@@ -190,7 +190,7 @@ pub type Result<T, E = ArchiveError> = std::result::Result<T, E>;
 
 /// Notifications about durable changes.
 #[derive(Clone, Debug)]
-pub enum Event {
+pub enum ArchiveEvent {
     /// A ledger was opened by its writer.
     Opened(LedgerId),
     /// An entry was appended to a ledger that is written here.
@@ -198,7 +198,7 @@ pub enum Event {
         ledger: LedgerId,
         seq: Seq,
         /// The hash chain's head after it.
-        head: Head,
+        head: ChainHead,
         /// For segments: the number, and the number of parts.
         segment: Option<(SegmentNumber, u32)>,
     },
@@ -244,11 +244,11 @@ pub(crate) struct Inner {
     sites: Mutex<settled::Sites>,
     usages: Mutex<usage::Usages>,
     poison: OnceLock<String>,
-    events: broadcast::Sender<Event>,
+    events: broadcast::Sender<ArchiveEvent>,
     disks: Disks,
     damage: damage::Counts,
     undeletable: Mutex<deletion::Undeletable>,
-    deleted_to_open: Mutex<Vec<DeletedToOpen>>,
+    deleted_to_open: Mutex<Vec<EmergencyDeletion>>,
     _lock: File,
 }
 
@@ -268,9 +268,9 @@ impl Archive {
     pub fn open_freeing(
         dir: &Path,
         places: &[disks::DiskConfig],
-        may_delete: &MayDelete<'_>,
+        may_delete: &EmergencyDeletionFilter<'_>,
     ) -> Result<Self> {
-        layout::make(dir)?;
+        layout::create_folders(dir)?;
         let lock = layout::lock(dir)?;
         layout::clear_incoming(dir)?;
         let deleted_to_open = Mutex::new(space_to_open::make_room(dir, may_delete)?);
@@ -349,32 +349,33 @@ impl Archive {
     }
 
     /// Makes a change durable. Changes submitted at the same time are synced together.
-    pub async fn submit(&self, change: Change) -> Result<Done> {
+    pub async fn submit(&self, change: ArchiveChange) -> Result<ChangeOutcome> {
         let (reply, done) = oneshot::channel();
         self.writer.jobs()?.send(change::Job { change, reply }).await.map_err(|_| ArchiveError::Closed)?;
         done.await.map_err(|_| ArchiveError::Closed)?
     }
 
     /// [`Archive::submit`] for threads that aren't async.
-    pub fn submit_blocking(&self, change: Change) -> Result<Done> {
+    pub fn submit_blocking(&self, change: ArchiveChange) -> Result<ChangeOutcome> {
         let (reply, done) = oneshot::channel();
         self.writer.jobs()?.blocking_send(change::Job { change, reply }).map_err(|_| ArchiveError::Closed)?;
         done.blocking_recv().map_err(|_| ArchiveError::Closed)?
     }
 
     /// Submits several changes at once, for threads that aren't async. Each has its own result.
-    pub fn submit_all_blocking(&self, changes: Vec<Change>) -> Vec<Result<Done>> {
+    pub fn submit_all_blocking(&self, changes: Vec<ArchiveChange>) -> Vec<Result<ChangeOutcome>> {
         let send = |change| {
             let (reply, done) = oneshot::channel();
             let sent = self.writer.jobs()?.blocking_send(change::Job { change, reply });
             sent.map(|()| done).map_err(|_| ArchiveError::Closed)
         };
-        let waiting: Vec<Result<oneshot::Receiver<Result<Done>>>> = changes.into_iter().map(send).collect();
+        let waiting: Vec<Result<oneshot::Receiver<Result<ChangeOutcome>>>> =
+            changes.into_iter().map(send).collect();
         waiting.into_iter().map(|done| done?.blocking_recv().map_err(|_| ArchiveError::Closed)?).collect()
     }
 
     /// Subscribes to notifications.
-    pub fn events(&self) -> broadcast::Receiver<Event> {
+    pub fn events(&self) -> broadcast::Receiver<ArchiveEvent> {
         self.inner.events.subscribe()
     }
 
@@ -386,7 +387,7 @@ impl Archive {
     /// All ledgers, ordered by id.
     pub fn ledgers(&self) -> Vec<(LedgerId, LedgerRecord)> {
         let ledgers = self.inner.read_ledgers();
-        work::records_copied(ledgers.len());
+        read_counts::records_copied(ledgers.len());
         ledgers.iter().map(|(id, record)| (id.clone(), record.clone())).collect()
     }
 
@@ -394,7 +395,7 @@ impl Archive {
     pub fn map_ledgers<T>(&self, take: impl Fn(&LedgerId, &LedgerRecord) -> Option<T>) -> Vec<T> {
         let taken: Vec<T> =
             self.inner.read_ledgers().iter().filter_map(|(id, record)| take(id, record)).collect();
-        work::records_copied(taken.len());
+        read_counts::records_copied(taken.len());
         taken
     }
 
@@ -423,9 +424,9 @@ impl Archive {
     }
 
     /// The hash chain's head before entry `next`: `genesis` for 0, `None` after the last entry.
-    pub fn head_before(&self, ledger: &LedgerId, next: Seq) -> Result<Option<Head>> {
+    pub fn head_before(&self, ledger: &LedgerId, next: Seq) -> Result<Option<ChainHead>> {
         match next.0.checked_sub(1) {
-            None => Ok(Some(Head::genesis(ledger))),
+            None => Ok(Some(ChainHead::genesis(ledger))),
             Some(before) => Ok(self.inner.index.entry(ledger, Seq(before))?.map(|(head, _)| head)),
         }
     }

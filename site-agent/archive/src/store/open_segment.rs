@@ -38,7 +38,7 @@ impl OpenSegment {
     pub fn create(archive: &Path, ledger: &LedgerId, number: SegmentNumber) -> Result<Self> {
         let path = layout::open_segment(archive, ledger, number);
         let folder = path.parent().unwrap_or(archive);
-        layout::make_synced(archive, folder)?;
+        layout::create_folder_synced(archive, folder)?;
         let made = OpenOptions::new().create_new(true).append(true).open(&path);
         let file = made.map_err(|source| ArchiveError::Io {
             what: "create segment file",
@@ -98,7 +98,7 @@ impl OpenSegment {
         let _ = std::fs::remove_file(&self.path); // if this fails, the next start examines it
     }
 
-    /// Ends writing and returns the path for [`super::Change::Append`].
+    /// Ends writing and returns the path for [`super::ArchiveChange::Append`].
     pub fn close(self) -> PathBuf {
         self.path
     }

@@ -13,7 +13,7 @@ use service::failpoint;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, SegmentNumber, Seq, proto};
 
-use super::change::Change;
+use super::change::ArchiveChange;
 use super::change::Job;
 use super::damage::move_to_discarded;
 use super::disk_number::{DiskNumber, FIRST};
@@ -48,7 +48,7 @@ pub(super) fn move_synced(root: &Path, file: &Path, target: &Path) -> Result<Pat
     let opened = File::open(file).map_err(io("open segment file")).map_err(Failed::Other)?;
     opened.sync_all().map_err(io("sync segment file")).map_err(Failed::Sync)?;
     failpoint::reached("commit/file-synced");
-    layout::make_synced(root, &folder).map_err(Failed::Other)?;
+    layout::create_folder_synced(root, &folder).map_err(Failed::Other)?;
     fs::rename(file, target).map_err(|source| {
         let path = target.to_owned();
         Failed::Other(ArchiveError::Io { what: "move segment file into place", path, source })
@@ -132,17 +132,17 @@ fn refuse(jobs: &mut Vec<Job>, files: &BTreeSet<PathBuf>, error: &ArchiveError) 
     }
 }
 
-fn file_of(change: &Change) -> Option<&PathBuf> {
+fn file_of(change: &ArchiveChange) -> Option<&PathBuf> {
     match change {
-        Change::Append { file, .. } => file.as_ref(),
-        Change::Bytes { file, .. } => Some(file),
+        ArchiveChange::Append { file, .. } => file.as_ref(),
+        ArchiveChange::Bytes { file, .. } => Some(file),
         _ => None,
     }
 }
 
 /// The disk, the file of a change and its final path, if it is on an additional disk and the change seems
 /// valid. The final check is made when the change is applied.
-fn wanted(inner: &Inner, change: &Change) -> Result<Option<(Arc<Disk>, PathBuf, PathBuf)>> {
+fn wanted(inner: &Inner, change: &ArchiveChange) -> Result<Option<(Arc<Disk>, PathBuf, PathBuf)>> {
     let Some(file) = file_of(change) else { return Ok(None) };
     let disk = inner.disks.of_path(file);
     if disk.number() == FIRST {
@@ -159,11 +159,11 @@ fn wanted(inner: &Inner, change: &Change) -> Result<Option<(Arc<Disk>, PathBuf, 
 fn segment_of<'a>(
     inner: &Inner,
     disk: &Disk,
-    change: &'a Change,
+    change: &'a ArchiveChange,
 ) -> Result<Option<(&'a LedgerId, SegmentNumber)>> {
     let index = &inner.index;
     match change {
-        Change::Append { ledger, kind, .. } => {
+        ArchiveChange::Append { ledger, kind, .. } => {
             let segment = match kind {
                 Kind::Segment(segment) => Some(segment),
                 Kind::Salvage(salvage) => salvage.segment.as_ref(),
@@ -173,7 +173,7 @@ fn segment_of<'a>(
             let ended = inner.read_ledgers().get(ledger).is_none_or(|record| record.ended);
             Ok((!ended && index.seq_of(ledger, number)?.is_none()).then_some((ledger, number)))
         }
-        Change::Bytes { ledger, seq, file } => {
+        ArchiveChange::Bytes { ledger, seq, file } => {
             let entry = index.entry(ledger, *seq)?;
             let Some(segment) = entry.as_ref().and_then(|(_, entry)| entry.segment()) else {
                 return Ok(None);

@@ -30,7 +30,7 @@ pub(super) fn open_index(dir: &Path, places: &[DiskConfig]) -> Result<Index> {
             }
             opened => return opened,
         }
-    } else if !layout::files(&dir.join("media"))?.is_empty() || places.iter().any(has_segments) {
+    } else if !layout::list_files(&dir.join("media"))?.is_empty() || places.iter().any(has_segments) {
         begin_anew(dir, "it is missing")?;
     }
     Index::open(dir)
@@ -38,7 +38,7 @@ pub(super) fn open_index(dir: &Path, places: &[DiskConfig]) -> Result<Index> {
 
 /// Are there recordings on an additional disk? Unreadable disks are ignored.
 fn has_segments(place: &DiskConfig) -> bool {
-    layout::files(&place.dir.join("media")).is_ok_and(|files| !files.is_empty())
+    layout::list_files(&place.dir.join("media")).is_ok_and(|files| !files.is_empty())
 }
 
 /// Is the index itself damaged? A disk that can't be read may work again later.
@@ -74,7 +74,7 @@ fn begin_anew(dir: &Path, why: &str) -> Result<()> {
         }
         _ => {}
     }
-    layout::make(dir)
+    layout::create_folders(dir)
 }
 
 impl Archive {
@@ -103,7 +103,7 @@ impl Archive {
     pub fn recover_unknown(&self, site: &SiteId, standby: bool) -> Result<u64> {
         let mut unknown: Vec<RecoveredFile> = Vec::new();
         for disk in self.disks().in_use() {
-            for file in layout::files(&disk.dir().join("media").join(site.as_str()))? {
+            for file in layout::list_files(&disk.dir().join("media").join(site.as_str()))? {
                 let Some((_, ledger, number)) = layout::parse_any_segment(disk.dir(), &file) else {
                     continue;
                 };
@@ -124,7 +124,9 @@ impl Archive {
         let mut sites = BTreeSet::new();
         for disk in self.disks().in_use() {
             sites.extend(
-                layout::names(&disk.dir().join("media"))?.iter().filter_map(|name| SiteId::new(name).ok()),
+                layout::list_names(&disk.dir().join("media"))?
+                    .iter()
+                    .filter_map(|name| SiteId::new(name).ok()),
             );
         }
         Ok(sites)

@@ -2,21 +2,21 @@
 
 use std::fmt;
 
-use wire::chain::Head;
-use wire::session::site::LedgerFacts;
+use wire::chain::ChainHead;
+use wire::session::site::LedgerSummary;
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros, proto};
 
 use super::{ArchiveError, Result};
 
 /// Who sends ledgers of a site to a vault: the site's own agent, or a host on which its standby ran.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Sender {
+pub struct LedgerSender {
     pub site: SiteId,
     /// The host's name in the control log. `None` for the site's own agent.
     pub host: Option<String>,
 }
 
-impl Sender {
+impl LedgerSender {
     /// The site's own agent.
     pub fn agent(site: &SiteId) -> Self {
         Self { site: site.clone(), host: None }
@@ -33,7 +33,7 @@ impl Sender {
     }
 }
 
-impl fmt::Display for Sender {
+impl fmt::Display for LedgerSender {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.host {
             Some(host) => write!(f, "{host}, for {}", self.site),
@@ -112,7 +112,7 @@ pub struct LedgerRecord {
 
 impl LedgerRecord {
     /// A ledger without entries.
-    pub fn new(site: &SiteId, genesis: Head, opened: UnixMicros) -> Self {
+    pub fn new(site: &SiteId, genesis: ChainHead, opened: UnixMicros) -> Self {
         Self {
             site: site.as_str().to_owned(),
             head: genesis.0.to_vec(),
@@ -148,9 +148,9 @@ impl LedgerRecord {
     }
 
     /// Who sends it to the vault, if it isn't written there.
-    pub fn sender(&self) -> Result<Sender> {
+    pub fn sender(&self) -> Result<LedgerSender> {
         let host = Some(self.host.clone()).filter(|host| !host.is_empty());
-        Ok(Sender { site: self.site()?, host })
+        Ok(LedgerSender { site: self.site()?, host })
     }
 
     /// Entries whose footage is neither here nor deleted, in a ledger that isn't written here. It can be
@@ -167,8 +167,8 @@ impl LedgerRecord {
 
     /// The hash chain's head before the next entry. For a damaged record it is all zeros, which never
     /// matches.
-    pub fn head(&self) -> Head {
-        Head::from_bytes(&self.head).unwrap_or(Head([0; 32]))
+    pub fn head(&self) -> ChainHead {
+        ChainHead::from_bytes(&self.head).unwrap_or(ChainHead([0; 32]))
     }
 
     /// When its run began.
@@ -202,8 +202,8 @@ impl LedgerRecord {
     }
 
     /// What a replication session needs to know about the ledger.
-    pub fn facts(&self, ledger: LedgerId) -> LedgerFacts {
-        LedgerFacts {
+    pub fn facts(&self, ledger: LedgerId) -> LedgerSummary {
+        LedgerSummary {
             ledger,
             next: self.next(),
             head: self.head(),

@@ -11,7 +11,7 @@ use media::read::rebuild;
 use wire::proto::{self, entry::Kind};
 use wire::{LedgerId, OriginId, SegmentNumber, UnixMicros};
 
-use super::change::Change;
+use super::change::ArchiveChange;
 use super::damage::move_to_discarded;
 use super::disks::Disk;
 use super::transient::{is_transient, retry_transient};
@@ -33,7 +33,7 @@ pub struct RecoveredFile {
 impl RecoveredFile {
     /// The change that adds it to a new run's ledger under this number, with a reference to its former
     /// name.
-    pub fn entered(self, origin: OriginId, number: SegmentNumber, at: UnixMicros) -> Change {
+    pub fn entered(self, origin: OriginId, number: SegmentNumber, at: UnixMicros) -> ArchiveChange {
         let segment = proto::Segment {
             number: number.0,
             recovered_from: Some(proto::SegmentName {
@@ -44,7 +44,7 @@ impl RecoveredFile {
             ..self.segment
         };
         let ledger = LedgerId { origin, stream: self.ledger.stream };
-        Change::Append { ledger, at, kind: Kind::Segment(segment), file: Some(self.file) }
+        ArchiveChange::Append { ledger, at, kind: Kind::Segment(segment), file: Some(self.file) }
     }
 }
 
@@ -78,7 +78,7 @@ fn collect(archive: &Archive, own: &dyn Fn(&LedgerId) -> bool) -> Result<Previou
     let mut ledgers: Vec<_> = archive.open_ledgers().into_iter().filter(own).collect();
     let mut recovered: Vec<RecoveredFile> = Vec::new();
     for disk in archive.disks().in_use() {
-        let mut files = layout::files(&disk.dir().join("open"))?;
+        let mut files = layout::list_files(&disk.dir().join("open"))?;
         let named = |file: &PathBuf| layout::parse_open_segment(disk.dir(), file);
         files.retain(|file| named(file).is_none_or(|(ledger, _)| own(&ledger)));
         for ledger in &ledgers {
@@ -105,10 +105,10 @@ fn collect(archive: &Archive, own: &dyn Fn(&LedgerId) -> bool) -> Result<Previou
 pub(super) fn files_without_entry(archive: &Archive, disk: &Disk, ledger: &LedgerId) -> Result<Vec<PathBuf>> {
     let Some(record) = archive.ledger(ledger) else { return Ok(Vec::new()) };
     let media = layout::ledger_media(disk.dir(), &record.site()?, ledger);
-    let Some(last) = layout::names(&media)?.into_iter().max() else { return Ok(Vec::new()) };
+    let Some(last) = layout::list_names(&media)?.into_iter().max() else { return Ok(Vec::new()) };
     let folder = media.join(last);
     let mut found = Vec::new();
-    for name in layout::names(&folder)? {
+    for name in layout::list_names(&folder)? {
         let file = folder.join(name);
         if let Some(number) = layout::parse_number(&file)
             && archive.seq_of(ledger, number)?.is_none()
@@ -166,6 +166,6 @@ pub(super) fn salvage(file: &Path) -> Result<Option<RecoveredFile>> {
 
 /// Files that the index doesn't know.
 pub(super) fn known_files(dir: &Path, known: &BTreeSet<PathBuf>) -> Result<Vec<PathBuf>> {
-    let files = layout::files(&dir.join("media"))?;
+    let files = layout::list_files(&dir.join("media"))?;
     Ok(files.into_iter().filter(|file| !known.contains(file)).collect())
 }

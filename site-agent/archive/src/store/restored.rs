@@ -2,7 +2,7 @@
 //! wrote to a disk that is lost.
 //!
 //! Entries are restored first and count as acknowledged, since the vault has their footage. The footage
-//! counts as *missing* until it arrives ([`Change::Bytes`](super::Change::Bytes)) or is known not to be
+//! counts as *missing* until it arrives ([`Change::Bytes`](super::ArchiveChange::Bytes)) or is known not to be
 //! wanted. Nobody writes to such a ledger here, so it counts as ended, even if its writer at the hub
 //! continues.
 
@@ -12,13 +12,13 @@ use wire::entry::Entry;
 use wire::proto::RecalledKind;
 use wire::{LedgerId, RangeSet, Seq};
 
-use super::change::{Done, Restored};
+use super::change::{ChangeOutcome, RestoredLedger};
 use super::change_group::ChangeGroup;
 use super::damage::LedgerSegment;
 use super::records::LedgerRecord;
-use super::{Archive, ArchiveError, Event, Result};
+use super::{Archive, ArchiveError, ArchiveEvent, Result};
 
-impl Restored {
+impl RestoredLedger {
     /// The description of an existing ledger.
     pub fn of(record: &LedgerRecord) -> Result<Self> {
         let by = match (record.restored, record.salvage) {
@@ -58,10 +58,10 @@ impl ChangeGroup<'_> {
     pub(super) fn store_restored(
         &mut self,
         ledger: LedgerId,
-        about: &Restored,
+        about: &RestoredLedger,
         (first, entries): (Seq, &[Entry]),
         acked: &RangeSet,
-    ) -> Result<(Done, Option<Event>)> {
+    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         match self.record(&ledger) {
             // Active ledgers are written here, not by the hub.
             Some(record) if !record.ended => return Err(ArchiveError::WrittenHere(ledger)),
@@ -81,12 +81,16 @@ impl ChangeGroup<'_> {
         Ok(done)
     }
 
-    pub(super) fn unwanted(&mut self, ledger: LedgerId, seqs: &RangeSet) -> Result<(Done, Option<Event>)> {
+    pub(super) fn unwanted(
+        &mut self,
+        ledger: LedgerId,
+        seqs: &RangeSet,
+    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let mut record = self.known(&ledger)?;
         let missing = record.missing();
         let unwanted = missing.difference(&missing.difference(seqs));
         record.gone_ranges = record.gone().union(&unwanted).to_proto();
         self.changed.insert(ledger, record);
-        Ok((Done::Stored, None))
+        Ok((ChangeOutcome::Stored, None))
     }
 }

@@ -30,12 +30,12 @@ pub struct SegmentFile {
 pub fn ledgers(dir: &Path) -> Result<Vec<(SiteId, LedgerId)>> {
     let media = dir.join("media");
     let mut found = Vec::new();
-    for site in layout::names(&media)? {
+    for site in layout::list_names(&media)? {
         let Ok(id) = SiteId::new(&site) else { continue };
-        for camera in layout::names(&media.join(&site))? {
-            for stream in layout::names(&media.join(&site).join(&camera))? {
+        for camera in layout::list_names(&media.join(&site))? {
+            for stream in layout::list_names(&media.join(&site).join(&camera))? {
                 let Ok(stream) = StreamId::new(&camera, &stream) else { continue };
-                for origin in layout::names(&media.join(&site).join(stream.as_str()))? {
+                for origin in layout::list_names(&media.join(&site).join(stream.as_str()))? {
                     let Ok(origin) = origin.parse::<OriginId>() else { continue };
                     found.push((id.clone(), LedgerId { origin, stream: stream.clone() }));
                 }
@@ -47,19 +47,21 @@ pub fn ledgers(dir: &Path) -> Result<Vec<(SiteId, LedgerId)>> {
 
 /// The first `most` files of a ledger that `wanted` accepts. Only the folders and the headers of these
 /// files are read, so further files cost nothing.
-pub fn first_of(
+pub fn first_files(
     dir: &Path,
     (site, ledger): (&SiteId, &LedgerId),
     most: usize,
     mut wanted: impl FnMut(SegmentNumber) -> Result<bool>,
 ) -> Result<Vec<SegmentFile>> {
     let media = layout::ledger_media(dir, site, ledger);
-    let folders: BTreeSet<_> = layout::names(&media)?.into_iter().collect();
+    let folders: BTreeSet<_> = layout::list_names(&media)?.into_iter().collect();
     let mut found: Vec<SegmentFile> = Vec::new();
     for folder in folders {
         let folder = media.join(folder);
-        let numbers: BTreeSet<_> =
-            layout::names(&folder)?.iter().filter_map(|name| layout::parse_number(Path::new(name))).collect();
+        let numbers: BTreeSet<_> = layout::list_names(&folder)?
+            .iter()
+            .filter_map(|name| layout::parse_number(Path::new(name)))
+            .collect();
         for number in numbers {
             // One more, to know the end of the last one.
             if found.len() > most {

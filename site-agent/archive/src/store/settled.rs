@@ -6,15 +6,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wire::session::settled::{Digest, SettledLedgers, is_settled};
+use wire::session::settled::{LedgerSetDigest, SettledLedgers, is_settled};
 use wire::{LedgerId, SiteId, StreamId};
 
-use super::records::{LedgerRecord, Sender};
+use super::records::{LedgerRecord, LedgerSender};
 use super::{Archive, Inner};
 
 /// By sender.
 #[derive(Default)]
-pub(super) struct Sites(BTreeMap<Sender, OfSite>);
+pub(super) struct Sites(BTreeMap<LedgerSender, OfSite>);
 
 #[derive(Default)]
 struct OfSite {
@@ -66,13 +66,13 @@ impl<'a> FromIterator<(&'a LedgerId, &'a LedgerRecord)> for Sites {
 
 impl Archive {
     /// A digest of the sender's ledgers from which nothing is missing here, without those in `except`.
-    pub fn settled_digest(&self, by: &Sender, except: &BTreeSet<LedgerId>) -> Digest {
+    pub fn settled_digest(&self, by: &LedgerSender, except: &BTreeSet<LedgerId>) -> LedgerSetDigest {
         let sites = self.inner.sites();
         sites.0.get(by).map(|site| site.settled.digest_without(except)).unwrap_or_default()
     }
 
     /// The same ledgers, to split them into smaller digests.
-    pub fn settled(&self, by: &Sender, except: &BTreeSet<LedgerId>) -> SettledLedgers {
+    pub fn settled(&self, by: &LedgerSender, except: &BTreeSet<LedgerId>) -> SettledLedgers {
         let sites = self.inner.sites();
         let mut settled = sites.0.get(by).map(|site| site.settled.clone()).unwrap_or_default();
         drop(sites);
@@ -85,7 +85,7 @@ impl Archive {
         // In the same order as in the writer.
         let ledgers = self.inner.read_ledgers();
         let mut sites = self.inner.sites();
-        let of_site = sites.0.entry(Sender::agent(site)).or_default();
+        let of_site = sites.0.entry(LedgerSender::agent(site)).or_default();
         let before = std::mem::replace(&mut of_site.withheld, streams);
         let changed: BTreeSet<_> = before.symmetric_difference(&of_site.withheld).cloned().collect();
         let theirs = |(ledger, record): &(&LedgerId, &LedgerRecord)| {
@@ -95,7 +95,7 @@ impl Archive {
     }
 
     /// The sender's ledgers that haven't ended.
-    pub fn running(&self, by: &Sender) -> Vec<LedgerId> {
+    pub fn running(&self, by: &LedgerSender) -> Vec<LedgerId> {
         let sites = self.inner.sites();
         sites.0.get(by).map(|site| site.running.iter().cloned().collect()).unwrap_or_default()
     }

@@ -21,11 +21,11 @@ const MARGIN_BYTES: u64 = 2 << 20;
 const FILES_AT_ONCE: usize = 16;
 
 /// May this file be deleted? The second argument says whether the hub has acknowledged it, as far as known.
-pub type MayDelete<'a> = dyn Fn(&SegmentFile, bool) -> bool + 'a;
+pub type EmergencyDeletionFilter<'a> = dyn Fn(&SegmentFile, bool) -> bool + 'a;
 
 /// A deleted file.
 #[derive(Clone, Debug)]
-pub struct DeletedToOpen {
+pub struct EmergencyDeletion {
     pub file: SegmentFile,
     /// Had the hub acknowledged it, as far as known?
     pub acked: bool,
@@ -33,7 +33,7 @@ pub struct DeletedToOpen {
 
 impl Archive {
     /// The files that were deleted to open this archive. The caller has to record this in a ledger.
-    pub fn take_deleted_to_open(&self) -> Vec<DeletedToOpen> {
+    pub fn take_deleted_to_open(&self) -> Vec<EmergencyDeletion> {
         let mut freed = self.inner.deleted_to_open.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         std::mem::take(&mut freed)
     }
@@ -42,16 +42,19 @@ impl Archive {
 /// The free space needed to open the archive in `dir`.
 pub(super) fn needed(dir: &Path) -> Result<u64> {
     let index = dir.join("index");
-    let names = layout::names(&index)?;
+    let names = layout::list_names(&index)?;
     let logs = names.iter().filter(|name| name.ends_with(".log"));
     let bytes: u64 = logs.filter_map(|name| Some(fs::metadata(index.join(name)).ok()?.len())).sum();
     Ok(bytes + MARGIN_BYTES)
 }
 
 /// Frees as much space as possible to open the archive in `dir`.
-pub(super) fn make_room(dir: &Path, may_delete: &MayDelete<'_>) -> Result<Vec<DeletedToOpen>> {
+pub(super) fn make_room(
+    dir: &Path,
+    may_delete: &EmergencyDeletionFilter<'_>,
+) -> Result<Vec<EmergencyDeletion>> {
     let (room, needed) = (DiskSpace::new(dir), needed(dir)?);
-    let mut freed: Vec<DeletedToOpen> = Vec::new();
+    let mut freed: Vec<EmergencyDeletion> = Vec::new();
     while !room.admits(needed, SpaceReservation::Index) {
         let before = freed.len();
         for one in oldest(dir, may_delete)? {
@@ -84,18 +87,18 @@ pub(super) fn make_room(dir: &Path, may_delete: &MayDelete<'_>) -> Result<Vec<De
 }
 
 /// The oldest files that may be deleted, acknowledged ones first.
-fn oldest(dir: &Path, may_delete: &MayDelete<'_>) -> Result<Vec<DeletedToOpen>> {
+fn oldest(dir: &Path, may_delete: &EmergencyDeletionFilter<'_>) -> Result<Vec<EmergencyDeletion>> {
     // Reading the index writes nothing. If it is unreadable, nothing counts as acknowledged.
     let index = Index::open_read_only(dir).ok();
     let records = index.as_ref().and_then(|index| index.ledgers().ok()).unwrap_or_default();
     let mut found = Vec::new();
     for (site, ledger) in segment_files::ledgers(dir)? {
         let acked = records.get(&ledger).map(|record| record.acked()).unwrap_or_default();
-        for file in segment_files::first_of(dir, (&site, &ledger), FILES_AT_ONCE, |_| Ok(true))? {
+        for file in segment_files::first_files(dir, (&site, &ledger), FILES_AT_ONCE, |_| Ok(true))? {
             let seq = index.as_ref().and_then(|index| index.seq_of(&ledger, file.number).ok()?);
             let acked = seq.is_some_and(|seq| acked.contains(seq.0));
             if may_delete(&file, acked) {
-                found.push(DeletedToOpen { file, acked });
+                found.push(EmergencyDeletion { file, acked });
             }
         }
     }

@@ -9,20 +9,20 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use wire::entry::Entry;
 use wire::{LedgerId, SegmentNumber};
 
-use super::change::{Change, Done};
+use super::change::{ArchiveChange, ChangeOutcome};
 use super::change_group::ChangeGroup;
-use super::{ArchiveError, Event, Result};
+use super::{ArchiveError, ArchiveEvent, Result};
 
 impl ChangeGroup<'_> {
     /// Adds a change to the group, or rejects it.
-    pub(super) fn take(&mut self, change: Change) -> Result<(Done, Option<Event>)> {
-        let is_received = matches!(change, Change::Entries { .. } | Change::Restored { .. });
+    pub(super) fn take(&mut self, change: ArchiveChange) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+        let is_received = matches!(change, ArchiveChange::Entries { .. } | ArchiveChange::Restored { .. });
         let done = isolate(|| self.apply(change));
         let changed = std::mem::take(&mut self.changed);
         let removed = self.removed.take();
         let batch = std::mem::take(&mut self.batch);
         let numbers = std::mem::take(&mut self.numbers);
-        let told = std::mem::take(&mut self.events);
+        let to_announce = std::mem::take(&mut self.events);
         match &done {
             Ok(_) => {
                 self.accepted.removed.retain(|ledger| !changed.contains_key(ledger));
@@ -33,7 +33,7 @@ impl ChangeGroup<'_> {
                 }
                 self.accepted.batch.append(batch);
                 self.accepted.numbers.extend(numbers);
-                self.accepted.events.extend(told);
+                self.accepted.events.extend(to_announce);
             }
             Err(error) if is_received => self.quarantine(error),
             Err(_) => {}

@@ -16,10 +16,10 @@ fn what_is_committed_is_there_after_a_restart() {
     let identity = archive.identity();
     let ledger = ledger(1);
     open_ledger(&archive, &ledger);
-    let Done::Appended { seq, .. } = record(&archive, &ledger, 0) else { panic!("appended") };
+    let ChangeOutcome::Appended { seq, .. } = record(&archive, &ledger, 0) else { panic!("appended") };
     assert_eq!(seq, Seq(0));
     append(&archive, &ledger, gap(5_000_000, 10_000_000), None).unwrap();
-    let Done::Appended { seq, head } = record(&archive, &ledger, 1) else { panic!("appended") };
+    let ChangeOutcome::Appended { seq, head } = record(&archive, &ledger, 1) else { panic!("appended") };
     assert_eq!(seq, Seq(2), "dense over kinds");
     drop(archive);
 
@@ -53,7 +53,7 @@ fn ended_and_unknown_ledgers_take_nothing() {
     let archive = Archive::open(dir.path()).unwrap();
     assert!(matches!(append(&archive, &ledger(1), gap(0, 1), None), Err(ArchiveError::UnknownLedger(_))));
     open_ledger(&archive, &ledger(1));
-    archive.submit_blocking(Change::End { ledger: ledger(1) }).unwrap();
+    archive.submit_blocking(ArchiveChange::End { ledger: ledger(1) }).unwrap();
     assert!(matches!(append(&archive, &ledger(1), gap(0, 1), None), Err(ArchiveError::Ended(_))));
 }
 
@@ -108,7 +108,7 @@ fn a_crash_leaves_whole_fragments_to_the_next_run() {
     assert_eq!(found[0].segment.fragments.len(), 2);
     let length = std::fs::metadata(&found[0].file).unwrap().len();
     assert_eq!(length, found[0].segment.bytes, "the torn fragment is cut off");
-    assert_eq!(layout::files(&dir.path().join("discarded")).unwrap().len(), 1, "kept, not deleted");
+    assert_eq!(layout::list_files(&dir.path().join("discarded")).unwrap().len(), 1, "kept, not deleted");
 }
 
 #[test]
@@ -138,8 +138,12 @@ fn a_vault_takes_entries_in_order_and_refuses_other_bytes() {
     record(&archive, &ledger, 1);
     let entries = archive.entries(&ledger, 0..3).unwrap();
     let take = |site: SiteId, first: u64, entries: &[Entry]| {
-        let change =
-            Change::Entries { site, ledger: ledger.clone(), first: Seq(first), entries: entries.to_vec() };
+        let change = ArchiveChange::Entries {
+            site,
+            ledger: ledger.clone(),
+            first: Seq(first),
+            entries: entries.to_vec(),
+        };
         vault.submit_blocking(change)
     };
     assert!(matches!(take(site(), 1, &entries[1..]), Err(ArchiveError::OutOfOrder { .. })));
@@ -155,7 +159,7 @@ fn a_vault_takes_entries_in_order_and_refuses_other_bytes() {
     assert_eq!(known.held(), RangeSet::from(1..2), "segments are held when their bytes are");
     let file = vault.dir().join("incoming/x.mp4");
     std::fs::write(&file, segment(&ledger, 1).0.concat()).unwrap();
-    vault.submit_blocking(Change::Bytes { ledger: ledger.clone(), seq: Seq(2), file }).unwrap();
+    vault.submit_blocking(ArchiveChange::Bytes { ledger: ledger.clone(), seq: Seq(2), file }).unwrap();
     assert!(vault.holds(&ledger, Seq(2)) && !vault.holds(&ledger, Seq(0)));
     let dir = vault.dir().to_owned();
     drop(vault);
@@ -215,7 +219,7 @@ fn acks_are_remembered_and_replaced() {
     let ledger = ledger(1);
     open_ledger(&archive, &ledger);
     let ack = |range: std::ops::Range<u64>, all| {
-        let change = Change::Acked { ledger: ledger.clone(), seqs: range.into(), all };
+        let change = ArchiveChange::Acked { ledger: ledger.clone(), seqs: range.into(), all };
         archive.submit_blocking(change).unwrap();
         archive.acked(&ledger)
     };
@@ -225,8 +229,8 @@ fn acks_are_remembered_and_replaced() {
 }
 
 /// The hub's description of a ledger that it wrote itself.
-fn by_standby() -> Restored {
-    Restored { site: site(), opened: UnixMicros(0), by: proto::RecalledKind::Standby }
+fn by_standby() -> RestoredLedger {
+    RestoredLedger { site: site(), opened: UnixMicros(0), by: proto::RecalledKind::Standby }
 }
 
 #[test]
@@ -238,7 +242,7 @@ fn restored_entries_are_acked_and_missing_until_fetched_or_unwanted() {
         record(&hub, &ledger(1), number);
     }
     let entries = hub.entries(&ledger(1), 0..3).unwrap();
-    let change = || Change::Restored {
+    let change = || ArchiveChange::Restored {
         ledger: ledger(1),
         about: by_standby(),
         first: Seq(0),
@@ -258,8 +262,10 @@ fn restored_entries_are_acked_and_missing_until_fetched_or_unwanted() {
 
     let file = layout::incoming(archive.dir(), &ledger(1), SegmentNumber(1));
     std::fs::copy(hub.segment_path(&ledger(1), SegmentNumber(1)).unwrap(), &file).unwrap();
-    archive.submit_blocking(Change::Bytes { ledger: ledger(1), seq: Seq(1), file }).unwrap();
-    archive.submit_blocking(Change::Unwanted { ledger: ledger(1), seqs: RangeSet::from(0..2) }).unwrap();
+    archive.submit_blocking(ArchiveChange::Bytes { ledger: ledger(1), seq: Seq(1), file }).unwrap();
+    archive
+        .submit_blocking(ArchiveChange::Unwanted { ledger: ledger(1), seqs: RangeSet::from(0..2) })
+        .unwrap();
     let left = archive.missing_in(&ledger(1), Seq(0), 10).unwrap();
     assert_eq!(left.iter().map(|placed| placed.seq).collect::<Vec<_>>(), [Seq(2)]);
     assert!(archive.holds(&ledger(1), Seq(1)), "what is held is not given up");
@@ -268,8 +274,8 @@ fn restored_entries_are_acked_and_missing_until_fetched_or_unwanted() {
     open_ledger(&archive, &ledger(2));
     let cause = GapCause::LostBeforeReplication;
     let (of, seqs) = (ledger(1), RangeSet::from(2..3));
-    let free = Change::Free { ledger: ledger(2), at: UnixMicros(9), of, seqs, cause };
-    assert!(matches!(archive.submit_blocking(free).unwrap(), Done::Appended { .. }));
+    let free = ArchiveChange::Free { ledger: ledger(2), at: UnixMicros(9), of, seqs, cause };
+    assert!(matches!(archive.submit_blocking(free).unwrap(), ChangeOutcome::Appended { .. }));
     assert!(archive.missing().is_empty());
     drop(archive);
     let report = verify(ours.path(), |_| {}).unwrap();
@@ -285,7 +291,7 @@ fn a_hub_cannot_append_to_a_running_local_ledger() {
     record(&archive, &ledger(1), 0);
     let (_, segment) = segment(&ledger(1), 1);
     let entries = vec![Entry::new(UnixMicros(5), Kind::Segment(segment))];
-    let change = Change::Restored {
+    let change = ArchiveChange::Restored {
         ledger: ledger(1),
         about: by_standby(),
         first: Seq(1),
@@ -329,9 +335,9 @@ fn an_index_that_is_gone_or_damaged_is_made_anew_from_the_files() {
         let rotten =
             dir.path().join(format!("media/shop-1/till-1/main/{}/000000/000000001.mp4", ledger(1).origin));
         std::fs::write(&rotten, b"rot").unwrap();
-        let change = Change::Restored {
+        let change = ArchiveChange::Restored {
             ledger: ledger(1),
-            about: Restored { by: proto::RecalledKind::Unspecified, ..by_standby() },
+            about: RestoredLedger { by: proto::RecalledKind::Unspecified, ..by_standby() },
             first: Seq(0),
             entries: entries[..2].to_vec(),
             acked: RangeSet::from(0..2),
@@ -342,7 +348,7 @@ fn an_index_that_is_gone_or_damaged_is_made_anew_from_the_files() {
             missing.iter().map(|placed| archive.find_existing_file(placed).unwrap()).collect();
         assert!(found[0].is_some() && found[1].is_none());
         let file = found[0].clone().unwrap();
-        archive.submit_blocking(Change::Bytes { ledger: ledger(1), seq: Seq(0), file }).unwrap();
+        archive.submit_blocking(ArchiveChange::Bytes { ledger: ledger(1), seq: Seq(0), file }).unwrap();
 
         // Of the third nobody knows.
         assert_eq!(archive.recover_unknown(&site(), false).unwrap(), 1);
@@ -385,7 +391,7 @@ fn an_unreadable_open_file_is_set_aside_and_the_others_are_recovered() {
     std::os::unix::fs::symlink(&unreadable, &unreadable).unwrap();
     let found = recover(&archive).unwrap();
     assert_eq!(found.files.iter().map(|file| file.number.0).collect::<Vec<_>>(), [3, 5]);
-    assert_eq!(layout::names(&dir.path().join("discarded")).unwrap().len(), 1);
+    assert_eq!(layout::list_names(&dir.path().join("discarded")).unwrap().len(), 1);
     assert!(unreadable.symlink_metadata().is_err());
 }
 
@@ -405,7 +411,7 @@ fn recovery_lists_the_last_folder_of_a_run_and_not_all_its_files() {
     let lost = layout::segment(dir.path(), &site(), &ledger(1), SegmentNumber(6000));
     std::fs::create_dir(lost.parent().unwrap()).unwrap();
     std::fs::write(&lost, segment(&ledger(1), 60).0.concat()).unwrap();
-    let (found, work) = work::of(|| recover(&archive).unwrap());
+    let (found, work) = read_counts::measure(|| recover(&archive).unwrap());
     assert_eq!(found.files.iter().map(|found| &found.file).collect::<Vec<_>>(), [&lost]);
     assert!(work.names < 20, "{work:?}");
 }

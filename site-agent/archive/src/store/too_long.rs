@@ -8,15 +8,15 @@
 use std::fs::File;
 use std::io::Write;
 
-use wire::chain::Head;
+use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, Seq, UnixMicros};
 
-use super::change::{Change, Done};
+use super::change::{ArchiveChange, ChangeOutcome};
 use super::change_group::ChangeGroup;
 use super::index::Batch;
-use super::{Archive, ArchiveError, Event, Result, layout};
+use super::{Archive, ArchiveError, ArchiveEvent, Result, layout};
 
 /// Rows are written in batches of this size, since a ledger may have millions.
 const BATCH_BYTES: usize = 8 << 20;
@@ -24,14 +24,18 @@ const BATCH_BYTES: usize = 8 << 20;
 impl Archive {
     /// Makes a ledger sendable. `first` is the first entry that is too long.
     pub fn replace_too_long(&self, ledger: &LedgerId, first: Seq) -> Result<()> {
-        self.submit_blocking(Change::ReplaceTooLong { ledger: ledger.clone(), first }).map(drop)
+        self.submit_blocking(ArchiveChange::ReplaceTooLong { ledger: ledger.clone(), first }).map(drop)
     }
 }
 
 impl ChangeGroup<'_> {
     /// The entry `first` is replaced last, together with the ledger's record: after a crash, everything is
     /// done again with the same result.
-    pub(super) fn replace_too_long(&mut self, ledger: LedgerId, first: Seq) -> Result<(Done, Option<Event>)> {
+    pub(super) fn replace_too_long(
+        &mut self,
+        ledger: LedgerId,
+        first: Seq,
+    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let mut record = self.known(&ledger)?;
         let stored = self.inner.read_ledgers().get(&ledger).map(|record| record.next());
         if stored != Some(record.next()) {
@@ -40,10 +44,10 @@ impl ChangeGroup<'_> {
         }
         let index = &self.inner.index;
         let Some((_, entry)) = index.entry(&ledger, first)?.filter(|(_, entry)| is_too_long(entry)) else {
-            return Ok((Done::Stored, None));
+            return Ok((ChangeOutcome::Stored, None));
         };
         let before = match first.0.checked_sub(1) {
-            None => Head::genesis(&ledger),
+            None => ChainHead::genesis(&ledger),
             Some(before) => {
                 let missing = || ArchiveError::Damaged(format!("{ledger} entry {before}"), "missing".into());
                 index.entry(&ledger, Seq(before))?.ok_or_else(missing)?.0
@@ -70,7 +74,7 @@ impl ChangeGroup<'_> {
         index.replace_entry(&mut self.batch, &ledger, first, first_head, &note);
         record.head = head.0.to_vec();
         self.changed.insert(ledger, record);
-        Ok((Done::Stored, None))
+        Ok((ChangeOutcome::Stored, None))
     }
 
     fn write_now(&self, batch: &Batch) -> Result<()> {
@@ -88,7 +92,7 @@ impl ChangeGroup<'_> {
             return Err(ArchiveError::Damaged(format!("{ledger} entry {seq}"), what));
         };
         let folder = self.inner.dir.join("discarded");
-        layout::make_synced(&self.inner.dir, &folder)?;
+        layout::create_folder_synced(&self.inner.dir, &folder)?;
         let path = folder.join(name);
         let written =
             File::create(&path).and_then(|mut file| file.write_all(entry.bytes()).and(file.sync_all()));

@@ -10,7 +10,7 @@ use super::{Archive, Result};
 
 /// What counts as footage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Footage {
+pub enum FootageFilter {
     /// Segments whose footage is here.
     Held,
     /// In a vault: also segments that will arrive or stay at their site.
@@ -25,7 +25,7 @@ impl Archive {
         site: &SiteId,
         stream: &StreamId,
         (from, to): (UnixMicros, UnixMicros),
-        footage: Footage,
+        footage: FootageFilter,
     ) -> Result<Vec<(UnixMicros, UnixMicros)>> {
         let mut segments = Segments::new(self, site, stream, footage);
         let (mut holes, mut covered) = (Vec::new(), from);
@@ -52,11 +52,11 @@ struct Segments {
 }
 
 impl Segments {
-    fn new(archive: &Archive, site: &SiteId, stream: &StreamId, footage: Footage) -> Self {
+    fn new(archive: &Archive, site: &SiteId, stream: &StreamId, footage: FootageFilter) -> Self {
         let ranges = archive.map_ledgers(|ledger, record| {
             let ranges = || match footage {
-                Footage::Held => record.held().iter().collect(),
-                Footage::HeldOrAtSite => {
+                FootageFilter::Held => record.held().iter().collect(),
+                FootageFilter::HeldOrAtSite => {
                     let lost = record.gone().union(&record.damaged());
                     RangeSet::from(0..record.next).difference(&lost).iter().collect()
                 }

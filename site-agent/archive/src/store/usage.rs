@@ -101,7 +101,7 @@ impl Inner {
 
 #[cfg(test)]
 mod tests {
-    use wire::chain::Head;
+    use wire::chain::ChainHead;
 
     use super::*;
 
@@ -110,7 +110,7 @@ mod tests {
         let day = |day: i64| UnixMicros(day * DAY_US + 5);
         let site = SiteId::new("shop-1").unwrap();
         let running =
-            LedgerRecord { begun_us: day(100).0, ..LedgerRecord::new(&site, Head([0; 32]), day(1)) };
+            LedgerRecord { begun_us: day(100).0, ..LedgerRecord::new(&site, ChainHead([0; 32]), day(1)) };
         let mut usages = Usages::default();
         usages.change(None, &running);
         let holding = LedgerRecord { bytes: 10, entry_bytes: 1, ended: true, ..running.clone() };

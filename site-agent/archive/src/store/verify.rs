@@ -6,7 +6,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use wire::chain::Head;
+use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::Segment;
 use wire::{LedgerId, SegmentNumber, Seq};
@@ -18,7 +18,7 @@ use super::{Result, layout, recover};
 
 /// The result of a verification.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Report {
+pub struct VerifyReport {
     /// Segments whose footage should be here.
     pub segments: u64,
     /// Bytes read.
@@ -44,18 +44,22 @@ pub struct Report {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Progress {
+pub struct VerifyProgress {
     pub done: u64,
     pub total: u64,
 }
 
 /// Verifies the archive in `dir`, which must not be open. Only the lock file is written.
-pub fn verify(dir: &Path, progress: impl FnMut(Progress)) -> Result<Report> {
+pub fn verify(dir: &Path, progress: impl FnMut(VerifyProgress)) -> Result<VerifyReport> {
     verify_with(dir, &[], progress)
 }
 
 /// Like [`verify`], with the folders of additional disks. By default, their last known folders are used.
-pub fn verify_with(dir: &Path, disks: &[PathBuf], mut progress: impl FnMut(Progress)) -> Result<Report> {
+pub fn verify_with(
+    dir: &Path,
+    disks: &[PathBuf],
+    mut progress: impl FnMut(VerifyProgress),
+) -> Result<VerifyReport> {
     if !dir.join("index").is_dir() {
         return Err(super::ArchiveError::Io {
             what: "open archive",
@@ -69,14 +73,14 @@ pub fn verify_with(dir: &Path, disks: &[PathBuf], mut progress: impl FnMut(Progr
     let total = ledgers.values().map(|record| record.next).sum();
     let dirs = disks::folders(&index, dir, disks)?;
     let mut verifier =
-        Verifier { dirs, index: &index, report: Report::default(), files: BTreeSet::new(), done: 0 };
+        Verifier { dirs, index: &index, report: VerifyReport::default(), files: BTreeSet::new(), done: 0 };
     for (ledger, record) in &ledgers {
-        verifier.ledger(ledger, record, &mut |done| progress(Progress { done, total }))?;
+        verifier.ledger(ledger, record, &mut |done| progress(VerifyProgress { done, total }))?;
     }
     let mut report = verifier.report;
     for dir in verifier.dirs.values() {
         report.orphans += recover::known_files(dir, &verifier.files)?.len() as u64;
-        report.open += layout::files(&dir.join("open"))?.len() as u64;
+        report.open += layout::list_files(&dir.join("open"))?.len() as u64;
     }
     report.ok = report.bad.is_empty();
     Ok(report)
@@ -95,7 +99,7 @@ struct Verifier<'a> {
     /// The folders of all available disks.
     dirs: BTreeMap<DiskNumber, PathBuf>,
     index: &'a Index,
-    report: Report,
+    report: VerifyReport,
     files: BTreeSet<PathBuf>,
     done: u64,
 }
@@ -110,7 +114,7 @@ impl Verifier<'_> {
         self.report.ledgers += 1;
         let held = record.held();
         let (damaged, away, index) = (record.damaged(), record.away(), self.index);
-        let mut head = Head::genesis(ledger);
+        let mut head = ChainHead::genesis(ledger);
         let mut next = 0;
         index.walk(ledger, 0..record.next, |seq, stored, entry| {
             if seq.0 != next {

@@ -7,19 +7,19 @@ use std::thread::JoinHandle;
 
 use service::failpoint;
 use tokio::sync::{mpsc, oneshot};
-use wire::chain::Head;
-use wire::commit::{COMMIT_ORDER, Step};
+use wire::chain::ChainHead;
+use wire::commit::{COMMIT_ORDER, CommitStep};
 use wire::entry::{Entry, part_count};
 use wire::proto::entry::Kind;
 use wire::{LedgerId, SegmentNumber, Seq, SiteId};
 
-use super::change::{Change, Done, Job};
+use super::change::{ArchiveChange, ChangeOutcome, Job};
 use super::change_group::{ChangeGroup, Staged};
 use super::deletion::Freed;
 use super::disk_number::{DiskNumber, FIRST};
 use super::disk_space::SpaceReservation;
-use super::records::{LedgerRecord, Sender};
-use super::{ArchiveError, Event, Inner, Result, full_disk, layout, place_files};
+use super::records::{LedgerRecord, LedgerSender};
+use super::{ArchiveError, ArchiveEvent, Inner, Result, full_disk, layout, place_files};
 
 /// The highest number of waiting changes. Further callers have to wait.
 const QUEUE: usize = 1024;
@@ -86,9 +86,9 @@ impl Drop for PoisonOnPanic {
 
 /// A change whose rows are in the batch, waiting for the sync.
 struct Prepared {
-    reply: oneshot::Sender<Result<Done>>,
-    done: Done,
-    event: Option<Event>,
+    reply: oneshot::Sender<Result<ChangeOutcome>>,
+    done: ChangeOutcome,
+    event: Option<ArchiveEvent>,
 }
 
 fn commit(inner: &Inner, group: Vec<Job>, waiting: &mut mpsc::Receiver<Job>) {
@@ -105,13 +105,13 @@ fn commit(inner: &Inner, group: Vec<Job>, waiting: &mut mpsc::Receiver<Job>) {
     let mut prepared = Vec::new();
     for step in COMMIT_ORDER {
         let done = match step {
-            Step::PlaceFiles => {
+            CommitStep::PlaceFiles => {
                 prepared = group.take_all(std::mem::take(&mut jobs));
                 Ok(())
             }
-            Step::SyncFolders => group.sync_folders(),
-            Step::WriteIndex => group.write_index(waiting),
-            Step::Publish => {
+            CommitStep::SyncFolders => group.sync_folders(),
+            CommitStep::WriteIndex => group.write_index(waiting),
+            CommitStep::Publish => {
                 group.accepted.events.drain(..).for_each(|event| drop(inner.events.send(event))); // there may be no receivers
                 prepared.drain(..).for_each(|prepared| publish(inner, prepared));
                 Ok(())
@@ -168,91 +168,95 @@ impl ChangeGroup<'_> {
         prepared
     }
 
-    pub(super) fn apply(&mut self, change: Change) -> Result<(Done, Option<Event>)> {
+    pub(super) fn apply(&mut self, change: ArchiveChange) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         match change {
-            Change::Open { ledger, site, opened } => {
+            ArchiveChange::Open { ledger, site, opened } => {
                 if let Some(known) = self.record(&ledger) {
-                    self.check_sender(&ledger, &known, &Sender::agent(&site))?;
-                    return Ok((Done::Stored, None));
+                    self.check_sender(&ledger, &known, &LedgerSender::agent(&site))?;
+                    return Ok((ChangeOutcome::Stored, None));
                 }
                 let record = self.begin(&site, &ledger, opened);
                 self.changed.insert(ledger.clone(), record);
-                Ok((Done::Stored, Some(Event::Opened(ledger))))
+                Ok((ChangeOutcome::Stored, Some(ArchiveEvent::Opened(ledger))))
             }
-            Change::OpenStandby { ledger, site, opened } => {
+            ArchiveChange::OpenStandby { ledger, site, opened } => {
                 let mut record = self.begin(&site, &ledger, opened);
                 record.standby = true;
                 self.changed.insert(ledger.clone(), record);
-                Ok((Done::Stored, Some(Event::Opened(ledger))))
+                Ok((ChangeOutcome::Stored, Some(ArchiveEvent::Opened(ledger))))
             }
-            Change::OpenHosted { ledger, by, opened } => {
+            ArchiveChange::OpenHosted { ledger, by, opened } => {
                 if let Some(known) = self.record(&ledger) {
                     self.check_sender(&ledger, &known, &by)?;
-                    return Ok((Done::Stored, None));
+                    return Ok((ChangeOutcome::Stored, None));
                 }
                 let mut record = self.begin(&by.site, &ledger, opened);
                 (record.standby, record.host) = (true, by.host_name().to_owned());
                 self.changed.insert(ledger, record);
-                Ok((Done::Stored, None))
+                Ok((ChangeOutcome::Stored, None))
             }
-            Change::OpenSalvage { ledger, site, opened } => {
+            ArchiveChange::OpenSalvage { ledger, site, opened } => {
                 if self.record(&ledger).is_none() {
                     let mut record = self.begin(&site, &ledger, opened);
                     record.salvage = true;
                     self.changed.insert(ledger, record);
                 }
-                Ok((Done::Stored, None))
+                Ok((ChangeOutcome::Stored, None))
             }
-            Change::End { ledger } => {
+            ArchiveChange::End { ledger } => {
                 let mut record = self.known(&ledger)?;
                 record.ended = true;
                 self.changed.insert(ledger, record);
-                Ok((Done::Stored, None))
+                Ok((ChangeOutcome::Stored, None))
             }
-            Change::RemoveEmpty { ledger } => {
+            ArchiveChange::RemoveEmpty { ledger } => {
                 if self.known(&ledger)?.next == 0 {
                     self.removed = Some(ledger);
                 }
-                Ok((Done::Stored, None))
+                Ok((ChangeOutcome::Stored, None))
             }
-            Change::Append { ledger, at, kind, file } => self.append(ledger, Entry::new(at, kind), file),
-            Change::Entries { site, ledger, first, entries } => {
+            ArchiveChange::Append { ledger, at, kind, file } => {
+                self.append(ledger, Entry::new(at, kind), file)
+            }
+            ArchiveChange::Entries { site, ledger, first, entries } => {
                 self.store_received(&site, ledger, first, &entries)
             }
-            Change::Restored { ledger, about, first, entries, acked } => {
+            ArchiveChange::Restored { ledger, about, first, entries, acked } => {
                 self.store_restored(ledger, &about, (first, &entries), &acked)
             }
-            Change::Unwanted { ledger, seqs } => self.unwanted(ledger, &seqs),
-            Change::Bytes { ledger, seq, file } => self.take_bytes(ledger, seq, &file),
-            Change::Free { ledger, at, of, seqs, cause } => self.free(Freed { ledger, at, of, seqs, cause }),
-            Change::Damaged { ledger, seq } => self.damaged(ledger, seq),
-            Change::Scrubbed { note } => {
-                self.inner.index.put_scrub_note(&mut self.batch, &note);
-                Ok((Done::Stored, None))
+            ArchiveChange::Unwanted { ledger, seqs } => self.unwanted(ledger, &seqs),
+            ArchiveChange::Bytes { ledger, seq, file } => self.take_bytes(ledger, seq, &file),
+            ArchiveChange::Free { ledger, at, of, seqs, cause } => {
+                self.free(Freed { ledger, at, of, seqs, cause })
             }
-            Change::ReplaceTooLong { ledger, first } => self.replace_too_long(ledger, first),
-            Change::Away { ledger, seqs } => self.away(ledger, &seqs),
-            Change::Back { ledger, whole, not } => self.back(ledger, &whole, &not),
-            Change::Deleted { files, outdated } => {
+            ArchiveChange::Damaged { ledger, seq } => self.damaged(ledger, seq),
+            ArchiveChange::Scrubbed { note } => {
+                self.inner.index.put_scrub_note(&mut self.batch, &note);
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::ReplaceTooLong { ledger, first } => self.replace_too_long(ledger, first),
+            ArchiveChange::Away { ledger, seqs } => self.away(ledger, &seqs),
+            ArchiveChange::Back { ledger, whole, not } => self.back(ledger, &whole, &not),
+            ArchiveChange::Deleted { files, outdated } => {
                 for (ledger, number) in files {
                     self.inner.index.remove_freed(&mut self.batch, &ledger, number);
                 }
                 for (disk, ledger, number) in outdated {
                     self.inner.index.remove_outdated(&mut self.batch, disk, (&ledger, number));
                 }
-                Ok((Done::Stored, None))
+                Ok((ChangeOutcome::Stored, None))
             }
             #[cfg(test)]
-            Change::Test(call) => {
+            ArchiveChange::Test(call) => {
                 call();
-                Ok((Done::Stored, None))
+                Ok((ChangeOutcome::Stored, None))
             }
-            Change::Acked { ledger, seqs, all } => {
+            ArchiveChange::Acked { ledger, seqs, all } => {
                 let mut record = self.known(&ledger)?;
                 let acked = if all { seqs } else { record.acked().union(&seqs) };
                 record.acked_ranges = acked.to_proto();
                 self.changed.insert(ledger, record);
-                Ok((Done::Stored, None))
+                Ok((ChangeOutcome::Stored, None))
             }
         }
     }
@@ -262,7 +266,7 @@ impl ChangeGroup<'_> {
         ledger: LedgerId,
         entry: Entry,
         file: Option<PathBuf>,
-    ) -> Result<(Done, Option<Event>)> {
+    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let mut record = self.known(&ledger)?;
         if record.ended {
             return Err(ArchiveError::Ended(ledger));
@@ -285,7 +289,10 @@ impl ChangeGroup<'_> {
         record.hold(seq);
         record.bytes += entry.segment().map_or(0, |segment| segment.bytes);
         self.changed.insert(ledger.clone(), record);
-        Ok((Done::Appended { seq, head }, Some(Event::Appended { ledger, seq, head, segment })))
+        Ok((
+            ChangeOutcome::Appended { seq, head },
+            Some(ArchiveEvent::Appended { ledger, seq, head, segment }),
+        ))
     }
 
     pub(super) fn store_received(
@@ -294,7 +301,7 @@ impl ChangeGroup<'_> {
         ledger: LedgerId,
         first: Seq,
         entries: &[Entry],
-    ) -> Result<(Done, Option<Event>)> {
+    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let mut record = self.known(&ledger)?;
         self.check_owner(&ledger, &record, site)?;
         if !record.quarantined.is_empty() {
@@ -315,17 +322,22 @@ impl ChangeGroup<'_> {
         }
         let by = record.sender()?;
         // Subscribers to a vault's standbys are also notified of entries forwarded by a host.
-        let told = by.host.is_some().then(|| Event::Forwarded(ledger.clone()));
+        let to_announce = by.host.is_some().then(|| ArchiveEvent::Forwarded(ledger.clone()));
         self.changed.insert(ledger, record);
         for entry in entries {
             if let Some(Kind::Tombstone(gone)) = entry.kind() {
                 self.deleted_elsewhere(&by, gone);
             }
         }
-        Ok((Done::Stored, told))
+        Ok((ChangeOutcome::Stored, to_announce))
     }
 
-    fn take_bytes(&mut self, ledger: LedgerId, seq: Seq, file: &Path) -> Result<(Done, Option<Event>)> {
+    fn take_bytes(
+        &mut self,
+        ledger: LedgerId,
+        seq: Seq,
+        file: &Path,
+    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let mut record = self.known(&ledger)?;
         let entry = self.inner.index.entry(&ledger, seq)?;
         let segment = entry.as_ref().and_then(|(_, entry)| entry.segment());
@@ -364,7 +376,7 @@ impl ChangeGroup<'_> {
         }
         record.hold(seq);
         self.changed.insert(ledger, record);
-        Ok((Done::Stored, None))
+        Ok((ChangeOutcome::Stored, None))
     }
 
     /// Adds an entry's rows to the batch and updates the record. Returns the new head.
@@ -374,7 +386,7 @@ impl ChangeGroup<'_> {
         ledger: &LedgerId,
         record: &mut LedgerRecord,
         entry: &Entry,
-    ) -> Result<Head> {
+    ) -> Result<ChainHead> {
         self.check_new(ledger, entry)?;
         if let Some(segment) = entry.segment() {
             self.numbers.insert((ledger.clone(), SegmentNumber(segment.number)));

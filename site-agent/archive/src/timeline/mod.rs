@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use media::proof;
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, RangeSet, Replicate, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, RangeSet, ReplicationMode, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 use crate::coverage::{
-    Conflict, GapEntry, Recording, Span, SpanKind, StreamHistory, Tail, TimelineLocation, Tombstone,
-    conflicts, cover,
+    GapEntry, RecordedSegment, RecordingOverlap, Span, SpanKind, StreamHistory, TimelineLocation, Tombstone,
+    UnfinishedSegment, conflicts, coverage_spans,
 };
 use crate::store::{Archive, Result, StoredEntry};
-use crate::tails::Tails;
+use crate::unfinished::UnfinishedSegments;
 
 use runs::SiteRuns;
 
@@ -26,7 +26,7 @@ pub struct Timeline {
     /// after the clock was set back.
     pub hidden: usize,
     /// Times for which the site's own recorder has two recordings.
-    pub conflicts: Vec<Conflict>,
+    pub conflicts: Vec<RecordingOverlap>,
     /// Times at which frames of the camera were lost. The picture may be damaged until the next keyframe.
     pub frames_lost: Vec<(UnixMicros, UnixMicros)>,
     /// How far the recording machine's clock was ahead of the times in the entries, if it was wrong.
@@ -41,7 +41,7 @@ pub struct RuntimeContext {
     /// See [`StreamHistory::unrecorded`].
     pub unrecorded: Option<(UnixMicros, GapCause, String)>,
     pub viewpoint: TimelineLocation,
-    pub replicate: Replicate,
+    pub replicate: ReplicationMode,
     /// Is the stream currently supposed to be recorded, according to its site?
     pub configured: bool,
     pub now: UnixMicros,
@@ -50,7 +50,7 @@ pub struct RuntimeContext {
 /// The timeline of `from..to`.
 pub fn timeline(
     archive: &Archive,
-    tails: &dyn Tails,
+    tails: &dyn UnfinishedSegments,
     (site, stream): (&SiteId, &StreamId),
     range: (UnixMicros, UnixMicros),
     present: RuntimeContext,
@@ -61,7 +61,7 @@ pub fn timeline(
 /// Like [`timeline`], with runs that were already read.
 pub fn timeline_of(
     (archive, runs): (&Archive, &SiteRuns<'_>),
-    tails: &dyn Tails,
+    tails: &dyn UnfinishedSegments,
     (site, stream): (&SiteId, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
     present: RuntimeContext,
@@ -98,9 +98,14 @@ pub fn timeline_of(
     })?;
     let open = open.into_iter().filter(|tail| !committed.contains(&(tail.ledger.clone(), tail.segment)));
     known.tails = open
-        .map(|tail| Tail { ledger: tail.ledger, segment: tail.segment, start: tail.start, end: tail.end })
+        .map(|tail| UnfinishedSegment {
+            ledger: tail.ledger,
+            segment: tail.segment,
+            start: tail.start,
+            end: tail.end,
+        })
         .collect();
-    let spans = cover(&known, from, to);
+    let spans = coverage_spans(&known, from, to);
     let hidden = hidden(&known, &spans);
     let conflicts = conflicts(&known, from, to);
     let frames_lost = frames_lost(&damage, &spans);
@@ -139,7 +144,7 @@ fn take(known: &mut StreamHistory, located: StoredEntry) {
     let StoredEntry { ledger, seq, start, end, entry, held, damaged, away, acked, missing, gone, .. } =
         located;
     if let Some(segment) = entry.segment() {
-        known.recordings.push(Recording {
+        known.recordings.push(RecordedSegment {
             ledger,
             seq,
             segment: SegmentNumber(segment.number),

@@ -8,7 +8,7 @@ use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, Seq, SiteId, StreamId, UnixMicros, proto};
 
-use crate::coverage::{Run, RunEnd, SETTLES_AFTER};
+use crate::coverage::{RecorderRun, RunEnd, SETTLES_AFTER};
 use crate::store::{Archive, LedgerRecord, Result};
 
 /// How many entries to search backwards for the last segment or gap; there may be other events after it.
@@ -50,8 +50,8 @@ struct OwnRun {
 }
 
 /// The runs that explain a range of a stream.
-pub struct Runs {
-    pub of_stream: Vec<Run>,
+pub struct RecorderRuns {
+    pub of_stream: Vec<RecorderRun>,
     /// See [`crate::coverage::StreamHistory::runs_without`].
     pub without: Vec<UnixMicros>,
 }
@@ -117,7 +117,7 @@ impl<'a> SiteRuns<'a> {
         (from, to): (UnixMicros, UnixMicros),
         configured: bool,
         now: UnixMicros,
-    ) -> Result<Runs> {
+    ) -> Result<RecorderRuns> {
         let mut ledgers: Vec<_> = self.ledgers.get(stream).into_iter().flatten().collect();
         ledgers.retain(|ledger| ledger.opened < to);
         let mut origins: BTreeSet<_> = ledgers.iter().map(|ledger| ledger.id.origin).collect();
@@ -154,12 +154,12 @@ impl<'a> SiteRuns<'a> {
             run.opened < to && !may_record && !origins.contains(origin)
         });
         let without = without.map(|(_, run)| run.opened).collect();
-        Ok(Runs { of_stream: runs, without })
+        Ok(RecorderRuns { of_stream: runs, without })
     }
 
     /// `None` if it has never recorded: retention also opens ledgers, for cameras that don't exist any
     /// more.
-    fn run(&self, ledger: &Ledger, now: UnixMicros) -> Result<Option<Run>> {
+    fn run(&self, ledger: &Ledger, now: UnixMicros) -> Result<Option<RecorderRun>> {
         let words = self.last_words(ledger)?;
         // A recorder has written its first entry by then.
         let is_silent = ledger.ended || now.since(ledger.opened) > SETTLES_AFTER;
@@ -181,7 +181,13 @@ impl<'a> SiteRuns<'a> {
             Some(_) => Some(RunEnd::Stopped),
             None => ledger.ended.then_some(RunEnd::Crashed),
         };
-        Ok(Some(Run { ledger: ledger.id.clone(), opened: ledger.opened, last, end, by_site: ledger.by_site }))
+        Ok(Some(RecorderRun {
+            ledger: ledger.id.clone(),
+            opened: ledger.opened,
+            last,
+            end,
+            by_site: ledger.by_site,
+        }))
     }
 
     /// When any stream of a run was stopped without writing anything afterwards.

@@ -29,7 +29,7 @@ pub use verify::{Report, verify_export};
 
 /// The content of the proof.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Document {
+pub struct ProofDocument {
     /// Version of this format.
     pub format: u32,
     pub site: SiteId,
@@ -150,7 +150,7 @@ pub fn uncovered(range: (i64, i64), covered: impl IntoIterator<Item = (i64, i64)
 /// The state of a gap for which there is a damaged recording.
 pub const DAMAGED: &str = "damaged";
 
-impl Document {
+impl ProofDocument {
     /// The current version.
     pub const FORMAT: u32 = 2;
 

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::io::Read;
 
 use serde::Serialize;
-use wire::chain::Head;
+use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::Segment;
 use wire::{LedgerId, OriginId, SegmentNumber, Seq, UnixMicros};
 
 use super::file::{ExportContents, read};
 use super::{
-    DAMAGED, Document, ProvenConflict, ProvenGap, ProvenSegment, fragment_times, original_name, rfc3339,
+    DAMAGED, ProofDocument, ProvenConflict, ProvenGap, ProvenSegment, fragment_times, original_name, rfc3339,
     uncovered, unhex,
 };
 use crate::export::RecordedFragment;
@@ -72,7 +72,7 @@ pub fn verify_export(file: impl Read) -> Report {
     check.report.fragments = found.fragments.len();
     let readable = found.fragments.iter().flatten();
     check.report.frames = readable.map(|fragment| fragment.info.video_frames as usize).sum();
-    let document = match found.proof.as_deref().map(Document::decode) {
+    let document = match found.proof.as_deref().map(ProofDocument::decode) {
         None => Err("the file contains no proof".to_owned()),
         Some(Err(error)) => Err(format!("can't read the proof: {error}")),
         Some(Ok(document)) => Ok(document),
@@ -110,7 +110,7 @@ fn read_until(found: &ExportContents) -> String {
 struct Check {
     report: Report,
     /// The heads before and after each entry.
-    links: BTreeMap<(OriginId, Seq), (Head, Head)>,
+    links: BTreeMap<(OriginId, Seq), (ChainHead, ChainHead)>,
     /// The number of fragments that have no hash in their entries.
     early_fragments: usize,
     /// The number of segments whose entries don't contain the site.
@@ -138,7 +138,7 @@ impl Check {
         self.problems((1..).zip(&found.fragments).filter_map(wrong));
     }
 
-    fn describe(&mut self, document: &Document) {
+    fn describe(&mut self, document: &ProofDocument) {
         self.report.stream = format!("{}/{}", document.site, document.stream);
         (self.report.from_us, self.report.to_us) = (document.from_us, document.to_us);
         self.report.gaps.clone_from(&document.gaps);
@@ -146,7 +146,7 @@ impl Check {
         self.report.segments = document.segments.len();
     }
 
-    fn document(&mut self, document: &Document, found: &ExportContents) {
+    fn document(&mut self, document: &ProofDocument, found: &ExportContents) {
         let mut fragments = (1..).zip(&found.fragments);
         let mut times = None;
         for segment in &document.segments {
@@ -179,7 +179,7 @@ impl Check {
     }
 
     /// Everything that was requested must be in the file, in the correct order, or be listed as a gap.
-    fn range(&mut self, document: &Document) {
+    fn range(&mut self, document: &ProofDocument) {
         let shown = document.segments.iter().map(|segment| segment.shown_us);
         if shown.clone().zip(shown.clone().skip(1)).any(|(before, next)| next.0 < before.1) {
             self.problem("the file's fragments are not in chronological order".to_owned());
@@ -194,12 +194,12 @@ impl Check {
 
     /// The duration in the header was written before the fragments were read. It may only be too long if
     /// some of them were damaged.
-    fn length(&mut self, document: &Document, found: &ExportContents) {
+    fn length(&mut self, document: &ProofDocument, found: &ExportContents) {
         let Some(end) = &found.end else { return };
         let shortened = document.gaps.iter().any(|gap| gap.state == DAMAGED);
         let is_right = end
             .announced_90k
-            .is_none_or(|said| said == end.duration_90k || (shortened && said > end.duration_90k));
+            .is_none_or(|claimed| claimed == end.duration_90k || (shortened && claimed > end.duration_90k));
         if !is_right {
             self.problem("the duration in the file's header differs from that of its fragments".to_owned());
         }
@@ -209,7 +209,7 @@ impl Check {
     /// error if nothing about the segment can be verified.
     fn segment<'a>(
         &mut self,
-        document: &Document,
+        document: &ProofDocument,
         segment: &ProvenSegment,
         fragments: &mut impl Iterator<Item = (usize, &'a Result<RecordedFragment, String>)>,
     ) -> Result<((i64, i64), Vec<String>), String> {
@@ -283,10 +283,11 @@ impl Check {
         segment: &ProvenSegment,
         entry: &Entry,
     ) -> Result<Vec<String>, String> {
-        let before = segment.head_before.as_deref().and_then(unhex).and_then(|head| Head::from_bytes(&head));
+        let before =
+            segment.head_before.as_deref().and_then(unhex).and_then(|head| ChainHead::from_bytes(&head));
         let before = before.ok_or("its position in the hash chain is missing")?;
         let mut problems = Vec::new();
-        if seq == Seq(0) && before != Head::genesis(ledger) {
+        if seq == Seq(0) && before != ChainHead::genesis(ledger) {
             problems.push("the hash chain doesn't begin with this ledger's name".to_owned());
         }
         let link = (before, before.after(entry.bytes()));
@@ -353,7 +354,7 @@ impl Check {
     fn chains(&mut self) {
         let mut problems = Vec::new();
         let mut heads: BTreeMap<OriginId, LedgerHead> = BTreeMap::new();
-        let mut last: Option<((OriginId, Seq), Head)> = None;
+        let mut last: Option<((OriginId, Seq), ChainHead)> = None;
         for (&(origin, seq), (before, after)) in &self.links {
             if let Some(((origin_before, seq_before), head)) = last
                 && origin_before == origin

@@ -17,7 +17,7 @@ pub struct ScannedFragment {
 
 /// The intact part of a file.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Scan {
+pub struct IntactPrefix {
     /// If the header is damaged, nothing else can be used.
     pub header: Option<Header>,
     /// The length of the header, 0 if it is damaged.
@@ -35,7 +35,7 @@ pub struct Scan {
 /// Finds the intact part at the start of a file, which may begin with any fragment of a segment. Only
 /// checksums are verified; use [`parse_fragment`](super::parse_fragment) and `frames_hash` to verify the
 /// contents.
-pub fn scan(file: &[u8]) -> Scan {
+pub fn scan(file: &[u8]) -> IntactPrefix {
     let header = Header::parse(file).ok();
     let header_bytes = header.as_ref().map_or(0, |header| header.data.len());
     let mut fragments: Vec<ScannedFragment> = Vec::new();
@@ -48,7 +48,7 @@ pub fn scan(file: &[u8]) -> Scan {
         fragments.push(ScannedFragment { offset: valid_bytes, bytes: found.bytes, info: found.info });
         valid_bytes += found.bytes;
     }
-    Scan {
+    IntactPrefix {
         header_hash: header.as_ref().map_or([0; 32], |header| header.hash),
         header,
         header_bytes,
@@ -109,14 +109,14 @@ fn named(header: &Header, mut segment: Segment) -> Segment {
 /// Builds a segment and its entry from individual fragments, for example those after a missing one. The
 /// file consists of the header and all accepted fragments.
 #[derive(Debug)]
-pub struct Reassembly {
+pub struct SegmentAssembler {
     header: Header,
     index: SegmentIndex,
     hasher: blake3::Hasher,
     last: Option<FragmentBox>,
 }
 
-impl Reassembly {
+impl SegmentAssembler {
     pub fn begin(number: SegmentNumber, header: &[u8]) -> Result<Self, ReadError> {
         let mut hasher = blake3::Hasher::new();
         hasher.update(header);

@@ -16,7 +16,7 @@ use wire::proto::Segment;
 use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros};
 
 use crate::VIDEO_TIMESCALE;
-use crate::frame::{Arrival, AudioFrame, AudioTrack, VideoFrame, VideoTrack};
+use crate::frame::{ArrivalTime, AudioFrame, AudioTrack, VideoFrame, VideoTrack};
 use crate::header::nominal_duration;
 use crate::sample::Sample;
 use crate::timeline::{AudioClock, VideoClock, ticks};
@@ -42,16 +42,16 @@ pub struct SegmenterConfig {
 
 /// What has to be written.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Output {
+pub enum SegmenterOutput {
     /// The next bytes of a segment file.
-    Part(Part),
+    Part(SegmentPart),
     /// The file is complete. This is its entry.
     Closed(Box<Segment>),
 }
 
 /// The next bytes of a segment file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub struct SegmentPart {
     pub segment: SegmentNumber,
     /// 0 for the header, n for the nth fragment.
     pub part: u32,
@@ -59,9 +59,9 @@ pub struct Part {
     /// BLAKE3 of the file up to the end of this part.
     pub running_hash: [u8; 32],
     /// When its first frame arrived. For a header: the frame for which it was created.
-    pub first_arrival: Arrival,
+    pub first_arrival: ArrivalTime,
     /// When its last video frame arrived.
-    pub last_arrival: Arrival,
+    pub last_arrival: ArrivalTime,
     /// 0 for a header.
     pub video_frames: u32,
     /// Does it begin with a keyframe? False for a header.
@@ -70,9 +70,9 @@ pub struct Part {
 
 /// The video of a fragment so far, for viewers who don't want to wait for its end.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Preview {
+pub struct FragmentPreview {
     pub segment: SegmentNumber,
-    /// The number that the fragment has as a [`Part`].
+    /// The number that the fragment has as a [`SegmentPart`].
     pub part: u32,
     /// When its first frame arrived.
     pub start: UnixMicros,
@@ -89,7 +89,7 @@ pub struct Segmenter {
     audio_clock: AudioClock,
     next_number: SegmentNumber,
     open: Option<OpenSegment>,
-    last_recorded: Option<Arrival>,
+    last_recorded: Option<ArrivalTime>,
     /// Were frames lost since the last keyframe?
     frames_lost: bool,
     clock_offset_us: Option<i64>,
@@ -138,7 +138,7 @@ impl Segmenter {
     ///
     /// This can also be called when parameters change within a connection, but [`Self::parameters`] keeps
     /// the camera's timing.
-    pub fn connected(&mut self, video: VideoTrack, audio: Option<AudioTrack>) -> Vec<Output> {
+    pub fn connected(&mut self, video: VideoTrack, audio: Option<AudioTrack>) -> Vec<SegmenterOutput> {
         let outputs = self.cut();
         self.video_clock.reset();
         self.audio_clock.reset();
@@ -148,7 +148,7 @@ impl Segmenter {
 
     /// Sets the parameters within a connection, before the keyframe that they apply to. Closes the open
     /// segment if they have changed. The origin of timestamps stays the same.
-    pub fn parameters(&mut self, video: VideoTrack, audio: Option<AudioTrack>) -> Vec<Output> {
+    pub fn parameters(&mut self, video: VideoTrack, audio: Option<AudioTrack>) -> Vec<SegmenterOutput> {
         let outputs = match &self.tracks {
             Some((old_video, old_audio)) if *old_video == video && *old_audio == audio => return Vec::new(),
             _ => self.cut(),
@@ -168,7 +168,7 @@ impl Segmenter {
 
     /// Adds the next video frame, in decoding order. If no segment is open, frames are dropped until a
     /// keyframe.
-    pub fn video(&mut self, mut frame: VideoFrame) -> Vec<Output> {
+    pub fn video(&mut self, mut frame: VideoFrame) -> Vec<SegmenterOutput> {
         let mut outputs = Vec::new();
         if frame.data.is_empty() {
             return outputs;
@@ -215,7 +215,7 @@ impl Segmenter {
     }
 
     /// Adds the next audio frame to the open fragment. Dropped if there is none.
-    pub fn audio(&mut self, frame: AudioFrame) -> Vec<Output> {
+    pub fn audio(&mut self, frame: AudioFrame) -> Vec<SegmenterOutput> {
         let Some((_, Some(track))) = &self.tracks else { return Vec::new() };
         let fragment = self.open.as_mut().and_then(|segment| segment.fragment.as_mut());
         let now = self.video_clock.at_arrival(frame.arrival);
@@ -243,12 +243,12 @@ impl Segmenter {
 
     /// Closes the open fragment and segment, at the end of a connection or of recording. Frames are dropped
     /// until the next keyframe.
-    pub fn cut(&mut self) -> Vec<Output> {
+    pub fn cut(&mut self) -> Vec<SegmenterOutput> {
         self.close_segment(None)
     }
 
     /// The open fragment, without its last frame, whose duration isn't known yet. Frames aren't copied.
-    pub fn preview(&self) -> Option<Preview> {
+    pub fn preview(&self) -> Option<FragmentPreview> {
         self.open.as_ref()?.preview()
     }
 
@@ -263,12 +263,12 @@ impl Segmenter {
     }
 
     /// When the last recorded video frame arrived.
-    pub fn last_frame_at(&self) -> Option<Arrival> {
+    pub fn last_frame_at(&self) -> Option<ArrivalTime> {
         self.last_recorded
     }
 
     /// Closes the open fragment, and possibly the segment, if `frame` must not be added to it.
-    fn make_room(&mut self, frame: &VideoFrame, time: i64, clock_was_set: bool) -> Vec<Output> {
+    fn make_room(&mut self, frame: &VideoFrame, time: i64, clock_was_set: bool) -> Vec<SegmenterOutput> {
         let Some(segment) = &self.open else { return Vec::new() };
         let Some(fragment) = &segment.fragment else { return Vec::new() };
         let next = Some((time, frame.arrival.wall));
@@ -290,7 +290,7 @@ impl Segmenter {
             || fragment.bytes() + frame.data.len() > FRAGMENT_BYTES_MAX
     }
 
-    fn begin_segment(&mut self, time: i64, arrival: Arrival) -> Option<Output> {
+    fn begin_segment(&mut self, time: i64, arrival: ArrivalTime) -> Option<SegmenterOutput> {
         let (video, audio) = self.tracks.as_ref()?;
         let number = self.next_number;
         self.next_number.0 += 1;
@@ -300,25 +300,25 @@ impl Segmenter {
             OpenSegment::begin(number, (video, audio.as_ref()), (time, arrival), target);
         segment.clock_offset_us = self.clock_offset_us;
         self.open = Some(segment);
-        Some(Output::Part(header))
+        Some(SegmenterOutput::Part(header))
     }
 
-    fn close_fragment(&mut self, next: Option<(i64, UnixMicros)>) -> Vec<Output> {
+    fn close_fragment(&mut self, next: Option<(i64, UnixMicros)>) -> Vec<SegmenterOutput> {
         let Some(segment) = &mut self.open else { return Vec::new() };
         let Some(fragment) = segment.fragment.take() else { return Vec::new() };
         match segment.close_fragment(fragment, next, &self.identity) {
             Some((part, end)) => {
                 self.video_clock.close(end);
-                vec![Output::Part(part)]
+                vec![SegmenterOutput::Part(part)]
             }
             None => Vec::new(),
         }
     }
 
-    fn close_segment(&mut self, next: Option<(i64, UnixMicros)>) -> Vec<Output> {
+    fn close_segment(&mut self, next: Option<(i64, UnixMicros)>) -> Vec<SegmenterOutput> {
         let mut outputs = self.close_fragment(next);
         if let Some(segment) = self.open.take() {
-            outputs.push(Output::Closed(Box::new(segment.finish())));
+            outputs.push(SegmenterOutput::Closed(Box::new(segment.finish())));
         }
         outputs
     }
@@ -326,7 +326,7 @@ impl Segmenter {
 
 /// Has `duration` passed? Normally by media time. If a camera's clock has stopped, by arrival time, which
 /// allows for twice the duration because of network delays.
-fn lasts((from, arrived): (i64, Arrival), (to, arrives): (i64, Arrival), duration: Duration) -> bool {
+fn lasts((from, arrived): (i64, ArrivalTime), (to, arrives): (i64, ArrivalTime), duration: Duration) -> bool {
     let us = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
     to - from >= ticks(us, VIDEO_TIMESCALE)
         || arrives.boot_us.saturating_sub(arrived.boot_us) >= us.saturating_mul(2)

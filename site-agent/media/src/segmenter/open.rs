@@ -6,9 +6,9 @@ use bytes::Bytes;
 use wire::proto::{FragmentBox, Ledger, Segment};
 use wire::{SegmentNumber, UnixMicros};
 
-use super::{Part, Preview};
+use super::{FragmentPreview, SegmentPart};
 use crate::fragment;
-use crate::frame::{Arrival, AudioTrack, VideoCodec, VideoFrame, VideoTrack};
+use crate::frame::{ArrivalTime, AudioTrack, VideoCodec, VideoFrame, VideoTrack};
 use crate::header::{codecs, segment_header};
 use crate::index::SegmentIndex;
 use crate::sample::{Sample, samples_hash};
@@ -24,7 +24,7 @@ pub(super) struct Identity {
 pub(super) struct OpenSegment {
     pub(super) number: SegmentNumber,
     /// Media time and arrival of the first frame.
-    pub(super) began: (i64, Arrival),
+    pub(super) began: (i64, ArrivalTime),
     /// The intended duration.
     pub(super) target: Duration,
     pub(super) fragment: Option<OpenFragment>,
@@ -43,9 +43,9 @@ impl OpenSegment {
     pub(super) fn begin(
         number: SegmentNumber,
         (video, audio): (&VideoTrack, Option<&AudioTrack>),
-        began: (i64, Arrival),
+        began: (i64, ArrivalTime),
         target: Duration,
-    ) -> (Self, Part) {
+    ) -> (Self, SegmentPart) {
         let header = segment_header(video, audio);
         let mut segment = Self {
             number,
@@ -69,12 +69,12 @@ impl OpenSegment {
         self.index.fragments()
     }
 
-    pub(super) fn preview(&self) -> Option<Preview> {
+    pub(super) fn preview(&self) -> Option<FragmentPreview> {
         let fragment = self.fragment.as_ref()?;
         let (mut video, _) = fragment.decode_times(None, self.last_duration);
         video.pop();
         let (part, start) = (u32::try_from(self.fragments() + 1).ok()?, fragment.began()?.1.wall);
-        (!video.is_empty()).then_some(Preview { segment: self.number, part, start, video })
+        (!video.is_empty()).then_some(FragmentPreview { segment: self.number, part, start, video })
     }
 
     /// Closes a fragment and returns it with the decode time of its end. `next` is the media time and
@@ -84,7 +84,7 @@ impl OpenSegment {
         fragment: OpenFragment,
         next: Option<(i64, UnixMicros)>,
         identity: &Identity,
-    ) -> Option<(Part, i64)> {
+    ) -> Option<(SegmentPart, i64)> {
         let (first, last) = (fragment.video.first()?.clone(), fragment.video.last()?.0.arrival);
         let first = first.0;
         let (video, end) = fragment.decode_times(next.map(|(time, _)| time), self.last_duration);
@@ -125,9 +125,15 @@ impl OpenSegment {
         Some((self.part(data, (first.arrival, last), info.video_frames, info.key), end))
     }
 
-    fn part(&mut self, data: Bytes, (first, last): (Arrival, Arrival), video_frames: u32, key: bool) -> Part {
+    fn part(
+        &mut self,
+        data: Bytes,
+        (first, last): (ArrivalTime, ArrivalTime),
+        video_frames: u32,
+        key: bool,
+    ) -> SegmentPart {
         self.hasher.update(&data);
-        Part {
+        SegmentPart {
             segment: self.number,
             part: u32::try_from(self.fragments()).unwrap_or(u32::MAX),
             data,
@@ -161,7 +167,7 @@ impl OpenFragment {
     }
 
     /// Media time and arrival of the first frame.
-    pub(super) fn began(&self) -> Option<(i64, Arrival)> {
+    pub(super) fn began(&self) -> Option<(i64, ArrivalTime)> {
         self.video.first().map(|(frame, time)| (*time, frame.arrival))
     }
 

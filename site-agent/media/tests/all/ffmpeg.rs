@@ -28,10 +28,10 @@ pub(crate) fn count_frames(file: &Path, stream: &str) -> usize {
 
 /// One column of what ffprobe says of every packet or frame.
 pub(crate) fn column(file: &Path, stream: &str, entry: &str) -> Vec<i64> {
-    let said =
+    let printed =
         run("ffprobe", &["-select_streams", stream, "-show_entries", entry, "-of", "csv=p=0", path(file)]);
     let first = |line: &str| line.split(',').next().and_then(|text| text.trim().parse().ok());
-    said.lines().filter_map(first).collect()
+    printed.lines().filter_map(first).collect()
 }
 
 /// Decodes everything.
@@ -143,7 +143,7 @@ impl Clip {
     }
 
     /// Sends everything through a new connection that begins `start_us` after boot.
-    pub(crate) fn send(&self, segmenter: &mut Segmenter, start_us: u64) -> Vec<Output> {
+    pub(crate) fn send(&self, segmenter: &mut Segmenter, start_us: u64) -> Vec<SegmenterOutput> {
         let mut outputs = segmenter.connected(self.video.clone(), self.audio.clone());
         let rate = self.audio.as_ref().map_or(1, |audio| i64::from(audio.clock_rate));
         let mut sounds = self.sounds.iter().peekable();

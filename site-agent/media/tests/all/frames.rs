@@ -46,8 +46,8 @@ pub(crate) fn alaw() -> AudioTrack {
     AudioTrack { codec: AudioCodec::Alaw, clock_rate: 8000, channels: 1, rfc6381: String::new() }
 }
 
-pub(crate) fn arrival(boot_us: u64) -> Arrival {
-    Arrival { wall: UnixMicros(START_US + i64::try_from(boot_us).unwrap()), boot_us }
+pub(crate) fn arrival(boot_us: u64) -> ArrivalTime {
+    ArrivalTime { wall: UnixMicros(START_US + i64::try_from(boot_us).unwrap()), boot_us }
 }
 
 /// A frame that arrives at `boot_us`.
@@ -71,7 +71,7 @@ pub(crate) fn audio(pts: i64, boot_us: u64) -> AudioFrame {
 
 /// Feeds frame `number` of a camera with 25 frames per second, every `gop`-th a keyframe, and the sound
 /// of the time until the next one.
-pub(crate) fn tick(segmenter: &mut Segmenter, number: u64, gop: u64, zero: i64) -> Vec<Output> {
+pub(crate) fn tick(segmenter: &mut Segmenter, number: u64, gop: u64, zero: i64) -> Vec<SegmenterOutput> {
     let (index, boot_us) = (i64::try_from(number).unwrap(), number * 40_000);
     let mut outputs = segmenter.video(video(zero + index * 3600, number.is_multiple_of(gop), boot_us, 50));
     for half in 0..2 {
@@ -84,7 +84,7 @@ pub(crate) fn tick(segmenter: &mut Segmenter, number: u64, gop: u64, zero: i64) 
 /// A segment file with its entry, put together from outputs.
 pub(crate) struct File {
     pub(crate) entry: Segment,
-    pub(crate) parts: Vec<Part>,
+    pub(crate) parts: Vec<SegmentPart>,
 }
 
 impl File {
@@ -103,17 +103,17 @@ impl File {
 }
 
 /// Checks the order of outputs, and makes files of them.
-pub(crate) fn files(outputs: Vec<Output>) -> Vec<File> {
+pub(crate) fn files(outputs: Vec<SegmenterOutput>) -> Vec<File> {
     let mut files = Vec::new();
-    let mut parts: Vec<Part> = Vec::new();
+    let mut parts: Vec<SegmentPart> = Vec::new();
     for output in outputs {
         match output {
-            Output::Part(part) => {
+            SegmenterOutput::Part(part) => {
                 assert_eq!(part.segment.0, files.len() as u64, "segments are numbered densely");
                 assert_eq!(part.part as usize, parts.len(), "parts come in order");
                 parts.push(part);
             }
-            Output::Closed(entry) => {
+            SegmenterOutput::Closed(entry) => {
                 assert_eq!(entry.number, files.len() as u64);
                 assert!(parts.len() >= 2, "a header and a fragment");
                 files.push(File { entry: *entry, parts: std::mem::take(&mut parts) });

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use media::export::{exported_fragments, find_proof};
 use media::nal::{coded_slices, parameter_sets};
-use media::read::{Header, Reassembly, parse_fragment, rebuild, scan};
+use media::read::{Header, SegmentAssembler, parse_fragment, rebuild, scan};
 use media::*;
 use proptest::prelude::*;
 use wire::SegmentNumber;
@@ -80,7 +80,7 @@ fn what_lies_behind_a_hole_is_a_segment_of_its_own() {
     outputs.extend(segmenter.cut());
     let file = files(outputs).remove(0);
     let parts: Vec<&[u8]> = file.parts.iter().map(|part| &part.data[..]).collect();
-    let mut pieces = Reassembly::begin(SegmentNumber(7), parts[0]).unwrap();
+    let mut pieces = SegmentAssembler::begin(SegmentNumber(7), parts[0]).unwrap();
     assert!(pieces.push(&parts[2][1..]).is_err());
     pieces.push(parts[2]).unwrap();
     assert!(pieces.push(parts[4]).is_err(), "another hole");

@@ -143,8 +143,8 @@ fn the_first_segment_has_its_own_length_whatever_its_number() {
     let mut outputs = segmenter.connected(video_track(320), None);
     (0..200).for_each(|n| outputs.extend(tick(&mut segmenter, n, 25, 0)));
     let closed = outputs.iter().filter_map(|output| match output {
-        Output::Closed(entry) => Some((entry.number, (entry.end_us - entry.start_us) / 1_000_000)),
-        Output::Part(_) => None,
+        SegmenterOutput::Closed(entry) => Some((entry.number, (entry.end_us - entry.start_us) / 1_000_000)),
+        SegmenterOutput::Part(_) => None,
     });
     assert_eq!(closed.collect::<Vec<_>>(), [(7, 2), (8, 4)]);
 }

@@ -6,4 +6,4 @@ pub(crate) mod onvif;
 
 pub use address::{AddressError, AddressRange, AllowedAddresses, RangeError};
 pub use log_ins::{LoginBudget, LoginLimiter};
-pub use onvif::Onvif;
+pub use onvif::OnvifClient;

@@ -17,7 +17,7 @@ const MESSAGE_CHARS_MAX: usize = 240;
 
 /// Why a camera delivers no frames, distinguished by what an operator has to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Problem {
+pub enum CameraFailureKind {
     /// It is unreachable, responds incorrectly, or has stopped sending.
     Down,
     /// It refuses the login, or requires one and none is configured.
@@ -36,7 +36,7 @@ pub enum Problem {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Failure {
     pub(super) cause: GapCause,
-    pub(super) problem: Problem,
+    pub(super) problem: CameraFailureKind,
     pub(super) retry: RetryDelay,
     pub(super) detail: String,
 }
@@ -75,7 +75,7 @@ impl FailureContext {
 
     /// The login was not attempted.
     pub(super) fn denied(&self, why: LoginDenied) -> Failure {
-        self.refused(Problem::LogInRefused, RetryDelay::Long, &why.to_string())
+        self.refused(CameraFailureKind::LogInRefused, RetryDelay::Long, &why.to_string())
     }
 
     /// The TCP connection failed, so another address of the camera may work.
@@ -91,8 +91,8 @@ impl FailureContext {
 
     pub(super) fn address_error(&self, why: &AddressError) -> Failure {
         let (problem, retry) = match why {
-            AddressError::NotAllowed(_) => (Problem::AddressNotAllowed, RetryDelay::Long),
-            _ => (Problem::Down, RetryDelay::Short),
+            AddressError::NotAllowed(_) => (CameraFailureKind::AddressNotAllowed, RetryDelay::Long),
+            _ => (CameraFailureKind::Down, RetryDelay::Short),
         };
         Failure { problem, retry, ..self.down(&format!("can't be connected to: {why}")) }
     }
@@ -137,43 +137,43 @@ impl FailureContext {
     }
 
     pub(super) fn unsupported(&self, what: &str) -> Failure {
-        let (cause, problem) = (GapCause::Unsupported, Problem::Unsupported);
+        let (cause, problem) = (GapCause::Unsupported, CameraFailureKind::Unsupported);
         Failure { cause, problem, retry: RetryDelay::Long, detail: format!("{} {what}", self.name) }
     }
 
     fn down(&self, what: &str) -> Failure {
-        let (cause, problem) = (GapCause::CameraDown, Problem::Down);
+        let (cause, problem) = (GapCause::CameraDown, CameraFailureKind::Down);
         Failure { cause, problem, retry: RetryDelay::Short, detail: format!("{} {what}", self.name) }
     }
 
-    fn refused(&self, problem: Problem, retry: RetryDelay, what: &str) -> Failure {
+    fn refused(&self, problem: CameraFailureKind, retry: RetryDelay, what: &str) -> Failure {
         Failure { cause: GapCause::CameraRefused, problem, retry, detail: format!("{} {what}", self.name) }
     }
 
     fn classify(&self, step: Step, status: Option<u16>, message: &str) -> Failure {
         match status {
             Some(401) if !self.has_credentials => self.refused(
-                Problem::LogInRefused,
+                CameraFailureKind::LogInRefused,
                 RetryDelay::AfterRefusal,
                 "requires a password (401), but none is configured: set username and password",
             ),
             Some(401) => self.refused(
-                Problem::LogInRefused,
+                CameraFailureKind::LogInRefused,
                 RetryDelay::AfterRefusal,
                 "refused the password (401): check username and password",
             ),
             Some(403) => self.refused(
-                Problem::LogInRefused,
+                CameraFailureKind::LogInRefused,
                 RetryDelay::AfterRefusal,
                 "denied access (403): check the user's permissions, and whether this address was locked out after failed logins",
             ),
             Some(404) => self.refused(
-                Problem::NoSuchStream,
+                CameraFailureKind::NoSuchStream,
                 RetryDelay::Short,
                 "has no stream at this path (404): check the path in its url",
             ),
             Some(code @ (453 | 503)) => self.refused(
-                Problem::NoSession,
+                CameraFailureKind::NoSession,
                 RetryDelay::NoSession,
                 &format!("has no session left ({code}): close other viewers, or record another of its streams"),
             ),

@@ -25,7 +25,7 @@ mod track;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use media::{Arrival, AudioFrame, AudioTrack, VideoFrame, VideoTrack};
+use media::{ArrivalTime, AudioFrame, AudioTrack, VideoFrame, VideoTrack};
 use tokio::sync::Notify;
 use wire::proto::GapCause;
 
@@ -33,21 +33,21 @@ use crate::access::onvif::Service;
 use crate::settings::Camera;
 use crate::stream::{Quirks, Stream};
 
-pub use crate::access::Onvif;
+pub use crate::access::OnvifClient;
 #[doc(hidden)]
 pub use crate::access::onvif::parse_all as onvif_answer;
 pub use crate::access::onvif::{Device, DeviceStreams, InspectError, VideoFormat, discover, inspect};
 pub use crate::access::{AddressError, AddressRange, AllowedAddresses, RangeError};
 pub use crate::access::{LoginBudget, LoginLimiter};
-pub use failure::Problem;
-pub use prepare::{Prepared, Unavailable, prepare, test_stream};
+pub use failure::CameraFailureKind;
+pub use prepare::{CameraUnavailable, DescribedSession, prepare, test_stream};
 pub use run::{run, run_reconfigurable};
-pub use sample::{Sample, sample};
+pub use sample::{StreamSample, sample};
 
 /// Timestamps for something that arrives now.
-pub(crate) fn arrival_now() -> Arrival {
+pub(crate) fn arrival_now() -> ArrivalTime {
     let (wall, boot_us) = wire::clock::wall_and_boot();
-    Arrival { wall, boot_us }
+    ArrivalTime { wall, boot_us }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,7 +66,7 @@ pub enum CameraEvent {
     /// A message of the camera's ONVIF metadata. The first ones, which describe the initial state, may come before
     /// [`CameraEvent::Connected`].
     Metadata {
-        arrival: Arrival,
+        arrival: ArrivalTime,
         /// `application/xml`, unless the camera compresses it.
         content_type: &'static str,
         body: Bytes,
@@ -80,7 +80,7 @@ pub enum CameraEvent {
         /// `CameraDown`, `CameraRefused` or `Unsupported`.
         cause: GapCause,
         /// More specific than `cause`.
-        problem: Problem,
+        problem: CameraFailureKind,
         /// What happened, at which URL, and what to do. Never contains credentials.
         detail: String,
     },
@@ -95,7 +95,7 @@ pub struct CameraTask {
     /// Whether to receive ONVIF metadata.
     pub metadata: bool,
     /// Used to request a keyframe when a session starts.
-    pub onvif: Option<Arc<Onvif>>,
+    pub onvif: Option<Arc<OnvifClient>>,
     pub addresses: AllowedAddresses,
     pub login_limiter: Arc<LoginLimiter>,
     /// Seed for the random delays between attempts.

@@ -12,19 +12,19 @@ use retina::client::SessionGroup;
 
 use super::CameraTask;
 use super::connect::{Described, describe};
-use super::failure::{Failure, FailureContext, Problem};
+use super::failure::{CameraFailureKind, Failure, FailureContext};
 
 /// Cameras close idle connections after about a minute, some sooner.
 const FRESH_FOR: Duration = Duration::from_secs(20);
 
 /// A connection to a camera after DESCRIBE.
-pub struct Prepared {
+pub struct DescribedSession {
     pub(super) group: Arc<SessionGroup>,
     session: Described,
     since: Instant,
 }
 
-impl Prepared {
+impl DescribedSession {
     /// The session, unless the camera has probably closed it.
     pub(super) fn fresh(self) -> Option<Described> {
         (wire::clock::now().saturating_duration_since(self.since) < FRESH_FOR).then_some(self.session)
@@ -33,8 +33,8 @@ impl Prepared {
 
 /// Why a camera can't be recorded.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unavailable {
-    pub problem: Problem,
+pub struct CameraUnavailable {
+    pub problem: CameraFailureKind,
     /// As in [`super::CameraEvent::Down`].
     pub detail: String,
 }
@@ -45,21 +45,21 @@ pub(super) fn group(task: &CameraTask) -> Arc<SessionGroup> {
 }
 
 /// Sends DESCRIBE and closes the connection.
-pub async fn test_stream(task: CameraTask) -> Result<(), Unavailable> {
+pub async fn test_stream(task: CameraTask) -> Result<(), CameraUnavailable> {
     let context = FailureContext::new(&task.stream.url, task.stream.credentials.is_some());
     let described = describe(&task, &context, &group(&task)).await;
     let video = described.and_then(|described| described.video(&context));
-    video.map(drop).map_err(|Failure { problem, detail, .. }| Unavailable { problem, detail })
+    video.map(drop).map_err(|Failure { problem, detail, .. }| CameraUnavailable { problem, detail })
 }
 
 /// Connects to a camera in advance. Doesn't retry: `None` if it fails.
-pub async fn prepare(task: CameraTask) -> Option<Prepared> {
+pub async fn prepare(task: CameraTask) -> Option<DescribedSession> {
     let group = self::group(&task);
     let context = FailureContext::new(&task.stream.url, task.stream.credentials.is_some());
     match describe(&task, &context, &group).await {
         Ok(session) => {
             crate::access::onvif::discover_in_background(task.onvif()); // the login was accepted
-            Some(Prepared { group, session, since: wire::clock::now() })
+            Some(DescribedSession { group, session, since: wire::clock::now() })
         }
         Err(failure) => {
             tracing::info!(stream = %task.stream.id, why = failure.detail, "Can't connect to the camera in advance");

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::StreamExt;
 use media::nal::begins_picture;
-use media::{Arrival, AudioFrame, AudioTrack, SenderReport, VideoFrame, VideoTrack};
+use media::{ArrivalTime, AudioFrame, AudioTrack, SenderReport, VideoFrame, VideoTrack};
 use retina::codec::CodecItem;
 use retina::rtcp::ReceivedCompoundPacket;
 use tokio::sync::mpsc;
@@ -152,7 +152,7 @@ impl Receiver<'_> {
         }
     }
 
-    async fn video(&mut self, frame: retina::codec::VideoFrame, arrival: Arrival) -> Result<(), Failure> {
+    async fn video(&mut self, frame: retina::codec::VideoFrame, arrival: ArrivalTime) -> Result<(), Failure> {
         self.last_frame = clock::now();
         self.blocked = Duration::ZERO;
         let lost = frame.loss() > 0 || std::mem::take(&mut self.frame_incomplete);
@@ -221,7 +221,7 @@ impl Receiver<'_> {
     }
 }
 
-fn audio_frame(frame: &retina::codec::AudioFrame, track: &AudioTrack, arrival: Arrival) -> AudioFrame {
+fn audio_frame(frame: &retina::codec::AudioFrame, track: &AudioTrack, arrival: ArrivalTime) -> AudioFrame {
     AudioFrame {
         pts: track::pts_in(frame.timestamp(), track.clock_rate),
         data: Bytes::copy_from_slice(frame.data()),

@@ -16,7 +16,7 @@ use super::connect::{connect, play};
 use super::failure::{Failure, FailureContext};
 use super::prepare::group;
 use super::receive::{SessionEnd, receive, send_event};
-use super::{CameraEvent, CameraTask, Prepared};
+use super::{CameraEvent, CameraTask, DescribedSession};
 use crate::access::onvif::KeyframeRequester;
 use crate::stream::quirks::UnassignedChannelData;
 
@@ -32,7 +32,7 @@ const PREPARED_TIMEOUT: Duration = Duration::from_secs(1);
 /// The first attempt uses the `prepared` connection, if given.
 pub async fn run(
     task: CameraTask,
-    prepared: Option<Prepared>,
+    prepared: Option<DescribedSession>,
     events: mpsc::Sender<CameraEvent>,
     cancel: CancellationToken,
 ) {
@@ -44,7 +44,7 @@ pub async fn run(
 /// requires a new one; without a session, a new login is tried immediately.
 pub async fn run_reconfigurable(
     mut tasks: watch::Receiver<Arc<CameraTask>>,
-    prepared: Option<Prepared>,
+    prepared: Option<DescribedSession>,
     events: mpsc::Sender<CameraEvent>,
     cancel: CancellationToken,
 ) {
@@ -62,7 +62,7 @@ pub async fn run_reconfigurable(
 
 async fn keep_connected(
     tasks: &mut watch::Receiver<Arc<CameraTask>>,
-    mut prepared: Option<Prepared>,
+    mut prepared: Option<DescribedSession>,
     group: &Arc<SessionGroup>,
     events: &mpsc::Sender<CameraEvent>,
 ) -> Infallible {
@@ -72,7 +72,7 @@ async fn keep_connected(
     loop {
         let task = tasks.borrow_and_update().clone();
         let context = FailureContext::new(&task.stream.url, task.stream.credentials.is_some());
-        let first = match prepared.take().and_then(Prepared::fresh) {
+        let first = match prepared.take().and_then(DescribedSession::fresh) {
             // If the camera has closed this connection, a new one is opened.
             Some(session) => tokio::time::timeout(PREPARED_TIMEOUT, play(&task, &context, session))
                 .await

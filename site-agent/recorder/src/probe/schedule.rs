@@ -10,7 +10,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use wire::{StreamId, UnixMicros};
 
-use crate::camera::{Problem, Unavailable};
+use crate::camera::{CameraFailureKind, CameraUnavailable};
 use crate::stream::Stream;
 
 /// Delay after a successful test. All delays are randomly prolonged, up to twice as long.
@@ -27,7 +27,7 @@ pub struct TrialResult {
     /// When a test last succeeded.
     pub last_success: Option<UnixMicros>,
     /// `None` if the last test succeeded.
-    pub failure: Option<Unavailable>,
+    pub failure: Option<CameraUnavailable>,
 }
 
 /// The test schedule for the streams of one site.
@@ -72,16 +72,18 @@ impl Schedule {
         &mut self,
         (now, at): (Instant, UnixMicros),
         stream: &Stream,
-        outcome: Result<(), Unavailable>,
+        outcome: Result<(), CameraUnavailable>,
     ) {
         let known = self.streams.get_mut(&stream.id).filter(|known| known.stream.has_same_access(stream));
         let Some(known) = known else { return };
         let wait = match outcome.as_ref().map_err(|failure| failure.problem) {
             Ok(()) => RETEST_WORKING_AFTER,
-            Err(Problem::LogInRefused | Problem::Unsupported | Problem::AddressNotAllowed) => {
-                RETRY_REFUSED_AFTER
-            }
-            Err(Problem::Down | Problem::NoSuchStream | Problem::NoSession) => {
+            Err(
+                CameraFailureKind::LogInRefused
+                | CameraFailureKind::Unsupported
+                | CameraFailureKind::AddressNotAllowed,
+            ) => RETRY_REFUSED_AFTER,
+            Err(CameraFailureKind::Down | CameraFailureKind::NoSuchStream | CameraFailureKind::NoSession) => {
                 RETRY_FAILED_AFTER.saturating_mul(1 << known.failures.min(16)).min(RETRY_REFUSED_AFTER)
             }
         };
@@ -113,19 +115,19 @@ mod tests {
             id: "till-1/main".parse().unwrap(),
             url: "rtsp://10.0.0.5/main".parse().unwrap(),
             rate_bps: 1,
-            replicate: wire::Replicate::default(),
+            replicate: wire::ReplicationMode::default(),
             credentials: Some(Credentials { username: "viewer".to_owned(), password: Secret::new(password) }),
             connect_timeout: Duration::from_secs(5),
             quirks: Quirks::default(),
         }
     }
 
-    fn failed(problem: Problem) -> Result<(), Unavailable> {
-        Err(Unavailable { problem, detail: "why".to_owned() })
+    fn failed(problem: CameraFailureKind) -> Result<(), CameraUnavailable> {
+        Err(CameraUnavailable { problem, detail: "why".to_owned() })
     }
 
     /// The delays in seconds between tests that all have the same outcome.
-    fn waits(outcome: &Result<(), Unavailable>, count: usize) -> Vec<u64> {
+    fn waits(outcome: &Result<(), CameraUnavailable>, count: usize) -> Vec<u64> {
         let (mut schedule, began, stream) = (Schedule::new(SEED), wire::clock::now(), stream("a"));
         let mut second = 0;
         let mut wait = || {
@@ -145,9 +147,11 @@ mod tests {
         let hours = waits(&Ok(()), 20);
         assert!(hours.iter().all(|wait| (4 * 3600..=8 * 3600).contains(wait)), "{hours:?}");
         assert!(hours.windows(2).any(|pair| pair[0] != pair[1]), "not all cameras at once: {hours:?}");
-        let refused = waits(&failed(Problem::LogInRefused), 20);
+        let refused = waits(&failed(CameraFailureKind::LogInRefused), 20);
         assert!(refused.iter().all(|wait| (900..=1800).contains(wait)), "{refused:?}");
-        for problem in [Problem::Down, Problem::NoSuchStream, Problem::NoSession] {
+        for problem in
+            [CameraFailureKind::Down, CameraFailureKind::NoSuchStream, CameraFailureKind::NoSession]
+        {
             let waits = waits(&failed(problem), 9);
             let bases = [10, 20, 40, 80, 160, 320, 640, 900, 900];
             let near = |(wait, base): (&u64, u64)| (base..=2 * base + 1).contains(wait);
@@ -160,12 +164,12 @@ mod tests {
         let (mut schedule, now) = (Schedule::new(SEED), wire::clock::now());
         let (old, new) = (stream("wrong"), stream("right"));
         assert!(schedule.start_if_due(now, &old));
-        schedule.finished((now, UnixMicros(1)), &old, failed(Problem::LogInRefused));
+        schedule.finished((now, UnixMicros(1)), &old, failed(CameraFailureKind::LogInRefused));
         assert!(!schedule.start_if_due(now, &old));
         assert!(!schedule.start_if_due(now, &Stream { rate_bps: 9, ..old.clone() }), "that changes nothing");
         assert!(schedule.start_if_due(now, &new));
         assert_eq!(schedule.last_result(&new), None);
-        schedule.finished((now, UnixMicros(2)), &old, failed(Problem::LogInRefused));
+        schedule.finished((now, UnixMicros(2)), &old, failed(CameraFailureKind::LogInRefused));
         assert_eq!(schedule.last_result(&new), None, "that was the old one");
         schedule.finished((now, UnixMicros(3)), &new, Ok(()));
         let last = TrialResult { at: UnixMicros(3), last_success: Some(UnixMicros(3)), failure: None };
@@ -175,13 +179,15 @@ mod tests {
     #[test]
     fn it_is_known_when_it_last_worked() {
         let (mut schedule, now, stream) = (Schedule::new(SEED), wire::clock::now(), stream("a"));
-        for (at, outcome) in [(1, Ok(())), (2, failed(Problem::Down)), (3, failed(Problem::Down))] {
+        for (at, outcome) in
+            [(1, Ok(())), (2, failed(CameraFailureKind::Down)), (3, failed(CameraFailureKind::Down))]
+        {
             assert!(schedule.start_if_due(now + Duration::from_secs(at * 9 * 3600), &stream));
             let later = now + Duration::from_secs(at * 9 * 3600);
             schedule.finished((later, UnixMicros(i64::try_from(at).unwrap())), &stream, outcome);
         }
         let last = schedule.last_result(&stream).unwrap();
         assert_eq!((last.at, last.last_success), (UnixMicros(3), Some(UnixMicros(1))));
-        assert_eq!(last.failure.as_ref().unwrap().problem, Problem::Down);
+        assert_eq!(last.failure.as_ref().unwrap().problem, CameraFailureKind::Down);
     }
 }

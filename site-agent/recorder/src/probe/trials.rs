@@ -7,7 +7,7 @@ use tokio::task::JoinSet;
 use wire::clock;
 
 use super::schedule::{Schedule, TrialResult};
-use crate::camera::{CameraTask, Unavailable, test_stream};
+use crate::camera::{CameraTask, CameraUnavailable, test_stream};
 use crate::settings::Camera;
 use crate::stream::Stream;
 
@@ -17,7 +17,7 @@ static PERMITS: Semaphore = Semaphore::const_new(32);
 /// Tests the cameras of one site.
 pub struct CameraTester {
     schedule: Schedule,
-    running: JoinSet<(Stream, Result<(), Unavailable>)>,
+    running: JoinSet<(Stream, Result<(), CameraUnavailable>)>,
 }
 
 impl CameraTester {

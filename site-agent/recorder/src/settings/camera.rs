@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use archive::retention::plan::Policy;
+use archive::retention::plan::RetentionPolicy;
 
-use crate::access::{AllowedAddresses, LoginLimiter, Onvif};
+use crate::access::{AllowedAddresses, LoginLimiter, OnvifClient};
 use crate::stream::Stream;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -22,12 +22,12 @@ pub struct Camera {
     /// Whether the camera supports only one client at a time.
     pub single_session: bool,
     /// Used to request keyframes.
-    pub onvif: Option<Arc<Onvif>>,
+    pub onvif: Option<Arc<OnvifClient>>,
     /// For cameras of another site, empty until this machine's operator has allowed addresses.
     pub addresses: AllowedAddresses,
     pub login_limiter: Arc<LoginLimiter>,
     /// Overrides the archive's retention.
-    pub keep: Option<Policy>,
+    pub keep: Option<RetentionPolicy>,
     /// At least one; the first is the main stream.
     pub streams: Vec<Stream>,
 }

@@ -8,5 +8,5 @@ pub mod standby_config;
 
 pub use crate::stream::{Credentials, Quirks, Stream, quirks};
 pub use camera::Camera;
-pub use standby::{Drills, Standby, StandbyStream, Tier};
+pub use standby::{Drills, StandbySettings, StandbyStream, Tier};
 pub use standby_config::StandbyConfig;

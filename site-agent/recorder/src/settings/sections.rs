@@ -4,18 +4,18 @@ use std::collections::{HashMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use archive::retention::plan::Policy;
+use archive::retention::plan::RetentionPolicy;
 use archive::settings::keep;
 use serde::Deserialize;
-use service::config::check::{Check, Choice};
+use service::config::check::{EnumSetting, Validator};
 use service::config::values::{Flag, Integer, Number, Secret, Text};
 use url::Url;
 use wire::id::check_slug;
-use wire::{Replicate, StreamId};
+use wire::{ReplicationMode, StreamId};
 
 use super::camera::Camera;
 use super::defaults;
-use crate::access::{AllowedAddresses, LoginBudget, LoginLimiter, Onvif};
+use crate::access::{AllowedAddresses, LoginBudget, LoginLimiter, OnvifClient};
 use crate::stream::quirks::Quirks;
 use crate::stream::{Credentials, Stream};
 
@@ -48,19 +48,24 @@ pub struct StreamSection {
     pub quirks: Option<Vec<Text>>,
 }
 
-/// [`Replicate`] as written in the configuration.
+/// [`ReplicationMode`] as written in the configuration.
 #[derive(Clone, Copy, Default, PartialEq)]
-struct ReplicateChoice(Replicate);
+struct ReplicateChoice(ReplicationMode);
 
-impl Choice for ReplicateChoice {
+impl EnumSetting for ReplicateChoice {
     const NAMES: &'static [(&'static str, Self)] = &{
-        let [a, b, c, d] = Replicate::NAMES;
+        let [a, b, c, d] = ReplicationMode::NAMES;
         [(a.0, Self(a.1)), (b.0, Self(b.1)), (c.0, Self(c.1)), (d.0, Self(d.1))]
     };
 }
 
 /// Validates sections; `list` is their key in the configuration.
-pub fn cameras(sections: Vec<CameraSection>, list: &str, keep: Policy, check: &mut Check) -> Vec<Camera> {
+pub fn cameras(
+    sections: Vec<CameraSection>,
+    list: &str,
+    keep: RetentionPolicy,
+    check: &mut Validator,
+) -> Vec<Camera> {
     let mut ids = HashSet::new();
     let mut urls = HashMap::new();
     let cameras = sections.into_iter().enumerate().filter_map(|(at, section)| {
@@ -83,7 +88,12 @@ pub fn cameras(sections: Vec<CameraSection>, list: &str, keep: Policy, check: &m
     cameras.collect()
 }
 
-fn camera(section: CameraSection, path: &str, keep: Policy, check: &mut Check) -> Option<Camera> {
+fn camera(
+    section: CameraSection,
+    path: &str,
+    keep: RetentionPolicy,
+    check: &mut Validator,
+) -> Option<Camera> {
     let key = format!("{path}.id");
     let id = check.required(&key, section.id, "id = \"till-1\"");
     let id = id.filter(|id| check.parsed(&key, id, check_slug).is_some());
@@ -113,9 +123,9 @@ fn camera(section: CameraSection, path: &str, keep: Policy, check: &mut Check) -
     let single_session = check.flag(section.single_session, defaults::SINGLE_SESSION);
     let onvif = section.onvif.and_then(|url| {
         let at = format!("{path}.onvif");
-        check.parsed(&at, &url.0, |url| onvif_url(url, &streams)).map(|url| Arc::new(Onvif::new(url)))
+        check.parsed(&at, &url.0, |url| onvif_url(url, &streams)).map(|url| Arc::new(OnvifClient::new(url)))
     });
-    let keep = keep::policy(path, (section.keep_days_max, section.keep_gb_max), keep, check);
+    let keep = keep::retention_policy(path, (section.keep_days_max, section.keep_gb_max), keep, check);
     let id = id?;
     let name = section.name.map_or_else(|| id.clone(), |name| name.0);
     let priority = u8::try_from(priority).unwrap_or(u8::MAX);
@@ -138,7 +148,7 @@ fn stream(
     section: StreamSection,
     path: &str,
     (camera, rate_mbit): (&str, f64),
-    check: &mut Check,
+    check: &mut Validator,
 ) -> Option<Stream> {
     let at = |key: &str| format!("{path}.{key}");
     let name = check.required(&at("name"), section.name, "name = \"main\"");
@@ -231,7 +241,7 @@ fn credentials(
     password: Option<Secret>,
     password_file: Option<Text>,
     path: &str,
-    check: &mut Check,
+    check: &mut Validator,
 ) -> Option<Credentials> {
     let key = format!("{path}.password_file");
     let password = match (password, password_file) {
@@ -266,7 +276,7 @@ fn credentials(
     }
 }
 
-fn read_password(file: &Path, key: &str, check: &mut Check) -> Option<Secret> {
+fn read_password(file: &Path, key: &str, check: &mut Validator) -> Option<Secret> {
     match std::fs::read_to_string(file) {
         // Editors end a file with a newline that is not part of the password.
         Ok(text) => Some(Secret::new(text.trim_end_matches(['\n', '\r']))),

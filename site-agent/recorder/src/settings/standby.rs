@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use serde::Deserialize;
-use service::config::check::Check;
+use service::config::check::Validator;
 use service::config::values::Text;
 use service::setting_enum;
 use wire::SiteId;
@@ -12,7 +12,7 @@ use super::defaults;
 
 /// What happens if the site's recorder fails.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Standby {
+pub struct StandbySettings {
     pub tier: Tier,
     /// Sites nearby whose machines may record this site's cameras.
     pub hosts: Vec<SiteId>,
@@ -81,7 +81,7 @@ pub struct StandbySection {
 }
 
 /// `own` is the site with this section.
-pub fn standby(section: StandbySection, own: Option<&SiteId>, check: &mut Check) -> Standby {
+pub fn standby(section: StandbySection, own: Option<&SiteId>, check: &mut Validator) -> StandbySettings {
     let tier = check.choice("standby.tier", section.tier);
     let drills = check.choice("standby.drills", section.drills);
     let stream = check.choice("standby.stream", section.stream);
@@ -100,5 +100,5 @@ pub fn standby(section: StandbySection, own: Option<&SiteId>, check: &mut Check)
         Some(site)
     };
     let hosts = hosts.iter().enumerate().filter_map(site).collect();
-    Standby { tier, hosts, drills, stream }
+    StandbySettings { tier, hosts, drills, stream }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use service::config::Secret;
-use service::config::check::Choice;
+use service::config::check::EnumSetting;
 use url::Url;
 use wire::id::check_slug;
 use wire::{SiteId, StreamId, proto};
@@ -16,8 +16,8 @@ use wire::{SiteId, StreamId, proto};
 use super::Camera;
 use super::defaults;
 use super::sections::{onvif_url, rtsp_url};
-use super::standby::{Drills, Standby, StandbyStream, Tier};
-use crate::access::{AllowedAddresses, LoginBudget, LoginLimiter, Onvif};
+use super::standby::{Drills, StandbySettings, StandbyStream, Tier};
+use crate::access::{AllowedAddresses, LoginBudget, LoginLimiter, OnvifClient};
 use crate::stream::{Credentials, Quirks, Stream};
 
 /// More cameras than one recorder can have.
@@ -128,7 +128,7 @@ impl StandbyConfig {
 /// The message that a site sends to the hub. `segment` and `fragment` are the lengths with which it records.
 pub fn to_proto(
     cameras: &[Camera],
-    standby: &Standby,
+    standby: &StandbySettings,
     (segment, fragment): (Duration, Duration),
     revision: u64,
 ) -> proto::Configuration {
@@ -178,7 +178,7 @@ fn standby_streams(camera: &Camera, wanted: StandbyStream) -> Vec<&Stream> {
 }
 
 fn stream_to_proto(stream: &Stream) -> proto::StreamConfiguration {
-    let quirks = stream.quirks.words().into_iter();
+    let quirks = stream.quirks.key_values().into_iter();
     proto::StreamConfiguration {
         name: stream.id.stream().to_owned(),
         url: stream.url.to_string(),
@@ -213,7 +213,7 @@ fn camera(config: &proto::CameraConfiguration) -> Result<Camera, String> {
         url => {
             let url = onvif_url(url, &streams)
                 .map_err(|what| format!("the onvif URL of `{}` {what}", config.id))?;
-            Some(Arc::new(Onvif::new(url)))
+            Some(Arc::new(OnvifClient::new(url)))
         }
     };
     Ok(Camera {
@@ -243,7 +243,7 @@ fn stream(camera: &str, config: &proto::StreamConfiguration) -> Result<Stream, S
     let words = config.quirks.iter().map(|setting| (setting.name.as_str(), setting.word.as_str()));
     Ok(Stream {
         // A standby records directly into the hub's archive, so nothing is replicated.
-        replicate: wire::Replicate::default(),
+        replicate: wire::ReplicationMode::default(),
         url: address(&config.url).map_err(|what| format!("the URL of `{id}` {what}"))?,
         id,
         rate_bps: config.rate_bps,

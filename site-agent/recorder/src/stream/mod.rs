@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use service::config::Secret;
 use url::Url;
-use wire::{Replicate, StreamId};
+use wire::{ReplicationMode, StreamId};
 
 pub use quirks::Quirks;
 
@@ -19,7 +19,7 @@ pub struct Stream {
     /// Approximate, in bits per second.
     pub rate_bps: u64,
     /// Whether and when the stream is sent to the hub.
-    pub replicate: Replicate,
+    pub replicate: ReplicationMode,
     pub credentials: Option<Credentials>,
     /// Timeout of each request until the stream plays.
     pub connect_timeout: Duration,

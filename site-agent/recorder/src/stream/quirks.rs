@@ -8,7 +8,7 @@
 use std::num::NonZeroU32;
 
 use retina::client as retina;
-use service::config::check::{Check, Choice};
+use service::config::check::{EnumSetting, Validator};
 use service::config::values::Text;
 use service::setting_enum;
 
@@ -174,7 +174,7 @@ impl Quirks {
     }
 
     /// All settings as key and value, to be sent to the hub.
-    pub fn words(&self) -> Vec<(&'static str, String)> {
+    pub fn key_values(&self) -> Vec<(&'static str, String)> {
         let words = [
             ("transport", self.transport.name()),
             ("teardown", self.teardown.name()),
@@ -193,13 +193,13 @@ impl Quirks {
         let mut quirks = Self::default();
         for (name, word) in words {
             match name {
-                "transport" => quirks.transport = Choice::from_name(word),
-                "teardown" => quirks.teardown = Choice::from_name(word),
-                "session_id" => quirks.session_id = Choice::from_name(word),
-                "unassigned_channel_data" => quirks.unassigned_channel_data = Choice::from_name(word),
-                "initial_timestamp" => quirks.initial_timestamp = Choice::from_name(word),
-                "initial_seq" => quirks.initial_seq = Choice::from_name(word),
-                "unknown_rtcp_ssrc" => quirks.unknown_rtcp_ssrc = Choice::from_name(word),
+                "transport" => quirks.transport = EnumSetting::from_name(word),
+                "teardown" => quirks.teardown = EnumSetting::from_name(word),
+                "session_id" => quirks.session_id = EnumSetting::from_name(word),
+                "unassigned_channel_data" => quirks.unassigned_channel_data = EnumSetting::from_name(word),
+                "initial_timestamp" => quirks.initial_timestamp = EnumSetting::from_name(word),
+                "initial_seq" => quirks.initial_seq = EnumSetting::from_name(word),
+                "unknown_rtcp_ssrc" => quirks.unknown_rtcp_ssrc = EnumSetting::from_name(word),
                 MAX_TIMESTAMP_JUMP_S => quirks.max_timestamp_jump_s = word.parse().ok(),
                 _ => {}
             }
@@ -208,7 +208,7 @@ impl Quirks {
     }
 
     /// Parses a list such as `["teardown=always"]`.
-    pub fn configured(key: &str, list: &[Text], check: &mut Check) -> Self {
+    pub fn configured(key: &str, list: &[Text], check: &mut Validator) -> Self {
         let mut quirks = Self::default();
         for (at, Text(text)) in list.iter().enumerate() {
             let key = format!("{key}[{at}]");
@@ -228,7 +228,7 @@ impl Quirks {
                         check.parsed(&key, &seconds, |text| text.parse().map_err(|_| wrong));
                 }
                 _ => {
-                    let names = Self::NONE.words();
+                    let names = Self::NONE.key_values();
                     let names: Vec<_> =
                         names.iter().map(|(name, _)| *name).chain([MAX_TIMESTAMP_JUMP_S]).collect();
                     check.problem(
@@ -322,8 +322,8 @@ mod tests {
     #[test]
     fn a_known_model_is_treated_as_the_table_says_unless_configured_otherwise() {
         for (name, quirks) in MODELS {
-            let told = format!("ACME {}-5MP", name.to_lowercase());
-            assert_eq!(Quirks::default().of_model(&told), *quirks, "{told}");
+            let reported = format!("ACME {}-5MP", name.to_lowercase());
+            assert_eq!(Quirks::default().of_model(&reported), *quirks, "{reported}");
         }
         assert_eq!(Quirks::default().of_model("Acme Eye"), Quirks::NONE);
         assert_eq!(Quirks::default(), Quirks::NONE);
@@ -335,7 +335,7 @@ mod tests {
     fn words_read_back_as_written() {
         let quirks =
             Quirks { teardown: Teardown::Always, max_timestamp_jump_s: NonZeroU32::new(9), ..Quirks::NONE };
-        let words = quirks.words();
+        let words = quirks.key_values();
         assert_eq!(Quirks::from_names(words.iter().map(|(name, word)| (*name, word.as_str()))), quirks);
     }
 }

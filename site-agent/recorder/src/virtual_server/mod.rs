@@ -19,12 +19,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::live::Live;
-use archive::{Archive, ArchiveError, Change};
+use archive::live::LiveSegments;
+use archive::{Archive, ArchiveChange, ArchiveError};
 use media::SegmenterConfig;
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, StreamId};
 
-use crate::camera::{CameraTask, Prepared, arrival_now};
+use crate::camera::{CameraTask, DescribedSession, arrival_now};
 use crate::settings::Camera;
 use crate::stream::Stream;
 
@@ -46,7 +46,7 @@ pub struct ServerContext {
     pub site: SiteId,
     pub archive: Archive,
     /// Receives recorded fragments immediately, for live views and replication.
-    pub live: Arc<Live>,
+    pub live: Arc<LiveSegments>,
     /// Approximate length of a segment.
     pub segment: Duration,
     /// Maximum length of a fragment.
@@ -119,7 +119,7 @@ impl VirtualServer {
         &mut self,
         camera: &Camera,
         stream: &Stream,
-        prepared: Option<Prepared>,
+        prepared: Option<DescribedSession>,
     ) -> Result<(), ArchiveError> {
         let ledger = LedgerId { origin: self.origin, stream: stream.id.clone() };
         if self.recordings.get(&stream.id).is_some_and(|recording| !recording.is_stopping()) {
@@ -131,8 +131,8 @@ impl VirtualServer {
                 let (site, now) = (self.context.site.clone(), arrival_now());
                 let opened = now.wall;
                 let open = match self.is_standby {
-                    true => Change::OpenStandby { ledger, site, opened },
-                    false => Change::Open { ledger, site, opened },
+                    true => ArchiveChange::OpenStandby { ledger, site, opened },
+                    false => ArchiveChange::Open { ledger, site, opened },
                 };
                 self.context.archive.submit(open).await?;
                 RecorderState::first(self.numbers.remove(&stream.id).unwrap_or_default(), now)
@@ -199,7 +199,7 @@ impl VirtualServer {
             // On a site, the next run ends the ledgers, since it recovers what a crashed recorder has left.
             if closed
                 && standby
-                && let Err(error) = self.context.archive.submit(Change::End { ledger }).await
+                && let Err(error) = self.context.archive.submit(ArchiveChange::End { ledger }).await
             {
                 tracing::error!(site = %self.context.site, %error, "Can't end a standby's ledger");
             }
@@ -210,7 +210,7 @@ impl VirtualServer {
         &mut self,
         camera: &Camera,
         stream: &Stream,
-        prepared: Option<Prepared>,
+        prepared: Option<DescribedSession>,
         state: RecorderState,
         places: usize,
     ) -> Result<(), ArchiveError> {

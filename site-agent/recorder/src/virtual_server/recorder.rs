@@ -10,10 +10,10 @@ mod preview;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use archive::live::{Live, LivePart};
+use archive::live::{LivePart, LiveSegments};
 use archive::timeline::runs;
-use archive::{Archive, ArchiveError, Change, OpenSegment};
-use media::{Arrival, Output, Part, Segmenter, SegmenterConfig};
+use archive::{Archive, ArchiveChange, ArchiveError, OpenSegment};
+use media::{ArrivalTime, SegmentPart, Segmenter, SegmenterConfig, SegmenterOutput};
 use tokio::sync::mpsc;
 use wire::entry::{ENTRY_BYTES_MAX, part_lengths};
 use wire::proto::entry::Kind;
@@ -43,7 +43,7 @@ const TIME_ERROR_US: u32 = 100_000;
 pub(super) enum Input {
     Camera(CameraEvent),
     /// Sent regularly while there are no frames.
-    Tick(Arrival),
+    Tick(ArrivalTime),
 }
 
 /// What and where to record.
@@ -52,7 +52,7 @@ pub(super) struct RecorderContext {
     pub(super) is_standby: bool,
     pub(super) ledger: LedgerId,
     pub(super) archive: Archive,
-    pub(super) live: Arc<Live>,
+    pub(super) live: Arc<LiveSegments>,
     pub(super) status: Arc<Mutex<StreamStatus>>,
 }
 
@@ -101,14 +101,14 @@ pub(super) struct RecorderState {
     /// Everything before this time is explained by entries.
     pub(super) covered: UnixMicros,
     /// A point in time with the clock setting on which `opened` and `covered` are based.
-    pub(super) clock: Arrival,
+    pub(super) clock: ArrivalTime,
     /// Why the previous recorder of this run stopped, if there was one.
     pub(super) previous_stop: Option<StopReason>,
 }
 
 impl RecorderState {
     /// For a stream that hasn't been recorded in this run.
-    pub(super) fn first(number: SegmentNumber, now: Arrival) -> Self {
+    pub(super) fn first(number: SegmentNumber, now: ArrivalTime) -> Self {
         Self { number, opened: now.wall, covered: now.wall, clock: now, previous_stop: None }
     }
 }
@@ -134,7 +134,7 @@ pub(super) struct Recorder {
     closing: Option<proto::Segment>,
     opened: UnixMicros,
     covered: UnixMicros,
-    clock: Arrival,
+    clock: ArrivalTime,
     cause: (GapCause, String),
     previous_stop: Option<StopReason>,
     next_segment: SegmentNumber,
@@ -269,7 +269,7 @@ impl Recorder {
         }
     }
 
-    fn handle_tick(&mut self, now: Arrival) {
+    fn handle_tick(&mut self, now: ArrivalTime) {
         let line = self.states.handle_tick(wire::clock::now());
         self.log_state(line);
         if self.segmenter.open_segment().is_some() || self.closing.is_some() {
@@ -288,17 +288,17 @@ impl Recorder {
     }
 
     /// Writes parts and enters closed segments. A `seamless` segment is entered when the next frame has determined its end.
-    fn handle_outputs(&mut self, outputs: Vec<Output>, seamless: bool) {
+    fn handle_outputs(&mut self, outputs: Vec<SegmenterOutput>, seamless: bool) {
         for output in outputs {
             match output {
-                Output::Part(part) => self.handle_part(part),
-                Output::Closed(segment) if seamless => self.closing = Some(*segment),
-                Output::Closed(segment) => self.enter_segment(*segment),
+                SegmenterOutput::Part(part) => self.handle_part(part),
+                SegmenterOutput::Closed(segment) if seamless => self.closing = Some(*segment),
+                SegmenterOutput::Closed(segment) => self.enter_segment(*segment),
             }
         }
     }
 
-    fn handle_part(&mut self, part: Part) {
+    fn handle_part(&mut self, part: SegmentPart) {
         if part.part == 0 {
             self.follow_clock(part.first_arrival);
             self.next_segment = SegmentNumber(part.segment.0 + 1);
@@ -338,7 +338,7 @@ impl Recorder {
 
     /// Writes a part and syncs it to disk; `false` if that failed. The file then ends before this part. What it contains is
     /// entered when the segment ends or, if the disk has failed, recovered at the next start.
-    fn write(&mut self, part: &Part) -> bool {
+    fn write(&mut self, part: &SegmentPart) -> bool {
         let Some(mut open) = self.open.take() else { return false };
         if open.cut_short {
             self.open = Some(open);
@@ -365,7 +365,7 @@ impl Recorder {
     }
 
     /// Sends a part to live viewers and the hub, even if it couldn't be written: the hub may be able to store it.
-    fn publish(&self, part: Part) {
+    fn publish(&self, part: SegmentPart) {
         let now = wire::clock::now();
         let age = wire::clock::boot_us().saturating_sub(part.first_arrival.boot_us);
         self.context.live.publish(LivePart {
@@ -409,7 +409,7 @@ impl Recorder {
         let end = UnixMicros(segment.end_us);
         let file = open.file.close();
         let entered = self.with_disk(|context| {
-            let change = Change::Append {
+            let change = ArchiveChange::Append {
                 ledger: context.ledger.clone(),
                 at: wire::clock::wall(),
                 kind: Kind::Segment(segment.clone()),
@@ -452,7 +452,7 @@ impl Recorder {
     /// Appends an entry without a file. `false` if the disk refuses it.
     fn append(&mut self, kind: Kind) -> bool {
         let entered = self.with_disk(|context| {
-            let change = Change::Append {
+            let change = ArchiveChange::Append {
                 ledger: context.ledger.clone(),
                 at: wire::clock::wall(),
                 kind: kind.clone(),

@@ -9,7 +9,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::recorder::{Input, Recorder, RecorderState, StopReason};
-use crate::camera::{self, CameraEvent, CameraTask, Prepared};
+use crate::camera::{self, CameraEvent, CameraTask, DescribedSession};
 
 /// About 20 s of video. If the disk stalls for longer, the camera's connection isn't read, and the camera decides what to
 /// drop.
@@ -30,7 +30,7 @@ pub(super) struct Recording {
 impl Recording {
     pub(super) fn start(
         task: CameraTask,
-        prepared: Option<Prepared>,
+        prepared: Option<DescribedSession>,
         recorder: Recorder,
     ) -> Result<Self, ArchiveError> {
         let (inputs, queue) = mpsc::channel(QUEUE_FRAMES);

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use archive::{Archive, ArchiveError, Change, RecoveredFile};
+use archive::{Archive, ArchiveChange, ArchiveError, RecoveredFile};
 use service::failpoint;
-use wire::recovery::{RunPlan, Step};
+use wire::recovery::{RecoveryStep, RunPlan};
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, StreamId, UnixMicros};
 
 /// Recovers what earlier runs of a site have left, without recording anything. Returns the number of recovered files.
@@ -12,7 +12,7 @@ pub fn recover(archive: &Archive, site: &SiteId) -> Result<u64, ArchiveError> {
     recover_standby_runs(archive)?;
     let (_, numbers) = start_run(archive, site, wire::clock::wall(), &[])?;
     for ledger in archive.open_ledgers() {
-        archive.submit_blocking(Change::End { ledger })?;
+        archive.submit_blocking(ArchiveChange::End { ledger })?;
     }
     Ok(numbers.values().map(|number| number.0).sum())
 }
@@ -34,7 +34,11 @@ pub fn recover_standby_runs(archive: &Archive) -> Result<u64, ArchiveError> {
         let origin = *origins.entry(site.clone()).or_insert_with(archive::new_origin);
         let ledger = LedgerId { origin, stream: found.ledger.stream.clone() };
         if !numbers.contains_key(&ledger) {
-            archive.submit_blocking(Change::OpenStandby { ledger: ledger.clone(), site, opened: now })?;
+            archive.submit_blocking(ArchiveChange::OpenStandby {
+                ledger: ledger.clone(),
+                site,
+                opened: now,
+            })?;
         }
         let number = numbers.entry(ledger).or_default();
         let before = found.ledger.clone();
@@ -46,7 +50,7 @@ pub fn recover_standby_runs(archive: &Archive) -> Result<u64, ArchiveError> {
     }
     let over = remains.ledgers.into_iter().filter(|ledger| !left.contains(ledger));
     for ledger in numbers.keys().cloned().chain(over) {
-        archive.submit_blocking(Change::End { ledger })?;
+        archive.submit_blocking(ArchiveChange::End { ledger })?;
     }
     Ok(numbers.values().map(|number| number.0).sum())
 }
@@ -67,10 +71,10 @@ pub(super) fn start_run(
     let mut left = BTreeSet::new();
     for step in steps {
         match step {
-            Step::OpenLedger(ledger) => {
-                archive.submit_blocking(Change::Open { ledger, site: site.clone(), opened })?;
+            RecoveryStep::OpenLedger(ledger) => {
+                archive.submit_blocking(ArchiveChange::Open { ledger, site: site.clone(), opened })?;
             }
-            Step::AddFile { file, number } => {
+            RecoveryStep::AddFile { file, number } => {
                 let before = file.ledger.clone();
                 if enter(archive, origin, number, opened, file)? {
                     failpoint::reached("recover/recorded");
@@ -79,9 +83,9 @@ pub(super) fn start_run(
                 }
             }
             // Files of an ended ledger aren't searched at the next start.
-            Step::EndLedger(ledger) if left.contains(&ledger) => {}
-            Step::EndLedger(ledger) => {
-                archive.submit_blocking(Change::End { ledger })?;
+            RecoveryStep::EndLedger(ledger) if left.contains(&ledger) => {}
+            RecoveryStep::EndLedger(ledger) => {
+                archive.submit_blocking(ArchiveChange::End { ledger })?;
                 failpoint::reached("recover/ended");
             }
         }

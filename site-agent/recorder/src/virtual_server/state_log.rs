@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::camera::Problem;
+use crate::camera::CameraFailureKind;
 
 /// Maximum number of lines about one stream per [`WINDOW`]. Further changes are counted and summarized.
 const LINES_MAX: u32 = 6;
@@ -12,7 +12,7 @@ pub(super) const WINDOW: Duration = Duration::from_secs(600);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
     Recorded,
-    NotRecorded(Problem),
+    NotRecorded(CameraFailureKind),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,8 +78,8 @@ impl StateLog {
 mod tests {
     use super::*;
 
-    const REFUSED: State = State::NotRecorded(Problem::LogInRefused);
-    const DOWN: State = State::NotRecorded(Problem::Down);
+    const REFUSED: State = State::NotRecorded(CameraFailureKind::LogInRefused);
+    const DOWN: State = State::NotRecorded(CameraFailureKind::Down);
 
     fn log() -> (StateLog, impl Fn(u64) -> Instant) {
         let began = wire::clock::now();

@@ -4,7 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use recorder::camera::{self, AllowedAddresses, CameraEvent, CameraTask, LoginBudget, LoginLimiter, Onvif};
+use recorder::camera::{
+    self, AllowedAddresses, CameraEvent, CameraTask, LoginBudget, LoginLimiter, OnvifClient,
+};
 use recorder::settings::{Credentials, Quirks, Stream};
 use service::config::Secret;
 use tokio::sync::mpsc;
@@ -26,14 +28,14 @@ fn task(server: &CameraServer, name: &str, password: Option<&str>) -> CameraTask
             id: StreamId::new(name, "main").expect("a stream"),
             url: server.url(name),
             rate_bps: 1_000_000,
-            replicate: wire::Replicate::Live,
+            replicate: wire::ReplicationMode::Live,
             credentials: password.map(|password| Credentials { username: "recorder".to_owned(), password }),
             connect_timeout: Duration::from_secs(10),
             quirks: Quirks::default(),
         },
         audio: false,
         metadata: false,
-        onvif: server.onvif(name).map(|service| Arc::new(Onvif::new(service))),
+        onvif: server.onvif(name).map(|service| Arc::new(OnvifClient::new(service))),
         addresses: AllowedAddresses::Any,
         login_limiter: Arc::new(LoginLimiter::in_memory(LoginBudget::Site)),
         seed: 1,

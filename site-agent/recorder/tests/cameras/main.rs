@@ -2,4 +2,6 @@
 
 mod common;
 mod keyframe;
+mod logins;
 mod recording;
+mod watch;

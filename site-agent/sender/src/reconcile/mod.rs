@@ -11,15 +11,15 @@ mod unsent;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use archive::retention::plan::{CameraKey, Rules, UnackedPolicy};
+use archive::retention::plan::{CameraKey, DeletionRules, UnackedPolicy};
 use archive::{Archive, Disk, LedgerRecord, Result};
 use serde_json::{Value, json};
-use wire::{LedgerId, Policies, RangeSet, Replicate, SiteId, UnixMicros};
+use wire::{LedgerId, RangeSet, ReplicationMode, SiteId, StreamPolicies, UnixMicros};
 
 use crate::restore_progress::RestoreProgress;
 
-use link_schedule::Period;
-use plan::{Facts, PendingSegments, Plan};
+use link_schedule::LinkPeriod;
+use plan::{BacklogInputs, BacklogPlan, PendingSegments};
 pub use unsent::BacklogCache;
 use unsent::PendingLedger;
 
@@ -28,7 +28,7 @@ const PERIODS_MAX: usize = 1000;
 
 /// Which daemon computes the plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Side {
+pub enum PlannerSide {
     /// From the segments that it has to send.
     Site,
     /// From the segments that it knows but doesn't have.
@@ -36,14 +36,14 @@ pub enum Side {
 }
 
 /// Returns the replication policies of a site's streams, as far as known here.
-pub type PolicyLookup = dyn Fn(&SiteId) -> Policies + Send + Sync;
+pub type PolicyLookup = dyn Fn(&SiteId) -> StreamPolicies + Send + Sync;
 
 /// The segments to replicate that ended before `before`.
 fn waiting(
     unsent: &BTreeMap<LedgerId, PendingLedger>,
     site: &SiteId,
     before: UnixMicros,
-    (rules, policies): (Option<&Rules>, &Policies),
+    (rules, policies): (Option<&DeletionRules>, &StreamPolicies),
 ) -> Vec<PendingSegments> {
     let now = wire::clock::wall();
     let theirs = |(ledger, unsent): (&LedgerId, &PendingLedger)| -> Vec<PendingSegments> {
@@ -62,7 +62,7 @@ fn waiting(
                 last: block.last,
                 segments: block.segments,
                 priority: policy.priority,
-                scheduled: policy.replicate == Replicate::Scheduled,
+                scheduled: policy.replicate == ReplicationMode::Scheduled,
                 ended: unsent.ended,
                 start: block.start,
                 end: block.end,
@@ -77,16 +77,23 @@ fn waiting(
 }
 
 /// Sequence numbers of the segments to replicate. May include entries that aren't segments.
-fn wanted(side: Side, record: &LedgerRecord) -> RangeSet {
+fn wanted(side: PlannerSide, record: &LedgerRecord) -> RangeSet {
     match side {
-        Side::Site => record.held().difference(&record.acked()),
-        Side::Hub => RangeSet::from(0..record.next).difference(&record.held()).difference(&record.gone()),
+        PlannerSide::Site => record.held().difference(&record.acked()),
+        PlannerSide::Hub => {
+            RangeSet::from(0..record.next).difference(&record.held()).difference(&record.gone())
+        }
     }
 }
 
 /// How many bytes can be recorded before retention deletes something that the hub hasn't acknowledged. `None` if it never does.
 /// `kept` is the size of footage under a hold, which is never deleted.
-pub fn room(archive: &Archive, rules: &Rules, kept: u64, waiting: &[PendingSegments]) -> Option<u64> {
+pub fn bytes_until_deletion(
+    archive: &Archive,
+    rules: &DeletionRules,
+    kept: u64,
+    waiting: &[PendingSegments],
+) -> Option<u64> {
     let marks = rules.marks.filter(|_| rules.unacked == UnackedPolicy::Free && rules.acked_by_hub)?;
     let free = |disk: &Arc<Disk>| Some(disk.room().free_bytes().ok()?.saturating_sub(marks.low));
     let free: u64 = archive.disks().in_use().iter().map(free).sum::<Option<u64>>()?;
@@ -95,7 +102,7 @@ pub fn room(archive: &Archive, rules: &Rules, kept: u64, waiting: &[PendingSegme
     Some(free + held.saturating_sub(unacked).saturating_sub(kept))
 }
 
-fn to_json(plan: &Plan, site: &SiteId, link: &Link) -> Value {
+fn to_json(plan: &BacklogPlan, site: &SiteId, link: &LinkConditions) -> Value {
     let connected = link.connected;
     let bits = |rate: f64| (rate * 8.0).round() as u64;
     let (from, to) = (plan.pieces.iter().map(|p| p.from).min(), plan.pieces.iter().map(|p| p.to).max());
@@ -122,25 +129,25 @@ fn to_json(plan: &Plan, site: &SiteId, link: &Link) -> Value {
 
 /// What a daemon knows about the link between site and hub.
 #[derive(Clone, Debug, Default)]
-pub struct Link {
+pub struct LinkConditions {
     pub connected: bool,
-    /// See [`Facts::carried`].
+    /// See [`BacklogInputs::carried`].
     pub carried: Option<f64>,
-    /// See [`Facts::periods`]; empty if unknown.
-    pub periods: Vec<Period>,
+    /// See [`BacklogInputs::periods`]; empty if unknown.
+    pub periods: Vec<LinkPeriod>,
     /// What the site still restores from the hub; `None` if it hasn't reported that.
     pub to_site: Option<RestoreProgress>,
 }
 
 /// Returns the state of a site's link, or `None` if the site is unknown.
-pub type LinkLookup = dyn Fn(&SiteId) -> Option<Link> + Send + Sync;
+pub type LinkLookup = dyn Fn(&SiteId) -> Option<LinkConditions> + Send + Sync;
 
 /// Returns the current retention rules, and the size of footage under a hold.
-pub type RetentionLookup = dyn Fn() -> (Rules, u64) + Send + Sync;
+pub type RetentionLookup = dyn Fn() -> (DeletionRules, u64) + Send + Sync;
 
 /// Computes plans for the daemon that owns it.
-pub struct View {
-    pub side: Side,
+pub struct BacklogPlanner {
+    pub side: PlannerSide,
     /// The daemon's archive.
     pub archive: Archive,
     /// Present if footage can be lost on this side.
@@ -151,21 +158,22 @@ pub struct View {
     pub backlog: BacklogCache,
 }
 
-impl View {
+impl BacklogPlanner {
     /// The plan for segments that ended before `before`; `None` if the site is unknown.
-    pub fn plan(&self, site: &SiteId, before: UnixMicros) -> Result<Option<(Plan, Link)>> {
+    pub fn plan(&self, site: &SiteId, before: UnixMicros) -> Result<Option<(BacklogPlan, LinkConditions)>> {
         let Some(link) = (self.link)(site) else { return Ok(None) };
         let (policies, rules) = ((self.policies)(site), self.rules.as_ref().map(|rules| rules()));
         let by = (rules.as_ref().map(|(rules, _)| rules), &policies);
         let waiting = self
             .backlog
             .show(&self.archive, (self.side, site), |unsent| waiting(unsent, site, before, by))?;
-        let room = rules.and_then(|(rules, kept)| room(&self.archive, &rules, kept, &waiting));
-        let Link { carried, mut periods, .. } = link.clone();
+        let room =
+            rules.and_then(|(rules, kept)| bytes_until_deletion(&self.archive, &rules, kept, &waiting));
+        let LinkConditions { carried, mut periods, .. } = link.clone();
         if periods.is_empty() {
-            periods = Period::always(None, true);
+            periods = LinkPeriod::always(None, true);
         }
-        let facts = Facts { now: wire::clock::wall(), waiting, carried, periods, room };
+        let facts = BacklogInputs { now: wire::clock::wall(), waiting, carried, periods, room };
         Ok(Some((plan::plan(facts), link)))
     }
 

@@ -7,23 +7,23 @@ use jiff::ToSpan;
 use jiff::civil::Time;
 use wire::UnixMicros;
 
-use super::link_schedule::Period;
+use super::link_schedule::LinkPeriod;
 use crate::limits::rate_limit;
 use crate::replication::ReplicationRules;
-use crate::settings::Class;
+use crate::settings::TrafficClass;
 
 /// The period after the last of these days is assumed to have no end.
 const DAYS: i32 = 8;
 
 /// The periods from `now` on. `capacity` is in bytes of UDP payload per second.
-pub fn periods(rules: &ReplicationRules, now: UnixMicros, capacity: Option<f64>) -> Vec<Period> {
+pub fn periods(rules: &ReplicationRules, now: UnixMicros, capacity: Option<f64>) -> Vec<LinkPeriod> {
     let mut boundaries = boundaries(rules, now);
     boundaries.insert(UnixMicros::MAX);
     let mut from = now;
     let mut period = |until: UnixMicros| {
         let local = rules.local(std::mem::replace(&mut from, until));
-        let backlog_max = rate_limit(&rules.limits, Class::Backlog, local, capacity);
-        Period { until, backlog_max, window: rules.is_open(local) }
+        let backlog_max = rate_limit(&rules.limits, TrafficClass::Backlog, local, capacity);
+        LinkPeriod { until, backlog_max, window: rules.is_open(local) }
     };
     boundaries.into_iter().map(&mut period).collect()
 }
@@ -31,7 +31,7 @@ pub fn periods(rules: &ReplicationRules, now: UnixMicros, capacity: Option<f64>)
 /// All times at which a limit or window begins or ends.
 fn boundaries(rules: &ReplicationRules, now: UnixMicros) -> BTreeSet<UnixMicros> {
     let windows = rules.windows.iter().map(|window| (window.from, window.to));
-    let limits = rules.limits.iter().filter(|limit| limit.class == Class::Backlog);
+    let limits = rules.limits.iter().filter(|limit| limit.class == TrafficClass::Backlog);
     let hours = windows.chain(limits.filter_map(|limit| limit.hours));
     let times: BTreeSet<Time> = hours.flat_map(|(from, to)| [from, to]).collect();
     let today = Timestamp::from_microsecond(now.0).unwrap_or_default().to_zoned(rules.zone.clone()).date();
@@ -47,24 +47,24 @@ fn boundaries(rules: &ReplicationRules, now: UnixMicros) -> BTreeSet<UnixMicros>
 #[cfg(test)]
 mod tests {
     use jiff::tz::TimeZone;
-    use wire::Policies;
+    use wire::StreamPolicies;
 
     use super::*;
-    use crate::settings::{ClassLimit, RateAllowance, Window};
+    use crate::settings::{ClassLimit, DailyWindow, RateAllowance};
 
     fn rules(windows: &[(i8, i8)], limits: &[(i8, i8, f64)]) -> ReplicationRules {
         let at = |hour| Time::constant(hour, 0, 0, 0);
         ReplicationRules {
-            policies: Policies::default(),
+            policies: StreamPolicies::default(),
             limits: limits
                 .iter()
                 .map(|&(from, to, mbit)| ClassLimit {
-                    class: Class::Backlog,
+                    class: TrafficClass::Backlog,
                     hours: Some((at(from), at(to))),
                     most: RateAllowance::Rate(mbit * 1e6),
                 })
                 .collect(),
-            windows: windows.iter().map(|&(from, to)| Window { from: at(from), to: at(to) }).collect(),
+            windows: windows.iter().map(|&(from, to)| DailyWindow { from: at(from), to: at(to) }).collect(),
             zone: TimeZone::get("Europe/Berlin").unwrap(),
         }
     }
@@ -100,6 +100,9 @@ mod tests {
 
     #[test]
     fn without_a_schedule_current_conditions_persist() {
-        assert_eq!(periods(&rules(&[], &[]), at("2026-06-01T10:00:00Z"), None), Period::always(None, false));
+        assert_eq!(
+            periods(&rules(&[], &[]), at("2026-06-01T10:00:00Z"), None),
+            LinkPeriod::always(None, false)
+        );
     }
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use serde::Serialize;
 use wire::{LedgerId, Seq, StreamId, UnixMicros};
 
-use super::link_schedule::{HORIZON_S, LinkSchedule, Period};
+use super::link_schedule::{HORIZON_S, LinkPeriod, LinkSchedule};
 
 /// A segment that the hub hasn't acknowledged, or several consecutive ones if there are very many.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,13 +41,13 @@ pub struct PendingSegments {
 
 /// The input of the plan.
 #[derive(Clone, Debug, Default)]
-pub struct Facts {
+pub struct BacklogInputs {
     pub now: UnixMicros,
     pub waiting: Vec<PendingSegments>,
     /// Last measured capacity of the link, in payload bytes per second.
     pub carried: Option<f64>,
     /// Consecutive periods with their limits for the backlog.
-    pub periods: Vec<Period>,
+    pub periods: Vec<LinkPeriod>,
     /// How many bytes can be recorded before unacknowledged segments are deleted to free space; `None` if they never are.
     pub room: Option<u64>,
 }
@@ -84,7 +84,7 @@ pub struct ExpectedLoss {
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Plan {
+pub struct BacklogPlan {
     /// Number of waiting segments.
     pub segments: u64,
     /// Size of all waiting segments.
@@ -103,7 +103,7 @@ pub struct Plan {
     pub send_order: Vec<(LedgerId, Seq)>,
 }
 
-/// Limits [`Plan::send_order`] to more than can be sent between two plans.
+/// Limits [`BacklogPlan::send_order`] to more than can be sent between two plans.
 const ORDER_MAX: usize = 4096;
 
 /// Segments of a stream that are closer than this count as consecutive.
@@ -112,7 +112,7 @@ const ADJACENT_WITHIN: Duration = Duration::from_secs(1);
 /// When and why a segment will be deleted.
 type Deletion = Option<(UnixMicros, LossReason)>;
 
-pub fn plan(facts: Facts) -> Plan {
+pub fn plan(facts: BacklogInputs) -> BacklogPlan {
     let deletions = deletions(&facts);
     let mut order: Vec<(&PendingSegments, Deletion)> = facts.waiting.iter().zip(deletions).collect();
     order.sort_by_key(|(one, end)| {
@@ -122,7 +122,8 @@ pub fn plan(facts: Facts) -> Plan {
     let live = recorded(facts.waiting.iter().filter(|one| !one.scheduled));
     let mut link_schedule =
         facts.carried.map(|carried| LinkSchedule::new(facts.now, (carried - live).max(0.0), &facts.periods));
-    let mut plan = Plan { rate: link_schedule.as_ref().map(LinkSchedule::rate), ..Plan::default() };
+    let mut plan =
+        BacklogPlan { rate: link_schedule.as_ref().map(LinkSchedule::rate), ..BacklogPlan::default() };
     let mut last = link_schedule.as_ref().map(|_| Duration::ZERO);
     for (one, end) in order {
         plan.count(facts.now, one);
@@ -144,7 +145,7 @@ pub fn plan(facts: Facts) -> Plan {
     plan
 }
 
-impl Plan {
+impl BacklogPlan {
     fn count(&mut self, now: UnixMicros, one: &PendingSegments) {
         self.segments += one.segments;
         self.bytes += one.bytes;
@@ -161,7 +162,7 @@ impl Plan {
 }
 
 /// When each segment is deleted, because of its age or to free space.
-fn deletions(facts: &Facts) -> Vec<Deletion> {
+fn deletions(facts: &BacklogInputs) -> Vec<Deletion> {
     let recorded = recorded(&facts.waiting);
     let end = |(one, before): (&PendingSegments, u64)| {
         let room = facts.room.filter(|_| !one.kept);
@@ -268,9 +269,9 @@ mod tests {
         (0..count).rev().map(segment).collect()
     }
 
-    fn facts(waiting: Vec<PendingSegments>, carried: f64) -> Facts {
-        let periods = Period::always(None, true);
-        Facts { now: NOW, waiting, carried: Some(carried), periods, room: None }
+    fn facts(waiting: Vec<PendingSegments>, carried: f64) -> BacklogInputs {
+        let periods = LinkPeriod::always(None, true);
+        BacklogInputs { now: NOW, waiting, carried: Some(carried), periods, room: None }
     }
 
     #[test]
@@ -297,10 +298,11 @@ mod tests {
 
     #[test]
     fn limits_apply_and_an_unknown_rate_gives_no_forecast() {
-        let periods = Period::always(Some(100e3), true);
-        let limited = Facts { periods, ..facts(waiting("till-1/main", 30), 1e6) };
+        let periods = LinkPeriod::always(Some(100e3), true);
+        let limited = BacklogInputs { periods, ..facts(waiting("till-1/main", 30), 1e6) };
         assert_eq!(plan(limited).duration, Some(Duration::from_secs(300)));
-        let unknown = Facts { carried: None, room: Some(1), ..facts(waiting("till-1/main", 30), 0.0) };
+        let unknown =
+            BacklogInputs { carried: None, room: Some(1), ..facts(waiting("till-1/main", 30), 0.0) };
         let plan = plan(unknown);
         assert_eq!((plan.rate, plan.duration), (None, None));
         assert!(plan.lost.is_empty());
@@ -329,7 +331,7 @@ mod tests {
         let all = || low.iter().chain(&high).cloned().collect();
         // 200 of 300 kB/s are needed for recordings. A segment takes ten seconds, so all of one camera take 200 s. The first one
         // is deleted after the same time, and another of each camera every 10 s.
-        let facts = Facts { room: Some(40 * BYTES), ..facts(all(), 300e3) };
+        let facts = BacklogInputs { room: Some(40 * BYTES), ..facts(all(), 300e3) };
         let plan = plan(facts);
         assert!(!plan.lost.is_empty());
         assert!(plan.lost.iter().all(|lost| lost.piece.stream.camera() == "till-1"), "{:?}", plan.lost);
@@ -341,7 +343,7 @@ mod tests {
 
     #[test]
     fn a_link_slower_than_recording_loses_all_expiring_footage() {
-        let facts = Facts { room: Some(5 * BYTES), ..facts(waiting("till-1/main", 20), 90e3) };
+        let facts = BacklogInputs { room: Some(5 * BYTES), ..facts(waiting("till-1/main", 20), 90e3) };
         let plan = plan(facts);
         let [lost] = plan.lost.as_slice() else { panic!("{:?}", plan.lost) };
         assert_eq!((lost.why, lost.piece.segments), (LossReason::Room, 20));
@@ -396,9 +398,9 @@ mod tests {
         });
         let opens = |after: u64| {
             let opens = NOW + Duration::from_secs(after);
-            let shut = Period { until: opens, backlog_max: None, window: false };
-            let periods = vec![shut, Period { until: UnixMicros::MAX, backlog_max: None, window: true }];
-            plan(Facts { periods, ..facts(all.clone(), 1e6) })
+            let shut = LinkPeriod { until: opens, backlog_max: None, window: false };
+            let periods = vec![shut, LinkPeriod { until: UnixMicros::MAX, backlog_max: None, window: true }];
+            plan(BacklogInputs { periods, ..facts(all.clone(), 1e6) })
         };
         let soon = opens(1800);
         assert!(soon.lost.is_empty());

@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use archive::{Archive, LedgerRecord, Result};
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
 
-use super::{Side, wanted};
+use super::{PlannerSide, wanted};
 
 /// Maximum number of blocks per site. If there are more, adjacent ones are merged, and forecasts of losses become less
 /// precise.
@@ -83,13 +83,13 @@ impl BacklogCache {
     pub(super) fn show<T>(
         &self,
         archive: &Archive,
-        (side, site): (Side, &SiteId),
+        (side, site): (PlannerSide, &SiteId),
         to: impl FnOnce(&BTreeMap<LedgerId, PendingLedger>) -> T,
     ) -> Result<T> {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let known = last.take().filter(|(of, _)| of == site);
         let (_, backlog) = last.insert(known.unwrap_or_else(|| (site.clone(), Backlog::default())));
-        Ok(to(backlog.look(archive, side, site)?))
+        Ok(to(backlog.refresh(archive, side, site)?))
     }
 }
 
@@ -101,10 +101,10 @@ struct Backlog {
 
 impl Backlog {
     /// Reads what has changed since the last call.
-    fn look(
+    fn refresh(
         &mut self,
         archive: &Archive,
-        side: Side,
+        side: PlannerSide,
         site: &SiteId,
     ) -> Result<&BTreeMap<LedgerId, PendingLedger>> {
         // If this fails, the revision stays 0 and the next call compares all ledgers.
@@ -126,7 +126,7 @@ impl Backlog {
     fn take_in(
         &mut self,
         archive: &Archive,
-        side: Side,
+        side: PlannerSide,
         site: &SiteId,
         ledger: LedgerId,
         record: &LedgerRecord,
@@ -146,16 +146,17 @@ impl Backlog {
 #[cfg(test)]
 mod tests {
     use archive::fixtures::{ledger, open_ledger, record, site};
-    use archive::{Change, work};
+    use archive::{ArchiveChange, read_counts};
 
     use super::*;
 
     /// Number of waiting segments, and of index rows that were read to determine it.
-    fn look(backlog: &BacklogCache, archive: &Archive) -> (u64, usize) {
+    fn refresh(backlog: &BacklogCache, archive: &Archive) -> (u64, usize) {
         let count = |unsent: &BTreeMap<LedgerId, PendingLedger>| {
             unsent.values().flat_map(PendingLedger::blocks).map(|block| block.segments).sum()
         };
-        let (found, work) = work::of(|| backlog.show(archive, (Side::Site, &site()), count).unwrap());
+        let (found, work) =
+            read_counts::measure(|| backlog.show(archive, (PlannerSide::Site, &site()), count).unwrap());
         (found, work.rows)
     }
 
@@ -168,13 +169,13 @@ mod tests {
             record(&archive, &ledger(1), number);
         }
         let backlog = BacklogCache::default();
-        assert_eq!(look(&backlog, &archive), (200, 200));
-        assert_eq!(look(&backlog, &archive), (200, 0), "nothing changed");
+        assert_eq!(refresh(&backlog, &archive), (200, 200));
+        assert_eq!(refresh(&backlog, &archive), (200, 0), "nothing changed");
         record(&archive, &ledger(1), 200);
-        assert_eq!(look(&backlog, &archive), (201, 1));
-        let acked = Change::Acked { ledger: ledger(1), seqs: (0..50).into(), all: false };
+        assert_eq!(refresh(&backlog, &archive), (201, 1));
+        let acked = ArchiveChange::Acked { ledger: ledger(1), seqs: (0..50).into(), all: false };
         archive.submit_blocking(acked).unwrap();
-        assert_eq!(look(&backlog, &archive), (151, 0));
+        assert_eq!(refresh(&backlog, &archive), (151, 0));
     }
 
     #[test]
@@ -186,7 +187,7 @@ mod tests {
             record(&archive, &ledger(1), number);
         }
         let backlog = BacklogCache::default();
-        look(&backlog, &archive);
+        refresh(&backlog, &archive);
         let coarsen = |(_, backlog): &mut (SiteId, Backlog)| {
             backlog.ledgers.values_mut().for_each(|unsent| {
                 unsent.coarsen();
@@ -195,9 +196,9 @@ mod tests {
             });
         };
         backlog.0.lock().unwrap().as_mut().map(coarsen).unwrap();
-        assert_eq!(look(&backlog, &archive), (16, 0));
-        let acked = Change::Acked { ledger: ledger(1), seqs: (0..5).into(), all: false };
+        assert_eq!(refresh(&backlog, &archive), (16, 0));
+        let acked = ArchiveChange::Acked { ledger: ledger(1), seqs: (0..5).into(), all: false };
         archive.submit_blocking(acked).unwrap();
-        assert_eq!(look(&backlog, &archive), (11, 3), "the rest of one block is read again");
+        assert_eq!(refresh(&backlog, &archive), (11, 3), "the rest of one block is read again");
     }
 }

@@ -5,14 +5,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 use archive::retention::plan::CameraKey;
-use archive::scrub::give_up;
-use archive::{Archive, Change, LedgerSegment};
+use archive::scrub::record_as_lost;
+use archive::{Archive, ArchiveChange, LedgerSegment};
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 use wire::proto::GapCause;
 use wire::{LedgerId, RangeSet, Seq, UnixMicros};
 
-use super::plan::{Facts, RestoreDecision, decide};
+use super::plan::{RestoreDecision, RestoreInputs, decide};
 use crate::fetch::{self, FetchReason, FetchResponse, RateLimiter};
 use crate::restore_progress::RestoreProgress;
 use crate::restorer::Restorer;
@@ -88,7 +88,7 @@ async fn restore_missing(restorer: &Restorer, limiter: &mut RateLimiter) -> anyh
                 }
             }
             if !unwanted.is_empty() {
-                let change = Change::Unwanted { ledger: ledger.clone(), seqs: unwanted };
+                let change = ArchiveChange::Unwanted { ledger: ledger.clone(), seqs: unwanted };
                 restorer.archive().submit(change).await.context("skip segments that aren't needed")?;
                 count_missing(restorer).await?;
             }
@@ -112,7 +112,7 @@ async fn adopt_existing_file(restorer: &Restorer, placed: &LedgerSegment) -> any
     let (archive, wanted) = (restorer.archive().clone(), placed.clone());
     let found = spawn_blocking(move || archive.find_existing_file(&wanted));
     let Some(file) = found.await.context("look for the file")?? else { return Ok(false) };
-    let change = Change::Bytes { ledger: placed.ledger.clone(), seq: placed.seq, file };
+    let change = ArchiveChange::Bytes { ledger: placed.ledger.clone(), seq: placed.seq, file };
     restorer.archive().submit(change).await.context("add the file to the index")?;
     Ok(true)
 }
@@ -134,11 +134,11 @@ pub(crate) async fn decide_restore(
     let (archive, rules) = (source.archive.clone(), restorer.settings.rules.clone());
     let (site, placed) = (source.site.clone(), placed.clone());
     let settles_after = 3 * restorer.settings.segment;
-    let facts = move || -> anyhow::Result<Facts> {
+    let facts = move || -> anyhow::Result<RestoreInputs> {
         let (start, end) = (UnixMicros(placed.segment.start_us), UnixMicros(placed.segment.end_us));
         let camera = CameraKey::of(&site, &placed.ledger);
         let around = archive.query(&site, &placed.ledger.stream, start, end)?;
-        Ok(Facts {
+        Ok(RestoreInputs {
             now: wire::clock::wall(),
             start,
             end,
@@ -175,7 +175,7 @@ async fn fetch_segment(
     match fetch::fetch(&restorer.shared.connection, archive, (&placed, FetchReason::Restore), limiter).await?
     {
         FetchResponse::Received(file) => {
-            let change = Change::Bytes { ledger: ledger.clone(), seq: *seq, file };
+            let change = ArchiveChange::Bytes { ledger: ledger.clone(), seq: *seq, file };
             archive.submit(change).await.context("add the segment to the archive")?;
             tracing::info!(%ledger, %seq, "Restored a segment from the hub");
             update_status(restorer, |state| {
@@ -192,7 +192,7 @@ async fn fetch_segment(
             if record.is_some() {
                 let (archive, writer) = (archive.clone(), restorer.settings.writer);
                 let given_up = spawn_blocking(move || {
-                    give_up(&archive, writer, &placed, GapCause::LostBeforeReplication)
+                    record_as_lost(&archive, writer, &placed, GapCause::LostBeforeReplication)
                 });
                 given_up.await.context("mark segment as lost")?.context("mark segment as lost")?;
             }

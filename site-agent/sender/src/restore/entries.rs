@@ -5,17 +5,17 @@ use std::convert::Infallible;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, bail};
-use archive::{ArchiveError, Change, LedgerRecord, Restored};
+use archive::{ArchiveChange, ArchiveError, LedgerRecord, RestoredLedger};
 use tokio::sync::Notify;
 use wire::proto::{Fetch, Recall, RecallScope, Recalled, RecalledKind};
-use wire::session::recall::{digest, known};
+use wire::session::recall::{digest, inventory_messages};
 use wire::{LedgerId, RangeSet, Seq, UnixMicros, frame};
 
 use crate::batch::unpack;
+use crate::context::priority;
 use crate::restore_progress::RestoreProgress;
 use crate::restorer::Restorer;
 use crate::settings::Restore;
-use crate::shared::priority;
 
 /// Processes the hub's messages until the stream breaks. Notifies `news` after each.
 pub(super) async fn follow(
@@ -35,21 +35,21 @@ pub(super) async fn follow(
     if first.differs {
         let list: Vec<(LedgerId, Seq)> =
             ledgers.into_iter().map(|(ledger, record)| (ledger, record.next())).collect();
-        for message in known(&list) {
+        for message in inventory_messages(&list) {
             frame::write(&mut send, &message).await.context("send list of ledgers")?;
         }
     }
     let status = &restorer.shared.source.status;
     let mut about = BTreeMap::new();
-    let mut told = RestoreProgress::default();
+    let mut reported = RestoreProgress::default();
     loop {
         // Subscribed before reading the status, so that no change is missed.
         let changed = status.changed();
         let now = status.snapshot().restore;
-        if now != told {
+        if now != reported {
             let recall = Recall { restoring: Some(now.clone().into()), ..Default::default() };
             frame::write(&mut send, &recall).await.context("report restore progress")?;
-            told = now;
+            reported = now;
             tokio::time::sleep(std::time::Duration::from_secs(1)).await;
         }
         tokio::select! {
@@ -76,23 +76,27 @@ fn local_ledgers(restorer: &Restorer) -> (RecallScope, Vec<(LedgerId, LedgerReco
 
 async fn handle_recalled(
     restorer: &Restorer,
-    about: &mut BTreeMap<LedgerId, (Restored, RangeSet)>,
+    about: &mut BTreeMap<LedgerId, (RestoredLedger, RangeSet)>,
     message: Recalled,
 ) -> anyhow::Result<()> {
     let site = &restorer.shared.source.site;
-    for told in &message.ledgers {
-        let ledger = LedgerId::from_proto(told.ledger.as_ref()).context("invalid ledger id")?;
-        let what = Restored { site: site.clone(), opened: UnixMicros(told.opened_us), by: told.kind() };
-        about.insert(ledger, (what, RangeSet::from_proto(&told.held)));
+    for reported in &message.ledgers {
+        let ledger = LedgerId::from_proto(reported.ledger.as_ref()).context("invalid ledger id")?;
+        let what = RestoredLedger {
+            site: site.clone(),
+            opened: UnixMicros(reported.opened_us),
+            by: reported.kind(),
+        };
+        about.insert(ledger, (what, RangeSet::from_proto(&reported.held)));
     }
-    let Some(told) = message.entries else { return Ok(()) };
-    let ledger = LedgerId::from_proto(told.ledger.as_ref()).context("invalid ledger id")?;
-    let entries = unpack(&told).with_context(|| format!("entries of {ledger}"))?;
-    let first = Seq(told.first_seq);
+    let Some(reported) = message.entries else { return Ok(()) };
+    let ledger = LedgerId::from_proto(reported.ledger.as_ref()).context("invalid ledger id")?;
+    let entries = unpack(&reported).with_context(|| format!("entries of {ledger}"))?;
+    let first = Seq(reported.first_seq);
     let (about, held) = match (about.get(&ledger), restorer.archive().ledger(&ledger)) {
-        (Some(told), _) => told.clone(),
+        (Some(reported), _) => reported.clone(),
         // The hub has described it in an earlier connection.
-        (None, Some(record)) => (Restored::of(&record)?, RangeSet::new()),
+        (None, Some(record)) => (RestoredLedger::of(&record)?, RangeSet::new()),
         (None, None) => bail!("received entries of the unknown ledger {ledger}"),
     };
     // The hub has the bytes of what it has written itself. Of the site's own ledgers it may know entries without having the bytes;
@@ -100,7 +104,7 @@ async fn handle_recalled(
     let all = RangeSet::from(first.0..first.0 + entries.len() as u64);
     let acked =
         if about.by == RecalledKind::Unspecified { all.difference(&all.difference(&held)) } else { all };
-    match restorer.archive().submit(Change::Restored { ledger, about, first, entries, acked }).await {
+    match restorer.archive().submit(ArchiveChange::Restored { ledger, about, first, entries, acked }).await {
         Ok(_) => Ok(()),
         Err(error) if error.affects_single_ledger() || matches!(error, ArchiveError::NotYours { .. }) => {
             tracing::error!(%error, "Hub has a different version of a ledger; not restoring it");

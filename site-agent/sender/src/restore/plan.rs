@@ -5,12 +5,12 @@
 
 use std::time::Duration;
 
-use archive::retention::plan::Policy;
+use archive::retention::plan::RetentionPolicy;
 use wire::UnixMicros;
 
 /// A missing segment, and the state of the archive.
 #[derive(Clone, Debug)]
-pub(super) struct Facts {
+pub(super) struct RestoreInputs {
     pub(super) now: UnixMicros,
     pub(super) start: UnixMicros,
     pub(super) end: UnixMicros,
@@ -18,7 +18,7 @@ pub(super) struct Facts {
     /// Periods around the segment for which its stream has footage.
     pub(super) held: Vec<(UnixMicros, UnixMicros)>,
     /// The camera's retention policy.
-    pub(super) keep: Policy,
+    pub(super) keep: RetentionPolicy,
     /// Size of the camera's footage in the archive.
     pub(super) camera_bytes: u64,
     /// Free bytes on the disk.
@@ -40,7 +40,7 @@ pub(crate) enum RestoreDecision {
     Later(&'static str),
 }
 
-pub(super) fn decide(facts: &Facts) -> RestoreDecision {
+pub(super) fn decide(facts: &RestoreInputs) -> RestoreDecision {
     let old = |age: Duration| facts.end + age < facts.now;
     if facts.keep.age_max.is_some_and(old) {
         return RestoreDecision::Unwanted;
@@ -93,14 +93,14 @@ mod tests {
     }
 
     /// A segment of the last hour with 100 bytes, and enough free space.
-    fn facts() -> Facts {
-        Facts {
+    fn facts() -> RestoreInputs {
+        RestoreInputs {
             now: at(3600),
             start: at(10),
             end: at(20),
             bytes: 100,
             held: Vec::new(),
-            keep: Policy::default(),
+            keep: RetentionPolicy::default(),
             camera_bytes: 0,
             free: 1_000,
             free_high: 900,
@@ -120,34 +120,37 @@ mod tests {
             (spans(&[(10, 19)]), true),
             (spans(&[(0, 10), (20, 30)]), true),
         ] {
-            let facts = Facts { held: held.clone(), ..facts() };
+            let facts = RestoreInputs { held: held.clone(), ..facts() };
             assert_eq!(decide(&facts) == RestoreDecision::Fetch, lacking, "{held:?}");
         }
     }
 
     #[test]
     fn what_would_be_freed_at_once_is_not_fetched() {
-        let keep = Policy { age_max: Some(DAY), bytes_max: None };
-        assert_eq!(decide(&Facts { keep, ..facts() }), RestoreDecision::Fetch);
-        assert_eq!(decide(&Facts { keep, now: at(0) + 2 * DAY, ..facts() }), RestoreDecision::Unwanted);
+        let keep = RetentionPolicy { age_max: Some(DAY), bytes_max: None };
+        assert_eq!(decide(&RestoreInputs { keep, ..facts() }), RestoreDecision::Fetch);
+        assert_eq!(
+            decide(&RestoreInputs { keep, now: at(0) + 2 * DAY, ..facts() }),
+            RestoreDecision::Unwanted
+        );
     }
 
     #[test]
     fn it_never_displaces_what_is_recorded_here_nor_goes_before_it() {
-        let later = |facts: Facts| matches!(decide(&facts), RestoreDecision::Later(_));
-        assert!(later(Facts { free: 999, ..facts() }));
-        assert!(later(Facts { backlog: true, ..facts() }));
-        let keep = Policy { age_max: None, bytes_max: Some(1_000) };
-        assert!(later(Facts { keep, camera_bytes: 901, ..facts() }));
-        assert_eq!(decide(&Facts { keep, camera_bytes: 900, ..facts() }), RestoreDecision::Fetch);
+        let later = |facts: RestoreInputs| matches!(decide(&facts), RestoreDecision::Later(_));
+        assert!(later(RestoreInputs { free: 999, ..facts() }));
+        assert!(later(RestoreInputs { backlog: true, ..facts() }));
+        let keep = RetentionPolicy { age_max: None, bytes_max: Some(1_000) };
+        assert!(later(RestoreInputs { keep, camera_bytes: 901, ..facts() }));
+        assert_eq!(decide(&RestoreInputs { keep, camera_bytes: 900, ..facts() }), RestoreDecision::Fetch);
     }
 
     #[test]
     fn the_present_may_still_be_recorded_here() {
-        assert!(matches!(decide(&Facts { now: at(40), ..facts() }), RestoreDecision::Later(_)));
-        assert_eq!(decide(&Facts { now: at(50), ..facts() }), RestoreDecision::Fetch);
+        assert!(matches!(decide(&RestoreInputs { now: at(40), ..facts() }), RestoreDecision::Later(_)));
+        assert_eq!(decide(&RestoreInputs { now: at(50), ..facts() }), RestoreDecision::Fetch);
         assert_eq!(
-            decide(&Facts { now: at(-100), ..facts() }),
+            decide(&RestoreInputs { now: at(-100), ..facts() }),
             RestoreDecision::Fetch,
             "a clock that was set back"
         );

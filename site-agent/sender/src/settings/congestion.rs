@@ -1,8 +1,8 @@
 //! The setting for the congestion controller.
 
-use service::config::check::{Check, Choice};
+use service::config::check::{EnumSetting, Validator};
 use service::config::values::{Number, Text};
-use wire::transport::{Congestion, Settings};
+use wire::transport::{CongestionAlgorithm, TransportSettings};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Controller {
@@ -15,14 +15,14 @@ pub enum Controller {
 impl Default for Controller {
     /// The transport's default.
     fn default() -> Self {
-        match Settings::default().congestion {
-            Congestion::Holdfast { .. } => Self::Holdfast,
-            Congestion::Cubic => Self::Cubic,
+        match TransportSettings::default().congestion {
+            CongestionAlgorithm::Holdfast { .. } => Self::Holdfast,
+            CongestionAlgorithm::Cubic => Self::Cubic,
         }
     }
 }
 
-impl Choice for Controller {
+impl EnumSetting for Controller {
     const NAMES: &'static [(&'static str, Self)] = &[("holdfast", Self::Holdfast), ("cubic", Self::Cubic)];
 }
 
@@ -35,16 +35,16 @@ impl Controller {
 
 /// Validates the name of a controller, and the link's contracted rate if given, which isn't exceeded then.
 pub fn check(
-    check: &mut Check,
+    check: &mut Validator,
     (controller_key, controller): (&str, Option<Text>),
     (rate_key, rate): (&str, Option<Number>),
-) -> Congestion {
+) -> CongestionAlgorithm {
     let controller = check.choice(controller_key, controller);
     let rate = check.number(rate_key, rate, super::defaults::RATE_MBIT_RANGE);
     match controller {
-        Controller::Holdfast => {
-            Congestion::Holdfast { ceiling: rate.map(|mbit| Settings::default().udp_rate(mbit * 1e6) as u64) }
-        }
+        Controller::Holdfast => CongestionAlgorithm::Holdfast {
+            ceiling: rate.map(|mbit| TransportSettings::default().udp_rate(mbit * 1e6) as u64),
+        },
         Controller::Cubic => {
             if rate.is_some() {
                 check.problem(
@@ -52,7 +52,7 @@ pub fn check(
                     format!("requires {controller_key} = \"holdfast\": cubic doesn't support a maximum rate"),
                 );
             }
-            Congestion::Cubic
+            CongestionAlgorithm::Cubic
         }
     }
 }

@@ -2,14 +2,14 @@
 
 use jiff::civil::Time;
 use serde::Deserialize;
-use service::config::check::{Check, Choice};
+use service::config::check::{EnumSetting, Validator};
 use service::config::values::{Number, Text};
 
 use super::defaults;
 use super::time::time;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Class {
+pub enum TrafficClass {
     /// Video that is just being recorded.
     Live,
     /// Earlier footage that the hub is missing.
@@ -20,7 +20,7 @@ pub enum Class {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClassLimit {
-    pub class: Class,
+    pub class: TrafficClass,
     /// The daily period in which the limit applies; it may span midnight. Always if `None`.
     pub hours: Option<(Time, Time)>,
     pub most: RateAllowance,
@@ -45,7 +45,7 @@ pub struct LimitSection {
     pub percent_max: Option<Number>,
 }
 
-/// [`Class`] as written in the configuration. The key is required, but [`Choice`] needs a default.
+/// [`TrafficClass`] as written in the configuration. The key is required, but [`EnumSetting`] needs a default.
 #[derive(Clone, Copy, Default, PartialEq)]
 enum ClassWord {
     Live,
@@ -54,23 +54,23 @@ enum ClassWord {
     Fetch,
 }
 
-impl Choice for ClassWord {
+impl EnumSetting for ClassWord {
     const NAMES: &'static [(&'static str, Self)] =
         &[("live", Self::Live), ("backlog", Self::Backlog), ("fetch", Self::Fetch)];
 }
 
 /// `path` is the section's key.
-pub fn limit(section: LimitSection, path: &str, check: &mut Check) -> Option<ClassLimit> {
+pub fn limit(section: LimitSection, path: &str, check: &mut Validator) -> Option<ClassLimit> {
     let at = |key: &str| format!("{path}.{key}");
     let given = check.required(&at("class"), section.class, "class = \"backlog\"");
     let class = given.map(|word| match check.choice(&at("class"), Some(Text(word))) {
-        ClassWord::Live => Class::Live,
-        ClassWord::Backlog => Class::Backlog,
-        ClassWord::Fetch => Class::Fetch,
+        ClassWord::Live => TrafficClass::Live,
+        ClassWord::Backlog => TrafficClass::Backlog,
+        ClassWord::Fetch => TrafficClass::Fetch,
     });
     let hours = hours(section.from, section.to, path, check);
     // The backlog can be stopped. Stopping live video would only turn it into backlog.
-    let least = if class == Some(Class::Live) { *defaults::RATE_MBIT_RANGE.start() } else { 0.0 };
+    let least = if class == Some(TrafficClass::Live) { *defaults::RATE_MBIT_RANGE.start() } else { 0.0 };
     let rate = check.number(&at("rate_mbit_max"), section.rate_mbit_max, least..=defaults::LIMIT_MBIT_MAX);
     let percent = check.number(&at("percent_max"), section.percent_max, defaults::PERCENT_RANGE);
     let most = match (rate, percent) {
@@ -96,7 +96,7 @@ fn hours(
     from: Option<Text>,
     to: Option<Text>,
     path: &str,
-    check: &mut Check,
+    check: &mut Validator,
 ) -> Option<Option<(Time, Time)>> {
     let at = |key: &str| format!("{path}.{key}");
     match (from, to) {

@@ -7,6 +7,6 @@ mod restore;
 mod time;
 mod windows;
 
-pub use limits::{Class, ClassLimit, LimitSection, RateAllowance, limit};
+pub use limits::{ClassLimit, LimitSection, RateAllowance, TrafficClass, limit};
 pub use restore::Restore;
-pub use windows::{Window, WindowSection, length, windows};
+pub use windows::{DailyWindow, WindowSection, length, windows};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::civil::Time;
 use serde::Deserialize;
-use service::config::check::Check;
+use service::config::check::Validator;
 use service::config::values::Text;
 use wire::SiteId;
 
@@ -16,7 +16,7 @@ const SPREAD: Duration = Duration::from_secs(600);
 
 /// A daily period; it may span midnight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Window {
+pub struct DailyWindow {
     /// Includes the site's individual delay, so that not all sites start at the same time.
     pub from: Time,
     pub to: Time,
@@ -30,7 +30,11 @@ pub struct WindowSection {
 }
 
 /// Validates the windows and adds the site's individual delay to their start.
-pub fn windows(sections: Vec<WindowSection>, site: Option<&SiteId>, check: &mut Check) -> Vec<Window> {
+pub fn windows(
+    sections: Vec<WindowSection>,
+    site: Option<&SiteId>,
+    check: &mut Validator,
+) -> Vec<DailyWindow> {
     let later = site.map_or(Duration::ZERO, |site| share(site, SPREAD));
     let windows = sections.into_iter().enumerate().filter_map(|(at, section)| {
         let key = |name: &str| format!("uplink.window[{at}].{name}");
@@ -47,7 +51,7 @@ pub fn windows(sections: Vec<WindowSection>, site: Option<&SiteId>, check: &mut 
             let message = "must be longer than 10 min, because sites start with a delay of up to 10 min after a window opens";
             check.problem(&key("to"), message);
         }
-        Some(Window { from: from.wrapping_add(jiff::SignedDuration::try_from(later).ok()?), to })
+        Some(DailyWindow { from: from.wrapping_add(jiff::SignedDuration::try_from(later).ok()?), to })
     });
     windows.collect()
 }

@@ -12,8 +12,8 @@ use serde_json::json;
 use utoipa::IntoParams;
 use wire::{SiteId, StreamId, UnixMicros};
 
-use super::{Export, ExportError, Plan};
-use crate::app::{App, Shared, blocking};
+use super::{Export, ExportError, ExportPlan};
+use crate::app::{ApiState, App, blocking};
 use crate::audit_trail::AuditNote;
 use crate::coverage::Coverage;
 use crate::error::{ApiError, ErrorKind};
@@ -64,15 +64,15 @@ pub(crate) async fn export(
 }
 
 fn plan(
-    shared: &Shared,
+    shared: &ApiState,
     site: &SiteId,
     stream: &StreamId,
     range: (UnixMicros, UnixMicros),
     with_tails: bool,
-) -> Result<Plan, ApiError> {
+) -> Result<ExportPlan, ApiError> {
     let timeline = shared.timeline(site, stream, range)?;
     let (archive, tails) = (&shared.served.archive, &*shared.served.tails);
-    match Plan::make(archive, tails, (site, stream), range, &timeline, with_tails) {
+    match ExportPlan::make(archive, tails, (site, stream), range, &timeline, with_tails) {
         Ok(plan) => Ok(plan),
         Err(ExportError::Nothing) => {
             let detail = "nothing in this range can be exported; see `coverage`";
@@ -83,7 +83,7 @@ fn plan(
     }
 }
 
-fn headers(plan: &Plan) -> impl IntoResponse + use<> {
+fn headers(plan: &ExportPlan) -> impl IntoResponse + use<> {
     let began = rfc3339(plan.from).replace([':', '.'], "-");
     let name = format!("{}_{}_{began}.mp4", plan.site, plan.stream.as_str().replace('/', "_"));
     let headers = [

@@ -12,13 +12,13 @@ mod write;
 
 use std::io;
 
-use archive::tails::Tails;
 use archive::timeline::{RuntimeContext, timeline};
+use archive::unfinished::UnfinishedSegments;
 use archive::{Archive, ArchiveError};
 use wire::{SiteId, StreamId, UnixMicros};
 
 pub(super) use http::{__path_export, export};
-pub use plan::{NotExported, Plan, Stop};
+pub use plan::{EarlyEnd, ExportPlan, NotExported};
 pub use write::{Export, ExportSummary};
 
 /// Why an export fails.
@@ -40,7 +40,7 @@ pub enum ExportError {
 /// be proven.
 pub fn export_range(
     archive: &Archive,
-    tails: &dyn Tails,
+    tails: &dyn UnfinishedSegments,
     (site, stream): (&SiteId, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
     with_tails: bool,
@@ -48,7 +48,7 @@ pub fn export_range(
 ) -> Result<ExportSummary, ExportError> {
     let present = RuntimeContext { now: wire::clock::wall(), ..RuntimeContext::default() };
     let timeline = timeline(archive, tails, (site, stream), (from, to), present)?;
-    let plan = Plan::make(archive, tails, (site, stream), (from, to), &timeline, with_tails)?;
+    let plan = ExportPlan::make(archive, tails, (site, stream), (from, to), &timeline, with_tails)?;
     let mut export = Export::begin(archive, tails, plan);
     for piece in &mut export {
         into.write_all(&piece?)?;

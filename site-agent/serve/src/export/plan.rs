@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use archive::Archive;
-use archive::coverage::{Conflict, Span, SpanKind, StoredAs};
-use archive::tails::{TailFragment, TailSpan, Tails};
+use archive::coverage::{RecordingOverlap, Span, SpanKind, StoredAs};
 use archive::timeline::Timeline;
+use archive::unfinished::{UnfinishedFragment, UnfinishedSegments, UnfinishedSpan};
 use bytes::Bytes;
 use media::AudioTrack;
 use media::proof::{DAMAGED, MIN_DURATION, fragment_times};
@@ -21,7 +21,7 @@ pub(super) type HeaderHash = [u8; 32];
 
 /// The plan of an export.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct ExportPlan {
     pub site: SiteId,
     pub stream: StreamId,
     /// The requested range.
@@ -33,9 +33,9 @@ pub struct Plan {
     /// Parts of the range that aren't in the file.
     pub not_exported: Vec<NotExported>,
     /// Present if the file ends before the range does.
-    pub stop: Option<Stop>,
+    pub stop: Option<EarlyEnd>,
     /// Times with footage of two recorders.
-    pub conflicts: Vec<Conflict>,
+    pub conflicts: Vec<RecordingOverlap>,
     pub(super) pieces: Vec<Piece>,
     pub(super) headers: BTreeMap<HeaderHash, Header>,
     pub(super) audio: Option<AudioTrack>,
@@ -58,7 +58,7 @@ pub struct NotExported {
 
 /// Where the file has to end early.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Stop {
+pub struct EarlyEnd {
     /// Where the next export should start.
     pub at: UnixMicros,
     /// The reason for display.
@@ -89,11 +89,11 @@ struct Choice {
     key: bool,
 }
 
-impl Plan {
+impl ExportPlan {
     /// Plans the export of a timeline.
     pub fn make(
         archive: &Archive,
-        tails: &dyn Tails,
+        tails: &dyn UnfinishedSegments,
         (site, stream): (&SiteId, &StreamId),
         asked: (UnixMicros, UnixMicros),
         timeline: &Timeline,
@@ -120,7 +120,7 @@ impl Plan {
                     plan.add_segment(archive, span, ledger, *seq)?;
                 }
                 SpanKind::Recorded { ledger, segment, place: StoredAs::Tail, .. } if with_tails => {
-                    let shown = |tail: &&TailSpan| {
+                    let shown = |tail: &&UnfinishedSpan| {
                         let of_it = tail.ledger == *ledger && tail.segment == *segment;
                         of_it && span.start < tail.end.max(tail.start + MIN_DURATION)
                     };
@@ -194,7 +194,7 @@ impl Plan {
         Ok(())
     }
 
-    fn add_tail(&mut self, tails: &dyn Tails, span: &Span, tail: Option<&TailSpan>) {
+    fn add_tail(&mut self, tails: &dyn UnfinishedSegments, span: &Span, tail: Option<&UnfinishedSpan>) {
         let header = tail.and_then(|tail| tails.read(&tail.ledger, tail.segment, 0));
         let (Some(tail), Some(header)) = (tail, header) else {
             self.leave_out(span, "tail", None, "the segment has just been closed; export again");
@@ -256,7 +256,7 @@ impl Plan {
             };
             if let Some(why) = self.conflict(&header) {
                 let at = piece.start.max(span.start);
-                self.stop = Some(Stop { at, why });
+                self.stop = Some(EarlyEnd { at, why });
                 let to = self.asked.1;
                 self.leave_out(&Span { start: at, end: to, what: span.what.clone() }, "stopped", None, why);
                 return false;
@@ -289,9 +289,9 @@ fn segment_choices(segment: &Segment) -> Vec<Choice> {
     fragments.map(|((part, (start, end)), one)| Choice { part, start, end, key: one.key }).collect()
 }
 
-fn tail_choices(tail: &TailSpan) -> Vec<Choice> {
+fn tail_choices(tail: &UnfinishedSpan) -> Vec<Choice> {
     let ends = tail.fragments.iter().skip(1).map(|fragment| fragment.start).chain([tail.end]);
-    let choice = |(one, end): (&TailFragment, UnixMicros)| Choice {
+    let choice = |(one, end): (&UnfinishedFragment, UnixMicros)| Choice {
         part: one.part,
         start: one.start,
         end: end.max(one.start + MIN_DURATION),

@@ -3,13 +3,13 @@
 use std::fs::File;
 use std::ops::Deref;
 
-use archive::coverage::Conflict;
-use archive::tails::Tails;
+use archive::coverage::RecordingOverlap;
+use archive::unfinished::UnfinishedSegments;
 use archive::{Archive, read_at};
 use bytes::Bytes;
 use media::export::{Exporter, proof_box};
 use media::proof::{
-    DAMAGED, Document, MIN_DURATION, ProvenConflict, ProvenGap, ProvenSegment, fragment_times, hex,
+    DAMAGED, MIN_DURATION, ProofDocument, ProvenConflict, ProvenGap, ProvenSegment, fragment_times, hex,
     original_name, uncovered,
 };
 use media::read::{Header, parse_fragment};
@@ -18,7 +18,7 @@ use wire::entry::{Entry, part_span};
 use wire::proto::{FragmentBox, GapCause};
 
 use super::plan::Piece;
-use super::{ExportError, NotExported, Plan};
+use super::{ExportError, ExportPlan, NotExported};
 
 /// The result of an export.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,14 +33,14 @@ pub struct ExportSummary {
     /// Parts of the range that aren't in the file.
     pub not_exported: Vec<NotExported>,
     /// Present if the file ends before the range does.
-    pub stop: Option<super::Stop>,
+    pub stop: Option<super::EarlyEnd>,
 }
 
 /// An iterator over the bytes of an export.
 pub struct Export<T> {
     archive: Archive,
     tails: T,
-    plan: Plan,
+    plan: ExportPlan,
     exporter: Option<Exporter>,
     /// Index in the plan, and the next fragment.
     at: (usize, u32),
@@ -90,9 +90,9 @@ impl Open {
     }
 }
 
-impl<T: Deref<Target: Tails>> Export<T> {
+impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
     /// Starts writing a planned export.
-    pub fn begin(archive: &Archive, tails: T, plan: Plan) -> Self {
+    pub fn begin(archive: &Archive, tails: T, plan: ExportPlan) -> Self {
         let summary = ExportSummary {
             from: plan.from,
             to: plan.to,
@@ -286,7 +286,7 @@ impl<T: Deref<Target: Tails>> Export<T> {
         });
     }
 
-    fn document(&mut self) -> Document {
+    fn document(&mut self) -> ProofDocument {
         self.name_holes();
         self.summary.not_exported.sort_by_key(|part| part.start);
         let gaps = self.summary.not_exported.iter().map(|part| ProvenGap {
@@ -296,8 +296,8 @@ impl<T: Deref<Target: Tails>> Export<T> {
             cause: part.cause.map(crate::coverage::cause_name),
             detail: part.detail.clone(),
         });
-        Document {
-            format: Document::FORMAT,
+        ProofDocument {
+            format: ProofDocument::FORMAT,
             site: self.plan.site.clone(),
             stream: self.plan.stream.clone(),
             from_us: self.summary.from.0,
@@ -326,7 +326,7 @@ impl<T: Deref<Target: Tails>> Export<T> {
     }
 }
 
-fn proven(conflict: &Conflict) -> ProvenConflict {
+fn proven(conflict: &RecordingOverlap) -> ProvenConflict {
     ProvenConflict {
         from_us: conflict.start.0,
         to_us: conflict.end.0,
@@ -335,7 +335,7 @@ fn proven(conflict: &Conflict) -> ProvenConflict {
     }
 }
 
-impl<T: Deref<Target: Tails>> Iterator for Export<T> {
+impl<T: Deref<Target: UnfinishedSegments>> Iterator for Export<T> {
     type Item = Result<Bytes, ExportError>;
 
     /// Returns `None` after an error.

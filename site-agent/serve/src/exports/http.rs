@@ -13,7 +13,7 @@ use tokio_util::io::ReaderStream;
 use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
-use crate::app::{App, Shared, blocking};
+use crate::app::{ApiState, App, blocking};
 use crate::audit_trail::AuditNote;
 use crate::dry_run::{DryRun, Outcome};
 use crate::error::{ApiError, ErrorKind};
@@ -103,7 +103,7 @@ pub(crate) async fn create_export(
 }
 
 fn describe(
-    shared: &Shared,
+    shared: &ApiState,
     site: &SiteId,
     streams: &[StreamId],
     range: (UnixMicros, UnixMicros),
@@ -208,7 +208,7 @@ pub(crate) async fn download_export(
     Ok((headers, Extension(note), Body::from_stream(pieces)).into_response())
 }
 
-fn find(shared: &Shared, caller: &Caller, id: &str) -> Result<Job, ApiError> {
+fn find(shared: &ApiState, caller: &Caller, id: &str) -> Result<Job, ApiError> {
     let job =
         shared.exports.lock().jobs.get(id).filter(|job| may_have_export(caller, &job.site, &job.by)).cloned();
     job.ok_or_else(|| ApiError::not_found("there is no such export: they are deleted after a week"))

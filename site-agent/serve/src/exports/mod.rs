@@ -15,10 +15,10 @@ use std::time::Duration;
 use media::proof::rfc3339;
 use wire::StreamId;
 
-use crate::app::Shared;
+use crate::app::ApiState;
 use crate::background;
 use crate::error::ApiError;
-use crate::export::{Export, ExportError, Plan};
+use crate::export::{Export, ExportError, ExportPlan};
 use crate::export_jobs::{ExportedFile, Job, JobState};
 
 pub(crate) use http::{
@@ -35,7 +35,7 @@ const FREE_BYTES_MIN: u64 = 2_000_000_000;
 const CHECK_BYTES: u64 = 16 << 20;
 
 /// Works on one job after the other, until the API has ended.
-pub(crate) async fn work(shared: Weak<Shared>) {
+pub(crate) async fn work(shared: Weak<ApiState>) {
     loop {
         let Some(strong) = shared.upgrade() else { return };
         strong.exports.delete_old(wire::clock::wall());
@@ -61,7 +61,7 @@ pub(crate) async fn work(shared: Weak<Shared>) {
     }
 }
 
-impl Shared {
+impl ApiState {
     fn run_job(&self, job: Job) -> Result<(), ApiError> {
         let (folder, count) = (self.exports.folder(&job.id), job.streams.len());
         let begin = |jobs: &mut BTreeMap<String, Job>| {
@@ -101,7 +101,7 @@ impl Shared {
         let range = (job.from_us, job.to_us);
         let timeline = self.timeline(&job.site, stream, range)?;
         let (archive, tails) = (&self.served.archive, &*self.served.tails);
-        let plan = match Plan::make(archive, tails, (&job.site, stream), range, &timeline, false) {
+        let plan = match ExportPlan::make(archive, tails, (&job.site, stream), range, &timeline, false) {
             Err(ExportError::Nothing) => return Ok(None),
             plan => plan.map_err(ApiError::internal)?,
         };

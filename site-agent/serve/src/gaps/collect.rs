@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use archive::coverage::{GapCause, State, SummarySpan, summary};
+use archive::coverage::{CoverageState, GapCause, SummarySpan, summary};
 use archive::timeline::runs::SiteRuns;
 use archive::timeline::{RuntimeContext, timeline_of};
-use archive::{Archive, Footage, Result};
+use archive::{Archive, FootageFilter, Result};
 use wire::{LedgerId, SiteId, StreamId, UnixMicros};
 
 use super::Row;
 use super::report::{Report, Totals};
-use crate::app::Shared;
+use crate::app::ApiState;
 use crate::camera_info::StreamInfo;
 use crate::error::{ApiError, ErrorKind};
 
@@ -27,21 +27,21 @@ type Range = (UnixMicros, UnixMicros);
 
 /// Searches a range, which must not end after `now`, until `is_unwanted` returns true. Gaps shorter than `min` are only counted.
 pub(super) fn collect(
-    shared: &Shared,
+    shared: &ApiState,
     streams: &[(SiteId, StreamId)],
     range: Range,
     (now, min): (UnixMicros, Duration),
     is_unwanted: &dyn Fn() -> bool,
 ) -> std::result::Result<Report, ApiError> {
     let archive = &shared.served.archive;
-    let (sites, told) = (SiteRuns::of_all(archive), told(shared));
+    let (sites, reported) = (SiteRuns::of_all(archive), reported(shared));
     let nothing = SiteRuns::empty(archive);
     let mut report = Report { streams: streams.len(), ..Report::default() };
     for key in streams {
         if is_unwanted() {
             return Err(ApiError::new(ErrorKind::Busy, "the client has disconnected"));
         }
-        let present = shared.present(&key.0, &key.1, told.get(key), now);
+        let present = shared.present(&key.0, &key.1, reported.get(key), now);
         let runs = sites.get(&key.0).unwrap_or(&nothing);
         let holes = archive.times_without_footage(&key.0, &key.1, range, shared.served.role.footage())?;
         let stretches = stretches(shared, runs, key, holes, &present)?;
@@ -54,7 +54,7 @@ pub(super) fn collect(
     Ok(report)
 }
 
-fn told(shared: &Shared) -> BTreeMap<(SiteId, StreamId), StreamInfo> {
+fn reported(shared: &ApiState) -> BTreeMap<(SiteId, StreamId), StreamInfo> {
     let cameras = shared.served.cameras.cameras().into_iter();
     let streams = cameras.flat_map(|camera| {
         let site = camera.site;
@@ -65,7 +65,7 @@ fn told(shared: &Shared) -> BTreeMap<(SiteId, StreamId), StreamInfo> {
 
 /// The parts of the timeline without footage.
 fn stretches(
-    shared: &Shared,
+    shared: &ApiState,
     runs: &SiteRuns<'_>,
     (site, stream): &(SiteId, StreamId),
     holes: Vec<Range>,
@@ -106,7 +106,7 @@ impl<'a> SiteLedgers<'a> {
 }
 
 pub(crate) fn camera_states(
-    shared: &Shared,
+    shared: &ApiState,
     SiteLedgers { runs, periods }: &SiteLedgers<'_>,
     (site, stream): (&SiteId, &StreamId),
     range: Range,
@@ -149,7 +149,8 @@ fn together(holes: Vec<Range>) -> Vec<Range> {
 
 /// Whether footage is missing that should exist.
 fn is_missing(stretch: &SummarySpan) -> bool {
-    stretch.state == State::Gap && !matches!(stretch.cause, Some(GapCause::NotScheduled | GapCause::Expired))
+    stretch.state == CoverageState::Gap
+        && !matches!(stretch.cause, Some(GapCause::NotScheduled | GapCause::Expired))
 }
 
 impl Report {
@@ -166,9 +167,10 @@ impl Report {
             self.not_scheduled.push((site.clone(), stream.clone(), last.detail.clone()));
         }
         let ongoing = stretches.last().filter(|last| is_now && last.end == to).and_then(|_| {
-            let untold =
-                |stretch: &&SummarySpan| stretch.state == State::Pending && stretch.duration() < TOLD_WITHIN;
-            stretches.iter().rev().find(|stretch| !untold(stretch))
+            let unreported = |stretch: &&SummarySpan| {
+                stretch.state == CoverageState::Pending && stretch.duration() < TOLD_WITHIN
+            };
+            stretches.iter().rev().find(|stretch| !unreported(stretch))
         });
         let row = |stretch: &SummarySpan| Row {
             site: site.clone(),
@@ -194,7 +196,7 @@ impl Report {
                     }
                 } else if stretch.cause == Some(GapCause::Expired) {
                     self.totals.expired += stretch.duration();
-                } else if stretch.state == State::Pending && stretch.duration() >= TOLD_WITHIN {
+                } else if stretch.state == CoverageState::Pending && stretch.duration() >= TOLD_WITHIN {
                     self.unknown.add(row(stretch));
                 }
             }
@@ -222,7 +224,8 @@ fn find_instead(archive: &Archive, known: &BTreeSet<(SiteId, StreamId)>, rows: &
             *site == row.site && stream.camera() == row.stream.camera() && *stream != row.stream
         });
         for (site, stream) in others {
-            let holes = archive.times_without_footage(site, stream, (row.start, row.end), Footage::Held)?;
+            let holes =
+                archive.times_without_footage(site, stream, (row.start, row.end), FootageFilter::Held)?;
             let missing: Duration = holes.into_iter().map(|(start, end)| end.since(start)).sum();
             if missing.as_secs_f64() <= (1.0 - INSTEAD) * row.end.since(row.start).as_secs_f64() {
                 row.instead = Some(stream.clone());

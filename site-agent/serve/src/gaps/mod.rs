@@ -16,7 +16,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use wire::{SiteId, StreamId, UnixMicros};
 
-use crate::app::{App, Shared};
+use crate::app::{ApiState, App};
 use crate::background;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::Range;
@@ -99,7 +99,11 @@ fn check_amount(streams: usize, range: Duration) -> Result<(), ApiError> {
 }
 
 /// The requested streams. Without `stream`, the main one of each camera, or its first if none has that name.
-fn select(shared: &Shared, caller: &Caller, filter: &GapFilter) -> Result<Vec<(SiteId, StreamId)>, ApiError> {
+fn select(
+    shared: &ApiState,
+    caller: &Caller,
+    filter: &GapFilter,
+) -> Result<Vec<(SiteId, StreamId)>, ApiError> {
     let (site, camera, stream) = (filter.site.as_deref(), filter.camera.as_deref(), filter.stream.as_deref());
     let mut known = shared.known();
     known.retain(|(site, _)| caller.may(Right::View, site));

@@ -8,7 +8,7 @@ use media::read::fragment_info;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
 
 use super::playlist::{File, Fragment, Recording};
-use crate::app::Shared;
+use crate::app::ApiState;
 
 /// An unfinished segment without a new fragment for this long is listed to its end: its recorder may have died.
 const ABANDONED_AFTER: Duration = Duration::from_secs(5);
@@ -17,7 +17,7 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(5);
 type Contents = ([u8; 32], Vec<Fragment>);
 
 pub(super) fn recordings(
-    shared: &Shared,
+    shared: &ApiState,
     (site, stream): (&SiteId, &StreamId),
     range: (UnixMicros, UnixMicros),
 ) -> archive::Result<Vec<Recording>> {
@@ -44,7 +44,7 @@ pub(super) fn recordings(
 
 /// The entry of a segment whose file is here.
 pub(super) fn held(
-    shared: &Shared,
+    shared: &ApiState,
     ledger: &LedgerId,
     number: SegmentNumber,
 ) -> archive::Result<Option<proto::Segment>> {
@@ -67,7 +67,7 @@ fn committed(segment: &proto::Segment) -> Option<Contents> {
 }
 
 fn unfinished(
-    shared: &Shared,
+    shared: &ApiState,
     site: &SiteId,
     (ledger, number): (&LedgerId, SegmentNumber),
     span: &Span,

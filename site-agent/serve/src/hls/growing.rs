@@ -10,7 +10,7 @@ use wire::{SiteId, StreamId, UnixMicros};
 use super::footage::recordings;
 use super::playlist::Playlist;
 use super::render::{Player, render};
-use crate::app::Shared;
+use crate::app::ApiState;
 use crate::error::{ApiError, ErrorKind};
 
 /// Players reload a playlist every few seconds.
@@ -33,7 +33,7 @@ impl Growing {
     /// Brings the playlist up to date. `None` if the range is over and no player has seen it grow.
     pub(super) fn render(
         &self,
-        shared: &Shared,
+        shared: &ApiState,
         key: Key,
         player: &Player,
         now: UnixMicros,

@@ -19,7 +19,7 @@ use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::app::{App, Shared, blocking};
+use crate::app::{ApiState, App, blocking};
 use crate::audit_trail::AuditNote;
 use crate::auth::query_token;
 use crate::error::{ApiError, ErrorKind};
@@ -30,7 +30,7 @@ use render::Player;
 
 const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
 
-pub(crate) fn operations() -> OpenApiRouter<Arc<Shared>> {
+pub(crate) fn operations() -> OpenApiRouter<Arc<ApiState>> {
     OpenApiRouter::default()
         .routes(routes!(play))
         .route_layer(Extension(Arc::new(Growing::default())))

@@ -18,7 +18,7 @@ use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros, proto};
 
 use super::playlist::SEGMENT_BYTES_MAX;
 use super::{SoundQuery, byte_range, footage};
-use crate::app::{App, Shared, blocking};
+use crate::app::{ApiState, App, blocking};
 use crate::audit_trail::AuditNote;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::{StreamQuery, target};
@@ -114,7 +114,7 @@ pub(super) async fn get_segment(
 
 /// A segment of the archive.
 struct Stored<'a> {
-    shared: &'a Shared,
+    shared: &'a ApiState,
     ledger: LedgerId,
     number: SegmentNumber,
     /// `None` while it is unfinished.
@@ -125,7 +125,7 @@ struct Stored<'a> {
 
 impl<'a> Stored<'a> {
     fn find(
-        shared: &'a Shared,
+        shared: &'a ApiState,
         (site, camera, origin, number): &Address,
         stream: &StreamQuery,
         start: &StartQuery,
@@ -151,7 +151,7 @@ impl<'a> Stored<'a> {
         }
     }
 
-    fn committed(shared: &'a Shared, ledger: LedgerId, entry: proto::Segment) -> Self {
+    fn committed(shared: &'a ApiState, ledger: LedgerId, entry: proto::Segment) -> Self {
         let parts = (1..).zip(entry.fragments.iter().map(|fragment| fragment.start_us)).collect();
         Self { shared, ledger, number: SegmentNumber(entry.number), entry: Some(entry), parts }
     }

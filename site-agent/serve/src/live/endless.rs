@@ -22,7 +22,7 @@ use utoipa::IntoParams;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId};
 
 use super::messages::Recorder;
-use crate::app::{App, Shared, blocking};
+use crate::app::{ApiState, App, blocking};
 use crate::audit_trail::AuditNote;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::{StreamQuery, target};
@@ -75,7 +75,7 @@ pub(super) async fn watch_live(
 const SILENT_AFTER: Duration = Duration::from_secs(3);
 
 struct Viewer {
-    shared: Arc<Shared>,
+    shared: Arc<ApiState>,
     site: SiteId,
     stream: StreamId,
     parts: Receiver<Arc<LivePart>>,
@@ -92,7 +92,7 @@ struct Viewer {
 impl Viewer {
     /// Waits until a segment is open. Also returns the data with which to start.
     async fn join(
-        shared: &Arc<Shared>,
+        shared: &Arc<ApiState>,
         site: SiteId,
         stream: StreamId,
         recorder: Option<Recorder>,

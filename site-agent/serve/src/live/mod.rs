@@ -15,9 +15,9 @@ use axum::Extension;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::app::Shared;
+use crate::app::ApiState;
 
-pub(crate) fn operations() -> OpenApiRouter<Arc<Shared>> {
+pub(crate) fn operations() -> OpenApiRouter<Arc<ApiState>> {
     OpenApiRouter::default()
         .routes(routes!(socket::watch_cameras))
         .route_layer(Extension(socket::Limits::default()))

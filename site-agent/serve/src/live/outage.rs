@@ -2,28 +2,28 @@
 
 use std::time::Duration;
 
-use archive::Footage;
-use wire::{Replicate, SiteId, StreamId, UnixMicros};
+use archive::FootageFilter;
+use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
 
-use crate::app::{Role, Shared};
+use crate::app::{ApiState, DaemonRole};
 use crate::coverage::cause_name;
 
 /// How far back the last picture is searched.
 const SEARCHED: Duration = Duration::from_secs(24 * 3600);
 
 /// The cause for programs, and details for people.
-pub(super) fn explain(shared: &Shared, site: &SiteId, streams: &[StreamId]) -> (String, String) {
+pub(super) fn explain(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> (String, String) {
     let cameras = &shared.served.cameras;
     let not_recorded = |stream| match cameras.unrecorded(site, stream) {
         Some((_, cause, detail)) => Some((cause, detail)),
         None => cameras.stream_info(site, stream)?.not_recording,
     };
-    let stays_at_site = |stream| cameras.replicate(site, stream) != Replicate::Live;
+    let stays_at_site = |stream| cameras.replicate(site, stream) != ReplicationMode::Live;
     if let Some(detail) = cameras.not_kept_here().remove(site) {
         ("other_node".to_owned(), detail)
     } else if let Some((cause, detail)) = streams.iter().find_map(not_recorded) {
         (cause_name(cause), detail)
-    } else if shared.served.role == Role::Hub && streams.iter().all(stays_at_site) {
+    } else if shared.served.role == DaemonRole::Hub && streams.iter().all(stays_at_site) {
         ("not_sent_live".to_owned(), String::new())
     } else if let Some(detail) = cameras.late(site) {
         ("site_unreachable".to_owned(), detail)
@@ -33,11 +33,15 @@ pub(super) fn explain(shared: &Shared, site: &SiteId, streams: &[StreamId]) -> (
 }
 
 /// The end of the latest footage that is here. Reads the index.
-pub(super) fn last_picture(shared: &Shared, site: &SiteId, streams: &[StreamId]) -> Option<UnixMicros> {
+pub(super) fn last_picture(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> Option<UnixMicros> {
     let now = wire::clock::wall();
     let of_stream = |stream| {
-        let holes =
-            shared.served.archive.times_without_footage(site, stream, (now - SEARCHED, now), Footage::Held);
+        let holes = shared.served.archive.times_without_footage(
+            site,
+            stream,
+            (now - SEARCHED, now),
+            FootageFilter::Held,
+        );
         let committed = holes.ok()?.last().map(|(start, _)| *start).filter(|start| *start > now - SEARCHED);
         shared.served.tails.tails(site, stream).iter().map(|tail| tail.end).chain(committed).max()
     };

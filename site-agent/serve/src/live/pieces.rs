@@ -2,7 +2,7 @@
 
 use archive::live::LivePart;
 use bytes::Bytes;
-use media::Preview;
+use media::FragmentPreview;
 use media::read::parse_fragment;
 use media::remux::LiveMuxer;
 use wire::{SegmentNumber, UnixMicros};
@@ -23,14 +23,14 @@ impl Pieces {
 
     pub(super) fn handle_fragment(&mut self, part: &LivePart) -> Option<Bytes> {
         let video = parse_fragment(&part.data).ok()?.video;
-        self.take(&Preview { segment: part.segment, part: part.part, start: part.start, video }, true)
+        self.take(&FragmentPreview { segment: part.segment, part: part.part, start: part.start, video }, true)
     }
 
-    pub(super) fn handle_preview(&mut self, preview: &Preview) -> Option<Bytes> {
+    pub(super) fn handle_preview(&mut self, preview: &FragmentPreview) -> Option<Bytes> {
         self.take(preview, false)
     }
 
-    fn take(&mut self, frames: &Preview, is_complete: bool) -> Option<Bytes> {
+    fn take(&mut self, frames: &FragmentPreview, is_complete: bool) -> Option<Bytes> {
         let (position, first) = ((frames.segment, frames.part), frames.video.first()?);
         let sent = match self.next {
             Some((due, sent)) if position == due => sent,
@@ -64,7 +64,7 @@ mod tests {
             key: frame.is_ascii_uppercase(),
         };
         let video = (0..).zip(frames.bytes()).map(sample).collect();
-        let frames = Preview { segment: SegmentNumber(0), part, start: UnixMicros(0), video };
+        let frames = FragmentPreview { segment: SegmentNumber(0), part, start: UnixMicros(0), video };
         let piece = pieces.take(&frames, is_complete).unwrap_or_default();
         String::from_utf8_lossy(&piece).rsplit("mdat").next().unwrap().to_owned()
     }

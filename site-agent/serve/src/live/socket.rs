@@ -18,10 +18,10 @@ use wire::SiteId;
 use super::messages::{LiveEvent, Preferences, Request, TileId};
 use super::tile::{self, Subscription};
 use super::transcoder;
-use crate::app::{App, Shared, blocking};
+use crate::app::{ApiState, App, blocking};
 use crate::audit_trail::Auditor;
 use crate::auth::{Identity, forbidden};
-use crate::client::Client;
+use crate::client::RemoteClient;
 use crate::error::{ApiError, ErrorKind};
 
 const CONNECTIONS_MAX: usize = 128;
@@ -62,7 +62,7 @@ pub(super) async fn watch_cameras(
     Extension(limits): Extension<Limits>,
     Extension(identity): Extension<Identity>,
     Extension(auditor): Extension<Arc<Auditor>>,
-    Extension(client): Extension<Client>,
+    Extension(client): Extension<RemoteClient>,
     upgrade: WebSocketUpgrade,
 ) -> Result<Response, ApiError> {
     let permit = limits.connections.clone().try_acquire_owned().map_err(|_| {
@@ -81,11 +81,11 @@ pub(super) async fn watch_cameras(
 }
 
 struct Viewer {
-    shared: Arc<Shared>,
+    shared: Arc<ApiState>,
     limits: Limits,
     identity: Identity,
     auditor: Arc<Auditor>,
-    client: Client,
+    client: RemoteClient,
     cameras: BTreeMap<TileId, (SiteId, String)>,
     tiles: StreamMap<TileId, ReceiverStream<Message>>,
 }

@@ -19,7 +19,7 @@ use super::outage;
 use super::pieces::Pieces;
 use super::sources::{Source, Sources};
 use super::transcoder::{self, Transcoder};
-use crate::app::{Shared, blocking};
+use crate::app::{ApiState, blocking};
 
 /// Messages that wait for the connection.
 const QUEUED_MAX: usize = 8;
@@ -38,7 +38,7 @@ pub(super) struct Subscription {
 
 /// Sends the camera until the receiver is dropped.
 pub(super) fn spawn(
-    shared: Arc<Shared>,
+    shared: Arc<ApiState>,
     transcoders: Arc<Semaphore>,
     camera: Subscription,
 ) -> mpsc::Receiver<Message> {
@@ -58,7 +58,7 @@ pub(super) fn spawn(
 }
 
 struct Tile {
-    shared: Arc<Shared>,
+    shared: Arc<ApiState>,
     transcoders: Arc<Semaphore>,
     camera: Arc<Subscription>,
     viewer: mpsc::Sender<Message>,

@@ -13,10 +13,10 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use wire::{SiteId, StreamId, UnixMicros};
 
-use crate::app::{App, Shared, blocking};
+use crate::app::{ApiState, App, blocking};
 use crate::audit_trail::AuditNote;
 use crate::error::{ApiError, ErrorKind};
-use crate::export::{Export, ExportError, Plan};
+use crate::export::{Export, ExportError, ExportPlan};
 use crate::params::{Instant, StreamQuery, target};
 use crate::picture_cache::PictureKey;
 
@@ -66,7 +66,7 @@ pub(super) async fn get_still(
     Ok((headers, Extension(AuditNote::of_footage(at, at)), picture).into_response())
 }
 
-async fn make(shared: &std::sync::Arc<Shared>, key: PictureKey) -> Result<Bytes, ApiError> {
+async fn make(shared: &std::sync::Arc<ApiState>, key: PictureKey) -> Result<Bytes, ApiError> {
     let _turn = shared.stills.turns.acquire().await.map_err(ApiError::internal)?;
     let (site, stream, at, width) = key.clone();
     let (footage, skip) = blocking(shared, move |shared| read(shared, (&site, &stream), at)).await?;
@@ -77,14 +77,14 @@ async fn make(shared: &std::sync::Arc<Shared>, key: PictureKey) -> Result<Bytes,
 
 /// Footage from the keyframe before a time, and how much of it to skip.
 fn read(
-    shared: &Shared,
+    shared: &ApiState,
     (site, stream): (&SiteId, &StreamId),
     at: UnixMicros,
 ) -> Result<(Vec<u8>, Duration), ApiError> {
     let range = (at, at + LENGTH);
     let timeline = shared.timeline(site, stream, range)?;
     let (archive, tails) = (&shared.served.archive, &*shared.served.tails);
-    let plan = Plan::make(archive, tails, (site, stream), range, &timeline, true);
+    let plan = ExportPlan::make(archive, tails, (site, stream), range, &timeline, true);
     let plan = plan.map_err(|error| match error {
         ExportError::Nothing => ApiError::new(
             ErrorKind::NothingRecorded,

@@ -5,7 +5,8 @@ use std::sync::OnceLock;
 
 use bytes::Bytes;
 use media::{
-    Arrival, AudioCodec, AudioFrame, AudioTrack, Output, Segmenter, VideoCodec, VideoFrame, VideoTrack,
+    ArrivalTime, AudioCodec, AudioFrame, AudioTrack, Segmenter, SegmenterOutput, VideoCodec, VideoFrame,
+    VideoTrack,
 };
 use wire::UnixMicros;
 
@@ -84,19 +85,24 @@ impl Clip {
     }
 
     /// Sends everything through a new connection that begins at `start`.
-    pub(crate) fn send(&self, segmenter: &mut Segmenter, start: UnixMicros) -> Vec<Output> {
+    pub(crate) fn send(&self, segmenter: &mut Segmenter, start: UnixMicros) -> Vec<SegmenterOutput> {
         self.send_as(segmenter, start, &Take::default())
     }
 
     /// [`Clip::send`], with sound or other changes.
-    pub(crate) fn send_as(&self, segmenter: &mut Segmenter, start: UnixMicros, take: &Take) -> Vec<Output> {
+    pub(crate) fn send_as(
+        &self,
+        segmenter: &mut Segmenter,
+        start: UnixMicros,
+        take: &Take,
+    ) -> Vec<SegmenterOutput> {
         let video = VideoTrack { width: self.video.width + take.wider, ..self.video.clone() };
         let alaw =
             AudioTrack { codec: AudioCodec::Alaw, clock_rate: 8000, channels: 1, rfc6381: String::new() };
         let mut outputs = segmenter.connected(video, take.sound.map(|_| alaw));
         for (index, (key, data)) in (0i64..).zip(&self.pictures) {
             let wall = UnixMicros(start.0 + index * 40_000);
-            let arrival = Arrival { wall, boot_us: u64::try_from(wall.0).unwrap() };
+            let arrival = ArrivalTime { wall, boot_us: u64::try_from(wall.0).unwrap() };
             let late = if index % 25 == 3 { take.fourth_late_90k } else { 0 };
             outputs.extend(segmenter.video(VideoFrame {
                 pts_90k: index * 3600 + late,

@@ -1,7 +1,7 @@
 use std::io::Cursor;
 
 use archive::Archive;
-use archive::tails::NoTails;
+use archive::unfinished::NoUnfinishedSegments;
 use serve::{ExportError, ExportSummary, export_range};
 use wire::SegmentNumber;
 
@@ -12,7 +12,8 @@ use crate::verifiers::verify_export;
 fn export(archive: &Archive, from: f64, to: f64) -> Result<(Vec<u8>, ExportSummary), ExportError> {
     let mut file = Vec::new();
     let (site, stream) = (site(), stream());
-    let summary = export_range(archive, &NoTails, (&site, &stream), (at(from), at(to)), false, &mut file)?;
+    let summary =
+        export_range(archive, &NoUnfinishedSegments, (&site, &stream), (at(from), at(to)), false, &mut file)?;
     assert_eq!(summary.bytes, file.len() as u64);
     Ok((file, summary))
 }

@@ -4,9 +4,9 @@
 use std::io::Cursor;
 use std::time::Duration;
 
-use archive::tails::NoTails;
+use archive::unfinished::NoUnfinishedSegments;
 use bytes::Bytes;
-use media::Output;
+use media::SegmenterOutput;
 use media::export::{Exporter, find_proof, proof_box};
 use media::proof::Report;
 use media::read::Header;
@@ -24,7 +24,7 @@ const TAKE: Take = Take { sound: Some(0xd5), fourth_late_90k: 0, wider: 0 };
 type Fragment = (Header, Bytes);
 
 /// What the recorder writes: 12 s, nothing for 5 s, and 12 s; three segments of four fragments each.
-fn recorded(take: &Take, later: f64) -> [Vec<Output>; 2] {
+fn recorded(take: &Take, later: f64) -> [Vec<SegmenterOutput>; 2] {
     let mut segmenter = segmenter(A);
     [0.0, 17.0].map(|start| {
         let mut outputs = h264().send_as(&mut segmenter, at(start + later), take);
@@ -38,9 +38,9 @@ fn fragments(take: &Take, later: f64) -> Vec<Fragment> {
     let (mut header, mut fragments) = (None, Vec::new());
     for output in recorded(take, later).into_iter().flatten() {
         match output {
-            Output::Part(part) if part.part == 0 => header = Header::parse(&part.data).ok(),
-            Output::Part(part) => fragments.push((header.clone().unwrap(), part.data)),
-            Output::Closed(_) => {}
+            SegmenterOutput::Part(part) if part.part == 0 => header = Header::parse(&part.data).ok(),
+            SegmenterOutput::Part(part) => fragments.push((header.clone().unwrap(), part.data)),
+            SegmenterOutput::Closed(_) => {}
         }
     }
     fragments
@@ -52,7 +52,7 @@ async fn proof(early: bool) -> Value {
     scene.open(A, 0.0).await;
     let [first, second] = recorded(&TAKE, 0.0).map(|mut outputs| {
         for output in outputs.iter_mut().filter(|_| early) {
-            if let Output::Closed(segment) = output {
+            if let SegmenterOutput::Closed(segment) = output {
                 segment.site.clear();
                 segment.fragments.iter_mut().for_each(|fragment| fragment.hash.clear());
             }
@@ -66,7 +66,7 @@ async fn proof(early: bool) -> Value {
     scene.enter(A, second).await;
     let mut file = Vec::new();
     let of = (&site(), &stream());
-    export_range(&scene.archive, &NoTails, of, (at(0.0), at(28.96)), false, &mut file).unwrap();
+    export_range(&scene.archive, &NoUnfinishedSegments, of, (at(0.0), at(28.96)), false, &mut file).unwrap();
     let report = verify_export(Cursor::new(&file));
     assert_eq!((report.ok, report.proven), (true, 24), "{:?}", report.problems);
     assert_eq!(report.unproven.len(), if early { 2 } else { 0 });

@@ -1,4 +1,4 @@
-use archive::Change;
+use archive::ArchiveChange;
 use serde_json::{Value, json};
 use wire::proto::entry::Kind;
 use wire::proto::{Fragment, Gap, GapCause, Segment};
@@ -14,7 +14,7 @@ async fn gaps(server: &Server, from: i64, to: i64, more: &str) -> Value {
 }
 
 /// Cause, and from when to when, in seconds after the beginning.
-fn told(rows: &Value) -> Vec<(String, f64, f64)> {
+fn summary(rows: &Value) -> Vec<(String, f64, f64)> {
     let seconds = |value: &Value| (value.as_i64().unwrap() - BEGIN_S * 1_000_000) as f64 / 1e6;
     let row = |row: &Value| {
         assert_eq!(
@@ -32,14 +32,14 @@ async fn gaps_match_coverage_and_are_sorted_longest_first() {
     let server = scene.serve().await;
     let answer = gaps(&server, -5, 65, "").await;
     let expected = [("host_down", 56.96, 65.0), ("stopped", 37.96, 45.0), ("camera_down", 11.96, 17.0)];
-    assert_eq!(told(&answer["gaps"]), expected.map(|(cause, from, to)| (cause.to_owned(), from, to)));
+    assert_eq!(summary(&answer["gaps"]), expected.map(|(cause, from, to)| (cause.to_owned(), from, to)));
     let count = |key: &str| answer[key].as_u64().unwrap();
     assert_eq!((count("cameras"), count("unexplained"), count("shorter"), count("gaps_more")), (1, 0, 0, 0));
     assert_eq!(answer["missing_s"], 20.12);
     assert_eq!((&answer["unknown"], &answer["not_scheduled"]), (&json!([]), &json!([])));
 
     let long = gaps(&server, -5, 65, "&min_ms=6000&site=shop-7&camera=till-1&stream=main").await;
-    assert_eq!(told(&long["gaps"]).len(), 2);
+    assert_eq!(summary(&long["gaps"]).len(), 2);
     assert_eq!((&long["shorter"], &long["shorter_s"]), (&json!(1), &json!(5.04)));
     let before = gaps(&server, -50, -5, "").await;
     assert_eq!(
@@ -92,7 +92,7 @@ async fn a_day_of_200_cameras() {
         for run in [1, 2] {
             for camera in 0..CAMERAS {
                 let opened = UnixMicros(begin + i64::from(run - 1) * SEGMENTS / 2 * 10_000_000);
-                let change = Change::Open { ledger: ledger(camera, run), site: site(), opened };
+                let change = ArchiveChange::Open { ledger: ledger(camera, run), site: site(), opened };
                 archive.submit_blocking(change).unwrap();
             }
             let half = (i64::from(run) - 1) * SEGMENTS / 2;
@@ -100,7 +100,12 @@ async fn a_day_of_200_cameras() {
                 let changes = (0..CAMERAS).map(|camera| {
                     let start_us = begin + number * 10_000_000;
                     let kind = entry(number, start_us, number % 4000 == i64::try_from(camera).unwrap());
-                    Change::Append { ledger: ledger(camera, run), at: UnixMicros(start_us), kind, file: None }
+                    ArchiveChange::Append {
+                        ledger: ledger(camera, run),
+                        at: UnixMicros(start_us),
+                        kind,
+                        file: None,
+                    }
                 });
                 archive
                     .submit_all_blocking(changes.collect())
@@ -109,7 +114,7 @@ async fn a_day_of_200_cameras() {
             }
             if run == 1 {
                 for camera in 0..CAMERAS {
-                    archive.submit_blocking(Change::End { ledger: ledger(camera, run) }).unwrap();
+                    archive.submit_blocking(ArchiveChange::End { ledger: ledger(camera, run) }).unwrap();
                 }
             }
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use media::Output;
+use media::SegmenterOutput;
 use wire::{SegmentNumber, UnixMicros};
 
 use crate::clip::{Take, h264, run};
@@ -109,7 +109,7 @@ async fn a_listed_segment_stays_available_when_it_is_recovered_under_another_nam
     scene.live.closed(&site(), &ledger(A), SegmentNumber(0));
     let mut outputs = h264().send(&mut segmenter, at(0.0));
     outputs.truncate(6);
-    let Some(Output::Closed(segment)) = outputs.last_mut() else {
+    let Some(SegmenterOutput::Closed(segment)) = outputs.last_mut() else {
         panic!("the first segment has five parts")
     };
     let wire::proto::Ledger { origin, stream } = ledger(A).to_proto();

@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use archive::live::LivePart;
 use media::proof::verify_export;
-use media::{Output, Part};
+use media::{SegmentPart, SegmenterOutput};
 use tokio::io::AsyncReadExt;
 use wire::{SegmentNumber, UnixMicros};
 
@@ -11,18 +11,18 @@ use crate::clip::{count_frames, h264};
 use crate::scene::{Scene, Server, at, ledger, segmenter, site};
 
 /// The parts of 12 s of video: three segments, each with a header and four fragments.
-pub(crate) fn parts(origin: u8, start: UnixMicros) -> Vec<Part> {
+pub(crate) fn parts(origin: u8, start: UnixMicros) -> Vec<SegmentPart> {
     let mut segmenter = segmenter(origin);
     let mut outputs = h264().send(&mut segmenter, start);
     outputs.extend(segmenter.cut());
     let part = |output| match output {
-        Output::Part(part) => Some(part),
-        Output::Closed(_) => None,
+        SegmenterOutput::Part(part) => Some(part),
+        SegmenterOutput::Closed(_) => None,
     };
     outputs.into_iter().filter_map(part).collect()
 }
 
-pub(crate) fn publish(scene: &Scene, origin: u8, part: &Part) {
+pub(crate) fn publish(scene: &Scene, origin: u8, part: &SegmentPart) {
     scene.live.publish(LivePart {
         site: site(),
         ledger: ledger(origin),

@@ -15,12 +15,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::live::Live;
-use archive::tails::LiveTails;
-use archive::{Archive, Change, OpenSegment};
+use archive::live::LiveSegments;
+use archive::unfinished::LiveUnfinishedSegments;
+use archive::{Archive, ArchiveChange, OpenSegment};
 use daemon_status::{AgentStatus, Status};
-use media::{Output, Segmenter, SegmenterConfig};
-use serve::{ApiSources, CameraCounts, CameraInfo, Cameras, Role, SiteStatus, StreamInfo, Token};
+use media::{Segmenter, SegmenterConfig, SegmenterOutput};
+use serve::{
+    ApiSources, CameraCounts, CameraInfo, CameraInfoSource, DaemonRole, SiteStatus, StreamInfo, Token,
+};
 use service::metrics::Metrics;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -62,7 +64,7 @@ pub(crate) fn segmenter(origin: u8) -> Segmenter {
 pub(crate) struct Scene {
     pub(crate) dir: tempfile::TempDir,
     pub(crate) archive: Archive,
-    pub(crate) live: Arc<Live>,
+    pub(crate) live: Arc<LiveSegments>,
 }
 
 impl Scene {
@@ -97,17 +99,17 @@ impl Scene {
     }
 
     pub(crate) async fn open(&self, origin: u8, seconds: f64) -> Segmenter {
-        let change = Change::Open { ledger: ledger(origin), site: site(), opened: at(seconds) };
+        let change = ArchiveChange::Open { ledger: ledger(origin), site: site(), opened: at(seconds) };
         self.archive.submit(change).await.unwrap();
         segmenter(origin)
     }
 
     pub(crate) async fn end(&self, origin: u8) {
-        self.archive.submit(Change::End { ledger: ledger(origin) }).await.unwrap();
+        self.archive.submit(ArchiveChange::End { ledger: ledger(origin) }).await.unwrap();
     }
 
     pub(crate) async fn append(&self, origin: u8, seconds: f64, kind: Kind) {
-        let change = Change::Append { ledger: ledger(origin), at: at(seconds), kind, file: None };
+        let change = ArchiveChange::Append { ledger: ledger(origin), at: at(seconds), kind, file: None };
         self.archive.submit(change).await.unwrap();
     }
 
@@ -118,18 +120,18 @@ impl Scene {
     }
 
     /// Writes files and entries.
-    pub(crate) async fn enter(&self, origin: u8, outputs: Vec<Output>) {
+    pub(crate) async fn enter(&self, origin: u8, outputs: Vec<SegmenterOutput>) {
         let mut open = None;
         for output in outputs {
             match output {
-                Output::Part(part) => {
+                SegmenterOutput::Part(part) => {
                     let create = || OpenSegment::create(self.dir.path(), &ledger(origin), part.segment);
                     open.get_or_insert_with(|| create().unwrap()).append(&part.data).unwrap();
                 }
-                Output::Closed(segment) => {
+                SegmenterOutput::Closed(segment) => {
                     let file = open.take().map(OpenSegment::close);
                     let (ledger, at) = (ledger(origin), UnixMicros(segment.end_us));
-                    let change = Change::Append { ledger, at, kind: Kind::Segment(*segment), file };
+                    let change = ArchiveChange::Append { ledger, at, kind: Kind::Segment(*segment), file };
                     self.archive.submit(change).await.unwrap();
                 }
             }
@@ -141,7 +143,7 @@ impl Scene {
         let served = ApiSources {
             archive: self.archive.clone(),
             live: self.live.clone(),
-            tails: Arc::new(LiveTails::new(self.live.clone(), site())),
+            tails: Arc::new(LiveUnfinishedSegments::new(self.live.clone(), site())),
             status: Arc::new(|| {
                 let status = AgentStatus { software: "test".to_owned(), ..AgentStatus::default() };
                 Ok(Status::Site(Box::new(status)))
@@ -150,7 +152,7 @@ impl Scene {
             metrics: Metrics::new(|metrics| metrics.gauge("test", "A test.").value(1u32)),
             scrub: Arc::default(),
             cameras: Arc::new(OneCamera),
-            role: Role::Site(site()),
+            role: DaemonRole::Site(site()),
         };
         let listener = serve::bind(([127, 0, 0, 1], 0).into()).await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -163,7 +165,7 @@ impl Scene {
 
 struct OneCamera;
 
-impl Cameras for OneCamera {
+impl CameraInfoSource for OneCamera {
     fn site_statuses(&self) -> BTreeMap<SiteId, SiteStatus> {
         let cameras = CameraCounts { total: 1, by_site: 1, ..CameraCounts::default() };
         let status = SiteStatus {

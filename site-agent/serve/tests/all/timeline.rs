@@ -4,7 +4,7 @@ use crate::clip::{count_frames, count_packets, h264};
 use crate::scene::{A, B, BEGIN_S, C, Scene, Server, ledger};
 
 /// State or cause, and who recorded it, from `from` to `to` in seconds after the beginning.
-fn told(coverage: &serde_json::Value) -> Vec<(f64, f64, String)> {
+fn summary(coverage: &serde_json::Value) -> Vec<(f64, f64, String)> {
     let seconds = |value: &serde_json::Value| (value.as_i64().unwrap() - BEGIN_S * 1_000_000) as f64 / 1e6;
     let word = |span: &serde_json::Value| match span["cause"].as_str() {
         Some(cause) => cause.to_owned(),
@@ -46,12 +46,12 @@ async fn coverage_spans_a_gap_three_runs_and_their_absence() {
         (53.0, 56.96, "03#2"),
         (56.96, 65.0, "host_down"),
     ];
-    assert_eq!(told(&coverage), expected.map(|(from, to, word)| (from, to, word.to_owned())));
+    assert_eq!(summary(&coverage), expected.map(|(from, to, word)| (from, to, word.to_owned())));
     assert_eq!(coverage["unexplained_s"], 0.0);
     assert_eq!(coverage["recorded_s"], 11.96 + 20.96 + 11.96);
 
     let merged = server.get(&(range("coverage", -5, 65) + "&summary=1")).await.json();
-    let words: Vec<_> = told(&merged).into_iter().map(|(_, _, word)| word).collect();
+    let words: Vec<_> = summary(&merged).into_iter().map(|(_, _, word)| word).collect();
     assert_eq!(
         words,
         ["not_scheduled", "recorded", "camera_down", "recorded", "stopped", "recorded", "host_down"]
@@ -67,7 +67,7 @@ async fn footage_that_is_sent_later_hides_nothing_and_is_named() {
     let server = scene.serve().await;
     let coverage = server.get(&range("coverage", -1, 12)).await.json();
     let expected = [(-1.0, 0.0, "09#0"), (0.0, 4.0, "01#0"), (4.0, 8.0, "01#1"), (8.0, 11.96, "01#2")];
-    assert_eq!(told(&coverage)[..4], expected.map(|(from, to, word)| (from, to, word.to_owned())));
+    assert_eq!(summary(&coverage)[..4], expected.map(|(from, to, word)| (from, to, word.to_owned())));
     let conflicts = coverage["conflicts"].as_array().unwrap();
     assert_eq!(conflicts.len(), 1, "{coverage}");
     assert!(conflicts[0]["first"].as_str().unwrap().starts_with("01"), "{coverage}");

@@ -1,7 +1,7 @@
 //! Converts a configuration file's values to those that the program uses, and collects all problems.
 //!
 //! If a value is invalid, the methods record a problem and continue with the default, so that all problems
-//! are found in one run. [`Check::finish`] returns the result.
+//! are found in one run. [`Validator::finish`] returns the result.
 
 use std::fs::File;
 use std::net::SocketAddr;
@@ -10,12 +10,12 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use super::keys::closest;
-use super::report::{Outcome, Problem};
-use super::source::Source;
+use super::report::{ConfigProblem, ValidationResult};
+use super::source::ValueOrigins;
 use super::values::{Flag, Integer, Number, Text};
 
 /// A setting with a fixed set of values.
-pub trait Choice: Copy + Default + PartialEq + 'static {
+pub trait EnumSetting: Copy + Default + PartialEq + 'static {
     /// The names of all values.
     const NAMES: &'static [(&'static str, Self)];
 
@@ -39,23 +39,23 @@ macro_rules! setting_enum {
             $($(#[$word_doc])* $variant),+
         }
 
-        impl $crate::config::check::Choice for $name {
+        impl $crate::config::check::EnumSetting for $name {
             const NAMES: &'static [(&'static str, Self)] = &[$(($word, Self::$variant)),+];
         }
     };
 }
 
 /// Collects problems and warnings.
-pub struct Check {
-    source: Source,
+pub struct Validator {
+    source: ValueOrigins,
     folder: PathBuf,
-    problems: Vec<Problem>,
-    warnings: Vec<Problem>,
+    problems: Vec<ConfigProblem>,
+    warnings: Vec<ConfigProblem>,
 }
 
-impl Check {
+impl Validator {
     /// Begins with the problems that the loader found.
-    pub fn new(source: Source, problems: Vec<Problem>) -> Self {
+    pub fn new(source: ValueOrigins, problems: Vec<ConfigProblem>) -> Self {
         let folder = source.folder();
         Self { source, folder, problems, warnings: Vec::new() }
     }
@@ -129,8 +129,8 @@ impl Check {
         flag.map_or(default, |flag| flag.0)
     }
 
-    /// One of the names of a [`Choice`].
-    pub fn choice<T: Choice>(&mut self, key: &str, text: Option<Text>) -> T {
+    /// One of the names of a [`EnumSetting`].
+    pub fn choice<T: EnumSetting>(&mut self, key: &str, text: Option<Text>) -> T {
         let Some(Text(text)) = text else { return T::default() };
         if let Some((_, value)) = T::NAMES.iter().find(|(word, _)| *word == text) {
             return *value;
@@ -193,7 +193,7 @@ impl Check {
     }
 
     /// Returns the configuration and its warnings, or all problems.
-    pub fn finish<T>(mut self, config: Option<T>) -> Outcome<T> {
+    pub fn finish<T>(mut self, config: Option<T>) -> ValidationResult<T> {
         if config.is_none() && self.problems.is_empty() {
             // A value was rejected without a problem being recorded. This is a bug in the checks and must
             // not be hidden.

@@ -7,12 +7,12 @@ use std::str::FromStr;
 use ipnet::IpNet;
 use serde::Deserialize;
 
-use super::check::Check;
+use super::check::Validator;
 use super::values::Text;
 
 /// Where the API and the web interface are served.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Http {
+pub struct HttpConfig {
     /// The address to listen on.
     pub listen: SocketAddr,
     /// `None`: unencrypted, on this machine only.
@@ -60,7 +60,7 @@ impl FromStr for Network {
 }
 
 impl HttpSection {
-    pub fn check(self, default_listen: &str, check: &mut Check) -> Option<Http> {
+    pub fn check(self, default_listen: &str, check: &mut Validator) -> Option<HttpConfig> {
         let tls = match (self.certificate, self.key) {
             (None, None) => None,
             (Some(certificate), Some(key)) => Some(TlsFiles {
@@ -91,6 +91,6 @@ impl HttpSection {
             check.parsed(&format!("http.trusted_proxies[{at}]"), &proxy.0, str::parse::<Network>)
         });
         let trusted_proxies = proxies.collect();
-        Some(Http { listen, tls, trusted_proxies })
+        Some(HttpConfig { listen, tls, trusted_proxies })
     }
 }

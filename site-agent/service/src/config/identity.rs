@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 
-use super::check::Check;
+use super::check::Validator;
 use super::values::Text;
 
 /// The default of `identity.ca`.
@@ -37,7 +37,7 @@ pub struct IdentityDefaults {
 
 impl IdentitySection {
     /// Resolves the paths. With `needed`, the files must be readable.
-    pub fn check(self, defaults: &IdentityDefaults, needed: bool, check: &mut Check) -> IdentityFiles {
+    pub fn check(self, defaults: &IdentityDefaults, needed: bool, check: &mut Validator) -> IdentityFiles {
         let identity = IdentityFiles {
             ca: check.path("identity.ca", self.ca, CA),
             certificate: check.path("identity.certificate", self.certificate, defaults.certificate),

@@ -15,24 +15,24 @@ use std::path::Path;
 use config::{Config, ConfigError, Environment, File, FileFormat, Value, ValueKind};
 use serde::de::DeserializeOwned;
 
-use super::check::Check;
+use super::check::Validator;
 use super::keys::{self, KeyComponent};
-use super::report::{PREFIX, Problem};
-use super::source::Source;
+use super::report::{ConfigProblem, PREFIX};
+use super::source::ValueOrigins;
 
 /// A configuration read from a file and the environment.
-pub struct Loaded<T> {
+pub struct LoadedConfig<T> {
     /// The values, without the invalid ones. `None` if the file can't be read at all.
     pub value: Option<T>,
-    pub problems: Vec<Problem>,
+    pub problems: Vec<ConfigProblem>,
     /// Where the values came from.
-    pub source: Source,
+    pub source: ValueOrigins,
 }
 
-impl<T> Loaded<T> {
+impl<T> LoadedConfig<T> {
     /// Continues with the checks, which add to the problems found here.
-    pub fn into_check(self) -> (Check, Option<T>) {
-        (Check::new(self.source, self.problems), self.value)
+    pub fn into_check(self) -> (Validator, Option<T>) {
+        (Validator::new(self.source, self.problems), self.value)
     }
 }
 
@@ -50,13 +50,13 @@ pub fn load<T: DeserializeOwned>(
     file: &Path,
     env: impl Iterator<Item = (String, String)>,
     removed: RemovedKeys,
-) -> Loaded<T> {
-    let mut source = Source { file: file.to_owned(), variables: Vec::new() };
+) -> LoadedConfig<T> {
+    let mut source = ValueOrigins { file: file.to_owned(), variables: Vec::new() };
     let tree = match read(file) {
         Ok(tree) => tree,
         Err(message) => {
             let problems = vec![source.problem("", message)];
-            return Loaded { value: None, problems, source };
+            return LoadedConfig { value: None, problems, source };
         }
     };
     let mut problems = Vec::new();
@@ -67,7 +67,7 @@ pub fn load<T: DeserializeOwned>(
                 values.insert(path.clone(), value);
                 source.variables.push((path, name));
             }
-            Err(message) => problems.push(Problem { file: "environment".into(), key: name, message }),
+            Err(message) => problems.push(ConfigProblem { file: "environment".into(), key: name, message }),
         }
     }
     let overlaid = Config::builder()
@@ -84,7 +84,7 @@ pub fn load<T: DeserializeOwned>(
         }
     };
     problems.sort_by(|a, b| (&a.file, &a.key).cmp(&(&b.file, &b.key)));
-    Loaded { value, problems, source }
+    LoadedConfig { value, problems, source }
 }
 
 fn read(file: &Path) -> Result<Config, String> {
@@ -180,8 +180,8 @@ fn take_out(tree: &mut Value, steps: &[KeyComponent]) -> bool {
 fn settle<T: DeserializeOwned>(
     mut tree: Value,
     removed: RemovedKeys,
-    source: &Source,
-    problems: &mut Vec<Problem>,
+    source: &ValueOrigins,
+    problems: &mut Vec<ConfigProblem>,
 ) -> Option<T> {
     loop {
         let mut unknown = Vec::new();

@@ -18,7 +18,7 @@ pub mod report;
 pub mod source;
 pub mod values;
 
-pub use http::{Http, HttpSection, Network};
+pub use http::{HttpConfig, HttpSection, Network};
 pub use identity::IdentityFiles;
-pub use report::{Outcome, Problem, report};
+pub use report::{ConfigProblem, ValidationResult, report};
 pub use values::Secret;

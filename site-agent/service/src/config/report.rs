@@ -10,7 +10,7 @@ pub const PREFIX: &str = "HOLDFAST__";
 
 /// A problem or warning.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Problem {
+pub struct ConfigProblem {
     /// The file, or `environment` if the value came from there.
     pub file: PathBuf,
     /// For example `camera[0].stream[1].url`, or the name of an environment variable. Empty if the whole
@@ -20,7 +20,7 @@ pub struct Problem {
     pub message: String,
 }
 
-impl Problem {
+impl ConfigProblem {
     /// For problems found after the file was read. The key may have been set by an environment variable.
     pub fn with_key(file: &Path, key: &str, message: String) -> Self {
         let variable = PREFIX.to_owned() + &key.replace('.', "__").to_uppercase();
@@ -31,7 +31,7 @@ impl Problem {
     }
 }
 
-impl fmt::Display for Problem {
+impl fmt::Display for ConfigProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { file, key, message } = self;
         if key.is_empty() {
@@ -43,17 +43,17 @@ impl fmt::Display for Problem {
 }
 
 /// A configuration with its warnings, or all problems.
-pub type Outcome<T> = Result<(T, Vec<Problem>), Vec<Problem>>;
+pub type ValidationResult<T> = Result<(T, Vec<ConfigProblem>), Vec<ConfigProblem>>;
 
 /// Prints the result: with `json`, one line `{"ok","problems","warnings"}`, otherwise one line per problem,
 /// `FILE: key: message`. Returns whether the configuration is valid.
-pub fn report<T>(outcome: &Outcome<T>, json: bool) -> bool {
+pub fn report<T>(outcome: &ValidationResult<T>, json: bool) -> bool {
     println!("{}", render(outcome, json));
     outcome.is_ok()
 }
 
 /// The text that [`report`] prints.
-pub fn render<T>(outcome: &Outcome<T>, json: bool) -> String {
+pub fn render<T>(outcome: &ValidationResult<T>, json: bool) -> String {
     let none = Vec::new();
     let (problems, warnings) = match outcome {
         Ok((_, warnings)) => (&none, warnings),
@@ -63,7 +63,7 @@ pub fn render<T>(outcome: &Outcome<T>, json: bool) -> String {
         let ok = outcome.is_ok();
         return serde_json::json!({ "ok": ok, "problems": problems, "warnings": warnings }).to_string();
     }
-    let mut lines: Vec<String> = problems.iter().map(Problem::to_string).collect();
+    let mut lines: Vec<String> = problems.iter().map(ConfigProblem::to_string).collect();
     lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
     if outcome.is_ok() {
         lines.push("the configuration is valid".to_owned());

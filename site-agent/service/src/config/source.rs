@@ -2,27 +2,29 @@
 
 use std::path::{Path, PathBuf};
 
-use super::report::Problem;
+use super::report::ConfigProblem;
 
 /// Where the values of a configuration came from.
 #[derive(Clone, Debug)]
-pub struct Source {
+pub struct ValueOrigins {
     pub(super) file: PathBuf,
     /// (key, environment variable)
     pub(super) variables: Vec<(String, String)>,
 }
 
-impl Source {
+impl ValueOrigins {
     /// A problem with `key`, attributed to the file or to the environment variable that set it.
-    pub fn problem(&self, key: &str, message: impl Into<String>) -> Problem {
+    pub fn problem(&self, key: &str, message: impl Into<String>) -> ConfigProblem {
         let message = message.into();
         let under = |whole: &str| {
             let rest = key.strip_prefix(whole);
             rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
         };
         match self.variables.iter().find(|(path, _)| under(path)) {
-            Some((_, variable)) => Problem { file: "environment".into(), key: variable.clone(), message },
-            None => Problem { file: self.file.clone(), key: key.to_owned(), message },
+            Some((_, variable)) => {
+                ConfigProblem { file: "environment".into(), key: variable.clone(), message }
+            }
+            None => ConfigProblem { file: self.file.clone(), key: key.to_owned(), message },
         }
     }
 

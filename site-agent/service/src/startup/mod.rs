@@ -14,7 +14,7 @@ use wire::text::with_causes;
 use wire::transport::{Identity, IdentityError};
 
 use crate::certificates;
-use crate::config::{self, IdentityFiles, Outcome, Problem};
+use crate::config::{self, ConfigProblem, IdentityFiles, ValidationResult};
 
 pub use folder::{why_not_writable, writable};
 pub use user::UserArgs;
@@ -23,7 +23,7 @@ use user::become_user;
 
 /// Problems found, with key and message.
 #[derive(Debug, Default)]
-pub struct Findings {
+pub struct StartupProblems {
     /// The daemon can't start.
     pub fatal: Vec<(&'static str, String)>,
     /// The daemon starts, but something doesn't work, for example because its certificate will be rejected.
@@ -33,24 +33,32 @@ pub struct Findings {
 }
 
 /// For `run`: what prevents the start is a problem, everything else is logged.
-pub fn for_run<T>(file: &Path, outcome: Outcome<T>, look: impl FnOnce(&T) -> Findings) -> Outcome<T> {
+pub fn for_run<T>(
+    file: &Path,
+    outcome: ValidationResult<T>,
+    check_machine: impl FnOnce(&T) -> StartupProblems,
+) -> ValidationResult<T> {
     let (config, warnings) = outcome?;
-    let Findings { fatal, impaired, .. } = look(&config);
+    let StartupProblems { fatal, impaired, .. } = check_machine(&config);
     problems(file, impaired).iter().for_each(|problem| tracing::error!("{problem}"));
     if fatal.is_empty() { Ok((config, warnings)) } else { Err(problems(file, fatal)) }
 }
 
 /// For `check`: everything that doesn't work is a problem.
-pub fn for_check<T>(file: &Path, outcome: Outcome<T>, look: impl FnOnce(&T) -> Findings) -> Outcome<T> {
+pub fn for_check<T>(
+    file: &Path,
+    outcome: ValidationResult<T>,
+    check_machine: impl FnOnce(&T) -> StartupProblems,
+) -> ValidationResult<T> {
     let (config, mut warnings) = outcome?;
-    let Findings { mut fatal, impaired, upcoming } = look(&config);
+    let StartupProblems { mut fatal, impaired, upcoming } = check_machine(&config);
     fatal.extend(impaired);
     warnings.extend(problems(file, upcoming));
     if fatal.is_empty() { Ok((config, warnings)) } else { Err(problems(file, fatal)) }
 }
 
-fn problems(file: &Path, found: Vec<(&'static str, String)>) -> Vec<Problem> {
-    found.into_iter().map(|(key, message)| Problem::with_key(file, key, message)).collect()
+fn problems(file: &Path, found: Vec<(&'static str, String)>) -> Vec<ConfigProblem> {
+    found.into_iter().map(|(key, message)| ConfigProblem::with_key(file, key, message)).collect()
 }
 
 /// Prints the result of `check`, run as the user of the daemon. `unit` is the name of its systemd unit.
@@ -58,17 +66,17 @@ fn problems(file: &Path, found: Vec<(&'static str, String)>) -> Vec<Problem> {
 pub fn report<T>(
     (file, unit): (&Path, &str),
     (user, json): (&UserArgs, bool),
-    check: impl FnOnce() -> Outcome<T>,
+    check: impl FnOnce() -> ValidationResult<T>,
 ) -> bool {
     let outcome = match become_user(user, unit, file) {
         Ok(()) => check(),
-        Err(error) => Err(vec![Problem::with_key(file, "", with_causes(&*error))]),
+        Err(error) => Err(vec![ConfigProblem::with_key(file, "", with_causes(&*error))]),
     };
     config::report(&outcome, json)
 }
 
 /// Loads certificate, key and authority.
-pub fn load(files: &IdentityFiles) -> Result<Identity, IdentityError> {
+pub fn load_identity(files: &IdentityFiles) -> Result<Identity, IdentityError> {
     Identity::load(&files.ca, &files.certificate, &files.key)
 }
 
@@ -77,10 +85,10 @@ pub fn load(files: &IdentityFiles) -> Result<Identity, IdentityError> {
 pub fn check_identity(
     files: &IdentityFiles,
     check_holder: impl Fn(&Identity) -> Result<(), String>,
-    found: &mut Findings,
+    found: &mut StartupProblems,
 ) {
     const KEY: &str = "identity.certificate";
-    let identity = match load(files) {
+    let identity = match load_identity(files) {
         Ok(identity) => identity,
         Err(error) => return found.fatal.push((key_of(&error), error.to_string())),
     };
@@ -91,7 +99,9 @@ pub fn check_identity(
     if let Err(error) = identity.check(now) {
         return found.impaired.push((KEY, error.to_string()));
     }
-    let soon = certificates::own(&identity).into_iter().filter_map(|certificate| certificate.warning(now));
+    let soon = certificates::of_this_daemon(&identity)
+        .into_iter()
+        .filter_map(|certificate| certificate.warning(now));
     found.upcoming.extend(soon.map(|warning| (KEY, warning)));
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 use archive::Archive;
 use ops::client::Client;
-use ops::init::{self, Camera, HubPlan, Member, Plan, SitePlan};
+use ops::init::{self, HubPlan, InstallationPlan, NodePlan, PlannedCamera, SitePlan};
 use serde_json::Value;
 use testbed::oracle::{self, Comparison};
 use testbed::rig::{CameraPlan, Process, programs, wait_until};
@@ -59,13 +59,13 @@ impl Lab {
     pub(super) fn make(args: &Args) -> anyhow::Result<Self> {
         let dir = tempfile::Builder::new().prefix("holdfast-failover-").tempdir().context("make a folder")?;
         let site = SiteId::new("bench")?;
-        let member = |at: usize| Member {
+        let member = |at: usize| NodePlan {
             name: format!("hub-{}", at + 1),
             address: format!("{HUB}:{}", usize::from(HUB_PORT) + at),
         };
-        let members: Vec<Member> = (0..args.voters).map(member).collect();
+        let members: Vec<NodePlan> = (0..args.voters).map(member).collect();
         let mut hubs = Vec::new();
-        let mut plan = Plan::new(dir.path().join("installation"));
+        let mut plan = InstallationPlan::new(dir.path().join("installation"));
         for (at, own) in members.iter().enumerate() {
             let home = dir.path().join(&own.name);
             let vault = home.join("vault");
@@ -93,7 +93,7 @@ impl Lab {
         planned.tier = Some(args.tier.name().to_owned());
         planned.archive_dir = Some(archive.display().to_string());
         planned.cameras =
-            CAMERAS.map(|id| Camera::new(id, format!("rtsp://{SITE}:{CAMERA_PORT}/{id}"))).into();
+            CAMERAS.map(|id| PlannedCamera::new(id, format!("rtsp://{SITE}:{CAMERA_PORT}/{id}"))).into();
         plan.sites.push(planned);
         let site_config = init::init(&plan)?.sites.into_iter().next().context("the plan has a site")?.1;
         let line = Line::along(&PathSettings {
@@ -190,9 +190,9 @@ impl Lab {
     }
 
     /// Sends an operator's request for the site.
-    pub(super) fn wish(&self, wish: &Value) -> anyhow::Result<()> {
+    pub(super) fn request(&self, body: &Value) -> anyhow::Result<()> {
         let path = format!("/sites/{}/actions", self.site);
-        self.with_hub(self.alive()?, |client| client.post(&path, wish)).map(drop)
+        self.with_hub(self.alive()?, |client| client.post(&path, body)).map(drop)
     }
 
     /// The site's `why` response from the first running node.

@@ -67,14 +67,14 @@ impl Sample {
 
     fn planned(lab: &mut Lab, on: &Value, off: &Value) -> anyhow::Result<Self> {
         let began = wire::clock::wall();
-        lab.wish(on)?;
+        lab.request(on)?;
         let (suspected, decided) = await_authority(lab, began)?;
         await_recorded(lab, decided)?;
         let gone = lab.kill_agent()?;
         await_recorded(lab, gone)?;
         lab.start_agent()?;
         lab.await_recording()?;
-        lab.wish(off)?;
+        lab.request(off)?;
         lab.await_home()?;
         Ok(Self { began, gone, leader_gone: None, suspected, decided, gaps: Vec::new() })
     }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use wire::proto::{hub_message, site_message};
-use wire::transport::{self, Identity, QuicThreads, Settings};
+use wire::transport::{self, Identity, QuicThreads, TransportSettings};
 use wire::{frame, proto};
 
 /// As in `dc-hub`.
@@ -47,7 +47,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let identity = Identity::load(&ca, &certificate, &key)?;
     let threads = QuicThreads::start(QUIC_THREADS).context("start QUIC's threads")?;
     let quic = threads.handle();
-    let endpoint = transport::hub_endpoint(args.listen, &identity, &Settings::default(), &quic)?;
+    let endpoint = transport::hub_endpoint(args.listen, &identity, &TransportSettings::default(), &quic)?;
     eprintln!("listening");
     let answer = args.answer;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

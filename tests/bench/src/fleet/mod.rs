@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use ops::client::Client;
-use ops::init::{self, HubPlan, Plan, SitePlan};
+use ops::init::{self, HubPlan, InstallationPlan, SitePlan};
 use serde_json::json;
 use testbed::rig::{Process, programs, wait_until};
 use wire::SiteId;
@@ -103,7 +103,7 @@ impl Lab {
     fn make(dir: &Path, args: &Args) -> anyhow::Result<Self> {
         let address = free_address()?;
         let (http, vault) = (format!("127.0.0.1:{}", free_address()?.port()), dir.join("vault"));
-        let mut plan = Plan::new(dir.join("installation"));
+        let mut plan = InstallationPlan::new(dir.join("installation"));
         plan.hub = Some(HubPlan {
             listen: Some(address.to_string()),
             http_listen: Some(http.clone()),

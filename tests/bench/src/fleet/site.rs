@@ -15,8 +15,8 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::time::MissedTickBehavior;
 use wire::proto::{hub_message, site_message};
 use wire::seal::SealingKey;
-use wire::session::site::{Output, SiteLimits, SiteSession};
-use wire::transport::{self, Egress, Identity, QuicHandle, Settings, TcpDialer};
+use wire::session::site::{SiteAction, SiteLimits, SiteSession};
+use wire::transport::{self, Egress, Identity, QuicHandle, TcpDialer, TransportSettings};
 use wire::{OriginId, SiteId, frame, proto};
 
 use super::counts::Counts;
@@ -75,7 +75,7 @@ impl Site {
     }
 
     async fn session(&self, hub: &Hub) -> anyhow::Result<()> {
-        let settings = Settings::default();
+        let settings = TransportSettings::default();
         let endpoint = transport::site_endpoint(&Egress::default(), &self.identity, &settings, &hub.quic)?;
         let connection = transport::connect(&endpoint, hub.address, CONNECT_MAX).await?;
         let (mut send, receive) = connection.open_bi().await.context("open control stream")?;
@@ -84,7 +84,7 @@ impl Site {
         let mut session = SiteSession::new(hello, Vec::new(), SiteLimits::default());
         let mut sealing_key = Bytes::new();
         while !session.is_running() {
-            while let Some(Output::Control(message)) = session.poll_output() {
+            while let Some(SiteAction::Control(message)) = session.poll_output() {
                 frame::write(&mut send, &message).await.context("write control stream")?;
             }
             let message: proto::HubMessage =
@@ -135,20 +135,20 @@ impl Site {
     {
         let mut ticks = tokio::time::interval(every);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut said: VecDeque<(u64, Instant)> = VecDeque::new();
+        let mut unacked: VecDeque<(u64, Instant)> = VecDeque::new();
         loop {
             tokio::select! {
                 _ = ticks.tick() => {
                     let beat = self.at(wire::clock::now());
-                    said.push_back((beat.number, wire::clock::now()));
+                    unacked.push_back((beat.number, wire::clock::now()));
                     say(send, site_message::Kind::Beat(beat)).await?;
                 }
                 message = reader.next::<proto::HubMessage>() => {
                     let message = message.context("read acks")?.context("the hub ended the beats")?;
                     match message.kind {
                         Some(hub_message::Kind::BeatAck(ack)) => {
-                            while let Some((number, at)) = said.front().copied().filter(|(number, _)| *number <= ack.number) {
-                                said.pop_front();
+                            while let Some((number, at)) = unacked.front().copied().filter(|(number, _)| *number <= ack.number) {
+                                unacked.pop_front();
                                 if let Some(counts) = counts.filter(|_| number == ack.number) {
                                     counts.acked(at.elapsed());
                                 }

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use archive::{Archive, Change};
+use archive::{Archive, ArchiveChange};
 use bytes::Bytes;
 use dc_hub::vault::Vault;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -124,7 +124,7 @@ pub(crate) async fn fill_site(dir: &Path, shape: &Shape) -> anyhow::Result<()> {
 
 pub(crate) async fn submit(
     archive: &Archive,
-    changes: impl Iterator<Item = anyhow::Result<Change>>,
+    changes: impl Iterator<Item = anyhow::Result<ArchiveChange>>,
 ) -> anyhow::Result<()> {
     let jobs = stream::iter(changes)
         .map(|change| async { archive.submit(change?).await.map_err(anyhow::Error::from) });
@@ -132,34 +132,34 @@ pub(crate) async fn submit(
     tokio::task::unconstrained(jobs.buffered(UNDER_WAY).try_for_each(|_| async { Ok(()) })).await
 }
 
-fn at_site(plan: &Plan) -> impl Iterator<Item = anyhow::Result<Change>> {
-    let acked = Change::Acked { ledger: plan.ledger.clone(), seqs: plan.acked.clone(), all: true };
+fn at_site(plan: &Plan) -> impl Iterator<Item = anyhow::Result<ArchiveChange>> {
+    let acked = ArchiveChange::Acked { ledger: plan.ledger.clone(), seqs: plan.acked.clone(), all: true };
     let entries = (0..plan.segments).map(|seq| append(plan, seq));
     open(plan).into_iter().chain(entries.map(Ok)).chain([Ok(acked)]).chain(end(plan))
 }
 
-fn at_hub(plan: &Plan) -> impl Iterator<Item = anyhow::Result<Change>> {
+fn at_hub(plan: &Plan) -> impl Iterator<Item = anyhow::Result<ArchiveChange>> {
     let entry = |seq: u64| if plan.lacks.contains(seq) { take_in(plan, seq) } else { Ok(append(plan, seq)) };
     open(plan).into_iter().chain((0..plan.segments).map(entry)).chain(end(plan))
 }
 
-fn open(plan: &Plan) -> [anyhow::Result<Change>; 1] {
-    [site().map(|site| Change::Open { ledger: plan.ledger.clone(), site, opened: time(0) })]
+fn open(plan: &Plan) -> [anyhow::Result<ArchiveChange>; 1] {
+    [site().map(|site| ArchiveChange::Open { ledger: plan.ledger.clone(), site, opened: time(0) })]
 }
 
-fn end(plan: &Plan) -> Option<anyhow::Result<Change>> {
-    plan.ended.then(|| Ok(Change::End { ledger: plan.ledger.clone() }))
+fn end(plan: &Plan) -> Option<anyhow::Result<ArchiveChange>> {
+    plan.ended.then(|| Ok(ArchiveChange::End { ledger: plan.ledger.clone() }))
 }
 
 /// An entry whose bytes the index considers present.
-fn append(plan: &Plan, seq: u64) -> Change {
-    Change::Append { ledger: plan.ledger.clone(), at: time(seq), kind: kind(seq), file: None }
+fn append(plan: &Plan, seq: u64) -> ArchiveChange {
+    ArchiveChange::Append { ledger: plan.ledger.clone(), at: time(seq), kind: kind(seq), file: None }
 }
 
 /// An entry without its bytes.
-fn take_in(plan: &Plan, seq: u64) -> anyhow::Result<Change> {
+fn take_in(plan: &Plan, seq: u64) -> anyhow::Result<ArchiveChange> {
     let entries = vec![Entry::new(time(seq), kind(seq))];
-    Ok(Change::Entries { site: site()?, ledger: plan.ledger.clone(), first: Seq(seq), entries })
+    Ok(ArchiveChange::Entries { site: site()?, ledger: plan.ledger.clone(), first: Seq(seq), entries })
 }
 
 pub(crate) fn time(seq: u64) -> UnixMicros {

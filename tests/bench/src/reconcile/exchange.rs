@@ -5,15 +5,17 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use archive::{Archive, Sender};
+use archive::{Archive, LedgerSender};
 use bytes::Bytes;
 use dc_hub::vault::Vault;
-use ops::init::{self, HubPlan, Plan, SitePlan};
+use ops::init::{self, HubPlan, InstallationPlan, SitePlan};
 use prost::Message;
 use wire::proto::{hub_message, site_message};
 use wire::session::hub::{self, HubSession, offered_ledgers};
-use wire::session::site::{Output, SiteLimits, SiteSession};
-use wire::transport::{Egress, Identity, QuicThreads, Settings, connect, hub_endpoint, site_endpoint};
+use wire::session::site::{SiteAction, SiteLimits, SiteSession};
+use wire::transport::{
+    Egress, Identity, QuicThreads, TransportSettings, connect, hub_endpoint, site_endpoint,
+};
 use wire::{frame, proto};
 
 use super::archives::{SITE, site};
@@ -44,7 +46,7 @@ type Control<R> = (quinn::SendStream, frame::Reader<R>);
 pub(super) async fn run(dir: &Path, archive: &Archive, vault: &Vault) -> anyhow::Result<Cost> {
     let (at_hub, at_site) = identities(&dir.join("installation"))?;
     let threads = QuicThreads::start(1).context("start QUIC's threads")?;
-    let (quic, settings) = (threads.handle(), Settings::default());
+    let (quic, settings) = (threads.handle(), TransportSettings::default());
     let hub = hub_endpoint((Ipv4Addr::LOCALHOST, 0).into(), &at_hub, &settings, &quic)?;
     let site = site_endpoint(&Egress::default(), &at_site, &settings, &quic)?;
     let accept = async { hub.accept().await.context("nobody came")?.await.context("accept") };
@@ -64,7 +66,7 @@ pub(super) async fn run(dir: &Path, archive: &Archive, vault: &Vault) -> anyhow:
 }
 
 fn identities(dir: &Path) -> anyhow::Result<(Identity, Identity)> {
-    let mut plan = Plan::new(dir.to_owned());
+    let mut plan = InstallationPlan::new(dir.to_owned());
     plan.hub = Some(HubPlan::new("hub-1"));
     plan.sites.push(SitePlan::new(site()?));
     let made = init::init(&plan)?;
@@ -92,18 +94,18 @@ async fn reconcile(
         let mut offered = false;
         while let Some(output) = session.poll_output() {
             match output {
-                Output::Control(message) => {
+                SiteAction::Control(message) => {
                     if matches!(message.kind, Some(site_message::Kind::Offer(_))) {
                         cost.up += framed(&message);
                         offered = true;
                     }
                     frame::write(&mut send, &message).await?;
                 }
-                Output::Backlog { ledger, seq, .. } => {
+                SiteAction::Backlog { ledger, seq, .. } => {
                     cost.wanted += 1;
                     session.backlog_sent(&ledger, seq);
                 }
-                Output::Acked { .. } | Output::TailAcked { .. } => {}
+                SiteAction::Acked { .. } | SiteAction::TailAcked { .. } => {}
                 other => bail!("the archives were to have the same entries: {other:?}"),
             }
         }
@@ -131,7 +133,7 @@ async fn reconcile(
 
 /// The hub's side.
 async fn serve(vault: &Vault, (mut send, mut reader): Control<quinn::RecvStream>) -> anyhow::Result<()> {
-    let (site, (id, generation)) = (Sender::agent(&site()?), vault.archive().identity());
+    let (site, (id, generation)) = (LedgerSender::agent(&site()?), vault.archive().identity());
     let mut session = HubSession::new(id, generation);
     while let Some(message) = reader.next::<proto::SiteMessage>().await? {
         match message.kind {
@@ -158,8 +160,8 @@ async fn serve(vault: &Vault, (mut send, mut reader): Control<quinn::RecvStream>
         }
         while let Some(output) = session.poll_output() {
             match output {
-                hub::Output::Control(message) => frame::write(&mut send, &message).await?,
-                hub::Output::Assemble { .. } => bail!("there are no parts"),
+                hub::HubAction::Control(message) => frame::write(&mut send, &message).await?,
+                hub::HubAction::Assemble { .. } => bail!("there are no parts"),
             }
         }
     }

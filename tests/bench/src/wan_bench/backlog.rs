@@ -8,10 +8,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use archive::{Archive, Change};
+use archive::{Archive, ArchiveChange};
 use bytes::Bytes;
 use media::{
-    Arrival, Output, Segmenter, SegmenterConfig, VIDEO_TIMESCALE, VideoCodec, VideoFrame, VideoTrack,
+    ArrivalTime, Segmenter, SegmenterConfig, SegmenterOutput, VIDEO_TIMESCALE, VideoCodec, VideoFrame,
+    VideoTrack,
 };
 use rand::rngs::SmallRng;
 use rand::{RngCore, SeedableRng};
@@ -68,7 +69,11 @@ fn record_run(
     backlog: &mut Backlog,
 ) -> anyhow::Result<()> {
     let ledger = LedgerId { origin: archive::new_origin(), stream: StreamId::new("gone", "main")? };
-    archive.submit_blocking(Change::Open { ledger: ledger.clone(), site: site.clone(), opened: began })?;
+    archive.submit_blocking(ArchiveChange::Open {
+        ledger: ledger.clone(),
+        site: site.clone(),
+        opened: began,
+    })?;
     let seconds = |seconds| Duration::from_secs(seconds);
     let config = SegmenterConfig { segment: seconds(10), fragment: seconds(1), first_segment: seconds(10) };
     let mut segmenter = Segmenter::new(ledger.clone(), config, 0);
@@ -84,20 +89,20 @@ fn record_run(
         keep(archive, &ledger, output, &mut file, backlog)?;
     }
     ensure!(file.is_empty(), "a segment of the backlog was not closed");
-    archive.submit_blocking(Change::End { ledger })?;
+    archive.submit_blocking(ArchiveChange::End { ledger })?;
     Ok(())
 }
 
 fn keep(
     archive: &Archive,
     ledger: &LedgerId,
-    output: Output,
+    output: SegmenterOutput,
     file: &mut Vec<u8>,
     backlog: &mut Backlog,
 ) -> anyhow::Result<()> {
     match output {
-        Output::Part(part) => file.extend_from_slice(&part.data),
-        Output::Closed(segment) => {
+        SegmenterOutput::Part(part) => file.extend_from_slice(&part.data),
+        SegmenterOutput::Closed(segment) => {
             enter(archive, ledger, *segment, file, backlog)?;
             file.clear();
         }
@@ -118,7 +123,7 @@ fn enter(
     fs::write(&open, file).context("write a segment of the backlog")?;
     let at = UnixMicros(segment.end_us);
     let (kind, ledger) = (Kind::Segment(segment), ledger.clone());
-    archive.submit_blocking(Change::Append { ledger: ledger.clone(), at, kind, file: Some(open) })?;
+    archive.submit_blocking(ArchiveChange::Append { ledger: ledger.clone(), at, kind, file: Some(open) })?;
     let flat = backlog.files.join(format!("{}-{:03}.mp4", ledger.origin, number.0));
     fs::hard_link(archive.segment_path(&ledger, number)?, flat).context("link a segment of the backlog")?;
     backlog.bytes += file.len() as u64;
@@ -155,7 +160,7 @@ fn frame(number: u64, began: UnixMicros, random: &mut SmallRng) -> anyhow::Resul
         rtp: u32::try_from(ticks & u64::from(u32::MAX))?,
         key,
         data: Bytes::from(data),
-        arrival: Arrival { wall: UnixMicros(began.0 + i64::try_from(since_us)?), boot_us: since_us },
+        arrival: ArrivalTime { wall: UnixMicros(began.0 + i64::try_from(since_us)?), boot_us: since_us },
         sender_report: None,
     })
 }

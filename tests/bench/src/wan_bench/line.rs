@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use wan::netns::{self, Made, Netns};
+use wan::netns::{self, Netns, OwnedNamespace};
 use wan::{End, Headroom, PathSettings, Queue, Report, Settings, Wan, Way};
 
 use super::case::Case;
@@ -20,7 +20,7 @@ pub(crate) struct Line {
     pub(crate) site: Netns,
     pub(crate) hub: Netns,
     // Declared after `wan`: devices must be dropped before their namespaces.
-    _made: [Made; 2],
+    _made: [OwnedNamespace; 2],
 }
 
 impl Line {
@@ -40,7 +40,7 @@ impl Line {
         netns::sweep()?;
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
         let names = ["site", "hub"].map(|end| format!("hfw-{}-{number}-{end}", std::process::id()));
-        let made = [Made::new(&names[0])?, Made::new(&names[1])?];
+        let made = [OwnedNamespace::new(&names[0])?, OwnedNamespace::new(&names[1])?];
         let settings = Settings { headroom: Headroom::Measure, ..Settings::symmetric(path.clone()) };
         let wan = Wan::start(&End::new(&names[0], SITE), &End::new(&names[1], HUB), &settings)?;
         let [site, hub] = [made[0].netns(), made[1].netns()];

@@ -209,8 +209,8 @@ impl<'a> Bench<'a> {
             let missing =
                 if missing.is_empty() { String::new() } else { format!(" (without {})", missing.join(", ")) };
             held += usize::from(verdict.holds() && looked_at);
-            let said = if verdict.holds() { "holds".to_owned() } else { verdict.problems.join("; ") };
-            eprintln!("{case}: {said}{missing}");
+            let printed = if verdict.holds() { "holds".to_owned() } else { verdict.problems.join("; ") };
+            eprintln!("{case}: {printed}{missing}");
         }
         let ok = held == cases.len() && failed.is_empty() && self.measured_counts(cases, &records);
         if self.args.json {

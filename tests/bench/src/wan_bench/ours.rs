@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use ops::client::Client;
-use ops::init::{self, Camera, HubPlan, Plan, SitePlan};
+use ops::init::{self, HubPlan, InstallationPlan, PlannedCamera, SitePlan};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use testbed::rig::{CameraPlan, Process, programs, wait_until};
@@ -60,7 +60,7 @@ pub(crate) struct Installation {
 
 impl Installation {
     pub(crate) fn make(dir: &Path, site: &SiteId, congestion: Option<String>) -> anyhow::Result<Self> {
-        let mut plan = Plan::new(dir.join("installation"));
+        let mut plan = InstallationPlan::new(dir.join("installation"));
         let mut hub = HubPlan::new("hub-1");
         hub.listen = Some(format!("0.0.0.0:{HUB_PORT}"));
         hub.http_listen = Some(HUB_HTTP.to_owned());
@@ -69,7 +69,7 @@ impl Installation {
         let address: HubAddress = format!("{HUB}:{HUB_PORT}").parse().context("hub address")?;
         planned.hub_address = Some(address);
         planned.http_listen = Some(SITE_HTTP.to_owned());
-        let camera = |id: &str| Camera::new(id, format!("rtsp://127.0.0.1:{CAMERA_PORT}/{id}"));
+        let camera = |id: &str| PlannedCamera::new(id, format!("rtsp://127.0.0.1:{CAMERA_PORT}/{id}"));
         planned.cameras = CAMERAS.map(camera).into();
         plan.sites.push(planned);
         let made = init::init(&plan)?;

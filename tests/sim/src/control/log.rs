@@ -7,7 +7,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use decide::NodeId;
-use decide::control::{Command, Membership};
+use decide::control::{ControlCommand, Membership};
 use wire::UnixMicros;
 
 use super::HubIx;
@@ -23,7 +23,7 @@ pub struct Entry {
     /// The leader's wall clock when it appended the entry.
     pub time: UnixMicros,
     /// `None` for the blank entry that starts a term.
-    pub command: Option<Command>,
+    pub command: Option<ControlCommand>,
 }
 
 #[derive(Debug, Default)]
@@ -74,7 +74,7 @@ impl World {
         let new: BTreeSet<NodeId> = new.chain([fresh]).collect();
         self.voted.insert(fresh);
         let joint = Membership::joint(voters.iter().copied(), new);
-        self.propose_directly(Command::Membership(joint));
+        self.propose_directly(ControlCommand::Membership(joint));
         let wait = self.stage.chance.log.span(ms(500), ms(20_000));
         self.stage.after(wait, Event::LeaveJoint);
     }
@@ -83,7 +83,7 @@ impl World {
     pub fn leave_joint(&mut self) {
         if let [_, new] = self.log.membership.sets.as_slice() {
             let new = Membership::of(new.iter().copied());
-            self.propose_directly(Command::Membership(new));
+            self.propose_directly(ControlCommand::Membership(new));
             self.stage.after(ms(5_000), Event::LeaveJoint);
         }
     }
@@ -133,7 +133,7 @@ impl World {
         let kept = self.stage.chance.log.below(self.log.in_flight.len() + 1);
         self.stage.reach.note_if(!self.log.in_flight.is_empty(), State::OutcomeUnknown);
         let lost: Vec<_> = self.log.in_flight.drain(..).collect();
-        let open_round = lost.iter().any(|entry| matches!(entry.command, Some(Command::Verdict(_))));
+        let open_round = lost.iter().any(|entry| matches!(entry.command, Some(ControlCommand::Verdict(_))));
         self.stage.reach.note_if(open_round || self.any_round_open(), State::LeaderLostInRound);
         for entry in lost.into_iter().take(kept) {
             self.append(entry);
@@ -149,7 +149,7 @@ impl World {
     }
 
     /// Forwards a proposal to the leader. Drops it if no leader is reachable.
-    pub fn propose(&mut self, from: HubIx, command: Command) {
+    pub fn propose(&mut self, from: HubIx, command: ControlCommand) {
         let Some(leader) = self.log.leader.filter(|leader| self.can_communicate(from, *leader)) else {
             return;
         };
@@ -161,7 +161,7 @@ impl World {
     }
 
     /// Accepts a proposal, provided `leader` is still the leader.
-    pub fn proposed(&mut self, leader: HubIx, command: Command) {
+    pub fn proposed(&mut self, leader: HubIx, command: ControlCommand) {
         if self.log.leader != Some(leader) {
             return;
         }
@@ -185,7 +185,7 @@ impl World {
     }
 
     fn append(&mut self, entry: Entry) {
-        if let Some(Command::Membership(membership)) = &entry.command {
+        if let Some(ControlCommand::Membership(membership)) = &entry.command {
             self.log.membership = membership.clone();
         }
         self.log.entries.push(entry);

@@ -2,11 +2,11 @@
 //!
 //! - [`log`]: the log model, with lagging followers, leader loss, unknown outcomes and joint consensus.
 //! - [`node`]: the driver for one hub node's cores.
-//! - [`beats`]: heartbeats from recorders.
+//! - [`heartbeats`]: heartbeats from recorders.
 //! - [`probes`]: camera probes from candidate hosts.
 //! - [`standby`]: execution of standby actions.
 //! - [`effects`]: side effects that require authority.
-//! - [`hasty`]: premature and duplicate proposals.
+//! - [`stray_proposals`]: premature and duplicate proposals.
 //! - [`setup`]: the initial log contents.
 //! - [`status`]: camera status as reported to users.
 
@@ -16,15 +16,15 @@ use decide::{CameraId, HostId, NodeId, PathId, SiteId};
 
 use crate::node::{NodeIx, SiteIx};
 
-pub mod beats;
 pub mod effects;
-pub mod hasty;
+pub mod heartbeats;
 pub mod log;
 pub mod node;
 pub mod probes;
 pub mod setup;
 pub mod standby;
 pub mod status;
+pub mod stray_proposals;
 
 /// Index of a hub node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

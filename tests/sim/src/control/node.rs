@@ -1,7 +1,7 @@
 //! Drives one hub node's cores: feeds them events and executes their outputs.
 
-use decide::control::{Command, State};
-use decide::quorum::{HeartbeatGossip, Output, QuorumNode};
+use decide::control::{ControlCommand, ControlState};
+use decide::quorum::{HeartbeatGossip, QuorumAction, QuorumNode};
 use decide::standby::{Prober, StandbyRunner};
 use decide::{BootInstant, Term};
 
@@ -15,7 +15,7 @@ use crate::world::World;
 #[derive(Debug)]
 pub struct HubNode {
     /// The applied state. It survives crashes, because a real node would replay its log.
-    pub state: State,
+    pub state: ControlState,
     /// Number of entries applied.
     pub applied: usize,
     /// Number of entries applied or in flight to this node.
@@ -97,7 +97,7 @@ impl World {
     }
 
     /// Calls `act` on the node's core, if it is running, and executes the outputs.
-    pub fn with_core(&mut self, hub: HubIx, act: impl FnOnce(&mut QuorumNode, BootInstant, &State)) {
+    pub fn with_core(&mut self, hub: HubIx, act: impl FnOnce(&mut QuorumNode, BootInstant, &ControlState)) {
         let now = self.boot(self.hub_node(hub));
         let state = &mut self.hubs[hub.index()];
         let Some(core) = &mut state.core else { return };
@@ -108,15 +108,15 @@ impl World {
     fn drain(&mut self, hub: HubIx) {
         while let Some(output) = self.hubs[hub.index()].core.as_mut().and_then(QuorumNode::poll_output) {
             match output {
-                Output::Propose(command) => self.propose(hub, command),
-                Output::Hint(hint) => {
+                QuorumAction::Propose(command) => self.propose(hub, command),
+                QuorumAction::Hint(hint) => {
                     let Some(leader) = self.log.leader else { continue };
                     let (a, b) = (self.hub_node(hub), self.hub_node(leader));
                     let [Some(delay), _] = self.stage.net.datagram(a, b, false) else { continue };
                     self.stage.after(delay, Event::Hint { to: leader, from: hub, hint: Box::new(hint) });
                 }
-                Output::Gossip { to, gossip } => self.send_gossip(hub, to.map(HubIx::of), &gossip),
-                Output::VerdictChanged(report) => {
+                QuorumAction::Gossip { to, gossip } => self.send_gossip(hub, to.map(HubIx::of), &gossip),
+                QuorumAction::VerdictChanged(report) => {
                     self.stage.log(|| format!("h{} reads {}: {:?}", hub.0, report.site, report.verdict));
                 }
             }
@@ -217,13 +217,13 @@ impl World {
     }
 
     /// The state of the node that has applied most.
-    pub fn newest_state(&self) -> &State {
+    pub fn newest_state(&self) -> &ControlState {
         let newest = self.hubs.iter().max_by_key(|hub| hub.applied);
         newest.map_or_else(|| unreachable!("there is at least one hub node"), |hub| &hub.state)
     }
 
     /// Proposes a command directly to the leader, bypassing the cores and the network.
-    pub fn propose_directly(&mut self, command: Command) {
+    pub fn propose_directly(&mut self, command: ControlCommand) {
         if let Some(leader) = self.log.leader {
             self.proposed(leader, command);
         }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use decide::evidence::{CameraAnswer, CameraAnswers};
+use decide::evidence::{CameraProbeResult, CameraProbeResults};
 
 use super::HubIx;
 use crate::event::Event;
@@ -45,8 +45,11 @@ impl World {
         let prober = &mut self.hubs[hub.index()].probers[site.index()];
         for (camera, name) in cameras.iter().zip(self.names.cameras[site.index()].iter()) {
             let free = camera.sessions < camera.sessions_max;
-            let answer =
-                (reached && camera.up).then_some(if free { CameraAnswer::Free } else { CameraAnswer::Busy });
+            let answer = (reached && camera.up).then_some(if free {
+                CameraProbeResult::Free
+            } else {
+                CameraProbeResult::Busy
+            });
             prober.handle_answer(now, name, answer);
         }
         let report = Arc::new(prober.report(now));
@@ -71,7 +74,7 @@ impl World {
     }
 
     /// Delivers a probe report to a hub node.
-    pub fn answers_arrive(&mut self, hub: HubIx, answers: &CameraAnswers) {
+    pub fn answers_arrive(&mut self, hub: HubIx, answers: &CameraProbeResults) {
         self.with_core(hub, |core, now, _| core.handle_answers(now, answers));
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use decide::control::{
-    BitsPerSecond, CameraSpec, Command, FailbackPolicy, HostKind, HostSpec, Load, Membership, Role, SiteSpec,
-    Tier,
+    BitsPerSecond, CameraSpec, ControlCommand, FailbackPolicy, HostKind, HostSpec, Membership, NodeRole,
+    RecordingLoad, SiteSpec, StandbyTier,
 };
 
 use super::{HubIx, Names};
@@ -14,13 +14,13 @@ const MEGABIT: u64 = 1_000_000;
 /// Issue time of each site's initial certificate.
 pub const CERTIFICATE: wire::UnixMicros = wire::UnixMicros(1);
 
-pub fn commands(params: &Params, names: &Names) -> Vec<Command> {
+pub fn commands(params: &Params, names: &Names) -> Vec<ControlCommand> {
     let hubs = (0..params.hubs).map(|n| HubIx(u8::try_from(n).unwrap_or(u8::MAX)));
-    let mut commands: Vec<Command> =
-        hubs.clone().map(|hub| Command::AddNode { node: hub.id(), role: Role::Full }).collect();
+    let mut commands: Vec<ControlCommand> =
+        hubs.clone().map(|hub| ControlCommand::AddNode { node: hub.id(), role: NodeRole::Full }).collect();
     let voters = hubs.clone().take(params.voters).map(HubIx::id);
-    commands.push(Command::Membership(Membership::of(voters)));
-    let capacity = Load { streams: 100, rate: BitsPerSecond(1_000 * MEGABIT) };
+    commands.push(ControlCommand::Membership(Membership::of(voters)));
+    let capacity = RecordingLoad { streams: 100, rate: BitsPerSecond(1_000 * MEGABIT) };
     for hub in hubs.clone() {
         let host = names.hosts[hub.index()].clone();
         let spec = HostSpec {
@@ -29,24 +29,24 @@ pub fn commands(params: &Params, names: &Names) -> Vec<Command> {
             domain: format!("dc-{}", hub.0),
             draining: false,
         };
-        commands.push(Command::SetHost { host, spec });
+        commands.push(ControlCommand::SetHost { host, spec });
     }
     for (index, site) in names.sites.iter().enumerate() {
         let home = names.homes[index].clone();
         let kind = HostKind::Site(site.clone());
         let spec = HostSpec { kind, capacity, domain: format!("site-{index}"), draining: false };
-        commands.push(Command::SetHost { host: home.clone(), spec });
+        commands.push(ControlCommand::SetHost { host: home.clone(), spec });
         let spec = SiteSpec {
             home,
             priority: 5,
-            tier: Tier::Warm,
+            tier: StandbyTier::Warm,
             failback: failback(params),
             uplink: BitsPerSecond(100 * MEGABIT),
             streams_max: u32::MAX,
             prefer: Vec::new(),
         };
-        commands.push(Command::SetSite { site: site.clone(), spec });
-        commands.push(Command::SetSiteConfig {
+        commands.push(ControlCommand::SetSite { site: site.clone(), spec });
+        commands.push(ControlCommand::SetSiteConfig {
             site: site.clone(),
             revision: 1,
             cameras: cameras(params, names, index),
@@ -54,9 +54,9 @@ pub fn commands(params: &Params, names: &Names) -> Vec<Command> {
             certificate: CERTIFICATE,
         });
         let owner = HubIx(u8::try_from(index % params.hubs).unwrap_or(u8::MAX));
-        commands.push(Command::SetVault { site: site.clone(), node: owner.id() });
+        commands.push(ControlCommand::SetVault { site: site.clone(), node: owner.id() });
         let host = names.hosts[(index + 1) % params.hubs].clone();
-        commands.push(Command::AssignStandby { site: site.clone(), host: Some(host) });
+        commands.push(ControlCommand::AssignStandby { site: site.clone(), host: Some(host) });
     }
     commands
 }

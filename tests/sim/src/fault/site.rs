@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use decide::control::{Command, SiteSpec, Tier};
+use decide::control::{ControlCommand, SiteSpec, StandbyTier};
 use decide::heartbeat::Goodbye;
 use wire::UnixMicros;
 use wire::proto::GapCause;
@@ -83,7 +83,7 @@ impl World {
     pub(super) fn revoke_machine(&mut self, site: SiteIx) {
         let until = Some(self.sites[site.index()].certificate);
         let site = self.names.sites[site.index()].clone();
-        self.propose_directly(Command::RevokeSite { site, until });
+        self.propose_directly(ControlCommand::RevokeSite { site, until });
     }
 
     /// Replaces a site's machine with one that has a new certificate.
@@ -122,22 +122,22 @@ impl World {
         awake(home) && awake(there) && self.stage.net.flows(home, there) && self.is_admitted(site, hub)
     }
 
-    fn next_registration(&self, site: SiteIx) -> Option<Command> {
+    fn next_registration(&self, site: SiteIx) -> Option<ControlCommand> {
         let own = &self.sites[site.index()];
         let name = self.names.sites[site.index()].clone();
         let known = self.newest_state().site(&name)?;
-        let tier = if own.unprotected > 0 { Tier::None } else { Tier::Warm };
+        let tier = if own.unprotected > 0 { StandbyTier::None } else { StandbyTier::Warm };
         if known.spec.tier != tier {
             let spec = SiteSpec { tier, ..known.spec.clone() };
-            return Some(Command::SetSite { site: name, spec });
+            return Some(ControlCommand::SetSite { site: name, spec });
         }
         // A site without a standby registers no cameras.
         let cameras = match tier {
-            Tier::None => Default::default(),
+            StandbyTier::None => Default::default(),
             _ => setup::cameras(&self.stage.params, &self.names, site.index()),
         };
         let new = known.cameras != cameras || known.certificate != own.certificate;
-        new.then(|| Command::SetSiteConfig {
+        new.then(|| ControlCommand::SetSiteConfig {
             site: name,
             revision: known.revision + 1,
             cameras,

@@ -5,14 +5,14 @@
 //! miscomputed range of wanted entries, because neither side requests data that both believe to be replicated.
 
 use wire::session::hub::VaultView;
-use wire::{Policies, RangeSet, SegmentNumber};
+use wire::{RangeSet, SegmentNumber, StreamPolicies};
 
 use crate::place::Place;
 use crate::place::archive::Row;
 use crate::vault::Vault;
 
 /// Compares a place with its vault and returns the first difference.
-pub fn equal(place: &Place, vault: &Vault, policies: &Policies) -> Result<(), String> {
+pub fn equal(place: &Place, vault: &Vault, policies: &StreamPolicies) -> Result<(), String> {
     for (id, row) in &place.archive.rows {
         let next = row.entries.len();
         let known = vault.store.rows.get(id);

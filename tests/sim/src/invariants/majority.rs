@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use decide::control::{AuthorityDecision, AuthorityReason, Command};
+use decide::control::{AuthorityDecision, AuthorityReason, ControlCommand};
 use decide::{NodeId, SiteId};
 
 use crate::control::log::Entry;
@@ -29,13 +29,13 @@ pub struct Round {
 }
 
 /// Tracks rounds and membership. Called when the first node applies an entry.
-pub fn follow(watched: &mut Watched, index: usize, entry: &Entry, command: &Command, accepted: bool) {
+pub fn follow(watched: &mut Watched, index: usize, entry: &Entry, command: &ControlCommand, accepted: bool) {
     match command {
-        Command::Membership(membership) => {
+        ControlCommand::Membership(membership) => {
             watched.voted.extend(membership.voters());
             watched.membership = membership.clone();
         }
-        Command::OpenRound { site, .. } if accepted => {
+        ControlCommand::OpenRound { site, .. } if accepted => {
             let round = Round {
                 index: index as u64 + 1,
                 term: entry.term,
@@ -45,16 +45,16 @@ pub fn follow(watched: &mut Watched, index: usize, entry: &Entry, command: &Comm
             };
             watched.rounds.insert(site.clone(), round);
         }
-        Command::VoteSilent { site, round, voter, .. } => {
+        ControlCommand::VoteSilent { site, round, voter, .. } => {
             let open = watched.rounds.get_mut(site).filter(|open| open.index == round.0);
             if let Some(open) = open {
                 open.silent.insert(*voter);
             }
         }
         // Votes from removed voters are ignored.
-        Command::VoteHeard { voter, .. }
+        ControlCommand::VoteHeard { voter, .. }
             if watched.voted.contains(voter) && !watched.membership.contains(*voter) => {}
-        Command::VoteHeard { site, round, .. } => {
+        ControlCommand::VoteHeard { site, round, .. } => {
             let open = watched.rounds.get_mut(site).filter(|open| open.index == round.0);
             if let Some(open) = open {
                 open.heard |= open.open;

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use decide::control::Site;
+use decide::control::SiteRecord;
 use decide::recording::RecordedBy;
 
 use crate::control::HubIx;
@@ -114,8 +114,9 @@ impl World {
         let (machine, own) = (self.stage.node(place.node), &self.sites[place.site.index()]);
         let at_home = place.site.node() == place.node;
         let known = self.newest_state().site(&self.names.sites[place.site.index()]);
-        let known_here = |site: &Site| site.revoked_until.is_none() || site.certificate == own.certificate;
-        let trusts = |site: &Site| site.trusts(own.certificate) && known_here(site);
+        let known_here =
+            |site: &SiteRecord| site.revoked_until.is_none() || site.certificate == own.certificate;
+        let trusts = |site: &SiteRecord| site.trusts(own.certificate) && known_here(site);
         let trusted = !at_home || own.expired == 0 && known.is_none_or(trusts);
         let reached = at_home || self.stage.net.flows(place.node, place.site.node());
         let films = own.cameras[camera].films();

@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use wire::chain::Head;
+use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
-use wire::session::site::LedgerFacts;
+use wire::session::site::LedgerSummary;
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, UnixMicros, proto};
 
 use crate::model::disk::{Disk, Folder, Name};
@@ -26,7 +26,7 @@ pub struct Row {
     /// Entries by seq.
     pub entries: Vec<Entry>,
     /// `heads[n]` is the head before entry n.
-    pub heads: Vec<Head>,
+    pub heads: Vec<ChainHead>,
     /// Maps segment numbers to their entries.
     pub numbers: BTreeMap<SegmentNumber, Seq>,
     /// Whether the ledger is closed to appends.
@@ -54,7 +54,7 @@ pub enum Published {
     /// A ledger was opened.
     Opened(LedgerId),
     /// An entry was committed.
-    Committed { ledger: LedgerId, seq: Seq, head: Head, segment: Option<(SegmentNumber, u32)> },
+    Committed { ledger: LedgerId, seq: Seq, head: ChainHead, segment: Option<(SegmentNumber, u32)> },
     /// The run may record.
     Ready,
 }
@@ -82,7 +82,7 @@ impl Archive {
                 let row = Row {
                     known,
                     entries: Vec::new(),
-                    heads: vec![Head::genesis(&ledger)],
+                    heads: vec![ChainHead::genesis(&ledger)],
                     numbers: BTreeMap::new(),
                     ended: false,
                     acked: RangeSet::new(),
@@ -119,9 +119,9 @@ impl Archive {
     }
 
     /// The ledger state that a replication session starts from.
-    pub fn facts(&self, ledger: &LedgerId) -> Option<LedgerFacts> {
+    pub fn facts(&self, ledger: &LedgerId) -> Option<LedgerSummary> {
         let row = self.rows.get(ledger)?;
-        Some(LedgerFacts {
+        Some(LedgerSummary {
             ledger: ledger.clone(),
             next: Seq(row.entries.len() as u64),
             head: row.heads[row.entries.len()],
@@ -133,7 +133,7 @@ impl Archive {
     }
 
     /// The chain head before entry `next`, if known.
-    pub fn head_at(&self, ledger: &LedgerId, next: Seq) -> Option<Head> {
+    pub fn head_at(&self, ledger: &LedgerId, next: Seq) -> Option<ChainHead> {
         self.rows.get(ledger)?.heads.get(usize::try_from(next.0).ok()?).copied()
     }
 

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use wire::proto::entry::Kind;
-use wire::recovery::{RunPlan, Step};
+use wire::recovery::{RecoveryStep, RunPlan};
 use wire::{LedgerId, OriginId, SegmentNumber, StreamId, proto};
 
 use super::archive::{self, Change, MEDIA, OPEN};
@@ -50,15 +50,15 @@ impl World {
         self.stage.log(|| format!("{host} records for {site} as origin {}", short(origin)));
         for step in steps {
             match step {
-                Step::OpenLedger(ledger) => {
+                RecoveryStep::OpenLedger(ledger) => {
                     let camera = super::camera_of(&ledger.stream);
                     let stream = self.open_stream(ix, camera);
                     if let Some(run) = &mut self.places[ix.index()].run {
                         run.streams[stream].is_wanted = cameras.contains(&camera);
                     }
                 }
-                Step::AddFile { file, .. } => self.recover_file(ix, file),
-                Step::EndLedger(ledger) => self.submit(ix, Change::End { ledger }),
+                RecoveryStep::AddFile { file, .. } => self.recover_file(ix, file),
+                RecoveryStep::EndLedger(ledger) => self.submit(ix, Change::End { ledger }),
             }
         }
         self.submit(ix, Change::Ready);

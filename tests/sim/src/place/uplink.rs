@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use prost::Message;
-use wire::session::site::{LivePart, Output, SiteLimits, SiteSession, reported_ledgers};
+use wire::session::site::{LivePart, SiteAction, SiteLimits, SiteSession, reported_ledgers};
 use wire::{LedgerId, SegmentNumber, Seq, proto};
 
 use super::PlaceIx;
@@ -127,25 +127,25 @@ impl World {
             let Some(output) = uplink.session.poll_output() else { return };
             let conn = uplink.conn;
             match output {
-                Output::Control(message) => self.stage.send_up(conn, 0, Up::Control(message)),
-                Output::Entries { ledger, seqs } => {
+                SiteAction::Control(message) => self.stage.send_up(conn, 0, Up::Control(message)),
+                SiteAction::Entries { ledger, seqs } => {
                     let Some(row) = place.archive.rows.get(&ledger) else { continue };
                     let message = entries(&ledger, seqs, &row.entries);
                     self.stage.send_up(conn, 0, Up::Control(message));
                 }
-                Output::Backlog { ledger, seq, .. } => {
+                SiteAction::Backlog { ledger, seq, .. } => {
                     uplink.jobs.push_back(Job { ledger, seq, parts: None })
                 }
-                Output::Acked { ledger, seqs, all } => {
+                SiteAction::Acked { ledger, seqs, all } => {
                     if let Some(row) = place.archive.rows.get_mut(&ledger) {
                         row.acked = if all { seqs } else { row.acked.union(&seqs) };
                     }
                 }
-                Output::TailAcked { .. } => {}
-                Output::Quarantined { ledger, detail } => {
+                SiteAction::TailAcked { .. } => {}
+                SiteAction::Quarantined { ledger, detail } => {
                     self.stage.violate(Invariant::Acked, format!("{ledger} is quarantined: {detail}"));
                 }
-                Output::Refused(refuse) => {
+                SiteAction::Refused(refuse) => {
                     self.stage.violate(Invariant::Own, format!("refused: {}", refuse.detail));
                 }
             }

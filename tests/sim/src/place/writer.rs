@@ -1,6 +1,6 @@
 //! The archive's writer. It commits changes in groups, in the order defined by [`wire::commit`].
 
-use wire::commit::Step;
+use wire::commit::CommitStep;
 
 use super::PlaceIx;
 use super::archive::{Change, MEDIA, Published};
@@ -58,14 +58,16 @@ impl World {
             let Some(run) = &mut place.run else { return };
             let Some(group) = &mut run.group else { return };
             match order.get(group.done) {
-                Some(Step::PlaceFiles) => {
+                Some(CommitStep::PlaceFiles) => {
                     let syncs =
                         group.files.iter().filter_map(|(from, _)| place.archive.disk.begin_sync(*from));
                     group.syncs = syncs.collect();
                 }
-                Some(Step::SyncFolders) => {}
-                Some(Step::WriteIndex) => place.archive.batch = Some(std::mem::take(&mut group.changes)),
-                Some(Step::Publish) => {
+                Some(CommitStep::SyncFolders) => {}
+                Some(CommitStep::WriteIndex) => {
+                    place.archive.batch = Some(std::mem::take(&mut group.changes))
+                }
+                Some(CommitStep::Publish) => {
                     group.done += 1;
                     let entered = std::mem::take(&mut group.entered);
                     entered.into_iter().for_each(|change| self.publish(ix, change));
@@ -91,18 +93,18 @@ impl World {
         let step = order.get(group.done);
         group.done += 1;
         match step {
-            Some(Step::PlaceFiles) => {
+            Some(CommitStep::PlaceFiles) => {
                 group.syncs.drain(..).for_each(|sync| place.archive.disk.finish_sync(sync));
                 group.files.iter().for_each(|(from, to)| place.archive.disk.rename(*from, *to));
             }
-            Some(Step::SyncFolders) => place.archive.disk.sync_folder(MEDIA),
-            Some(Step::WriteIndex) => {
+            Some(CommitStep::SyncFolders) => place.archive.disk.sync_folder(MEDIA),
+            Some(CommitStep::WriteIndex) => {
                 let entered = self.batch_durable(ix);
                 if let Some(group) = self.places[ix.index()].run.as_mut().and_then(|run| run.group.as_mut()) {
                     group.entered = entered;
                 }
             }
-            Some(Step::Publish) | None => {}
+            Some(CommitStep::Publish) | None => {}
         }
         self.begin_step(ix);
     }

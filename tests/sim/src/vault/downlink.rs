@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use prost::Message;
-use wire::commit::Step;
+use wire::commit::CommitStep;
 use wire::entry::Entry;
 use wire::proto::{hub_message, site_message};
-use wire::session::hub::{AssemblyResult, HubSession, Output, offered_ledgers};
+use wire::session::hub::{AssemblyResult, HubAction, HubSession, offered_ledgers};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, proto};
 
 use super::store::OfPlace;
@@ -184,7 +184,8 @@ impl World {
 
     fn acks_before_sync(&self) -> bool {
         let order = Mutant::order_at_vaults(self.stage.mutant);
-        order.iter().find(|step| matches!(step, Step::Publish | Step::WriteIndex)) == Some(&Step::Publish)
+        order.iter().find(|step| matches!(step, CommitStep::Publish | CommitStep::WriteIndex))
+            == Some(&CommitStep::Publish)
     }
 
     fn begin_index_sync(&mut self, ix: VaultIx) {
@@ -269,7 +270,7 @@ impl World {
             };
             let Some(output) = downlink.session.poll_output() else { return };
             match output {
-                Output::Control(message) => {
+                HubAction::Control(message) => {
                     match &message.kind {
                         Some(hub_message::Kind::Ack(ack)) => self.stage.oracle.acked(vault.id, ack),
                         Some(hub_message::Kind::Resend(_)) => self.stage.reach.note(State::Resend),
@@ -277,7 +278,7 @@ impl World {
                     }
                     self.stage.send_down(conn, message);
                 }
-                Output::Assemble { ledger, number, seq } => self.assemble(ix, conn, ledger, number, seq),
+                HubAction::Assemble { ledger, number, seq } => self.assemble(ix, conn, ledger, number, seq),
             }
         }
     }

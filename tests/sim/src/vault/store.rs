@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use wire::chain::Head;
+use wire::chain::ChainHead;
 use wire::entry::{Entry, part_count};
 use wire::session::hub::{KnownSegment, SiteView, VaultView};
-use wire::session::settled::{Digest, SettledLedgers, is_settled};
+use wire::session::settled::{LedgerSetDigest, SettledLedgers, is_settled};
 use wire::session::site::recovered_from;
-use wire::{LedgerId, Policies, RangeSet, SegmentNumber, Seq};
+use wire::{LedgerId, RangeSet, SegmentNumber, Seq, StreamPolicies};
 
 use crate::place::PlaceIx;
 
@@ -22,7 +22,7 @@ pub struct VaultRow {
     /// Entries by seq.
     pub entries: Vec<Entry>,
     /// The chain head after the last entry.
-    pub head: Head,
+    pub head: ChainHead,
     /// Seqs whose segment is stored, or that have no segment.
     pub held: RangeSet,
     /// Segments by their number.
@@ -56,7 +56,7 @@ impl Store {
             known,
             place,
             entries: Vec::new(),
-            head: Head::genesis(ledger),
+            head: ChainHead::genesis(ledger),
             held: RangeSet::new(),
             segments: BTreeMap::new(),
         });
@@ -144,9 +144,9 @@ impl Store {
 }
 
 impl VaultView for Store {
-    fn ledger(&self, id: &LedgerId) -> (Seq, Head) {
+    fn ledger(&self, id: &LedgerId) -> (Seq, ChainHead) {
         let row = self.rows.get(id);
-        row.map_or((Seq(0), Head::genesis(id)), |row| (Seq(row.entries.len() as u64), row.head))
+        row.map_or((Seq(0), ChainHead::genesis(id)), |row| (Seq(row.entries.len() as u64), row.head))
     }
 
     fn held(&self, id: &LedgerId) -> RangeSet {
@@ -173,11 +173,11 @@ pub struct OfPlace<'a> {
     pub store: &'a Store,
     pub place: PlaceIx,
     /// The replication policies that the place announced.
-    pub policies: &'a Policies,
+    pub policies: &'a StreamPolicies,
 }
 
 impl SiteView for OfPlace<'_> {
-    fn digest(&self, except: &BTreeSet<LedgerId>) -> Digest {
+    fn digest(&self, except: &BTreeSet<LedgerId>) -> LedgerSetDigest {
         self.settled(except).digest()
     }
 

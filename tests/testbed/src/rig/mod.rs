@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use ops::client::Client;
-use ops::init::{self, HubPlan, Plan, SitePlan};
+use ops::init::{self, HubPlan, InstallationPlan, SitePlan};
 use recorder::camera::AddressRange;
 use service::config::Secret;
 use wire::discover::HubAddress;
-use wire::{Replicate, SiteId};
+use wire::{ReplicationMode, SiteId};
 
 pub use net::Cable;
 pub use process::{Process, programs};
@@ -44,13 +44,13 @@ pub struct CameraPlan {
     /// User and password for the site.
     pub credentials: Option<(String, String)>,
     /// The replication policy.
-    pub replicate: Replicate,
+    pub replicate: ReplicationMode,
 }
 
 impl CameraPlan {
     /// A camera without sound and password.
     pub fn new(id: impl Into<String>, spec: impl Into<String>) -> Self {
-        let replicate = Replicate::default();
+        let replicate = ReplicationMode::default();
         Self { id: id.into(), spec: spec.into(), audio: false, credentials: None, replicate }
     }
 }
@@ -115,7 +115,7 @@ impl Rig {
         let [hub_port, http_port] = block.ports();
         let hub_http = format!("127.0.0.1:{http_port}");
         let vault = dir.join("vault");
-        let mut plan = Plan::new(dir.join("installation"));
+        let mut plan = InstallationPlan::new(dir.join("installation"));
         let mut hub = HubPlan::new("hub-1");
         hub.listen = Some(format!("0.0.0.0:{hub_port}"));
         hub.http_listen = Some(hub_http.clone());
@@ -361,9 +361,9 @@ pub fn wait_until(
 }
 
 /// An address that the hub also reaches while the WAN works.
-fn camera_plan(camera: &CameraPlan, cable: &Cable) -> init::Camera {
+fn camera_plan(camera: &CameraPlan, cable: &Cable) -> init::PlannedCamera {
     let url = format!("rtsp://{}:{CAMERA_PORT}/{}", cable.site_address, camera.id);
-    let mut planned = init::Camera::new(&camera.id, url);
+    let mut planned = init::PlannedCamera::new(&camera.id, url);
     planned.audio = camera.audio;
     if camera.spec.split(',').any(|setting| setting.starts_with("onvif=")) {
         let service =

@@ -92,9 +92,9 @@ impl Cable {
     pub fn sent_bytes(&self) -> anyhow::Result<u64> {
         let counter =
             ["netns", "exec", &self.namespace, "nft", "list", "counter", "inet", "measured", "sent"];
-        let said = run("ip", &counter)?;
-        let bytes = said.split_whitespace().skip_while(|word| *word != "bytes").nth(1);
-        bytes.and_then(|bytes| bytes.parse().ok()).with_context(|| format!("nft said {said}"))
+        let printed = run("ip", &counter)?;
+        let bytes = printed.split_whitespace().skip_while(|word| *word != "bytes").nth(1);
+        bytes.and_then(|bytes| bytes.parse().ok()).with_context(|| format!("nft said {printed}"))
     }
 
     /// Blocks all traffic except the rig's own HTTP requests to the site.

@@ -149,7 +149,7 @@ fn a_site_with_a_new_key_asks_for_the_passwords(scene: &mut Scene) -> anyhow::Re
 #[test]
 fn a_camera_that_must_stay_at_the_site_cannot_be_added_under_another_id() {
     let mut private = small("office", "");
-    private.replicate = wire::Replicate::Never;
+    private.replicate = wire::ReplicationMode::Never;
     play(&[site("shop-1", vec![private])], &QUICK, |scene| {
         start(scene)?;
         let (rig, url) = (&scene.rig, url(&scene.rig, "office"));

@@ -10,8 +10,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use enroll::authority::{Authority, ISSUER_FILES};
-use enroll::certificate::{LIFETIME, MachineCertificate, first_of};
+use enroll::authority::{CertificateAuthority, ISSUER_FILES};
+use enroll::certificate::{LIFETIME, MachineCertificate, first_in_pem};
 use enroll::install::https_file;
 use holdfast_tests::scene::{PATIENCE, Scene, Side};
 use testbed::rig::{Process, programs, wait_until};
@@ -54,7 +54,7 @@ fn start(program: &'static str, config: &Path, settings: &[String]) -> anyhow::R
 
 /// Rewrites a machine's certificates as the hub would have signed them long ago, so that they expire at `end`.
 pub(super) fn age(certificate: &Path, hub_config: &Path, end: UnixMicros) -> anyhow::Result<()> {
-    let issuer = Authority::open(hub_config.parent().context("the hub's folder")?, ISSUER_FILES)?;
+    let issuer = CertificateAuthority::open(hub_config.parent().context("the hub's folder")?, ISSUER_FILES)?;
     let own = MachineCertificate::read(certificate)?;
     let aged = issuer.issue((&own.holder, &own.key), own.issued, &[], end - LIFETIME)?;
     std::fs::write(https_file(certificate), aged.https)?;
@@ -64,7 +64,7 @@ pub(super) fn age(certificate: &Path, hub_config: &Path, end: UnixMicros) -> any
 /// Whether both certificates of a machine have 90 days left.
 fn is_fresh(certificate: &Path) -> anyhow::Result<bool> {
     let is_fresh = |file: &Path| {
-        let left = expires(&first_of(&std::fs::read_to_string(file)?)?)?.since(wire::clock::wall());
+        let left = expires(&first_in_pem(&std::fs::read_to_string(file)?)?)?.since(wire::clock::wall());
         anyhow::Ok(left.abs_diff(90 * 24 * 60 * MINUTE) < 60 * MINUTE)
     };
     Ok(is_fresh(certificate)? && is_fresh(&https_file(certificate))?)

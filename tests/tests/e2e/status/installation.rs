@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::{PATIENCE, Scene, Side, site};
 use holdfast_tests::status::{Hub, Observed, Observer, Recorder, Watched};
-use ops::init::{Plan, SitePlan, init};
+use ops::init::{InstallationPlan, SitePlan, init};
 use testbed::rig::{CameraPlan, Process, SiteSpec, programs, wait_until};
 
 use crate::e2e::clocks::Clock;
@@ -123,8 +123,8 @@ impl<'a> Installation<'a> {
 
     /// Why cameras are not recorded, according to `holdfast status`.
     pub(super) fn causes(&self) -> anyhow::Result<BTreeMap<String, String>> {
-        let told = self.scene.holdfast(Side::Hub, 0, &["status"])?;
-        let sites = told["sites"].as_array().context("status has sites")?;
+        let response = self.scene.holdfast(Side::Hub, 0, &["status"])?;
+        let sites = response["sites"].as_array().context("status has sites")?;
         let cameras = sites.iter().flat_map(|site| site["cameras"].as_array().into_iter().flatten());
         let cause = |camera: &serde_json::Value| {
             Some((camera["id"].as_str()?.to_owned(), camera["cause"].as_str().unwrap_or_default().to_owned()))
@@ -226,7 +226,7 @@ impl<'a> Installation<'a> {
 
     fn await_standby(&self, site: usize) -> anyhow::Result<()> {
         let recording = |life: &serde_json::Value| life["Standby"]["mode"] == "Recording";
-        self.scene.await_life(site, "the standby has authority", recording).map(drop)
+        self.scene.await_authority(site, "the standby has authority", recording).map(drop)
     }
 
     /// Starts a camera server whose stream is called `name`.
@@ -274,7 +274,7 @@ impl<'a> Installation<'a> {
             let made = made.context("start holdfast init")?;
             ensure!(made.status.success(), "holdfast init: {}", String::from_utf8_lossy(&made.stderr));
         } else {
-            let mut plan = Plan::new(&installation);
+            let mut plan = InstallationPlan::new(&installation);
             plan.sites.push(SitePlan::new(site.id.clone()));
             init(&plan)?;
         }

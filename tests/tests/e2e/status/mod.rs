@@ -142,7 +142,7 @@ fn play_round(installation: &mut Installation<'_>, round: &[Case]) -> anyhow::Re
 
 /// Lists the deviations from a case's expectations.
 fn wrong(installation: &Installation<'_>, case: &Case, cause: Option<&String>) -> Vec<String> {
-    let (recorders, said) = installation.observer.now(case.camera);
+    let (recorders, answers) = installation.observer.now(case.camera);
     let is_so = match case.says {
         Answer::By(recorder) => recorders.contains(&recorder),
         No => recorders.is_empty(),
@@ -153,7 +153,7 @@ fn wrong(installation: &Installation<'_>, case: &Case, cause: Option<&String>) -
         wrong.push(format!("it should be {:?}, and {recorders:?} record it", case.says));
     }
     for source in Source::ALL {
-        let answer = said.get(&source);
+        let answer = answers.get(&source);
         // Footage that doesn't fit on a full disk is still sent, so the hub's timeline has it.
         let at_hub = source == Source::Coverage && case.cause == "disk_full";
         let accepted = |answer: Answer| answer.agrees_with(case.says) || at_hub && answer == Answer::Recorded;
@@ -169,7 +169,9 @@ fn wrong(installation: &Installation<'_>, case: &Case, cause: Option<&String>) -
 }
 
 fn is_well(installation: &Installation<'_>, camera: &str) -> bool {
-    let (recorders, said) = installation.observer.now(camera);
+    let (recorders, answers) = installation.observer.now(camera);
     recorders.contains(&Recorder::Site)
-        && Source::ALL.iter().all(|source| said.get(source).is_some_and(|answer| answer.agrees_with(BY_SITE)))
+        && Source::ALL
+            .iter()
+            .all(|source| answers.get(source).is_some_and(|answer| answer.agrees_with(BY_SITE)))
 }

@@ -22,10 +22,10 @@ fn status_stays_correct_while_a_dead_standby_is_replaced() {
         })?;
         let other = cluster.await_standby((0, 0))?;
         cluster.await_recorded(&cluster.hubs[other], 0, killed, LASTS.as_secs_f64())?;
-        let (recorders, said) = observer.now(CAMERA);
+        let (recorders, answers) = observer.now(CAMERA);
         ensure!(recorders == [Recorder::Standby], "{recorders:?} record it");
         for source in Source::ALL {
-            let answer = said.get(&source).with_context(|| format!("{source:?} says nothing"))?;
+            let answer = answers.get(&source).with_context(|| format!("{source:?} says nothing"))?;
             ensure!(answer.agrees_with(BY_STANDBY), "{source:?} said {answer:?}");
         }
         observer.check(|_, _, _| false)

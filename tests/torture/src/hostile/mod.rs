@@ -18,7 +18,7 @@ use anyhow::{Context, ensure};
 use holdfast_tests::scene::{QUICK, Scene, Side, camera, site, try_play};
 use serde_json::{Value, json};
 use wire::UnixMicros;
-use wire::session::site::LedgerFacts;
+use wire::session::site::LedgerSummary;
 
 use thief::Thief;
 use witness::Witness;
@@ -42,7 +42,7 @@ struct Stage<'a> {
     scene: &'a mut Scene,
     thief: Thief,
     /// Ledgers on the stolen machine's disk.
-    ledgers: Vec<LedgerFacts>,
+    ledgers: Vec<LedgerSummary>,
     /// Time range of the stolen site's footage that is under a hold.
     held: (UnixMicros, UnixMicros),
 }

@@ -11,8 +11,8 @@ use tokio::runtime::Runtime;
 use wire::entry::Entry;
 use wire::proto::{hub_message, site_message};
 use wire::seal::SealingKey;
-use wire::session::site::{LedgerFacts, Output, SiteLimits, SiteSession};
-use wire::transport::{self, Egress, Identity, QuicThreads, Settings};
+use wire::session::site::{LedgerSummary, SiteAction, SiteLimits, SiteSession};
+use wire::transport::{self, Egress, Identity, QuicThreads, TransportSettings};
 use wire::{LedgerId, OriginId, SiteId, StreamId, frame, proto};
 
 use super::forgery::Segment;
@@ -60,7 +60,7 @@ impl Thief {
 
     /// Connects without sending a hello.
     pub(super) async fn connect(&self) -> anyhow::Result<quinn::Connection> {
-        let settings = Settings::default();
+        let settings = TransportSettings::default();
         let endpoint =
             transport::site_endpoint(&Egress::default(), &self.identity, &settings, &self.quic.handle())?;
         Ok(transport::connect(&endpoint, self.hub, CONNECT_MAX).await?)
@@ -70,7 +70,7 @@ impl Thief {
     pub(super) async fn log_in(
         &self,
         origin: OriginId,
-        ledgers: Vec<LedgerFacts>,
+        ledgers: Vec<LedgerSummary>,
     ) -> anyhow::Result<Session> {
         self.log_in_with(hello(origin), ledgers).await
     }
@@ -79,7 +79,7 @@ impl Thief {
     pub(super) async fn log_in_with(
         &self,
         hello: proto::Hello,
-        ledgers: Vec<LedgerFacts>,
+        ledgers: Vec<LedgerSummary>,
     ) -> anyhow::Result<Session> {
         let origin = OriginId::from_bytes(&hello.origin)?;
         let connection = self.connect().await?;
@@ -91,7 +91,7 @@ impl Thief {
         let mut welcome = None;
         while !session.is_running() {
             while let Some(output) = session.poll_output() {
-                if let Output::Control(message) = output {
+                if let SiteAction::Control(message) = output {
                     frame::write(&mut control, &message).await.context("write control stream")?;
                 }
             }

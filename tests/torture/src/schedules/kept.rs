@@ -189,7 +189,7 @@ fn fragments(
     // Recovery may have renamed the file, or discarded it if it had no complete fragment.
     let mut files = Vec::new();
     for folder in ["open", "media", "discarded"] {
-        files.extend(layout::files(&archive.dir().join(folder))?);
+        files.extend(layout::list_files(&archive.dir().join(folder))?);
     }
     Ok((!there(&files))
         .then(|| format!("{bytes} bytes of {ledger} segment {number} were promised, and are not there")))

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context;
-use archive::{Archive, ArchiveError, Change, Done};
+use archive::{Archive, ArchiveChange, ArchiveError, ChangeOutcome};
 use bytes::Bytes;
-use media::{Arrival, Output, Segmenter, SegmenterConfig, VideoCodec, VideoFrame, VideoTrack};
+use media::{ArrivalTime, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec, VideoFrame, VideoTrack};
 use rand::Rng;
 use rand::rngs::SmallRng;
 use recorder::virtual_server;
@@ -73,7 +73,11 @@ impl Recorder {
         for stream in STREAMS {
             let ledger = LedgerId { origin, stream: stream.parse()? };
             let opened = wire::clock::wall();
-            archive.submit_blocking(Change::Open { ledger: ledger.clone(), site: site.clone(), opened })?;
+            archive.submit_blocking(ArchiveChange::Open {
+                ledger: ledger.clone(),
+                site: site.clone(),
+                opened,
+            })?;
             streams.push(Stream { number: free_number(&archive, &site, &ledger)?, ledger, held: Vec::new() });
         }
         Ok(Self { archive, chance: chance(seed), streams, without })
@@ -126,9 +130,12 @@ impl Recorder {
         let next = record.next();
         let head = record.head().after(Entry::new(at, kind.clone()).bytes());
         let promise = Promise::Entry { ledger: ledger.clone(), seq: next.0, head: head.to_string(), segment };
-        let change = Change::Append { ledger, at, kind, file };
+        let change = ArchiveChange::Append { ledger, at, kind, file };
         let done = self.promised(&promise, || Ok(self.archive.submit_blocking(change)?))?;
-        anyhow::ensure!(done == Done::Appended { seq: next, head }, "unexpected append result: {done:?}");
+        anyhow::ensure!(
+            done == ChangeOutcome::Appended { seq: next, head },
+            "unexpected append result: {done:?}"
+        );
         if segment.is_some() {
             self.streams[stream].held.push(next);
         }
@@ -152,7 +159,7 @@ impl Recorder {
         let Stream { ledger, held, .. } = &self.streams[stream];
         let Some(last) = held.last() else { return Ok(()) };
         let seqs = RangeSet::from(0..self.chance.random_range(0..=last.0));
-        self.archive.submit_blocking(Change::Acked { ledger: ledger.clone(), seqs, all: false })?;
+        self.archive.submit_blocking(ArchiveChange::Acked { ledger: ledger.clone(), seqs, all: false })?;
         Ok(())
     }
 
@@ -164,7 +171,7 @@ impl Recorder {
         let seq = held.swap_remove(self.chance.random_range(0..held.len()));
         let ledger = ledger.clone();
         print_promise(&Promise::Freeing { ledger: ledger.clone(), seq: seq.0 })?;
-        let change = Change::Free {
+        let change = ArchiveChange::Free {
             ledger: ledger.clone(),
             at: wire::clock::wall(),
             of: ledger.clone(),
@@ -233,7 +240,7 @@ pub(crate) fn make(
             rtp: 0,
             key: true,
             data: data.into(),
-            arrival: Arrival { wall: UnixMicros(at * 1_000_000), boot_us: at.unsigned_abs() * 1_000_000 },
+            arrival: ArrivalTime { wall: UnixMicros(at * 1_000_000), boot_us: at.unsigned_abs() * 1_000_000 },
             sender_report: None,
         }));
     }
@@ -241,8 +248,8 @@ pub(crate) fn make(
     let (mut parts, mut closed) = (Vec::new(), None);
     for output in outputs {
         match output {
-            Output::Part(part) => parts.push(part.data),
-            Output::Closed(segment) => closed = Some(*segment),
+            SegmenterOutput::Part(part) => parts.push(part.data),
+            SegmenterOutput::Closed(segment) => closed = Some(*segment),
         }
     }
     Ok((parts, closed.context("the segmenter did not close the segment")?))

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use anyhow::Context;
 
-use crate::netns::{self, Made};
+use crate::netns::{self, OwnedNamespace};
 use crate::settings::Settings;
 use crate::wan::{End, Wan, WanError};
 
@@ -14,7 +14,7 @@ use crate::wan::{End, Wan, WanError};
 /// for tests of network devices (RFC 2544).
 pub struct Lab {
     // Held to remove the namespaces on drop.
-    _made: [Made; 2],
+    _made: [OwnedNamespace; 2],
     pub a: End,
     pub b: End,
 }
@@ -26,7 +26,7 @@ impl Lab {
         netns::sweep()?;
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
         let names = ["a", "b"].map(|end| format!("hfw-{}-{number}{end}", std::process::id()));
-        let made = [Made::new(&names[0])?, Made::new(&names[1])?];
+        let made = [OwnedNamespace::new(&names[0])?, OwnedNamespace::new(&names[1])?];
         let a = End::new(&names[0], Ipv4Addr::new(198, 19, 0, 1));
         let b = End::new(&names[1], Ipv4Addr::new(198, 19, 0, 2));
         Ok(Self { _made: made, a, b })

@@ -2,7 +2,7 @@
 
 use crate::congestion::compete::Compete;
 use crate::congestion::limit::CRUISE_ROUNDS;
-use crate::congestion::model::{MIN_PACKETS, Model};
+use crate::congestion::model::{MIN_PACKETS, PathModel};
 use crate::congestion::round::Batch;
 
 /// The current phase and its data.
@@ -92,7 +92,7 @@ struct AckInfo<'a> {
     queued: bool,
 }
 
-impl Model {
+impl PathModel {
     /// Updates the phase after each acknowledgement.
     pub(super) fn step(&mut self, now: f64, batch: &Batch, rtt: f64) {
         let (near, tolerance) = (self.min_rtt.get() + self.least(), self.tolerance());

@@ -3,7 +3,7 @@
 use super::phases::{RoundTrips, State};
 use super::window::{CRUISE, PROBE};
 use crate::congestion::limit::LOSS_HIGH;
-use crate::congestion::model::Model;
+use crate::congestion::model::PathModel;
 use crate::congestion::round::Round;
 
 /// Start-up continues as long as each round delivers this much more than the one before.
@@ -29,7 +29,7 @@ struct Finding {
     calm: bool,
 }
 
-impl Model {
+impl PathModel {
     pub(super) fn end_round(&mut self, now: f64, newest: f64) {
         let round = std::mem::replace(&mut self.round, Round::new(now, newest));
         let elapsed = (now - round.started).max(newest - round.newest);

@@ -1,7 +1,7 @@
 //! The window in each phase.
 
 use super::phases::State;
-use crate::congestion::model::{INITIAL_PACKETS, MIN_PACKETS, Model};
+use crate::congestion::model::{INITIAL_PACKETS, MIN_PACKETS, PathModel};
 
 /// Added to the window, so that small windows can grow, and receivers that only acknowledge every second
 /// packet don't stall them.
@@ -34,7 +34,7 @@ impl Excess {
     }
 }
 
-impl Model {
+impl PathModel {
     pub(super) fn set_window(&mut self) {
         let bdp = self.bdp();
         if bdp == 0.0 {

@@ -5,13 +5,13 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::super::model::{Estimate, Model};
+use super::super::model::{PathEstimate, PathModel};
+use super::competing_tcp::{Bbr, Cubic};
 use super::path::{Fate, Link, PACKET_BYTES, STREAM_BYTES, Spec, WIRE_BYTES};
-use super::rivals::{Bbr, Cubic};
 
 /// The flow's congestion controller.
 pub(super) enum Control {
-    Ours(Box<Model>),
+    Ours(Box<PathModel>),
     Cubic(Cubic),
     Bbr(Bbr),
 }
@@ -146,11 +146,11 @@ impl Flow {
 
     /// Ours, with a ceiling.
     pub(super) fn limited(ceiling: Option<u64>, load: Load, from: f64, until: f64) -> Self {
-        Self::new(Control::Ours(Box::new(Model::new(PACKET_BYTES, ceiling))), load, from, until)
+        Self::new(Control::Ours(Box::new(PathModel::new(PACKET_BYTES, ceiling))), load, from, until)
     }
 
     /// Our model's current estimate.
-    pub(super) fn estimate(&self) -> Option<Estimate> {
+    pub(super) fn estimate(&self) -> Option<PathEstimate> {
         if let Control::Ours(model) = &self.control { Some(model.estimate()) } else { None }
     }
 

@@ -1,11 +1,11 @@
 //! The goals of `docs/design/congestion.md`, over a path in virtual time. `--nocapture` prints the tables.
 
 mod change;
+mod competing_tcp;
 mod flow;
 mod loss;
-mod odd;
+mod misleading_paths;
 mod path;
-mod rivals;
 mod share;
 
 use flow::{Flow, Load, run};

@@ -1,8 +1,8 @@
 //! Beside somebody else: a TCP of the kinds there are, or another flow of ours.
 
+use super::competing_tcp::{Bbr, Cubic};
 use super::flow::{Control, Flow, Load, run};
 use super::path::Spec;
-use super::rivals::{Bbr, Cubic};
 
 const END: f64 = 50.0;
 

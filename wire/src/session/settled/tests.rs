@@ -11,22 +11,22 @@ fn ledger(n: u64) -> LedgerId {
     LedgerId { origin, stream: "till-1/main".parse().unwrap() }
 }
 
-fn settled(heads: &BTreeMap<u64, Head>) -> SettledLedgers {
+fn settled(heads: &BTreeMap<u64, ChainHead>) -> SettledLedgers {
     let mut settled = SettledLedgers::default();
     heads.iter().for_each(|(n, head)| settled.insert(&ledger(*n), head));
     settled
 }
 
 /// So many ledgers, each of one entry.
-fn many(count: u64) -> BTreeMap<u64, Head> {
-    (0..count).map(|n| (n, Head::genesis(&ledger(n)).after(b"entry"))).collect()
+fn many(count: u64) -> BTreeMap<u64, ChainHead> {
+    (0..count).map(|n| (n, ChainHead::genesis(&ledger(n)).after(b"entry"))).collect()
 }
 
 /// Returns the numbers of the ledgers that the site finds to differ, and the size of the hub's messages.
-fn find(ours: &BTreeMap<u64, Head>, theirs: &BTreeMap<u64, Head>) -> (Vec<u64>, usize, u32) {
+fn find(ours: &BTreeMap<u64, ChainHead>, theirs: &BTreeMap<u64, ChainHead>) -> (Vec<u64>, usize, u32) {
     use prost::Message;
     let (site, hub) = (settled(ours), settled(theirs));
-    let (mut ask, mut offered, mut bytes, mut rounds) = (vec![Bucket::ALL], Vec::new(), 0, 0);
+    let (mut ask, mut offered, mut bytes, mut rounds) = (vec![LedgerBucket::ALL], Vec::new(), 0, 0);
     if site.digest() == hub.digest() {
         return (Vec::new(), 0, 0);
     }
@@ -34,7 +34,7 @@ fn find(ours: &BTreeMap<u64, Head>, theirs: &BTreeMap<u64, Head>) -> (Vec<u64>, 
         rounds += 1;
         let splits: Vec<_> = ask.iter().map(|bucket| hub.split(*bucket, false)).collect();
         bytes += splits.iter().map(Message::encoded_len).sum::<usize>();
-        let mut differs = Differences::default();
+        let mut differs = DifferingBuckets::default();
         splits.iter().for_each(|split| differs.extend(site.compare(split)));
         offered.extend(ours.keys().copied().filter(|n| differs.offers(&ledger(*n))));
         ask = differs.split;
@@ -57,12 +57,12 @@ fn all_differences_are_found_at_proportional_cost() {
             if random.random() {
                 theirs.remove(&n);
             } else {
-                theirs.insert(n, Head::genesis(&ledger(n)).after(b"another"));
+                theirs.insert(n, ChainHead::genesis(&ledger(n)).after(b"another"));
             }
         }
         // A ledger that only the hub has isn't offered, but the others in its bucket are.
         let more = random.random_range(0..3);
-        theirs.extend((0..more).map(|n| (count + n, Head([7; 32]))));
+        theirs.extend((0..more).map(|n| (count + n, ChainHead([7; 32]))));
         let (offered, bytes, rounds) = find(&ours, &theirs);
         let most = (wanted.len() + more as usize) * OFFERED_WHOLE as usize;
         assert!(wanted.iter().all(|n| offered.contains(n)), "{wanted:?} of {count}: {offered:?}");
@@ -74,7 +74,7 @@ fn all_differences_are_found_at_proportional_cost() {
 #[test]
 fn comparing_disjoint_sets_costs_less_than_a_full_offer() {
     let ours = many(20_000);
-    let theirs = (20_000..40_000).map(|n| (n, Head::genesis(&ledger(n)))).collect();
+    let theirs = (20_000..40_000).map(|n| (n, ChainHead::genesis(&ledger(n)))).collect();
     let (offered, bytes, _) = find(&ours, &theirs);
     assert_eq!(offered.len(), 20_000);
     assert!(bytes < 20_000 * 30, "{bytes}");
@@ -113,8 +113,8 @@ fn what_is_freed_counts_as_settled_and_what_is_missing_does_not() {
 
 #[test]
 fn buckets_that_make_no_sense_are_not_read() {
-    let read = |bits, prefix| Bucket::from_proto(&proto::Bucket { bits, prefix });
-    assert_eq!(read(0, 0), Some(Bucket::ALL));
+    let read = |bits, prefix| LedgerBucket::from_proto(&proto::Bucket { bits, prefix });
+    assert_eq!(read(0, 0), Some(LedgerBucket::ALL));
     assert!(read(6, 1 << 58).is_some() && read(60, 1 << 4).is_some());
     assert!(read(6, 1).is_none() && read(7, 0).is_none() && read(66, 0).is_none() && read(0, 1).is_none());
     assert!(read(60, 0).unwrap().split().is_none());

@@ -8,8 +8,8 @@ use super::vault_model::VaultModel;
 use super::world::{NO_FAULTS, World};
 use crate::frame::CONTROL_BYTES_MAX;
 use crate::proto::hub_message;
-use crate::session::facts::LivePart;
 use crate::session::hub::{self, HubSession, VaultView};
+use crate::session::ledger_summary::LivePart;
 use crate::session::site::{SiteLimits, reported_ledgers};
 use crate::{LedgerId, RangeSet, SegmentNumber, Seq, VaultId, proto};
 
@@ -269,8 +269,8 @@ fn a_part_waits_at_the_hub_for_the_message_that_opens_its_ledger() {
 struct Scattered;
 
 impl VaultView for Scattered {
-    fn ledger(&self, ledger: &LedgerId) -> (Seq, crate::chain::Head) {
-        (Seq(100_000), crate::chain::Head::genesis(ledger))
+    fn ledger(&self, ledger: &LedgerId) -> (Seq, crate::chain::ChainHead) {
+        (Seq(100_000), crate::chain::ChainHead::genesis(ledger))
     }
     fn held(&self, _: &LedgerId) -> RangeSet {
         (0..50_000).map(|seq| 2 * seq..2 * seq + 1).collect()
@@ -299,7 +299,7 @@ fn the_answer_to_an_offer_fits_the_frame_limit() {
     let offer = proto::Offer { last: true, ..Default::default() };
     session.offered((&Scattered, &VaultModel::default()), ledgers.clone(), Vec::new(), &offer).unwrap();
     let mut reported = Vec::new();
-    while let Some(hub::Output::Control(message)) = session.poll_output() {
+    while let Some(hub::HubAction::Control(message)) = session.poll_output() {
         assert!(message.encoded_len() <= CONTROL_BYTES_MAX / 2, "{} bytes", message.encoded_len());
         let Some(hub_message::Kind::Have(have)) = message.kind else { panic!("{message:?}") };
         reported.extend(reported_ledgers(&have).unwrap());

@@ -11,10 +11,10 @@ use super::site_model::{Happened, SiteModel};
 use super::vault_model::VaultModel;
 use crate::entry::Entry;
 use crate::proto::{hub_message, site_message};
-use crate::session::facts::LivePart;
 use crate::session::hub::{self, AssemblyResult, HubSession, VaultView, offered_ledgers};
+use crate::session::ledger_summary::LivePart;
 use crate::session::site::{self, SiteLimits, SiteSession, recovered_from, reported_ledgers};
-use crate::{LedgerId, Policies, RangeSet, Replicate, SegmentNumber, Seq, VaultId, proto};
+use crate::{LedgerId, RangeSet, ReplicationMode, SegmentNumber, Seq, StreamPolicies, VaultId, proto};
 
 pub(super) const VAULT: VaultId = VaultId([9; 16]);
 pub(super) const GENERATION: u64 = 3;
@@ -130,28 +130,28 @@ impl Link {
     pub(super) fn poll_site(&mut self, model: &mut SiteModel) -> bool {
         let Some(output) = self.site.poll_output() else { return false };
         match output {
-            site::Output::Control(message) => {
+            site::SiteAction::Control(message) => {
                 self.to_hub.push_back(message);
             }
-            site::Output::Entries { ledger, seqs } => self.send_entries(model, &ledger, seqs),
-            site::Output::Backlog { ledger, seq, requested } => {
+            site::SiteAction::Entries { ledger, seqs } => self.send_entries(model, &ledger, seqs),
+            site::SiteAction::Backlog { ledger, seq, requested } => {
                 let wanted = self.wanted.get(&ledger).is_some_and(|seqs| seqs.contains(seq.0));
                 let right = match model.replicate(&ledger) {
-                    Replicate::Live => true,
-                    Replicate::Scheduled => wanted || self.window,
-                    Replicate::OnDemand => wanted,
-                    Replicate::Never => false,
+                    ReplicationMode::Live => true,
+                    ReplicationMode::Scheduled => wanted || self.window,
+                    ReplicationMode::OnDemand => wanted,
+                    ReplicationMode::Never => false,
                 };
                 assert!(right && (wanted || !requested), "{ledger} {seq} goes, requested: {requested}");
                 self.jobs.push(Job { ledger, seq, parts: None });
             }
-            site::Output::Acked { ledger, seqs, all } => {
+            site::SiteAction::Acked { ledger, seqs, all } => {
                 let known = &mut model.ledgers.get_mut(&ledger).unwrap().acked;
                 *known = if all { seqs } else { known.union(&seqs) };
             }
-            site::Output::TailAcked { .. } => {}
-            site::Output::Quarantined { ledger, .. } => drop(self.quarantined.insert(ledger)),
-            site::Output::Refused(refuse) => panic!("{refuse:?}"),
+            site::SiteAction::TailAcked { .. } => {}
+            site::SiteAction::Quarantined { ledger, .. } => drop(self.quarantined.insert(ledger)),
+            site::SiteAction::Refused(refuse) => panic!("{refuse:?}"),
         }
         true
     }
@@ -203,7 +203,7 @@ impl Link {
 
     pub(super) fn send_live(&mut self, ledger: &LedgerId, model: &SiteModel, now: Instant) -> bool {
         let Some(part) = self.site.next_live(ledger, now) else { return false };
-        assert_eq!(model.replicate(ledger), Replicate::Live, "{ledger} is sent live");
+        assert_eq!(model.replicate(ledger), ReplicationMode::Live, "{ledger} is sent live");
         let key = (ledger.clone(), part.segment, part.part);
         self.check_part(model, &key);
         self.live.entry(ledger.clone()).or_default().push_back(key);
@@ -236,7 +236,7 @@ impl Link {
         let Some(message) = self.to_hub.pop_front() else { return false };
         match message.kind {
             Some(site_message::Kind::Hello(hello)) => {
-                vault.policies = Policies::from_proto(&hello.policies).unwrap();
+                vault.policies = StreamPolicies::from_proto(&hello.policies).unwrap();
                 let welcome = proto::Welcome {
                     vault: Bytes::copy_from_slice(&VAULT.0),
                     generation: GENERATION,
@@ -333,7 +333,7 @@ impl Link {
     pub(super) fn poll_hub(&mut self, vault: &VaultModel) -> bool {
         let Some(output) = self.hub.poll_output() else { return false };
         match output {
-            hub::Output::Control(message) => {
+            hub::HubAction::Control(message) => {
                 match &message.kind {
                     Some(hub_message::Kind::Ack(ack)) => check_ack(vault, ack),
                     Some(hub_message::Kind::Resend(resend)) => {
@@ -356,7 +356,7 @@ impl Link {
                 }
                 self.to_site.push_back(message);
             }
-            hub::Output::Assemble { ledger, number, seq } => {
+            hub::HubAction::Assemble { ledger, number, seq } => {
                 let segment = vault.segment(&ledger, number).expect("Complete without an entry");
                 assert_eq!(segment.seq, seq);
                 self.completing.push((ledger, number, seq));

@@ -4,23 +4,23 @@
 use super::directed::segment;
 use super::settled::reconnect;
 use super::world::{NO_FAULTS, World};
-use crate::policy::{PRIORITY, Policy, Replicate};
+use crate::policy::{PRIORITY, ReplicationMode, StreamPolicy};
 use crate::proto::hub_message;
 use crate::session::hub::VaultView;
-use crate::session::site::Output;
+use crate::session::site::SiteAction;
 use crate::{LedgerId, RangeSet, SegmentNumber, Seq, proto};
 
-fn set(world: &mut World, stream: usize, replicate: Replicate) {
-    set_with(world, stream, Policy { replicate, priority: PRIORITY });
+fn set(world: &mut World, stream: usize, replicate: ReplicationMode) {
+    set_with(world, stream, StreamPolicy { replicate, priority: PRIORITY });
 }
 
-fn set_with(world: &mut World, stream: usize, policy: Policy) {
+fn set_with(world: &mut World, stream: usize, policy: StreamPolicy) {
     let stream = world.site.streams[stream].clone();
     world.site.policies.set(stream, policy);
 }
 
 /// A connected world whose first stream has this policy; so many segments of both, all quiet.
-fn recorded(replicate: Replicate, segments: usize) -> (World, LedgerId) {
+fn recorded(replicate: ReplicationMode, segments: usize) -> (World, LedgerId) {
     let mut world = World::new(51, NO_FAULTS);
     set(&mut world, 0, replicate);
     world.connect();
@@ -40,7 +40,7 @@ fn restart(world: &mut World) {
 
 #[test]
 fn entries_replicate_without_their_bytes_and_leave_no_backlog() {
-    for replicate in [Replicate::OnDemand, Replicate::Never] {
+    for replicate in [ReplicationMode::OnDemand, ReplicationMode::Never] {
         let (world, ledger) = recorded(replicate, 3);
         world.check_equal();
         assert_eq!(world.vault.ledger(&ledger).0, Seq(3), "its timeline is known");
@@ -52,7 +52,7 @@ fn entries_replicate_without_their_bytes_and_leave_no_backlog() {
 
 #[test]
 fn only_requested_segments_are_sent() {
-    let (mut world, ledger) = recorded(Replicate::OnDemand, 5);
+    let (mut world, ledger) = recorded(ReplicationMode::OnDemand, 5);
     world.ask(&ledger, 1..3);
     world.settle();
     assert_eq!(world.vault.held(&ledger), RangeSet::from(1..3));
@@ -63,7 +63,7 @@ fn only_requested_segments_are_sent() {
 
 #[test]
 fn the_never_policy_overrides_requests() {
-    let (mut world, ledger) = recorded(Replicate::Never, 2);
+    let (mut world, ledger) = recorded(ReplicationMode::Never, 2);
     world.ask(&ledger, 0..2);
     world.settle();
     assert!(world.vault.held(&ledger).is_empty());
@@ -73,7 +73,7 @@ fn the_never_policy_overrides_requests() {
 
 #[test]
 fn ended_ledgers_of_which_bytes_stay_are_part_of_the_digest() {
-    for replicate in [Replicate::OnDemand, Replicate::Never] {
+    for replicate in [ReplicationMode::OnDemand, ReplicationMode::Never] {
         let (mut world, _) = recorded(replicate, 2);
         for _ in 0..50 {
             restart(&mut world);
@@ -90,7 +90,7 @@ fn ended_ledgers_of_which_bytes_stay_are_part_of_the_digest() {
 
 #[test]
 fn entries_that_a_crash_kept_from_the_hub_are_found_though_their_bytes_stay() {
-    let (mut world, ledger) = recorded(Replicate::Never, 2);
+    let (mut world, ledger) = recorded(ReplicationMode::Never, 2);
     world.cut();
     segment(&mut world, 0);
     world.site.restart();
@@ -102,7 +102,7 @@ fn entries_that_a_crash_kept_from_the_hub_are_found_though_their_bytes_stay() {
 
 #[test]
 fn what_a_digest_hides_can_be_asked_for() {
-    let (mut world, ledger) = recorded(Replicate::OnDemand, 4);
+    let (mut world, ledger) = recorded(ReplicationMode::OnDemand, 4);
     restart(&mut world);
     let (offered, _) = reconnect(&mut world);
     assert_eq!(offered, 2);
@@ -121,13 +121,13 @@ fn what_a_digest_hides_can_be_asked_for() {
 
 #[test]
 fn another_policy_holds_from_the_next_connection_on() {
-    let (mut world, ledger) = recorded(Replicate::Never, 3);
+    let (mut world, ledger) = recorded(ReplicationMode::Never, 3);
     restart(&mut world);
     world.connect();
     world.settle();
     world.cut();
     // Footage that stayed at the site is now wanted, including that of ended runs.
-    set(&mut world, 0, Replicate::Live);
+    set(&mut world, 0, ReplicationMode::Live);
     world.connect();
     segment(&mut world, 0);
     world.settle();
@@ -135,7 +135,7 @@ fn another_policy_holds_from_the_next_connection_on() {
     assert_eq!(world.vault.held(&ledger), RangeSet::from(0..3));
     // And what is recorded from now on stays; what went before is acked, and stays acked.
     world.cut();
-    set(&mut world, 0, Replicate::Never);
+    set(&mut world, 0, ReplicationMode::Never);
     world.connect();
     let running = world.site.ledger_of(0);
     let before = world.vault.held(&running);
@@ -152,7 +152,7 @@ fn a_tail_that_a_policy_cut_short_is_completed_when_asked_for() {
     world.connect();
     world.record_and_settle(2);
     world.cut();
-    set(&mut world, 0, Replicate::OnDemand);
+    set(&mut world, 0, ReplicationMode::OnDemand);
     world.connect();
     world.record_and_settle(2);
     let committed = world.site.commit_segment(0);
@@ -169,7 +169,7 @@ fn a_tail_that_a_policy_cut_short_is_completed_when_asked_for() {
 
 #[test]
 fn scheduled_goes_within_its_window_and_when_asked_for() {
-    let (mut world, ledger) = recorded(Replicate::Scheduled, 4);
+    let (mut world, ledger) = recorded(ReplicationMode::Scheduled, 4);
     assert!(world.vault.held(&ledger).is_empty());
     assert_eq!(world.link.as_ref().unwrap().site.unacked(), 4, "it waits");
     world.ask(&ledger, 3..4);
@@ -183,7 +183,7 @@ fn scheduled_goes_within_its_window_and_when_asked_for() {
 
 #[test]
 fn what_the_hub_held_on_demand_and_lost_comes_again() {
-    let (mut world, ledger) = recorded(Replicate::OnDemand, 3);
+    let (mut world, ledger) = recorded(ReplicationMode::OnDemand, 3);
     world.ask(&ledger, 0..2);
     world.settle();
     world.vault.lose(&ledger, SegmentNumber(1), Seq(1));
@@ -200,7 +200,7 @@ fn jobs(world: &mut World) -> Vec<(LedgerId, u64, bool)> {
     while link.deliver_to_site(&world.site) {}
     let outputs = std::iter::from_fn(|| link.site.poll_output());
     let jobs = outputs.filter_map(|output| match output {
-        Output::Backlog { ledger, seq, requested } => Some((ledger, seq.0, requested)),
+        SiteAction::Backlog { ledger, seq, requested } => Some((ledger, seq.0, requested)),
         _ => None,
     });
     jobs.collect()
@@ -210,7 +210,7 @@ fn jobs(world: &mut World) -> Vec<(LedgerId, u64, bool)> {
 fn backlog(segments: usize, priorities: [u8; 2]) -> (World, [LedgerId; 2]) {
     let mut world = World::new(53, NO_FAULTS);
     for (stream, priority) in priorities.into_iter().enumerate() {
-        set_with(&mut world, stream, Policy { replicate: Replicate::Live, priority });
+        set_with(&mut world, stream, StreamPolicy { replicate: ReplicationMode::Live, priority });
     }
     world.connect();
     world.settle();

@@ -4,7 +4,7 @@ use rand::Rng;
 use rand::seq::IteratorRandom;
 
 use super::world::{Faults, NO_FAULTS, World};
-use crate::policy::{PRIORITY, Policy, Replicate};
+use crate::policy::{PRIORITY, ReplicationMode, StreamPolicy};
 use crate::session::hub::VaultView;
 
 fn run(seed: u64, steps: u32, faults: Faults) -> World {
@@ -19,9 +19,10 @@ fn run(seed: u64, steps: u32, faults: Faults) -> World {
 fn run_with_policies(seed: u64, steps: u32, faults: Faults) -> World {
     let mut world = World::new(seed, faults);
     let streams = (0..).map(|at| format!("cam-{at}/main").parse().unwrap());
-    let policies = streams.zip(Replicate::NAMES);
-    world.site.policies =
-        policies.map(|(stream, (_, replicate))| (stream, Policy { replicate, priority: PRIORITY })).collect();
+    let policies = streams.zip(ReplicationMode::NAMES);
+    world.site.policies = policies
+        .map(|(stream, (_, replicate))| (stream, StreamPolicy { replicate, priority: PRIORITY }))
+        .collect();
     (0..2).for_each(|_| drop(world.site.add_stream()));
     for _ in 0..steps {
         world.step();

@@ -6,12 +6,13 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::chain::Head;
+use crate::chain::ChainHead;
 use crate::entry::Entry;
 use crate::proto::entry::Kind;
-use crate::session::facts::LedgerFacts;
+use crate::session::ledger_summary::LedgerSummary;
 use crate::{
-    LedgerId, OriginId, Policies, RangeSet, Replicate, SegmentNumber, Seq, StreamId, UnixMicros, proto,
+    LedgerId, OriginId, RangeSet, ReplicationMode, SegmentNumber, Seq, StreamId, StreamPolicies, UnixMicros,
+    proto,
 };
 
 /// Events for the session, in order of occurrence.
@@ -19,14 +20,14 @@ use crate::{
 pub(super) enum Happened {
     Opened(LedgerId),
     Part(LedgerId, SegmentNumber, u32),
-    Committed { ledger: LedgerId, seq: Seq, head: Head, segment: Option<(SegmentNumber, u32)> },
+    Committed { ledger: LedgerId, seq: Seq, head: ChainHead, segment: Option<(SegmentNumber, u32)> },
 }
 
 #[derive(Debug, Default)]
 pub(super) struct SiteLedger {
     pub(super) entries: Vec<Entry>,
     /// `heads[n]` is the head before entry n.
-    pub(super) heads: Vec<Head>,
+    pub(super) heads: Vec<ChainHead>,
     pub(super) ended: bool,
     /// Parts of committed segments.
     pub(super) segments: BTreeMap<SegmentNumber, Vec<Bytes>>,
@@ -43,7 +44,7 @@ pub(super) struct SiteModel {
     /// Streams recorded by this run.
     pub(super) streams: Vec<StreamId>,
     pub(super) origin: OriginId,
-    pub(super) policies: Policies,
+    pub(super) policies: StreamPolicies,
     /// Opened and Committed so far.
     pub(super) history: Vec<Happened>,
     /// Parts of files that were too short to be recovered.
@@ -58,7 +59,7 @@ impl SiteModel {
             ledgers: BTreeMap::new(),
             streams: Vec::new(),
             origin: OriginId([1; 16]),
-            policies: Policies::default(),
+            policies: StreamPolicies::default(),
             history: Vec::new(),
             discarded: 0,
             runs: 1,
@@ -139,13 +140,13 @@ impl SiteModel {
     }
 
     /// The initial state for a session.
-    pub(super) fn facts(&self) -> Vec<LedgerFacts> {
+    pub(super) fn facts(&self) -> Vec<LedgerSummary> {
         self.ledgers.keys().map(|id| self.facts_of(id)).collect()
     }
 
-    pub(super) fn facts_of(&self, id: &LedgerId) -> LedgerFacts {
+    pub(super) fn facts_of(&self, id: &LedgerId) -> LedgerSummary {
         let ledger = &self.ledgers[id];
-        LedgerFacts {
+        LedgerSummary {
             ledger: id.clone(),
             next: Seq(ledger.entries.len() as u64),
             head: *ledger.heads.last().unwrap(),
@@ -156,11 +157,11 @@ impl SiteModel {
         }
     }
 
-    pub(super) fn head_at(&self, id: &LedgerId, next: Seq) -> Option<Head> {
+    pub(super) fn head_at(&self, id: &LedgerId, next: Seq) -> Option<ChainHead> {
         self.ledgers.get(id)?.heads.get(usize::try_from(next.0).ok()?).copied()
     }
 
-    pub(super) fn replicate(&self, id: &LedgerId) -> Replicate {
+    pub(super) fn replicate(&self, id: &LedgerId) -> ReplicationMode {
         self.policies.replicate(&id.stream)
     }
 
@@ -173,7 +174,7 @@ impl SiteModel {
 
     fn open_ledger(&mut self, stream: StreamId) -> Happened {
         let id = LedgerId { origin: self.origin, stream };
-        let ledger = SiteLedger { heads: vec![Head::genesis(&id)], ..SiteLedger::default() };
+        let ledger = SiteLedger { heads: vec![ChainHead::genesis(&id)], ..SiteLedger::default() };
         self.ledgers.insert(id.clone(), ledger);
         self.history.push(Happened::Opened(id.clone()));
         Happened::Opened(id)

@@ -7,12 +7,12 @@ use rand::Rng;
 use rand::rngs::SmallRng;
 use rand::seq::IteratorRandom;
 
-use crate::chain::Head;
+use crate::chain::ChainHead;
 use crate::entry::{Entry, part_count};
 use crate::session::hub::{AssemblyResult, KnownSegment, SiteView, VaultView};
-use crate::session::settled::{Digest, SettledLedgers, is_settled};
+use crate::session::settled::{LedgerSetDigest, SettledLedgers, is_settled};
 use crate::session::site::recovered_from;
-use crate::{LedgerId, Policies, RangeSet, SegmentNumber, Seq};
+use crate::{LedgerId, RangeSet, SegmentNumber, Seq, StreamPolicies};
 
 pub(super) type Key = (LedgerId, SegmentNumber);
 
@@ -30,7 +30,7 @@ pub(super) struct VaultModel {
     pub(super) tails: BTreeMap<Key, BTreeMap<u32, Bytes>>,
     pub(super) files: BTreeMap<Key, Vec<u8>>,
     /// As reported by the site.
-    pub(super) policies: Policies,
+    pub(super) policies: StreamPolicies,
     /// A deliberate omission from the digest, to check that it is detected.
     pub(super) blind: Option<Blind>,
 }
@@ -142,9 +142,9 @@ impl VaultModel {
 }
 
 impl VaultView for VaultModel {
-    fn ledger(&self, id: &LedgerId) -> (Seq, Head) {
+    fn ledger(&self, id: &LedgerId) -> (Seq, ChainHead) {
         let entries = self.ledgers.get(id).map_or(&[][..], |ledger| &ledger.entries);
-        let head = entries.iter().fold(Head::genesis(id), |head, entry| head.after(entry.bytes()));
+        let head = entries.iter().fold(ChainHead::genesis(id), |head, entry| head.after(entry.bytes()));
         (Seq(entries.len() as u64), head)
     }
 
@@ -181,7 +181,7 @@ impl VaultView for VaultModel {
 }
 
 impl SiteView for VaultModel {
-    fn digest(&self, except: &BTreeSet<LedgerId>) -> Digest {
+    fn digest(&self, except: &BTreeSet<LedgerId>) -> LedgerSetDigest {
         self.settled(except).digest()
     }
 
@@ -195,7 +195,7 @@ impl SiteView for VaultModel {
                 Some(Blind::Gone) => self.held(id),
                 _ => self.held(id).union(&self.gone(id)),
             };
-            let head = if self.blind == Some(Blind::Head) { Head([7; 32]) } else { head };
+            let head = if self.blind == Some(Blind::Head) { ChainHead([7; 32]) } else { head };
             if is_settled(next, &done) {
                 settled.insert(id, &head);
             }

@@ -11,7 +11,7 @@ use super::site_model::{Happened, SiteLedger, SiteModel};
 use super::vault_model::VaultModel;
 use crate::session::hub::{AssemblyResult, VaultView};
 use crate::session::site::SiteLimits;
-use crate::{LedgerId, RangeSet, Replicate, SegmentNumber};
+use crate::{LedgerId, RangeSet, ReplicationMode, SegmentNumber};
 
 /// Fault rates, per thousand steps.
 #[derive(Clone, Copy, Debug)]
@@ -247,9 +247,11 @@ impl World {
         let segments = entries.filter(|(_, entry)| entry.segment().is_some());
         let segments: RangeSet = segments.map(|(seq, _)| seq..seq + 1).collect();
         match self.site.replicate(id) {
-            Replicate::Live | Replicate::Scheduled => RangeSet::new(),
-            Replicate::OnDemand => segments.difference(self.requested.get(id).unwrap_or(&RangeSet::new())),
-            Replicate::Never => segments,
+            ReplicationMode::Live | ReplicationMode::Scheduled => RangeSet::new(),
+            ReplicationMode::OnDemand => {
+                segments.difference(self.requested.get(id).unwrap_or(&RangeSet::new()))
+            }
+            ReplicationMode::Never => segments,
         }
     }
 

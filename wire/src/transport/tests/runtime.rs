@@ -3,11 +3,11 @@
 use super::*;
 
 /// Short, so that the test is.
-fn impatient() -> Settings {
-    Settings {
+fn impatient() -> TransportSettings {
+    TransportSettings {
         keep_alive: Duration::from_millis(200),
         idle_timeout: Duration::from_millis(800),
-        ..Settings::default()
+        ..TransportSettings::default()
     }
 }
 

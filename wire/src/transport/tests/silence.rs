@@ -24,8 +24,8 @@ enum Work {
 async fn heard_again(work: Work) -> Duration {
     let authority = Authority::new();
     // A slow path, so that the machine isn't busy.
-    let congestion = Congestion::Holdfast { ceiling: Some(250_000) };
-    let settings = Settings { congestion, ..Settings::default() };
+    let congestion = CongestionAlgorithm::Holdfast { ceiling: Some(250_000) };
+    let settings = TransportSettings { congestion, ..TransportSettings::default() };
     let hub_identity = authority.identity(for_hub("node-1"));
     let hub = hub_endpoint(loopback(), &hub_identity, &settings, &here()).unwrap();
     let site_identity = authority.identity(for_site("shop-7"));

@@ -12,11 +12,11 @@ async fn meet(hub: &Identity, site: &Identity) -> (Result<SiteId, TcpError>, Res
     let hub = TcpHub::bind(address, hub).unwrap();
     let serve = async {
         let (site, mut stream) = hub.accept().await.unwrap().handshake(SOON).await?;
-        let mut said = [0; 5];
-        stream.read_exact(&mut said).await.unwrap();
-        stream.write_all(&said).await.unwrap();
+        let mut received = [0; 5];
+        stream.read_exact(&mut received).await.unwrap();
+        stream.write_all(&received).await.unwrap();
         stream.flush().await.unwrap();
-        let end = stream.read(&mut said).await;
+        let end = stream.read(&mut received).await;
         assert_eq!(
             end.unwrap(),
             0,

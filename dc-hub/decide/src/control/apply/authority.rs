@@ -2,19 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Alert, Applied, Event, LogStamp, Refusal, RoundOutcome, State, change_stage, close_round};
+use super::{
+    Applied, CommandRefusal, ControlEvent, ControlState, LogStamp, OperatorAlert, RoundOutcome, change_stage,
+    close_round,
+};
 use crate::authority::{AuthorityState, StandbyMode};
 use crate::control::OVERLAP_KEYFRAMES;
 use crate::control::command::{FailbackCompletion, HandOverState, PlannedOutage, TakeoverReason};
 use crate::control::decision::{AuthorityDecision, AuthorityReason};
-use crate::control::person::Person;
+use crate::control::person::OperatorName;
 use crate::control::spec::FailbackPolicy;
-use crate::control::state::{Failback, Site};
+use crate::control::state::{Failback, SiteRecord};
 use crate::epoch::Epoch;
 use crate::heartbeat::Goodbye;
 use crate::ids::{CameraId, HostId, SiteId};
 
-impl State {
+impl ControlState {
     /// Gives authority to `host` under a new epoch. Nothing else gives authority to a standby.
     pub(super) fn move_authority(
         &mut self,
@@ -38,7 +41,7 @@ impl State {
             // takeover.
             site.placement = None;
         }
-        events.push(Event::AuthorityMoved { site: name.clone(), epoch, host: host.clone(), decision });
+        events.push(ControlEvent::AuthorityMoved { site: name.clone(), epoch, host: host.clone(), decision });
         Ok(events)
     }
 
@@ -56,7 +59,7 @@ impl State {
             (TakeoverReason::Planned, Some(plan)) if !site.is_away() && allows_take_over(plan) => {
                 (AuthorityReason::PlannedOutage(plan.clone()), false)
             }
-            (TakeoverReason::Planned, _) => return Err(Refusal::NoPlannedOutage(name.clone())),
+            (TakeoverReason::Planned, _) => return Err(CommandRefusal::NoPlannedOutage(name.clone())),
             (TakeoverReason::Person { by, reason }, _) => {
                 (AuthorityReason::Person { by: by.clone(), reason: reason.clone() }, true)
             }
@@ -72,7 +75,7 @@ impl State {
         let site = self.active_site_mut(name)?;
         let AuthorityState::Standby { epoch, host, mode: StandbyMode::Recording } = site.authority.clone()
         else {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         };
         Ok(vec![change_stage(name, site, AuthorityState::Healing { epoch, host })?])
     }
@@ -83,7 +86,7 @@ impl State {
         let (AuthorityState::Healing { epoch, host } | AuthorityState::Failback { epoch, host }) =
             site.authority.clone()
         else {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         };
         site.failback = None;
         site.handed_over.clear();
@@ -99,15 +102,15 @@ impl State {
         at: LogStamp,
         name: &SiteId,
         expected: Epoch,
-        by: Option<&Person>,
+        by: Option<&OperatorName>,
     ) -> Applied {
         self.expect_epoch(self.active_site(name)?, expected)?;
         let site = self.active_site_mut(name)?;
         let automatic = matches!(site.spec.failback, FailbackPolicy::Automatic { .. }) && !site.pinned;
         if by.is_none() && !automatic {
-            return Err(Refusal::ManualFailbackOnly(name.clone()));
+            return Err(CommandRefusal::ManualFailbackOnly(name.clone()));
         }
-        let Some(host) = site.authority.delegated_to().cloned() else { return Err(Refusal::NoChange) };
+        let Some(host) = site.authority.delegated_to().cloned() else { return Err(CommandRefusal::NoChange) };
         let events = vec![change_stage(name, site, AuthorityState::Failback { epoch: site.epoch, host })?];
         site.failback = Some(Failback { index: at.index, by: by.cloned() });
         Ok(events)
@@ -123,11 +126,11 @@ impl State {
             let keyframes = back.overlap_keyframes.get(camera).copied().unwrap_or(0);
             let one_at_a_time = site.cameras.get(camera).is_some_and(|camera| camera.single_session);
             if keyframes < OVERLAP_KEYFRAMES && !one_at_a_time {
-                return Err(Refusal::OverlapTooShort { camera: camera.clone(), keyframes });
+                return Err(CommandRefusal::OverlapTooShort { camera: camera.clone(), keyframes });
             }
         }
         let site = self.active_site_mut(name)?;
-        let Some(from) = site.authority.delegated_to().cloned() else { return Err(Refusal::NoChange) };
+        let Some(from) = site.authority.delegated_to().cloned() else { return Err(CommandRefusal::NoChange) };
         let mut events = vec![change_stage(name, site, AuthorityState::Home)?];
         events.extend(close_round(name, site, RoundOutcome::AuthorityMoved));
         let reason = AuthorityReason::Failback {
@@ -138,7 +141,7 @@ impl State {
         site.pinned = false;
         site.handed_over.clear();
         let (host, elsewhere) = (site.spec.home.clone(), site.placement.as_ref() != Some(&from));
-        events.push(Event::AuthorityMoved { site: name.clone(), epoch: site.epoch, host, decision });
+        events.push(ControlEvent::AuthorityMoved { site: name.clone(), epoch: site.epoch, host, decision });
         // The same host remains the site's standby if possible: it already has footage of the site, and a hot
         // standby is recording.
         if elsewhere && back.standby_cameras.is_some() && self.check_eligible(name, &from).is_ok() {
@@ -152,10 +155,10 @@ impl State {
         let cameras: BTreeSet<_> =
             cameras.iter().filter(|camera| site.cameras.contains_key(camera)).cloned().collect();
         if site.is_away() || site.assisted == cameras {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         site.assisted.clone_from(&cameras);
-        Ok(vec![Event::AssistedCamerasChanged { site: name.clone(), cameras }])
+        Ok(vec![ControlEvent::AssistedCamerasChanged { site: name.clone(), cameras }])
     }
 
     /// Only possible while the site's own recorder is back.
@@ -173,31 +176,34 @@ impl State {
         let is_back =
             matches!(site.authority, AuthorityState::Healing { .. } | AuthorityState::Failback { .. });
         if !is_back || site.handed_over == cameras {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         site.handed_over.clone_from(&cameras);
-        Ok(vec![Event::CamerasHandedOver { site: name.clone(), cameras }])
+        Ok(vec![ControlEvent::CamerasHandedOver { site: name.clone(), cameras }])
     }
 
     pub(super) fn freeze(&mut self, sites: &BTreeSet<SiteId>, total_sites: usize) -> Applied {
         let new: BTreeSet<SiteId> =
             sites.iter().filter(|site| self.sites.contains_key(site)).cloned().collect();
         if new.is_subset(&self.frozen) {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         self.frozen.extend(new);
-        Ok(vec![Event::OperatorNeeded(Alert::ManySitesDark { sites: self.frozen.clone(), total_sites })])
+        Ok(vec![ControlEvent::OperatorNeeded(OperatorAlert::ManySitesDark {
+            sites: self.frozen.clone(),
+            total_sites,
+        })])
     }
 
     pub(super) fn unfreeze(&mut self, sites: &BTreeSet<SiteId>) -> Applied {
         let before = self.frozen.len();
         self.frozen.retain(|site| !sites.contains(site));
-        if self.frozen.len() == before { Err(Refusal::NoChange) } else { Ok(Vec::new()) }
+        if self.frozen.len() == before { Err(CommandRefusal::NoChange) } else { Ok(Vec::new()) }
     }
 }
 
 /// Raises the epoch and remembers why.
-fn record_decision(site: &mut Site, at: LogStamp, reason: AuthorityReason) -> Box<AuthorityDecision> {
+fn record_decision(site: &mut SiteRecord, at: LogStamp, reason: AuthorityReason) -> Box<AuthorityDecision> {
     let (epoch_before, epoch_after) = (site.epoch, site.epoch.next());
     let decision = Box::new(AuthorityDecision {
         index: at.index,

@@ -5,15 +5,18 @@ use std::sync::Arc;
 
 use wire::UnixMicros;
 
-use super::{Applied, ConfigVersion, Event, Refusal, RoundOutcome, Site, State, change_stage, close_round};
+use super::{
+    Applied, CommandRefusal, ConfigVersion, ControlEvent, ControlState, RoundOutcome, SiteRecord,
+    change_stage, close_round,
+};
 use crate::authority::AuthorityState;
 use crate::control::RestoreApproval;
-use crate::control::person::Person;
+use crate::control::person::OperatorName;
 use crate::control::spec::{CameraSpec, HostKind};
-use crate::control::state::{ExposedCameraPasswords, Removal};
+use crate::control::state::{ExposedCameraPasswords, RemovedSite};
 use crate::ids::{CameraId, SiteId};
 
-impl State {
+impl ControlState {
     /// Revokes a site's certificates. Its cameras, holds and standby host are kept, and it is treated like
     /// any site whose recorder has failed.
     pub(super) fn revoke_site(&mut self, name: &SiteId, until: Option<UnixMicros>) -> Applied {
@@ -22,13 +25,13 @@ impl State {
         // wrong clock.
         let until = until.map(|until| until.max(self.newest_certificate(name)));
         if until.is_some_and(|until| !site.trusts(until)) {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         let home = site.spec.home.clone();
         Arc::make_mut(&mut self.joins).cancel_token(name.as_str());
         let site = self.active_site_mut(name)?;
         (site.drill, site.restore_approval) = (None, None);
-        let mut events = vec![Event::SiteRevoked(name.clone())];
+        let mut events = vec![ControlEvent::SiteRevoked(name.clone())];
         match until {
             Some(_) => site.revoked_until = until,
             None => events.extend(release_standby(name, site)),
@@ -40,14 +43,14 @@ impl State {
     }
 
     /// Unlike a stolen machine, one that is taken out of service doesn't expose passwords.
-    pub(super) fn remove_site(&mut self, name: &SiteId, until: UnixMicros, removal: &Removal) -> Applied {
+    pub(super) fn remove_site(&mut self, name: &SiteId, until: UnixMicros, removal: &RemovedSite) -> Applied {
         let until = until.max(self.newest_certificate(name));
         let site = self.active_site_mut(name)?;
         site.revoked_until = site.revoked_until.max(Some(until));
         site.removed = Some(removal.clone());
         (site.drill, site.restore_approval) = (None, None);
         let home = site.spec.home.clone();
-        let mut events = vec![Event::SiteRevoked(name.clone())];
+        let mut events = vec![ControlEvent::SiteRevoked(name.clone())];
         events.extend(release_standby(name, site));
         self.frozen.remove(name);
         Arc::make_mut(&mut self.joins).cancel_token(name.as_str());
@@ -58,22 +61,22 @@ impl State {
     pub(super) fn allow_restore(&mut self, name: &SiteId, approval: &RestoreApproval) -> Applied {
         let site = self.active_site(name)?;
         if approval.certificate != site.certificate || !site.trusts(approval.certificate) {
-            return Err(Refusal::CertificateChanged(name.clone()));
+            return Err(CommandRefusal::CertificateChanged(name.clone()));
         }
         if site.restore_approval.as_ref() == Some(approval) {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         self.active_site_mut(name)?.restore_approval = Some(approval.clone());
         let (site, by) = (name.clone(), approval.by.clone());
-        Ok(vec![Event::RestoreApprovalChanged { site, approval: Some(approval.clone()), by }])
+        Ok(vec![ControlEvent::RestoreApprovalChanged { site, approval: Some(approval.clone()), by }])
     }
 
-    pub(super) fn end_restore(&mut self, name: &SiteId, by: &Person) -> Applied {
+    pub(super) fn end_restore(&mut self, name: &SiteId, by: &OperatorName) -> Applied {
         if self.active_site(name)?.restore_approval.is_none() {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         self.active_site_mut(name)?.restore_approval = None;
-        Ok(vec![Event::RestoreApprovalChanged { site: name.clone(), approval: None, by: by.clone() }])
+        Ok(vec![ControlEvent::RestoreApprovalChanged { site: name.clone(), approval: None, by: by.clone() }])
     }
 
     pub(super) fn set_config(
@@ -88,15 +91,15 @@ impl State {
             _ => self.active_site(name)?,
         };
         if !site.trusts(version.certificate) {
-            return Err(Refusal::CertificateRevoked(name.clone()));
+            return Err(CommandRefusal::CertificateRevoked(name.clone()));
         }
-        let refused = |why| Refusal::ConfigNotNewer { site: name.clone(), why };
+        let refused = |why| CommandRefusal::ConfigNotNewer { site: name.clone(), why };
         site.config_version().check_next(version).map_err(refused)?;
         let (home, replaced) = (site.spec.home.clone(), !site.trusts(site.certificate));
         if replaced && let Some(host) = Arc::make_mut(&mut self.hosts).get_mut(&home) {
             host.revoked = false;
         }
-        let mut events: Vec<Event> = self.reactivate(name).into_iter().collect();
+        let mut events: Vec<ControlEvent> = self.reactivate(name).into_iter().collect();
         let site = self.active_site_mut(name)?;
         (site.certificate, site.revision) = (version.certificate, version.revision);
         site.cameras.clone_from(cameras);
@@ -112,13 +115,13 @@ impl State {
         let changed =
             |exposed: &mut ExposedCameraPasswords| log_ins_since.is_none_or(|since| since > exposed.revision);
         if site.exposed_passwords.take_if(changed).is_some() {
-            events.push(Event::NewPasswordsNeeded { site: name.clone(), needed: false });
+            events.push(ControlEvent::NewPasswordsNeeded { site: name.clone(), needed: false });
         }
         Ok(events)
     }
 
     /// Puts a removed site back into service. It keeps its vault and holds and gets a new epoch.
-    fn reactivate(&mut self, name: &SiteId) -> Option<Event> {
+    fn reactivate(&mut self, name: &SiteId) -> Option<ControlEvent> {
         let site = self.sites.get_mut(name).filter(|site| site.removed.is_some()).map(Arc::make_mut)?;
         let (epoch, host) = (site.epoch.next(), site.spec.home.clone());
         (site.removed, site.revoked) = (None, false);
@@ -127,15 +130,16 @@ impl State {
         (site.planned_outage, site.failback) = (None, None);
         site.assisted.clear();
         site.handed_over.clear();
-        Some(Event::EpochRaised { site: name.clone(), epoch, host })
+        Some(ControlEvent::EpochRaised { site: name.clone(), epoch, host })
     }
 }
 
 /// Removes the site's standby. Released holds are forgotten, since the site won't confirm them.
-fn release_standby(name: &SiteId, site: &mut Site) -> Vec<Event> {
+fn release_standby(name: &SiteId, site: &mut SiteRecord) -> Vec<ControlEvent> {
     (site.revoked, site.placement) = (true, None);
     site.holds.retain(|_, hold| hold.is_in_force());
-    let mut events: Vec<Event> = close_round(name, site, RoundOutcome::Cancelled).into_iter().collect();
+    let mut events: Vec<ControlEvent> =
+        close_round(name, site, RoundOutcome::Cancelled).into_iter().collect();
     if site.authority == AuthorityState::Suspect || site.is_armed() {
         events.extend(change_stage(name, site, AuthorityState::Home).ok());
     }

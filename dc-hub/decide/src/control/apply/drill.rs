@@ -2,35 +2,35 @@
 //!
 //! A drill changes no authority by itself: a simulated failure is handled like a real one.
 
-use super::{Applied, Event, LogStamp, Refusal, State};
+use super::{Applied, CommandRefusal, ControlEvent, ControlState, LogStamp};
 use crate::authority::AuthorityState;
-use crate::control::drill::{DRILL_MAX, DRILL_MIN, Drill, DrillOrder, DrillsAllowed, LastDrill};
-use crate::control::person::Person;
-use crate::control::spec::Tier;
-use crate::control::state::Site;
+use crate::control::drill::{DRILL_MAX, DRILL_MIN, Drill, DrillSpec, DrillsAllowed, LastDrill};
+use crate::control::person::OperatorName;
+use crate::control::spec::StandbyTier;
+use crate::control::state::SiteRecord;
 use crate::ids::{NodeId, SiteId};
 
-impl State {
+impl ControlState {
     /// Checks whether a drill of this site could begin now.
-    pub fn check_drillable(&self, name: &SiteId, shadow: bool) -> Result<(), Refusal> {
+    pub fn check_drillable(&self, name: &SiteId, shadow: bool) -> Result<(), CommandRefusal> {
         let site = self.active_site(name)?;
         if !site.drills_allowed.allows(shadow) {
-            return Err(Refusal::DrillNotAllowed { site: name.clone(), allowed: site.drills_allowed });
+            return Err(CommandRefusal::DrillNotAllowed { site: name.clone(), allowed: site.drills_allowed });
         }
         if let Some(drill) = &site.drill {
-            return Err(Refusal::DrillRunning { site: name.clone(), drill: drill.index });
+            return Err(CommandRefusal::DrillRunning { site: name.clone(), drill: drill.index });
         }
         if self.frozen.contains(name) {
-            return Err(Refusal::Frozen(name.clone()));
+            return Err(CommandRefusal::Frozen(name.clone()));
         }
         if site.planned_outage.is_some() {
-            return Err(Refusal::OutagePlanned(name.clone()));
+            return Err(CommandRefusal::OutagePlanned(name.clone()));
         }
         if site.authority != AuthorityState::Home {
-            return Err(Refusal::NotAtHome { site: name.clone(), stage: site.authority.stage() });
+            return Err(CommandRefusal::NotAtHome { site: name.clone(), stage: site.authority.stage() });
         }
-        if site.placement.is_none() || site.spec.tier == Tier::None {
-            return Err(Refusal::NoStandby(name.clone()));
+        if site.placement.is_none() || site.spec.tier == StandbyTier::None {
+            return Err(CommandRefusal::NoStandby(name.clone()));
         }
         Ok(())
     }
@@ -38,15 +38,15 @@ impl State {
     pub(super) fn allow_drills(&mut self, name: &SiteId, allowed: DrillsAllowed) -> Applied {
         let site = self.active_site_mut(name)?;
         if std::mem::replace(&mut site.drills_allowed, allowed) == allowed {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         Ok(Vec::new())
     }
 
-    pub(super) fn begin_drill(&mut self, at: LogStamp, name: &SiteId, order: &DrillOrder) -> Applied {
+    pub(super) fn begin_drill(&mut self, at: LogStamp, name: &SiteId, order: &DrillSpec) -> Applied {
         self.check_drillable(name, order.shadow)?;
         if !(DRILL_MIN..=DRILL_MAX).contains(&order.length) {
-            return Err(Refusal::InvalidDrillLength(order.length));
+            return Err(CommandRefusal::InvalidDrillLength(order.length));
         }
         let site = self.active_site_mut(name)?;
         let drill = Drill { index: at.index, order: order.clone(), begun: Some(at), failure_over: false };
@@ -62,16 +62,16 @@ impl State {
         at: LogStamp,
         name: &SiteId,
         index: u64,
-        by: Option<&Person>,
+        by: Option<&OperatorName>,
     ) -> Applied {
         let site = self.active_site_mut(name)?;
         let drill = site.drill.as_mut().filter(|drill| drill.index == index);
-        let drill = drill.ok_or_else(|| Refusal::DrillNotRunning(name.clone()))?;
+        let drill = drill.ok_or_else(|| CommandRefusal::DrillNotRunning(name.clone()))?;
         if drill.failure_over {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         if by.is_some() && drill.is_cut_off() {
-            return Err(Refusal::SiteCutOff(name.clone()));
+            return Err(CommandRefusal::SiteCutOff(name.clone()));
         }
         drill.failure_over = true;
         let interrupted = drill.is_interrupted_at(at);
@@ -82,7 +82,7 @@ impl State {
     pub(super) fn finish_drill(&mut self, at: LogStamp, name: &SiteId, index: u64) -> Applied {
         let site = self.active_site_mut(name)?;
         let ended = site.drill.take_if(|drill| drill.index == index && drill.failure_over);
-        let ended = ended.ok_or_else(|| Refusal::DrillNotRunning(name.clone()))?;
+        let ended = ended.ok_or_else(|| CommandRefusal::DrillNotRunning(name.clone()))?;
         site.note_interruption(index, ended.is_interrupted_at(at));
         Ok(vec![drill_changed(name, site)])
     }
@@ -98,22 +98,22 @@ impl State {
     ) -> Applied {
         let site = self.active_site_mut(name)?;
         let last = site.last_drills.values_mut().find(|last| last.index == index);
-        let last = last.ok_or_else(|| Refusal::DrillNotRunning(name.clone()))?;
+        let last = last.ok_or_else(|| CommandRefusal::DrillNotRunning(name.clone()))?;
         let passed = passed && !last.interrupted;
         let known = last.passed.is_some();
         if known && (node.is_none() || (last.passed, last.measured_by) == (Some(passed), node)) {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         (last.passed, last.measured_by) = (Some(passed), node);
         let begun = last.begun;
         if passed {
             site.last_passed_drill = site.last_passed_drill.max(Some(begun));
         }
-        Ok(vec![Event::DrillMeasured { site: name.clone(), passed }])
+        Ok(vec![ControlEvent::DrillMeasured { site: name.clone(), passed }])
     }
 }
 
-impl Site {
+impl SiteRecord {
     fn note_interruption(&mut self, drill: u64, interrupted: bool) {
         let last = self.last_drills.values_mut().find(|last| last.index == drill);
         if let Some(last) = last {
@@ -122,6 +122,6 @@ impl Site {
     }
 }
 
-fn drill_changed(name: &SiteId, site: &Site) -> Event {
-    Event::DrillChanged { site: name.clone(), drill: site.drill.clone() }
+fn drill_changed(name: &SiteId, site: &SiteRecord) -> ControlEvent {
+    ControlEvent::DrillChanged { site: name.clone(), drill: site.drill.clone() }
 }

@@ -7,7 +7,7 @@ use access::SecretHash;
 use wire::UnixMicros;
 use wire::transport::CERTIFICATE_BACKDATE;
 
-use super::{Applied, Refusal, State};
+use super::{Applied, CommandRefusal, ControlState};
 use crate::control::RestoreApproval;
 use crate::control::join::{
     Invitation, JOIN_TOKENS_MAX, JoinCommand, JoinRefusal, JoinToken, JoinedSite, NodeInvitation,
@@ -21,7 +21,7 @@ const RESTORE_PERIOD: Duration = Duration::from_secs(7 * 24 * 3600);
 /// Times in certificates are whole seconds.
 const SECOND_US: i64 = 1_000_000;
 
-impl State {
+impl ControlState {
     pub(super) fn change_joins(&mut self, now: UnixMicros, command: &JoinCommand) -> Applied {
         match command {
             JoinCommand::CreateToken(token) => self.create_token(now, token)?,
@@ -34,7 +34,7 @@ impl State {
             JoinCommand::SetCameraNetworks { site, networks } => {
                 let invited = self.joins.tokens.iter().any(|token| token.invitation.name() == site.as_str());
                 if !invited && !self.sites.contains_key(site) {
-                    return Err(Refusal::UnknownSite(site.clone()));
+                    return Err(CommandRefusal::UnknownSite(site.clone()));
                 }
                 Arc::make_mut(&mut self.joins).camera_networks.insert(site.clone(), networks.clone());
             }
@@ -48,7 +48,7 @@ impl State {
         joined.max(self.site(site).map(|known| known.certificate)).unwrap_or_default()
     }
 
-    fn create_token(&mut self, now: UnixMicros, token: &JoinToken) -> Result<(), Refusal> {
+    fn create_token(&mut self, now: UnixMicros, token: &JoinToken) -> Result<(), CommandRefusal> {
         self.check_invitation(&token.invitation)?;
         let joins = Arc::make_mut(&mut self.joins);
         if joins.tokens.len() >= JOIN_TOKENS_MAX {
@@ -60,7 +60,7 @@ impl State {
         Ok(())
     }
 
-    fn check_invitation(&self, invitation: &Invitation) -> Result<(), Refusal> {
+    fn check_invitation(&self, invitation: &Invitation) -> Result<(), CommandRefusal> {
         let name = invitation.name();
         let host = self.hosts.iter().find(|(id, _)| id.as_str() == name).map(|(_, host)| &host.spec.kind);
         let SiteInvitation { site, replace, .. } = match (invitation, host) {
@@ -70,16 +70,16 @@ impl State {
         };
         match self.site(site) {
             Some(known) if known.removed.is_some() => Ok(()),
-            Some(known) if known.revoked => Err(Refusal::SiteRevoked(site.clone())),
+            Some(known) if known.revoked => Err(CommandRefusal::SiteRevoked(site.clone())),
             Some(_) if !replace => Err(JoinRefusal::SiteExists(site.clone()).into()),
             None if *replace && !self.joins.sites.contains_key(site) => {
-                Err(Refusal::UnknownSite(site.clone()))
+                Err(CommandRefusal::UnknownSite(site.clone()))
             }
             _ => Ok(()),
         }
     }
 
-    fn use_token(&mut self, now: UnixMicros, hash: SecretHash) -> Result<(), Refusal> {
+    fn use_token(&mut self, now: UnixMicros, hash: SecretHash) -> Result<(), CommandRefusal> {
         let index = self.joins.tokens.iter().position(|token| token.hash == hash);
         let index = index.ok_or(JoinRefusal::UnknownToken)?;
         let token = self.joins.tokens[index].clone();

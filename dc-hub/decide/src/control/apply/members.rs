@@ -5,22 +5,22 @@ use std::sync::Arc;
 
 use wire::UnixMicros;
 
-use super::{Alert, Applied, Event, Refusal, State};
+use super::{Applied, CommandRefusal, ControlEvent, ControlState, OperatorAlert};
 use crate::authority::AuthorityState;
 use crate::control::command::PlannedOutage;
 use crate::control::drill::DrillsAllowed;
-use crate::control::membership::{Membership, Role};
+use crate::control::membership::{Membership, NodeRole};
 use crate::control::spec::{HostKind, HostSpec, SiteSpec};
-use crate::control::state::{NodeRecord, Site};
-use crate::control::{COLOCATED_HOSTS_MAX, Host};
+use crate::control::state::{NodeRecord, SiteRecord};
+use crate::control::{COLOCATED_HOSTS_MAX, HostRecord};
 use crate::epoch::Epoch;
 use crate::ids::{HostId, NodeId, SiteId};
 
-impl State {
-    pub(super) fn add_node(&mut self, node: NodeId, role: Role) -> Applied {
+impl ControlState {
+    pub(super) fn add_node(&mut self, node: NodeId, role: NodeRole) -> Applied {
         // Lower ids may have been used in a lost part of the log's history.
         if self.nodes.keys().next_back().is_some_and(|highest| node <= *highest) {
-            return Err(Refusal::NodeIdUsed(node));
+            return Err(CommandRefusal::NodeIdUsed(node));
         }
         self.nodes.insert(node, NodeRecord { role, removed: false });
         Ok(Vec::new())
@@ -28,13 +28,14 @@ impl State {
 
     /// Takes over the voters of the consensus log. A node that is no longer in any set is removed
     /// permanently; if its id comes back, its votes don't count.
-    pub(super) fn change_membership(&mut self, membership: &Membership) -> Vec<Event> {
+    pub(super) fn change_membership(&mut self, membership: &Membership) -> Vec<ControlEvent> {
         let (before, after) = (self.membership.voters(), membership.voters());
         let mut events = Vec::new();
         for node in &after {
-            let known = self.nodes.entry(*node).or_insert(NodeRecord { role: Role::Full, removed: false });
+            let known =
+                self.nodes.entry(*node).or_insert(NodeRecord { role: NodeRole::Full, removed: false });
             if known.removed && !before.contains(node) {
-                events.push(Event::OperatorNeeded(Alert::NodeIdReused { node: *node }));
+                events.push(ControlEvent::OperatorNeeded(OperatorAlert::NodeIdReused { node: *node }));
             }
         }
         for gone in before.difference(&after) {
@@ -57,12 +58,12 @@ impl State {
         );
         let hosts = Arc::make_mut(&mut self.hosts);
         match hosts.get_mut(host) {
-            Some(known) if known.revoked => return Err(Refusal::HostRevoked(host.clone())),
+            Some(known) if known.revoked => return Err(CommandRefusal::HostRevoked(host.clone())),
             Some(known) if known.spec.kind != spec.kind && !replaced => {
-                return Err(Refusal::HostNameTaken(host.clone()));
+                return Err(CommandRefusal::HostNameTaken(host.clone()));
             }
             Some(known) => known.spec = spec.clone(),
-            None => hosts.insert(host.clone(), Host { spec: spec.clone(), revoked: false }),
+            None => hosts.insert(host.clone(), HostRecord { spec: spec.clone(), revoked: false }),
         }
         Ok(Vec::new())
     }
@@ -71,9 +72,9 @@ impl State {
     /// epoch. From now on it gets no standbys, its votes don't count, and camera passwords that it may know
     /// must be replaced.
     pub(super) fn revoke_host(&mut self, host: &HostId) -> Applied {
-        let known = self.hosts.get(host).ok_or_else(|| Refusal::UnknownHost(host.clone()))?;
+        let known = self.hosts.get(host).ok_or_else(|| CommandRefusal::UnknownHost(host.clone()))?;
         if known.revoked {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         let kind = known.spec.kind.clone();
         if let HostKind::Node(node) = kind {
@@ -86,20 +87,24 @@ impl State {
     }
 
     /// Marks a host as revoked: it gets no more standbys.
-    pub(super) fn exclude_host(&mut self, host: &HostId) -> Vec<Event> {
+    pub(super) fn exclude_host(&mut self, host: &HostId) -> Vec<ControlEvent> {
         if let Some(known) = Arc::make_mut(&mut self.hosts).get_mut(host) {
             known.revoked = true;
         }
-        let mut events = vec![Event::HostRevoked(host.clone())];
+        let mut events = vec![ControlEvent::HostRevoked(host.clone())];
         for (name, site) in self.sites.iter_mut().filter(|(_, site)| site.placement.as_ref() == Some(host)) {
             Arc::make_mut(site).placement = None;
-            events.push(Event::StandbyAssigned { site: name.clone(), host: None });
+            events.push(ControlEvent::StandbyAssigned { site: name.clone(), host: None });
         }
         events
     }
 
     /// Revokes a host, and marks all camera passwords that it may know as exposed.
-    pub(super) fn revoke_and_expose_passwords(&mut self, host: &HostId, kind: &HostKind) -> Vec<Event> {
+    pub(super) fn revoke_and_expose_passwords(
+        &mut self,
+        host: &HostId,
+        kind: &HostKind,
+    ) -> Vec<ControlEvent> {
         let mut events = self.exclude_host(host);
         for (name, site) in &mut self.sites {
             // Colocated hosts have the passwords in their own configuration.
@@ -109,7 +114,7 @@ impl State {
                 let exposed = site.exposed_passwords.get_or_insert_default();
                 exposed.hosts.insert(host.clone());
                 exposed.revision = site.revision;
-                events.push(Event::NewPasswordsNeeded { site: name.clone(), needed: true });
+                events.push(ControlEvent::NewPasswordsNeeded { site: name.clone(), needed: true });
             }
         }
         events
@@ -117,23 +122,23 @@ impl State {
 
     /// The remaining voters must be a majority of the configured ones, or not even the revoked node could be
     /// removed.
-    fn check_majority_without(&self, host: &HostId, node: NodeId) -> Result<(), Refusal> {
+    fn check_majority_without(&self, host: &HostId, node: NodeId) -> Result<(), CommandRefusal> {
         let counts = |id: &NodeId| *id != node && self.check_node(*id).is_ok();
         let left: BTreeSet<_> = self.membership.voters().into_iter().filter(counts).collect();
         match !self.membership.contains(node) || self.membership.is_majority(&left) {
             true => Ok(()),
-            false => Err(Refusal::NoMajorityLeft(host.clone())),
+            false => Err(CommandRefusal::NoMajorityLeft(host.clone())),
         }
     }
 
     pub(super) fn set_site(&mut self, name: &SiteId, spec: &SiteSpec) -> Applied {
         if !self.hosts.contains_key(&spec.home) {
-            return Err(Refusal::UnknownHost(spec.home.clone()));
+            return Err(CommandRefusal::UnknownHost(spec.home.clone()));
         }
         if self.sites.contains_key(name) {
             let site = self.active_site_mut(name)?;
             if site.spec.home != spec.home {
-                return Err(Refusal::HomeIsFixed { site: name.clone(), home: site.spec.home.clone() });
+                return Err(CommandRefusal::HomeIsFixed { site: name.clone(), home: site.spec.home.clone() });
             }
             site.spec = spec.clone();
             return Ok(Vec::new());
@@ -146,10 +151,10 @@ impl State {
     pub(super) fn set_colocated_hosts(&mut self, name: &SiteId, hosts: &BTreeSet<HostId>) -> Applied {
         let site = self.active_site_mut(name)?;
         if site.colocated_hosts == *hosts {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         if hosts.len() > COLOCATED_HOSTS_MAX {
-            return Err(Refusal::TooManyColocatedHosts(hosts.len()));
+            return Err(CommandRefusal::TooManyColocatedHosts(hosts.len()));
         }
         site.colocated_hosts.clone_from(hosts);
         site.hosts_without_footage.retain(|host| hosts.contains(host));
@@ -160,19 +165,20 @@ impl State {
     pub(super) fn report_footage(&mut self, name: &SiteId, host: &HostId, arrives: bool) -> Applied {
         let site = self.active_site(name)?;
         if !site.colocated_hosts.contains(host) {
-            return Err(Refusal::NotColocated { site: name.clone(), host: host.clone() });
+            return Err(CommandRefusal::NotColocated { site: name.clone(), host: host.clone() });
         }
         if site.hosts_without_footage.contains(host) != arrives {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         let site = self.active_site_mut(name)?;
-        let mut events = vec![Event::FootageReported { site: name.clone(), host: host.clone(), arrives }];
+        let mut events =
+            vec![ControlEvent::FootageReported { site: name.clone(), host: host.clone(), arrives }];
         if arrives {
             site.hosts_without_footage.remove(host);
         } else {
             site.hosts_without_footage.insert(host.clone());
             if site.placement.take_if(|placed| placed == host).is_some() {
-                events.push(Event::StandbyAssigned { site: name.clone(), host: None });
+                events.push(ControlEvent::StandbyAssigned { site: name.clone(), host: None });
             }
         }
         Ok(events)
@@ -180,8 +186,8 @@ impl State {
 
     pub(super) fn set_vault(&mut self, name: &SiteId, node: NodeId) -> Applied {
         self.check_node(node)?;
-        if self.nodes.get(&node).is_some_and(|node| node.role == Role::Witness) {
-            return Err(Refusal::NodeIsWitness(node));
+        if self.nodes.get(&node).is_some_and(|node| node.role == NodeRole::Witness) {
+            return Err(CommandRefusal::NodeIsWitness(node));
         }
         self.active_site_mut(name)?.vault = Some(node);
         Ok(Vec::new())
@@ -189,7 +195,7 @@ impl State {
 
     pub(super) fn assign_standby(&mut self, name: &SiteId, host: Option<&HostId>) -> Applied {
         if self.active_site(name)?.placement.as_ref() == host {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         if let Some(host) = host {
             self.eligible_to_take_over(name, host)?;
@@ -197,22 +203,22 @@ impl State {
         let site = self.active_site_mut(name)?;
         site.placement = host.cloned();
         site.past_standbys.extend(host.cloned());
-        Ok(vec![Event::StandbyAssigned { site: name.clone(), host: host.cloned() }])
+        Ok(vec![ControlEvent::StandbyAssigned { site: name.clone(), host: host.cloned() }])
     }
 
     pub(super) fn set_planned_outage(&mut self, name: &SiteId, plan: Option<&PlannedOutage>) -> Applied {
         let site = self.active_site_mut(name)?;
         if site.planned_outage.as_ref() == plan {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         // A recorder's goodbye doesn't replace maintenance that was declared by an operator.
         if let (Some(PlannedOutage::Maintenance { .. }), Some(PlannedOutage::Goodbye { .. })) =
             (&site.planned_outage, plan)
         {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         site.planned_outage = plan.cloned();
-        Ok(vec![Event::PlannedOutageChanged { site: name.clone(), outage: plan.cloned() }])
+        Ok(vec![ControlEvent::PlannedOutageChanged { site: name.clone(), outage: plan.cloned() }])
     }
 }
 
@@ -220,13 +226,13 @@ impl State {
 /// that can be a standby.
 fn may_know_passwords(kind: &HostKind, nodes: &BTreeMap<NodeId, NodeRecord>, site: &SiteId) -> bool {
     match kind {
-        HostKind::Node(node) => nodes.get(node).is_none_or(|node| node.role != Role::Witness),
+        HostKind::Node(node) => nodes.get(node).is_none_or(|node| node.role != NodeRole::Witness),
         HostKind::Site(owner) => owner == site,
     }
 }
 
-fn new_site(spec: &SiteSpec, epoch: Epoch) -> Site {
-    Site {
+fn new_site(spec: &SiteSpec, epoch: Epoch) -> SiteRecord {
+    SiteRecord {
         spec: spec.clone(),
         revision: 0,
         cameras: BTreeMap::new(),

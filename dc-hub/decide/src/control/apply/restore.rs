@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use super::{Alert, Applied, Event, Refusal, RoundOutcome, Site, State, change_stage, close_round};
+use super::{
+    Applied, CommandRefusal, ControlEvent, ControlState, OperatorAlert, RoundOutcome, SiteRecord,
+    change_stage, close_round,
+};
 use crate::authority::AuthorityState;
 use crate::epoch::{Epoch, Generation};
 use crate::ids::SiteId;
@@ -11,8 +14,8 @@ use crate::ids::SiteId;
 /// exhaust the numbers.
 const GENERATIONS_AHEAD_MAX: u64 = 1 << 20;
 
-impl State {
-    pub(super) fn begin_generation(&mut self, seen: Generation, salt: u64) -> Vec<Event> {
+impl ControlState {
+    pub(super) fn begin_generation(&mut self, seen: Generation, salt: u64) -> Vec<ControlEvent> {
         let highest = self.sites.values().map(|site| site.epoch.generation).max().unwrap_or_default();
         self.generation = self.generation.max(seen).max(highest).successor(salt);
         self.deletion_suspended = true;
@@ -26,8 +29,8 @@ impl State {
             events.extend(close_round(name, site, RoundOutcome::Cancelled));
             events.extend(raise_epoch(name, site, epoch));
         }
-        events.push(Event::DeletionSuspended { suspended: true });
-        events.push(Event::OperatorNeeded(Alert::LogRecovered));
+        events.push(ControlEvent::DeletionSuspended { suspended: true });
+        events.push(ControlEvent::OperatorNeeded(OperatorAlert::LogRecovered));
         events
     }
 
@@ -37,9 +40,10 @@ impl State {
         let ahead_max = self.generation.count.saturating_add(GENERATIONS_AHEAD_MAX);
         let site = self.active_site_mut(name)?;
         if shown <= site.epoch {
-            return Err(Refusal::KnownEpoch(shown));
+            return Err(CommandRefusal::KnownEpoch(shown));
         }
-        let mut events = vec![Event::OperatorNeeded(Alert::ForeignEpoch { site: name.clone(), shown })];
+        let mut events =
+            vec![ControlEvent::OperatorNeeded(OperatorAlert::ForeignEpoch { site: name.clone(), shown })];
         if shown.generation.count > ahead_max {
             return Ok(events);
         }
@@ -51,14 +55,14 @@ impl State {
 
     pub(super) fn confirm_deletion(&mut self) -> Applied {
         if !std::mem::take(&mut self.deletion_suspended) {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
-        Ok(vec![Event::DeletionSuspended { suspended: false }])
+        Ok(vec![ControlEvent::DeletionSuspended { suspended: false }])
     }
 }
 
 /// Gives a new epoch to the host that has authority. Open rounds and armed standbys are cancelled.
-fn raise_epoch(name: &SiteId, site: &mut Site, epoch: Epoch) -> Vec<Event> {
+fn raise_epoch(name: &SiteId, site: &mut SiteRecord, epoch: Epoch) -> Vec<ControlEvent> {
     let mut events = Vec::new();
     site.epoch = epoch;
     if site.authority == AuthorityState::Suspect || site.is_armed() {
@@ -73,6 +77,6 @@ fn raise_epoch(name: &SiteId, site: &mut Site, epoch: Epoch) -> Vec<Event> {
         }
     }
     let host = site.holder().clone();
-    events.push(Event::EpochRaised { site: name.clone(), epoch, host });
+    events.push(ControlEvent::EpochRaised { site: name.clone(), epoch, host });
     events
 }

@@ -3,53 +3,55 @@
 use std::collections::BTreeSet;
 
 use super::{
-    Alert, Applied, Event, LogStamp, Mutant, Refusal, RoundOutcome, Site, State, change_stage, close_round,
+    Applied, CommandRefusal, ControlEvent, ControlState, LogStamp, Mutant, OperatorAlert, RoundOutcome,
+    SiteRecord, change_stage, close_round,
 };
 use crate::authority::{AuthorityState, StandbyMode};
-use crate::control::command::{Finding, Verdict};
+use crate::control::command::{RoundFinding, RoundVerdict};
 use crate::control::decision::{AuthorityDecision, AuthorityReason, RoundResult};
 use crate::control::state::OpenRound;
 use crate::detector::ObservedSilence;
-use crate::epoch::Round;
-use crate::evidence::CameraAnswers;
+use crate::epoch::VoteRound;
+use crate::evidence::CameraProbeResults;
 use crate::ids::{HostId, NodeId, PathId, SiteId};
 
-impl State {
+impl ControlState {
     pub(super) fn open_round(
         &mut self,
         at: LogStamp,
         name: &SiteId,
         holder: &HostId,
-        answers: Option<&CameraAnswers>,
+        answers: Option<&CameraProbeResults>,
     ) -> Applied {
         let site = self.active_site_mut(name)?;
         if site.holder() != holder {
             let holder_now = site.holder().clone();
-            return Err(Refusal::NoAuthority {
+            return Err(CommandRefusal::NoAuthority {
                 site: name.clone(),
                 asked: holder.clone(),
                 holder: holder_now,
             });
         }
         if let Some(open) = site.round.as_ref().filter(|open| open.term == at.term) {
-            return Err(Refusal::RoundAlreadyOpen(open.round));
+            return Err(CommandRefusal::RoundAlreadyOpen(open.round));
         }
-        let mut events: Vec<Event> = close_round(name, site, RoundOutcome::Superseded).into_iter().collect();
-        let round = Round(at.index);
+        let mut events: Vec<ControlEvent> =
+            close_round(name, site, RoundOutcome::Superseded).into_iter().collect();
+        let round = VoteRound(at.index);
         let (term, asked) = (at.term, holder.clone());
         site.round = Some(OpenRound { round, term, holder: asked.clone(), silent: Default::default() });
         if site.authority == AuthorityState::Home {
             events.push(change_stage(name, site, AuthorityState::Suspect)?);
         }
         let answers = answers.cloned().map(Box::new);
-        events.push(Event::RoundOpened { site: name.clone(), round, holder: asked, answers });
+        events.push(ControlEvent::RoundOpened { site: name.clone(), round, holder: asked, answers });
         Ok(events)
     }
 
     pub(super) fn vote_silent(
         &mut self,
         name: &SiteId,
-        round: Round,
+        round: VoteRound,
         voter: NodeId,
         quiet: ObservedSilence,
     ) -> Applied {
@@ -57,9 +59,9 @@ impl State {
         let any_round = self.rules.injects(Mutant::StaleRound);
         let site = self.active_site_mut(name)?;
         let open = site.round.as_mut().filter(|open| open.round == round || any_round);
-        let open = open.ok_or(Refusal::RoundNotOpen(round))?;
+        let open = open.ok_or(CommandRefusal::RoundNotOpen(round))?;
         if open.silent.insert(voter, quiet).is_some() {
-            return Err(Refusal::NoChange);
+            return Err(CommandRefusal::NoChange);
         }
         Ok(Vec::new())
     }
@@ -67,7 +69,7 @@ impl State {
     pub(super) fn vote_heard(
         &mut self,
         name: &SiteId,
-        round: Round,
+        round: VoteRound,
         voter: NodeId,
         path: &PathId,
     ) -> Applied {
@@ -75,10 +77,10 @@ impl State {
         let ignored = self.rules.injects(Mutant::IgnoreHeard);
         let site = self.active_site_mut(name)?;
         if ignored || site.round.as_ref().is_none_or(|open| open.round != round) {
-            return Err(Refusal::RoundNotOpen(round));
+            return Err(CommandRefusal::RoundNotOpen(round));
         }
         let closed = RoundOutcome::Heard { by: voter, path: path.clone() };
-        let mut events: Vec<Event> = close_round(name, site, closed).into_iter().collect();
+        let mut events: Vec<ControlEvent> = close_round(name, site, closed).into_iter().collect();
         // In all other states the round was about the standby's recorder.
         if site.authority == AuthorityState::Suspect || site.is_armed() {
             events.push(change_stage(name, site, AuthorityState::Home)?);
@@ -87,25 +89,30 @@ impl State {
         Ok(events)
     }
 
-    pub(super) fn verdict(&mut self, at: LogStamp, verdict: &Verdict) -> Applied {
+    pub(super) fn verdict(&mut self, at: LogStamp, verdict: &RoundVerdict) -> Applied {
         let name = &verdict.site;
         let site = self.active_site(name)?;
         let silence = self.round_result(at, site, verdict)?;
         self.expect_epoch(site, verdict.expected)?;
         match &verdict.finding {
-            Finding::RecorderLost { answers } => self.recorder_lost(at, name, answers, silence),
-            Finding::SiteDark { host } => self.site_dark(at, name, host.as_ref(), silence),
+            RoundFinding::RecorderLost { answers } => self.recorder_lost(at, name, answers, silence),
+            RoundFinding::SiteDark { host } => self.site_dark(at, name, host.as_ref(), silence),
         }
     }
 
     /// The result of the round. Fails unless it is open, belongs to this term, and a majority of the
     /// configured voters heard nothing.
-    fn round_result(&self, at: LogStamp, site: &Site, verdict: &Verdict) -> Result<RoundResult, Refusal> {
+    fn round_result(
+        &self,
+        at: LogStamp,
+        site: &SiteRecord,
+        verdict: &RoundVerdict,
+    ) -> Result<RoundResult, CommandRefusal> {
         let any_round = self.rules.injects(Mutant::StaleRound);
         let open = site.round.as_ref().filter(|open| open.round == verdict.round || any_round);
-        let open = open.ok_or(Refusal::RoundNotOpen(verdict.round))?;
+        let open = open.ok_or(CommandRefusal::RoundNotOpen(verdict.round))?;
         if open.term != at.term && !any_round {
-            return Err(Refusal::StaleTerm { round: open.round, opened: open.term, now: at.term });
+            return Err(CommandRefusal::StaleTerm { round: open.round, opened: open.term, now: at.term });
         }
         let mut said = self.valid_voters(open);
         if self.rules.injects(Mutant::ProposerCounts) {
@@ -114,7 +121,7 @@ impl State {
         let tallies = self.membership.count(&said);
         let one_is_enough = self.rules.injects(Mutant::OneVoteIsEnough) && !said.is_empty();
         if !self.membership.is_majority(&said) && !one_is_enough {
-            return Err(Refusal::NoMajority(tallies));
+            return Err(CommandRefusal::NoMajority(tallies));
         }
         Ok(RoundResult {
             round: open.round,
@@ -136,11 +143,11 @@ impl State {
         &mut self,
         at: LogStamp,
         name: &SiteId,
-        answers: &CameraAnswers,
+        answers: &CameraProbeResults,
         silence: RoundResult,
     ) -> Applied {
         if answers.site != *name || !answers.any_camera_answers() {
-            return Err(Refusal::NoCameraAnswers(name.clone()));
+            return Err(CommandRefusal::NoCameraAnswers(name.clone()));
         }
         let host = &answers.host;
         self.eligible_to_take_over(name, host)?;
@@ -159,11 +166,13 @@ impl State {
         silence: RoundResult,
     ) -> Applied {
         if self.frozen.contains(name) {
-            return Err(Refusal::Frozen(name.clone()));
+            return Err(CommandRefusal::Frozen(name.clone()));
         }
         match host {
             Some(host) => self.check_eligible(name, host)?,
-            None if self.active_site(name)?.has_acted_on(silence.round) => return Err(Refusal::NoChange),
+            None if self.active_site(name)?.has_acted_on(silence.round) => {
+                return Err(CommandRefusal::NoChange);
+            }
             None => {}
         }
         let site = self.active_site_mut(name)?;
@@ -179,17 +188,19 @@ impl State {
         let mut events = Vec::new();
         match host {
             Some(host) if site.is_armed() && site.authority.standby_host() == Some(host) => {
-                return Err(Refusal::NoChange);
+                return Err(CommandRefusal::NoChange);
             }
             Some(host) => {
                 let armed = AuthorityState::Standby { epoch, host: host.clone(), mode: StandbyMode::Armed };
                 events.push(change_stage(name, site, armed)?);
             }
-            None => events.push(Event::OperatorNeeded(Alert::NoStandbyFree { site: name.clone() })),
+            None => {
+                events.push(ControlEvent::OperatorNeeded(OperatorAlert::NoStandbyFree { site: name.clone() }))
+            }
         }
         let decision = Box::new(decision);
         site.last_decision = Some(decision.clone());
-        events.push(Event::StandbyArmed { site: name.clone(), host: host.cloned(), decision });
+        events.push(ControlEvent::StandbyArmed { site: name.clone(), host: host.cloned(), decision });
         Ok(events)
     }
 }

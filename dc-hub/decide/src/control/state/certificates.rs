@@ -2,10 +2,10 @@
 
 use wire::UnixMicros;
 
-use super::Site;
+use super::SiteRecord;
 use crate::control::certificate::{ConfigVersion, RestoreApproval};
 
-impl Site {
+impl SiteRecord {
     /// The version of the current configuration.
     pub fn config_version(&self) -> ConfigVersion {
         ConfigVersion { certificate: self.certificate, revision: self.revision }

@@ -3,19 +3,19 @@
 use wire::holds::Digest;
 use wire::proto;
 
-use super::{Site, State};
-use crate::control::hold::{HoldId, HoldOrder, HoldStage};
+use super::{ControlState, SiteRecord};
+use crate::control::hold::{HoldId, HoldSpec, HoldStage};
 
-impl Site {
+impl SiteRecord {
     /// Whether the site still has to confirm a hold or a release.
     pub fn has_unconfirmed_holds(&self) -> bool {
         !self.revoked && self.holds.values().any(|hold| hold.stage() != HoldStage::Confirmed)
     }
 }
 
-impl State {
+impl ControlState {
     /// The holds in force, as sent to the site.
-    pub fn holds_for_site(&self, site: &Site) -> proto::Holds {
+    pub fn holds_for_site(&self, site: &SiteRecord) -> proto::Holds {
         // A generation may have begun for this site alone.
         let generation = self.generation.max(site.epoch.generation);
         let in_force = site.holds.iter().filter(|(_, hold)| hold.is_in_force());
@@ -28,12 +28,12 @@ impl State {
     }
 
     /// The digest by which the site confirms its holds.
-    pub fn holds_digest(&self, site: &Site) -> Digest {
+    pub fn holds_digest(&self, site: &SiteRecord) -> Digest {
         Digest::of(&self.holds_for_site(site))
     }
 }
 
-fn to_proto(id: HoldId, order: &HoldOrder) -> proto::Hold {
+fn to_proto(id: HoldId, order: &HoldSpec) -> proto::Hold {
     proto::Hold {
         id: id.0,
         cameras: order.cameras.iter().map(|camera| camera.local().to_owned()).collect(),

@@ -1,7 +1,7 @@
 //! Which hosts may record for a site, and which ones probe its cameras.
 
-use super::{Site, State};
-use crate::control::hosts::Host;
+use super::{ControlState, SiteRecord};
+use crate::control::hosts::HostRecord;
 use crate::control::spec::HostKind;
 use crate::ids::{HostId, SiteId};
 
@@ -22,7 +22,7 @@ pub enum StandbyRejected {
     NeverStandby { host: HostId, site: SiteId },
 }
 
-impl State {
+impl ControlState {
     /// Checks whether `host` may deliver footage that it recorded as a standby of `site`. Past standbys may,
     /// too. `is` checks the kind of the host against its certificate.
     pub fn check_was_standby(
@@ -69,7 +69,7 @@ impl State {
         places.into_iter().chain(reserves).map(|(name, _)| name).collect()
     }
 
-    fn backup_prober_of(&self, name: &SiteId, site: &Site) -> Option<&HostId> {
+    fn backup_prober_of(&self, name: &SiteId, site: &SiteRecord) -> Option<&HostId> {
         if site.revoked {
             return None;
         }
@@ -77,7 +77,7 @@ impl State {
         let others = self.hosts.nodes().filter(|(id, host)| {
             !site.has_place_on(id) && self.ineligibility((name, site), (id, host)).is_none()
         });
-        let rank = |(id, host): &(&HostId, &Host)| {
+        let rank = |(id, host): &(&HostId, &HostRecord)| {
             let preferred = site.spec.prefer.iter().position(|preferred| preferred == *id);
             (home == Some(&host.spec.domain), preferred.unwrap_or(usize::MAX))
         };
@@ -85,6 +85,6 @@ impl State {
     }
 }
 
-fn has_place(site: &Site, host: &HostId) -> bool {
+fn has_place(site: &SiteRecord, host: &HostId) -> bool {
     !site.revoked && site.has_place_on(host)
 }

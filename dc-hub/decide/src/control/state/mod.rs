@@ -20,28 +20,28 @@ use super::command::{HandOverState, PlannedOutage};
 use super::decision::{AuthorityDecision, AuthorityReason};
 use super::drill::{Drill, DrillKind, DrillsAllowed, LastDrill};
 use super::hold::{Hold, HoldId};
-use super::hosts::{Host, Hosts};
+use super::hosts::{HostRecord, Hosts};
 use super::join::JoinRegistry;
-use super::membership::{Membership, Role};
-use super::person::Person;
-use super::spec::{CameraSpec, Load, SiteSpec, Tier};
+use super::membership::{Membership, NodeRole};
+use super::person::OperatorName;
+use super::spec::{CameraSpec, RecordingLoad, SiteSpec, StandbyTier};
 use super::stamp::LogStamp;
 use crate::authority::{AuthorityState, StandbyMode};
 use crate::detector::ObservedSilence;
-use crate::epoch::{Epoch, Generation, Round, Term};
+use crate::epoch::{Epoch, Generation, Term, VoteRound};
 use crate::ids::{CameraId, HostId, NodeId, SiteId};
-use crate::mutant::Rules;
+use crate::mutant::MutantSwitch;
 
-/// The control log's state. [`State::apply`] is the only way to change it.
+/// The control log's state. [`ControlState::apply`] is the only way to change it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct State {
+pub struct ControlState {
     pub(super) at: Option<LogStamp>,
     pub(super) generation: Generation,
     pub(super) membership: Membership,
     pub(super) nodes: BTreeMap<NodeId, NodeRecord>,
     // Copied for every log entry, so unchanged parts are shared.
     pub(super) hosts: Arc<Hosts>,
-    pub(super) sites: BTreeMap<SiteId, Arc<Site>>,
+    pub(super) sites: BTreeMap<SiteId, Arc<SiteRecord>>,
     #[serde(default)]
     pub(super) camera_catalogs: Arc<BTreeMap<SiteId, Arc<CatalogMirror>>>,
     pub(super) frozen: BTreeSet<SiteId>,
@@ -49,21 +49,21 @@ pub struct State {
     #[serde(default)]
     pub(super) accounts: Arc<Accounts>,
     #[serde(default)]
-    pub(super) lineage: Option<Lineage>,
+    pub(super) lineage: Option<ControlLogId>,
     #[serde(default)]
     pub(super) joins: Arc<JoinRegistry>,
     #[serde(skip)]
-    pub(super) rules: Rules,
+    pub(super) rules: MutantSwitch,
 }
 
 /// Identifies a control log. A log that was restored from a backup keeps its lineage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Lineage(pub u64);
+pub struct ControlLogId(pub u64);
 
 /// A hub node. Records are never removed, so that ids are not reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRecord {
-    pub role: Role,
+    pub role: NodeRole,
     /// It was removed from the voters. Its votes never count again.
     pub removed: bool,
 }
@@ -71,13 +71,13 @@ pub struct NodeRecord {
 impl NodeRecord {
     /// Whether it can keep vaults and run standbys.
     pub fn keeps_vaults(&self) -> bool {
-        self.role == Role::Full && !self.removed
+        self.role == NodeRole::Full && !self.removed
     }
 }
 
 /// A site and who records it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Site {
+pub struct SiteRecord {
     /// How it is to be treated.
     pub spec: SiteSpec,
     /// The revision of the site's present configuration; 0 before the first one.
@@ -109,7 +109,7 @@ pub struct Site {
     pub revoked: bool,
     /// Set while the site is out of service.
     #[serde(default)]
-    pub removed: Option<Removal>,
+    pub removed: Option<RemovedSite>,
     /// The last change of authority or arming of a standby.
     #[serde(rename = "why")]
     pub last_decision: Option<Box<AuthorityDecision>>,
@@ -151,7 +151,7 @@ pub struct Site {
     pub drills_allowed: DrillsAllowed,
     /// The load that is reserved for it on each host.
     #[serde(default)]
-    pub reserved: BTreeMap<HostId, Load>,
+    pub reserved: BTreeMap<HostId, RecordingLoad>,
     /// When the certificate was issued that its configuration came with.
     #[serde(default)]
     pub certificate: UnixMicros,
@@ -178,11 +178,11 @@ pub struct ExposedCameraPasswords {
 
 /// Details of a site that was taken out of service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Removal {
+pub struct RemovedSite {
     /// When, by the leader's wall clock.
     pub at: UnixMicros,
     /// The person who removed it.
-    pub by: Person,
+    pub by: OperatorName,
     pub reason: String,
 }
 
@@ -192,13 +192,13 @@ pub struct Failback {
     /// The log index of the command that began it. A standby that has applied it starts no further camera.
     pub index: u64,
     /// The person who asked, if it was one.
-    pub by: Option<Person>,
+    pub by: Option<OperatorName>,
 }
 
 /// An open vote on whether a recorder is silent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenRound {
-    pub round: Round,
+    pub round: VoteRound,
     /// The term in which it was opened.
     pub term: Term,
     pub holder: HostId,
@@ -213,7 +213,7 @@ impl OpenRound {
     }
 }
 
-impl Site {
+impl SiteRecord {
     /// The host that has authority over the recorder.
     pub fn holder(&self) -> &HostId {
         self.authority.delegated_to().unwrap_or(&self.spec.home)
@@ -230,7 +230,7 @@ impl Site {
     }
 
     /// Whether the result of this round was acted on already.
-    pub fn has_acted_on(&self, round: Round) -> bool {
+    pub fn has_acted_on(&self, round: VoteRound) -> bool {
         let ground = self.last_decision.as_ref().map(|why| &why.reason);
         matches!(ground, Some(AuthorityReason::RecorderSilent(silence)) if silence.round == round)
     }
@@ -245,7 +245,7 @@ impl Site {
     /// standby does.
     pub fn wants_recorded_by(&self, host: &HostId) -> bool {
         let stands_by = self.placement.as_ref() == Some(host) && !self.revoked;
-        let always = self.spec.tier == Tier::Hot || !self.assisted.is_empty();
+        let always = self.spec.tier == StandbyTier::Hot || !self.assisted.is_empty();
         self.wants_colocated_recording() || (stands_by && always)
     }
 
@@ -271,20 +271,20 @@ impl Site {
     }
 }
 
-impl State {
+impl ControlState {
     /// The initial state of a new log with these nodes.
-    pub fn founded_by(nodes: impl IntoIterator<Item = (NodeId, Role)>) -> Self {
+    pub fn founded_by(nodes: impl IntoIterator<Item = (NodeId, NodeRole)>) -> Self {
         let nodes = nodes.into_iter().map(|(id, role)| (id, NodeRecord { role, removed: false })).collect();
         Self { nodes, ..Self::default() }
     }
 
     /// Sets the log's lineage, unless it has one.
-    pub fn set_lineage(&mut self, lineage: Lineage) {
+    pub fn set_lineage(&mut self, lineage: ControlLogId) {
         self.lineage.get_or_insert(lineage);
     }
 
     /// `None` before the log was founded.
-    pub fn lineage(&self) -> Option<Lineage> {
+    pub fn lineage(&self) -> Option<ControlLogId> {
         self.lineage
     }
 
@@ -298,15 +298,15 @@ impl State {
         &self.nodes
     }
 
-    pub fn hosts(&self) -> &BTreeMap<HostId, Host> {
+    pub fn hosts(&self) -> &BTreeMap<HostId, HostRecord> {
         &self.hosts
     }
 
-    pub fn sites(&self) -> &BTreeMap<SiteId, Arc<Site>> {
+    pub fn sites(&self) -> &BTreeMap<SiteId, Arc<SiteRecord>> {
         &self.sites
     }
 
-    pub fn site(&self, site: &SiteId) -> Option<&Site> {
+    pub fn site(&self, site: &SiteId) -> Option<&SiteRecord> {
         self.sites.get(site).map(Arc::as_ref)
     }
 
@@ -353,7 +353,7 @@ impl State {
     }
 
     /// The same state with a rule switched off, for the simulator.
-    pub fn with_rules(self, rules: Rules) -> Self {
+    pub fn with_rules(self, rules: MutantSwitch) -> Self {
         Self { rules, ..self }
     }
 }

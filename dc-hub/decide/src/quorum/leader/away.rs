@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use super::{Leader, Proposals, SiteView};
 use crate::authority::{AuthorityStage, AuthorityState};
-use crate::control::{Command, FailbackCompletion, FailbackPolicy, Person};
+use crate::control::{ControlCommand, FailbackCompletion, FailbackPolicy, OperatorName};
 use crate::ids::CameraId;
 use crate::quorum::retry::ProposalKind;
-use crate::quorum::verdict::{Facts, SiteVerdict};
+use crate::quorum::verdict::{SiteVerdict, VerdictInputs};
 
 impl Leader {
     pub(super) fn evaluate_away(
         &mut self,
         look: &SiteView<'_>,
         line: SiteVerdict,
-        facts: &Facts,
+        facts: &VerdictInputs,
         says: &mut Proposals<'_>,
     ) {
         if line == SiteVerdict::Abstain {
@@ -58,17 +58,17 @@ impl Leader {
 
     fn heal(&mut self, look: &SiteView<'_>, says: &mut Proposals<'_>) {
         let (site, expected) = (look.name.clone(), look.site.epoch);
-        says.propose(look.name, ProposalKind::Stage, || Command::MarkHealing { site, expected });
+        says.propose(look.name, ProposalKind::Stage, || ControlCommand::MarkHealing { site, expected });
     }
 
     fn relapse(&mut self, look: &SiteView<'_>, says: &mut Proposals<'_>) {
         let (site, expected) = (look.name.clone(), look.site.epoch);
-        says.propose(look.name, ProposalKind::Stage, || Command::MarkRelapsed { site, expected });
+        says.propose(look.name, ProposalKind::Stage, || ControlCommand::MarkRelapsed { site, expected });
     }
 
-    fn begin_failback(&mut self, look: &SiteView<'_>, says: &mut Proposals<'_>, by: Option<Person>) {
+    fn begin_failback(&mut self, look: &SiteView<'_>, says: &mut Proposals<'_>, by: Option<OperatorName>) {
         let (site, expected) = (look.name.clone(), look.site.epoch);
-        says.propose(look.name, ProposalKind::Stage, || Command::BeginFailback { site, expected, by });
+        says.propose(look.name, ProposalKind::Stage, || ControlCommand::BeginFailback { site, expected, by });
     }
 
     /// Returns authority once both have recorded in parallel for long enough, or at once if the standby has
@@ -87,9 +87,9 @@ impl Leader {
             return;
         }
         let index = look.site.failback.as_ref().map_or(u64::MAX, |giving| giving.index);
-        let told = look.holder.applied_index() >= index
+        let informed = look.holder.applied_index() >= index
             && look.holder.is_fresh(look.now, &look.watch.settings.timers);
-        if !told {
+        if !informed {
             return;
         }
         let overlap = self.overlaps.entry(look.name.clone()).or_default();
@@ -110,7 +110,7 @@ impl Leader {
     ) {
         let (site, expected) = (look.name.clone(), look.site.epoch);
         says.propose(look.name, ProposalKind::CompleteFailback, || {
-            Command::CompleteFailback(FailbackCompletion {
+            ControlCommand::CompleteFailback(FailbackCompletion {
                 site,
                 expected,
                 standby_cameras,

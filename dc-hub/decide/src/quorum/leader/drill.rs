@@ -5,7 +5,7 @@
 
 use super::{Leader, Proposals, SiteView};
 use crate::authority::AuthorityState;
-use crate::control::{Command, DrillKind};
+use crate::control::{ControlCommand, DrillKind};
 use crate::quorum::retry::ProposalKind;
 
 impl Leader {
@@ -20,7 +20,7 @@ impl Leader {
                 || look.now.since(known.started) >= drill.order.length
                 || look.nobody_can_take_over()
             {
-                says.propose(look.name, ProposalKind::Drill, || Command::EndSimulatedFailure {
+                says.propose(look.name, ProposalKind::Drill, || ControlCommand::EndSimulatedFailure {
                     site,
                     drill: index,
                     by: None,
@@ -32,7 +32,10 @@ impl Leader {
         let limit = if look.is_home_recording() { settings.drill_return_max } else { settings.drill_grace };
         let home = look.site.authority == AuthorityState::Home && look.is_home_recording();
         if home || look.now.since(over) >= limit {
-            says.propose(look.name, ProposalKind::Drill, || Command::FinishDrill { site, drill: index });
+            says.propose(look.name, ProposalKind::Drill, || ControlCommand::FinishDrill {
+                site,
+                drill: index,
+            });
         }
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::{Leader, Proposals, SiteView};
-use crate::control::{Command, HandOverState};
+use crate::control::{ControlCommand, HandOverState};
 use crate::ids::CameraId;
 use crate::quorum::retry::ProposalKind;
 
@@ -37,7 +37,7 @@ impl Leader {
         }
         if cameras != *before {
             let (site, expected) = (look.name.clone(), look.site.epoch);
-            says.propose(look.name, ProposalKind::HandOver, || Command::HandOverCameras {
+            says.propose(look.name, ProposalKind::HandOver, || ControlCommand::HandOverCameras {
                 site,
                 expected,
                 cameras,

@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 
 use super::{Leader, Proposals, SiteView};
-use crate::control::{Command, Finding, TakeoverReason, Verdict};
-use crate::epoch::Round;
+use crate::control::{ControlCommand, RoundFinding, RoundVerdict, TakeoverReason};
+use crate::epoch::VoteRound;
 use crate::ids::{CameraId, SiteId};
 use crate::quorum::retry::ProposalKind;
-use crate::quorum::verdict::{Facts, HeardBy, SiteVerdict};
+use crate::quorum::verdict::{HeardBy, SiteVerdict, VerdictInputs};
 use crate::time::BootInstant;
 
 impl Leader {
@@ -16,7 +16,7 @@ impl Leader {
         &mut self,
         look: &SiteView<'_>,
         line: SiteVerdict,
-        facts: &Facts,
+        facts: &VerdictInputs,
         says: &mut Proposals<'_>,
     ) {
         match line {
@@ -39,14 +39,19 @@ impl Leader {
 
     /// Opens a round if this or another node has heard nothing for long enough, and no round of this term is
     /// open.
-    pub(super) fn open_round(&mut self, look: &SiteView<'_>, facts: &Facts, says: &mut Proposals<'_>) {
+    pub(super) fn open_round(
+        &mut self,
+        look: &SiteView<'_>,
+        facts: &VerdictInputs,
+        says: &mut Proposals<'_>,
+    ) {
         let (timers, tick) = (&look.watch.settings.timers, look.watch.settings.check_interval);
         let hinted = self.hinted_silent.get(look.name).is_some_and(|at| look.now.since(*at) <= 2 * tick);
         let silent = hinted || look.holder.observed_silence(look.now, timers).is_some();
         if facts.round.is_some() || !silent || facts.is_restarting() {
             return;
         }
-        says.propose(look.name, ProposalKind::OpenRound, || Command::OpenRound {
+        says.propose(look.name, ProposalKind::OpenRound, || ControlCommand::OpenRound {
             site: look.name.clone(),
             holder: facts.holder.clone(),
             answers: facts.answers.clone(),
@@ -54,16 +59,16 @@ impl Leader {
     }
 
     /// The recorder is lost: the candidate host takes over.
-    pub(super) fn activate(&mut self, look: &SiteView<'_>, facts: &Facts, says: &mut Proposals<'_>) {
+    pub(super) fn activate(&mut self, look: &SiteView<'_>, facts: &VerdictInputs, says: &mut Proposals<'_>) {
         let (Some(round), Some(answers)) = (facts.round, facts.answers.clone()) else { return };
         if look.state.check_eligible(look.name, &answers.host).is_err() {
             return;
         }
-        self.verdict(look, round, Finding::RecorderLost { answers }, says);
+        self.verdict(look, round, RoundFinding::RecorderLost { answers }, says);
     }
 
     /// The site can't be reached: arms the candidate host, unless many sites fell silent at once.
-    fn arm(&mut self, look: &SiteView<'_>, facts: &Facts, says: &mut Proposals<'_>) {
+    fn arm(&mut self, look: &SiteView<'_>, facts: &VerdictInputs, says: &mut Proposals<'_>) {
         let Some(round) = facts.round else { return };
         let done = match look.site.candidate() {
             Some(host) => look.site.authority.standby_host() == Some(host),
@@ -74,12 +79,18 @@ impl Leader {
         }
         let host =
             look.site.candidate().filter(|host| look.state.check_eligible(look.name, host).is_ok()).cloned();
-        self.verdict(look, round, Finding::SiteDark { host }, says);
+        self.verdict(look, round, RoundFinding::SiteDark { host }, says);
     }
 
-    fn verdict(&self, look: &SiteView<'_>, round: Round, finding: Finding, says: &mut Proposals<'_>) {
+    fn verdict(
+        &self,
+        look: &SiteView<'_>,
+        round: VoteRound,
+        finding: RoundFinding,
+        says: &mut Proposals<'_>,
+    ) {
         says.propose(look.name, ProposalKind::Verdict, || {
-            Command::Verdict(Verdict {
+            ControlCommand::Verdict(RoundVerdict {
                 site: look.name.clone(),
                 round,
                 expected: look.site.epoch,
@@ -110,7 +121,7 @@ impl Leader {
         let with_it = silent.iter().filter(|(_, at)| settings.correlation.together(*at, pivot));
         let dark = with_it.filter(|(site, _)| self.is_dark(look, site));
         let sites: BTreeSet<SiteId> = dark.map(|(site, _)| (*site).clone()).collect();
-        says.propose(look.name, ProposalKind::Freeze, || Command::Freeze { sites, total_sites });
+        says.propose(look.name, ProposalKind::Freeze, || ControlCommand::Freeze { sites, total_sites });
         true
     }
 
@@ -132,16 +143,16 @@ impl Leader {
 
     fn unfreeze(&mut self, look: &SiteView<'_>, says: &mut Proposals<'_>) {
         let sites = BTreeSet::from([look.name.clone()]);
-        says.propose(look.name, ProposalKind::Unfreeze, || Command::Unfreeze { sites, by: None });
+        says.propose(look.name, ProposalKind::Unfreeze, || ControlCommand::Unfreeze { sites, by: None });
     }
 
     /// Planned outage: the standby takes over if cameras answer it.
-    fn take_over(&mut self, look: &SiteView<'_>, facts: &Facts, says: &mut Proposals<'_>) {
+    fn take_over(&mut self, look: &SiteView<'_>, facts: &VerdictInputs, says: &mut Proposals<'_>) {
         let Some(answers) = &facts.answers else { return };
         if facts.abstain_reason.is_some() || look.state.check_eligible(look.name, &answers.host).is_err() {
             return;
         }
-        says.propose(look.name, ProposalKind::TakeOver, || Command::TakeOver {
+        says.propose(look.name, ProposalKind::TakeOver, || ControlCommand::TakeOver {
             site: look.name.clone(),
             expected: look.site.epoch,
             host: answers.host.clone(),
@@ -163,6 +174,6 @@ impl Leader {
         }
         let cameras = if more { stalled.union(helped).cloned().collect() } else { stalled.clone() };
         let site = look.name.clone();
-        says.propose(look.name, ProposalKind::Assist, || Command::AssistCameras { site, cameras });
+        says.propose(look.name, ProposalKind::Assist, || ControlCommand::AssistCameras { site, cameras });
     }
 }

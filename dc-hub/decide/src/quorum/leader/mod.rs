@@ -14,14 +14,14 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use rand::RngCore;
 use rand::rngs::SmallRng;
 
-use super::output::{Hint, Output, VerdictReport};
+use super::output::{LeaderHint, QuorumAction, VerdictReport};
 use super::retry::{ProposalKind, Retry};
-use super::verdict::{Facts, HeardBy, SiteVerdict};
+use super::verdict::{HeardBy, SiteVerdict, VerdictInputs};
 use super::watch::{HeardReport, SiteWatch, Watch};
-use crate::control::{Command, HostKind, OpenRound, PlannedOutage, Site, State};
-use crate::detector::Detector;
+use crate::control::{ControlCommand, ControlState, HostKind, OpenRound, PlannedOutage, SiteRecord};
+use crate::detector::FailureDetector;
 use crate::epoch::Term;
-use crate::evidence::CameraAnswer;
+use crate::evidence::CameraProbeResult;
 use crate::heartbeat::Goodbye;
 use crate::ids::{CameraId, HostId, NodeId, SiteId};
 use crate::time::BootInstant;
@@ -52,26 +52,26 @@ pub(super) struct Leader {
 struct SiteView<'a> {
     now: BootInstant,
     name: &'a SiteId,
-    site: &'a Site,
-    state: &'a State,
+    site: &'a SiteRecord,
+    state: &'a ControlState,
     watch: &'a Watch,
     watched: &'a SiteWatch,
     /// The detector of the recorder that has authority.
-    holder: &'a Detector,
+    holder: &'a FailureDetector,
 }
 
 struct Proposals<'a> {
     now: BootInstant,
     watch: &'a Watch,
     retry: &'a mut Retry,
-    out: Vec<Output>,
+    out: Vec<QuorumAction>,
 }
 
 impl Proposals<'_> {
     /// Proposes a command, unless one of this kind was proposed a moment ago.
-    fn propose(&mut self, site: &SiteId, wish: ProposalKind, command: impl FnOnce() -> Command) {
-        if self.retry.claim(self.now, self.watch.settings.retry_interval, site, wish) {
-            self.out.push(Output::Propose(command()));
+    fn propose(&mut self, site: &SiteId, proposal: ProposalKind, command: impl FnOnce() -> ControlCommand) {
+        if self.retry.claim(self.now, self.watch.settings.retry_interval, site, proposal) {
+            self.out.push(QuorumAction::Propose(command()));
         }
     }
 }
@@ -97,8 +97,14 @@ impl Leader {
     }
 
     /// Another node reported a silent recorder.
-    pub(super) fn handle_hint(&mut self, now: BootInstant, from: NodeId, hint: &Hint, watch: &mut Watch) {
-        let Hint::Silent { site, .. } = hint;
+    pub(super) fn handle_hint(
+        &mut self,
+        now: BootInstant,
+        from: NodeId,
+        hint: &LeaderHint,
+        watch: &mut Watch,
+    ) {
+        let LeaderHint::Silent { site, .. } = hint;
         let Some(known) = watch.sites.get_mut(site) else { return };
         if from != self.me {
             self.hinted_silent.insert(site.clone(), now);
@@ -112,11 +118,11 @@ impl Leader {
     pub(super) fn evaluate(
         &mut self,
         now: BootInstant,
-        (name, site): (&SiteId, &Site),
-        state: &State,
+        (name, site): (&SiteId, &SiteRecord),
+        state: &ControlState,
         watch: &Watch,
         retry: &mut Retry,
-        out: &mut Vec<Output>,
+        out: &mut Vec<QuorumAction>,
     ) {
         let Some(watched) = watch.sites.get(name).filter(|_| !site.revoked) else { return };
         let Some(holder) = watched.detector(site.holder()) else { return };
@@ -131,7 +137,7 @@ impl Leader {
             return;
         }
         let facts = self.facts(&look);
-        let verdict = super::verdict::judge(&facts);
+        let verdict = super::verdict::site_verdict(&facts);
         if site.is_away() {
             self.evaluate_away(&look, verdict, &facts, &mut says);
         } else {
@@ -139,7 +145,7 @@ impl Leader {
         }
         if self.last_verdicts.get(name) != Some(&verdict) {
             self.last_verdicts.insert(name.clone(), verdict);
-            says.out.push(Output::VerdictChanged(Box::new(VerdictReport {
+            says.out.push(QuorumAction::VerdictChanged(Box::new(VerdictReport {
                 site: name.clone(),
                 verdict,
                 facts,
@@ -152,10 +158,10 @@ impl Leader {
     pub(super) fn assign_all_standbys(
         &mut self,
         now: BootInstant,
-        state: &State,
+        state: &ControlState,
         watch: &Watch,
         retry: &mut Retry,
-        out: &mut VecDeque<Output>,
+        out: &mut VecDeque<QuorumAction>,
     ) {
         let mut says = Proposals { now, watch, retry, out: Vec::new() };
         self.assign_standbys(state, &mut says);
@@ -178,7 +184,7 @@ impl Leader {
     }
 
     /// Collects the facts that a verdict is based on.
-    fn facts(&self, look: &SiteView<'_>) -> Facts {
+    fn facts(&self, look: &SiteView<'_>) -> VerdictInputs {
         let SiteView { now, site, state, watch, holder, .. } = *look;
         let timers = &watch.settings.timers;
         // Rounds of earlier terms don't count.
@@ -187,15 +193,15 @@ impl Leader {
         let candidate = site.candidate();
         let answers = holder.answers(now, timers).filter(|answers| Some(&answers.host) == candidate).cloned();
         let counts = |node: &&NodeId| state.nodes().get(node).is_some_and(|node| !node.removed);
-        let said = votes.keys().filter(counts).copied().collect();
-        Facts {
+        let voted = votes.keys().filter(counts).copied().collect();
+        VerdictInputs {
             holder: site.holder().clone(),
             planned_outage: if site.is_away() { None } else { site.planned_outage.clone() },
             abstain_reason: watch.fitness.abstain_reason(now),
             heard_by: self.hearing(look),
             stalled: look.stalled(),
             round: round.map(|open| open.round),
-            tallies: if round.is_some() { state.membership().count(&said) } else { Vec::new() },
+            tallies: if round.is_some() { state.membership().count(&voted) } else { Vec::new() },
             candidate_silent: candidate
                 .and_then(|host| voter_on(state, host))
                 .is_none_or(|node| votes.contains_key(&node)),
@@ -227,7 +233,7 @@ impl Leader {
     }
 
     /// The open round, if it belongs to this term.
-    fn round<'a>(&self, site: &'a Site) -> Option<&'a OpenRound> {
+    fn round<'a>(&self, site: &'a SiteRecord) -> Option<&'a OpenRound> {
         site.round.as_ref().filter(|open| open.term == self.term)
     }
 
@@ -251,7 +257,7 @@ impl Leader {
         };
         if over {
             let site = look.name.clone();
-            says.propose(look.name, ProposalKind::PlannedOutage, || Command::SetPlannedOutage {
+            says.propose(look.name, ProposalKind::PlannedOutage, || ControlCommand::SetPlannedOutage {
                 site,
                 plan: None,
             });
@@ -262,7 +268,7 @@ impl Leader {
     fn raise_epoch(&mut self, look: &SiteView<'_>, says: &mut Proposals<'_>) {
         let Some(epoch) = look.watched.foreign_epoch.filter(|shown| *shown > look.site.epoch) else { return };
         let (site, salt) = (look.name.clone(), self.random.next_u64());
-        says.propose(look.name, ProposalKind::ForeignEpoch, || Command::ReportForeignEpoch {
+        says.propose(look.name, ProposalKind::ForeignEpoch, || ControlCommand::ReportForeignEpoch {
             site,
             epoch,
             salt,
@@ -271,7 +277,7 @@ impl Leader {
 }
 
 /// The node on this host, if its vote counts.
-fn voter_on(state: &State, host: &HostId) -> Option<NodeId> {
+fn voter_on(state: &ControlState, host: &HostId) -> Option<NodeId> {
     let HostKind::Node(node) = state.hosts().get(host)?.spec.kind else { return None };
     let counts =
         state.membership().contains(node) && state.nodes().get(&node).is_some_and(|node| !node.removed);
@@ -289,7 +295,7 @@ impl SiteView<'_> {
         }
         let answers = self.watched.home.answers(now, timers);
         let busy = |camera: &CameraId| {
-            answers.is_some_and(|answers| answers.cameras.get(camera) == Some(&CameraAnswer::Busy))
+            answers.is_some_and(|answers| answers.cameras.get(camera) == Some(&CameraProbeResult::Busy))
         };
         let one_session =
             |camera: &CameraId| self.site.cameras.get(camera).is_some_and(|spec| spec.single_session);

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use wire::OriginId;
 
 use crate::control::{CameraSpec, OVERLAP_KEYFRAMES};
-use crate::detector::Detector;
+use crate::detector::FailureDetector;
 use crate::ids::CameraId;
 
 /// The overlap of one site with its standby.
@@ -32,7 +32,7 @@ impl Counts {
 
 impl Overlap {
     /// Applies the last heartbeats of both.
-    pub(super) fn update(&mut self, home: &Detector, away: &Detector) {
+    pub(super) fn update(&mut self, home: &FailureDetector, away: &FailureDetector) {
         let runs = home.origin().zip(away.origin());
         if self.runs != runs {
             (self.runs, self.cameras) = (runs, BTreeMap::new());

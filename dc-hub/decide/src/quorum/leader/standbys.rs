@@ -1,7 +1,7 @@
 //! Assigns a standby host to every site that needs one.
 
 use super::{Leader, Proposals, SiteView};
-use crate::control::{Command, Site, State};
+use crate::control::{ControlCommand, ControlState, SiteRecord};
 use crate::ids::HostId;
 use crate::quorum::retry::ProposalKind;
 use crate::standby::admission::{free_capacity, placement_request, reserved_by_host, wants_standby};
@@ -31,7 +31,10 @@ impl Leader {
         }
         if mute || look.state.ineligible(look.name, host).is_some() {
             let (site, host) = (look.name.clone(), self.ready_backup(look));
-            says.propose(look.name, ProposalKind::AssignStandby, || Command::AssignStandby { site, host });
+            says.propose(look.name, ProposalKind::AssignStandby, || ControlCommand::AssignStandby {
+                site,
+                host,
+            });
         }
     }
 
@@ -45,7 +48,7 @@ impl Leader {
     }
 
     /// Assigns hosts to sites without a standby, and moves sites whose host has too little capacity.
-    pub(super) fn assign_standbys(&mut self, state: &State, says: &mut Proposals<'_>) {
+    pub(super) fn assign_standbys(&mut self, state: &ControlState, says: &mut Proposals<'_>) {
         let now = says.now;
         let again = says.watch.settings.host_retry_after;
         let reports = &says.watch.reports;
@@ -64,7 +67,7 @@ impl Leader {
             let host = plan.placed.get(&need.site).cloned();
             if host != need.current {
                 let site = need.site.clone();
-                says.propose(&need.site, ProposalKind::AssignStandby, || Command::AssignStandby {
+                says.propose(&need.site, ProposalKind::AssignStandby, || ControlCommand::AssignStandby {
                     site,
                     host,
                 });
@@ -74,8 +77,8 @@ impl Leader {
 }
 
 /// Whether any host has less capacity than is reserved on it, after its capacity was reduced.
-fn any_host_overcommitted(state: &State) -> bool {
-    let reserved = reserved_by_host(state, Site::candidate);
+fn any_host_overcommitted(state: &ControlState) -> bool {
+    let reserved = reserved_by_host(state, SiteRecord::candidate);
     let at_work = reserved_by_host(state, |site| site.authority.delegated_to());
     reserved.into_iter().any(|(host, load)| {
         let taken = load + at_work.get(host).copied().unwrap_or_default();

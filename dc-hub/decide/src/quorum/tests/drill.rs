@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::authority::AuthorityStage;
-use crate::control::{Command, DrillKind, DrillOrder};
+use crate::control::{ControlCommand, DrillKind, DrillSpec};
 use crate::fixtures::{home, hub, ms, secs, site};
 use crate::quorum::SiteVerdict;
 
@@ -11,8 +11,8 @@ fn begin(world: &mut World, kind: DrillKind) {
 }
 
 fn begin_as(world: &mut World, kind: DrillKind, shadow: bool) {
-    let order = DrillOrder { id: "drill-1".into(), kind, shadow, length: secs(30), by: "ada".into() };
-    world.commit(Command::BeginDrill { site: site(1), order });
+    let order = DrillSpec { id: "drill-1".into(), kind, shadow, length: secs(30), by: "ada".into() };
+    world.commit(ControlCommand::BeginDrill { site: site(1), order });
 }
 
 fn drilled(world: &World) -> bool {
@@ -42,7 +42,7 @@ fn a_link_drill_activates_no_standby_and_the_site_recovers() {
         let mut world = World::new(1, 2);
         begin(&mut world, kind);
         world.until(secs(25), |world| world.stage(1) == AuthorityStage::Armed);
-        assert_eq!(world.told.get(&1), Some(&SiteVerdict::SiteDark));
+        assert_eq!(world.last_verdicts.get(&1), Some(&SiteVerdict::SiteDark));
         world.until(secs(20), |world| world.stage(1) == AuthorityStage::Home);
         world.until(secs(5), |world| !drilled(world));
         world.pass(secs(60));

@@ -7,7 +7,9 @@ use wire::UnixMicros;
 
 use super::*;
 use crate::authority::AuthorityStage;
-use crate::control::{Command, FailbackPolicy, HandOverState, PlannedOutage, SiteSpec, TakeoverReason};
+use crate::control::{
+    ControlCommand, FailbackPolicy, HandOverState, PlannedOutage, SiteSpec, TakeoverReason,
+};
 use crate::fixtures::{Log, camera, home, hub, ms, origin, secs, site, site_spec};
 use crate::heartbeat::Goodbye;
 
@@ -89,7 +91,7 @@ fn cameras_with_one_session_come_home_too() {
     let mut log = Log::fleet(1);
     let mut cameras = log.state.site(&site(1)).unwrap().cameras.clone();
     cameras.values_mut().for_each(|camera| camera.single_session = true);
-    log.must(Command::SetSiteConfig {
+    log.must(ControlCommand::SetSiteConfig {
         site: site(1),
         revision: 2,
         cameras,
@@ -112,7 +114,7 @@ fn cameras_that_turn_out_to_serve_one_client_come_home_too() {
         let mut log = Log::fleet(1);
         if !automatic {
             let spec = SiteSpec { failback: FailbackPolicy::Manual, ..site_spec(1) };
-            log.must(Command::SetSite { site: site(1), spec });
+            log.must(ControlCommand::SetSite { site: site(1), spec });
         }
         let mut world = World::with(log, 13);
         let place = world.places.get_mut(&1).unwrap();
@@ -122,7 +124,7 @@ fn cameras_that_turn_out_to_serve_one_client_come_home_too() {
         world.until(secs(20), |world| world.stage(1) == AuthorityStage::Healing);
         if !automatic {
             let expected = world.log.epoch(1);
-            world.commit(Command::BeginFailback { site: site(1), expected, by: Some("ada".into()) });
+            world.commit(ControlCommand::BeginFailback { site: site(1), expected, by: Some("ada".into()) });
         }
         let took = world.until(secs(1_000), |world| world.stage(1) == AuthorityStage::Home);
         let expected = if automatic { secs(600)..secs(640) } else { secs(60)..secs(120) };
@@ -168,7 +170,7 @@ fn maintenance_moves_recording_beforehand_and_back_when_it_is_over() {
     let mut world = World::new(1, 9);
     let until = UnixMicros(i64::try_from((world.now + secs(3_600)).0).unwrap());
     let plan = Some(PlannedOutage::Maintenance { until, by: "ada".into() });
-    world.commit(Command::SetPlannedOutage { site: site(1), plan });
+    world.commit(ControlCommand::SetPlannedOutage { site: site(1), plan });
     let took = world.until(secs(10), |world| world.stage(1) == AuthorityStage::Recording);
     assert!(took <= secs(2), "{took:?}");
     world.pass(secs(3_000));
@@ -183,11 +185,11 @@ fn a_manual_takeover_lasts_until_a_manual_failback() {
     let mut world = World::new(1, 10);
     let reason = TakeoverReason::Person { by: "ada".into(), reason: "drill".into() };
     let expected = world.log.epoch(1);
-    world.commit(Command::TakeOver { site: site(1), expected, host: hub(2), reason });
+    world.commit(ControlCommand::TakeOver { site: site(1), expected, host: hub(2), reason });
     world.pass(secs(3_600));
     assert_eq!((world.stage(1), world.holder(1)), (AuthorityStage::Healing, hub(2)));
     let expected = world.log.epoch(1);
-    world.commit(Command::BeginFailback { site: site(1), expected, by: Some("ada".into()) });
+    world.commit(ControlCommand::BeginFailback { site: site(1), expected, by: Some("ada".into()) });
     let took = world.until(secs(30), |world| world.stage(1) == AuthorityStage::Home);
     assert!(took <= secs(5), "{took:?}");
 }
@@ -195,7 +197,7 @@ fn a_manual_takeover_lasts_until_a_manual_failback() {
 #[test]
 fn manual_failback_stays_manual_when_the_standby_moves() {
     let mut log = Log::fleet(1);
-    log.must(Command::SetSite {
+    log.must(ControlCommand::SetSite {
         site: site(1),
         spec: SiteSpec { failback: FailbackPolicy::Manual, ..site_spec(1) },
     });

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::*;
 use crate::authority::AuthorityStage;
-use crate::control::{BitsPerSecond, CameraSpec, Command, Event, HostKind};
+use crate::control::{BitsPerSecond, CameraSpec, ControlCommand, ControlEvent, HostKind};
 use crate::fixtures::{Log, camera, camera_spec, host_spec, hub, secs, site};
 use crate::ids::{CameraId, NodeId};
 
@@ -12,19 +12,22 @@ use crate::ids::{CameraId, NodeId};
 fn full_hub() -> Log {
     let mut log = Log::fleet(9);
     for n in 4..=9 {
-        log.must(Command::AssignStandby { site: site(n), host: Some(hub(n.div_ceil(3))) });
+        log.must(ControlCommand::AssignStandby { site: site(n), host: Some(hub(n.div_ceil(3))) });
     }
     for n in 1..=3 {
-        log.must(Command::SetHost { host: hub(n), spec: host_spec(HostKind::Node(NodeId(n)), "dc", 6) });
+        log.must(ControlCommand::SetHost {
+            host: hub(n),
+            spec: host_spec(HostKind::Node(NodeId(n)), "dc", 6),
+        });
     }
     log
 }
 
-fn grown(n: u64, revision: u64, cameras: u64, main_rate: BitsPerSecond) -> Command {
+fn grown(n: u64, revision: u64, cameras: u64, main_rate: BitsPerSecond) -> ControlCommand {
     let spec = CameraSpec { main_rate, ..camera_spec() };
     let cameras: BTreeMap<CameraId, CameraSpec> =
         (1..=cameras).map(|c| (camera(&site(n), c), spec)).collect();
-    Command::SetSiteConfig {
+    ControlCommand::SetSiteConfig {
         site: site(n),
         revision,
         cameras,
@@ -40,7 +43,7 @@ fn a_site_that_grows_loses_its_own_place_and_no_other() {
         let before = world.events.len();
         world.commit(grown(1, 2, cameras, rate));
         world.pass(secs(30));
-        let moved = |(_, event): &&(_, Event)| matches!(event, Event::StandbyAssigned { site: name, .. } if *name != site(1));
+        let moved = |(_, event): &&(_, ControlEvent)| matches!(event, ControlEvent::StandbyAssigned { site: name, .. } if *name != site(1));
         assert_eq!(world.events[before..].iter().find(moved), None, "{cameras} cameras");
         assert_eq!(world.log.state.site(&site(1)).unwrap().placement, None);
         for n in [2, 3] {
@@ -55,7 +58,7 @@ fn a_site_that_grows_loses_its_own_place_and_no_other() {
 #[test]
 fn a_site_that_grows_moves_to_a_host_with_room() {
     let mut log = full_hub();
-    log.must(Command::SetHost { host: hub(3), spec: host_spec(HostKind::Node(NodeId(3)), "dc", 20) });
+    log.must(ControlCommand::SetHost { host: hub(3), spec: host_spec(HostKind::Node(NodeId(3)), "dc", 20) });
     let mut world = World::with(log, 2);
     world.commit(grown(1, 2, 6, camera_spec().main_rate));
     world.until(secs(5), |world| world.log.state.site(&site(1)).unwrap().placement == Some(hub(3)));

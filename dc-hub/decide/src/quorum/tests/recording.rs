@@ -8,27 +8,27 @@ use rand::Rng;
 use super::*;
 use crate::BootInstant;
 use crate::authority::AuthorityStage;
-use crate::control::{Command, DrillKind, DrillOrder, SiteSpec, Tier};
+use crate::control::{ControlCommand, DrillKind, DrillSpec, SiteSpec, StandbyTier};
 use crate::fixtures::{camera, hub, ms, origin, secs, site, site_spec};
 use crate::heartbeat::Goodbye;
-use crate::recording::{Cause, NoStandby, RecordedBy};
+use crate::recording::{NoStandbyReason, OutageCause, RecordedBy};
 
 /// Whatever happens, it is known after this.
 const KNOWN_WITHIN: Duration = Duration::from_secs(10);
 
-fn not_recorded(recorded: &RecordedBy) -> Option<(Cause, NoStandby)> {
+fn not_recorded(recorded: &RecordedBy) -> Option<(OutageCause, NoStandbyReason)> {
     match recorded {
         RecordedBy::Nobody(why) => Some((why.cause, why.standby.clone())),
         _ => None,
     }
 }
 
-fn set_tier(world: &mut World, tier: Tier) {
-    world.commit(Command::SetSite { site: site(1), spec: SiteSpec { tier, ..site_spec(1) } });
-    if tier == Tier::None {
+fn set_tier(world: &mut World, tier: StandbyTier) {
+    world.commit(ControlCommand::SetSite { site: site(1), spec: SiteSpec { tier, ..site_spec(1) } });
+    if tier == StandbyTier::None {
         // A site without a standby doesn't register its cameras.
         let (cameras, certificate) = (BTreeMap::new(), wire::UnixMicros(1));
-        world.commit(Command::SetSiteConfig {
+        world.commit(ControlCommand::SetSiteConfig {
             site: site(1),
             revision: 2,
             cameras,
@@ -67,7 +67,7 @@ fn a_dead_recorder_is_said_to_be_dead_until_its_standby_records() {
 fn without_a_standby_a_closed_connection_tells_a_dead_recorder_from_a_cut_line() {
     for closed in [false, true] {
         let mut world = World::new(1, 2);
-        set_tier(&mut world, Tier::None);
+        set_tier(&mut world, StandbyTier::None);
         world.places.get_mut(&1).unwrap().alive = false;
         let died = world.now;
         for member in world.members.values_mut().filter(|_| closed) {
@@ -78,10 +78,10 @@ fn without_a_standby_a_closed_connection_tells_a_dead_recorder_from_a_cut_line()
         assert!(now.since <= died && now.since + secs(1) > died, "{now:?}");
         match now.recorded_by {
             RecordedBy::Nobody(why) if closed => {
-                assert_eq!((why.cause, why.standby), (Cause::HostDown, NoStandby::TierNone));
+                assert_eq!((why.cause, why.standby), (OutageCause::HostDown, NoStandbyReason::TierNone));
             }
             RecordedBy::Unknown(why) if !closed => {
-                assert_eq!((why.cause, why.standby), (Cause::NoContact, NoStandby::TierNone));
+                assert_eq!((why.cause, why.standby), (OutageCause::NoContact, NoStandbyReason::TierNone));
             }
             other => panic!("closed: {closed}, {other:?}"),
         }
@@ -102,14 +102,14 @@ fn a_connection_that_closes_while_the_recorder_beats_on_means_nothing() {
 #[test]
 fn after_a_goodbye_a_recorder_counts_as_stopped_only_once_silent() {
     let mut world = World::new(1, 4);
-    set_tier(&mut world, Tier::None);
+    set_tier(&mut world, StandbyTier::None);
     world.say_bye(1, origin(1), Goodbye::Shutdown);
     world.pass(secs(8));
     assert_eq!(world.camera(1, 1, 1).recorded_by, RecordedBy::Site);
     world.places.get_mut(&1).unwrap().alive = false;
     world.pass(secs(3));
     let why = not_recorded(&world.camera(1, 1, 1).recorded_by);
-    assert_eq!(why, Some((Cause::Stopped, NoStandby::TierNone)));
+    assert_eq!(why, Some((OutageCause::Stopped, NoStandbyReason::TierNone)));
 }
 
 #[test]
@@ -143,13 +143,13 @@ fn authority_alone_does_not_count_as_recording() {
     world.until(secs(10), |world| world.stage(1) == AuthorityStage::Recording);
     world.places.get_mut(&1).unwrap().restart();
     world.until(secs(10), |world| world.stage(1) == AuthorityStage::Healing);
-    set_tier(&mut world, Tier::None);
+    set_tier(&mut world, StandbyTier::None);
     assert_eq!(world.camera(1, 1, 1).recorded_by, RecordedBy::Site);
     world.places.get_mut(&1).unwrap().alive = false;
     world.pass(KNOWN_WITHIN);
     assert_eq!((world.holder(1), world.is_recorded(1, 1)), (hub(1), false));
     let why = not_recorded(&world.camera(1, 1, 1).recorded_by);
-    assert_eq!(why, Some((Cause::HostDown, NoStandby::TierNone)));
+    assert_eq!(why, Some((OutageCause::HostDown, NoStandbyReason::TierNone)));
 }
 
 #[test]
@@ -157,10 +157,10 @@ fn nobody_records_a_site_that_was_given_up() {
     let mut world = World::new(1, 7);
     world.places.get_mut(&1).unwrap().alive = false;
     world.until(secs(10), |world| world.stage(1) == AuthorityStage::Recording);
-    world.commit(Command::RevokeSite { site: site(1), until: None });
+    world.commit(ControlCommand::RevokeSite { site: site(1), until: None });
     world.pass(KNOWN_WITHIN);
     let why = not_recorded(&world.camera(1, 1, 1).recorded_by);
-    assert_eq!(why, Some((Cause::Revoked, NoStandby::Revoked)));
+    assert_eq!(why, Some((OutageCause::Revoked, NoStandbyReason::Revoked)));
 }
 
 #[test]
@@ -191,7 +191,7 @@ fn a_stuck_camera_is_not_recorded_though_its_recorder_says_so() {
     world.pass(KNOWN_WITHIN);
     let now = world.camera(1, 1, 1);
     let why = not_recorded(&now.recorded_by);
-    assert_eq!(why, Some((Cause::Stalled, NoStandby::CameraSilent(hub(1)))));
+    assert_eq!(why, Some((OutageCause::Stalled, NoStandbyReason::CameraSilent(hub(1)))));
     assert!(now.since <= stuck + secs(1), "{now:?}");
     assert_eq!(world.camera(1, 1, 2).recorded_by, RecordedBy::Site);
 }
@@ -199,14 +199,14 @@ fn a_stuck_camera_is_not_recorded_though_its_recorder_says_so() {
 #[test]
 fn in_a_drill_over_a_shadow_the_site_records_on() {
     let mut world = World::new(1, 10);
-    let order = DrillOrder {
+    let order = DrillSpec {
         id: "x".into(),
         kind: DrillKind::Recorder,
         shadow: true,
         length: secs(30),
         by: "ada".into(),
     };
-    world.commit(Command::BeginDrill { site: site(1), order });
+    world.commit(ControlCommand::BeginDrill { site: site(1), order });
     world.until(secs(10), |world| world.stage(1) == AuthorityStage::Recording);
     for _ in 0..80 {
         world.pass(ms(500));

@@ -2,9 +2,9 @@
 
 use super::*;
 use crate::authority::AuthorityStage;
-use crate::control::{Alert, Command, Event};
+use crate::control::{ControlCommand, ControlEvent, OperatorAlert};
 use crate::fixtures::{Log, hub, ms, secs, site};
-use crate::quorum::{Output, SiteVerdict};
+use crate::quorum::{QuorumAction, SiteVerdict};
 
 #[test]
 fn a_cut_wan_with_a_living_agent_arms_and_never_records() {
@@ -14,14 +14,14 @@ fn a_cut_wan_with_a_living_agent_arms_and_never_records() {
     place.reaches.clear();
     place.cameras.clear();
     world.pass(secs(300));
-    assert_eq!((world.stage(1), world.told[&1]), (AuthorityStage::Armed, SiteVerdict::SiteDark));
+    assert_eq!((world.stage(1), world.last_verdicts[&1]), (AuthorityStage::Armed, SiteVerdict::SiteDark));
     let place = world.places.get_mut(&1).unwrap();
     place.cameras = [1, 2].into();
     world.pass(secs(8));
     world.places.get_mut(&1).unwrap().reaches = [1, 2, 3].into();
     world.pass(secs(5));
     assert_eq!(
-        (world.stage(1), world.told[&1], world.log.epoch(1)),
+        (world.stage(1), world.last_verdicts[&1], world.log.epoch(1)),
         (AuthorityStage::Home, SiteVerdict::Healthy, epoch)
     );
     assert!(world.moves(1).is_empty());
@@ -46,12 +46,13 @@ fn one_node_hearing_the_recorder_prevents_a_takeover() {
     world.places.get_mut(&1).unwrap().reaches = [3].into();
     world.pass(secs(120));
     assert!(world.moves(1).is_empty());
-    assert_eq!((world.stage(1), world.told[&1]), (AuthorityStage::Home, SiteVerdict::PathFault));
+    assert_eq!((world.stage(1), world.last_verdicts[&1]), (AuthorityStage::Home, SiteVerdict::PathFault));
     assert!(
         world.log.state.site(&site(1)).unwrap().assisted.is_empty(),
         "who hears no beats sees no progress"
     );
-    let rounds = world.events.iter().filter(|(_, event)| matches!(event, Event::RoundOpened { .. })).count();
+    let rounds =
+        world.events.iter().filter(|(_, event)| matches!(event, ControlEvent::RoundOpened { .. })).count();
     assert!(rounds <= 6, "{rounds} rounds in two minutes: the log is not for asking again and again");
 
     // Then its recorder dies. The node that heard it says so, though it does not lead.
@@ -89,11 +90,12 @@ fn a_node_that_stood_still_neither_accuses_nor_vetoes() {
         member
             .node
             .poll_output()
-            .is_none_or(|output| matches!(output, crate::quorum::Output::VerdictChanged(_)))
+            .is_none_or(|output| matches!(output, crate::quorum::QuorumAction::VerdictChanged(_)))
     );
     world.places.get_mut(&1).unwrap().reaches = [1, 2, 3].into();
     world.pass(secs(10));
-    let rounds = world.events.iter().filter(|(_, event)| matches!(event, Event::RoundOpened { .. })).count();
+    let rounds =
+        world.events.iter().filter(|(_, event)| matches!(event, ControlEvent::RoundOpened { .. })).count();
     assert_eq!((rounds, world.moves(1).len()), (0, 0));
 }
 
@@ -114,7 +116,8 @@ fn buffered_heartbeats_do_not_prove_liveness() {
         let now = world.now;
         let node = &mut world.members.get_mut(&3).unwrap().node;
         node.handle_heartbeat(now, &site(1), &crate::fixtures::home(1), &path, &late);
-        let heard = |output: &Output| matches!(output, Output::Propose(Command::VoteHeard { .. }));
+        let heard =
+            |output: &QuorumAction| matches!(output, QuorumAction::Propose(ControlCommand::VoteHeard { .. }));
         std::iter::from_fn(|| node.poll_output()).any(|output| heard(&output))
     };
     assert!(!says_heard(&mut world));
@@ -131,7 +134,7 @@ fn many_dark_sites_at_once_are_frozen_and_a_person_is_called() {
     }
     world.pass(secs(60));
     assert!((1..=5).all(|n| world.stage(n) != AuthorityStage::Armed && world.moves(n).is_empty()));
-    let called = |(_, event): &(_, Event)| matches!(event, Event::OperatorNeeded(Alert::ManySitesDark { sites, total_sites: 5 }) if sites.len() == 5);
+    let called = |(_, event): &(_, ControlEvent)| matches!(event, ControlEvent::OperatorNeeded(OperatorAlert::ManySitesDark { sites, total_sites: 5 }) if sites.len() == 5);
     assert!(world.events.iter().any(called));
     for place in world.places.values_mut() {
         (place.reaches, place.cameras) = ([1, 2, 3].into(), [1, 2].into());
@@ -146,15 +149,15 @@ fn many_dead_recorders_with_answering_cameras_are_taken_over_within_capacity() {
     let mut log = Log::fleet(0);
     for n in 1..=3 {
         let spec = crate::fixtures::host_spec(crate::control::HostKind::Node(crate::NodeId(n)), "dc", 2);
-        log.must(Command::SetHost { host: hub(n), spec });
+        log.must(ControlCommand::SetHost { host: hub(n), spec });
     }
     for n in 1..=5 {
         log.add_site(n);
         let spec = crate::control::SiteSpec { priority: n as u8, ..crate::fixtures::site_spec(n) };
-        log.must(Command::SetSite { site: site(n), spec });
+        log.must(ControlCommand::SetSite { site: site(n), spec });
     }
     // The lowest got its place first, and keeps it; the rest goes by priority.
-    log.must(Command::AssignStandby { site: site(1), host: Some(hub(1)) });
+    log.must(ControlCommand::AssignStandby { site: site(1), host: Some(hub(1)) });
     let mut world = World::with(log, 9);
     for place in world.places.values_mut() {
         place.alive = false;
@@ -168,12 +171,12 @@ fn many_dead_recorders_with_answering_cameras_are_taken_over_within_capacity() {
 fn a_host_that_became_too_small_gives_up_the_lowest_priority() {
     let mut log = Log::fleet(2);
     let spec = crate::control::SiteSpec { priority: 9, ..crate::fixtures::site_spec(2) };
-    log.must(Command::SetSite { site: site(2), spec });
+    log.must(ControlCommand::SetSite { site: site(2), spec });
     let mut world = World::with(log, 14);
     let placed = |world: &World, n| world.log.state.site(&site(n)).unwrap().placement.clone();
     assert_eq!((placed(&world, 1), placed(&world, 2)), (Some(hub(1)), Some(hub(1))));
     let kind = crate::control::HostKind::Node(crate::NodeId(1));
-    world.commit(Command::SetHost { host: hub(1), spec: crate::fixtures::host_spec(kind, "dc-1", 2) });
+    world.commit(ControlCommand::SetHost { host: hub(1), spec: crate::fixtures::host_spec(kind, "dc-1", 2) });
     world.pass(secs(5));
     assert_eq!(placed(&world, 2), Some(hub(1)));
     assert!(placed(&world, 1).is_some_and(|host| host != hub(1)));
@@ -185,18 +188,18 @@ fn a_site_gets_a_place_only_when_its_cameras_are_known() {
     use crate::control::{HostKind, SiteSpec};
     let mut log = Log::fleet(1);
     let narrow = crate::fixtures::host_spec(HostKind::Node(crate::NodeId(1)), "dc-1", 2);
-    log.must(Command::SetHost { host: hub(1), spec: narrow });
+    log.must(ControlCommand::SetHost { host: hub(1), spec: narrow });
     let own = crate::fixtures::host_spec(HostKind::Site(site(2)), "place-2", 0);
-    log.must(Command::SetHost { host: crate::fixtures::home(2), spec: own });
+    log.must(ControlCommand::SetHost { host: crate::fixtures::home(2), spec: own });
     let spec = SiteSpec { prefer: vec![hub(1)], ..crate::fixtures::site_spec(2) };
-    log.must(Command::SetSite { site: site(2), spec });
+    log.must(ControlCommand::SetSite { site: site(2), spec });
     let mut world = World::with(log, 15);
     world.pass(secs(5));
     let placed = |world: &World, n| world.log.state.site(&site(n)).unwrap().placement.clone();
     assert_eq!((placed(&world, 1), placed(&world, 2)), (Some(hub(1)), None));
     let cameras =
         (1..=2).map(|c| (crate::fixtures::camera(&site(2), c), crate::fixtures::camera_spec())).collect();
-    world.commit(Command::SetSiteConfig {
+    world.commit(ControlCommand::SetSiteConfig {
         site: site(2),
         revision: 1,
         cameras,

@@ -5,25 +5,25 @@ use std::time::Duration;
 
 use super::*;
 use crate::authority::AuthorityStage;
-use crate::control::{PlannedOutage, Tally};
+use crate::control::{PlannedOutage, VoteTally};
 use crate::detector::{AbstainReason, ObservedSilence, SilenceEvidence};
-use crate::epoch::Round;
+use crate::epoch::VoteRound;
 use crate::fixtures::{answers, camera, home, hub, origin, quiet, secs, site};
 use crate::heartbeat::Goodbye;
 use crate::ids::NodeId;
-use crate::quorum::{Facts, HeardBy, SiteVerdict, judge};
+use crate::quorum::{HeardBy, SiteVerdict, VerdictInputs, site_verdict};
 
 /// Silent to two of three, cameras answering.
-fn lost() -> Facts {
-    Facts {
+fn lost() -> VerdictInputs {
+    VerdictInputs {
         holder: home(1),
         planned_outage: None,
         abstain_reason: None,
         heard_by: HeardBy::Nobody,
         stalled: BTreeSet::new(),
-        round: Some(Round(7)),
+        round: Some(VoteRound(7)),
         votes: [1, 2].map(|n| (NodeId(n), quiet())).into(),
-        tallies: vec![Tally { said: 2, voters: 3 }],
+        tallies: vec![VoteTally { said: 2, voters: 3 }],
         answers: Some(answers(1, hub(1))),
         candidate_silent: true,
         path_settled: true,
@@ -36,10 +36,10 @@ fn lost() -> Facts {
 fn the_first_matching_rule_decides() {
     let plan = |goodbye| Some(PlannedOutage::Goodbye { origin: origin(1), goodbye });
     let stalled = BTreeSet::from([camera(&site(1), 1)]);
-    let long = Facts { answers: None, long_silence: true, ..lost() };
+    let long = VerdictInputs { answers: None, long_silence: true, ..lost() };
     for (facts, line) in [
         (
-            Facts {
+            VerdictInputs {
                 planned_outage: plan(Goodbye::Shutdown),
                 abstain_reason: Some(AbstainReason::Disk(Duration::MAX)),
                 ..lost()
@@ -47,41 +47,45 @@ fn the_first_matching_rule_decides() {
             SiteVerdict::PlannedOutage,
         ),
         (
-            Facts { planned_outage: plan(Goodbye::Restart { back_in: secs(9) }), ..lost() },
+            VerdictInputs { planned_outage: plan(Goodbye::Restart { back_in: secs(9) }), ..lost() },
             SiteVerdict::Undecided,
         ),
         (
-            Facts {
+            VerdictInputs {
                 abstain_reason: Some(AbstainReason::Disk(Duration::MAX)),
                 heard_by: HeardBy::ThisNode,
                 ..lost()
             },
             SiteVerdict::Abstain,
         ),
-        (Facts { heard_by: HeardBy::ThisNode, ..lost() }, SiteVerdict::Healthy),
-        (Facts { heard_by: HeardBy::OtherNode, ..lost() }, SiteVerdict::PathFault),
-        (Facts { heard_by: HeardBy::OtherNode, stalled, ..lost() }, SiteVerdict::SomeCamerasStalled),
+        (VerdictInputs { heard_by: HeardBy::ThisNode, ..lost() }, SiteVerdict::Healthy),
+        (VerdictInputs { heard_by: HeardBy::OtherNode, ..lost() }, SiteVerdict::PathFault),
+        (VerdictInputs { heard_by: HeardBy::OtherNode, stalled, ..lost() }, SiteVerdict::SomeCamerasStalled),
         (lost(), SiteVerdict::RecorderLost),
-        (Facts { candidate_silent: false, ..lost() }, SiteVerdict::Undecided),
-        (Facts { candidate_silent: false, long_silence: true, ..lost() }, SiteVerdict::RecorderLost),
+        (VerdictInputs { candidate_silent: false, ..lost() }, SiteVerdict::Undecided),
+        (VerdictInputs { candidate_silent: false, long_silence: true, ..lost() }, SiteVerdict::RecorderLost),
         (long.clone(), SiteVerdict::SiteDark),
-        (Facts { long_silence: false, ..long.clone() }, SiteVerdict::Undecided),
-        (Facts { tallies: vec![Tally { said: 1, voters: 3 }], ..lost() }, SiteVerdict::Undecided),
-        (Facts { voters_had_time: false, ..lost() }, SiteVerdict::Undecided),
+        (VerdictInputs { long_silence: false, ..long.clone() }, SiteVerdict::Undecided),
+        (VerdictInputs { tallies: vec![VoteTally { said: 1, voters: 3 }], ..lost() }, SiteVerdict::Undecided),
+        (VerdictInputs { voters_had_time: false, ..lost() }, SiteVerdict::Undecided),
         (
-            Facts { voters_had_time: false, tallies: vec![Tally { said: 3, voters: 3 }], ..lost() },
+            VerdictInputs {
+                voters_had_time: false,
+                tallies: vec![VoteTally { said: 3, voters: 3 }],
+                ..lost()
+            },
             SiteVerdict::RecorderLost,
         ),
-        (Facts { tallies: Vec::new(), ..long }, SiteVerdict::Undecided),
+        (VerdictInputs { tallies: Vec::new(), ..long }, SiteVerdict::Undecided),
     ] {
-        assert_eq!(judge(&facts), line, "{facts:?}");
+        assert_eq!(site_verdict(&facts), line, "{facts:?}");
     }
 }
 
 #[test]
 fn both_sets_count_while_joint() {
-    let tallies = vec![Tally { said: 2, voters: 3 }, Tally { said: 1, voters: 3 }];
-    assert_eq!(judge(&Facts { tallies, ..lost() }), SiteVerdict::Undecided);
+    let tallies = vec![VoteTally { said: 2, voters: 3 }, VoteTally { said: 1, voters: 3 }];
+    assert_eq!(site_verdict(&VerdictInputs { tallies, ..lost() }), SiteVerdict::Undecided);
 }
 
 #[test]
@@ -89,9 +93,9 @@ fn silence_alone_does_not_accuse_on_a_path_that_has_just_reopened() {
     // Two voters said Silent after 15 s of nothing; one second later the WAN is back, and cameras answer first.
     let alone = ObservedSilence { evidence: SilenceEvidence::SilenceOnly, ..quiet() };
     let votes = [(NodeId(1), quiet()), (NodeId(2), alone)].into();
-    let facts = Facts { votes, path_settled: false, ..lost() };
-    assert_eq!(judge(&facts), SiteVerdict::Undecided);
-    assert_eq!(judge(&Facts { path_settled: true, ..facts }), SiteVerdict::RecorderLost);
+    let facts = VerdictInputs { votes, path_settled: false, ..lost() };
+    assert_eq!(site_verdict(&facts), SiteVerdict::Undecided);
+    assert_eq!(site_verdict(&VerdictInputs { path_settled: true, ..facts }), SiteVerdict::RecorderLost);
 }
 
 #[test]
@@ -101,7 +105,7 @@ fn a_camera_that_stalls_is_recorded_by_the_standby_and_authority_stays() {
     let assisted = |world: &World| world.log.state.site(&site(1)).unwrap().assisted.clone();
     let took = world.until(secs(30), |world| !assisted(world).is_empty());
     assert!(took <= secs(7), "{took:?}");
-    assert_eq!(world.told[&1], SiteVerdict::SomeCamerasStalled);
+    assert_eq!(world.last_verdicts[&1], SiteVerdict::SomeCamerasStalled);
     world.pass(secs(600));
     assert_eq!((world.stage(1), world.moves(1).len()), (AuthorityStage::Home, 0));
     world.places.get_mut(&1).unwrap().stuck.clear();
@@ -112,7 +116,7 @@ fn a_camera_that_stalls_is_recorded_by_the_standby_and_authority_stays() {
 #[test]
 fn a_verdict_report_can_be_serialized() {
     let facts = lost();
-    let telling = crate::quorum::VerdictReport { site: site(1), verdict: judge(&facts), facts };
+    let telling = crate::quorum::VerdictReport { site: site(1), verdict: site_verdict(&facts), facts };
     let text = serde_json::to_string(&telling).unwrap();
     assert_eq!(serde_json::from_str::<crate::quorum::VerdictReport>(&text).unwrap(), telling);
 }

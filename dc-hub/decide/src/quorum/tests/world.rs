@@ -8,13 +8,13 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 
 use crate::authority::AuthorityStage;
-use crate::control::{Command, Event, HandOverState, LogStamp, Site, State};
+use crate::control::{ControlCommand, ControlEvent, ControlState, HandOverState, LogStamp, SiteRecord};
 use crate::epoch::{Epoch, Term};
-use crate::evidence::CameraAnswer;
+use crate::evidence::CameraProbeResult;
 use crate::fixtures::{Log, beat, camera, home, hub, ms, secs, site, wan};
 use crate::heartbeat::{CameraReport, CameraState, Heartbeat};
 use crate::ids::{CameraId, HostId, NodeId, PathId};
-use crate::quorum::{Output, QuorumNode, Settings, SiteVerdict};
+use crate::quorum::{QuorumAction, QuorumNode, QuorumSettings, SiteVerdict};
 use crate::recording::CameraStatus;
 use crate::standby::Prober;
 use crate::time::BootInstant;
@@ -33,7 +33,7 @@ enum What {
 
 pub(super) struct Member {
     pub(super) node: QuorumNode,
-    pub(super) state: State,
+    pub(super) state: ControlState,
     applied: usize,
     timeout: Option<BootInstant>,
     pub(super) up: bool,
@@ -64,13 +64,13 @@ pub(super) struct World {
     pub(super) places: BTreeMap<u64, Place>,
     pub(super) leader: Option<u64>,
     pub(super) log: Log,
-    entries: Vec<(LogStamp, Command)>,
-    proposals: Vec<(u64, Command)>,
+    entries: Vec<(LogStamp, ControlCommand)>,
+    proposals: Vec<(u64, ControlCommand)>,
     /// From a proposal to its commit: at least this, at most twice this.
     pub(super) log_delay: Duration,
     /// Every event, when the log got it.
-    pub(super) events: Vec<(BootInstant, Event)>,
-    pub(super) told: BTreeMap<u64, SiteVerdict>,
+    pub(super) events: Vec<(BootInstant, ControlEvent)>,
+    pub(super) last_verdicts: BTreeMap<u64, SiteVerdict>,
     standby_number: u64,
 }
 
@@ -96,17 +96,17 @@ impl Place {
     }
 
     /// Stuck cameras say for ever what they said last.
-    fn hold_stuck(&mut self, said: &mut Heartbeat) {
+    fn hold_stuck(&mut self, reported: &mut Heartbeat) {
         for c in &self.stuck {
             let at = usize::try_from(c - 1).unwrap();
-            said.cameras[at].clone_from(&self.stuck_at.cameras[at]);
+            reported.cameras[at].clone_from(&self.stuck_at.cameras[at]);
         }
-        self.stuck_at.clone_from(said);
+        self.stuck_at.clone_from(reported);
     }
 }
 
 /// Does a standby record this camera of the site?
-fn stands_by_with(site: &Site, camera: &CameraId) -> bool {
+fn stands_by_with(site: &SiteRecord, camera: &CameraId) -> bool {
     let Some(spec) = site.cameras.get(camera) else { return false };
     let is_back = spec.single_session && site.authority.stage() == AuthorityStage::Failback
         || site.handed_over.get(camera) == Some(&HandOverState::ReleasedToSite);
@@ -122,7 +122,7 @@ impl World {
     pub(super) fn with(log: Log, seed: u64) -> Self {
         let mut random = SmallRng::seed_from_u64(seed);
         let member = |n: u64| Member {
-            node: QuorumNode::new(NodeId(n), Settings::default(), BootInstant(0), n),
+            node: QuorumNode::new(NodeId(n), QuorumSettings::default(), BootInstant(0), n),
             state: log.state.clone(),
             applied: 0,
             timeout: None,
@@ -141,7 +141,7 @@ impl World {
             proposals: Vec::new(),
             log_delay: ms(50),
             events: Vec::new(),
-            told: BTreeMap::new(),
+            last_verdicts: BTreeMap::new(),
             standby_number: 0,
             random: SmallRng::seed_from_u64(random.random()),
         };
@@ -187,7 +187,7 @@ impl World {
     }
 
     fn stages(&self) -> Vec<(u64, AuthorityStage, Option<&SiteVerdict>)> {
-        self.places.keys().map(|n| (*n, self.stage(*n), self.told.get(n))).collect()
+        self.places.keys().map(|n| (*n, self.stage(*n), self.last_verdicts.get(n))).collect()
     }
 
     pub(super) fn holder(&self, n: u64) -> HostId {
@@ -214,15 +214,17 @@ impl World {
 
     /// When authority over site `n` moved, and where to.
     pub(super) fn moves(&self, n: u64) -> Vec<(BootInstant, HostId)> {
-        let moved = |(at, event): &(BootInstant, Event)| match event {
-            Event::AuthorityMoved { site: name, host, .. } if *name == site(n) => Some((*at, host.clone())),
+        let moved = |(at, event): &(BootInstant, ControlEvent)| match event {
+            ControlEvent::AuthorityMoved { site: name, host, .. } if *name == site(n) => {
+                Some((*at, host.clone()))
+            }
             _ => None,
         };
         self.events.iter().filter_map(moved).collect()
     }
 
     /// Somebody proposes; it is committed as soon as anything is.
-    pub(super) fn commit(&mut self, command: Command) {
+    pub(super) fn commit(&mut self, command: ControlCommand) {
         self.proposals.push((self.leader.unwrap(), command));
         self.happen(What::Commit(self.proposals.len() - 1));
     }
@@ -294,21 +296,22 @@ impl World {
             return;
         }
         place.number += 1;
-        let mut said = beat(n, place.run, place.number);
-        said.epoch = place.epoch;
-        place.hold_stuck(&mut said);
+        let mut reported = beat(n, place.run, place.number);
+        reported.epoch = place.epoch;
+        place.hold_stuck(&mut reported);
         let known = self.log.state.site(&site(n)).unwrap();
-        let has_none = |said: &&mut CameraReport| place.one_session && stands_by_with(known, &said.camera);
-        for camera in said.cameras.iter_mut().filter(has_none) {
+        let has_none =
+            |reported: &&mut CameraReport| place.one_session && stands_by_with(known, &reported.camera);
+        for camera in reported.cameras.iter_mut().filter(has_none) {
             (camera.state, camera.durable) = (CameraState::Down, None);
         }
         for to in place.reaches.clone() {
             if drilled {
                 let member = self.members.get_mut(&to).unwrap();
-                member.node.handle_drill_heartbeat(now, &site(n), &home(n), &wan(), &said);
+                member.node.handle_drill_heartbeat(now, &site(n), &home(n), &wan(), &reported);
                 continue;
             }
-            self.deliver(now, to, n, &home(n), &wan(), &said);
+            self.deliver(now, to, n, &home(n), &wan(), &reported);
         }
     }
 
@@ -324,14 +327,16 @@ impl World {
             self.standby_number += 1;
             let epoch = known.epoch;
             let run = 100 + u8::try_from(h).unwrap();
-            let mut said =
+            let mut reported =
                 Heartbeat { epoch, applied_index: self.applied(h), ..beat(n, run, self.standby_number) };
             let answering = &self.places[&n].cameras;
-            said.cameras.retain(|said| answering.iter().any(|c| camera(&site(n), *c) == said.camera));
-            said.cameras.retain(|said| stands_by_with(known, &said.camera));
+            reported
+                .cameras
+                .retain(|reported| answering.iter().any(|c| camera(&site(n), *c) == reported.camera));
+            reported.cameras.retain(|reported| stands_by_with(known, &reported.camera));
             let lan = PathId::new("lan").unwrap();
             for to in 1..=3 {
-                self.deliver(self.now, to, n, &hub(h), &lan.clone(), &said);
+                self.deliver(self.now, to, n, &hub(h), &lan.clone(), &reported);
             }
         }
     }
@@ -340,10 +345,18 @@ impl World {
         self.members[&h].state.at().map_or(0, |at| at.index)
     }
 
-    fn deliver(&mut self, now: BootInstant, to: u64, n: u64, from: &HostId, path: &PathId, said: &Heartbeat) {
+    fn deliver(
+        &mut self,
+        now: BootInstant,
+        to: u64,
+        n: u64,
+        from: &HostId,
+        path: &PathId,
+        reported: &Heartbeat,
+    ) {
         let member = self.members.get_mut(&to).unwrap();
         if member.up {
-            member.node.handle_heartbeat(now, &site(n), from, path, said);
+            member.node.handle_heartbeat(now, &site(n), from, path, reported);
             self.pump(to);
         }
     }
@@ -363,7 +376,7 @@ impl World {
                 place.probers.entry(hub(h)).or_insert_with(|| Prober::new(site(n), hub(h), wan(), secs(1)));
             prober.simulate_cut(hidden);
             for c in 1..=2 {
-                let answer = place.cameras.contains(&c).then_some(CameraAnswer::Free);
+                let answer = place.cameras.contains(&c).then_some(CameraProbeResult::Free);
                 prober.handle_answer(now, &camera(&site(n), c), answer);
             }
             let report = prober.report(now);
@@ -429,14 +442,14 @@ impl World {
     fn pump(&mut self, n: u64) {
         while let Some(output) = self.members.get_mut(&n).unwrap().node.poll_output() {
             match output {
-                Output::Propose(command) => {
+                QuorumAction::Propose(command) => {
                     if let Some(leader) = self.leader {
                         let delay = self.random.random_range(1.0..2.0) * self.log_delay.as_secs_f64();
                         self.proposals.push((leader, command));
                         self.at(Duration::from_secs_f64(delay), What::Commit(self.proposals.len() - 1));
                     }
                 }
-                Output::Hint(hint) => {
+                QuorumAction::Hint(hint) => {
                     if let Some(leader) = self.leader {
                         let now = self.now;
                         let member = self.members.get_mut(&leader).unwrap();
@@ -444,7 +457,7 @@ impl World {
                         self.schedule(leader);
                     }
                 }
-                Output::Gossip { to, gossip } => {
+                QuorumAction::Gossip { to, gossip } => {
                     let others =
                         (1..=3).filter(|other| *other != n && to.is_none_or(|to| to == NodeId(*other)));
                     for other in others.filter(|_| self.members[&n].up).collect::<Vec<_>>() {
@@ -455,9 +468,9 @@ impl World {
                         }
                     }
                 }
-                Output::VerdictChanged(telling) => {
+                QuorumAction::VerdictChanged(telling) => {
                     let about = self.places.keys().find(|n| site(**n) == telling.site).copied().unwrap();
-                    self.told.insert(about, telling.verdict);
+                    self.last_verdicts.insert(about, telling.verdict);
                 }
             }
         }

@@ -23,35 +23,41 @@ fn segment(camera_index: u8, run: u8, seq: u64, ago_s: u64, bytes: u64, acked: b
         end,
         bytes,
         acked,
-        age: Age { own: true, current: run == 9, end },
+        age: DeletionOrder { own: true, current: run == 9, end },
         disk: 0,
         unindexed: None,
         in_order: true,
     }
 }
 
-fn state(segments: &[Segment], free_bytes: u64) -> State {
+fn state(segments: &[Segment], free_bytes: u64) -> RetentionInputs {
     let mut held = BTreeMap::new();
     for one in segments {
         *held.entry(one.camera.clone()).or_default() += one.bytes;
     }
-    let room = DiskRoom { free_bytes, making_room: false };
+    let room = DiskFreeSpace { free_bytes, making_room: false };
     let disks = segments.iter().map(|one| one.disk).chain([0]).map(|disk| (disk, room)).collect();
-    State { now: NOW, clock_good: true, disks, held, kept: BTreeMap::new() }
+    RetentionInputs { now: NOW, clock_good: true, disks, held, kept: BTreeMap::new() }
 }
 
-fn making_room(state: State, making: bool) -> State {
-    let disks = state.disks.into_iter().map(|(disk, room)| (disk, DiskRoom { making_room: making, ..room }));
-    State { disks: disks.collect(), ..state }
+fn making_room(state: RetentionInputs, making: bool) -> RetentionInputs {
+    let disks =
+        state.disks.into_iter().map(|(disk, room)| (disk, DiskFreeSpace { making_room: making, ..room }));
+    RetentionInputs { disks: disks.collect(), ..state }
 }
 
-fn freed(state: &mut State, one: &Segment) {
+fn freed(state: &mut RetentionInputs, one: &Segment) {
     state.disks.get_mut(&one.disk).unwrap().free_bytes += one.bytes;
 }
 
 /// A state in which the size of held footage has been measured.
-fn measured(segments: &[Segment], rules: &Rules, free_bytes: u64, clock_good: bool) -> State {
-    let mut state = State { clock_good, ..state(segments, free_bytes) };
+fn measured(
+    segments: &[Segment],
+    rules: &DeletionRules,
+    free_bytes: u64,
+    clock_good: bool,
+) -> RetentionInputs {
+    let mut state = RetentionInputs { clock_good, ..state(segments, free_bytes) };
     for one in segments {
         if rules.keeps(state.holds_now(), &one.camera, one.start, one.end) {
             let kept = state.kept.entry(one.camera.clone()).or_insert(Some(0));
@@ -61,19 +67,26 @@ fn measured(segments: &[Segment], rules: &Rules, free_bytes: u64, clock_good: bo
     state
 }
 
-fn rules() -> Rules {
-    Rules { marks: Some(Watermarks { low: 100, high: 200 }), acked_by_hub: true, ..Rules::default() }
+fn rules() -> DeletionRules {
+    DeletionRules {
+        marks: Some(Watermarks { low: 100, high: 200 }),
+        acked_by_hub: true,
+        ..DeletionRules::default()
+    }
 }
 
-fn seqs(plan: &Plan) -> Vec<u64> {
+fn seqs(plan: &DeletionPlan) -> Vec<u64> {
     plan.free.iter().map(|(one, _)| one.seq.0).collect()
 }
 
 #[test]
 fn size_limits_wait_until_held_footage_is_measured() {
-    let rules = Rules { policy: Policy { bytes_max: Some(0), ..Policy::default() }, ..Rules::default() };
+    let rules = DeletionRules {
+        policy: RetentionPolicy { bytes_max: Some(0), ..RetentionPolicy::default() },
+        ..DeletionRules::default()
+    };
     let segments = [segment(0, 1, 0, 100, 30, true), segment(1, 1, 1, 90, 30, true)];
-    let unknown = State { kept: [(camera(0), None)].into(), ..state(&segments, 1000) };
+    let unknown = RetentionInputs { kept: [(camera(0), None)].into(), ..state(&segments, 1000) };
     assert_eq!(seqs(&plan(&rules, &unknown, segments.to_vec(), 9)), [1]);
 }
 
@@ -83,7 +96,7 @@ fn acked_footage_is_freed_to_the_high_watermark_and_unacked_to_the_low() {
     let plan_with = |free, making_room, segments: &[Segment]| {
         plan(&rules(), &self::making_room(state(segments, free), making_room), segments.to_vec(), 99)
     };
-    assert_eq!(plan_with(100, false, &segments), Plan::default(), "enough");
+    assert_eq!(plan_with(100, false, &segments), DeletionPlan::default(), "enough");
     assert_eq!(seqs(&plan_with(99, false, &segments)), [4, 5, 6, 7], "219 are free then");
     assert_eq!(seqs(&plan_with(150, true, &segments)), [4, 5], "it was begun");
     let one_acked = &segments[..5];
@@ -101,10 +114,10 @@ fn acked_footage_is_freed_to_the_high_watermark_and_unacked_to_the_low() {
 #[test]
 fn a_vault_frees_space_only_from_copies_that_another_vault_has() {
     let segments: Vec<_> = (0..6).map(|n| segment(0, 1, n, 1000 - 10 * n, 30, n >= 4)).collect();
-    let vault = Rules { unacked: UnackedPolicy::Vaulted, acked_by_hub: false, ..rules() };
+    let vault = DeletionRules { unacked: UnackedPolicy::Vaulted, acked_by_hub: false, ..rules() };
     let step = plan(&vault, &state(&segments, 0), segments.to_vec(), 99);
     assert_eq!(seqs(&step), [4, 5], "though others are older");
-    assert_eq!(cause(&vault, &segments[4]), GapCause::Expired);
+    assert_eq!(tombstone_cause(&vault, &segments[4]), GapCause::Expired);
     let own = plan(&vault, &state(&segments[..4], 0), segments[..4].to_vec(), 99);
     assert!(
         own.free.is_empty() && own.stuck.contains(&0),
@@ -115,14 +128,14 @@ fn a_vault_frees_space_only_from_copies_that_another_vault_has() {
 #[test]
 fn what_is_not_acked_stays_if_the_site_says_so() {
     let segments = [segment(0, 1, 0, 100, 30, false)];
-    let keep = Rules { unacked: UnackedPolicy::Keep, ..rules() };
+    let keep = DeletionRules { unacked: UnackedPolicy::Keep, ..rules() };
     let kept = plan(&keep, &state(&segments, 0), segments.to_vec(), 9);
     assert!(kept.free.is_empty() && kept.stuck.contains(&0));
-    let alone = Rules { acked_by_hub: false, ..keep };
+    let alone = DeletionRules { acked_by_hub: false, ..keep };
     let freed = plan(&alone, &state(&segments, 0), segments.to_vec(), 9);
     assert_eq!(freed.free.len(), 1, "without a hub nobody waits for it");
-    assert_eq!(cause(&alone, &segments[0]), GapCause::Expired);
-    assert_eq!(cause(&rules(), &segments[0]), GapCause::LostBeforeReplication);
+    assert_eq!(tombstone_cause(&alone, &segments[0]), GapCause::Expired);
+    assert_eq!(tombstone_cause(&rules(), &segments[0]), GapCause::LostBeforeReplication);
 }
 
 #[test]
@@ -144,13 +157,13 @@ fn each_camera_has_its_own_policy() {
     let old = |camera| segment(camera, 1, u64::from(camera), 2 * 3600, 10, false);
     let segments: Vec<_> = (0..3).map(old).collect();
     let mut rules = rules();
-    rules.policy = Policy { age_max: Some(HOUR), bytes_max: None };
-    rules.cameras.insert(camera(1), Policy { age_max: Some(3 * HOUR), bytes_max: None });
-    rules.cameras.insert(camera(2), Policy { age_max: None, bytes_max: Some(5) });
+    rules.policy = RetentionPolicy { age_max: Some(HOUR), bytes_max: None };
+    rules.cameras.insert(camera(1), RetentionPolicy { age_max: Some(3 * HOUR), bytes_max: None });
+    rules.cameras.insert(camera(2), RetentionPolicy { age_max: None, bytes_max: Some(5) });
     let done = plan(&rules, &state(&segments, 1000), segments.to_vec(), 9);
     let whys: Vec<_> = done.free.iter().map(|(one, why)| (one.seq.0, *why)).collect();
     assert_eq!(whys, [(0, DeletionReason::Age), (2, DeletionReason::CameraLimit)]);
-    let doubtful = State { clock_good: false, ..state(&segments, 1000) };
+    let doubtful = RetentionInputs { clock_good: false, ..state(&segments, 1000) };
     assert_eq!(seqs(&plan(&rules, &doubtful, segments.clone(), 9)), [2], "bytes need no clock");
 }
 
@@ -168,10 +181,11 @@ fn segments() -> impl Strategy<Value = Vec<Segment>> {
     })
 }
 
-fn any_rules() -> impl Strategy<Value = Rules> {
+fn any_rules() -> impl Strategy<Value = DeletionRules> {
     let policy = || {
         let age = proptest::option::of((1u64..20_000).prop_map(Duration::from_secs));
-        (age, proptest::option::of(0u64..400)).prop_map(|(age_max, bytes_max)| Policy { age_max, bytes_max })
+        (age, proptest::option::of(0u64..400))
+            .prop_map(|(age_max, bytes_max)| RetentionPolicy { age_max, bytes_max })
     };
     let marks = proptest::option::of(
         (0u64..500, 1u64..500).prop_map(|(low, more)| Watermarks { low, high: low + more }),
@@ -191,7 +205,7 @@ fn any_rules() -> impl Strategy<Value = Rules> {
         }
     });
     (policy(), policy(), marks, any::<[bool; 2]>(), proptest::collection::vec(hold, 0..3)).prop_map(
-        |(policy, special, marks, [keep, acked_by_hub], holds)| Rules {
+        |(policy, special, marks, [keep, acked_by_hub], holds)| DeletionRules {
             spared_for: Duration::ZERO,
             policy,
             cameras: [(camera(1), special)].into(),
@@ -199,18 +213,18 @@ fn any_rules() -> impl Strategy<Value = Rules> {
             unacked: if keep { UnackedPolicy::Keep } else { UnackedPolicy::Free },
             acked_by_hub,
             holds,
-            withheld: wire::Policies::default(),
+            withheld: wire::StreamPolicies::default(),
         },
     )
 }
 
 /// Steps until nothing more is to be done, as the shell does; what was freed in each.
 fn run(
-    rules: &Rules,
-    mut state: State,
+    rules: &DeletionRules,
+    mut state: RetentionInputs,
     mut left: Vec<Segment>,
     most: usize,
-) -> (Vec<Plan>, State, Vec<Segment>) {
+) -> (Vec<DeletionPlan>, RetentionInputs, Vec<Segment>) {
     let mut plans = Vec::new();
     loop {
         let done = plan(rules, &state, left.clone(), most);
@@ -253,11 +267,11 @@ proptest! {
     /// Held footage doesn't count towards a camera's limit: the rest is freed as if it weren't there.
     #[test]
     fn a_hold_takes_no_other_footage_with_it(segments in segments(), rules in any_rules()) {
-        let rules = Rules { marks: None, ..rules };
+        let rules = DeletionRules { marks: None, ..rules };
         let (_, _, left) = run(&rules, measured(&segments, &rules, 0, true), segments.clone(), 5);
         let keeps = |one: &&Segment| rules.keeps(NOW, &one.camera, one.start, one.end);
         let others: Vec<_> = segments.iter().filter(|one| !keeps(one)).cloned().collect();
-        let (_, _, alone) = run(&Rules { holds: Vec::new(), ..rules.clone() }, state(&others, 0), others, 5);
+        let (_, _, alone) = run(&DeletionRules { holds: Vec::new(), ..rules.clone() }, state(&others, 0), others, 5);
         let left: Vec<_> = left.iter().filter(|one| !keeps(one)).cloned().collect();
         prop_assert_eq!(left, alone);
     }
@@ -356,15 +370,18 @@ fn each_disk_makes_its_own_room() {
 fn what_is_not_in_order_goes_for_room_and_for_its_age_only() {
     let behind = Segment { disk: 1, in_order: false, ..segment(0, 1, 5, 5, 30, true) };
     let segments = vec![segment(0, 1, 0, 100, 30, true), behind];
-    let rules = Rules { policy: Policy { bytes_max: Some(0), ..Policy::default() }, ..rules() };
+    let rules = DeletionRules {
+        policy: RetentionPolicy { bytes_max: Some(0), ..RetentionPolicy::default() },
+        ..rules()
+    };
     assert_eq!(seqs(&plan(&rules, &state(&segments, 1000), segments.clone(), 99)), [0]);
     assert_eq!(seqs(&plan(&rules, &state(&segments, 99), segments.clone(), 99)), [0, 5]);
 }
 
 #[test]
 fn a_burst_displaces_nothing_that_came_in_lately() {
-    let policy = Policy { bytes_max: Some(50), ..Policy::default() };
-    let rules = Rules { policy, spared_for: HOUR, acked_by_hub: false, ..Rules::default() };
+    let policy = RetentionPolicy { bytes_max: Some(50), ..RetentionPolicy::default() };
+    let rules = DeletionRules { policy, spared_for: HOUR, acked_by_hub: false, ..DeletionRules::default() };
     // Two old segments, one of this hour, and the burst.
     let segments: Vec<_> = [7300, 7200, 1800, 20, 10]
         .iter()
@@ -373,6 +390,6 @@ fn a_burst_displaces_nothing_that_came_in_lately() {
         .collect();
     let state = state(&segments, 1000);
     assert_eq!(seqs(&plan(&rules, &state, segments.clone(), 99)), [0, 1], "it stays over its limit");
-    let in_doubt = State { clock_good: false, ..state };
+    let in_doubt = RetentionInputs { clock_good: false, ..state };
     assert!(plan(&rules, &in_doubt, segments, 99).free.is_empty());
 }

@@ -10,7 +10,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use service::state_file::{State, StateFile};
+use service::state_file::{StateFile, VersionedState};
 
 use super::Pin;
 use crate::store::disks::probe::PROBE;
@@ -33,7 +33,7 @@ pub(super) struct Identity {
     pub(super) mark: String,
 }
 
-impl State for Identity {}
+impl VersionedState for Identity {}
 
 /// What was found in a folder.
 #[derive(Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ pub(super) fn new_id() -> String {
 }
 
 /// Examines a folder without changing anything.
-pub(super) fn look(dir: &Path) -> Found {
+pub(super) fn identify(dir: &Path) -> Found {
     match StateFile::new(dir.join(FILE)).load() {
         Ok(Some(identity)) => Found::Disk(identity),
         Ok(None) => without_file(dir),

@@ -58,19 +58,19 @@ pub(super) fn registered(index: &Index) -> Result<Vec<Registered>> {
     rows.collect()
 }
 
-/// The folders of an archive's available disks: those in `told`, or else the last known ones. This only
+/// The folders of an archive's available disks: those in `configured`, or else the last known ones. This only
 /// reads, and locks nothing.
 pub(in crate::store) fn folders(
     index: &Index,
     first: &Path,
-    told: &[PathBuf],
+    configured: &[PathBuf],
 ) -> Result<BTreeMap<DiskNumber, PathBuf>> {
     let mut folders = BTreeMap::from([(FIRST, first.to_owned())]);
     let Some(archive) = index.archive_id()? else { return Ok(folders) };
     let registered = registered(index)?;
     let last: Vec<_> = registered.iter().map(|one| one.dir.clone()).collect();
-    for dir in if told.is_empty() { &last } else { told } {
-        if let Found::Disk(identity) = identity::look(dir)
+    for dir in if configured.is_empty() { &last } else { configured } {
+        if let Found::Disk(identity) = identity::identify(dir)
             && identity.archive == archive
             && let Some(one) = registered.iter().find(|one| one.id == identity.disk)
         {
@@ -89,11 +89,11 @@ pub(super) fn archive_id(index: &Index, dir: &Path, places: &[DiskConfig], sever
         return Ok(String::new());
     }
     // The index was lost: take the id from the files on the disks.
-    let beside = match identity::look(dir) {
+    let beside = match identity::identify(dir) {
         Found::Disk(identity) => Some(identity.archive),
         _ => None,
     };
-    let as_new = index.ledgers()?.is_empty() && layout::files(&dir.join("media"))?.is_empty();
+    let as_new = index.ledgers()?.is_empty() && layout::list_files(&dir.join("media"))?.is_empty();
     let id = beside.or_else(|| of_all(places).filter(|_| as_new)).unwrap_or_else(new_id);
     index.put_archive_id(&id)?;
     let first = Identity { archive: id.clone(), disk: new_id(), mark: String::new() };
@@ -109,7 +109,7 @@ pub(super) fn archive_id(index: &Index, dir: &Path, places: &[DiskConfig], sever
 fn of_all(places: &[DiskConfig]) -> Option<String> {
     let ids: BTreeSet<_> = places
         .iter()
-        .filter_map(|place| match identity::look(&place.dir) {
+        .filter_map(|place| match identity::identify(&place.dir) {
             Found::Disk(identity) => Some(identity.archive),
             _ => None,
         })
@@ -118,7 +118,7 @@ fn of_all(places: &[DiskConfig]) -> Option<String> {
 }
 
 fn names(place: &DiskConfig, id: &str) -> bool {
-    match identity::look(&place.dir) {
+    match identity::identify(&place.dir) {
         Found::Disk(identity) => identity.archive == id,
         _ => true,
     }
@@ -158,7 +158,7 @@ impl Disks {
 
     /// Takes a disk into use, or returns why it can't be used.
     fn take(&self, index: &Index, place: &DiskConfig, besides: &[Disk]) -> Result<Disk, String> {
-        let identity = match identity::look(&place.dir) {
+        let identity = match identity::identify(&place.dir) {
             Found::Disk(identity) => identity,
             Found::Empty => self.begin(place, besides)?,
             Found::Nothing(why) => return Err(why),

@@ -12,15 +12,15 @@ use super::watcher::DiskChecks;
 use super::{ArchiveOwner, DiskConfig, FIRST};
 use crate::coverage::SpanKind;
 use crate::fixtures::{append, ledger, open_ledger, segment, site};
-use crate::retention::Writer;
+use crate::retention::TombstoneWriter;
 use crate::store::verify::{verify, verify_with};
-use crate::store::{Archive, ArchiveError, Change, Done, layout};
-use crate::tails::NoTails;
+use crate::store::{Archive, ArchiveChange, ArchiveError, ChangeOutcome, layout};
 use crate::timeline::{RuntimeContext, timeline};
+use crate::unfinished::NoUnfinishedSegments;
 
 /// As many runs as it takes that each of three disks gets some.
 const RUNS: u8 = 12;
-pub(super) const OWN: Writer = Writer::Run(OriginId([99; 16]));
+pub(super) const OWN: TombstoneWriter = TombstoneWriter::Run(OriginId([99; 16]));
 
 pub(super) struct Scene {
     folder: tempfile::TempDir,
@@ -63,7 +63,11 @@ impl Scene {
     }
 }
 
-pub(super) fn record(archive: &Archive, ledger: &LedgerId, number: u64) -> Result<Done, ArchiveError> {
+pub(super) fn record(
+    archive: &Archive,
+    ledger: &LedgerId,
+    number: u64,
+) -> Result<ChangeOutcome, ArchiveError> {
     let (parts, entry) = segment(ledger, number);
     let mut open = archive.create_segment(ledger, SegmentNumber(number))?;
     for part in &parts {
@@ -81,7 +85,7 @@ fn recorded(archive: &Archive) {
     }
 }
 
-pub(super) fn looks(archive: &Archive) -> DiskChecks {
+pub(super) fn checks(archive: &Archive) -> DiskChecks {
     DiskChecks::new(archive.clone(), ArchiveOwner::Site(site()))
 }
 
@@ -148,12 +152,12 @@ fn a_disk_that_goes_and_comes_back_costs_nothing_for_good() {
     let (second, bytes) = (number_of(&archive, &scene.path("second")), archive.held_bytes());
     let theirs = runs_on(&archive, second);
     let lost = ledger(theirs[0]);
-    let mut looks = looks(&archive);
-    looks.look().unwrap();
+    let mut checks = checks(&archive);
+    checks.run_once().unwrap();
     assert_eq!(held(&archive), u64::from(RUNS) * 2);
 
     scene.mv("second", "unplugged");
-    looks.look().unwrap();
+    checks.run_once().unwrap();
     let away = theirs.len() as u64 * 2;
     assert_eq!(held(&archive), u64::from(RUNS) * 2 - away);
     assert_eq!(archive.damaged(None, 99).unwrap().len() as u64, away, "wanted from the other side");
@@ -164,27 +168,27 @@ fn a_disk_that_goes_and_comes_back_costs_nothing_for_good() {
     // Nobody says that it is lost.
     let writer = OWN.ledger(&archive, &site(), &lost.stream, UnixMicros(1)).unwrap();
     let (of, cause, at) = (lost.clone(), GapCause::Corrupt, UnixMicros(1));
-    let freed = Change::Free { ledger: writer, at, of, seqs: RangeSet::from(0..2), cause };
-    assert_eq!(archive.submit_blocking(freed).unwrap(), Done::Stored, "nothing was to be said");
+    let freed = ArchiveChange::Free { ledger: writer, at, of, seqs: RangeSet::from(0..2), cause };
+    assert_eq!(archive.submit_blocking(freed).unwrap(), ChangeOutcome::Stored, "nothing was to be said");
 
     // Recording goes on, also of what would have gone there; and so it does over a restart.
     record(&archive, &lost, 2).unwrap();
-    drop((looks, archive));
+    drop((checks, archive));
     let archive = scene.open();
     record(&archive, &lost, 3).unwrap();
     assert_eq!(archive.ledger(&lost).unwrap().away(), RangeSet::from(0..2));
 
-    let mut looks = self::looks(&archive);
-    looks.look().unwrap();
+    let mut checks = self::checks(&archive);
+    checks.run_once().unwrap();
     scene.mv("unplugged", "second");
-    looks.trouble.clear(); // it is not tried again at once
-    looks.look().unwrap();
+    checks.trouble.clear(); // it is not tried again at once
+    checks.run_once().unwrap();
     let record = archive.ledger(&lost).unwrap();
     assert_eq!((record.held(), record.damaged_ranges.len()), (RangeSet::from(0..4), 0));
     assert!(
         archive.disks().in_use().len() == 3 && archive.ledgers().iter().all(|(_, one)| one.away().is_empty())
     );
-    drop((looks, archive));
+    drop((checks, archive));
     assert!(verify(&scene.path("first"), |_| {}).unwrap().ok);
 }
 
@@ -195,13 +199,14 @@ fn what_is_on_a_disk_that_is_not_there_is_explained() {
     let ledger = on_second(&scene, &archive);
     open_ledger(&archive, &ledger);
     record(&archive, &ledger, 0).unwrap();
-    let mut looks = looks(&archive);
-    looks.look().unwrap();
+    let mut checks = checks(&archive);
+    checks.run_once().unwrap();
     scene.mv("second", "unplugged");
-    looks.look().unwrap();
+    checks.run_once().unwrap();
     let present = RuntimeContext { now: UnixMicros(10_000_000_000), ..RuntimeContext::default() };
     let range = (UnixMicros(1_000_000), UnixMicros(1_000_001));
-    let shown = timeline(&archive, &NoTails, (&site(), &ledger.stream), range, present).unwrap().spans;
+    let shown =
+        timeline(&archive, &NoUnfinishedSegments, (&site(), &ledger.stream), range, present).unwrap().spans;
     let [span] = shown.as_slice() else { panic!("{shown:?}") };
     assert!(matches!(span.what, SpanKind::Gap { cause: GapCause::DiskLost, .. }), "{span:?}");
 }
@@ -213,25 +218,25 @@ fn segments_received_again_are_not_stored_twice() {
     recorded(&archive);
     let second = number_of(&archive, &scene.path("second"));
     let lost = ledger(runs_on(&archive, second)[0]);
-    let mut looks = looks(&archive);
-    looks.look().unwrap();
+    let mut checks = checks(&archive);
+    checks.run_once().unwrap();
     scene.mv("second", "unplugged");
-    looks.look().unwrap();
+    checks.run_once().unwrap();
     let old = layout::segment(&scene.path("second"), &site(), &lost, SegmentNumber(0));
     let (parts, _) = segment(&lost, 0);
     let file = archive.incoming(&lost, SegmentNumber(0), 1).unwrap();
     fs::write(&file, parts.concat()).unwrap();
-    archive.submit_blocking(Change::Bytes { ledger: lost.clone(), seq: Seq(0), file }).unwrap();
+    archive.submit_blocking(ArchiveChange::Bytes { ledger: lost.clone(), seq: Seq(0), file }).unwrap();
     assert!(archive.holds(&lost, Seq(0)) && !archive.holds(&lost, Seq(1)));
     assert_eq!(archive.ledger(&lost).unwrap().away(), RangeSet::from(1..2));
     scene.mv("unplugged", "second");
-    looks.trouble.clear();
-    looks.look().unwrap();
+    checks.trouble.clear();
+    checks.run_once().unwrap();
     assert!(archive.holds(&lost, Seq(1)) && old.is_file());
     assert_eq!(archive.delete_freed(9).unwrap(), 1);
     assert!(!old.exists() && archive.open_file(&lost, SegmentNumber(0)).is_ok());
     assert_eq!(archive.delete_freed(9).unwrap(), 0);
-    drop((looks, archive));
+    drop((checks, archive));
     let report = verify(&scene.path("first"), |_| {}).unwrap();
     assert!(report.ok && report.orphans == 0, "{report:?}");
 }
@@ -249,9 +254,9 @@ fn a_foreign_disk_is_reported_and_left_untouched() {
     let says = |names: &[&str], which: &str| {
         let before = fs::read(scene.path(which).join(FILE)).ok();
         let archive = scene.open_at(names);
-        let said = why(&archive, &scene.path(which));
+        let message = why(&archive, &scene.path(which));
         assert_eq!(fs::read(scene.path(which).join(FILE)).ok(), before, "not touched");
-        said
+        message
     };
     assert!(says(&["second", "others"], "others").contains("another archive"));
     scene.copy("second", "copy");
@@ -306,15 +311,15 @@ fn what_was_open_when_a_disk_went_out_is_entered_when_it_is_back() {
     let (parts, entry) = segment(&ledger, 0);
     let mut open = archive.create_segment(&ledger, SegmentNumber(0)).unwrap();
     parts[..3].iter().for_each(|part| open.append(part).unwrap());
-    let mut looks = looks(&archive);
-    looks.look().unwrap();
+    let mut checks = checks(&archive);
+    checks.run_once().unwrap();
     scene.mv("second", "unplugged");
-    looks.look().unwrap();
+    checks.run_once().unwrap();
     assert!(open.append(&parts[3]).is_err(), "its disk is out");
     assert!(append(&archive, &ledger, Kind::Segment(entry), Some(open.close())).is_err());
     scene.mv("unplugged", "second");
-    looks.trouble.clear();
-    looks.look().unwrap();
+    checks.trouble.clear();
+    checks.run_once().unwrap();
     let entered: Vec<_> = archive.query(&site(), &ledger.stream, UnixMicros(0), UnixMicros::MAX).unwrap();
     let [one] = entered.as_slice() else { panic!("{entered:?}") };
     let from = one.entry.segment().unwrap().recovered_from.as_ref().unwrap();
@@ -360,11 +365,11 @@ fn a_disk_that_was_not_there_when_the_index_was_lost_is_taken_in_later() {
     archive.recover_unknown(&site(), false).unwrap();
     // Meanwhile, the hub has sent the entries of one ledger.
     open_ledger(&archive, &recalled);
-    let change = Change::Entries { site: site(), ledger: recalled.clone(), first: Seq(0), entries };
+    let change = ArchiveChange::Entries { site: site(), ledger: recalled.clone(), first: Seq(0), entries };
     archive.submit_blocking(change).unwrap();
     let before = held(&archive);
     scene.mv("unplugged", "second");
-    looks(&archive).look().unwrap();
+    checks(&archive).run_once().unwrap();
     assert!(archive.holds(&recalled, Seq(0)) && archive.holds(&recalled, Seq(1)));
     assert_eq!(held(&archive), before + theirs.len() as u64 * 2, "the others under new names");
 }

@@ -10,7 +10,7 @@ use service::workers::{Thread, Worker, Workers};
 use wire::{LedgerId, SiteId};
 
 use super::{Disk, DiskNumber, FIRST};
-use crate::store::{Archive, ArchiveError, Event, Result};
+use crate::store::{Archive, ArchiveError, ArchiveEvent, Result};
 
 /// How often to check.
 const EVERY: Duration = Duration::from_secs(2);
@@ -79,7 +79,7 @@ impl DiskChecks {
 
     fn run(&mut self, worker: &Worker) {
         loop {
-            if let Err(error) = self.look() {
+            if let Err(error) = self.run_once() {
                 tracing::error!(archive = %self.archive.dir().display(), %error, "can't check the disks of the archive");
                 worker.record_error(error);
             }
@@ -90,7 +90,7 @@ impl DiskChecks {
     }
 
     /// Checks every disk once.
-    pub(super) fn look(&mut self) -> Result<()> {
+    pub(super) fn run_once(&mut self) -> Result<()> {
         let archive = self.archive.clone();
         let disks = archive.disks();
         let _turn = disks.turn.lock().unwrap_or_else(PoisonError::into_inner);
@@ -161,7 +161,7 @@ impl DiskChecks {
 
     /// Sent once for all segments, so that receivers start again from the beginning.
     fn tell(&self, back: bool) {
-        let _ = self.archive.inner.events.send(Event::DiskChanged { back }); // there may be no receivers
+        let _ = self.archive.inner.events.send(ArchiveEvent::DiskChanged { back }); // there may be no receivers
     }
 }
 
@@ -173,6 +173,6 @@ impl Archive {
     /// Takes available disks into use immediately. For programs that open an archive without starting a
     /// thread with [`watch`].
     pub fn take_disks(&self, owner: ArchiveOwner) -> Result<()> {
-        if self.disks().are_several() { DiskChecks::new(self.clone(), owner).look() } else { Ok(()) }
+        if self.disks().are_several() { DiskChecks::new(self.clone(), owner).run_once() } else { Ok(()) }
     }
 }

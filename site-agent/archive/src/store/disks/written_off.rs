@@ -13,7 +13,7 @@ use wire::{LedgerId, RangeSet, SegmentNumber};
 
 use super::{Disk, DiskNumber, Disks, FIRST};
 use crate::store::change_group::ChangeGroup;
-use crate::store::{Archive, ArchiveError, Event, LedgerSegment, Result};
+use crate::store::{Archive, ArchiveError, ArchiveEvent, LedgerSegment, Result};
 
 /// The result of writing off a disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -86,17 +86,17 @@ impl Archive {
         }
         // The disk may have failed a moment ago.
         self.mark_away(&disk)?;
-        let told = WrittenOffDisk { dir, number, segments: self.count_away(number)? };
+        let report = WrittenOffDisk { dir, number, segments: self.count_away(number)? };
         if !dry_run {
             disks.store_written_off(&self.inner.index, number)?;
             tracing::warn!(
-                disk = told.dir,
-                segments = told.segments,
+                disk = report.dir,
+                segments = report.segments,
                 "a disk of the archive was written off: segments without another copy will be recorded as lost"
             );
-            let _ = self.inner.events.send(Event::DiskChanged { back: false }); // there may be no receivers
+            let _ = self.inner.events.send(ArchiveEvent::DiskChanged { back: false }); // there may be no receivers
         }
-        Ok(told)
+        Ok(report)
     }
 
     fn count_away(&self, disk: DiskNumber) -> Result<u64> {
@@ -164,18 +164,20 @@ mod tests {
     use wire::proto::entry::Kind;
     use wire::{Seq, UnixMicros};
 
-    use super::super::tests::{OWN, Scene, looks, number_of, on_second, record, why};
+    use super::super::tests::{OWN, Scene, checks, number_of, on_second, record, why};
     use super::*;
     use crate::coverage::SpanKind;
     use crate::fixtures::{open_ledger, site};
-    use crate::scrub::give_up;
-    use crate::tails::NoTails;
+    use crate::scrub::record_as_lost;
     use crate::timeline::{RuntimeContext, timeline};
+    use crate::unfinished::NoUnfinishedSegments;
 
     fn cause(archive: &Archive, ledger: &LedgerId) -> GapCause {
         let present = RuntimeContext { now: UnixMicros(10_000_000_000), ..RuntimeContext::default() };
         let range = (UnixMicros(1_000_000), UnixMicros(1_000_001));
-        let shown = timeline(archive, &NoTails, (&site(), &ledger.stream), range, present).unwrap().spans;
+        let shown = timeline(archive, &NoUnfinishedSegments, (&site(), &ledger.stream), range, present)
+            .unwrap()
+            .spans;
         match shown.as_slice() {
             [span] => match span.what {
                 SpanKind::Gap { cause, .. } => cause,
@@ -191,11 +193,11 @@ mod tests {
         let ledger = on_second(scene, &archive);
         open_ledger(&archive, &ledger);
         record(&archive, &ledger, 0).unwrap();
-        let mut looks = looks(&archive);
-        looks.look().unwrap();
+        let mut checks = checks(&archive);
+        checks.run_once().unwrap();
         scene.mv("second", "unplugged");
-        looks.look().unwrap();
-        (archive, ledger, looks)
+        checks.run_once().unwrap();
+        (archive, ledger, checks)
     }
 
     #[test]
@@ -207,13 +209,13 @@ mod tests {
         let preview = archive.write_off_disk(&second, true).unwrap();
         assert_eq!((preview.segments, preview.number), (1, number_of(&archive, &scene.path("second"))));
         assert!(archive.may_come_back(&placed), "that was no more than a question");
-        give_up(&archive, OWN, &placed, GapCause::Corrupt).unwrap();
+        record_as_lost(&archive, OWN, &placed, GapCause::Corrupt).unwrap();
         assert_eq!(archive.damaged(None, 9).unwrap().len(), 1, "nobody says so while it may come back");
 
         assert_eq!(archive.write_off_disk(&second, false).unwrap(), preview);
         assert!(!archive.may_come_back(&placed));
         assert_eq!(cause(&archive, &ledger), GapCause::DiskLost);
-        give_up(&archive, OWN, &placed, archive.cause_of_loss(&placed)).unwrap();
+        record_as_lost(&archive, OWN, &placed, archive.cause_of_loss(&placed)).unwrap();
         assert!(archive.damaged(None, 9).unwrap().is_empty());
         assert!(archive.ledger(&ledger).unwrap().gone().contains(0));
         assert_eq!(cause(&archive, &ledger), GapCause::DiskLost);
@@ -236,25 +238,25 @@ mod tests {
     #[test]
     fn a_written_off_disk_is_refused_until_emptied() {
         let scene = Scene::new();
-        let (archive, ledger, mut looks) = without_second(&scene);
+        let (archive, ledger, mut checks) = without_second(&scene);
         let second = scene.path("second");
         let before = archive.write_off_disk(&second.display().to_string(), false).unwrap().number;
         scene.mv("unplugged", "second");
-        looks.trouble.clear();
-        looks.look().unwrap();
+        checks.trouble.clear();
+        checks.run_once().unwrap();
         assert!(why(&archive, &second).contains("written off"), "{}", why(&archive, &second));
         assert!(!archive.holds(&ledger, Seq(0)));
-        drop((looks, archive));
+        drop((checks, archive));
         let archive = scene.open_at(&["second"]);
         assert!(archive.disks().is_written_off(before), "a restart forgets nothing");
-        let mut looks = super::super::tests::looks(&archive);
-        looks.look().unwrap();
+        let mut checks = super::super::tests::checks(&archive);
+        checks.run_once().unwrap();
         assert!(archive.disks().in_use().len() == 1 && !archive.holds(&ledger, Seq(0)));
 
         fs::remove_dir_all(&second).unwrap();
         fs::create_dir(&second).unwrap();
-        looks.trouble.clear();
-        looks.look().unwrap();
+        checks.trouble.clear();
+        checks.run_once().unwrap();
         let new: Vec<_> = archive.disks().in_use().iter().map(|disk| disk.number()).collect();
         assert!(new.len() == 2 && !new.contains(&before), "{new:?}");
         let more = on_second(&scene, &archive);

@@ -5,7 +5,7 @@ use rocksdb::ReadOptions;
 use wire::{LedgerId, OriginId, Seq, SiteId, StreamId, UnixMicros};
 
 use super::{Index, from_ordered, long_entries, number, ordered, time_prefix};
-use crate::store::{ArchiveError, Result, work};
+use crate::store::{ArchiveError, Result, read_counts};
 
 /// A segment's row in the time index.
 pub(crate) struct SegmentRow {
@@ -33,7 +33,7 @@ impl Index {
         let mut rows = self.db.raw_iterator_cf_opt(self.family("times"), options);
         rows.seek([prefix.as_slice(), &ordered(earliest)].concat());
         while let Some((key, value)) = rows.item() {
-            work::row_read();
+            read_counts::row_read();
             let rest = key.strip_prefix(prefix.as_slice()).and_then(|rest| rest.first_chunk::<32>());
             let origin = rest.and_then(|rest| OriginId::from_bytes(&rest[8..24]).ok());
             let Some((rest, origin)) = rest.zip(origin) else {

@@ -5,7 +5,7 @@ use wire::proto::{self, entry::Kind};
 
 use super::*;
 use crate::fixtures::{append, gap, ledger, open_ledger, site};
-use crate::store::Change;
+use crate::store::ArchiveChange;
 
 const S: i64 = 1_000_000;
 
@@ -24,10 +24,10 @@ fn segment(number: u64, start_s: i64, end_s: i64) -> Kind {
 }
 
 fn holes(archive: &Archive, from_s: i64, to_s: i64) -> Vec<(i64, i64)> {
-    without(Footage::Held, archive, from_s, to_s)
+    without(FootageFilter::Held, archive, from_s, to_s)
 }
 
-fn without(footage: Footage, archive: &Archive, from_s: i64, to_s: i64) -> Vec<(i64, i64)> {
+fn without(footage: FootageFilter, archive: &Archive, from_s: i64, to_s: i64) -> Vec<(i64, i64)> {
     let range = (UnixMicros(from_s * S), UnixMicros(to_s * S));
     let holes = archive.times_without_footage(&site(), &ledger(1).stream, range, footage).unwrap();
     holes.into_iter().map(|(start, end)| (start.0 / S, end.0 / S)).collect()
@@ -55,11 +55,11 @@ fn a_hole_is_where_no_run_has_footage() {
     assert_eq!(holes(&archive, 105, 115), []);
     assert_eq!(holes(&archive, 130, 185), [(130, 150), (170, 180)]);
 
-    let change = Change::Damaged { ledger: ledger(2), seq: Seq(2) };
+    let change = ArchiveChange::Damaged { ledger: ledger(2), seq: Seq(2) };
     archive.submit_blocking(change).unwrap();
     assert_eq!(holes(&archive, 150, 200), [(170, 190)], "what is damaged is not held");
     assert_eq!(
-        without(Footage::HeldOrAtSite, &archive, 150, 200),
+        without(FootageFilter::HeldOrAtSite, &archive, 150, 200),
         [(170, 190)],
         "nor does it come by itself"
     );
@@ -72,10 +72,10 @@ fn in_a_vault_what_is_still_to_come_is_no_hole() {
     open_ledger(&archive, &ledger(1));
     let entries = [segment(0, 0, 10), gap(10 * S, 12 * S), segment(1, 12, 20)];
     let entries = entries.map(|kind| Entry::new(UnixMicros(1), kind)).to_vec();
-    let change = Change::Entries { site: site(), ledger: ledger(1), first: Seq(0), entries };
+    let change = ArchiveChange::Entries { site: site(), ledger: ledger(1), first: Seq(0), entries };
     archive.submit_blocking(change).unwrap();
     assert_eq!(holes(&archive, 0, 20), [(0, 20)]);
-    assert_eq!(without(Footage::HeldOrAtSite, &archive, 0, 20), [(10, 12)]);
+    assert_eq!(without(FootageFilter::HeldOrAtSite, &archive, 0, 20), [(10, 12)]);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use url::Url;
 use wire::clock;
 
 use super::soap::{self, Request};
-use super::{Discovered, Onvif};
+use super::{Discovered, OnvifClient};
 use crate::stream::Credentials;
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -36,7 +36,7 @@ pub(super) enum OnvifError {
 
 /// Discovers the camera's profiles, unless they are known.
 pub(super) fn prepare(
-    onvif: &Onvif,
+    onvif: &OnvifClient,
     address: SocketAddr,
     log_in: Option<&Credentials>,
     deadline: Instant,
@@ -51,7 +51,7 @@ pub(super) fn prepare(
 
 /// Requests a keyframe from each encoder.
 pub(super) fn keyframe(
-    onvif: &Onvif,
+    onvif: &OnvifClient,
     address: SocketAddr,
     log_in: Option<&Credentials>,
     deadline: Instant,
@@ -74,7 +74,7 @@ pub(super) fn keyframe(
 }
 
 /// Asks for the camera's model once. Cameras that don't report it are accepted.
-fn discover_model(onvif: &Onvif, client: &Client<'_>, discovered: &Discovered) {
+fn discover_model(onvif: &OnvifClient, client: &Client<'_>, discovered: &Discovered) {
     if onvif.model().is_none() {
         let answer = client.send(&onvif.service, Request::Device, Some(discovered.clock_offset_s));
         onvif.set_model(answer.map(|answer| soap::model(&answer)).unwrap_or_default());
@@ -88,7 +88,7 @@ fn request_keyframes(discovered: &Discovered, client: &Client<'_>) -> Result<(),
     Ok(())
 }
 
-fn discover(onvif: &Onvif, client: &Client<'_>) -> Result<Discovered, OnvifError> {
+fn discover(onvif: &OnvifClient, client: &Client<'_>) -> Result<Discovered, OnvifError> {
     let service = &onvif.service;
     let clock_offset_s = client.clock_offset_s(service);
     let media = client.media_service(service, clock_offset_s)?;
@@ -103,11 +103,11 @@ fn discover(onvif: &Onvif, client: &Client<'_>) -> Result<Discovered, OnvifError
 
 /// The path and query that the camera reports, at the configured host and port: credentials must not go anywhere else,
 /// and behind NAT cameras report internal addresses.
-fn at_configured_host(service: &Url, told: Option<&str>) -> Url {
+fn at_configured_host(service: &Url, advertised: Option<&str>) -> Url {
     let mut media = service.clone();
-    if let Some(told) = told.and_then(|told| Url::parse(told).ok()) {
-        media.set_path(told.path());
-        media.set_query(told.query());
+    if let Some(advertised) = advertised.and_then(|advertised| Url::parse(advertised).ok()) {
+        media.set_path(advertised.path());
+        media.set_query(advertised.query());
     }
     media
 }
@@ -221,10 +221,12 @@ fn digest_authorization(
     log_in: &Credentials,
     at: &Url,
 ) -> Result<String, OnvifError> {
-    let told =
+    let advertised =
         response.headers().get_all(header::WWW_AUTHENTICATE).iter().filter_map(|value| value.to_str().ok());
     let mut refused = "it doesn't offer digest authentication".to_owned();
-    for challenge in told.flat_map(|told| http_auth::parse_challenges(told).unwrap_or_default()) {
+    for challenge in
+        advertised.flat_map(|advertised| http_auth::parse_challenges(advertised).unwrap_or_default())
+    {
         if !challenge.scheme.eq_ignore_ascii_case("digest") {
             continue;
         }

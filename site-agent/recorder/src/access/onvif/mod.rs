@@ -47,7 +47,7 @@ const CONCURRENT_MAX: usize = 16;
 static PERMITS: Semaphore = Semaphore::const_new(CONCURRENT_MAX);
 
 /// A camera's ONVIF service and what was discovered about it.
-pub struct Onvif {
+pub struct OnvifClient {
     service: Url,
     discovered: Mutex<Option<Discovered>>,
     /// Manufacturer and model; empty if the camera doesn't report them.
@@ -69,13 +69,13 @@ struct Discovered {
 }
 
 /// Compares only the address, not what was learnt from the device.
-impl PartialEq for Onvif {
+impl PartialEq for OnvifClient {
     fn eq(&self, other: &Self) -> bool {
         self.service == other.service
     }
 }
 
-impl Onvif {
+impl OnvifClient {
     /// `service` is the URL of the device service.
     pub fn new(service: Url) -> Self {
         Self {
@@ -121,7 +121,7 @@ impl Onvif {
     }
 }
 
-impl fmt::Debug for Onvif {
+impl fmt::Debug for OnvifClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Onvif").field(&self.service.as_str()).finish()
     }
@@ -137,7 +137,7 @@ pub fn parse_all(answer: &str) -> bool {
 
 /// The ONVIF service of a stream's camera.
 pub(crate) struct Service<'a> {
-    pub(crate) onvif: &'a Arc<Onvif>,
+    pub(crate) onvif: &'a Arc<OnvifClient>,
     pub(crate) stream: &'a Stream,
     pub(crate) addresses: &'a AllowedAddresses,
 }
@@ -167,7 +167,8 @@ pub(crate) fn discover_in_background(service: Option<Service<'_>>) {
     spawn(service, client::prepare, "for media profiles");
 }
 
-type RequestFn = fn(&Onvif, SocketAddr, Option<&Credentials>, Instant) -> Result<(), client::OnvifError>;
+type RequestFn =
+    fn(&OnvifClient, SocketAddr, Option<&Credentials>, Instant) -> Result<(), client::OnvifError>;
 
 fn spawn(service: Option<Service<'_>>, request: RequestFn, what: &'static str) {
     let Some(Service { onvif, stream, addresses }) =

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use archive::ClockStep;
-use media::Arrival;
+use media::ArrivalTime;
 use wire::UnixMicros;
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
@@ -20,7 +20,7 @@ const GAP_MAX: Duration = Duration::from_secs(3600);
 impl Recorder {
     /// Detects a clock adjustment between the last arrival and this one. Must be called before entering anything with
     /// timestamps of the new clock.
-    pub(super) fn follow_clock(&mut self, now: Arrival) {
+    pub(super) fn follow_clock(&mut self, now: ArrivalTime) {
         let before = std::mem::replace(&mut self.clock, now);
         let Some(by_us) = now.clock_step_since(before) else { return };
         let recorded = (self.opened, self.covered);

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use archive::live::Previews;
-use media::{Arrival, Segmenter};
+use archive::live::PreviewSender;
+use media::{ArrivalTime, Segmenter};
 use wire::SegmentNumber;
 
 use super::RecorderContext;
@@ -15,7 +15,7 @@ const INTERVAL_US: u64 = 100_000;
 pub(super) struct Previewer {
     /// The segment for which `channel` is valid.
     segment: Option<SegmentNumber>,
-    channel: Option<Previews>,
+    channel: Option<PreviewSender>,
     sent_boot_us: u64,
 }
 
@@ -24,7 +24,7 @@ impl Previewer {
         &mut self,
         context: &RecorderContext,
         segmenter: &Segmenter,
-        arrival: Arrival,
+        arrival: ArrivalTime,
     ) {
         if self.segment != segmenter.open_segment() {
             self.segment = segmenter.open_segment();

@@ -1,15 +1,15 @@
 use archive::coverage::{SpanKind, totals};
 use archive::fixtures::{ledger, open_ledger, site};
-use archive::tails::NoTails;
 use archive::timeline::{RuntimeContext, timeline};
+use archive::unfinished::NoUnfinishedSegments;
 use bytes::Bytes;
-use media::{Arrival, VideoCodec, VideoFrame, VideoTrack};
+use media::{ArrivalTime, VideoCodec, VideoFrame, VideoTrack};
 use wire::Seq;
 
 use super::*;
-use crate::camera::Problem;
+use crate::camera::CameraFailureKind;
 
-fn recorder(dir: &std::path::Path, now: Arrival) -> (Archive, Recorder) {
+fn recorder(dir: &std::path::Path, now: ArrivalTime) -> (Archive, Recorder) {
     let archive = Archive::open(dir).unwrap();
     open_ledger(&archive, &ledger(1));
     let context = RecorderContext {
@@ -28,8 +28,8 @@ fn recorder(dir: &std::path::Path, now: Arrival) -> (Archive, Recorder) {
 #[test]
 fn oversized_camera_messages_are_dropped_and_noted() {
     let dir = tempfile::tempdir().unwrap();
-    let (archive, mut recorder) = recorder(dir.path(), Arrival { wall: UnixMicros(0), boot_us: 0 });
-    let arrival = Arrival { wall: UnixMicros(5), boot_us: 5 };
+    let (archive, mut recorder) = recorder(dir.path(), ArrivalTime { wall: UnixMicros(0), boot_us: 0 });
+    let arrival = ArrivalTime { wall: UnixMicros(5), boot_us: 5 };
     for bytes in [METADATA_BYTES_MAX, METADATA_BYTES_MAX + 1] {
         let body = Bytes::from(vec![b'x'; bytes]);
         recorder.handle_camera_event(CameraEvent::Metadata {
@@ -41,7 +41,7 @@ fn oversized_camera_messages_are_dropped_and_noted() {
     let detail = "é".repeat(2 << 20);
     recorder.handle_camera_event(CameraEvent::Down {
         cause: GapCause::CameraRefused,
-        problem: Problem::LogInRefused,
+        problem: CameraFailureKind::LogInRefused,
         detail,
     });
     recorder.enter_gap(UnixMicros(9));
@@ -70,7 +70,7 @@ fn timeline_of_a_clock_set_by(by_us: i64) -> Vec<(i64, i64, String)> {
     let at = |tenths: i64| {
         let boot_us = 10 * S + tenths * 100_000;
         let by_us = if tenths >= 25 { by_us } else { 0 };
-        Arrival { wall: UnixMicros(BOOTED + boot_us + by_us), boot_us: boot_us.unsigned_abs() }
+        ArrivalTime { wall: UnixMicros(BOOTED + boot_us + by_us), boot_us: boot_us.unsigned_abs() }
     };
     let (archive, mut recorder) = recorder(dir.path(), at(0));
     let video = VideoTrack {
@@ -94,22 +94,23 @@ fn timeline_of_a_clock_set_by(by_us: i64) -> Vec<(i64, i64, String)> {
     assert_eq!(archive.ledger(&ledger(1)).unwrap().opened(), UnixMicros(began), "by the clock as it is now");
     let range = (UnixMicros(began - S), UnixMicros(began + 6 * S));
     let present = RuntimeContext { now: UnixMicros(began + 7 * S), ..RuntimeContext::default() };
-    let shown = timeline(&archive, &NoTails, (&site(), &ledger(1).stream), range, present).unwrap();
+    let shown =
+        timeline(&archive, &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, present).unwrap();
     assert!(totals(&shown.spans).unexplained.is_zero(), "{:#?}", shown.spans);
     let word = |what: &SpanKind| match what {
         SpanKind::Recorded { .. } => "recorded".to_owned(),
         SpanKind::Gap { cause, .. } => format!("{cause:?}"),
         other => format!("{other:?}"),
     };
-    let mut told: Vec<(i64, i64, String)> = Vec::new();
+    let mut summary: Vec<(i64, i64, String)> = Vec::new();
     for span in shown.spans {
         let (start, end, word) = (span.start.0 - began, span.end.0 - began, word(&span.what));
-        match told.last_mut() {
+        match summary.last_mut() {
             Some(last) if last.2 == word => last.1 = end,
-            _ => told.push((start, end, word)),
+            _ => summary.push((start, end, word)),
         }
     }
-    told
+    summary
 }
 
 #[test]
@@ -117,12 +118,13 @@ fn a_clock_that_is_set_leaves_no_time_unexplained_and_hides_nothing() {
     // Footage before the next keyframe has timestamps of the old clock.
     let expected = [(-S, 0, "NotScheduled"), (0, 3 * S, "Clock"), (3 * S, 6 * S, "recorded")];
     for by_us in [-7200 * S, 1200 * S] {
-        let told = timeline_of_a_clock_set_by(by_us);
-        let told: Vec<_> = told.iter().map(|(start, end, word)| (*start, *end, word.as_str())).collect();
-        assert_eq!(told, expected, "set by {by_us} µs");
+        let summary = timeline_of_a_clock_set_by(by_us);
+        let summary: Vec<_> =
+            summary.iter().map(|(start, end, word)| (*start, *end, word.as_str())).collect();
+        assert_eq!(summary, expected, "set by {by_us} µs");
     }
     // Adjusted by less than the length of the recording: some of these times already have footage.
-    let told = timeline_of_a_clock_set_by(2 * S);
-    let gap: Vec<_> = told.iter().filter(|(_, _, word)| word == "Clock").collect();
-    assert_eq!(gap, [&(S, 3 * S, "Clock".to_owned())], "{told:?}");
+    let summary = timeline_of_a_clock_set_by(2 * S);
+    let gap: Vec<_> = summary.iter().filter(|(_, _, word)| word == "Clock").collect();
+    assert_eq!(gap, [&(S, 3 * S, "Clock".to_owned())], "{summary:?}");
 }

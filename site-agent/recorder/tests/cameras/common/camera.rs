@@ -147,11 +147,11 @@ fn spawn(logs: &Path, cameras: &[String], auth: &str, port: u16) -> (Child, Vec<
     }
     let mut child = command.stdout(Stdio::piped()).spawn().expect("start the camera server");
     let stdout = child.stdout.take().expect("its output");
-    let (told, ready) = mpsc::channel();
+    let (sender, ready) = mpsc::channel();
     std::thread::spawn(move || {
         let mut line = String::new();
         let _ = BufReader::new(stdout).read_line(&mut line); // an empty line says as much as an error
-        let _ = told.send(line);
+        let _ = sender.send(line);
     });
     let line = ready.recv_timeout(READY_WITHIN).unwrap_or_default();
     let urls = line.strip_prefix("ready ").into_iter().flat_map(str::split_whitespace);

@@ -7,7 +7,7 @@ import { allows, type Right } from './rights';
 const ANSWER_MS = 10_000;
 
 class Session {
-  about = $state.raw<Schemas['About']>();
+  about = $state.raw<Schemas['SignInOptions']>();
   /** `null` if nobody is signed in; `undefined` until that is known. */
   user = $state.raw<Schemas['Whoami'] | null>();
   /** Set while the server doesn't answer: when it last did. */

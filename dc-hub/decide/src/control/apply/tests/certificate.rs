@@ -7,7 +7,7 @@ use wire::UnixMicros;
 use super::*;
 use crate::authority::AuthorityState;
 use crate::control::{
-    ConfigNotNewer, ExposedCameraPasswords, HostKind, IneligibleReason, REVISION_STEP_MAX, Refusal,
+    CommandRefusal, ConfigNotNewer, ExposedCameraPasswords, HostKind, IneligibleReason, REVISION_STEP_MAX,
     RestoreApproval, StandbyRejected,
 };
 use crate::fixtures::camera;
@@ -15,10 +15,10 @@ use crate::fixtures::camera;
 const DAY: i64 = 24 * 3600 * 1_000_000;
 
 /// Site 1 shows a certificate of that day.
-fn config(day: i64, revision: u64, log_ins_since: Option<u64>) -> Command {
+fn config(day: i64, revision: u64, log_ins_since: Option<u64>) -> ControlCommand {
     let spec = crate::fixtures::camera_spec();
     let cameras = [(camera(&site(1), 1), spec)].into();
-    Command::SetSiteConfig {
+    ControlCommand::SetSiteConfig {
         site: site(1),
         revision,
         cameras,
@@ -27,8 +27,8 @@ fn config(day: i64, revision: u64, log_ins_since: Option<u64>) -> Command {
     }
 }
 
-fn revoke(day: i64) -> Command {
-    Command::RevokeSite { site: site(1), until: Some(UnixMicros(day * DAY)) }
+fn revoke(day: i64) -> ControlCommand {
+    ControlCommand::RevokeSite { site: site(1), until: Some(UnixMicros(day * DAY)) }
 }
 
 fn trusts(log: &Log, day: i64) -> bool {
@@ -38,15 +38,15 @@ fn trusts(log: &Log, day: i64) -> bool {
 #[test]
 fn replacing_revoked_certificates_keeps_the_site_state() {
     let mut log = Log::fleet(1);
-    log.must(Command::SetVault { site: site(1), node: NodeId(2) });
+    log.must(ControlCommand::SetVault { site: site(1), node: NodeId(2) });
     log.must(config(100, 7, None));
     let before = log.state.site(&site(1)).unwrap().clone();
     let events = log.must(revoke(200));
-    assert!(events.contains(&Event::SiteRevoked(site(1))), "{events:?}");
+    assert!(events.contains(&ControlEvent::SiteRevoked(site(1))), "{events:?}");
     assert!(!trusts(&log, 100) && !trusts(&log, 200), "also one that the hub never saw");
     assert!(trusts(&log, 201));
-    assert_eq!(log.apply(config(150, 8, None)), Err(Refusal::CertificateRevoked(site(1))));
-    assert_eq!(log.apply(revoke(200)), Err(Refusal::NoChange));
+    assert_eq!(log.apply(config(150, 8, None)), Err(CommandRefusal::CertificateRevoked(site(1))));
+    assert_eq!(log.apply(revoke(200)), Err(CommandRefusal::NoChange));
 
     log.must(config(201, 1, None));
     let after = log.state.site(&site(1)).unwrap();
@@ -75,7 +75,7 @@ fn the_standby_takes_over_from_a_stolen_machine_and_gives_back_to_the_next() {
     log.must(revoke(250));
     assert_eq!(life(&log).delegated_to(), Some(&hub(1)), "revoked again: the standby records on");
     log.must(config(300, 1, None));
-    log.must(Command::MarkHealing { site: site(1), expected: epoch });
+    log.must(ControlCommand::MarkHealing { site: site(1), expected: epoch });
     assert_ne!(life(&log), AuthorityState::Home, "it is given back like any other");
 }
 
@@ -85,17 +85,17 @@ fn a_stolen_machine_hosts_nobody_until_another_has_its_place() {
     log.must(config(100, 7, Some(3)));
     let cameras = log.state.site(&site(2)).unwrap().cameras.clone();
     let certificate = UnixMicros(DAY);
-    log.must(Command::SetSiteConfig {
+    log.must(ControlCommand::SetSiteConfig {
         site: site(2),
         revision: 5,
         cameras,
         log_ins_since: Some(0),
         certificate,
     });
-    log.must(Command::SetColocatedHosts { site: site(2), hosts: BTreeSet::from([home(1)]) });
+    log.must(ControlCommand::SetColocatedHosts { site: site(2), hosts: BTreeSet::from([home(1)]) });
     let capacity = crate::fixtures::host_spec(HostKind::Site(site(1)), "place-1", 9);
-    log.must(Command::SetHost { host: home(1), spec: capacity });
-    log.must(Command::AssignStandby { site: site(2), host: Some(home(1)) });
+    log.must(ControlCommand::SetHost { host: home(1), spec: capacity });
+    log.must(ControlCommand::AssignStandby { site: site(2), host: Some(home(1)) });
     let bring =
         |log: &Log| log.state.check_was_standby(&site(2), &home(1), |kind| *kind == HostKind::Site(site(1)));
     assert_eq!(bring(&log), Ok(()));
@@ -105,7 +105,7 @@ fn a_stolen_machine_hosts_nobody_until_another_has_its_place() {
     assert_eq!(log.state.site(&site(2)).unwrap().placement, None);
     assert_eq!(log.state.ineligible(&site(2), &home(1)), Some(IneligibleReason::Revoked));
     for exposed in [site(1), site(2)] {
-        let needed = Event::NewPasswordsNeeded { site: exposed.clone(), needed: true };
+        let needed = ControlEvent::NewPasswordsNeeded { site: exposed.clone(), needed: true };
         assert!(events.contains(&needed), "it had the passwords of {exposed}: {events:?}");
     }
     log.must(config(201, 1, Some(0)));
@@ -134,7 +134,7 @@ fn revisions_cannot_be_exhausted_and_restart_with_a_new_certificate() {
     let mut log = Log::fleet(1);
     log.must(config(100, 7, None));
     let refused = |log: &mut Log, day, revision| match log.apply(config(day, revision, None)) {
-        Err(Refusal::ConfigNotNewer { why, .. }) => why,
+        Err(CommandRefusal::ConfigNotNewer { why, .. }) => why,
         other => panic!("{other:?}"),
     };
     let step = ConfigNotNewer::RevisionTooHigh { current: 7, offered: u64::MAX };
@@ -159,7 +159,7 @@ fn revisions_cannot_be_exhausted_and_restart_with_a_new_certificate() {
 fn an_approval_to_restore_is_for_one_certificate_and_has_an_end() {
     let mut log = Log::fleet(1);
     log.must(config(100, 7, None));
-    let approve = |day: i64| Command::AllowRestore {
+    let approve = |day: i64| ControlCommand::AllowRestore {
         site: site(1),
         approval: RestoreApproval {
             certificate: UnixMicros(day * DAY),
@@ -171,31 +171,31 @@ fn an_approval_to_restore_is_for_one_certificate_and_has_an_end() {
         log.state.site(&site(1)).unwrap().may_restore(UnixMicros(certificate * DAY), UnixMicros(now * DAY))
     };
     assert!(!may(&log, 100, 101));
-    assert_eq!(log.apply(approve(99)), Err(Refusal::CertificateChanged(site(1))));
+    assert_eq!(log.apply(approve(99)), Err(CommandRefusal::CertificateChanged(site(1))));
     log.must(approve(100));
     assert!(may(&log, 100, 299) && !may(&log, 100, 300) && !may(&log, 99, 299) && !may(&log, 101, 299));
-    log.must(Command::EndRestore { site: site(1), by: "ada".into() });
+    log.must(ControlCommand::EndRestore { site: site(1), by: "ada".into() });
     assert!(!may(&log, 100, 299));
 
     log.must(approve(100));
     log.must(revoke(200));
     assert!(!may(&log, 100, 299), "the machine is stolen since");
-    assert_eq!(log.apply(approve(100)), Err(Refusal::CertificateChanged(site(1))));
+    assert_eq!(log.apply(approve(100)), Err(CommandRefusal::CertificateChanged(site(1))));
     log.must(config(201, 1, None));
     assert!(!may(&log, 201, 299), "the next one needs its own");
 }
 
-fn remove(day: i64) -> Command {
+fn remove(day: i64) -> ControlCommand {
     let (by, reason) = ("ada".to_owned(), "closed".to_owned());
-    Command::RemoveSite { site: site(1), until: UnixMicros(day * DAY), by, reason }
+    ControlCommand::RemoveSite { site: site(1), until: UnixMicros(day * DAY), by, reason }
 }
 
 #[test]
 fn nobody_stands_by_for_a_site_that_was_removed_and_a_new_certificate_brings_it_back() {
     let mut log = Log::fleet(2);
-    log.must(Command::SetVault { site: site(1), node: NodeId(2) });
+    log.must(ControlCommand::SetVault { site: site(1), node: NodeId(2) });
     log.must(config(100, 7, Some(3)));
-    let order = crate::control::HoldOrder {
+    let order = crate::control::HoldSpec {
         cameras: BTreeSet::new(),
         from: UnixMicros(1),
         to: UnixMicros(2),
@@ -203,20 +203,20 @@ fn nobody_stands_by_for_a_site_that_was_removed_and_a_new_certificate_brings_it_
         reason: "theft".into(),
         by: "ada".into(),
     };
-    log.must(Command::PlaceHold { site: site(1), order });
+    log.must(ControlCommand::PlaceHold { site: site(1), order });
     let epoch = activate(&mut log, 1);
     let events = log.must(remove(200));
-    assert!(events.contains(&Event::SiteRevoked(site(1))), "its connections end: {events:?}");
-    let passwords = events.iter().any(|event| matches!(event, Event::NewPasswordsNeeded { .. }));
+    assert!(events.contains(&ControlEvent::SiteRevoked(site(1))), "its connections end: {events:?}");
+    let passwords = events.iter().any(|event| matches!(event, ControlEvent::NewPasswordsNeeded { .. }));
     assert!(!passwords, "nobody stole the machine: {events:?}");
     let known = log.state.site(&site(1)).unwrap();
     assert!(!known.trusts(UnixMicros(100 * DAY)) && known.trusts(UnixMicros(201 * DAY)));
     assert!(!crate::standby::admission::wants_standby(known) && !known.has_unconfirmed_holds());
     assert_eq!((known.holds.len(), known.vault), (1, Some(NodeId(2))), "its footage is kept as before");
-    assert_eq!(log.apply(remove(200)), Err(Refusal::SiteRemoved(site(1))));
-    let place = Command::AssignStandby { site: site(1), host: Some(hub(1)) };
-    assert_eq!(log.apply(place.clone()), Err(Refusal::SiteRemoved(site(1))));
-    assert_eq!(log.apply(config(150, 8, None)), Err(Refusal::CertificateRevoked(site(1))));
+    assert_eq!(log.apply(remove(200)), Err(CommandRefusal::SiteRemoved(site(1))));
+    let place = ControlCommand::AssignStandby { site: site(1), host: Some(hub(1)) };
+    assert_eq!(log.apply(place.clone()), Err(CommandRefusal::SiteRemoved(site(1))));
+    assert_eq!(log.apply(config(150, 8, None)), Err(CommandRefusal::CertificateRevoked(site(1))));
 
     log.must(config(201, 1, None));
     let known = log.state.site(&site(1)).unwrap();

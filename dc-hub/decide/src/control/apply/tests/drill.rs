@@ -5,25 +5,25 @@ use wire::UnixMicros;
 use super::*;
 use crate::authority::AuthorityStage;
 use crate::control::{
-    DRILL_MAX, DrillKind, DrillOrder, DrillsAllowed, PlannedOutage, Refusal, SiteSpec, Tier,
+    CommandRefusal, DRILL_MAX, DrillKind, DrillSpec, DrillsAllowed, PlannedOutage, SiteSpec, StandbyTier,
 };
 use crate::fixtures::{secs, site_spec};
 use crate::ids::NodeId;
 
-fn order(kind: DrillKind, shadow: bool) -> DrillOrder {
-    DrillOrder { id: "drill-1".into(), kind, shadow, length: secs(30), by: "ada".into() }
+fn order(kind: DrillKind, shadow: bool) -> DrillSpec {
+    DrillSpec { id: "drill-1".into(), kind, shadow, length: secs(30), by: "ada".into() }
 }
 
-fn drill(kind: DrillKind, shadow: bool) -> Command {
-    Command::BeginDrill { site: site(1), order: order(kind, shadow) }
+fn drill(kind: DrillKind, shadow: bool) -> ControlCommand {
+    ControlCommand::BeginDrill { site: site(1), order: order(kind, shadow) }
 }
 
-fn over(drill: u64, by: Option<&str>) -> Command {
-    Command::EndSimulatedFailure { site: site(1), drill, by: by.map(str::to_owned) }
+fn over(drill: u64, by: Option<&str>) -> ControlCommand {
+    ControlCommand::EndSimulatedFailure { site: site(1), drill, by: by.map(str::to_owned) }
 }
 
-fn drilled(drill: u64, passed: bool, by: Option<u64>) -> Command {
-    Command::RecordDrillResult { site: site(1), drill, passed, node: by.map(NodeId) }
+fn drilled(drill: u64, passed: bool, by: Option<u64>) -> ControlCommand {
+    ControlCommand::RecordDrillResult { site: site(1), drill, passed, node: by.map(NodeId) }
 }
 
 fn last(log: &Log) -> &crate::control::LastDrill {
@@ -42,17 +42,17 @@ fn a_drill_begins_is_over_and_ends() {
     let index = running(&log);
     assert_eq!(index, log.index);
     assert_eq!(
-        log.apply(Command::FinishDrill { site: site(1), drill: index }),
-        Err(Refusal::DrillNotRunning(site(1))),
+        log.apply(ControlCommand::FinishDrill { site: site(1), drill: index }),
+        Err(CommandRefusal::DrillNotRunning(site(1))),
         "its time is not over: the site would be told nothing"
     );
     log.must(over(index, None));
-    assert_eq!(log.apply(over(index, None)), Err(Refusal::NoChange));
-    log.must(Command::FinishDrill { site: site(1), drill: index });
+    assert_eq!(log.apply(over(index, None)), Err(CommandRefusal::NoChange));
+    log.must(ControlCommand::FinishDrill { site: site(1), drill: index });
     assert_eq!(log.state.site(&site(1)).unwrap().drill, None);
     let measured = |good| drilled(index, good, Some(1));
     log.must(measured(true));
-    assert_eq!(log.apply(measured(true)), Err(Refusal::NoChange));
+    assert_eq!(log.apply(measured(true)), Err(CommandRefusal::NoChange));
     let known = log.state.site(&site(1)).unwrap();
     assert_eq!(known.last_passed_drill, Some(UnixMicros(7)));
     assert_eq!(known.last_drills[&DrillKind::Recorder].passed, Some(true));
@@ -68,51 +68,54 @@ fn a_drill_begins_is_over_and_ends() {
     );
     assert_eq!(
         log.apply(measured(true)),
-        Err(Refusal::DrillNotRunning(site(1))),
+        Err(CommandRefusal::DrillNotRunning(site(1))),
         "it is not the last one any more"
     );
 }
 
 #[test]
 fn a_drill_begins_only_where_all_is_well() {
-    let refused = |prepare: &dyn Fn(&mut Log), why: Refusal| {
+    let refused = |prepare: &dyn Fn(&mut Log), why: CommandRefusal| {
         let mut log = Log::fleet(2);
         prepare(&mut log);
         assert_eq!(log.apply(drill(DrillKind::Recorder, false)), Err(why));
     };
-    refused(&|log| _ = suspect(log, 1), Refusal::NotAtHome { site: site(1), stage: AuthorityStage::Suspect });
+    refused(
+        &|log| _ = suspect(log, 1),
+        CommandRefusal::NotAtHome { site: site(1), stage: AuthorityStage::Suspect },
+    );
     refused(
         &|log| _ = activate(log, 1),
-        Refusal::NotAtHome { site: site(1), stage: AuthorityStage::Recording },
+        CommandRefusal::NotAtHome { site: site(1), stage: AuthorityStage::Recording },
     );
     let maintenance = PlannedOutage::Maintenance { until: UnixMicros(9), by: "ada".into() };
-    let plan = Command::SetPlannedOutage { site: site(1), plan: Some(maintenance) };
-    refused(&|log| drop(log.must(plan.clone())), Refusal::OutagePlanned(site(1)));
+    let plan = ControlCommand::SetPlannedOutage { site: site(1), plan: Some(maintenance) };
+    refused(&|log| drop(log.must(plan.clone())), CommandRefusal::OutagePlanned(site(1)));
     refused(
-        &|log| drop(log.must(Command::AssignStandby { site: site(1), host: None })),
-        Refusal::NoStandby(site(1)),
+        &|log| drop(log.must(ControlCommand::AssignStandby { site: site(1), host: None })),
+        CommandRefusal::NoStandby(site(1)),
     );
-    let none = SiteSpec { tier: Tier::None, ..site_spec(1) };
+    let none = SiteSpec { tier: StandbyTier::None, ..site_spec(1) };
     refused(
-        &|log| drop(log.must(Command::SetSite { site: site(1), spec: none.clone() })),
-        Refusal::NoStandby(site(1)),
+        &|log| drop(log.must(ControlCommand::SetSite { site: site(1), spec: none.clone() })),
+        CommandRefusal::NoStandby(site(1)),
     );
-    let freeze = Command::Freeze { sites: [site(1)].into(), total_sites: 2 };
-    refused(&|log| drop(log.must(freeze.clone())), Refusal::Frozen(site(1)));
+    let freeze = ControlCommand::Freeze { sites: [site(1)].into(), total_sites: 2 };
+    refused(&|log| drop(log.must(freeze.clone())), CommandRefusal::Frozen(site(1)));
     refused(
-        &|log| drop(log.must(Command::RevokeSite { site: site(1), until: None })),
-        Refusal::SiteRevoked(site(1)),
+        &|log| drop(log.must(ControlCommand::RevokeSite { site: site(1), until: None })),
+        CommandRefusal::SiteRevoked(site(1)),
     );
     refused(
         &|log| drop(log.must(drill(DrillKind::Wan, true))),
-        Refusal::DrillRunning { site: site(1), drill: Log::fleet(2).index + 1 },
+        CommandRefusal::DrillRunning { site: site(1), drill: Log::fleet(2).index + 1 },
     );
     let mut log = Log::fleet(1);
     for length in [secs(4), DRILL_MAX + secs(1)] {
-        let order = DrillOrder { length, ..order(DrillKind::Wan, true) };
+        let order = DrillSpec { length, ..order(DrillKind::Wan, true) };
         assert_eq!(
-            log.apply(Command::BeginDrill { site: site(1), order }),
-            Err(Refusal::InvalidDrillLength(length))
+            log.apply(ControlCommand::BeginDrill { site: site(1), order }),
+            Err(CommandRefusal::InvalidDrillLength(length))
         );
     }
 }
@@ -131,7 +134,7 @@ fn a_drill_can_be_ended_early_only_if_the_site_is_reachable() {
         let result = log.apply(over(index, Some("ada")));
         assert_eq!(result.is_ok(), hears, "{kind:?} {shadow}");
         if !hears {
-            assert_eq!(result, Err(Refusal::SiteCutOff(site(1))));
+            assert_eq!(result, Err(CommandRefusal::SiteCutOff(site(1))));
             log.must(over(index, None));
         }
     }
@@ -142,10 +145,10 @@ fn commands_for_another_drill_are_ignored_and_a_revoked_site_has_none() {
     let mut log = Log::fleet(2);
     log.must(drill(DrillKind::Recorder, true));
     let index = running(&log);
-    assert_eq!(log.apply(over(index + 1, None)), Err(Refusal::DrillNotRunning(site(1))));
-    let other = Command::EndSimulatedFailure { site: site(2), drill: index, by: None };
-    assert_eq!(log.apply(other), Err(Refusal::DrillNotRunning(site(2))));
-    log.must(Command::RevokeSite { site: site(1), until: None });
+    assert_eq!(log.apply(over(index + 1, None)), Err(CommandRefusal::DrillNotRunning(site(1))));
+    let other = ControlCommand::EndSimulatedFailure { site: site(2), drill: index, by: None };
+    assert_eq!(log.apply(other), Err(CommandRefusal::DrillNotRunning(site(2))));
+    log.must(ControlCommand::RevokeSite { site: site(1), until: None });
     assert_eq!(log.state.site(&site(1)).unwrap().drill, None);
 }
 
@@ -159,7 +162,7 @@ fn a_drill_through_which_more_than_one_node_led_is_interrupted_and_not_good() {
         log.term += u64::from(when == 0);
         quiet(&mut log);
         log.term += u64::from(when == 1);
-        log.must(Command::FinishDrill { site: site(1), drill: index });
+        log.must(ControlCommand::FinishDrill { site: site(1), drill: index });
         log.term += u64::from(when == 2);
         log.must(drilled(index, true, Some(1)));
         let interrupted = when < 2;
@@ -175,34 +178,35 @@ fn a_drill_counts_as_unreported_until_its_result_arrives() {
     log.must(drill(DrillKind::Recorder, true));
     let index = running(&log);
     log.must(over(index, None));
-    log.must(Command::FinishDrill { site: site(1), drill: index });
+    log.must(ControlCommand::FinishDrill { site: site(1), drill: index });
     log.must(drilled(index, false, None));
     assert_eq!((last(&log).passed, last(&log).measured_by), (Some(false), None));
-    assert_eq!(log.apply(drilled(index, false, None)), Err(Refusal::NoChange));
+    assert_eq!(log.apply(drilled(index, false, None)), Err(CommandRefusal::NoChange));
     log.must(drilled(index, true, Some(2)));
     assert_eq!((last(&log).passed, last(&log).measured_by), (Some(true), Some(NodeId(2))));
-    assert_eq!(log.apply(drilled(index, false, None)), Err(Refusal::NoChange), "it was told of");
+    assert_eq!(log.apply(drilled(index, false, None)), Err(CommandRefusal::NoChange), "it was told of");
     assert_eq!(last(&log).order.as_ref().map(|order| order.id.as_str()), Some("drill-1"));
 }
 
 #[test]
 fn a_sites_operator_refuses_drills_and_the_others_go_on() {
-    let allow = |allowed| Command::AllowDrills { site: site(1), allowed };
+    let allow = |allowed| ControlCommand::AllowDrills { site: site(1), allowed };
     let mut log = Log::fleet(2);
-    assert_eq!(log.apply(allow(DrillsAllowed::All)), Err(Refusal::NoChange));
+    assert_eq!(log.apply(allow(DrillsAllowed::All)), Err(CommandRefusal::NoChange));
     for (allowed, real, shadow) in
         [(DrillsAllowed::ShadowOnly, false, true), (DrillsAllowed::None, false, false)]
     {
         log.must(allow(allowed));
         for (over_shadow, goes) in [(false, real), (true, shadow)] {
             let result = log.clone().apply(drill(DrillKind::Recorder, over_shadow));
-            let refused = Err(Refusal::DrillNotAllowed { site: site(1), allowed });
+            let refused = Err(CommandRefusal::DrillNotAllowed { site: site(1), allowed });
             assert_eq!(result.is_ok(), goes);
             assert!(goes || result == refused, "{result:?}");
         }
-        let other = Command::BeginDrill { site: site(2), order: order(DrillKind::Recorder, false) };
+        let other = ControlCommand::BeginDrill { site: site(2), order: order(DrillKind::Recorder, false) };
         log.clone().must(other);
     }
-    let why = Refusal::DrillNotAllowed { site: site(1), allowed: DrillsAllowed::ShadowOnly }.to_string();
+    let why =
+        CommandRefusal::DrillNotAllowed { site: site(1), allowed: DrillsAllowed::ShadowOnly }.to_string();
     assert!(why.contains("only shadow drills") && why.contains("standby.drills"), "{why}");
 }

@@ -8,15 +8,15 @@ use wire::UnixMicros;
 use wire::holds::{Digest, HOLDS_MAX};
 
 use super::*;
-use crate::control::{Hold, HoldChange, HoldId, HoldOrder, HoldStage, InvalidHold, Refusal};
+use crate::control::{CommandRefusal, Hold, HoldChange, HoldId, HoldSpec, HoldStage, InvalidHold};
 use crate::fixtures::camera;
 
 fn second(at: i64) -> UnixMicros {
     UnixMicros(at * 1_000_000)
 }
 
-fn order(reason: &str) -> HoldOrder {
-    HoldOrder {
+fn order(reason: &str) -> HoldSpec {
+    HoldSpec {
         cameras: BTreeSet::new(),
         from: second(100),
         to: second(200),
@@ -26,16 +26,16 @@ fn order(reason: &str) -> HoldOrder {
     }
 }
 
-fn place(n: u64, order: HoldOrder) -> Command {
-    Command::PlaceHold { site: site(n), order }
+fn place(n: u64, order: HoldSpec) -> ControlCommand {
+    ControlCommand::PlaceHold { site: site(n), order }
 }
 
-fn release(n: u64, hold: u64) -> Command {
-    Command::ReleaseHold { site: site(n), hold: HoldId(hold), by: "bob".into() }
+fn release(n: u64, hold: u64) -> ControlCommand {
+    ControlCommand::ReleaseHold { site: site(n), hold: HoldId(hold), by: "bob".into() }
 }
 
-fn kept(n: u64, digest: Digest) -> Command {
-    Command::ConfirmHolds { site: site(n), digest: digest.0 }
+fn kept(n: u64, digest: Digest) -> ControlCommand {
+    ControlCommand::ConfirmHolds { site: site(n), digest: digest.0 }
 }
 
 fn digest(log: &Log, n: u64) -> Digest {
@@ -54,11 +54,11 @@ fn placing_and_lifting_a_hold_are_pending_until_the_site_confirms() {
     let events = log.must(place(1, order("theft")));
     let id = log.index;
     let change = HoldChange::Placed { by: "ada".into() };
-    assert_eq!(events, [Event::HoldChanged { site: site(1), hold: HoldId(id), change }]);
+    assert_eq!(events, [ControlEvent::HoldChanged { site: site(1), hold: HoldId(id), change }]);
     assert_eq!(holds(&log, 1), [(id, HoldStage::Pending)]);
     assert_eq!(
         log.apply(kept(1, digest(&log, 2))),
-        Err(Refusal::HoldsOutdated(site(1))),
+        Err(CommandRefusal::HoldsOutdated(site(1))),
         "another site's word"
     );
     log.time = second(8);
@@ -66,14 +66,21 @@ fn placing_and_lifting_a_hold_are_pending_until_the_site_confirms() {
     assert_eq!(holds(&log, 1), [(id, HoldStage::Confirmed)]);
     let known = &log.state.site(&site(1)).unwrap().holds[&HoldId(id)];
     assert_eq!((known.placed, known.confirmed), (second(7), Some(second(8))));
-    assert_eq!(log.apply(kept(1, digest(&log, 1))), Err(Refusal::NoChange));
+    assert_eq!(log.apply(kept(1, digest(&log, 1))), Err(CommandRefusal::NoChange));
 
     let before = digest(&log, 1);
     log.must(release(1, id));
     assert_eq!(holds(&log, 1), [(id, HoldStage::Releasing)], "the site may keep it still");
     assert!(log.state.holds_for_site(log.state.site(&site(1)).unwrap()).holds.is_empty());
-    assert_eq!(log.apply(release(1, id)), Err(Refusal::HoldNotFound { site: site(1), hold: HoldId(id) }));
-    assert_eq!(log.apply(kept(1, before)), Err(Refusal::HoldsOutdated(site(1))), "a beat that was under way");
+    assert_eq!(
+        log.apply(release(1, id)),
+        Err(CommandRefusal::HoldNotFound { site: site(1), hold: HoldId(id) })
+    );
+    assert_eq!(
+        log.apply(kept(1, before)),
+        Err(CommandRefusal::HoldsOutdated(site(1))),
+        "a beat that was under way"
+    );
     log.must(kept(1, digest(&log, 1)));
     assert_eq!(holds(&log, 1), []);
     assert_eq!(holds(&log, 2), []);
@@ -82,10 +89,10 @@ fn placing_and_lifting_a_hold_are_pending_until_the_site_confirms() {
 #[test]
 fn invalid_holds_are_refused_with_advice() {
     let mut log = Log::fleet(2);
-    let mut refused = |spoil: &dyn Fn(&mut HoldOrder), why: InvalidHold| {
+    let mut refused = |spoil: &dyn Fn(&mut HoldSpec), why: InvalidHold| {
         let mut order = order("theft");
         spoil(&mut order);
-        assert_eq!(log.apply(place(1, order)), Err(Refusal::InvalidHold(why)));
+        assert_eq!(log.apply(place(1, order)), Err(CommandRefusal::InvalidHold(why)));
     };
     refused(&|order| order.to = order.from, InvalidHold::EmptyRange);
     refused(&|order| order.to = order.from + Duration::from_secs(367 * 86_400), InvalidHold::RangeTooLong);
@@ -98,7 +105,7 @@ fn invalid_holds_are_refused_with_advice() {
     refused(&|order| order.cameras.clone_from(&many), InvalidHold::TooManyCameras(17));
     let foreign = camera(&site(2), 1);
     refused(&|order| order.cameras = [foreign.clone()].into(), InvalidHold::ForeignCamera(foreign.clone()));
-    assert_eq!(log.apply(place(9, order("theft"))), Err(Refusal::UnknownSite(site(9))));
+    assert_eq!(log.apply(place(9, order("theft"))), Err(CommandRefusal::UnknownSite(site(9))));
     assert_eq!(holds(&log, 1), []);
 }
 
@@ -107,15 +114,15 @@ fn holds_are_deduplicated_and_limited() {
     let mut log = Log::fleet(1);
     log.must(place(1, order("0")));
     let first = log.index;
-    let again = HoldOrder { by: "bob".into(), ..order("0") };
+    let again = HoldSpec { by: "bob".into(), ..order("0") };
     assert_eq!(
         log.apply(place(1, again)),
-        Err(Refusal::DuplicateHold { site: site(1), hold: HoldId(first) })
+        Err(CommandRefusal::DuplicateHold { site: site(1), hold: HoldId(first) })
     );
     for n in 1..HOLDS_MAX {
         log.must(place(1, order(&n.to_string())));
     }
-    assert_eq!(log.apply(place(1, order("more"))), Err(Refusal::TooManyHolds(site(1))));
+    assert_eq!(log.apply(place(1, order("more"))), Err(CommandRefusal::TooManyHolds(site(1))));
     log.must(release(1, first));
     log.must(place(1, order("more")));
 }
@@ -125,20 +132,23 @@ fn a_hold_expires_only_when_the_log_time_agrees() {
     let mut log = Log::fleet(1);
     log.must(place(1, order("theft")));
     let id = log.index;
-    let over = Command::ExpireHold { site: site(1), hold: HoldId(id) };
+    let over = ControlCommand::ExpireHold { site: site(1), hold: HoldId(id) };
     log.time = second(9_999);
-    assert_eq!(log.apply(over.clone()), Err(Refusal::HoldNotExpired { site: site(1), hold: HoldId(id) }));
+    assert_eq!(
+        log.apply(over.clone()),
+        Err(CommandRefusal::HoldNotExpired { site: site(1), hold: HoldId(id) })
+    );
     log.time = second(10_000);
     log.must(over.clone());
     assert_eq!(holds(&log, 1), []);
-    assert_eq!(log.apply(over), Err(Refusal::HoldNotFound { site: site(1), hold: HoldId(id) }));
+    assert_eq!(log.apply(over), Err(CommandRefusal::HoldNotFound { site: site(1), hold: HoldId(id) }));
 }
 
 /// A revoked site's footage is evidence like any other's; nobody is left to confirm.
 #[test]
 fn what_the_hub_has_of_a_revoked_site_can_be_held_and_let_go() {
     let mut log = Log::fleet(1);
-    log.must(Command::RevokeSite { site: site(1), until: None });
+    log.must(ControlCommand::RevokeSite { site: site(1), until: None });
     log.must(place(1, order("theft")));
     let id = log.index;
     assert!(!log.state.site(&site(1)).unwrap().has_unconfirmed_holds());
@@ -152,7 +162,7 @@ fn holds_from_a_restored_log_supersede_earlier_ones() {
     log.must(place(1, order("theft")));
     let site_holds = |log: &Log| log.state.holds_for_site(log.state.site(&site(1)).unwrap());
     let before = site_holds(&log);
-    log.must(Command::BeginGeneration { seen: Default::default(), salt: 5 });
+    log.must(ControlCommand::BeginGeneration { seen: Default::default(), salt: 5 });
     let after = site_holds(&log);
     assert_eq!(after.holds, before.holds);
     assert!(wire::holds::version(&after) > wire::holds::version(&before));
@@ -197,7 +207,7 @@ proptest! {
                 Act::Release(n) => { let id = some(n); log.apply(release(1, id)) }
                 Act::Over(n) => {
                     let hold = HoldId(some(n));
-                    log.apply(Command::ExpireHold { site: site(1), hold })
+                    log.apply(ControlCommand::ExpireHold { site: site(1), hold })
                 }
                 Act::Keep(ago) => {
                     let word = sent_digests[sent_digests.len().saturating_sub(1 + ago)];

@@ -7,32 +7,32 @@ use wire::UnixMicros;
 
 use super::*;
 use crate::authority::{AuthorityStage, InvalidTransition};
-use crate::control::{FailbackCompletion, FailbackPolicy, PlannedOutage, Refusal};
+use crate::control::{CommandRefusal, FailbackCompletion, FailbackPolicy, PlannedOutage};
 use crate::fixtures::{camera, origin, secs, site_spec};
 use crate::heartbeat::Goodbye;
 
-fn planned(n: u64, expected: Epoch) -> Command {
-    Command::TakeOver { site: site(n), expected, host: hub(1), reason: TakeoverReason::Planned }
+fn planned(n: u64, expected: Epoch) -> ControlCommand {
+    ControlCommand::TakeOver { site: site(n), expected, host: hub(1), reason: TakeoverReason::Planned }
 }
 
-fn declare(plan: PlannedOutage) -> Command {
-    Command::SetPlannedOutage { site: site(1), plan: Some(plan) }
+fn declare(plan: PlannedOutage) -> ControlCommand {
+    ControlCommand::SetPlannedOutage { site: site(1), plan: Some(plan) }
 }
 
 fn heal(log: &mut Log) {
     let expected = log.epoch(1);
-    log.must(Command::MarkHealing { site: site(1), expected });
+    log.must(ControlCommand::MarkHealing { site: site(1), expected });
 }
 
 fn failback(log: &mut Log) {
     let expected = log.epoch(1);
-    log.must(Command::BeginFailback { site: site(1), expected, by: None });
+    log.must(ControlCommand::BeginFailback { site: site(1), expected, by: None });
 }
 
 /// The standby records both cameras; the site has so many keyframes of each.
-fn back(log: &Log, keyframes: [u64; 2]) -> Command {
+fn back(log: &Log, keyframes: [u64; 2]) -> ControlCommand {
     let cameras = [1, 2].map(|c| camera(&site(1), c));
-    Command::CompleteFailback(FailbackCompletion {
+    ControlCommand::CompleteFailback(FailbackCompletion {
         site: site(1),
         expected: log.epoch(1),
         standby_cameras: Some(cameras.iter().cloned().collect()),
@@ -45,18 +45,18 @@ fn back(log: &Log, keyframes: [u64; 2]) -> Command {
 fn a_shutdown_hands_over_without_a_round_and_a_restart_does_not() {
     let mut log = Log::fleet(1);
     let epoch = log.epoch(1);
-    assert_eq!(log.apply(planned(1, epoch)), Err(Refusal::NoPlannedOutage(site(1))));
+    assert_eq!(log.apply(planned(1, epoch)), Err(CommandRefusal::NoPlannedOutage(site(1))));
     log.must(declare(PlannedOutage::Goodbye {
         origin: origin(1),
         goodbye: Goodbye::Restart { back_in: secs(30) },
     }));
-    assert_eq!(log.apply(planned(1, epoch)), Err(Refusal::NoPlannedOutage(site(1))));
+    assert_eq!(log.apply(planned(1, epoch)), Err(CommandRefusal::NoPlannedOutage(site(1))));
     log.must(declare(PlannedOutage::Goodbye { origin: origin(1), goodbye: Goodbye::Shutdown }));
     let events = log.must(planned(1, epoch));
     assert_eq!(authorities(&events), [(epoch.next(), hub(1))]);
     assert_eq!(
         log.apply(planned(1, epoch.next())),
-        Err(Refusal::NoPlannedOutage(site(1))),
+        Err(CommandRefusal::NoPlannedOutage(site(1))),
         "it is away already"
     );
 }
@@ -67,7 +67,7 @@ fn a_goodbye_does_not_end_maintenance() {
     log.must(declare(PlannedOutage::Maintenance { until: UnixMicros(1), by: "ada".into() }));
     let bye =
         declare(PlannedOutage::Goodbye { origin: origin(1), goodbye: Goodbye::Restart { back_in: secs(1) } });
-    assert_eq!(log.apply(bye), Err(Refusal::NoChange));
+    assert_eq!(log.apply(bye), Err(CommandRefusal::NoChange));
     let epoch = log.epoch(1);
     log.must(planned(1, epoch));
 }
@@ -77,14 +77,14 @@ fn failback_makes_before_it_breaks() {
     let mut log = Log::fleet(1);
     let away = activate(&mut log, 1);
     let no_edge = InvalidTransition { from: AuthorityStage::Recording, to: AuthorityStage::Failback };
-    let early = log.apply(Command::BeginFailback { site: site(1), expected: away, by: None });
-    assert_eq!(early, Err(Refusal::InvalidTransition(no_edge)), "the site isn't back");
+    let early = log.apply(ControlCommand::BeginFailback { site: site(1), expected: away, by: None });
+    assert_eq!(early, Err(CommandRefusal::InvalidTransition(no_edge)), "the site isn't back");
     // While it stands by, another gets ready to be the next.
-    log.must(Command::AssignStandby { site: site(1), host: Some(hub(2)) });
+    log.must(ControlCommand::AssignStandby { site: site(1), host: Some(hub(2)) });
     heal(&mut log);
     failback(&mut log);
     let refused = log.apply(back(&log, [2, 1]));
-    assert_eq!(refused, Err(Refusal::OverlapTooShort { camera: camera(&site(1), 2), keyframes: 1 }));
+    assert_eq!(refused, Err(CommandRefusal::OverlapTooShort { camera: camera(&site(1), 2), keyframes: 1 }));
     let events = log.must(back(&log, [2, 2]));
     assert_eq!(authorities(&events), [(away.next(), home(1))]);
     let known = log.state.site(&site(1)).unwrap();
@@ -100,11 +100,11 @@ fn failback_makes_before_it_breaks() {
 fn a_standby_that_is_gone_needs_no_overlap() {
     let mut log = Log::fleet(1);
     let expected = activate(&mut log, 1);
-    log.must(Command::AssignStandby { site: site(1), host: Some(hub(2)) });
+    log.must(ControlCommand::AssignStandby { site: site(1), host: Some(hub(2)) });
     heal(&mut log);
     failback(&mut log);
     let (standby_cameras, overlap_keyframes) = (None, BTreeMap::new());
-    log.must(Command::CompleteFailback(FailbackCompletion {
+    log.must(ControlCommand::CompleteFailback(FailbackCompletion {
         site: site(1),
         expected,
         standby_cameras,
@@ -120,7 +120,7 @@ fn a_camera_with_one_session_breaks_before_it_makes() {
     let mut log = Log::fleet(1);
     let mut cameras = log.state.site(&site(1)).unwrap().cameras.clone();
     cameras.get_mut(&camera(&site(1), 2)).unwrap().single_session = true;
-    log.must(Command::SetSiteConfig {
+    log.must(ControlCommand::SetSiteConfig {
         site: site(1),
         revision: 2,
         cameras,
@@ -139,11 +139,11 @@ fn a_site_that_dies_again_while_it_is_given_back_stays_away() {
     let expected = activate(&mut log, 1);
     heal(&mut log);
     failback(&mut log);
-    log.must(Command::MarkRelapsed { site: site(1), expected });
+    log.must(ControlCommand::MarkRelapsed { site: site(1), expected });
     let refused = log.apply(back(&log, [9, 9]));
     assert_eq!(
         refused,
-        Err(Refusal::InvalidTransition(InvalidTransition {
+        Err(CommandRefusal::InvalidTransition(InvalidTransition {
             from: AuthorityStage::Recording,
             to: AuthorityStage::Home
         }))
@@ -155,15 +155,15 @@ fn a_site_that_dies_again_while_it_is_given_back_stays_away() {
 fn a_manual_policy_requires_an_operator() {
     for policy in [FailbackPolicy::Manual, FailbackPolicy::Never] {
         let mut log = Log::fleet(1);
-        log.must(Command::SetSite {
+        log.must(ControlCommand::SetSite {
             site: site(1),
             spec: crate::control::SiteSpec { failback: policy, ..site_spec(1) },
         });
         let expected = activate(&mut log, 1);
         heal(&mut log);
-        let by_itself = Command::BeginFailback { site: site(1), expected, by: None };
-        assert_eq!(log.apply(by_itself), Err(Refusal::ManualFailbackOnly(site(1))));
-        log.must(Command::BeginFailback { site: site(1), expected, by: Some("ada".into()) });
+        let by_itself = ControlCommand::BeginFailback { site: site(1), expected, by: None };
+        assert_eq!(log.apply(by_itself), Err(CommandRefusal::ManualFailbackOnly(site(1))));
+        log.must(ControlCommand::BeginFailback { site: site(1), expected, by: Some("ada".into()) });
         log.must(back(&log, [2, 2]));
     }
 }
@@ -174,8 +174,8 @@ fn a_manual_takeover_needs_a_manual_failback() {
     let epoch = log.epoch(1);
     log.must(person(1, epoch, hub(2)));
     heal(&mut log);
-    let by_itself = Command::BeginFailback { site: site(1), expected: epoch.next(), by: None };
-    assert_eq!(log.apply(by_itself), Err(Refusal::ManualFailbackOnly(site(1))));
+    let by_itself = ControlCommand::BeginFailback { site: site(1), expected: epoch.next(), by: None };
+    assert_eq!(log.apply(by_itself), Err(CommandRefusal::ManualFailbackOnly(site(1))));
 }
 
 #[test]
@@ -183,11 +183,11 @@ fn help_with_a_stalled_camera_leaves_authority_at_home() {
     let mut log = Log::fleet(1);
     let epoch = log.epoch(1);
     let cameras = BTreeSet::from([camera(&site(1), 2), camera(&site(9), 1)]);
-    let events = log.must(Command::AssistCameras { site: site(1), cameras });
+    let events = log.must(ControlCommand::AssistCameras { site: site(1), cameras });
     let known = BTreeSet::from([camera(&site(1), 2)]);
     assert_eq!(
         events,
-        [Event::AssistedCamerasChanged { site: site(1), cameras: known }],
+        [ControlEvent::AssistedCamerasChanged { site: site(1), cameras: known }],
         "not a camera of another site's"
     );
     assert_eq!(log.epoch(1), epoch);

@@ -7,22 +7,22 @@ use super::*;
 use crate::control::join::{
     Invitation, JOIN_TOKENS_MAX, JoinCommand, JoinRefusal, JoinToken, NodeInvitation, SiteInvitation,
 };
-use crate::control::{Refusal, Role};
+use crate::control::{CommandRefusal, NodeRole};
 
 const NEVER: UnixMicros = UnixMicros(i64::MAX);
 
-fn create(secret: &str, invitation: Invitation, expires: UnixMicros) -> Command {
+fn create(secret: &str, invitation: Invitation, expires: UnixMicros) -> ControlCommand {
     let hash = SecretHash::of(secret);
     let token = JoinToken { hash, invitation, expires, by: "ada".into(), used: None, cancelled: false };
-    Command::Join(JoinCommand::CreateToken(Box::new(token)))
+    ControlCommand::Join(JoinCommand::CreateToken(Box::new(token)))
 }
 
 fn for_site(n: u64, replace: bool) -> Invitation {
     Invitation::Site(SiteInvitation { site: site(n), replace, restore: replace, https_names: Vec::new() })
 }
 
-fn redeem(secret: &str) -> Command {
-    Command::Join(JoinCommand::UseToken(SecretHash::of(secret)))
+fn redeem(secret: &str) -> ControlCommand {
+    ControlCommand::Join(JoinCommand::UseToken(SecretHash::of(secret)))
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn a_replacement_revokes_earlier_machines_when_it_joins() {
     let mut log = Log::fleet(1);
     let exists = JoinRefusal::SiteExists(site(1));
     assert_eq!(log.apply(create("a", for_site(1, false), NEVER)), Err(exists.into()));
-    assert_eq!(log.apply(create("a", for_site(2, true), NEVER)), Err(Refusal::UnknownSite(site(2))));
+    assert_eq!(log.apply(create("a", for_site(2, true), NEVER)), Err(CommandRefusal::UnknownSite(site(2))));
     for secret in ["first", "second"] {
         let old = log.state.newest_certificate(&site(1));
         log.must(create(secret, for_site(1, true), NEVER));
@@ -61,7 +61,7 @@ fn a_revocation_covers_unused_tokens_and_machines_that_have_not_connected() {
     log.must(create("used", for_site(1, true), NEVER));
     log.must(redeem("used"));
     log.must(create("unused", for_site(1, true), NEVER));
-    log.must(Command::RevokeSite { site: site(1), until: Some(UnixMicros(0)) });
+    log.must(ControlCommand::RevokeSite { site: site(1), until: Some(UnixMicros(0)) });
     assert!(!log.state.site(&site(1)).unwrap().trusts(log.state.newest_certificate(&site(1))));
     assert_eq!(log.apply(redeem("unused")), Err(JoinRefusal::Cancelled(site(1).to_string()).into()));
 }
@@ -69,7 +69,8 @@ fn a_revocation_covers_unused_tokens_and_machines_that_have_not_connected() {
 #[test]
 fn nodes_get_unused_ids_and_names() {
     let mut log = Log::fleet(1);
-    let node = |n| Invitation::Node(NodeInvitation { name: hub(n), address: "a:1".into(), role: Role::Full });
+    let node =
+        |n| Invitation::Node(NodeInvitation { name: hub(n), address: "a:1".into(), role: NodeRole::Full });
     let taken = JoinRefusal::NameTaken(hub(1).to_string());
     assert_eq!(log.apply(create("a", node(1), NEVER)), Err(taken.into()));
     for (secret, n) in [("a", 8), ("b", 9), ("c", 9)] {
@@ -95,6 +96,6 @@ fn spent_tokens_make_room_for_new_ones() {
 fn a_restored_backup_revives_no_token() {
     let mut log = Log::fleet(1);
     log.must(create("a", for_site(2, false), NEVER));
-    log.must(Command::BeginGeneration { seen: log.state.generation(), salt: 1 });
+    log.must(ControlCommand::BeginGeneration { seen: log.state.generation(), salt: 1 });
     assert_eq!(log.apply(redeem("a")), Err(JoinRefusal::Cancelled(site(2).to_string()).into()));
 }

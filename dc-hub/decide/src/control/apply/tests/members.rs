@@ -2,14 +2,14 @@
 
 use super::*;
 use crate::control::{
-    BitsPerSecond, CameraSpec, ConfigNotNewer, ExposedCameraPasswords, HostKind, IneligibleReason,
-    Membership, Refusal, Role, SiteSpec, StandbyRejected, TakeoverReason,
+    BitsPerSecond, CameraSpec, CommandRefusal, ConfigNotNewer, ExposedCameraPasswords, HostKind,
+    IneligibleReason, Membership, NodeRole, SiteSpec, StandbyRejected, TakeoverReason,
 };
 use crate::fixtures::{Log, camera, camera_spec, host, host_spec, room_for, site_spec};
 
 fn refused_for(log: &mut Log, n: u64, to: HostId) -> IneligibleReason {
-    match log.apply(Command::AssignStandby { site: site(n), host: Some(to) }) {
-        Err(Refusal::NotEligible { why, .. }) => why,
+    match log.apply(ControlCommand::AssignStandby { site: site(n), host: Some(to) }) {
+        Err(CommandRefusal::NotEligible { why, .. }) => why,
         other => panic!("{other:?}"),
     }
 }
@@ -18,13 +18,13 @@ fn refused_for(log: &mut Log, n: u64, to: HostId) -> IneligibleReason {
 fn a_node_id_is_given_once() {
     let mut log = Log::fleet(0);
     for used in [3, 1] {
-        let again = log.apply(Command::AddNode { node: NodeId(used), role: Role::Full });
-        assert_eq!(again, Err(Refusal::NodeIdUsed(NodeId(used))));
+        let again = log.apply(ControlCommand::AddNode { node: NodeId(used), role: NodeRole::Full });
+        assert_eq!(again, Err(CommandRefusal::NodeIdUsed(NodeId(used))));
     }
     // After a restore from an older backup: 2 may have been given by the history that was lost.
     let mut log = Log::default();
-    log.must(Command::AddNode { node: NodeId(3), role: Role::Full });
-    assert!(log.apply(Command::AddNode { node: NodeId(2), role: Role::Full }).is_err());
+    log.must(ControlCommand::AddNode { node: NodeId(3), role: NodeRole::Full });
+    assert!(log.apply(ControlCommand::AddNode { node: NodeId(2), role: NodeRole::Full }).is_err());
 }
 
 #[test]
@@ -32,9 +32,9 @@ fn the_next_best_node_watches_too() {
     let mut log = Log::fleet(2);
     assert_eq!(log.state.backup_prober(&site(1)), Some(&hub(2)), "beside hub-1, which has the place");
     let spec = SiteSpec { prefer: vec![hub(3)], ..site_spec(1) };
-    log.must(Command::SetSite { site: site(1), spec });
+    log.must(ControlCommand::SetSite { site: site(1), spec });
     assert_eq!(log.state.backup_prober(&site(1)), Some(&hub(3)));
-    log.must(Command::AssignStandby { site: site(1), host: Some(hub(3)) });
+    log.must(ControlCommand::AssignStandby { site: site(1), host: Some(hub(3)) });
     assert_eq!(log.state.backup_prober(&site(1)), Some(&hub(1)));
     assert_eq!(
         log.state.sites_probed_by(&hub(1)),
@@ -43,9 +43,9 @@ fn the_next_best_node_watches_too() {
     );
     assert_eq!(log.state.sites_probed_by(&hub(2)), [&site(2)]);
     assert!(!log.state.probes_cameras_of(&site(1), &home(1)), "a site's own machine is no node");
-    log.must(Command::RevokeHost { host: hub(1) });
+    log.must(ControlCommand::RevokeHost { host: hub(1) });
     assert_eq!(log.state.backup_prober(&site(1)), Some(&hub(2)));
-    log.must(Command::RevokeSite { site: site(1), until: None });
+    log.must(ControlCommand::RevokeSite { site: site(1), until: None });
     assert_eq!(log.state.backup_prober(&site(1)), None);
 }
 
@@ -54,20 +54,20 @@ fn a_host_stands_by_only_where_it_may() {
     let mut log = Log::fleet(2);
     assert_eq!(refused_for(&mut log, 1, home(2)), IneligibleReason::OtherSite);
     assert_eq!(refused_for(&mut log, 1, home(1)), IneligibleReason::HasAuthority);
-    log.must(Command::AddNode { node: NodeId(9), role: Role::Witness });
-    log.must(Command::SetHost {
+    log.must(ControlCommand::AddNode { node: NodeId(9), role: NodeRole::Witness });
+    log.must(ControlCommand::SetHost {
         host: host("witness"),
         spec: host_spec(HostKind::Node(NodeId(9)), "dc-9", 9),
     });
     assert_eq!(refused_for(&mut log, 1, host("witness")), IneligibleReason::Witness);
-    log.must(Command::SetHost { host: hub(2), spec: host_spec(HostKind::Node(NodeId(2)), "dc-2", 1) });
+    log.must(ControlCommand::SetHost { host: hub(2), spec: host_spec(HostKind::Node(NodeId(2)), "dc-2", 1) });
     assert_eq!(refused_for(&mut log, 1, hub(2)), IneligibleReason::NoCapacity, "two cameras");
-    log.must(Command::SetHost {
+    log.must(ControlCommand::SetHost {
         host: host("beside"),
         spec: host_spec(HostKind::Site(site(1)), "place-1", 2),
     });
-    log.must(Command::AssignStandby { site: site(1), host: Some(host("beside")) });
-    log.must(Command::RevokeHost { host: host("beside") });
+    log.must(ControlCommand::AssignStandby { site: site(1), host: Some(host("beside")) });
+    log.must(ControlCommand::RevokeHost { host: host("beside") });
     assert_eq!(log.state.site(&site(1)).unwrap().placement, None);
     assert_eq!(refused_for(&mut log, 1, host("beside")), IneligibleReason::Revoked);
 }
@@ -76,27 +76,27 @@ fn a_host_stands_by_only_where_it_may() {
 fn a_node_that_lost_its_disk_comes_back_under_its_name_and_nobody_else_takes_it() {
     let mut log = Log::fleet(1);
     let as_node =
-        |n| Command::SetHost { host: hub(1), spec: host_spec(HostKind::Node(NodeId(n)), "dc-1", 20) };
-    let taken = Err(Refusal::HostNameTaken(hub(1)));
-    log.must(Command::AddNode { node: NodeId(4), role: Role::Full });
+        |n| ControlCommand::SetHost { host: hub(1), spec: host_spec(HostKind::Node(NodeId(n)), "dc-1", 20) };
+    let taken = Err(CommandRefusal::HostNameTaken(hub(1)));
+    log.must(ControlCommand::AddNode { node: NodeId(4), role: NodeRole::Full });
     assert_eq!(log.apply(as_node(4)), taken, "the node of that name votes");
-    log.must(Command::Membership(Membership::of([2, 3, 4].map(NodeId))));
+    log.must(ControlCommand::Membership(Membership::of([2, 3, 4].map(NodeId))));
     assert_eq!(log.apply(as_node(5)), taken, "nobody knows that one");
     let site_of_its_name =
-        Command::SetHost { host: hub(1), spec: host_spec(HostKind::Site(site(1)), "x", 0) };
+        ControlCommand::SetHost { host: hub(1), spec: host_spec(HostKind::Site(site(1)), "x", 0) };
     assert_eq!(log.apply(site_of_its_name), taken);
     log.must(as_node(4));
     assert_eq!(log.apply(as_node(1)), taken, "it was taken out");
     assert_eq!(log.state.site(&site(1)).unwrap().placement, Some(hub(1)));
-    log.must(Command::Membership(Membership::of([2, 3].map(NodeId))));
-    log.must(Command::RevokeHost { host: hub(1) });
-    assert_eq!(log.apply(as_node(3)), Err(Refusal::HostRevoked(hub(1))), "for ever");
+    log.must(ControlCommand::Membership(Membership::of([2, 3].map(NodeId))));
+    log.must(ControlCommand::RevokeHost { host: hub(1) });
+    assert_eq!(log.apply(as_node(3)), Err(CommandRefusal::HostRevoked(hub(1))), "for ever");
 }
 
 #[test]
 fn places_are_admitted_within_capacity_and_kept_while_a_standby_is_at_work() {
     let mut log = Log::fleet(1);
-    log.must(Command::SetHost { host: hub(1), spec: host_spec(HostKind::Node(NodeId(1)), "dc-1", 2) });
+    log.must(ControlCommand::SetHost { host: hub(1), spec: host_spec(HostKind::Node(NodeId(1)), "dc-1", 2) });
     log.add_site(2);
     assert_eq!(refused_for(&mut log, 2, hub(1)), IneligibleReason::NoCapacity, "reserved for site 1");
     activate(&mut log, 1);
@@ -105,18 +105,18 @@ fn places_are_admitted_within_capacity_and_kept_while_a_standby_is_at_work() {
     let (round, epoch) = (suspect(&mut log, 2), log.epoch(2));
     log.must(silent(2, round, 1));
     log.must(silent(2, round, 2));
-    assert!(matches!(log.apply(lost(2, round, epoch)), Err(Refusal::NotEligible { .. })));
+    assert!(matches!(log.apply(lost(2, round, epoch)), Err(CommandRefusal::NotEligible { .. })));
     log.must(lost_to(2, round, epoch, hub(3)));
 }
 
 #[test]
 fn a_site_that_grows_while_its_standby_records_takes_no_room_from_others() {
     let mut log = Log::fleet(2);
-    log.must(Command::SetHost { host: hub(1), spec: host_spec(HostKind::Node(NodeId(1)), "dc-1", 4) });
+    log.must(ControlCommand::SetHost { host: hub(1), spec: host_spec(HostKind::Node(NodeId(1)), "dc-1", 4) });
     activate(&mut log, 1);
     let spec = CameraSpec { main_rate: BitsPerSecond(u64::MAX), ..camera_spec() };
     let cameras = (1..=256).map(|c| (camera(&site(1), c), spec)).collect();
-    log.must(Command::SetSiteConfig {
+    log.must(ControlCommand::SetSiteConfig {
         site: site(1),
         revision: 2,
         cameras,
@@ -131,11 +131,11 @@ fn a_site_that_grows_while_its_standby_records_takes_no_room_from_others() {
 #[test]
 fn no_site_reserves_all_the_room_of_a_host() {
     let mut log = Log::fleet(1);
-    log.must(Command::SetHost { host: hub(1), spec: host_spec(HostKind::Node(NodeId(1)), "dc-1", 5) });
+    log.must(ControlCommand::SetHost { host: hub(1), spec: host_spec(HostKind::Node(NodeId(1)), "dc-1", 5) });
     let spec = SiteSpec { streams_max: 3, ..site_spec(1) };
-    log.must(Command::SetSite { site: site(1), spec });
+    log.must(ControlCommand::SetSite { site: site(1), spec });
     let cheap = CameraSpec { main_rate: BitsPerSecond(1), sub_rate: None, ..camera_spec() };
-    log.must(Command::SetSiteConfig {
+    log.must(ControlCommand::SetSiteConfig {
         site: site(1),
         revision: 2,
         cameras: (1..=256).map(|c| (camera(&site(1), c), cheap)).collect(),
@@ -145,7 +145,7 @@ fn no_site_reserves_all_the_room_of_a_host() {
     let known = log.state.site(&site(1)).unwrap();
     assert_eq!((known.placement.as_ref(), known.reserved_on(&hub(1)).streams), (Some(&hub(1)), 3));
     log.add_site(2);
-    log.must(Command::AssignStandby { site: site(2), host: Some(hub(1)) });
+    log.must(ControlCommand::AssignStandby { site: site(2), host: Some(hub(1)) });
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn a_draining_host_keeps_what_it_has_and_gets_nothing_new() {
     log.add_site(2);
     let mut spec = host_spec(HostKind::Node(NodeId(1)), "dc-1", 20);
     spec.draining = true;
-    log.must(Command::SetHost { host: hub(1), spec });
+    log.must(ControlCommand::SetHost { host: hub(1), spec });
     assert_eq!(refused_for(&mut log, 2, hub(1)), IneligibleReason::Draining);
     assert_eq!(log.state.check_eligible(&site(1), &hub(1)), Ok(()));
 }
@@ -163,23 +163,26 @@ fn a_draining_host_keeps_what_it_has_and_gets_nothing_new() {
 fn a_revoked_site_or_host_stays_so() {
     let mut log = Log::fleet(2);
     let round = suspect(&mut log, 1);
-    let events = log.must(Command::RevokeSite { site: site(1), until: None });
-    assert!(events.contains(&Event::SiteRevoked(site(1))));
-    assert_eq!(log.apply(silent(1, round, 1)), Err(Refusal::SiteRevoked(site(1))));
+    let events = log.must(ControlCommand::RevokeSite { site: site(1), until: None });
+    assert!(events.contains(&ControlEvent::SiteRevoked(site(1))));
+    assert_eq!(log.apply(silent(1, round, 1)), Err(CommandRefusal::SiteRevoked(site(1))));
     assert_eq!(
-        log.apply(Command::SetSite { site: site(1), spec: site_spec(1) }),
-        Err(Refusal::SiteRevoked(site(1)))
+        log.apply(ControlCommand::SetSite { site: site(1), spec: site_spec(1) }),
+        Err(CommandRefusal::SiteRevoked(site(1)))
     );
-    log.must(Command::RevokeHost { host: hub(1) });
+    log.must(ControlCommand::RevokeHost { host: hub(1) });
     let spec = host_spec(HostKind::Node(NodeId(1)), "dc-1", 20);
-    assert_eq!(log.apply(Command::SetHost { host: hub(1), spec }), Err(Refusal::HostRevoked(hub(1))));
+    assert_eq!(
+        log.apply(ControlCommand::SetHost { host: hub(1), spec }),
+        Err(CommandRefusal::HostRevoked(hub(1)))
+    );
 }
 
 #[test]
 fn a_configuration_only_gets_newer_and_a_home_never_moves() {
     let mut log = Log::fleet(2);
     let cameras = log.state.site(&site(1)).unwrap().cameras.clone();
-    let old = log.apply(Command::SetSiteConfig {
+    let old = log.apply(ControlCommand::SetSiteConfig {
         site: site(1),
         revision: 1,
         cameras,
@@ -188,28 +191,33 @@ fn a_configuration_only_gets_newer_and_a_home_never_moves() {
     });
     assert!(matches!(
         old,
-        Err(Refusal::ConfigNotNewer { why: ConfigNotNewer::OldRevision { current: 1, offered: 1 }, .. })
+        Err(CommandRefusal::ConfigNotNewer {
+            why: ConfigNotNewer::OldRevision { current: 1, offered: 1 },
+            ..
+        })
     ));
     let moved = crate::control::SiteSpec { home: home(2), ..site_spec(1) };
-    let refused = log.apply(Command::SetSite { site: site(1), spec: moved });
-    assert!(matches!(refused, Err(Refusal::HomeIsFixed { .. })));
+    let refused = log.apply(ControlCommand::SetSite { site: site(1), spec: moved });
+    assert!(matches!(refused, Err(CommandRefusal::HomeIsFixed { .. })));
 }
 
 #[test]
 fn a_witness_keeps_no_vault() {
     let mut log = Log::fleet(1);
-    log.must(Command::AddNode { node: NodeId(4), role: Role::Witness });
-    let refused = log.apply(Command::SetVault { site: site(1), node: NodeId(4) });
-    assert_eq!(refused, Err(Refusal::NodeIsWitness(NodeId(4))));
-    log.must(Command::SetVault { site: site(1), node: NodeId(2) });
+    log.must(ControlCommand::AddNode { node: NodeId(4), role: NodeRole::Witness });
+    let refused = log.apply(ControlCommand::SetVault { site: site(1), node: NodeId(4) });
+    assert_eq!(refused, Err(CommandRefusal::NodeIsWitness(NodeId(4))));
+    log.must(ControlCommand::SetVault { site: site(1), node: NodeId(2) });
 }
 
 #[test]
 fn a_host_name_stays_bound_to_one_machine() {
     let mut log = Log::fleet(1);
-    let taken =
-        log.apply(Command::SetHost { host: home(1), spec: host_spec(HostKind::Node(NodeId(1)), "dc-1", 9) });
-    assert_eq!(taken, Err(Refusal::HostNameTaken(home(1))));
+    let taken = log.apply(ControlCommand::SetHost {
+        host: home(1),
+        spec: host_spec(HostKind::Node(NodeId(1)), "dc-1", 9),
+    });
+    assert_eq!(taken, Err(CommandRefusal::HostNameTaken(home(1))));
 }
 
 #[test]
@@ -220,13 +228,13 @@ fn only_current_or_former_standbys_may_forward_footage() {
     assert_eq!(bring(&log, 1), Ok(()), "it has the place");
     let never = |n: u64| Err(StandbyRejected::NeverStandby { host: hub(n), site: site(1) });
     assert_eq!(bring(&log, 2), never(2), "it has none, though it is a host like the other");
-    log.must(Command::AssignStandby { site: site(1), host: Some(hub(2)) });
+    log.must(ControlCommand::AssignStandby { site: site(1), host: Some(hub(2)) });
     assert_eq!((bring(&log, 1), bring(&log, 2), bring(&log, 3)), (Ok(()), Ok(()), never(3)));
     // A person may send it to a host without a place.
     let by = "tester".to_owned();
     let reason = TakeoverReason::Person { by, reason: "a test".to_owned() };
     let expected = log.epoch(1);
-    log.must(Command::TakeOver { site: site(1), expected, host: hub(3), reason });
+    log.must(ControlCommand::TakeOver { site: site(1), expected, host: hub(3), reason });
     assert_eq!(bring(&log, 3), Ok(()));
     // The name is not enough: it has to be the machine that the log knows by it.
     let unknown = Err(StandbyRejected::UnknownHost(hub(1)));
@@ -238,13 +246,13 @@ fn only_current_or_former_standbys_may_forward_footage() {
         log.state.check_was_standby(&site(9), &hub(1), node(1)),
         Err(StandbyRejected::UnknownSite(site(9)))
     );
-    log.must(Command::RevokeHost { host: hub(1) });
+    log.must(ControlCommand::RevokeHost { host: hub(1) });
     assert_eq!(bring(&log, 1), Err(StandbyRejected::Revoked(hub(1))));
 }
 
-fn configured(log: &mut Log, n: u64, revision: u64, log_ins_since: Option<u64>) -> Vec<Event> {
+fn configured(log: &mut Log, n: u64, revision: u64, log_ins_since: Option<u64>) -> Vec<ControlEvent> {
     let cameras = log.state.site(&site(n)).unwrap().cameras.clone();
-    log.must(Command::SetSiteConfig {
+    log.must(ControlCommand::SetSiteConfig {
         site: site(n),
         revision,
         cameras,
@@ -259,19 +267,25 @@ fn votes_of_a_revoked_node_are_ignored() {
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, round, 1));
     log.must(silent(1, round, 2));
-    log.must(Command::RevokeHost { host: hub(2) });
+    log.must(ControlCommand::RevokeHost { host: hub(2) });
     assert!(
-        matches!(log.apply(lost(1, round, epoch)), Err(Refusal::NoMajority(_))),
+        matches!(log.apply(lost(1, round, epoch)), Err(CommandRefusal::NoMajority(_))),
         "said before it was revoked"
     );
-    assert_eq!(log.apply(silent(1, round, 2)), Err(Refusal::NodeRemoved(NodeId(2))));
+    assert_eq!(log.apply(silent(1, round, 2)), Err(CommandRefusal::NodeRemoved(NodeId(2))));
     assert_eq!(refused_for(&mut log, 1, hub(2)), IneligibleReason::Revoked);
     log.must(silent(1, round, 3));
     log.must(lost(1, round, epoch));
     // Two of three configured voters are left, and then two of two: neither can be spared.
-    assert_eq!(log.apply(Command::RevokeHost { host: hub(3) }), Err(Refusal::NoMajorityLeft(hub(3))));
-    log.must(Command::Membership(Membership::of([1, 3].map(NodeId))));
-    assert_eq!(log.apply(Command::RevokeHost { host: hub(3) }), Err(Refusal::NoMajorityLeft(hub(3))));
+    assert_eq!(
+        log.apply(ControlCommand::RevokeHost { host: hub(3) }),
+        Err(CommandRefusal::NoMajorityLeft(hub(3)))
+    );
+    log.must(ControlCommand::Membership(Membership::of([1, 3].map(NodeId))));
+    assert_eq!(
+        log.apply(ControlCommand::RevokeHost { host: hub(3) }),
+        Err(CommandRefusal::NoMajorityLeft(hub(3)))
+    );
     assert_eq!(log.state.revoked_nodes().collect::<Vec<_>>(), [&hub(2)]);
 }
 
@@ -279,8 +293,8 @@ fn votes_of_a_revoked_node_are_ignored() {
 fn sites_whose_passwords_a_revoked_node_may_have_need_new_ones_until_all_are_changed() {
     let mut log = Log::fleet(2);
     configured(&mut log, 1, 5, Some(0));
-    let events = log.must(Command::RevokeHost { host: hub(2) });
-    let needed = |needed| Event::NewPasswordsNeeded { site: site(1), needed };
+    let events = log.must(ControlCommand::RevokeHost { host: hub(2) });
+    let needed = |needed| ControlEvent::NewPasswordsNeeded { site: site(1), needed };
     assert!(events.contains(&needed(true)), "{events:?}");
     assert!(log.state.site(&site(2)).unwrap().exposed_passwords.is_none(), "its cameras ask for no password");
     let exposed = |log: &Log| log.state.site(&site(1)).unwrap().exposed_passwords.clone();
@@ -298,14 +312,14 @@ fn sites_whose_passwords_a_revoked_node_may_have_need_new_ones_until_all_are_cha
 fn a_witness_never_had_a_password() {
     let mut log = Log::fleet(1);
     configured(&mut log, 1, 2, Some(0));
-    log.must(Command::AddNode { node: NodeId(9), role: Role::Witness });
-    log.must(Command::SetHost {
+    log.must(ControlCommand::AddNode { node: NodeId(9), role: NodeRole::Witness });
+    log.must(ControlCommand::SetHost {
         host: host("witness"),
         spec: host_spec(HostKind::Node(NodeId(9)), "dc-9", 0),
     });
     assert_eq!(
-        log.must(Command::RevokeHost { host: host("witness") }),
-        [Event::HostRevoked(host("witness"))]
+        log.must(ControlCommand::RevokeHost { host: host("witness") }),
+        [ControlEvent::HostRevoked(host("witness"))]
     );
 }
 
@@ -315,12 +329,12 @@ fn a_declared_colocated_host_may_forward_and_stand_by() {
     let by_machine = |n: u64| move |kind: &HostKind| *kind == HostKind::Site(site(n));
     let bring = |log: &Log| log.state.check_was_standby(&site(1), &home(2), by_machine(2));
     assert_eq!(bring(&log), Err(StandbyRejected::NeverStandby { host: home(2), site: site(1) }));
-    let named = |hosts: &[u64]| Command::SetColocatedHosts {
+    let named = |hosts: &[u64]| ControlCommand::SetColocatedHosts {
         site: site(1),
         hosts: hosts.iter().map(|n| home(*n)).collect(),
     };
     log.must(named(&[2]));
-    assert_eq!(log.apply(named(&[2])), Err(Refusal::NoChange));
+    assert_eq!(log.apply(named(&[2])), Err(CommandRefusal::NoChange));
     assert_eq!(bring(&log), Ok(()));
     // A hub node of that name is not that machine.
     let as_node = log.state.check_was_standby(&site(1), &home(2), |kind| matches!(kind, HostKind::Node(_)));
@@ -328,21 +342,21 @@ fn a_declared_colocated_host_may_forward_and_stand_by() {
     assert_eq!(refused_for(&mut log, 2, home(1)), IneligibleReason::OtherSite, "nobody named that one");
     let wanted = |log: &Log| log.state.site(&site(1)).unwrap().wants_recorded_by(&home(2));
     let mut placed = log.clone();
-    placed.must(Command::AssignStandby { site: site(1), host: Some(home(2)) });
+    placed.must(ControlCommand::AssignStandby { site: site(1), host: Some(home(2)) });
     assert!(placed.state.probes_cameras_of(&site(1), &home(2)) && !wanted(&placed));
     let camera = crate::fixtures::camera(&site(1), 1);
-    placed.must(Command::AssistCameras { site: site(1), cameras: [camera].into() });
+    placed.must(ControlCommand::AssistCameras { site: site(1), cameras: [camera].into() });
     assert!(wanted(&placed), "a standby helps a recorder that does not progress");
     let expected = log.epoch(1);
     let reason = TakeoverReason::Person { by: "tester".to_owned(), reason: "a test".to_owned() };
-    placed.must(Command::TakeOver { site: site(1), expected, host: home(2), reason });
+    placed.must(ControlCommand::TakeOver { site: site(1), expected, host: home(2), reason });
     assert_eq!(placed.state.site(&site(1)).unwrap().holder(), &home(2));
     assert!(placed.state.site(&site(1)).unwrap().standby_changed_at() > 0);
     assert!(!wanted(&log));
     suspect(&mut log, 1);
     assert!(wanted(&log), "there is a doubt");
     let many: Vec<u64> = (2..=10).collect();
-    assert_eq!(log.apply(named(&many)), Err(Refusal::TooManyColocatedHosts(9)));
+    assert_eq!(log.apply(named(&many)), Err(CommandRefusal::TooManyColocatedHosts(9)));
     log.must(named(&[]));
     assert!(bring(&log).is_err());
 }
@@ -350,17 +364,17 @@ fn a_declared_colocated_host_may_forward_and_stand_by() {
 #[test]
 fn a_neighbour_whose_footage_does_not_arrive_loses_its_place_until_some_does() {
     let mut log = Log::fleet(2);
-    let footage = |arrives| Command::ReportFootage { site: site(1), host: home(2), arrives };
-    let refused = Err(Refusal::NotColocated { site: site(1), host: home(2) });
+    let footage = |arrives| ControlCommand::ReportFootage { site: site(1), host: home(2), arrives };
+    let refused = Err(CommandRefusal::NotColocated { site: site(1), host: home(2) });
     assert_eq!(log.apply(footage(false)), refused);
-    log.must(Command::SetColocatedHosts { site: site(1), hosts: [home(2)].into() });
-    assert_eq!(log.apply(footage(true)), Err(Refusal::NoChange));
+    log.must(ControlCommand::SetColocatedHosts { site: site(1), hosts: [home(2)].into() });
+    assert_eq!(log.apply(footage(true)), Err(CommandRefusal::NoChange));
     let spec = host_spec(HostKind::Site(site(2)), "place-2", 9);
-    log.must(Command::SetHost { host: home(2), spec });
-    log.must(Command::AssignStandby { site: site(1), host: Some(home(2)) });
+    log.must(ControlCommand::SetHost { host: home(2), spec });
+    log.must(ControlCommand::AssignStandby { site: site(1), host: Some(home(2)) });
     let events = log.must(footage(false));
-    assert!(events.contains(&Event::StandbyAssigned { site: site(1), host: None }), "{events:?}");
+    assert!(events.contains(&ControlEvent::StandbyAssigned { site: site(1), host: None }), "{events:?}");
     assert_eq!(refused_for(&mut log, 1, home(2)), IneligibleReason::NoFootage);
     log.must(footage(true));
-    log.must(Command::AssignStandby { site: site(1), host: Some(home(2)) });
+    log.must(ControlCommand::AssignStandby { site: site(1), host: Some(home(2)) });
 }

@@ -10,39 +10,39 @@ mod random;
 mod restore;
 mod rounds;
 
-use crate::control::{Command, Event, Finding, TakeoverReason, Verdict};
-use crate::epoch::{Epoch, Round};
+use crate::control::{ControlCommand, ControlEvent, RoundFinding, RoundVerdict, TakeoverReason};
+use crate::epoch::{Epoch, VoteRound};
 use crate::fixtures::{Log, answers, home, hub, quiet, site};
 use crate::ids::{HostId, NodeId};
 
 /// Opens a round on the home of site `n`.
-fn suspect(log: &mut Log, n: u64) -> Round {
-    log.must(Command::OpenRound { site: site(n), holder: home(n), answers: None });
+fn suspect(log: &mut Log, n: u64) -> VoteRound {
+    log.must(ControlCommand::OpenRound { site: site(n), holder: home(n), answers: None });
     log.state.site(&site(n)).unwrap().round.as_ref().unwrap().round
 }
 
-fn silent(n: u64, round: Round, voter: u64) -> Command {
-    Command::VoteSilent { site: site(n), round, voter: NodeId(voter), quiet: quiet() }
+fn silent(n: u64, round: VoteRound, voter: u64) -> ControlCommand {
+    ControlCommand::VoteSilent { site: site(n), round, voter: NodeId(voter), quiet: quiet() }
 }
 
-fn heard(n: u64, round: Round, voter: u64) -> Command {
+fn heard(n: u64, round: VoteRound, voter: u64) -> ControlCommand {
     let path = crate::fixtures::wan();
-    Command::VoteHeard { site: site(n), round, voter: NodeId(voter), path }
+    ControlCommand::VoteHeard { site: site(n), round, voter: NodeId(voter), path }
 }
 
 /// Verdict recorder-lost: hub-1 takes over.
-fn lost(n: u64, round: Round, expected: Epoch) -> Command {
+fn lost(n: u64, round: VoteRound, expected: Epoch) -> ControlCommand {
     lost_to(n, round, expected, hub(1))
 }
 
-fn lost_to(n: u64, round: Round, expected: Epoch, to: HostId) -> Command {
-    let finding = Finding::RecorderLost { answers: answers(n, to) };
-    Command::Verdict(Verdict { site: site(n), round, expected, proposer: NodeId(1), finding })
+fn lost_to(n: u64, round: VoteRound, expected: Epoch, to: HostId) -> ControlCommand {
+    let finding = RoundFinding::RecorderLost { answers: answers(n, to) };
+    ControlCommand::Verdict(RoundVerdict { site: site(n), round, expected, proposer: NodeId(1), finding })
 }
 
-fn dark(n: u64, round: Round, expected: Epoch, to: Option<HostId>) -> Command {
-    let finding = Finding::SiteDark { host: to };
-    Command::Verdict(Verdict { site: site(n), round, expected, proposer: NodeId(1), finding })
+fn dark(n: u64, round: VoteRound, expected: Epoch, to: Option<HostId>) -> ControlCommand {
+    let finding = RoundFinding::SiteDark { host: to };
+    ControlCommand::Verdict(RoundVerdict { site: site(n), round, expected, proposer: NodeId(1), finding })
 }
 
 /// Site `n` loses its recorder; hub-1 takes over by a majority.
@@ -54,15 +54,15 @@ fn activate(log: &mut Log, n: u64) -> Epoch {
     log.epoch(n)
 }
 
-fn person(n: u64, expected: Epoch, to: HostId) -> Command {
+fn person(n: u64, expected: Epoch, to: HostId) -> ControlCommand {
     let reason = TakeoverReason::Person { by: "ada".into(), reason: "a drill".into() };
-    Command::TakeOver { site: site(n), expected, host: to, reason }
+    ControlCommand::TakeOver { site: site(n), expected, host: to, reason }
 }
 
 /// The hosts that were given authority, with their epochs.
-fn authorities(events: &[Event]) -> Vec<(Epoch, HostId)> {
-    let given = |event: &Event| match event {
-        Event::AuthorityMoved { epoch, host, .. } => Some((*epoch, host.clone())),
+fn authorities(events: &[ControlEvent]) -> Vec<(Epoch, HostId)> {
+    let given = |event: &ControlEvent| match event {
+        ControlEvent::AuthorityMoved { epoch, host, .. } => Some((*epoch, host.clone())),
         _ => None,
     };
     events.iter().filter_map(given).collect()

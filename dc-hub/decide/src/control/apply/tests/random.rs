@@ -9,7 +9,7 @@ use wire::UnixMicros;
 use super::*;
 use crate::authority::AuthorityStage;
 use crate::control::{
-    AuthorityReason, DrillOrder, FailbackCompletion, Membership, PlannedOutage, Role, RoundResult,
+    AuthorityReason, DrillSpec, FailbackCompletion, Membership, NodeRole, PlannedOutage, RoundResult,
 };
 use crate::epoch::Generation;
 use crate::fixtures::{camera, origin};
@@ -101,7 +101,7 @@ fn members(n: u8) -> Membership {
 /// The log, and everything that must hold about it.
 struct World {
     log: Log,
-    rounds: BTreeMap<u64, Vec<Round>>,
+    rounds: BTreeMap<u64, Vec<VoteRound>>,
     epochs: BTreeMap<u64, Vec<Epoch>>,
     /// The host to which each epoch was given.
     given: BTreeMap<(u64, Epoch), HostId>,
@@ -113,20 +113,20 @@ impl World {
     fn new() -> Self {
         let mut log = Log::fleet(2);
         for n in 4..=6 {
-            log.must(Command::AddNode { node: NodeId(n), role: Role::Full });
+            log.must(ControlCommand::AddNode { node: NodeId(n), role: NodeRole::Full });
         }
         let epochs = (1..=2).map(|n| (n, vec![log.epoch(n)])).collect();
         let given = (1..=2).map(|n| ((n, log.epoch(n)), home(n))).collect();
         Self { log, rounds: BTreeMap::new(), epochs, given, removed: BTreeSet::new(), activations: 0 }
     }
 
-    fn round(&self, n: u64, age: Age) -> Round {
+    fn round(&self, n: u64, age: Age) -> VoteRound {
         let rounds = self.rounds.get(&n).map_or(&[][..], |rounds| rounds);
         let back = match age {
             Age::Now => 1,
             Age::Before => 2,
         };
-        rounds.len().checked_sub(back).map_or(Round(0), |at| rounds[at])
+        rounds.len().checked_sub(back).map_or(VoteRound(0), |at| rounds[at])
     }
 
     fn epoch(&self, n: u64, age: Age) -> Epoch {
@@ -137,19 +137,19 @@ impl World {
         }
     }
 
-    fn command(&mut self, step: &Step) -> Option<Command> {
+    fn command(&mut self, step: &Step) -> Option<ControlCommand> {
         Some(match *step {
             Step::Suspect(n, truly) => {
                 let known = self.log.state.site(&site(n)).unwrap();
                 let holder = if truly { known.holder().clone() } else { hub(3) };
-                Command::OpenRound { site: site(n), holder, answers: None }
+                ControlCommand::OpenRound { site: site(n), holder, answers: None }
             }
             Step::Silent(n, voter, age) => silent(n, self.round(n, age), voter),
             Step::Heard(n, voter, age) => heard(n, self.round(n, age), voter),
             Step::Lost(n, round, epoch, to, proposer) => {
                 let command = lost_to(n, self.round(n, round), self.epoch(n, epoch), hub(to));
-                let Command::Verdict(verdict) = command else { return None };
-                Command::Verdict(Verdict { proposer: NodeId(proposer), ..verdict })
+                let ControlCommand::Verdict(verdict) = command else { return None };
+                ControlCommand::Verdict(RoundVerdict { proposer: NodeId(proposer), ..verdict })
             }
             Step::Dark(n, round, epoch, to) => {
                 dark(n, self.round(n, round), self.epoch(n, epoch), Some(hub(to)))
@@ -157,72 +157,80 @@ impl World {
             Step::Person(n, epoch, to) => person(n, self.epoch(n, epoch), hub(to)),
             Step::Planned(n, epoch) => {
                 let (site, expected) = (site(n), self.epoch(n, epoch));
-                Command::TakeOver { site, expected, host: hub(1), reason: TakeoverReason::Planned }
+                ControlCommand::TakeOver { site, expected, host: hub(1), reason: TakeoverReason::Planned }
             }
             Step::Declare(n, on) => {
                 let goodbye = crate::heartbeat::Goodbye::Shutdown;
                 let plan = on.then_some(PlannedOutage::Goodbye { origin: origin(1), goodbye });
-                Command::SetPlannedOutage { site: site(n), plan }
+                ControlCommand::SetPlannedOutage { site: site(n), plan }
             }
-            Step::Heal(n, epoch) => Command::MarkHealing { site: site(n), expected: self.epoch(n, epoch) },
+            Step::Heal(n, epoch) => {
+                ControlCommand::MarkHealing { site: site(n), expected: self.epoch(n, epoch) }
+            }
             Step::Relapse(n, epoch) => {
-                Command::MarkRelapsed { site: site(n), expected: self.epoch(n, epoch) }
+                ControlCommand::MarkRelapsed { site: site(n), expected: self.epoch(n, epoch) }
             }
             Step::Failback(n, epoch) => {
-                Command::BeginFailback { site: site(n), expected: self.epoch(n, epoch), by: None }
+                ControlCommand::BeginFailback { site: site(n), expected: self.epoch(n, epoch), by: None }
             }
-            Step::Return(n, epoch, keyframes) => Command::CompleteFailback(FailbackCompletion {
+            Step::Return(n, epoch, keyframes) => ControlCommand::CompleteFailback(FailbackCompletion {
                 site: site(n),
                 expected: self.epoch(n, epoch),
                 standby_cameras: Some(BTreeSet::from([camera(&site(n), 1)])),
                 overlap_keyframes: BTreeMap::from([(camera(&site(n), 1), keyframes)]),
                 standby_silent_for: Duration::ZERO,
             }),
-            Step::Members(n) => Command::Membership(members(n)),
+            Step::Members(n) => ControlCommand::Membership(members(n)),
             Step::NewTerm => {
                 self.log.term += 1;
                 return None;
             }
-            Step::Recover(salt) => Command::BeginGeneration { seen: Generation::default(), salt },
+            Step::Recover(salt) => ControlCommand::BeginGeneration { seen: Generation::default(), salt },
             Step::Seen(n, epoch) => {
                 let epoch = Epoch { n: 1_000, ..self.epoch(n, epoch) };
-                Command::ReportForeignEpoch { site: site(n), epoch, salt: self.log.index }
+                ControlCommand::ReportForeignEpoch { site: site(n), epoch, salt: self.log.index }
             }
             Step::Drill(n) => {
                 let (kind, length) = (crate::control::DrillKind::Wan, Duration::from_secs(30));
-                let order = DrillOrder { id: "x".into(), kind, shadow: true, length, by: "ada".into() };
-                Command::BeginDrill { site: site(n), order }
+                let order = DrillSpec { id: "x".into(), kind, shadow: true, length, by: "ada".into() };
+                ControlCommand::BeginDrill { site: site(n), order }
             }
             Step::DrillEnd(n, end) => {
                 let drill =
                     self.log.state.site(&site(n)).unwrap().drill.as_ref().map_or(0, |drill| drill.index);
                 match end {
-                    true => Command::FinishDrill { site: site(n), drill },
-                    false => Command::EndSimulatedFailure { site: site(n), drill, by: None },
+                    true => ControlCommand::FinishDrill { site: site(n), drill },
+                    false => ControlCommand::EndSimulatedFailure { site: site(n), drill, by: None },
                 }
             }
             Step::Revoke(n, later) => {
                 let until = Some(UnixMicros(self.log.state.site(&site(n)).unwrap().certificate.0 + later));
-                Command::RevokeSite { site: site(n), until }
+                ControlCommand::RevokeSite { site: site(n), until }
             }
             Step::Remove(n) => {
                 let until = self.log.state.site(&site(n)).unwrap().certificate;
-                Command::RemoveSite { site: site(n), until, by: "ada".into(), reason: "closed".into() }
+                ControlCommand::RemoveSite { site: site(n), until, by: "ada".into(), reason: "closed".into() }
             }
             Step::Config(n, later) => {
                 let known = self.log.state.site(&site(n)).unwrap();
                 let (revision, cameras) = (known.revision + 1, known.cameras.clone());
                 let certificate = UnixMicros(known.certificate.0 + later);
-                Command::SetSiteConfig { site: site(n), revision, cameras, log_ins_since: None, certificate }
+                ControlCommand::SetSiteConfig {
+                    site: site(n),
+                    revision,
+                    cameras,
+                    log_ins_since: None,
+                    certificate,
+                }
             }
-            Step::Place(n, to) => Command::AssignStandby { site: site(n), host: Some(hub(to)) },
+            Step::Place(n, to) => ControlCommand::AssignStandby { site: site(n), host: Some(hub(to)) },
         })
     }
 
     fn take(&mut self, step: &Step) {
         let Some(command) = self.command(step) else { return };
         let before = self.log.state.clone();
-        if let Command::Membership(membership) = &command {
+        if let ControlCommand::Membership(membership) = &command {
             self.removed.extend(before.membership().voters().difference(&membership.voters()));
         }
         let events = match self.log.apply(command.clone()) {
@@ -240,14 +248,14 @@ impl World {
         }
     }
 
-    fn note(&mut self, before: &crate::control::State, event: &Event) {
+    fn note(&mut self, before: &crate::control::ControlState, event: &ControlEvent) {
         let number = |name: &crate::SiteId| if *name == site(1) { 1 } else { 2 };
         match event {
-            Event::RoundOpened { site, round, .. } => {
+            ControlEvent::RoundOpened { site, round, .. } => {
                 self.rounds.entry(number(site)).or_default().push(*round);
             }
-            Event::EpochRaised { site, epoch, host } => self.give(number(site), *epoch, host),
-            Event::AuthorityMoved { site, epoch, host, decision } => {
+            ControlEvent::EpochRaised { site, epoch, host } => self.give(number(site), *epoch, host),
+            ControlEvent::AuthorityMoved { site, epoch, host, decision } => {
                 self.give(number(site), *epoch, host);
                 assert_eq!(
                     (decision.epoch_before.next(), decision.epoch_after),
@@ -259,7 +267,7 @@ impl World {
                     self.activations += 1;
                 }
             }
-            Event::StandbyArmed { decision, .. } => {
+            ControlEvent::StandbyArmed { decision, .. } => {
                 let AuthorityReason::RecorderSilent(silence) = &decision.reason else {
                     panic!("armed on {:?}", decision.reason)
                 };
@@ -278,22 +286,22 @@ impl World {
     }
 
     /// Counted here from the record alone, by other code than the state's.
-    fn had_a_majority(&self, before: &crate::control::State, silence: &RoundResult) {
+    fn had_a_majority(&self, before: &crate::control::ControlState, silence: &RoundResult) {
         assert!(!before.membership().sets.is_empty());
         for set in &before.membership().sets {
-            let said =
+            let voted =
                 silence.votes.keys().filter(|voter| set.contains(voter) && !self.removed.contains(voter));
-            assert!(said.count() > set.len() / 2, "{silence:?} in {set:?}");
+            assert!(voted.count() > set.len() / 2, "{silence:?} in {set:?}");
         }
     }
 
-    fn refused_changed_nothing(&self, before: &crate::control::State) {
+    fn refused_changed_nothing(&self, before: &crate::control::ControlState) {
         let mut before = before.clone();
         before.at = self.log.state.at;
         assert!(before == self.log.state, "a refused command changed {before:?} to {:?}", self.log.state);
     }
 
-    fn holds(&self, before: &crate::control::State, n: u64) {
+    fn holds(&self, before: &crate::control::ControlState, n: u64) {
         let (was, is) = (before.site(&site(n)).unwrap(), self.log.state.site(&site(n)).unwrap());
         assert!(is.epoch >= was.epoch, "epochs never go back");
         assert!(is.revoked_until >= was.revoked_until, "what is revoked stays revoked");

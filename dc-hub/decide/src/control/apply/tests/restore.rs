@@ -2,11 +2,11 @@
 
 use super::*;
 use crate::authority::AuthorityStage;
-use crate::control::{Alert, Refusal};
+use crate::control::{CommandRefusal, OperatorAlert};
 use crate::epoch::Generation;
 
-fn recover(salt: u64) -> Command {
-    Command::BeginGeneration { seen: Generation::default(), salt }
+fn recover(salt: u64) -> ControlCommand {
+    ControlCommand::BeginGeneration { seen: Generation::default(), salt }
 }
 
 #[test]
@@ -16,12 +16,12 @@ fn a_restored_log_is_above_every_epoch_and_deletes_nothing_until_a_person_looked
     suspect(&mut log, 2);
     let events = log.must(recover(7));
     assert!(log.epoch(1) > away && log.state.deletion_suspended());
-    assert!(events.contains(&Event::OperatorNeeded(Alert::LogRecovered)));
+    assert!(events.contains(&ControlEvent::OperatorNeeded(OperatorAlert::LogRecovered)));
     assert!(authorities(&events).is_empty(), "nobody gains or loses authority");
     assert_eq!(log.state.site(&site(1)).unwrap().holder(), &hub(1));
     let second = log.state.site(&site(2)).unwrap();
     assert_eq!((second.authority.stage(), &second.round), (AuthorityStage::Home, &None));
-    log.must(Command::ConfirmDeletion { by: "ada".into() });
+    log.must(ControlCommand::ConfirmDeletion { by: "ada".into() });
     assert!(!log.state.deletion_suspended());
 }
 
@@ -44,11 +44,13 @@ fn a_site_that_saw_more_raises_its_own_epoch_and_nobody_elses() {
     let mut log = Log::fleet(2);
     let shown = Epoch { generation: Generation { count: 5, salt: 3 }, n: 40 };
     let other = log.epoch(2);
-    let events = log.must(Command::ReportForeignEpoch { site: site(1), epoch: shown, salt: 8 });
+    let events = log.must(ControlCommand::ReportForeignEpoch { site: site(1), epoch: shown, salt: 8 });
     assert!(log.epoch(1) > shown && log.epoch(2) == other);
-    assert!(events.contains(&Event::OperatorNeeded(Alert::ForeignEpoch { site: site(1), shown })));
-    let again = log.apply(Command::ReportForeignEpoch { site: site(1), epoch: shown, salt: 9 });
-    assert_eq!(again, Err(Refusal::KnownEpoch(shown)));
+    assert!(
+        events.contains(&ControlEvent::OperatorNeeded(OperatorAlert::ForeignEpoch { site: site(1), shown }))
+    );
+    let again = log.apply(ControlCommand::ReportForeignEpoch { site: site(1), epoch: shown, salt: 9 });
+    assert_eq!(again, Err(CommandRefusal::KnownEpoch(shown)));
     activate(&mut log, 1);
 }
 
@@ -57,8 +59,11 @@ fn a_site_can_not_use_up_the_generations() {
     let mut log = Log::fleet(1);
     let before = log.epoch(1);
     let nonsense = Epoch { generation: Generation { count: u64::MAX, salt: u64::MAX }, n: u64::MAX };
-    let events = log.must(Command::ReportForeignEpoch { site: site(1), epoch: nonsense, salt: 8 });
-    assert_eq!(events, [Event::OperatorNeeded(Alert::ForeignEpoch { site: site(1), shown: nonsense })]);
+    let events = log.must(ControlCommand::ReportForeignEpoch { site: site(1), epoch: nonsense, salt: 8 });
+    assert_eq!(
+        events,
+        [ControlEvent::OperatorNeeded(OperatorAlert::ForeignEpoch { site: site(1), shown: nonsense })]
+    );
     assert_eq!(log.epoch(1), before);
     activate(&mut log, 1);
 }
@@ -67,7 +72,7 @@ fn a_site_can_not_use_up_the_generations() {
 fn a_restore_exceeds_an_epoch_raised_by_a_site() {
     let mut log = Log::fleet(1);
     let shown = Epoch { generation: Generation { count: 9, salt: 1 }, n: 0 };
-    log.must(Command::ReportForeignEpoch { site: site(1), epoch: shown, salt: 2 });
+    log.must(ControlCommand::ReportForeignEpoch { site: site(1), epoch: shown, salt: 2 });
     let raised = log.epoch(1);
     log.must(recover(5));
     assert!(log.epoch(1) > raised);

@@ -2,7 +2,9 @@
 
 use super::*;
 use crate::authority::{AuthorityStage, StandbyMode};
-use crate::control::{Alert, AuthorityReason, Membership, Refusal, Role, RoundOutcome, Tally};
+use crate::control::{
+    AuthorityReason, CommandRefusal, Membership, NodeRole, OperatorAlert, RoundOutcome, VoteTally,
+};
 use crate::fixtures::no_answers;
 
 fn stage(log: &Log, n: u64) -> AuthorityStage {
@@ -17,7 +19,7 @@ fn a_majority_and_answering_cameras_move_authority_and_say_why() {
     log.must(silent(1, round, 3));
     let events = log.must(lost(1, round, before));
     assert_eq!(authorities(&events), [(before.next(), hub(1))]);
-    assert!(events.contains(&Event::RoundClosed {
+    assert!(events.contains(&ControlEvent::RoundClosed {
         site: site(1),
         round,
         outcome: RoundOutcome::AuthorityMoved
@@ -25,7 +27,7 @@ fn a_majority_and_answering_cameras_move_authority_and_say_why() {
     let why = log.state.site(&site(1)).unwrap().last_decision.clone().unwrap();
     let AuthorityReason::RecorderSilent(silence) = why.reason else { panic!("{why:?}") };
     assert_eq!(silence.votes.keys().copied().collect::<Vec<_>>(), [NodeId(2), NodeId(3)]);
-    assert_eq!(silence.tallies, [Tally { said: 2, voters: 3 }]);
+    assert_eq!(silence.tallies, [VoteTally { said: 2, voters: 3 }]);
     assert_eq!((silence.proposer, silence.holder), (NodeId(1), home(1)));
     assert!(silence.answers.is_some());
 }
@@ -36,7 +38,7 @@ fn the_proposer_counts_only_if_it_voted() {
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, round, 2));
     let refused = log.apply(lost(1, round, epoch));
-    assert_eq!(refused, Err(Refusal::NoMajority(vec![Tally { said: 1, voters: 3 }])));
+    assert_eq!(refused, Err(CommandRefusal::NoMajority(vec![VoteTally { said: 1, voters: 3 }])));
     log.must(silent(1, round, 1));
     log.must(lost(1, round, epoch));
 }
@@ -46,8 +48,8 @@ fn a_duplicate_vote_counts_once() {
     let mut log = Log::fleet(1);
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, round, 2));
-    assert_eq!(log.apply(silent(1, round, 2)), Err(Refusal::NoChange));
-    assert!(matches!(log.apply(lost(1, round, epoch)), Err(Refusal::NoMajority(_))));
+    assert_eq!(log.apply(silent(1, round, 2)), Err(CommandRefusal::NoChange));
+    assert!(matches!(log.apply(lost(1, round, epoch)), Err(CommandRefusal::NoMajority(_))));
 }
 
 #[test]
@@ -57,14 +59,14 @@ fn a_beat_before_the_verdict_wins_and_one_after_it_is_too_late() {
     log.must(silent(1, round, 1));
     log.must(silent(1, round, 2));
     log.must(heard(1, round, 3));
-    assert_eq!(log.apply(lost(1, round, epoch)), Err(Refusal::RoundNotOpen(round)));
+    assert_eq!(log.apply(lost(1, round, epoch)), Err(CommandRefusal::RoundNotOpen(round)));
     assert_eq!((stage(&log, 1), log.epoch(1)), (AuthorityStage::Home, epoch));
 
     let round = suspect(&mut log, 2);
     log.must(silent(2, round, 1));
     log.must(silent(2, round, 2));
     log.must(lost(2, round, epoch));
-    assert_eq!(log.apply(heard(2, round, 3)), Err(Refusal::RoundNotOpen(round)));
+    assert_eq!(log.apply(heard(2, round, 3)), Err(CommandRefusal::RoundNotOpen(round)));
     assert_eq!(stage(&log, 2), AuthorityStage::Recording);
 }
 
@@ -75,12 +77,12 @@ fn votes_from_an_earlier_round_do_not_count() {
     log.must(silent(1, old, 1));
     log.must(heard(1, old, 2));
     let new = suspect(&mut log, 1);
-    assert_eq!(log.apply(silent(1, old, 1)), Err(Refusal::RoundNotOpen(old)));
+    assert_eq!(log.apply(silent(1, old, 1)), Err(CommandRefusal::RoundNotOpen(old)));
     log.must(silent(1, new, 3));
-    assert!(matches!(log.apply(lost(1, new, epoch)), Err(Refusal::NoMajority(_))));
+    assert!(matches!(log.apply(lost(1, new, epoch)), Err(CommandRefusal::NoMajority(_))));
     assert_eq!(
         log.apply(heard(1, old, 2)),
-        Err(Refusal::RoundNotOpen(old)),
+        Err(CommandRefusal::RoundNotOpen(old)),
         "a late word doesn't close it either"
     );
 }
@@ -92,12 +94,12 @@ fn a_round_from_an_earlier_term_has_no_effect() {
     log.must(silent(1, round, 1));
     log.must(silent(1, round, 2));
     log.term += 1;
-    assert!(matches!(log.apply(lost(1, round, epoch)), Err(Refusal::StaleTerm { .. })));
+    assert!(matches!(log.apply(lost(1, round, epoch)), Err(CommandRefusal::StaleTerm { .. })));
     let again = suspect(&mut log, 1);
-    assert_eq!(log.apply(silent(1, round, 3)), Err(Refusal::RoundNotOpen(round)));
-    assert!(matches!(log.apply(lost(1, again, epoch)), Err(Refusal::NoMajority(_))), "asked anew");
-    let reopened = log.apply(Command::OpenRound { site: site(1), holder: home(1), answers: None });
-    assert_eq!(reopened, Err(Refusal::RoundAlreadyOpen(again)), "one round of a reign at a time");
+    assert_eq!(log.apply(silent(1, round, 3)), Err(CommandRefusal::RoundNotOpen(round)));
+    assert!(matches!(log.apply(lost(1, again, epoch)), Err(CommandRefusal::NoMajority(_))), "asked anew");
+    let reopened = log.apply(ControlCommand::OpenRound { site: site(1), holder: home(1), answers: None });
+    assert_eq!(reopened, Err(CommandRefusal::RoundAlreadyOpen(again)), "one round of a reign at a time");
 }
 
 #[test]
@@ -106,12 +108,12 @@ fn a_verdict_decided_under_another_epoch_is_refused() {
     let old = log.epoch(1);
     let away = activate(&mut log, 1);
     // hub-1 falls silent too; a verdict of the first leader's arrives again under the old epoch.
-    log.must(Command::OpenRound { site: site(1), holder: hub(1), answers: None });
+    log.must(ControlCommand::OpenRound { site: site(1), holder: hub(1), answers: None });
     let round = log.state.site(&site(1)).unwrap().round.as_ref().unwrap().round;
     log.must(silent(1, round, 2));
     log.must(silent(1, round, 3));
     let refused = log.apply(lost_to(1, round, old, hub(2)));
-    assert_eq!(refused, Err(Refusal::EpochMoved { expected: old, now: away }));
+    assert_eq!(refused, Err(CommandRefusal::EpochMoved { expected: old, now: away }));
     let events = log.must(lost_to(1, round, away, hub(2)));
     assert_eq!(authorities(&events), [(away.next(), hub(2))], "its host died: another takes over");
 }
@@ -120,14 +122,17 @@ fn a_verdict_decided_under_another_epoch_is_refused() {
 fn both_sets_are_asked_while_the_membership_is_joint() {
     let mut log = Log::fleet(1);
     for n in 4..=5 {
-        log.must(Command::AddNode { node: NodeId(n), role: Role::Witness });
+        log.must(ControlCommand::AddNode { node: NodeId(n), role: NodeRole::Witness });
     }
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, round, 1));
     log.must(silent(1, round, 2));
     let joint = Membership::joint([1, 2, 3].map(NodeId), [3, 4, 5].map(NodeId));
-    log.must(Command::Membership(joint));
-    assert!(matches!(log.apply(lost(1, round, epoch)), Err(Refusal::NoMajority(_))), "none of the new ones");
+    log.must(ControlCommand::Membership(joint));
+    assert!(
+        matches!(log.apply(lost(1, round, epoch)), Err(CommandRefusal::NoMajority(_))),
+        "none of the new ones"
+    );
     log.must(silent(1, round, 4));
     log.must(silent(1, round, 5));
     log.must(lost(1, round, epoch));
@@ -136,27 +141,27 @@ fn both_sets_are_asked_while_the_membership_is_joint() {
 #[test]
 fn membership_is_evaluated_at_the_verdict_not_at_the_vote() {
     let mut log = Log::fleet(1);
-    log.must(Command::AddNode { node: NodeId(4), role: Role::Full });
+    log.must(ControlCommand::AddNode { node: NodeId(4), role: NodeRole::Full });
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, round, 1));
     log.must(silent(1, round, 2));
-    log.must(Command::Membership(Membership::of([1, 3, 4].map(NodeId))));
+    log.must(ControlCommand::Membership(Membership::of([1, 3, 4].map(NodeId))));
     let refused = log.apply(lost(1, round, epoch));
-    assert_eq!(refused, Err(Refusal::NoMajority(vec![Tally { said: 1, voters: 3 }])));
-    assert_eq!(log.apply(silent(1, round, 2)), Err(Refusal::NodeRemoved(NodeId(2))));
-    assert_eq!(log.apply(heard(1, round, 2)), Err(Refusal::NodeRemoved(NodeId(2))), "nor can it veto");
+    assert_eq!(refused, Err(CommandRefusal::NoMajority(vec![VoteTally { said: 1, voters: 3 }])));
+    assert_eq!(log.apply(silent(1, round, 2)), Err(CommandRefusal::NodeRemoved(NodeId(2))));
+    assert_eq!(log.apply(heard(1, round, 2)), Err(CommandRefusal::NodeRemoved(NodeId(2))), "nor can it veto");
 }
 
 #[test]
 fn a_node_id_that_comes_back_is_in_the_denominator_and_never_counts() {
     let mut log = Log::fleet(1);
-    log.must(Command::Membership(Membership::of([1, 2].map(NodeId))));
-    let events = log.must(Command::Membership(Membership::of([1, 2, 3].map(NodeId))));
-    assert_eq!(events, [Event::OperatorNeeded(Alert::NodeIdReused { node: NodeId(3) })]);
+    log.must(ControlCommand::Membership(Membership::of([1, 2].map(NodeId))));
+    let events = log.must(ControlCommand::Membership(Membership::of([1, 2, 3].map(NodeId))));
+    assert_eq!(events, [ControlEvent::OperatorNeeded(OperatorAlert::NodeIdReused { node: NodeId(3) })]);
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, round, 1));
-    assert_eq!(log.apply(silent(1, round, 3)), Err(Refusal::NodeRemoved(NodeId(3))));
-    assert!(matches!(log.apply(lost(1, round, epoch)), Err(Refusal::NoMajority(_))));
+    assert_eq!(log.apply(silent(1, round, 3)), Err(CommandRefusal::NodeRemoved(NodeId(3))));
+    assert!(matches!(log.apply(lost(1, round, epoch)), Err(CommandRefusal::NoMajority(_))));
 }
 
 #[test]
@@ -166,9 +171,12 @@ fn nothing_is_activated_where_nothing_can_be_recorded() {
     log.must(silent(1, round, 1));
     log.must(silent(1, round, 2));
     for seen in [no_answers(1, hub(1)), answers(2, hub(1))] {
-        let finding = Finding::RecorderLost { answers: seen };
-        let verdict = Verdict { site: site(1), round, expected: epoch, proposer: NodeId(1), finding };
-        assert_eq!(log.apply(Command::Verdict(verdict)), Err(Refusal::NoCameraAnswers(site(1))));
+        let finding = RoundFinding::RecorderLost { answers: seen };
+        let verdict = RoundVerdict { site: site(1), round, expected: epoch, proposer: NodeId(1), finding };
+        assert_eq!(
+            log.apply(ControlCommand::Verdict(verdict)),
+            Err(CommandRefusal::NoCameraAnswers(site(1)))
+        );
     }
 }
 
@@ -183,7 +191,7 @@ fn a_dark_site_keeps_its_epoch_and_turns_into_a_lost_recorder_when_a_camera_answ
     assert!(authorities(&events).is_empty());
     let known = log.state.site(&site(1)).unwrap();
     assert!(known.is_armed() && known.epoch == epoch && known.holder() == &home(1));
-    assert_eq!(log.apply(dark(1, round, epoch, Some(hub(1)))), Err(Refusal::NoChange));
+    assert_eq!(log.apply(dark(1, round, epoch, Some(hub(1)))), Err(CommandRefusal::NoChange));
     let mut healed = log.clone();
     healed.must(heard(1, round, 2));
     assert_eq!((stage(&healed, 1), healed.epoch(1)), (AuthorityStage::Home, epoch));
@@ -212,19 +220,19 @@ fn a_dark_site_without_a_host_alerts_once_per_round() {
     log.must(silent(1, round, 1));
     log.must(silent(1, round, 2));
     let events = log.must(dark(1, round, epoch, None));
-    assert!(events.contains(&Event::OperatorNeeded(Alert::NoStandbyFree { site: site(1) })));
-    assert_eq!(log.apply(dark(1, round, epoch, None)), Err(Refusal::NoChange));
+    assert!(events.contains(&ControlEvent::OperatorNeeded(OperatorAlert::NoStandbyFree { site: site(1) })));
+    assert_eq!(log.apply(dark(1, round, epoch, None)), Err(CommandRefusal::NoChange));
     log.must(lost(1, round, epoch));
 }
 
 #[test]
 fn frozen_sites_are_not_armed_and_their_cameras_may_still_save_them() {
     let mut log = Log::fleet(3);
-    log.must(Command::Freeze { sites: (1..=3).map(site).collect(), total_sites: 3 });
+    log.must(ControlCommand::Freeze { sites: (1..=3).map(site).collect(), total_sites: 3 });
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, round, 1));
     log.must(silent(1, round, 2));
-    assert_eq!(log.apply(dark(1, round, epoch, Some(hub(1)))), Err(Refusal::Frozen(site(1))));
+    assert_eq!(log.apply(dark(1, round, epoch, Some(hub(1)))), Err(CommandRefusal::Frozen(site(1))));
     log.must(lost(1, round, epoch));
     let round = suspect(&mut log, 2);
     log.must(heard(2, round, 1));
@@ -235,9 +243,9 @@ fn frozen_sites_are_not_armed_and_their_cameras_may_still_save_them() {
 #[test]
 fn only_the_recorder_with_authority_is_asked_about() {
     let mut log = Log::fleet(1);
-    let refused = log.apply(Command::OpenRound { site: site(1), holder: hub(1), answers: None });
-    assert!(matches!(refused, Err(Refusal::NoAuthority { .. })));
+    let refused = log.apply(ControlCommand::OpenRound { site: site(1), holder: hub(1), answers: None });
+    assert!(matches!(refused, Err(CommandRefusal::NoAuthority { .. })));
     activate(&mut log, 1);
-    let refused = log.apply(Command::OpenRound { site: site(1), holder: home(1), answers: None });
-    assert!(matches!(refused, Err(Refusal::NoAuthority { .. })));
+    let refused = log.apply(ControlCommand::OpenRound { site: site(1), holder: home(1), answers: None });
+    assert!(matches!(refused, Err(CommandRefusal::NoAuthority { .. })));
 }

@@ -26,7 +26,7 @@ pub trait ColocatedRecorder: Send + Sync {
 
 /// The data sources of heartbeats.
 #[derive(Clone)]
-pub struct Facts {
+pub struct HeartbeatSources {
     origin: OriginId,
     cameras: Vec<proto::Camera>,
     /// Main streams of cameras that support several clients, so that a standby can record them at the same time.
@@ -52,7 +52,7 @@ pub(super) struct HubState {
     pub(super) clock_offset: Option<ClockOffset>,
 }
 
-impl Facts {
+impl HeartbeatSources {
     /// `origin` identifies the current run.
     pub fn new(
         config: &SiteConfig,
@@ -104,7 +104,7 @@ impl Facts {
         }
     }
 
-    pub(super) fn beat(&self, number: u64, told: &HubState) -> proto::Beat {
+    pub(super) fn beat(&self, number: u64, announced: &HubState) -> proto::Beat {
         let stream = |id| self.statuses.get(id).map(stream_beat).unwrap_or_default();
         let (unacked, lag) = self.uplink.unacked_and_lag();
         proto::Beat {
@@ -116,12 +116,12 @@ impl Facts {
             live_lag_ms_p50: u32::try_from(lag.p50).unwrap_or(u32::MAX),
             live_lag_ms_p99: u32::try_from(lag.p99).unwrap_or(u32::MAX),
             origin: self.origin(),
-            epoch: told.epoch,
+            epoch: announced.epoch,
             log: 0,
-            drilled: told.drilled,
-            holds: told.holds.map(Digest::to_bytes).unwrap_or_default(),
-            colocated: self.hosted.iter().map(|hosted| hosted.beat(&told.hosting)).collect(),
-            clock_offset_us: told.clock_offset.map(|offset| offset.0),
+            drilled: announced.drilled,
+            holds: announced.holds.map(Digest::to_bytes).unwrap_or_default(),
+            colocated: self.hosted.iter().map(|hosted| hosted.beat(&announced.hosting)).collect(),
+            clock_offset_us: announced.clock_offset.map(|offset| offset.0),
             outlook: number.is_multiple_of(OUTLOOK_EVERY).then(|| self.outlook()).flatten(),
         }
     }

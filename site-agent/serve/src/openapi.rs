@@ -15,7 +15,7 @@ const PROBLEM: &str = "Problem";
 const SLUG: &str = "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$";
 
 /// The description of an API. For operations in `open`, nobody has to sign in.
-pub fn describe(signed_in: &OpenApi, open: &OpenApi) -> Value {
+pub fn openapi_document(signed_in: &OpenApi, open: &OpenApi) -> Value {
     let mut api = json!(signed_in);
     api["info"] = json!({
         "title": "Holdfast",

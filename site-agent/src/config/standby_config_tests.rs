@@ -40,16 +40,16 @@ fn the_camera_configuration_round_trips_to_the_hub() {
 fn a_sub_stream_standby_receives_no_other_streams() {
     let mut config = config();
     config.standby.stream = StandbyStream::Sub;
-    let told = |config: &SiteConfig| {
+    let message = |config: &SiteConfig| {
         let accepted = StandbyConfig::from_proto(&config.site.id, &config.for_standbys(1)).unwrap();
         let streams = accepted.cameras[0].streams.iter();
         streams.map(|stream| stream.id.stream().to_owned()).collect::<Vec<_>>()
     };
-    assert_eq!(told(&config), ["sub"]);
+    assert_eq!(message(&config), ["sub"]);
     config.cameras[0].streams.truncate(1);
-    assert_eq!(told(&config), ["main"], "it has no other");
+    assert_eq!(message(&config), ["main"], "it has no other");
     config.standby.stream = StandbyStream::Main;
-    assert_eq!(told(&config), ["main"]);
+    assert_eq!(message(&config), ["main"]);
 }
 
 #[test]
@@ -57,34 +57,35 @@ fn drill_permissions_round_trip_and_default_to_allowed() {
     let mut config = config();
     for drills in [Drills::All, Drills::Shadow, Drills::None] {
         config.standby.drills = drills;
-        let told = config.for_standbys(1);
-        assert_eq!(told.drills.is_empty(), drills == Drills::All, "as from an earlier version");
-        assert_eq!(StandbyConfig::from_proto(&config.site.id, &told).unwrap().drills, drills);
+        let message = config.for_standbys(1);
+        assert_eq!(message.drills.is_empty(), drills == Drills::All, "as from an earlier version");
+        assert_eq!(StandbyConfig::from_proto(&config.site.id, &message).unwrap().drills, drills);
     }
 }
 
 #[test]
 fn a_password_is_never_printed() {
     let config = config();
-    let told = config.for_standbys(1);
-    let accepted = StandbyConfig::from_proto(&config.site.id, &told).unwrap();
-    assert!(!format!("{told:?} {accepted:?}").contains("s3cret"));
+    let message = config.for_standbys(1);
+    let accepted = StandbyConfig::from_proto(&config.site.id, &message).unwrap();
+    assert!(!format!("{message:?} {accepted:?}").contains("s3cret"));
 }
 
 #[test]
 fn nonsense_is_refused() {
     let (config, good) = (config(), config().for_standbys(1));
     let refused = |change: &dyn Fn(&mut proto::Configuration)| {
-        let mut told = good.clone();
-        change(&mut told);
-        StandbyConfig::from_proto(&config.site.id, &told).unwrap_err().what
+        let mut message = good.clone();
+        change(&mut message);
+        StandbyConfig::from_proto(&config.site.id, &message).unwrap_err().what
     };
-    refused(&|told| told.segment_ms = 0);
-    refused(&|told| told.cameras[0].id = "../etc".to_owned());
-    refused(&|told| told.cameras[0].streams.clear());
-    refused(&|told| told.cameras.push(told.cameras[0].clone()));
-    refused(&|told| told.cameras[0].streams[1].name = "main".to_owned());
-    refused(&|told| told.cameras[0].onvif = "http://10.0.0.6/onvif/device_service".to_owned());
-    let what = refused(&|told| told.cameras[0].streams[0].url = "rtsp://me:s3cret@10.0.0.5/one".to_owned());
+    refused(&|message| message.segment_ms = 0);
+    refused(&|message| message.cameras[0].id = "../etc".to_owned());
+    refused(&|message| message.cameras[0].streams.clear());
+    refused(&|message| message.cameras.push(message.cameras[0].clone()));
+    refused(&|message| message.cameras[0].streams[1].name = "main".to_owned());
+    refused(&|message| message.cameras[0].onvif = "http://10.0.0.6/onvif/device_service".to_owned());
+    let what =
+        refused(&|message| message.cameras[0].streams[0].url = "rtsp://me:s3cret@10.0.0.5/one".to_owned());
     assert!(!what.contains("s3cret"), "{what}");
 }

@@ -9,10 +9,10 @@ use dc_hub::heartbeats::SingleNode;
 use quinn::VarInt;
 use tokio::task::JoinSet;
 use wire::proto::{hub_message, site_message};
-use wire::transport::{Egress, Settings, connect, site_dns_name, site_endpoint};
+use wire::transport::{Egress, TransportSettings, connect, site_dns_name, site_endpoint};
 use wire::{LedgerId, OriginId, SiteId, frame, proto};
 
-use super::parties::{Authority, Hub, PATIENCE, anywhere, until};
+use super::fixture::{Authority, Hub, PATIENCE, anywhere, until};
 
 const MIB: usize = 1 << 20;
 
@@ -29,7 +29,8 @@ impl Client {
     async fn connect(authority: &Authority, site: &str, hub: &Hub) -> Self {
         let identity = authority.identity(site, vec![site_dns_name(&SiteId::new(site).unwrap())]);
         let quic = tokio::runtime::Handle::current().into();
-        let endpoint = site_endpoint(&Egress::default(), &identity, &Settings::default(), &quic).unwrap();
+        let endpoint =
+            site_endpoint(&Egress::default(), &identity, &TransportSettings::default(), &quic).unwrap();
         let connection = connect(&endpoint, hub.address, PATIENCE).await.unwrap();
         let (mut send, receive) = connection.open_bi().await.unwrap();
         let origin = OriginId(wire::clock::random_id());

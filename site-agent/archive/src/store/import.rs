@@ -10,7 +10,7 @@ use std::path::Path;
 use serde::Serialize;
 use wire::{LedgerId, Seq, SiteId};
 
-use super::change::{Change, Restored};
+use super::change::{ArchiveChange, RestoredLedger};
 use super::damage::LedgerSegment;
 use super::records::LedgerRecord;
 use super::{Archive, ArchiveError, Result};
@@ -39,7 +39,7 @@ pub struct ImportReport {
 
 /// Imports everything that `from` contains of this site. Both archives must have been recovered, so that no
 /// ledger is still open. `from` isn't changed.
-pub fn adopt(
+pub fn import_archive(
     archive: &Archive,
     from: &Archive,
     site: &SiteId,
@@ -52,7 +52,7 @@ pub fn adopt(
         }
         let before = adopted.clone();
         take_entries(archive, from, (&ledger, &theirs), &mut adopted)?;
-        archive.submit_blocking(Change::Unwanted { ledger: ledger.clone(), seqs: theirs.gone() })?;
+        archive.submit_blocking(ArchiveChange::Unwanted { ledger: ledger.clone(), seqs: theirs.gone() })?;
         take_bytes(archive, from, (&ledger, &theirs), &mut adopted, &mut progress)?;
         adopted.ledgers += u64::from(adopted != before);
     }
@@ -65,13 +65,13 @@ fn take_entries(
     (ledger, theirs): (&LedgerId, &LedgerRecord),
     adopted: &mut ImportReport,
 ) -> Result<()> {
-    let about = Restored::of(theirs)?;
+    let about = RestoredLedger::of(theirs)?;
     let mut next = archive.ledger(ledger).map_or(0, |ours| ours.next);
     loop {
         let entries = from.entries(ledger, next..theirs.next.min(next + ENTRIES))?;
         let (first, count) = (Seq(next), entries.len() as u64);
         let (ledger, about, acked) = (ledger.clone(), about.clone(), theirs.acked());
-        archive.submit_blocking(Change::Restored { ledger, about, first, entries, acked })?;
+        archive.submit_blocking(ArchiveChange::Restored { ledger, about, first, entries, acked })?;
         adopted.entries += count;
         next += count;
         if count == 0 || next >= theirs.next {
@@ -125,7 +125,7 @@ fn take_file(
         let _ = fs::remove_file(&file); // leftovers are deleted at the next start
         return Ok(Err(format!("{} doesn't match its entry", theirs.display())));
     }
-    archive.submit_blocking(Change::Bytes { ledger: ledger.clone(), seq: *seq, file }).map(|_| Ok(()))
+    archive.submit_blocking(ArchiveChange::Bytes { ledger: ledger.clone(), seq: *seq, file }).map(|_| Ok(()))
 }
 
 /// On the same disk a hard link is enough, since files of closed segments are never modified.

@@ -3,20 +3,20 @@
 #![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
 
 mod drill;
+mod fixture;
 mod forged;
-mod parties;
 mod stolen;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use dc_hub::heartbeats::{SingleNode, SiteMessage};
-use dc_hub::quorum::Standings;
+use dc_hub::quorum::SiteAuthorityView;
 use decide::heartbeat::{CameraState, Goodbye, Heartbeat};
 use decide::{CameraId, PathId};
 use wire::proto;
 
-use parties::{Agent, Authority, Hub, Told, anywhere, until, voter};
+use fixture::{Agent, Authority, FixedAuthority, Hub, anywhere, until, voter};
 
 fn beat(heard: SiteMessage) -> Option<(PathId, Heartbeat)> {
     match heard {
@@ -74,23 +74,23 @@ async fn beats_go_on_where_they_were_after_a_restart_of_the_hub() {
 }
 
 /// Two nodes that are announced as voters. The first keeps the site's vault.
-fn two_nodes(authority: &Authority) -> (Hub, Hub, Arc<Told>) {
-    let told = Told::new(proto::Standing { owner: "hub-1".to_owned(), ..Default::default() });
-    let hubs = [1, 2].map(|id| Hub::start(authority, &format!("hub-{id}"), anywhere(), told.clone()));
-    told.change(|standing| {
+fn two_nodes(authority: &Authority) -> (Hub, Hub, Arc<FixedAuthority>) {
+    let site_state = FixedAuthority::new(proto::Standing { owner: "hub-1".to_owned(), ..Default::default() });
+    let hubs = [1, 2].map(|id| Hub::start(authority, &format!("hub-{id}"), anywhere(), site_state.clone()));
+    site_state.change(|standing| {
         let voter = |(id, hub): (u64, &Hub)| voter(&format!("hub-{id}"), id, hub.address);
         standing.voters = (1..).zip(&hubs).map(voter).collect();
         standing.covered = true;
         standing.epoch = Some(proto::Epoch { generation: 1, salt: 7, n: 1 });
     });
     let [first, second] = hubs;
-    (first, second, told)
+    (first, second, site_state)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_voter_gets_the_same_heartbeats_and_replies_with_the_standing() {
     let authority = Authority::new();
-    let (mut first, mut second, told) = two_nodes(&authority);
+    let (mut first, mut second, site_state) = two_nodes(&authority);
     // The site is configured with the node that doesn't keep its vault.
     let agent = Agent::start(&authority, "shop-1", second.address).await;
     for hub in [&mut first, &mut second] {
@@ -106,7 +106,7 @@ async fn every_voter_gets_the_same_heartbeats_and_replies_with_the_standing() {
     }
     assert_eq!(first.facts.recv().await.unwrap().site, site);
     assert!(second.facts.try_recv().is_err(), "the node without the vault proposes nothing");
-    told.change(|standing| standing.epoch = Some(proto::Epoch { generation: 1, salt: 7, n: 2 }));
+    site_state.change(|standing| standing.epoch = Some(proto::Epoch { generation: 1, salt: 7, n: 2 }));
     for hub in [&mut first, &mut second] {
         hub.hear(|heard| beat(heard).filter(|(_, beat)| beat.epoch.n == 2)).await;
     }
@@ -118,10 +118,10 @@ async fn every_voter_gets_the_same_heartbeats_and_replies_with_the_standing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_session_moves_with_the_vault() {
     let authority = Authority::new();
-    let (mut first, second, told) = two_nodes(&authority);
+    let (mut first, second, site_state) = two_nodes(&authority);
     let agent = Agent::start(&authority, "shop-1", first.address).await;
     first.hear(beat).await;
-    told.change(|standing| standing.owner = "hub-2".to_owned());
+    site_state.change(|standing| standing.owner = "hub-2".to_owned());
     until("the session is where the vault is now", || second.has_session()).await;
     // The node that lost the session still gets heartbeats.
     while first.heard.try_recv().is_some() {}
@@ -134,7 +134,7 @@ async fn a_session_moves_with_the_vault() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_goodbye_reaches_every_voter_and_recording_goes_on_until_a_standby_does() {
     let authority = Authority::new();
-    let (mut first, mut second, told) = two_nodes(&authority);
+    let (mut first, mut second, site_state) = two_nodes(&authority);
     let agent = Agent::start(&authority, "shop-1", first.address).await;
     for hub in [&mut first, &mut second] {
         hub.hear(beat).await;
@@ -155,7 +155,7 @@ async fn a_goodbye_reaches_every_voter_and_recording_goes_on_until_a_standby_doe
         hub.hear(beat).await;
     }
     assert!(!stopping.is_finished());
-    told.change(|standing| standing.away = true);
+    site_state.change(|standing| standing.away = true);
     tokio::time::timeout(Duration::from_secs(5), stopping).await.expect("it stops at once now").unwrap();
     agent.stop().await;
     first.stop().await;
@@ -172,7 +172,7 @@ async fn a_node_that_starts_without_its_control_log_tells_sites_nothing() {
     until("the session is where the vault is", || first.has_session()).await;
     let address = first.address;
     first.stop().await;
-    let empty = Hub::start(&authority, "hub-1", address, Arc::new(Standings::new("hub-1")));
+    let empty = Hub::start(&authority, "hub-1", address, Arc::new(SiteAuthorityView::new("hub-1")));
     until("the site is refused", || agent.status.snapshot().detail.contains("control log")).await;
     assert!(!empty.has_session());
     while second.heard.try_recv().is_some() {}
@@ -186,7 +186,7 @@ async fn a_node_that_starts_without_its_control_log_tells_sites_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_site_whose_configured_node_is_gone_for_ever_finds_the_others() {
     let authority = Authority::new();
-    let (mut first, mut second, told) = two_nodes(&authority);
+    let (mut first, mut second, site_state) = two_nodes(&authority);
     let configured = first.address;
     let agent = Agent::start(&authority, "shop-1", configured).await;
     for hub in [&mut first, &mut second] {
@@ -196,7 +196,7 @@ async fn a_site_whose_configured_node_is_gone_for_ever_finds_the_others() {
     agent.stop().await;
     first.stop().await;
     // The vault has no owner yet: it goes to the node that gets the session.
-    told.change(|standing| {
+    site_state.change(|standing| {
         standing.revision += 1;
         standing.owner.clear();
         standing.voters.retain(|voter| voter.node == "hub-2");

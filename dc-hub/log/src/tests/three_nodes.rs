@@ -1,8 +1,8 @@
 //! Three replicas: a majority agrees, a minority doesn't, and nobody calls unknown what is not.
 
 use decide::NodeId;
-use decide::Round;
-use decide::control::{Command, Membership};
+use decide::VoteRound;
+use decide::control::{ControlCommand, Membership};
 use decide::ids::{PathId, SiteId};
 
 use super::cluster::{Cluster, agree, has_host, host, host_arrives, leadership, leads, soon};
@@ -83,7 +83,7 @@ async fn a_follower_that_comes_back_does_not_depose_a_leader_who_is_well() {
     let [a, _] = others(leader);
     cluster.cut([a]);
     // Long enough for it to ask for an election, several times.
-    tokio::time::sleep(crate::Timing::default().election_max * 4).await;
+    tokio::time::sleep(crate::RaftTimeouts::default().election_max * 4).await;
     assert_eq!(logs[&a].status().term, logs[&leader].status().term, "asked, and never raised the term");
     cluster.cut([]);
     agree(&logs[&leader], "after").await;
@@ -97,9 +97,9 @@ async fn a_voter_cannot_be_impersonated() {
     let (cluster, logs, leader) = Cluster::three().await;
     let [a, b] = others(leader);
     leadership(&logs[&a], |now| now.leader == Some(NodeId(leader))).await;
-    let word = |voter: u64| Command::VoteHeard {
+    let word = |voter: u64| ControlCommand::VoteHeard {
         site: SiteId::new("shop").unwrap(),
-        round: Round(1),
+        round: VoteRound(1),
         voter: NodeId(voter),
         path: PathId::new("wan").unwrap(),
     };
@@ -110,7 +110,7 @@ async fn a_voter_cannot_be_impersonated() {
     assert!(String::from_utf8_lossy(&answer).contains("NotDone"), "{answer:?}");
     let own = logs[&a].propose(word(a)).await.unwrap();
     assert!(own.outcome.is_err(), "there is no such site: that is for `apply` to say");
-    let members = Command::Membership(Membership::of([NodeId(a)]));
+    let members = ControlCommand::Membership(Membership::of([NodeId(a)]));
     assert!(matches!(logs[&leader].propose(members).await, Err(ProposeError::NotYours { .. })));
     cluster.end().await;
 }

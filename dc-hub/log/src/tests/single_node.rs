@@ -1,8 +1,8 @@
 //! A quorum of one.
 
 use decide::control::{
-    BitsPerSecond, Command, FailbackPolicy, HoldOrder, HostKind, HostSpec, Load, LogStamp, Membership, Role,
-    SiteSpec, State, Tier,
+    BitsPerSecond, ControlCommand, ControlState, FailbackPolicy, HoldSpec, HostKind, HostSpec, LogStamp,
+    Membership, NodeRole, RecordingLoad, SiteSpec, StandbyTier,
 };
 use decide::ids::HostId;
 use decide::{CameraId, NodeId, SiteId, Term};
@@ -10,23 +10,24 @@ use wire::UnixMicros;
 
 use super::cluster::{Cluster, agree, has_host, host, host_arrives, leadership, member, members};
 use crate::disk::Disk;
-use crate::{ChangeError, ControlLog, OpenError, Options, ProposeError, TwoVoters};
+use crate::{ChangeError, ControlLog, LogOptions, OpenError, ProposeError, TwoVoterPolicy};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_node_alone_agrees_with_itself_and_survives_a_restart() {
     let cluster = Cluster::new();
     let log = cluster.start(1).await;
     assert!(matches!(log.propose(host("early")).await, Err(ProposeError::NoLeader)), "not founded yet");
-    log.found(members([1]), TwoVoters::Refuse).await.unwrap();
+    log.found(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
     let reign = leadership(&log, |now| now.own_term.is_some()).await.own_term.unwrap();
     assert_eq!(log.state().membership(), &Membership::of([NodeId(1)]));
-    assert_eq!(log.state().nodes()[&NodeId(1)].role, Role::Full);
+    assert_eq!(log.state().nodes()[&NodeId(1)].role, NodeRole::Full);
 
     let proposed = agree(&log, "hub-1").await;
     assert_eq!(proposed.outcome, Ok(vec![]));
     let at = log.state().at().unwrap();
     assert_eq!((at.index, at.term), (proposed.index, reign));
-    let refused = log.propose(Command::RevokeHost { host: HostId::new("nobody").unwrap() }).await.unwrap();
+    let refused =
+        log.propose(ControlCommand::RevokeHost { host: HostId::new("nobody").unwrap() }).await.unwrap();
     assert!(
         refused.outcome.is_err() && refused.index > proposed.index,
         "refused, and in the log all the same"
@@ -40,7 +41,7 @@ async fn one_node_alone_agrees_with_itself_and_survives_a_restart() {
     assert_eq!(again.state(), before);
     agree(&again, "hub-2").await;
     assert!(has_host(&again, "hub-2"));
-    assert_eq!(again.found(members([1]), TwoVoters::Refuse).await, Err(ChangeError::Founded));
+    assert_eq!(again.found(members([1]), TwoVoterPolicy::Refuse).await, Err(ChangeError::Founded));
     cluster.end().await;
 }
 
@@ -48,7 +49,7 @@ async fn one_node_alone_agrees_with_itself_and_survives_a_restart() {
 async fn a_snapshot_replaces_what_it_holds() {
     let cluster = Cluster::new();
     let log = cluster.start(1).await;
-    log.found(members([1]), TwoVoters::Refuse).await.unwrap();
+    log.found(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
     leadership(&log, |now| now.own_term.is_some()).await;
     for name in ["a", "b"] {
         agree(&log, name).await;
@@ -75,15 +76,16 @@ async fn a_log_belongs_to_one_node() {
     cluster.start(1).await;
     cluster.stop(1).await;
     let peers = std::sync::Arc::new(Nobody);
-    let options = Options { me: NodeId(2), dir: cluster.folder(1), timing: crate::Timing::default() };
+    let options =
+        LogOptions { me: NodeId(2), dir: cluster.folder(1), timing: crate::RaftTimeouts::default() };
     let error = ControlLog::open(options, peers).await.err().unwrap();
     assert!(matches!(error, OpenError::OtherNode { found: NodeId(1), me: NodeId(2), .. }), "{error}");
 }
 
 struct Nobody;
 
-impl crate::Peers for Nobody {
-    fn call(&self, node: NodeId, _: bytes::Bytes) -> crate::Answered<'_> {
+impl crate::PeerTransport for Nobody {
+    fn call(&self, node: NodeId, _: bytes::Bytes) -> crate::PeerResponseFuture<'_> {
         Box::pin(async move { Err(crate::PeerError::NotSent { node, why: "nobody is there".into() }) })
     }
 }
@@ -93,14 +95,14 @@ async fn bootstrap_errors_are_explained() {
     let cluster = Cluster::new();
     let log = cluster.start(1).await;
     assert_eq!(
-        log.found(members([2, 3, 4]), TwoVoters::Refuse).await,
+        log.found(members([2, 3, 4]), TwoVoterPolicy::Refuse).await,
         Err(ChangeError::FounderMissing(NodeId(1)))
     );
-    assert_eq!(log.found(members([1, 2]), TwoVoters::Refuse).await, Err(ChangeError::TwoVoters));
+    assert_eq!(log.found(members([1, 2]), TwoVoterPolicy::Refuse).await, Err(ChangeError::TwoVoters));
     let same = [(NodeId(1), member(1)), (NodeId(2), member(2)), (NodeId(3), member(2))].into();
-    assert_eq!(log.found(same, TwoVoters::Refuse).await, Err(ChangeError::NameTaken("hub-2".into())));
+    assert_eq!(log.found(same, TwoVoterPolicy::Refuse).await, Err(ChangeError::NameTaken("hub-2".into())));
     cluster.start(2).await;
-    log.found(members([1, 2]), TwoVoters::Accept).await.unwrap();
+    log.found(members([1, 2]), TwoVoterPolicy::Accept).await.unwrap();
     cluster.end().await;
 }
 
@@ -108,7 +110,7 @@ async fn bootstrap_errors_are_explained() {
 async fn a_node_alone_knows_all_that_is_on_its_disk_before_it_leads() {
     let cluster = Cluster::new();
     let log = cluster.start(1).await;
-    log.found(members([1]), TwoVoters::Refuse).await.unwrap();
+    log.found(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
     leadership(&log, |now| now.own_term.is_some()).await;
     agree(&log, "a").await;
     let before = log.state();
@@ -127,32 +129,32 @@ async fn a_node_alone_knows_all_that_is_on_its_disk_before_it_leads() {
 /// The state is sent and stored as JSON, so it must round-trip, including maps keyed by names.
 #[test]
 fn the_state_survives_json() {
-    let mut state = State::founded_by([(NodeId(1), Role::Witness)]);
+    let mut state = ControlState::founded_by([(NodeId(1), NodeRole::Witness)]);
     let (site, home) = (SiteId::new("shop").unwrap(), HostId::new("shop").unwrap());
     let kind = HostKind::Site(site.clone());
-    let spec = HostSpec { kind, capacity: Load::default(), domain: "shop".into(), draining: false };
+    let spec = HostSpec { kind, capacity: RecordingLoad::default(), domain: "shop".into(), draining: false };
     let commands = [
-        Command::Membership(Membership::of([NodeId(1)])),
-        Command::SetHost { host: home.clone(), spec },
-        Command::SetSite { site: site.clone(), spec: a_site(home) },
-        Command::PlaceHold { site, order: a_hold() },
+        ControlCommand::Membership(Membership::of([NodeId(1)])),
+        ControlCommand::SetHost { host: home.clone(), spec },
+        ControlCommand::SetSite { site: site.clone(), spec: a_site(home) },
+        ControlCommand::PlaceHold { site, order: a_hold() },
     ];
     for (index, command) in (0..).zip(&commands) {
         let stamp = LogStamp { index, term: Term(u64::MAX), time: UnixMicros(-1) };
         state.apply(stamp, command).unwrap();
     }
     let text = serde_json::to_string(&state).unwrap();
-    assert_eq!(serde_json::from_str::<State>(&text).unwrap(), state);
+    assert_eq!(serde_json::from_str::<ControlState>(&text).unwrap(), state);
 }
 
 fn a_site(home: HostId) -> SiteSpec {
     let failback = FailbackPolicy::default();
     let (uplink, streams_max) = (BitsPerSecond(1), 9);
-    SiteSpec { home, priority: 1, tier: Tier::Warm, failback, uplink, streams_max, prefer: Vec::new() }
+    SiteSpec { home, priority: 1, tier: StandbyTier::Warm, failback, uplink, streams_max, prefer: Vec::new() }
 }
 
-fn a_hold() -> HoldOrder {
+fn a_hold() -> HoldSpec {
     let (from, to, until) = (UnixMicros(1), UnixMicros(2), UnixMicros(3));
     let (reason, by) = ("a theft".into(), "ada".into());
-    HoldOrder { cameras: [CameraId::new("shop/till-1").unwrap()].into(), from, to, until, reason, by }
+    HoldSpec { cameras: [CameraId::new("shop/till-1").unwrap()].into(), from, to, until, reason, by }
 }

@@ -6,10 +6,10 @@ use bytes::Bytes;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{RefuseCode, hub_message, site_message};
-use wire::transport::{self, Egress, Settings, site_dns_name};
+use wire::transport::{self, Egress, TransportSettings, site_dns_name};
 use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, SiteId, UnixMicros, frame, proto};
 
-use super::parties::{Authority, Hub, LEDGERS_MAX, PATIENCE, until};
+use super::fixture::{Authority, Hub, LEDGERS_MAX, PATIENCE, until};
 
 /// Vault quota per site, in bytes.
 const QUOTA: u64 = 1 << 20;
@@ -55,7 +55,8 @@ impl Thief {
         let identity = authority.identity(site, vec![site_dns_name(&SiteId::new(site).unwrap())]);
         let quic = tokio::runtime::Handle::current().into();
         let endpoint =
-            transport::site_endpoint(&Egress::default(), &identity, &Settings::default(), &quic).unwrap();
+            transport::site_endpoint(&Egress::default(), &identity, &TransportSettings::default(), &quic)
+                .unwrap();
         let connection = transport::connect(&endpoint, hub.address, PATIENCE).await.unwrap();
         let (send, receive) = connection.open_bi().await.unwrap();
         let reader = frame::Reader::new(receive, frame::CONTROL_BYTES_MAX);
@@ -78,7 +79,7 @@ impl Thief {
 
     async fn offer(&mut self, ledgers: impl IntoIterator<Item = LedgerId>) {
         let ledgers = ledgers.into_iter().map(|ledger| state(&ledger)).collect();
-        let settled = Some(wire::session::settled::Digest::default().to_proto());
+        let settled = Some(wire::session::settled::LedgerSetDigest::default().to_proto());
         self.say(site_message::Kind::Offer(proto::Offer {
             ledgers,
             last: true,

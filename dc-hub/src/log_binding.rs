@@ -13,30 +13,30 @@ use std::sync::Arc;
 
 use control_log::{ControlLog, wait_for_reason};
 use decide::NodeId;
-use decide::control::{Lineage, State};
+use decide::control::{ControlLogId, ControlState};
 use serde::{Deserialize, Serialize};
 use service::state_file::{self, StateFile};
 
-use crate::config::Control;
-use crate::quorum::Standings;
+use crate::config::ControlLogConfig;
+use crate::quorum::SiteAuthorityView;
 
 /// In the vault's folder.
 const FILE: &str = "control-log.json";
 
 /// The contents of the marker file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Marker {
+pub struct ControlLogMarker {
     /// The control log that the vault belongs to.
-    log: Lineage,
+    log: ControlLogId,
     /// The node that used the vault last.
     node: NodeId,
 }
 
-impl state_file::State for Marker {}
+impl state_file::VersionedState for ControlLogMarker {}
 
 /// Why a vault can't be used with the present control log.
 #[derive(Debug, thiserror::Error)]
-pub enum LineageError {
+pub enum LogBindingError {
     #[error(
         "the control log of this node is missing: control.dir {} is empty, but the vault {} belongs to a control log. Mount its disk. If it is lost and the hub has other nodes, remove this node (holdfast node remove NAME --lost), give it a control.node that was never used, start it, and add it again (holdfast node add). If this is the only node, restore the control log from a backup (dc-hub restore --from FILE, or --without-backup if there is none)", control.display(), vault.display()
     )]
@@ -59,29 +59,31 @@ pub enum LineageError {
 }
 
 /// Reads the file; `None` if the vault was never used with a control log.
-fn read(vault: &Path) -> Result<Option<Marker>, LineageError> {
+fn read(vault: &Path) -> Result<Option<ControlLogMarker>, LogBindingError> {
     let file = vault.join(FILE);
-    StateFile::new(&file).load().map_err(|source| LineageError::File { file, source })
+    StateFile::new(&file).load().map_err(|source| LogBindingError::File { file, source })
 }
 
 /// Unties the vault from its control log, after an operator has restored one.
-pub fn forget(vault: &Path) -> Result<(), LineageError> {
+pub fn unbind_vault(vault: &Path) -> Result<(), LogBindingError> {
     let file = vault.join(FILE);
     match std::fs::remove_file(&file) {
-        Err(source) if source.kind() != io::ErrorKind::NotFound => Err(LineageError::File { file, source }),
+        Err(source) if source.kind() != io::ErrorKind::NotFound => {
+            Err(LogBindingError::File { file, source })
+        }
         _ => Ok(()),
     }
 }
 
 /// Fails if the vault's control log is missing. Changes nothing.
-pub fn check(vault: &Path, control: &Control) -> Result<Option<Marker>, LineageError> {
+pub fn check(vault: &Path, control: &ControlLogConfig) -> Result<Option<ControlLogMarker>, LogBindingError> {
     let marker = read(vault)?;
     if let Some(marker) = marker
         && !ControlLog::exists(&control.dir)
         // With a new id and other nodes that can add it, the operator has already acted.
         && (marker.node == control.node || control.members.len() == 1)
     {
-        return Err(LineageError::Missing { control: control.dir.clone(), vault: vault.to_owned() });
+        return Err(LogBindingError::Missing { control: control.dir.clone(), vault: vault.to_owned() });
     }
     Ok(marker)
 }
@@ -90,15 +92,19 @@ pub fn check(vault: &Path, control: &Control) -> Result<Option<Marker>, LineageE
 pub struct SiteAdmission {
     vault: PathBuf,
     node: NodeId,
-    marker: Option<Marker>,
-    standings: Arc<Standings>,
+    marker: Option<ControlLogMarker>,
+    site_authority: Arc<SiteAuthorityView>,
 }
 
 impl SiteAdmission {
     /// Fails if the vault's control log is missing. Call it before anything is created in `control.dir`.
-    pub fn new(vault: &Path, control: &Control, standings: Arc<Standings>) -> Result<Self, LineageError> {
+    pub fn new(
+        vault: &Path,
+        control: &ControlLogConfig,
+        site_authority: Arc<SiteAuthorityView>,
+    ) -> Result<Self, LogBindingError> {
         let marker = check(vault, control)?;
-        Ok(Self { vault: vault.to_owned(), node: control.node, marker, standings })
+        Ok(Self { vault: vault.to_owned(), node: control.node, marker, site_authority })
     }
 
     /// Whether this node may create a control log if it has none.
@@ -107,27 +113,29 @@ impl SiteAdmission {
     }
 
     /// Accepts sites if the log has voters. Returns whether there is nothing left to do.
-    pub fn look(&mut self, state: &State) -> Result<bool, LineageError> {
+    pub fn update(&mut self, state: &ControlState) -> Result<bool, LogBindingError> {
         if state.membership().voters().is_empty() {
             return Ok(false);
         }
         if let Some(log) = state.lineage() {
             self.mark(log)?;
         }
-        self.standings.accept_sites();
+        self.site_authority.accept_sites();
         // Logs of earlier versions have no lineage before their next leader sets one.
         Ok(state.lineage().is_some())
     }
 
-    fn mark(&mut self, log: Lineage) -> Result<(), LineageError> {
-        let marker = Marker { log, node: self.node };
+    fn mark(&mut self, log: ControlLogId) -> Result<(), LogBindingError> {
+        let marker = ControlLogMarker { log, node: self.node };
         match self.marker {
             Some(known) if known == marker => return Ok(()),
-            Some(known) if known.log != log => return Err(LineageError::Other { vault: self.vault.clone() }),
+            Some(known) if known.log != log => {
+                return Err(LogBindingError::Other { vault: self.vault.clone() });
+            }
             _ => {}
         }
         let file = self.vault.join(FILE);
-        StateFile::new(&file).save(&marker).map_err(|source| LineageError::File { file, source })?;
+        StateFile::new(&file).save(&marker).map_err(|source| LogBindingError::File { file, source })?;
         self.marker = Some(marker);
         Ok(())
     }
@@ -138,15 +146,15 @@ impl SiteAdmission {
         loop {
             let applied = tokio::select! {
                 applied = entries.next() => applied,
-                why = wait_for_reason(&mut excluded) => return self.standings.refuse_sites(why),
+                why = wait_for_reason(&mut excluded) => return self.site_authority.refuse_sites(why),
             };
             let Some(applied) = applied else { return };
-            match self.look(&applied.state) {
+            match self.update(&applied.state) {
                 Ok(false) => {}
                 Ok(true) => return,
                 Err(error) => {
                     tracing::error!(%error, "not accepting any sites");
-                    return self.standings.refuse_sites(error.to_string());
+                    return self.site_authority.refuse_sites(error.to_string());
                 }
             }
         }
@@ -157,13 +165,13 @@ impl SiteAdmission {
 mod tests {
     use std::collections::BTreeMap;
 
-    use control_log::{Member, TwoVoters};
+    use control_log::{Member, TwoVoterPolicy};
     use decide::Term;
-    use decide::control::{Command, LogStamp, Membership, Role};
+    use decide::control::{ControlCommand, LogStamp, Membership, NodeRole};
     use wire::UnixMicros;
 
     use super::*;
-    use crate::heartbeats::SiteStandings;
+    use crate::heartbeats::SiteAuthoritySource;
 
     /// A node with a vault and a folder for its log.
     struct Place(tempfile::TempDir);
@@ -188,67 +196,74 @@ mod tests {
             }
         }
 
-        fn start(&self, node: u64, others: &[u64]) -> Result<(SiteAdmission, Arc<Standings>), LineageError> {
+        fn start(
+            &self,
+            node: u64,
+            others: &[u64],
+        ) -> Result<(SiteAdmission, Arc<SiteAuthorityView>), LogBindingError> {
             let member = |id: &u64| {
                 let (name, address) = (format!("hub-{id}"), format!("hub-{id}:7443"));
-                (NodeId(*id), Member { role: Role::Full, name, address })
+                (NodeId(*id), Member { role: NodeRole::Full, name, address })
             };
-            let control = Control {
+            let control = ControlLogConfig {
                 node: NodeId(node),
-                role: Role::Full,
+                role: NodeRole::Full,
                 dir: self.0.path().join("control"),
                 members: [node].iter().chain(others).map(member).collect::<BTreeMap<_, _>>(),
-                two_voters: TwoVoters::Refuse,
+                two_voters: TwoVoterPolicy::Refuse,
             };
-            let standings = Arc::new(Standings::new("hub-1"));
-            Ok((SiteAdmission::new(&self.vault(), &control, standings.clone())?, standings))
+            let site_authority = Arc::new(SiteAuthorityView::new("hub-1"));
+            Ok((SiteAdmission::new(&self.vault(), &control, site_authority.clone())?, site_authority))
         }
     }
 
-    fn known(log: u64) -> State {
-        let mut state = State::founded_by([(NodeId(1), Role::Full)]);
-        state.set_lineage(Lineage(log));
+    fn known(log: u64) -> ControlState {
+        let mut state = ControlState::founded_by([(NodeId(1), NodeRole::Full)]);
+        state.set_lineage(ControlLogId(log));
         let at = LogStamp { index: 1, term: Term(1), time: UnixMicros(0) };
-        state.apply(at, &Command::Membership(Membership::of([NodeId(1)]))).unwrap();
+        state.apply(at, &ControlCommand::Membership(Membership::of([NodeId(1)]))).unwrap();
         state
     }
 
     #[test]
     fn sites_are_accepted_once_the_log_is_known_and_the_vault_names_it() {
         let place = Place::new();
-        let (mut admission, standings) = place.start(1, &[]).unwrap();
+        let (mut admission, site_authority) = place.start(1, &[]).unwrap();
         assert!(admission.may_found());
-        assert!(!admission.look(&State::default()).unwrap());
-        assert!(standings.not_ready().is_some_and(|why| why.contains("control log")));
-        assert!(admission.look(&known(7)).unwrap());
-        assert_eq!(standings.not_ready(), None);
-        assert_eq!(read(&place.vault()).unwrap(), Some(Marker { log: Lineage(7), node: NodeId(1) }));
+        assert!(!admission.update(&ControlState::default()).unwrap());
+        assert!(site_authority.not_ready().is_some_and(|why| why.contains("control log")));
+        assert!(admission.update(&known(7)).unwrap());
+        assert_eq!(site_authority.not_ready(), None);
+        assert_eq!(
+            read(&place.vault()).unwrap(),
+            Some(ControlLogMarker { log: ControlLogId(7), node: NodeId(1) })
+        );
     }
 
     #[test]
     fn a_node_without_the_log_of_its_vault_starts_under_a_new_id_only() {
         let place = Place::new();
         place.log_is_there(true);
-        place.start(1, &[2, 3]).unwrap().0.look(&known(7)).unwrap();
+        place.start(1, &[2, 3]).unwrap().0.update(&known(7)).unwrap();
         place.log_is_there(false);
         let refused = |node, others: &[u64]| place.start(node, others).err().unwrap().to_string();
         assert!(refused(1, &[2, 3]).contains("node add"));
         assert!(refused(1, &[]).contains("dc-hub restore --from"));
         assert!(refused(4, &[]).contains("is missing"), "nobody could add it");
-        let (mut anew, standings) = place.start(4, &[2, 3]).unwrap();
-        assert!(!anew.may_found() && standings.not_ready().is_some());
-        assert!(anew.look(&known(7)).unwrap() && standings.not_ready().is_none());
+        let (mut anew, site_authority) = place.start(4, &[2, 3]).unwrap();
+        assert!(!anew.may_found() && site_authority.not_ready().is_some());
+        assert!(anew.update(&known(7)).unwrap() && site_authority.not_ready().is_none());
     }
 
     #[test]
     fn a_vault_is_bound_to_one_log_until_an_operator_overrides_it() {
         let place = Place::new();
         place.log_is_there(true);
-        place.start(1, &[]).unwrap().0.look(&known(7)).unwrap();
-        let (mut other, standings) = place.start(1, &[]).unwrap();
-        assert!(matches!(other.look(&known(8)), Err(LineageError::Other { .. })));
-        assert!(standings.not_ready().is_some());
-        forget(&place.vault()).unwrap();
-        assert!(place.start(1, &[]).unwrap().0.look(&known(8)).unwrap());
+        place.start(1, &[]).unwrap().0.update(&known(7)).unwrap();
+        let (mut other, site_authority) = place.start(1, &[]).unwrap();
+        assert!(matches!(other.update(&known(8)), Err(LogBindingError::Other { .. })));
+        assert!(site_authority.not_ready().is_some());
+        unbind_vault(&place.vault()).unwrap();
+        assert!(place.start(1, &[]).unwrap().0.update(&known(8)).unwrap());
     }
 }

@@ -6,26 +6,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use archive::Archive;
-use archive::live::Live;
-use archive::retention::Writer;
-use archive::tails::NoTails;
-use dc_hub::config::Limits;
+use archive::live::LiveSegments;
+use archive::retention::TombstoneWriter;
+use archive::unfinished::NoUnfinishedSegments;
+use dc_hub::config::PerSiteLimits;
 use dc_hub::downlink::{self, ConnectionLimits, Downlink, FetchLimiter, MemoryPools, SessionLocks};
 use dc_hub::fetch_requests::FetchRequests;
 use dc_hub::heartbeats::{
-    HeartbeatIntake, SingleNode, SiteMessage, SiteMessageReceiver, SiteStandings, queue,
+    HeartbeatIntake, SingleNode, SiteAuthoritySource, SiteMessage, SiteMessageReceiver, queue,
 };
 use dc_hub::policies::SitePolicies;
-use dc_hub::sites::Sites;
-use dc_hub::standby::{AcceptedConfigs, CameraAddresses, SiteFacts as CameraFacts};
+use dc_hub::sites::SiteRegistry;
+use dc_hub::standby::{AcceptedConfigs, CameraAddresses, SiteStandbySpec};
 use dc_hub::vault::Vault;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use recorder::virtual_server::VirtualServer;
 use sender::UplinkStatus;
-use sender::replication::Replication;
+use sender::replication::ReplicationRulesWatch;
 use service::workers::{Task, Worker, Workers};
 use site_agent::config::{RunningConfig, load_site_with};
-use site_agent::heartbeats::{Facts, Heartbeats};
+use site_agent::heartbeats::{HeartbeatSender, HeartbeatSources};
 use site_agent::uplink::Uplink;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
@@ -82,12 +82,12 @@ pub(crate) struct Hub {
     pub(crate) address: SocketAddr,
     pub(crate) memory: MemoryPools,
     pub(crate) heard: SiteMessageReceiver,
-    pub(crate) sites: Arc<Sites>,
+    pub(crate) sites: Arc<SiteRegistry>,
     pub(crate) vault: Vault,
     /// Camera configurations received from sites.
     pub(crate) accepted: Arc<AcceptedConfigs>,
     /// The camera facts that this node would register in the control log.
-    pub(crate) facts: mpsc::Receiver<CameraFacts>,
+    pub(crate) facts: mpsc::Receiver<SiteStandbySpec>,
     stop: CancellationToken,
     task: JoinHandle<()>,
 }
@@ -97,7 +97,7 @@ impl Hub {
         authority: &Authority,
         node: &str,
         listen: SocketAddr,
-        stands: Arc<dyn SiteStandings>,
+        stands: Arc<dyn SiteAuthoritySource>,
     ) -> Self {
         Self::start_with(authority, node, listen, stands, (MemoryPools::new(MEMORY, 10), None))
     }
@@ -113,21 +113,21 @@ impl Hub {
         authority: &Authority,
         node: &str,
         listen: SocketAddr,
-        stands: Arc<dyn SiteStandings>,
+        stands: Arc<dyn SiteAuthoritySource>,
         (memory, quota): (MemoryPools, Option<u64>),
     ) -> Self {
         let identity = authority.identity(node, hub_dns_names(node).unwrap().into());
         let quic: QuicHandle = tokio::runtime::Handle::current().into();
         // A port that is free for UDP may be in use for TCP.
         let both = || {
-            let endpoint = hub_endpoint(listen, &identity, &downlink::settings(), &quic).unwrap();
+            let endpoint = hub_endpoint(listen, &identity, &downlink::transport_settings(), &quic).unwrap();
             let tcp = TcpHub::bind(endpoint.local_addr().unwrap(), &identity).ok()?;
             Some((endpoint, tcp))
         };
         let (endpoint, tcp) = (0..20).find_map(|_| both()).expect("a port that is free for both");
         let address = endpoint.local_addr().unwrap();
         let (sender, heard) = queue(1000);
-        let sites = Arc::new(Sites::default());
+        let sites = Arc::new(SiteRegistry::default());
         let (accepted, facts) = AcceptedConfigs::open(
             &authority.path(&format!("{node}-cameras")),
             CameraAddresses::default(),
@@ -140,15 +140,19 @@ impl Hub {
         vault.set_site_quota(quota);
         let policies = SitePolicies::open(vault.archive().clone(), dir.join("replicate")).unwrap();
         let policies = Arc::new(policies);
-        let asked =
-            FetchRequests::open(vault.archive().clone(), Arc::new(NoTails), policies.clone(), dir.clone());
+        let asked = FetchRequests::open(
+            vault.archive().clone(),
+            Arc::new(NoUnfinishedSegments),
+            policies.clone(),
+            dir.clone(),
+        );
         let downlink = Downlink {
             vault: vault.clone(),
             live: Arc::default(),
             sites: sites.clone(),
             intake: HeartbeatIntake::new(sender, stands, sites.clone(), Some(accepted.clone())),
             node: node.to_owned(),
-            limits: Limits {
+            limits: PerSiteLimits {
                 sites_max: 10,
                 ledgers_per_site_max: LEDGERS_MAX,
                 tail_bytes_per_site_max: 1 << 30,
@@ -205,7 +209,7 @@ impl Hub {
 /// A running site agent with one unreachable camera.
 pub(crate) struct Agent {
     pub(crate) origin: OriginId,
-    pub(crate) beats: Arc<Heartbeats>,
+    pub(crate) beats: Arc<HeartbeatSender>,
     pub(crate) status: Arc<UplinkStatus>,
     hang_up: CancellationToken,
     uplink: JoinHandle<()>,
@@ -227,19 +231,19 @@ impl Agent {
         std::fs::write(&file, text).unwrap();
         let config = load_site_with(&file, std::iter::empty()).unwrap().0;
         let archive = Archive::open(&config.archive.dir).unwrap();
-        let live = Arc::<Live>::default();
+        let live = Arc::<LiveSegments>::default();
         let server = VirtualServer::start(config.recorder(archive.clone(), live.clone()), &config.cameras)
             .await
             .unwrap();
         let status = Arc::new(UplinkStatus::default());
-        let facts = Facts::new(&config, server.origin(), server.statuses(), status.clone());
+        let facts = HeartbeatSources::new(&config, server.origin(), server.statuses(), status.clone());
         let hub = config.hub.as_ref().unwrap();
         let voters = archive.dir().join("hub-voters");
-        let beats = Heartbeats::new(facts, config.uplink.paths.clone(), hub.address.clone(), voters);
+        let beats = HeartbeatSender::new(facts, config.uplink.paths.clone(), hub.address.clone(), voters);
         let beats = Arc::new(beats);
         let uplink = Uplink {
             cameras: None,
-            replication: Arc::new(Replication::from_config(&config.crossing())),
+            replication: Arc::new(ReplicationRulesWatch::from_config(&config.replication_config())),
             config: RunningConfig::new(config.clone()),
             worker: Worker::default(),
             identity,
@@ -247,7 +251,7 @@ impl Agent {
             archive,
             live,
             heartbeats: beats.clone(),
-            writer: Writer::Run(server.origin()),
+            writer: TombstoneWriter::Run(server.origin()),
             scrub: Arc::default(),
             status: status.clone(),
             hosted: Vec::new(),
@@ -267,9 +271,9 @@ impl Agent {
 }
 
 /// The standing that a multi-node hub sends to sites.
-pub(crate) struct Told(watch::Sender<proto::Standing>, watch::Sender<u64>);
+pub(crate) struct FixedAuthority(watch::Sender<proto::Standing>, watch::Sender<u64>);
 
-impl Told {
+impl FixedAuthority {
     pub(crate) fn new(standing: proto::Standing) -> Arc<Self> {
         Arc::new(Self(watch::Sender::new(standing), watch::Sender::new(0)))
     }
@@ -283,7 +287,7 @@ impl Told {
     }
 }
 
-impl SiteStandings for Told {
+impl SiteAuthoritySource for FixedAuthority {
     fn revocation(&self, _: &SiteCertificate) -> Option<String> {
         None
     }

@@ -3,8 +3,8 @@
 //! A leader may act on outdated state, and a retried proposal may commit twice, much later. The real cores validate
 //! before they propose, so without this module the checks in `apply()` would rarely be exercised.
 
-use decide::Round;
-use decide::control::{Command, Event as ControlEvent, Finding, Verdict};
+use decide::VoteRound;
+use decide::control::{ControlCommand, ControlEvent, RoundFinding, RoundVerdict};
 
 use super::HubIx;
 use crate::event::Event;
@@ -14,7 +14,7 @@ use crate::world::World;
 
 impl World {
     /// Randomly schedules a delayed duplicate of a proposal.
-    pub fn propose_again(&mut self, command: &Command) {
+    pub fn propose_again(&mut self, command: &ControlCommand) {
         if self.stage.chance.log.permille(self.stage.params.twice_permille) {
             let wait = self.stage.chance.log.span(ms(1), secs(20));
             self.stage.after(wait, Event::ProposedAgain { command: Box::new(command.clone()) });
@@ -58,9 +58,15 @@ impl World {
         let Some(prober) = self.hubs[watching.index()].probers.get(site.index()) else { return };
         let answers = prober.report(now);
         let earlier = self.stage.chance.log.permille(300);
-        let round = if earlier { Round(round.0.saturating_sub(1)) } else { round };
-        let finding = Finding::RecorderLost { answers };
+        let round = if earlier { VoteRound(round.0.saturating_sub(1)) } else { round };
+        let finding = RoundFinding::RecorderLost { answers };
         let proposer = HubIx(leader.0).id();
-        self.propose_directly(Command::Verdict(Verdict { site: name, round, expected, proposer, finding }));
+        self.propose_directly(ControlCommand::Verdict(RoundVerdict {
+            site: name,
+            round,
+            expected,
+            proposer,
+            finding,
+        }));
     }
 }

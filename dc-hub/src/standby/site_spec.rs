@@ -2,20 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use decide::control::{BitsPerSecond, CameraSpec, ConfigVersion, DrillsAllowed, Tier};
-use decide::standby::Stream as Which;
+use decide::control::{BitsPerSecond, CameraSpec, ConfigVersion, DrillsAllowed, StandbyTier};
+use decide::standby::StreamRole;
 use decide::{CameraId, HostId, SiteId};
 use recorder::settings::{self, Camera, StandbyConfig, Stream};
 use wire::UnixMicros;
 
 /// A site's configuration, for `Command::SetSiteConfig`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SiteFacts {
+pub struct SiteStandbySpec {
     pub site: SiteId,
     /// The version of the configuration.
     pub version: ConfigVersion,
     /// The requested kind of standby.
-    pub tier: Tier,
+    pub tier: StandbyTier,
     /// All cameras, including those that no standby may record.
     pub names: BTreeSet<CameraId>,
     /// Cameras that a standby may record.
@@ -29,7 +29,7 @@ pub struct SiteFacts {
     pub drills: DrillsAllowed,
 }
 
-impl SiteFacts {
+impl SiteStandbySpec {
     /// `certificate` is the time of issue of the site's certificate.
     pub fn of(accepted: &StandbyConfig, certificate: UnixMicros) -> Self {
         let camera = |camera: &Camera| Some((camera_id(&accepted.site, &camera.id)?, spec(camera)));
@@ -39,10 +39,10 @@ impl SiteFacts {
             site: accepted.site.clone(),
             version: ConfigVersion { certificate, revision: accepted.revision },
             tier: match accepted.tier {
-                settings::Tier::Hot => Tier::Hot,
-                settings::Tier::Warm => Tier::Warm,
-                settings::Tier::Cold => Tier::Cold,
-                settings::Tier::None => Tier::None,
+                settings::Tier::Hot => StandbyTier::Hot,
+                settings::Tier::Warm => StandbyTier::Warm,
+                settings::Tier::Cold => StandbyTier::Cold,
+                settings::Tier::None => StandbyTier::None,
             },
             names: accepted.camera_ids.iter().filter_map(|name| camera_id(&accepted.site, name)).collect(),
             cameras: accepted.cameras.iter().filter_map(camera).collect(),
@@ -65,18 +65,18 @@ fn spec(camera: &Camera) -> CameraSpec {
     let rate = |which| stream(camera, which).map(|stream| BitsPerSecond(stream.rate_bps));
     CameraSpec {
         priority: camera.priority,
-        main_rate: rate(Which::Main).unwrap_or_default(),
-        sub_rate: (camera.streams.len() > 1).then(|| rate(Which::Sub)).flatten(),
+        main_rate: rate(StreamRole::Main).unwrap_or_default(),
+        sub_rate: (camera.streams.len() > 1).then(|| rate(StreamRole::Sub)).flatten(),
         single_session: camera.single_session,
     }
 }
 
 /// The first stream is the main stream; the smallest of the others is the sub stream.
-pub(super) fn stream(camera: &Camera, which: Which) -> Option<&Stream> {
+pub(super) fn stream(camera: &Camera, which: StreamRole) -> Option<&Stream> {
     let main = camera.streams.first();
     match which {
-        Which::Main => main,
-        Which::Sub => camera.streams.iter().skip(1).min_by_key(|stream| stream.rate_bps).or(main),
+        StreamRole::Main => main,
+        StreamRole::Sub => camera.streams.iter().skip(1).min_by_key(|stream| stream.rate_bps).or(main),
     }
 }
 

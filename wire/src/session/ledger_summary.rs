@@ -2,17 +2,17 @@
 
 use std::time::Instant;
 
-use crate::chain::Head;
+use crate::chain::ChainHead;
 use crate::{LedgerId, RangeSet, SegmentNumber, Seq};
 
 /// A ledger of the site at the beginning of a session.
 #[derive(Clone, Debug)]
-pub struct LedgerFacts {
+pub struct LedgerSummary {
     pub ledger: LedgerId,
     /// The seq of the next entry.
     pub next: Seq,
     /// The chain's head before that entry.
-    pub head: Head,
+    pub head: ChainHead,
     /// Ended: no entries will be added.
     pub ended: bool,
     /// Entries whose footage was deleted at the site.

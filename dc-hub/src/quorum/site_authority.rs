@@ -5,18 +5,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::{bail, ensure};
 use control_log::{ControlLog, Member};
-use decide::control::{Drill, DrillKind, HostKind, Site, State, Tier};
+use decide::control::{ControlState, Drill, DrillKind, HostKind, SiteRecord, StandbyTier};
 use decide::{CameraId, HostId, NodeId, SiteId};
 use jiff::Timestamp;
 use tokio::sync::watch;
 use wire::transport::{CERTIFICATE_BACKDATE, CertificateSubject, SiteCertificate};
 use wire::{UnixMicros, proto};
 
-use crate::heartbeats::SiteStandings;
+use crate::heartbeats::SiteAuthoritySource;
 
 /// Each site's standing, derived from the control log.
 #[derive(Debug)]
-pub struct Standings {
+pub struct SiteAuthorityView {
     own: String,
     known: Mutex<StandingsState>,
     changes: watch::Sender<u64>,
@@ -26,7 +26,7 @@ pub struct Standings {
 struct StandingsState {
     /// Why no site is accepted here; `None` once this node knows its control log.
     not_ready: Option<String>,
-    state: Arc<State>,
+    state: Arc<ControlState>,
     members: BTreeMap<NodeId, Member>,
     /// The cameras that standbys record, by their last heartbeats.
     recorded: BTreeMap<SiteId, BTreeSet<CameraId>>,
@@ -34,7 +34,7 @@ struct StandingsState {
     hosting: BTreeMap<HostId, Vec<proto::Hosting>>,
 }
 
-impl Standings {
+impl SiteAuthorityView {
     /// For a node that doesn't know its control log yet and accepts no sites.
     pub fn new(own: &str) -> Self {
         let closed = format!(
@@ -62,10 +62,10 @@ impl Standings {
 
     /// Takes in a new state of the log. Connections are only notified if something has changed for sites:
     /// there are thousands of them, and many log entries are votes.
-    pub(super) fn applied(&self, state: Arc<State>) {
+    pub(super) fn applied(&self, state: Arc<ControlState>) {
         let mut known = self.lock();
         let changed = !is_same_for_sites(&known.state, &state);
-        known.recorded.retain(|site, _| state.site(site).is_some_and(Site::is_away));
+        known.recorded.retain(|site, _| state.site(site).is_some_and(SiteRecord::is_away));
         if changed {
             known.hosting = hosting(&state);
         }
@@ -99,7 +99,7 @@ impl Standings {
     }
 }
 
-impl SiteStandings for Standings {
+impl SiteAuthoritySource for SiteAuthorityView {
     fn standing(&self, site: &SiteId) -> proto::Standing {
         let known = self.lock();
         let (state, members) = (&known.state, &known.members);
@@ -125,7 +125,7 @@ impl SiteStandings for Standings {
             owner: owner.unwrap_or_default(),
             epoch: known.map(|known| epoch(known.epoch)),
             covered: known.is_some_and(is_covered),
-            away: known.is_some_and(Site::is_away),
+            away: known.is_some_and(SiteRecord::is_away),
             recorded,
             holds: known.map(|known| state.holds_for_site(known)),
             drill: known
@@ -147,7 +147,7 @@ impl SiteStandings for Standings {
     }
 
     fn has_unconfirmed_holds(&self, site: &SiteId) -> bool {
-        self.lock().state.site(site).is_some_and(Site::has_unconfirmed_holds)
+        self.lock().state.site(site).is_some_and(SiteRecord::has_unconfirmed_holds)
     }
 
     fn check_may_forward(
@@ -190,7 +190,7 @@ impl SiteStandings for Standings {
 }
 
 /// Why a certificate is revoked, and what to do; `None` if it is trusted.
-fn revocation(state: &State, shown: &SiteCertificate) -> Option<String> {
+fn revocation(state: &ControlState, shown: &SiteCertificate) -> Option<String> {
     let site = &shown.site;
     if state.joins().is_replaced(site, shown.issued) {
         return Some(format!(
@@ -218,7 +218,7 @@ fn seconds(at: UnixMicros) -> String {
 }
 
 /// What sites' machines have to do for other sites.
-fn hosting(state: &State) -> BTreeMap<HostId, Vec<proto::Hosting>> {
+fn hosting(state: &ControlState) -> BTreeMap<HostId, Vec<proto::Hosting>> {
     let mut hosting: BTreeMap<HostId, Vec<proto::Hosting>> = BTreeMap::new();
     for (name, site) in state.sites() {
         for host in &site.colocated_hosts {
@@ -244,24 +244,25 @@ fn access(access: &access::SiteAccess) -> proto::SiteAccess {
     }
 }
 
-fn is_covered(site: &Site) -> bool {
-    site.placement.is_some() && site.spec.tier != Tier::None
+fn is_covered(site: &SiteRecord) -> bool {
+    site.placement.is_some() && site.spec.tier != StandbyTier::None
 }
 
 /// Whether nothing has changed for any site between two states.
-fn is_same_for_sites(earlier: &State, later: &State) -> bool {
-    let drill = |site: &Site| site.drill.as_ref().map(|drill| (drill.index, drill.failure_over));
-    let whose = |site: &Site| {
+fn is_same_for_sites(earlier: &ControlState, later: &ControlState) -> bool {
+    let drill = |site: &SiteRecord| site.drill.as_ref().map(|drill| (drill.index, drill.failure_over));
+    let whose = |site: &SiteRecord| {
         (site.vault, site.epoch, is_covered(site), site.is_away(), site.revoked, site.revoked_until)
     };
-    let at_work =
-        |site: &Site| (site.wants_colocated_recording(), site.assisted.is_empty(), site.standby_changed_at());
-    let beside = |site: &Site| {
+    let at_work = |site: &SiteRecord| {
+        (site.wants_colocated_recording(), site.assisted.is_empty(), site.standby_changed_at())
+    };
+    let beside = |site: &SiteRecord| {
         (!site.colocated_hosts.is_empty()).then(|| (at_work(site), site.placement.clone(), site.spec.tier))
     };
-    let published = |site: &Site| (whose(site), drill(site), site.holds_revision, beside(site));
+    let published = |site: &SiteRecord| (whose(site), drill(site), site.holds_revision, beside(site));
     // Unchanged sites are shared between copies of the state.
-    let same = |before: &Arc<Site>, after: &Arc<Site>| {
+    let same = |before: &Arc<SiteRecord>, after: &Arc<SiteRecord>| {
         Arc::ptr_eq(before, after)
             || (published(before) == published(after) && before.colocated_hosts == after.colocated_hosts)
     };
@@ -303,12 +304,13 @@ fn epoch(epoch: decide::Epoch) -> proto::Epoch {
 mod tests {
     use super::*;
     use decide::control::{
-        BitsPerSecond, Command, FailbackPolicy, HostSpec, Load, LogStamp, Membership, Role, SiteSpec, Tier,
+        BitsPerSecond, ControlCommand, FailbackPolicy, HostSpec, LogStamp, Membership, NodeRole,
+        RecordingLoad, SiteSpec, StandbyTier,
     };
     use decide::epoch::Term;
 
-    fn applied(commands: Vec<Command>) -> Arc<State> {
-        let mut state = State::default();
+    fn applied(commands: Vec<ControlCommand>) -> Arc<ControlState> {
+        let mut state = ControlState::default();
         for (index, command) in (1..).zip(commands) {
             let at = LogStamp { index, term: Term(1), time: UnixMicros(0) };
             state.apply(at, &command).unwrap_or_else(|refusal| panic!("{command:?}: {refusal}"));
@@ -320,15 +322,17 @@ mod tests {
     fn sites_get_the_address_of_the_last_remaining_node() {
         let site = SiteId::new("shop-1").unwrap();
         let published = |ids: &[u64]| {
-            let standings = Standings::new("hub-2");
-            let mut commands: Vec<_> =
-                ids.iter().map(|id| Command::AddNode { node: NodeId(*id), role: Role::Full }).collect();
-            commands.push(Command::Membership(Membership::of([NodeId(2)])));
-            standings.applied(applied(commands));
+            let site_authority = SiteAuthorityView::new("hub-2");
+            let mut commands: Vec<_> = ids
+                .iter()
+                .map(|id| ControlCommand::AddNode { node: NodeId(*id), role: NodeRole::Full })
+                .collect();
+            commands.push(ControlCommand::Membership(Membership::of([NodeId(2)])));
+            site_authority.applied(applied(commands));
             let left =
-                Member { role: Role::Full, name: "hub-2".to_owned(), address: "hub-2:7443".to_owned() };
-            standings.members(BTreeMap::from([(NodeId(2), left)]));
-            standings.standing(&site).voters[0].addresses.clone()
+                Member { role: NodeRole::Full, name: "hub-2".to_owned(), address: "hub-2:7443".to_owned() };
+            site_authority.members(BTreeMap::from([(NodeId(2), left)]));
+            site_authority.standing(&site).voters[0].addresses.clone()
         };
         assert_eq!(published(&[1, 2]), ["hub-2:7443"]);
         assert!(published(&[2]).is_empty(), "sites know where a hub of one node is");
@@ -338,16 +342,16 @@ mod tests {
     fn forwarding_requires_a_placement_and_a_matching_certificate() {
         let (site, host) = (SiteId::new("shop-1").unwrap(), |name: &str| HostId::new(name).unwrap());
         let set_host = |name: &str, kind, streams| {
-            let capacity = Load { streams, rate: BitsPerSecond(1_000_000_000) };
+            let capacity = RecordingLoad { streams, rate: BitsPerSecond(1_000_000_000) };
             let spec = HostSpec { kind, capacity, domain: name.to_owned(), draining: false };
-            Command::SetHost { host: host(name), spec }
+            ControlCommand::SetHost { host: host(name), spec }
         };
-        let nodes = (1..=3).map(|n| Command::AddNode { node: NodeId(n), role: Role::Full });
+        let nodes = (1..=3).map(|n| ControlCommand::AddNode { node: NodeId(n), role: NodeRole::Full });
         let hosts = (1..=3).map(|n| set_host(&format!("hub-{n}"), HostKind::Node(NodeId(n)), 9));
         let spec = SiteSpec {
             home: host("shop-1"),
             priority: 1,
-            tier: Tier::Warm,
+            tier: StandbyTier::Warm,
             failback: FailbackPolicy::default(),
             uplink: BitsPerSecond(1_000_000),
             streams_max: 9,
@@ -355,22 +359,22 @@ mod tests {
         };
         let mut commands: Vec<_> = nodes.chain(hosts).collect();
         commands.push(set_host("shop-1", HostKind::Site(site.clone()), 0));
-        commands.push(Command::SetSite { site: site.clone(), spec });
-        commands.push(Command::SetVault { site: site.clone(), node: NodeId(1) });
-        commands.push(Command::AssignStandby { site: site.clone(), host: Some(host("hub-2")) });
+        commands.push(ControlCommand::SetSite { site: site.clone(), spec });
+        commands.push(ControlCommand::SetVault { site: site.clone(), node: NodeId(1) });
+        commands.push(ControlCommand::AssignStandby { site: site.clone(), host: Some(host("hub-2")) });
         let state = applied(commands);
         let node = |n: u64| CertificateSubject::Hub(format!("hub-{n}"));
-        let standings = |own: &str| {
-            let standings = Standings::new(own);
+        let site_authority = |own: &str| {
+            let site_authority = SiteAuthorityView::new(own);
             let member = |n: u64| {
                 let (name, address) = (format!("hub-{n}"), format!("hub-{n}:7443"));
-                (NodeId(n), Member { role: Role::Full, name, address })
+                (NodeId(n), Member { role: NodeRole::Full, name, address })
             };
-            standings.members((1..=3).map(member).collect());
-            standings.applied(state.clone());
-            standings
+            site_authority.members((1..=3).map(member).collect());
+            site_authority.applied(state.clone());
+            site_authority
         };
-        let keeper = standings("hub-1");
+        let keeper = site_authority("hub-1");
         keeper.check_may_forward(&site, &node(2), UnixMicros(1)).unwrap();
         let refused = |holder: &CertificateSubject| {
             keeper.check_may_forward(&site, holder, UnixMicros(1)).unwrap_err().to_string()
@@ -379,8 +383,10 @@ mod tests {
         // A site may have the same name as a node, but has another kind of certificate.
         let thief = CertificateSubject::Site(SiteId::new("hub-2").unwrap());
         assert!(refused(&thief).contains("another machine"), "{}", refused(&thief));
-        let elsewhere =
-            standings("hub-3").check_may_forward(&site, &node(2), UnixMicros(1)).unwrap_err().to_string();
+        let elsewhere = site_authority("hub-3")
+            .check_may_forward(&site, &node(2), UnixMicros(1))
+            .unwrap_err()
+            .to_string();
         assert!(elsewhere.contains("is kept at hub-1, not here"), "{elsewhere}");
     }
 }

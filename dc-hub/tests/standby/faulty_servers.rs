@@ -32,16 +32,16 @@ impl Odd {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let seen = Arc::<Mutex<(usize, String)>>::default();
-        let told = seen.clone();
+        let recorded = seen.clone();
         let task = tokio::spawn(async move {
             let mut lines = tokio::task::JoinSet::new();
             while let Ok((mut line, _)) = listener.accept().await {
-                told.lock().unwrap().0 += 1;
-                let told = told.clone();
+                recorded.lock().unwrap().0 += 1;
+                let recorded = recorded.clone();
                 lines.spawn(async move {
                     let mut bytes = [0; 4096];
                     while let Ok(read @ 1..) = line.read(&mut bytes).await {
-                        told.lock().unwrap().1.push_str(&String::from_utf8_lossy(&bytes[..read]));
+                        recorded.lock().unwrap().1.push_str(&String::from_utf8_lossy(&bytes[..read]));
                         if let Some(answer) = answer {
                             let _ = line.write_all(answer.as_bytes()).await; // the client may be gone
                         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::parties::{Agent, Authority};
+use super::fixture::{Agent, Authority};
 use super::{beat, two_nodes, until};
 use wire::proto::{self, DrillKind};
 
@@ -14,17 +14,17 @@ fn drill(index: u64, kind: DrillKind, shadow: bool, length: Duration) -> proto::
 #[tokio::test(flavor = "multi_thread")]
 async fn a_recorder_drill_suppresses_heartbeats_and_keeps_connections() {
     let authority = Authority::new();
-    let (mut first, mut second, told) = two_nodes(&authority);
+    let (mut first, mut second, site_state) = two_nodes(&authority);
     let agent = Agent::start(&authority, "shop-1", first.address).await;
     let mut heard = Vec::new();
     for hub in [&mut first, &mut second] {
         heard.push(hub.hear(beat).await.1.number);
     }
     until("the session is there", || first.has_session()).await;
-    let since = |hub: &super::parties::Hub| hub.sites.snapshot().values().map(|site| site.since_us).max();
+    let since = |hub: &super::fixture::Hub| hub.sites.snapshot().values().map(|site| site.since_us).max();
     let before = since(&first);
     // The hub never announces the end of the drill: the site ends it by its own clock.
-    told.change(|standing| {
+    site_state.change(|standing| {
         standing.drill = Some(drill(7, DrillKind::Recorder, true, Duration::from_secs(5)));
     });
     for (hub, mut last) in [&mut first, &mut second].into_iter().zip(heard) {
@@ -38,7 +38,7 @@ async fn a_recorder_drill_suppresses_heartbeats_and_keeps_connections() {
     }
     assert_eq!(since(&first), before, "the session never broke");
     // Receiving the same drill again does not restart it.
-    told.change(|standing| standing.covered = false);
+    site_state.change(|standing| standing.covered = false);
     let mut last = None;
     for _ in 0..10 {
         let (_, heard) = first.hear(beat).await;
@@ -53,13 +53,13 @@ async fn a_recorder_drill_suppresses_heartbeats_and_keeps_connections() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_link_drill_disconnects_and_reconnects_without_the_hub() {
     let authority = Authority::new();
-    let (mut first, mut second, told) = two_nodes(&authority);
+    let (mut first, mut second, site_state) = two_nodes(&authority);
     let agent = Agent::start(&authority, "shop-1", first.address).await;
     for hub in [&mut first, &mut second] {
         hub.hear(beat).await;
     }
     until("the session is there", || first.has_session()).await;
-    told.change(|standing| {
+    site_state.change(|standing| {
         standing.drill = Some(drill(8, DrillKind::Wan, false, Duration::from_secs(2)));
     });
     until("the site is gone", || !first.has_session()).await;

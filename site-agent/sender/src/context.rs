@@ -18,7 +18,7 @@ use wire::{LedgerId, proto};
 use super::lag::Lag;
 use super::queue::LiveQueue;
 use super::shaper::TrafficShaper;
-use super::source::Source;
+use super::source::ReplicationSource;
 
 /// Strict priorities of QUIC streams: a stream is sent only when those with a higher value have nothing to send.
 pub mod priority {
@@ -46,9 +46,9 @@ pub trait SessionOwner: Send + Sync + 'static {
     }
 }
 
-pub struct Shared {
+pub struct SenderContext {
     pub(crate) side: Arc<dyn SessionOwner>,
-    pub(crate) source: Source,
+    pub(crate) source: ReplicationSource,
     pub connection: quinn::Connection,
     /// Microseconds since boot.
     pub(crate) begun_boot_us: u64,
@@ -73,9 +73,9 @@ pub struct Shared {
 const PART_DROPPED: &[u8] =
     b"the hub dropped a part that took too long; reconnecting to find out what it has";
 
-impl Shared {
+impl SenderContext {
     pub(crate) fn new(
-        (side, source): (Arc<dyn SessionOwner>, Source),
+        (side, source): (Arc<dyn SessionOwner>, ReplicationSource),
         (path, connection): (PathIndex, quinn::Connection),
         session: SiteSession,
     ) -> Self {

@@ -4,7 +4,7 @@
 use std::cell::Cell;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Work {
+pub struct ReadCounts {
     /// Rows of the index.
     pub rows: usize,
     /// Names in folders.
@@ -14,26 +14,26 @@ pub struct Work {
 }
 
 thread_local! {
-    static WORK: Cell<Work> = const { Cell::new(Work { rows: 0, names: 0, records: 0 }) };
+    static WORK: Cell<ReadCounts> = const { Cell::new(ReadCounts { rows: 0, names: 0, records: 0 }) };
 }
 
 /// Runs `act` and returns what this thread has read meanwhile.
-pub fn of<T>(act: impl FnOnce() -> T) -> (T, Work) {
-    WORK.set(Work::default());
+pub fn measure<T>(act: impl FnOnce() -> T) -> (T, ReadCounts) {
+    WORK.set(ReadCounts::default());
     (act(), WORK.get())
 }
 
 pub(super) fn row_read() {
     let work = WORK.get();
-    WORK.set(Work { rows: work.rows + 1, ..work });
+    WORK.set(ReadCounts { rows: work.rows + 1, ..work });
 }
 
 pub(super) fn names_listed(count: usize) {
     let work = WORK.get();
-    WORK.set(Work { names: work.names + count, ..work });
+    WORK.set(ReadCounts { names: work.names + count, ..work });
 }
 
 pub(super) fn records_copied(count: usize) {
     let work = WORK.get();
-    WORK.set(Work { records: work.records + count, ..work });
+    WORK.set(ReadCounts { records: work.records + count, ..work });
 }

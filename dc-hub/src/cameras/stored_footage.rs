@@ -16,11 +16,11 @@ const ENTRIES_MAX: u64 = 4096;
 
 /// For each ledger, the highest stored sequence number and the end of its newest segment.
 #[derive(Debug, Default)]
-pub struct HeldFrames(Mutex<BTreeMap<LedgerId, (u64, Option<UnixMicros>)>>);
+pub struct StoredFootageCache(Mutex<BTreeMap<LedgerId, (u64, Option<UnixMicros>)>>);
 
 /// The vault's content of one camera.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Held {
+pub struct StoredFootage {
     /// When the newest frame was recorded.
     pub newest: Option<UnixMicros>,
     /// Bytes of complete segments.
@@ -37,10 +37,10 @@ struct Ledger {
     end: u64,
 }
 
-impl HeldFrames {
+impl StoredFootageCache {
     /// The vault's content by site and camera.
-    pub fn look(&self, vault: &Vault) -> BTreeMap<(SiteId, String), Held> {
-        let mut held: BTreeMap<(SiteId, String), Held> = BTreeMap::new();
+    pub fn by_camera(&self, vault: &Vault) -> BTreeMap<(SiteId, String), StoredFootage> {
+        let mut held: BTreeMap<(SiteId, String), StoredFootage> = BTreeMap::new();
         for tail in vault.journal().all() {
             let camera = held.entry((tail.site, tail.ledger.stream.camera().to_owned())).or_default();
             camera.newest = camera.newest.max(Some(tail.end).filter(|end| end.is_plausible()));

@@ -6,22 +6,22 @@ use std::sync::Arc;
 use bytes::Bytes;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros};
 
-use crate::live::{Live, LivePart};
+use crate::live::{LivePart, LiveSegments};
 
 /// The available part of an unfinished segment. There are several if parts are missing in between.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TailSpan {
+pub struct UnfinishedSpan {
     pub ledger: LedgerId,
     pub segment: SegmentNumber,
     pub start: UnixMicros,
     /// The end of the available part.
     pub end: UnixMicros,
     /// Consecutive fragments, in order.
-    pub fragments: Vec<TailFragment>,
+    pub fragments: Vec<UnfinishedFragment>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TailFragment {
+pub struct UnfinishedFragment {
     /// Counted from 1.
     pub part: u32,
     /// Arrival of its first frame.
@@ -31,19 +31,19 @@ pub struct TailFragment {
 }
 
 /// A source of unfinished segments.
-pub trait Tails: Send + Sync {
+pub trait UnfinishedSegments: Send + Sync {
     /// The unfinished segments of a stream.
-    fn tails(&self, site: &SiteId, stream: &StreamId) -> Vec<TailSpan>;
+    fn tails(&self, site: &SiteId, stream: &StreamId) -> Vec<UnfinishedSpan>;
     /// Reads a part; 0 is the header.
     fn read(&self, ledger: &LedgerId, segment: SegmentNumber, part: u32) -> Option<Bytes>;
 }
 
 /// For archives that nobody writes to.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct NoTails;
+pub struct NoUnfinishedSegments;
 
-impl Tails for NoTails {
-    fn tails(&self, _: &SiteId, _: &StreamId) -> Vec<TailSpan> {
+impl UnfinishedSegments for NoUnfinishedSegments {
+    fn tails(&self, _: &SiteId, _: &StreamId) -> Vec<UnfinishedSpan> {
         Vec::new()
     }
 
@@ -54,27 +54,30 @@ impl Tails for NoTails {
 
 /// The unfinished segments that a site's recorders keep in memory.
 #[derive(Clone, Debug)]
-pub struct LiveTails {
-    live: Arc<Live>,
+pub struct LiveUnfinishedSegments {
+    live: Arc<LiveSegments>,
     site: SiteId,
 }
 
-impl LiveTails {
-    pub fn new(live: Arc<Live>, site: SiteId) -> Self {
+impl LiveUnfinishedSegments {
+    pub fn new(live: Arc<LiveSegments>, site: SiteId) -> Self {
         Self { live, site }
     }
 }
 
-impl Tails for LiveTails {
-    fn tails(&self, site: &SiteId, stream: &StreamId) -> Vec<TailSpan> {
+impl UnfinishedSegments for LiveUnfinishedSegments {
+    fn tails(&self, site: &SiteId, stream: &StreamId) -> Vec<UnfinishedSpan> {
         let mut segments: BTreeMap<_, Vec<Arc<LivePart>>> = BTreeMap::new();
         for part in self.live.open(site, stream).into_iter().filter(|part| part.part > 0) {
             segments.entry((part.ledger.clone(), part.segment)).or_default().push(part);
         }
         let span = |((ledger, segment), parts): (_, Vec<Arc<LivePart>>)| {
-            let fragments =
-                parts.iter().map(|part| TailFragment { part: part.part, start: part.start, key: part.key });
-            Some(TailSpan {
+            let fragments = parts.iter().map(|part| UnfinishedFragment {
+                part: part.part,
+                start: part.start,
+                key: part.key,
+            });
+            Some(UnfinishedSpan {
                 ledger,
                 segment,
                 start: parts.iter().map(|part| part.start).min()?,

@@ -1,17 +1,17 @@
-//! Measurements, not checks: `cargo test --release -p holdfast-control-log figures -- --ignored --nocapture`.
+//! Measurements, not checks: `cargo test --release -p holdfast-control-log measurements -- --ignored --nocapture`.
 
 use std::time::{Duration, Instant};
 
 use decide::control::{
-    BitsPerSecond, CameraSpec, Command, FailbackPolicy, HostKind, HostSpec, Load, LogStamp, SiteSpec, State,
-    Tier,
+    BitsPerSecond, CameraSpec, ControlCommand, ControlState, FailbackPolicy, HostKind, HostSpec, LogStamp,
+    RecordingLoad, SiteSpec, StandbyTier,
 };
 use decide::ids::{CameraId, HostId};
 use decide::{SiteId, Term};
 use wire::UnixMicros;
 
 use super::cluster::{Cluster, agree, leadership, leads, members};
-use crate::TwoVoters;
+use crate::TwoVoterPolicy;
 
 fn report(what: &str, mut all: Vec<Duration>) {
     all.sort();
@@ -34,7 +34,7 @@ async fn proposals(what: &str, log: &crate::ControlLog) {
 async fn figures_of_proposals_and_of_dead_leaders() {
     let cluster = Cluster::new();
     let log = cluster.start(1).await;
-    log.found(members([1]), TwoVoters::Refuse).await.unwrap();
+    log.found(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
     leadership(&log, |now| now.own_term.is_some()).await;
     proposals("proposal to committed, one node", &log).await;
     cluster.end().await;
@@ -59,9 +59,9 @@ async fn figures_of_proposals_and_of_dead_leaders() {
 #[test]
 #[ignore = "a measurement"]
 fn figures_of_a_large_state() {
-    let mut state = State::founded_by([]);
+    let mut state = ControlState::founded_by([]);
     let mut index = 0;
-    let mut apply = |state: &mut State, command: Command| {
+    let mut apply = |state: &mut ControlState, command: ControlCommand| {
         index += 1;
         state.apply(LogStamp { index, term: Term(1), time: UnixMicros(0) }, &command).unwrap();
     };
@@ -69,26 +69,27 @@ fn figures_of_a_large_state() {
         let (name, home) =
             (SiteId::new(format!("site-{site}")).unwrap(), HostId::new(format!("site-{site}")).unwrap());
         let kind = HostKind::Site(name.clone());
-        let host = HostSpec { kind, capacity: Load::default(), domain: "site".into(), draining: false };
-        apply(&mut state, Command::SetHost { host: home.clone(), spec: host });
+        let host =
+            HostSpec { kind, capacity: RecordingLoad::default(), domain: "site".into(), draining: false };
+        apply(&mut state, ControlCommand::SetHost { host: home.clone(), spec: host });
         let failback = FailbackPolicy::default();
         let spec = SiteSpec {
             home,
             priority: 1,
-            tier: Tier::Warm,
+            tier: StandbyTier::Warm,
             failback,
             uplink: BitsPerSecond(1),
             streams_max: u32::MAX,
             prefer: vec![],
         };
-        apply(&mut state, Command::SetSite { site: name.clone(), spec });
+        apply(&mut state, ControlCommand::SetSite { site: name.clone(), spec });
         let camera =
             CameraSpec { priority: 1, main_rate: BitsPerSecond(1), sub_rate: None, single_session: false };
         let cameras =
             (0..16).map(|n| (CameraId::new(format!("{name}/camera-{n}")).unwrap(), camera)).collect();
         apply(
             &mut state,
-            Command::SetSiteConfig {
+            ControlCommand::SetSiteConfig {
                 site: name,
                 revision: 1,
                 cameras,
