@@ -12,6 +12,7 @@ pub mod dial;
 pub mod discover;
 pub mod entry;
 pub mod frame;
+pub mod gateway;
 pub mod holds;
 pub mod id;
 pub mod policy;

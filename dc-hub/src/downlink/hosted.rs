@@ -60,6 +60,7 @@ pub(super) async fn serve(downlink: Downlink, connection: quinn::Connection) {
     };
     let _place = match &holder {
         CertificateSubject::Hub(_) => None,
+        CertificateSubject::Gateway(_) => return connection.close(1u32.into(), b"a gateway is no host"),
         CertificateSubject::Site(site) => match downlink.connection_limits.connect(site.as_str(), issued) {
             None => return connection.close(1u32.into(), b"too many connections with one certificate"),
             place => place,
@@ -114,6 +115,7 @@ fn name(holder: &CertificateSubject) -> String {
     match holder {
         CertificateSubject::Site(site) => site.as_str().to_owned(),
         CertificateSubject::Hub(node) => node.clone(),
+        CertificateSubject::Gateway(gateway) => gateway.to_string(),
     }
 }
 

@@ -17,7 +17,9 @@ use rcgen::{
 use rustls_pki_types::ServerName;
 use time::OffsetDateTime;
 use wire::UnixMicros;
-use wire::transport::{CERTIFICATE_BACKDATE, CertificateSubject, hub_dns_names, site_dns_name};
+use wire::transport::{
+    CERTIFICATE_BACKDATE, CertificateSubject, gateway_dns_name, hub_dns_names, site_dns_name,
+};
 use x509_parser::extensions::GeneralName;
 
 use crate::certificate::{self, ISSUER_NAME, LIFETIME, each_of, first_in_pem, read_text};
@@ -118,6 +120,9 @@ impl CertificateAuthority {
     ) -> Result<String> {
         let (name, names, usages) = match holder {
             CertificateSubject::Site(site) => (site.as_str(), vec![site_dns_name(site)], vec![ClientAuth]),
+            CertificateSubject::Gateway(gateway) => {
+                (gateway.name.as_str(), vec![gateway_dns_name(gateway)], vec![ClientAuth])
+            }
             // It accepts connections from sites, and connects to other hub nodes.
             CertificateSubject::Hub(node) => {
                 let names = hub_dns_names(node).context("name the hub node")?;

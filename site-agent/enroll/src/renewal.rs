@@ -95,7 +95,8 @@ async fn ask_node(
     identity: &Identity,
     quic: &QuicHandle,
 ) -> Result<(String, RenewalResponse)> {
-    let settings = TransportSettings::default();
+    // The answer is small, and a node must not be able to fill a gateway's memory.
+    let settings = TransportSettings { uni_streams: 1, bidi_streams: 0, ..TransportSettings::gateway() };
     let mut endpoint = transport::site_endpoint(egress, identity, &settings, quic)?;
     endpoint.set_default_client_config(transport::renewal_config(identity, &settings)?);
     let connection = transport::connect(&endpoint, address, ATTEMPT_TIMEOUT).await?;

@@ -72,6 +72,9 @@ impl Certificate {
                 "the certificate of hub node {node} {ends}. Sites reject expired certificates: create a new one with \
                 `holdfast init DIR --hub {node} --renew`. {JOINED}"
             ),
+            Some(CertificateSubject::Gateway(gateway)) => {
+                format!("the certificate of gateway {gateway} {ends}. It renews it when it reaches the hub")
+            }
             None => format!(
                 "the certificate of the authority {ends}: create a new authority before that, see docs/guide/certificates.md"
             ),
@@ -84,6 +87,7 @@ impl fmt::Display for Certificate {
         match &self.holder {
             Some(CertificateSubject::Site(site)) => write!(f, "site {site}"),
             Some(CertificateSubject::Hub(node)) => write!(f, "hub {node}"),
+            Some(CertificateSubject::Gateway(gateway)) => write!(f, "gateway {gateway}"),
             None => f.write_str("authority"),
         }
     }
@@ -105,6 +109,9 @@ pub fn encode_metrics(certificates: &[Certificate], metrics: &mut Encoder) {
         let labels = match &certificate.holder {
             Some(CertificateSubject::Site(site)) => vec![("holder", "site"), ("site", site.as_str())],
             Some(CertificateSubject::Hub(_)) => vec![("holder", "hub")],
+            Some(CertificateSubject::Gateway(gateway)) => {
+                vec![("holder", "gateway"), ("site", gateway.site.as_str()), ("gateway", &gateway.name)]
+            }
             None => vec![("holder", "authority")],
         };
         (labels, certificate.expires.0.unsigned_abs() / 1_000_000)

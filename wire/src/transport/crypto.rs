@@ -18,6 +18,9 @@ pub const HUB_ALPN: &[u8] = b"holdfast-hub/1";
 /// another site.
 pub const HOST_ALPN: &[u8] = b"holdfast-host/1";
 
+/// The protocol between a camera gateway and a hub node.
+pub const GATEWAY_ALPN: &[u8] = b"holdfast-gateway/1";
+
 /// The protocol with which a site or hub node renews its certificate. No other accepts an expired one.
 pub const RENEWAL_ALPN: &[u8] = b"holdfast-renew/1";
 

@@ -7,7 +7,7 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::time::Duration;
 
-use quinn::crypto::rustls::HandshakeData;
+use quinn::crypto::rustls::{HandshakeData, QuicClientConfig};
 use quinn::{
     AsyncUdpSocket, ClientConfig, Connection, ConnectionError, Endpoint, EndpointConfig, Runtime,
     ServerConfig, TransportConfig,
@@ -24,7 +24,8 @@ use super::runtime::QuicHandle;
 use super::settings::TransportSettings;
 use super::tls;
 use super::{buffers, stateless_reset, tcp};
-use crate::transport::crypto::{HOST_ALPN, RENEWAL_ALPN, TlsError};
+use crate::time::UnixMicros;
+use crate::transport::crypto::{GATEWAY_ALPN, HOST_ALPN, RENEWAL_ALPN, TlsError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
@@ -79,10 +80,31 @@ pub fn site_endpoint_with(
     quic: &QuicHandle,
     adjust: impl FnOnce(&mut TransportConfig),
 ) -> Result<Endpoint, EndpointError> {
+    client_endpoint(egress, tls::site(identity)?, settings, quic, adjust)
+}
+
+/// An endpoint for one connection of a gateway. It refuses certificates that expired before `earliest`, whatever
+/// this machine's clock says.
+pub fn gateway_endpoint(
+    egress: &Egress,
+    identity: &Identity,
+    earliest: UnixMicros,
+    quic: &QuicHandle,
+) -> Result<Endpoint, EndpointError> {
+    client_endpoint(egress, tls::gateway(identity, earliest)?, &TransportSettings::gateway(), quic, |_| ())
+}
+
+fn client_endpoint(
+    egress: &Egress,
+    tls: QuicClientConfig,
+    settings: &TransportSettings,
+    quic: &QuicHandle,
+    adjust: impl FnOnce(&mut TransportConfig),
+) -> Result<Endpoint, EndpointError> {
     let pace = Arc::default();
     let mut transport = settings.transport(&pace);
     adjust(&mut transport);
-    let mut config = ClientConfig::new(Arc::new(tls::site(identity)?));
+    let mut config = ClientConfig::new(Arc::new(tls));
     config.transport_config(Arc::new(transport));
     let socket = match egress.address {
         Some(address) => socket(address, settings, egress)?,
@@ -143,6 +165,10 @@ pub fn is_host_connection(connection: &Connection) -> bool {
 /// for anything else.
 pub fn is_renewal_connection(connection: &Connection) -> bool {
     has_protocol(connection, RENEWAL_ALPN)
+}
+
+pub fn is_gateway_connection(connection: &Connection) -> bool {
+    has_protocol(connection, GATEWAY_ALPN)
 }
 
 fn has_protocol(connection: &Connection, protocol: &[u8]) -> bool {

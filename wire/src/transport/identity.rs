@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use webpki::{EndEntityCert, KeyUsage};
 
 pub use super::names::CertificateSubject;
-use super::names::{self, NamesError, issued, subject_of};
+use super::names::{self, GatewayId, NamesError, issued, subject_of};
 use crate::id::SiteId;
 use crate::seal::OpeningKey;
 use crate::time::UnixMicros;
@@ -183,6 +183,9 @@ impl Identity {
     pub fn site(&self) -> Result<&SiteId, IdentityError> {
         match &self.holder {
             CertificateSubject::Site(site) => Ok(site),
+            CertificateSubject::Gateway(gateway) => {
+                Err(self.wrong_kind(NamesError::OfAGateway(gateway.clone())))
+            }
             CertificateSubject::Hub(node) => {
                 Err(IdentityError::NotASite { path: self.current().cert_path.clone(), node: node.clone() })
             }
@@ -192,10 +195,24 @@ impl Identity {
     pub fn node(&self) -> Result<&str, IdentityError> {
         match &self.holder {
             CertificateSubject::Hub(node) => Ok(node),
+            CertificateSubject::Gateway(gateway) => {
+                Err(self.wrong_kind(NamesError::OfAGateway(gateway.clone())))
+            }
             CertificateSubject::Site(site) => {
                 Err(IdentityError::NotAHub { path: self.current().cert_path.clone(), site: site.clone() })
             }
         }
+    }
+
+    pub fn gateway(&self) -> Result<&GatewayId, IdentityError> {
+        match &self.holder {
+            CertificateSubject::Gateway(gateway) => Ok(gateway),
+            _ => Err(self.wrong_kind(NamesError::NotAGateway)),
+        }
+    }
+
+    fn wrong_kind(&self, source: NamesError) -> IdentityError {
+        IdentityError::Names { path: self.current().cert_path.clone(), source }
     }
 
     /// Will the other side accept this certificate at `now`? Checks dates, authority and purpose. A failure
@@ -203,7 +220,7 @@ impl Identity {
     pub fn check(&self, now: UnixMicros) -> Result<(), IdentityError> {
         let since_epoch = now.since(UnixMicros(0));
         let usage = match self.holder {
-            CertificateSubject::Site(_) => KeyUsage::client_auth(),
+            CertificateSubject::Site(_) | CertificateSubject::Gateway(_) => KeyUsage::client_auth(),
             CertificateSubject::Hub(_) => KeyUsage::server_auth(),
         };
         let current = self.current();
@@ -234,7 +251,7 @@ impl Identity {
     }
 
     /// When the certificate was issued. A clock that shows an earlier time is wrong.
-    pub(super) fn issued(&self) -> Result<UnixMicros, NamesError> {
+    pub fn issued(&self) -> Result<UnixMicros, NamesError> {
         self.current().certified.cert.first().map_or(Err(NamesError::Missing), issued)
     }
 

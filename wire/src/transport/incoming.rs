@@ -6,7 +6,8 @@
 //! has its own configuration, in which the two share the client's protocol.
 //!
 //! Guarantee: after a successful handshake, the other side is a site for [`ALPN`], a hub node for
-//! [`HUB_ALPN`], and either of them for [`HOST_ALPN`] and [`RENEWAL_ALPN`].
+//! [`HUB_ALPN`], either of them for [`HOST_ALPN`], a gateway for [`GATEWAY_ALPN`], and any of the three for
+//! [`RENEWAL_ALPN`].
 
 use std::sync::{Arc, OnceLock};
 
@@ -24,7 +25,7 @@ use rustls_pki_types::{CertificateDer, UnixTime};
 use super::identity::Identity;
 use super::names::{CertificateSubject, expires, subject_of};
 use crate::time::UnixMicros;
-use crate::transport::crypto::{ALPN, HOST_ALPN, HUB_ALPN, RENEWAL_ALPN, TlsError, provider};
+use crate::transport::crypto::{ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RENEWAL_ALPN, TlsError, provider};
 
 /// Creates the configuration for each handshake.
 pub(super) struct IncomingHandshakes {
@@ -40,6 +41,7 @@ enum ClientKind {
     Sites,
     Hosts,
     Renewals,
+    Gateways,
     Hubs,
 }
 
@@ -54,7 +56,7 @@ impl IncomingHandshakes {
 
 fn one_handshake(identity: &Identity) -> Result<QuicServerConfig, TlsError> {
     // In the same order as in `client_kind`: a client that offers several protocols is treated as a site.
-    let protocols = vec![ALPN.to_vec(), HOST_ALPN.to_vec(), RENEWAL_ALPN.to_vec(), HUB_ALPN.to_vec()];
+    let protocols = [ALPN, HOST_ALPN, RENEWAL_ALPN, GATEWAY_ALPN, HUB_ALPN].map(Vec::from).into();
     Ok(QuicServerConfig::try_from(config(identity, SharedClientKind::default(), protocols)?)?)
 }
 
@@ -118,6 +120,7 @@ fn client_kind(hello: &ClientHello<'_>) -> ClientKind {
         () if offers(ALPN) => ClientKind::Sites,
         () if offers(HOST_ALPN) => ClientKind::Hosts,
         () if offers(RENEWAL_ALPN) => ClientKind::Renewals,
+        () if offers(GATEWAY_ALPN) => ClientKind::Gateways,
         () => ClientKind::Hubs,
     }
 }
@@ -150,6 +153,7 @@ impl ClientCertVerifier for Verifier {
         let verified = self.chain.verify_client_cert(end_entity, intermediates, now)?;
         match (subject_of(end_entity), self.client_kind.get()) {
             (Ok(CertificateSubject::Site(_)), Some(ClientKind::Sites | ClientKind::Hosts))
+            | (Ok(CertificateSubject::Gateway(_)), Some(ClientKind::Gateways))
             | (Ok(_), Some(ClientKind::Renewals))
             | (Ok(CertificateSubject::Hub(_)), Some(ClientKind::Hubs | ClientKind::Hosts)) => Ok(verified),
             (holder, _) => {

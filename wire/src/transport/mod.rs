@@ -8,7 +8,7 @@
 //! path works again, and [`refusal`] explains failed handshakes.
 //!
 //! Guarantees: TLS 1.3, and one of the protocols `holdfast/1`, `holdfast-hub/1` (between hub nodes),
-//! `holdfast-host/1` (from standby hosts) and `holdfast-renew/1` (for certificates).
+//! `holdfast-host/1` (from standby hosts), `holdfast-gateway/1` and `holdfast-renew/1` (for certificates).
 //! The hub knows the name of the site or node at the other end of
 //! each connection. A site only talks to hubs of its own authority, whatever address it has connected to.
 //!
@@ -19,6 +19,7 @@ mod crypto;
 pub mod egress;
 pub mod endpoint;
 mod error;
+mod expiry_only;
 pub mod identity;
 mod incoming;
 pub mod names;
@@ -34,17 +35,19 @@ pub mod tls;
 #[cfg(test)]
 mod tests;
 
-pub use crate::transport::crypto::{ALPN, HOST_ALPN, HUB_ALPN, RENEWAL_ALPN, TlsError};
+pub use crate::transport::crypto::{ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RENEWAL_ALPN, TlsError};
 pub use crate::transport::error::EndpointError;
 pub use egress::Egress;
 pub use endpoint::{
-    ConnectError, can_listen, connect, connect_node, host_config, hub_endpoint, hub_node_config,
-    is_host_connection, is_renewal_connection, renewal_config, site_endpoint,
+    ConnectError, can_listen, connect, connect_node, gateway_endpoint, host_config, hub_endpoint,
+    hub_node_config, is_gateway_connection, is_host_connection, is_renewal_connection, renewal_config,
+    site_endpoint,
 };
 pub use identity::{CertificateSubject, Identity, IdentityError};
 pub use names::{
-    CERTIFICATE_BACKDATE, HUB_NAME, NamesError, SiteCertificate, hub_dns_names, node_of, peer_expires,
-    peer_node, peer_site, peer_subject, site_certificate, site_dns_name, site_of,
+    CERTIFICATE_BACKDATE, GatewayCertificate, GatewayId, HUB_NAME, NamesError, SiteCertificate,
+    gateway_dns_name, hub_dns_names, node_of, peer_expires, peer_gateway, peer_node, peer_site, peer_subject,
+    site_certificate, site_dns_name, site_of,
 };
 pub use refusal::explain;
 pub use runtime::{QuicHandle, QuicThreads};

@@ -3,9 +3,11 @@
 //! A site's certificate has one name under `site.holdfast.internal`. A hub node's has one under
 //! `hub.holdfast.internal`, and [`HUB_NAME`]. Sites ask for the latter, whatever address they connect to,
 //! so a hub can move without new certificates. The names are never looked up in DNS.
+//! A gateway's has `NAME.SITE.gateway.holdfast.internal`.
 //!
-//! Guarantee: a certificate belongs to exactly one site or hub node. Ambiguous ones are rejected.
+//! Guarantee: a certificate belongs to exactly one site, gateway or hub node. Ambiguous ones are rejected.
 
+use std::fmt;
 use std::time::Duration;
 
 use rustls_pki_types::CertificateDer;
@@ -22,6 +24,8 @@ pub const CERTIFICATE_BACKDATE: Duration = Duration::from_secs(24 * 3600);
 pub const HUB_NAME: &str = "hub.holdfast.internal";
 
 const SITE_SUFFIX: &str = ".site.holdfast.internal";
+
+const GATEWAY_SUFFIX: &str = ".gateway.holdfast.internal";
 
 const HUB_SUFFIX: &str = ".hub.holdfast.internal";
 
@@ -42,6 +46,10 @@ pub enum NamesError {
     /// A site's certificate where a hub node's is needed.
     #[error("the certificate belongs to site `{0}`, but a hub node's is needed")]
     NotAHub(SiteId),
+    #[error("the certificate belongs to gateway `{0}`, which may only carry camera connections")]
+    OfAGateway(GatewayId),
+    #[error("the certificate isn't a gateway's: get one with `holdfast-gateway join`")]
+    NotAGateway,
     /// The name has the right suffix, but the rest isn't a valid name.
     #[error("the certificate has an invalid name, `{name}`: {source}")]
     NotASlug { name: String, source: NameError },
@@ -54,6 +62,35 @@ pub enum NamesError {
 pub enum CertificateSubject {
     Site(SiteId),
     Hub(String),
+    Gateway(GatewayId),
+}
+
+/// A camera gateway. Its name is unique within its site.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct GatewayId {
+    pub site: SiteId,
+    pub name: String,
+}
+
+impl GatewayId {
+    pub fn new(site: SiteId, name: &str) -> Result<Self, NameError> {
+        check_slug(name)?;
+        Ok(Self { site, name: name.to_owned() })
+    }
+}
+
+impl fmt::Display for GatewayId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.site, self.name)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GatewayCertificate {
+    pub site: SiteId,
+    pub name: String,
+    /// As in [`SiteCertificate`].
+    pub issued: UnixMicros,
 }
 
 /// A site's certificate. A site gets new ones over time, and the hub may trust newer but not older ones.
@@ -63,6 +100,10 @@ pub struct SiteCertificate {
     /// Start of validity, in whole seconds, by the clock of the machine that signed it. For `holdfast
     /// init`, this is [`CERTIFICATE_BACKDATE`] before it was signed.
     pub issued: UnixMicros,
+}
+
+pub fn gateway_dns_name(gateway: &GatewayId) -> String {
+    format!("{}.{}{GATEWAY_SUFFIX}", gateway.name, gateway.site)
 }
 
 pub fn site_dns_name(site: &SiteId) -> String {
@@ -92,6 +133,11 @@ pub fn subject_of(cert: &CertificateDer<'_>) -> Result<CertificateSubject, Names
         } else if lower.ends_with(SITE_SUFFIX) {
             let slug = &name[..name.len() - SITE_SUFFIX.len()];
             holders.push(CertificateSubject::Site(SiteId::new(slug).map_err(|error| unusable(name, error))?));
+        } else if lower.ends_with(GATEWAY_SUFFIX) {
+            let labels = &name[..name.len() - GATEWAY_SUFFIX.len()];
+            let (gateway, site) = labels.split_once('.').unwrap_or((labels, ""));
+            let id = SiteId::new(site).and_then(|site| GatewayId::new(site, gateway));
+            holders.push(CertificateSubject::Gateway(id.map_err(|error| unusable(name, error))?));
         } else if lower.ends_with(HUB_SUFFIX) {
             let slug = &name[..name.len() - HUB_SUFFIX.len()];
             check_slug(slug).map_err(|error| unusable(name, error))?;
@@ -101,7 +147,9 @@ pub fn subject_of(cert: &CertificateDer<'_>) -> Result<CertificateSubject, Names
     match (holders.pop(), says_hub) {
         (None, _) => Err(NamesError::NotOurs(all())),
         (Some(_), _) if !holders.is_empty() => Err(NamesError::Ambiguous(all())),
-        (Some(CertificateSubject::Site(_)), true) => Err(NamesError::Ambiguous(all())),
+        (Some(CertificateSubject::Site(_) | CertificateSubject::Gateway(_)), true) => {
+            Err(NamesError::Ambiguous(all()))
+        }
         (Some(CertificateSubject::Hub(_)), false) => Err(NamesError::NotOurs(all())),
         (Some(holder), _) => Ok(holder),
     }
@@ -116,6 +164,7 @@ pub fn site_of(cert: &CertificateDer<'_>) -> Result<SiteId, NamesError> {
     match subject_of(cert)? {
         CertificateSubject::Site(site) => Ok(site),
         CertificateSubject::Hub(node) => Err(NamesError::NotASite(node)),
+        CertificateSubject::Gateway(gateway) => Err(NamesError::OfAGateway(gateway)),
     }
 }
 
@@ -145,12 +194,23 @@ pub fn node_of(cert: &CertificateDer<'_>) -> Result<String, NamesError> {
     match subject_of(cert)? {
         CertificateSubject::Hub(node) => Ok(node),
         CertificateSubject::Site(site) => Err(NamesError::NotAHub(site)),
+        CertificateSubject::Gateway(gateway) => Err(NamesError::OfAGateway(gateway)),
     }
 }
 
 /// The certificate of the site at the other end of a connection.
 pub fn peer_site(connection: &quinn::Connection) -> Result<SiteCertificate, NamesError> {
     site_certificate(&peer_certificate(connection)?)
+}
+
+/// The certificate of the gateway at the other end of a connection.
+pub fn peer_gateway(connection: &quinn::Connection) -> Result<GatewayCertificate, NamesError> {
+    match peer_subject(connection)? {
+        (CertificateSubject::Gateway(GatewayId { site, name }), issued) => {
+            Ok(GatewayCertificate { site, name, issued })
+        }
+        _ => Err(NamesError::NotAGateway),
+    }
 }
 
 /// The hub node at the other end of a connection.

@@ -132,6 +132,20 @@ const PACKET_HEADERS: f64 = 48.0;
 const QUIC_OVERHEAD: f64 = 36.0;
 
 impl TransportSettings {
+    /// For a gateway, which has little memory and receives only requests. Its send window is all the video that
+    /// it holds for a hub node: enough for 48 Mbit/s at 170 ms.
+    pub fn gateway() -> Self {
+        Self {
+            stream_receive_window: 16 << 10,
+            receive_window: 512 << 10,
+            send_window: 1 << 20,
+            uni_streams: 0,
+            bidi_streams: 256,
+            socket_buffer_bytes: 192 << 10,
+            ..Self::default()
+        }
+    }
+
     /// The rate of UDP payload, in bytes per second, that fills a line of `bits` per second with full
     /// packets.
     pub fn udp_rate(&self, bits: f64) -> f64 {

@@ -14,12 +14,13 @@ use std::sync::Arc;
 
 use quinn::crypto;
 use quinn::crypto::rustls::QuicClientConfig;
-use rustls::client::Resumption;
+use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::sign::SingleCertAndKey;
 use rustls::time_provider::TimeProvider;
 use rustls_pki_types::UnixTime;
 
-use super::crypto::{ALPN, HOST_ALPN, HUB_ALPN, RENEWAL_ALPN, TlsError, provider};
+use super::crypto::{ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RENEWAL_ALPN, TlsError, provider};
+use super::expiry_only::ExpiryOnlyVerifier;
 use super::identity::Identity;
 use super::incoming::IncomingHandshakes;
 use crate::clock;
@@ -51,6 +52,13 @@ pub fn renewal(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
     Ok(QuicClientConfig::try_from(caller(identity, RENEWAL_ALPN)?)?)
 }
 
+/// The TLS configuration of a gateway, which knows that the time is `earliest` or later.
+pub(super) fn gateway(identity: &Identity, earliest: UnixMicros) -> Result<QuicClientConfig, TlsError> {
+    let mut config = caller(identity, GATEWAY_ALPN)?;
+    config.time_provider = Arc::new(CallerTime { earliest });
+    Ok(QuicClientConfig::try_from(config)?)
+}
+
 /// A site's TLS configuration without QUIC.
 pub(super) fn site_plain(identity: &Identity) -> Result<rustls::ClientConfig, TlsError> {
     caller(identity, ALPN)
@@ -61,23 +69,27 @@ pub(super) fn site_plain(identity: &Identity) -> Result<rustls::ClientConfig, Tl
 /// of its own certificate.
 #[derive(Debug)]
 struct CallerTime {
-    issued: UnixMicros,
+    earliest: UnixMicros,
 }
 
 impl TimeProvider for CallerTime {
     fn current_time(&self) -> Option<UnixTime> {
-        let now = clock::machine_wall().max(self.issued);
+        let now = clock::machine_wall().max(self.earliest);
         Some(UnixTime::since_unix_epoch(now.since(UnixMicros(0))))
     }
 }
 
 fn caller(identity: &Identity, protocol: &[u8]) -> Result<rustls::ClientConfig, TlsError> {
     // An unreadable certificate is rejected elsewhere.
-    let time = CallerTime { issued: identity.issued().unwrap_or_default() };
+    let time = CallerTime { earliest: identity.issued().unwrap_or_default() };
     let mut config = rustls::ClientConfig::builder_with_details(provider(), Arc::new(time))
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_root_certificates(identity.roots())
         .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.certified())));
+    if identity.gateway().is_ok() {
+        let chain = WebPkiServerVerifier::builder_with_provider(identity.roots(), provider()).build()?;
+        config.dangerous().set_certificate_verifier(Arc::new(ExpiryOnlyVerifier(chain)));
+    }
     config.alpn_protocols = vec![protocol.to_vec()];
     config.resumption = Resumption::disabled();
     config.enable_early_data = false;
