@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-const CRATES: [&str; 16] = [
+const CRATES: [&str; 17] = [
     "wire",
     "site-agent/media",
     "site-agent/service",
@@ -18,6 +18,7 @@ const CRATES: [&str; 16] = [
     "site-agent/serve",
     "site-agent/catalog",
     "site-agent/provision",
+    "site-agent/gateway",
     "site-agent",
     "dc-hub/decide",
     "dc-hub/log",

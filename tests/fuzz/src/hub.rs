@@ -160,7 +160,7 @@ pub(crate) fn heartbeats(input: &[u8]) -> bool {
     known
 }
 
-/// Opens a tail journal file. The input is a series of payloads with two-byte length prefixes, which are given valid
+/// Opens a segment journal file. The input is a series of payloads with two-byte length prefixes, which are given valid
 /// checksums. If the first byte is 255, the rest is used as the raw file instead.
 pub(crate) fn journal(input: &[u8]) -> bool {
     static DIR: OnceLock<Option<tempfile::TempDir>> = OnceLock::new();

@@ -6,6 +6,7 @@
 
 mod camera;
 mod config;
+mod gateway;
 mod hub;
 mod joining;
 mod media;
@@ -37,10 +38,13 @@ pub const TARGETS: &[Target] = &[
     Target { name: "joining", run: joining::joining, inputs: 20_000 },
     Target { name: "journal", run: hub::journal, inputs: 1_000 },
     Target { name: "segments", run: media::segments, inputs: 50_000 },
+    Target { name: "previews", run: media::previews, inputs: 20_000 },
     Target { name: "exports", run: media::exports, inputs: 20_000 },
     Target { name: "rtsp", run: camera::rtsp, inputs: 2_000 },
     Target { name: "onvif", run: camera::onvif, inputs: 100_000 },
     Target { name: "camera_messages", run: provisioning::messages, inputs: 20_000 },
+    Target { name: "gateway_requests", run: gateway::requests, inputs: 20_000 },
+    Target { name: "gateway_messages", run: gateway::messages, inputs: 20_000 },
     Target { name: "site_toml", run: config::site, inputs: 2_000 },
     Target { name: "hub_toml", run: config::hub, inputs: 2_000 },
 ];

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use media::VideoCodec;
 use media::export::{exported_fragments, find_proof, proof_box};
 use media::nal::{coded_slices, parameter_sets};
+use media::preview::{FragmentPreview, FrameCursor};
 use media::proof::verify_export;
 use media::read::{Header, fragment_info, parse_fragment, rebuild, scan, segment_frames};
 use wire::SegmentNumber;
@@ -28,6 +29,18 @@ pub(crate) fn segments(input: &[u8]) -> bool {
         }
     }
     true
+}
+
+/// Takes a site's previews all the way to a viewer.
+pub(crate) fn previews(input: &[u8]) -> bool {
+    let (mut cursor, mut muxer) = (FrameCursor::default(), media::remux::LiveMuxer::default());
+    let mut is_shown = false;
+    for preview in crate::wire::read_all(input, usize::MAX).iter().flat_map(FragmentPreview::from_proto) {
+        let Some(new) = cursor.advance(&preview) else { continue };
+        let _ = (muxer.piece(&new.video), muxer.position_us(new.video[0].dts));
+        is_shown = true;
+    }
+    is_shown
 }
 
 /// Runs all export readers, after fixing up the hash of the proof document.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use dc_hub::journal::{Journal, PartToJournal};
 use media::export::{Exporter, proof_box};
+use media::preview::FragmentPreview;
 use media::proof::{ProofDocument, ProvenSegment};
 use media::read::Header;
 use media::{
@@ -36,8 +37,10 @@ pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
             let hello = vectors("frame.site.hello").remove(0).1;
             with_front(&hello, vectors("frame.site.beat"))
         }
+        "gateway_messages" => crate::gateway::message_seeds(),
         "journal" => vec![("made".to_owned(), journal())],
         "segments" => vec![("made".to_owned(), [recorded().0.concat()].concat())],
+        "previews" => vec![("made".to_owned(), previews())],
         "exports" => vec![("made".to_owned(), exported())],
         _ => Vec::new(),
     };
@@ -76,6 +79,12 @@ fn ledger() -> LedgerId {
 #[allow(clippy::unwrap_used, reason = "for tests")]
 fn site() -> SiteId {
     SiteId::new("shop-1").unwrap()
+}
+
+fn previews() -> Vec<u8> {
+    let message =
+        |part| wire::frame::encode(&FragmentPreview::of_fragment(&part).ok()?.to_proto(&ledger())?).ok();
+    recorded().0.into_iter().filter_map(message).flatten().collect()
 }
 
 /// A segment of three short fragments with sound, as its parts and its entry.

@@ -20,6 +20,7 @@ pub(crate) fn frames(input: &[u8]) -> bool {
     let others = [
         read_all::<HubMessage>(bytes, usize::MAX).len(),
         read_all::<Part>(bytes, usize::MAX).len(),
+        read_all::<proto::Watched>(bytes, usize::MAX).len(),
         read_all::<proto::Fetch>(bytes, usize::MAX).len(),
         read_all::<proto::Fetched>(bytes, usize::MAX).len(),
         read_all::<proto::Chunk>(bytes, usize::MAX).len(),

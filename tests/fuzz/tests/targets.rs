@@ -62,5 +62,5 @@ macro_rules! targets {
 
 targets! {
     frames entries site_messages hub_messages configurations heartbeats joining journal segments exports rtsp onvif
-    camera_messages site_toml hub_toml
+    camera_messages gateway_requests gateway_messages site_toml hub_toml
 }

@@ -1,0 +1,78 @@
+//! `gateway.toml`. Nothing that a hub sends changes it.
+
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+
+use serde::Deserialize;
+use service::config::check::Validator;
+use service::config::identity::{IdentityDefaults, IdentitySection};
+use service::config::values::Text;
+use service::config::{IdentityFiles, ValidationResult, loader};
+use wire::discover::HubAddress;
+use wire::transport::Egress;
+
+use crate::network::CameraNetworks;
+
+pub const DEFAULT_FILE: &str = "/etc/holdfast/gateway.toml";
+pub const DEFAULT_STATE_DIR: &str = "/var/lib/holdfast-gateway";
+pub const IDENTITY_DEFAULTS: IdentityDefaults =
+    IdentityDefaults { certificate: "certificates/gateway.pem", key: "gateway-key.pem" };
+
+pub struct GatewayConfig {
+    /// Any of the hub's nodes. They name the others.
+    pub hub: Vec<HubAddress>,
+    pub state_dir: PathBuf,
+    pub identity: IdentityFiles,
+    /// The site's line over which it reaches the hub, named like the recorder's paths.
+    pub line: String,
+    pub(crate) egress: Egress,
+    pub(crate) camera_networks: CameraNetworks,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ConfigFile {
+    hub: Vec<Text>,
+    state_dir: Option<Text>,
+    line: Option<Text>,
+    interface: Option<Text>,
+    camera_networks: Vec<Text>,
+    routed_camera_networks: Vec<Text>,
+    identity: IdentitySection,
+}
+
+impl GatewayConfig {
+    pub fn load(file: &Path) -> ValidationResult<Self> {
+        // Without the environment, whose settings may be meant for another daemon on this machine.
+        let (mut check, file) = loader::load::<ConfigFile>(file, std::iter::empty(), &[]).into_check();
+        let config = file.map(|file| Self::validate(file, &mut check));
+        check.finish(config)
+    }
+
+    fn validate(file: ConfigFile, check: &mut Validator) -> Self {
+        if file.hub.is_empty() {
+            check.missing("hub", "is missing; write for example hub = [\"hub.example.com:7443\"]");
+        }
+        let line = file.line.map_or_else(|| wire::dial::CAMERA_PATH.to_owned(), |line| line.0);
+        check.parsed("line", &line, wire::id::check_slug);
+        Self {
+            hub: parse_each(check, "hub", &file.hub),
+            state_dir: check.folder("state_dir", file.state_dir, DEFAULT_STATE_DIR),
+            identity: file.identity.check(&IDENTITY_DEFAULTS, false, check),
+            line,
+            egress: Egress { address: None, interface: file.interface.map(|name| name.0) },
+            camera_networks: CameraNetworks {
+                only: parse_each(check, "camera_networks", &file.camera_networks),
+                routed: parse_each(check, "routed_camera_networks", &file.routed_camera_networks),
+            },
+        }
+    }
+}
+
+fn parse_each<T: FromStr<Err: std::fmt::Display>>(
+    check: &mut Validator,
+    key: &str,
+    texts: &[Text],
+) -> Vec<T> {
+    texts.iter().filter_map(|text| check.parsed(key, &text.0, str::parse)).collect()
+}

@@ -1,0 +1,118 @@
+//! Starts and stops the gateway.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use enroll::renewal::{ask_nodes, keep_renewed};
+use service::workers::{Worker, Workers};
+use tokio::runtime::{Builder, Handle};
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
+use wire::text::with_causes;
+
+use crate::access_log::VIEWING_PAUSE_MAX;
+use crate::config::GatewayConfig;
+use crate::dial::Dialer;
+use crate::limits::lock;
+use crate::refusal::{Refusal, RefusalCode};
+use crate::shared::Gateway;
+use crate::{sandbox, state};
+
+const OFF_SWITCH_INTERVAL: Duration = Duration::from_millis(250);
+const LOG_SYNC_INTERVAL: Duration = Duration::from_secs(1);
+/// How often the time is saved if nothing else changes.
+const SAVE_INTERVAL: Duration = Duration::from_secs(3600);
+const SAVE_RETRY: Duration = Duration::from_secs(10);
+/// For quinn to send its last packets. No answer is awaited.
+const CLOSING_TIME: Duration = Duration::from_millis(50);
+
+/// Runs until SIGTERM or SIGINT.
+pub fn run(config: GatewayConfig) -> Result<()> {
+    let _lock = state::lock(&config.state_dir)?;
+    let gateway = Arc::new(Gateway::load(config)?);
+    sandbox::enter(&gateway.config).context("enter the sandbox")?;
+    // A gateway that couldn't remember a revocation doesn't start.
+    gateway.save()?;
+    let runtime = Builder::new_current_thread().max_blocking_threads(2).enable_all().build()?;
+    runtime.block_on(serve(&gateway))?;
+    drop(runtime); // ends all tunnels
+    if let Some(log) = lock(&gateway.access_log).flush(gateway.now(), Duration::ZERO) {
+        log.sync_all().context("sync the access log")?;
+    }
+    gateway.save()
+}
+
+async fn serve(gateway: &Arc<Gateway>) -> Result<()> {
+    let stop = service::cli::stop_signal()?;
+    let dialer = Dialer::new(gateway.clone());
+    let renewal = Workers::new(stop.clone()).add("renewal");
+    let (name, pinned_key) = (gateway.identity.gateway()?, gateway.state.borrow().pinned_key);
+    tracing::info!(%name, %pinned_key, "the gateway is running");
+    service::systemd::ready();
+    tokio::select! {
+        () = stop.cancelled() => {}
+        never = dialer.run() => match never {},
+        never = watch_off_switch(gateway) => match never {},
+        never = renew_certificate(gateway, &dialer, &renewal) => match never {},
+        failed = keep_saved(gateway) => failed?,
+        failed = sync_access_log(gateway) => failed?,
+    }
+    for connection in gateway.connected_nodes.borrow().values() {
+        connection.close(0u32.into(), b"the gateway is stopping");
+    }
+    sleep(CLOSING_TIME).await;
+    Ok(())
+}
+
+async fn watch_off_switch(gateway: &Gateway) -> Infallible {
+    loop {
+        let is_off = state::is_switched_off(&gateway.config.state_dir);
+        if gateway
+            .state
+            .send_if_modified(|state| std::mem::replace(&mut state.switched_off, is_off) != is_off)
+        {
+            tracing::info!("the gateway was switched {}", if is_off { "off" } else { "on" });
+        }
+        sleep(OFF_SWITCH_INTERVAL).await;
+    }
+}
+
+/// A change takes effect before it is saved, so that a slow disk can't delay a revocation.
+async fn keep_saved(gateway: &Arc<Gateway>) -> Result<()> {
+    let mut pause = SAVE_INTERVAL;
+    loop {
+        let _ = timeout(pause, gateway.needs_saving.notified()).await; // either is a reason to save
+        let shared = gateway.clone();
+        pause = SAVE_INTERVAL;
+        if let Err(error) = spawn_blocking(move || shared.save()).await? {
+            let why = format!("the gateway can't save its state: {}", with_causes(&*error));
+            tracing::error!("{why}");
+            // Fails if no node is connected.
+            let _ = gateway.refusals.send(Refusal::new(RefusalCode::Storage, why).to_proto("", ""));
+            pause = SAVE_RETRY;
+        }
+    }
+}
+
+async fn sync_access_log(gateway: &Gateway) -> Result<()> {
+    loop {
+        sleep(LOG_SYNC_INTERVAL).await;
+        let unsynced = lock(&gateway.access_log).flush(gateway.now(), VIEWING_PAUSE_MAX);
+        if let Some(log) = unsynced
+            && let Err(error) = spawn_blocking(move || log.sync_all()).await?
+        {
+            tracing::error!(%error, "can't sync the access log");
+        }
+    }
+}
+
+async fn renew_certificate(gateway: &Gateway, dialer: &Dialer, worker: &Worker) -> Infallible {
+    let (Gateway { config, identity, state, .. }, quic) = (gateway, Handle::current().into());
+    let ask = |_| async {
+        let routes = dialer.all_addresses().await.into_iter().map(|address| (config.egress.clone(), address));
+        ask_nodes(routes.collect(), (identity, &quic), |node| state.borrow().nodes.is_revoked(node)).await
+    };
+    keep_renewed(identity, || config.identity.clone(), ask, worker).await
+}

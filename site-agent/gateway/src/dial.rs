@@ -1,0 +1,279 @@
+//! Keeps one connection to each hub node.
+//!
+//! One task dials each configured address, whoever answers there, and one each node that the hub has named. If two
+//! reach the same node, the second waits until the first has lost it.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use futures::future::join_all;
+use quinn::{Connection, ConnectionError};
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use tokio::runtime::Handle;
+use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::timeout;
+use wire::clock;
+use wire::dial::{
+    ATTEMPT_TIMEOUT, AddressBook, DialFailure, ReconnectBackoff, connect_to_any, connect_with_backoff,
+};
+use wire::discover::{ADDRESSES_MAX, Discovery, DnsConfig, HubAddress};
+use wire::gateway::NODES_MAX;
+use wire::text::{excerpt, with_causes};
+use wire::transport::{self, HUB_NAME, explain, hub_dns_names};
+
+use crate::known_time::KnownTime;
+use crate::limits::{NodeLimits, lock};
+use crate::network::{AddressScope, LocalNetwork};
+use crate::nodes::HubNode;
+use crate::session;
+use crate::shared::{Gateway, NodeLink};
+use crate::uplink::Uplink;
+
+/// A shorter session counts as a refusal, so that the next attempt waits longer.
+const SESSION_MIN: Duration = Duration::from_secs(5);
+const NEW_NODES_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Resolves names in the background until it is dropped.
+struct Resolver {
+    books: Vec<Arc<AddressBook>>,
+    _tasks: JoinSet<Infallible>,
+}
+
+impl Resolver {
+    fn new(addresses: impl IntoIterator<Item = HubAddress>) -> Self {
+        let (mut books, mut tasks) = (Vec::new(), JoinSet::new());
+        for address in addresses {
+            let book = Arc::new(AddressBook::default());
+            books.push(book.clone());
+            let discovery = Discovery::new(address, DnsConfig::System, clock::seed());
+            tasks.spawn(async move { book.resolve_on_request(discovery).await });
+        }
+        Self { books, _tasks: tasks }
+    }
+
+    fn for_node(node: &HubNode) -> Self {
+        Self::new(node.addresses.iter().filter_map(|address| address.parse().ok()))
+    }
+
+    async fn addresses(&self) -> Result<Vec<SocketAddr>, DialFailure> {
+        let answers = join_all(self.books.iter().map(|book| book.addresses())).await;
+        let found: Vec<_> = answers.iter().flatten().flatten().copied().take(ADDRESSES_MAX).collect();
+        match answers.into_iter().find_map(Result::err) {
+            Some(failure) if found.is_empty() => Err(failure),
+            _ => Ok(found),
+        }
+    }
+}
+
+pub(crate) struct Dialer {
+    gateway: Arc<Gateway>,
+    configured: Resolver,
+    limits: Mutex<BTreeMap<String, Arc<NodeLimits>>>,
+}
+
+impl Dialer {
+    pub(crate) fn new(gateway: Arc<Gateway>) -> Arc<Self> {
+        Arc::new(Self {
+            configured: Resolver::new(gateway.config.hub.clone()),
+            gateway,
+            limits: Mutex::default(),
+        })
+    }
+
+    pub(crate) async fn run(self: &Arc<Self>) -> Infallible {
+        for address in &self.gateway.config.hub {
+            tokio::spawn(self.clone().stay_connected(Resolver::new([address.clone()]), None));
+        }
+        let mut tasks = BTreeMap::<HubNode, JoinHandle<()>>::new();
+        loop {
+            tasks.retain(|_, task| !task.is_finished());
+            let nodes = self.gateway.state.borrow().nodes.to_dial();
+            for node in nodes {
+                tasks.entry(node).or_insert_with_key(|node| {
+                    tokio::spawn(self.clone().stay_connected(Resolver::for_node(node), Some(node.clone())))
+                });
+            }
+            tokio::time::sleep(NEW_NODES_INTERVAL).await;
+        }
+    }
+
+    /// Of all known nodes.
+    pub(crate) async fn all_addresses(&self) -> Vec<SocketAddr> {
+        let mut all = self.configured.addresses().await.unwrap_or_default();
+        let nodes = self.gateway.state.borrow().nodes.to_dial();
+        for node in nodes {
+            all.extend(self.allowed_addresses(&Resolver::for_node(&node)).await.unwrap_or_default());
+        }
+        all.sort();
+        all.dedup();
+        all
+    }
+
+    /// A hub could name a till as one of its nodes, to have packets sent there. So an address must be public, or
+    /// of the same kind as a configured one.
+    async fn allowed_addresses(&self, resolver: &Resolver) -> Result<Vec<SocketAddr>, DialFailure> {
+        let (configured, addresses) = tokio::join!(self.configured.addresses(), resolver.addresses());
+        if resolver.books.is_empty() {
+            return configured;
+        }
+        let failure = |why| DialFailure { why, refused: false };
+        let network = LocalNetwork::read().map_err(|refusal| failure(refusal.detail))?;
+        let scopes: Vec<_> = configured
+            .iter()
+            .flatten()
+            .map(|address| network.scope(address.ip()))
+            .chain([AddressScope::Public])
+            .collect();
+        let (allowed, local): (Vec<_>, Vec<_>) =
+            addresses?.into_iter().partition(|address| scopes.contains(&network.scope(address.ip())));
+        match local.first() {
+            Some(address) if allowed.is_empty() => {
+                Err(failure(format!("{address} is a local address: if a hub node is there, add it to `hub`")))
+            }
+            _ => Ok(allowed),
+        }
+    }
+
+    /// Ends when no node names `named` any more, but not during a session.
+    async fn stay_connected(self: Arc<Self>, resolver: Resolver, named: Option<HubNode>) {
+        let name = named.as_ref().map(|node| node.name.as_str());
+        let mut last_node = name.unwrap_or_default().to_owned();
+        let mut backoff = ReconnectBackoff::new(clock::now());
+        let mut log = FailureLog::default();
+        loop {
+            let dial = async {
+                self.until_connected_is(false, &last_node).await;
+                tokio::select! {
+                    dialled = self.dial(&resolver, name, &mut backoff, &mut log) => Some(dialled),
+                    () = self.until_connected_is(true, &last_node) => None,
+                }
+            };
+            let unnamed = self
+                .gateway
+                .until(|state| named.as_ref().is_some_and(|node| !state.nodes.to_dial().contains(node)));
+            let dialled = tokio::select! {
+                dialled = dial => dialled,
+                () = unnamed => return,
+            };
+            let Some((node, connection)) = dialled else { continue };
+            let began = clock::now();
+            let ended = self.serve(&node, &connection).await;
+            connection.close(0u32.into(), b"");
+            if began.elapsed() < SESSION_MIN {
+                backoff.refused();
+            } else {
+                (backoff, log) = (ReconnectBackoff::new(clock::now()), FailureLog::default());
+            }
+            if let Some(why) = ended {
+                log.warn(Some(&node), &why);
+            }
+            last_node = node;
+        }
+    }
+
+    async fn until_connected_is(&self, expected: bool, node: &str) {
+        let mut connected = self.gateway.connected_nodes.subscribe();
+        let _ = connected.wait_for(|nodes| nodes.contains_key(node) == expected).await; // the sender exists
+    }
+
+    async fn dial(
+        &self,
+        resolver: &Resolver,
+        node: Option<&str>,
+        backoff: &mut ReconnectBackoff,
+        log: &mut FailureLog,
+    ) -> (String, Connection) {
+        let connect = move |address| async move {
+            self.connect(node, address).await.map_err(|error| match error.downcast_ref::<ConnectionError>() {
+                Some(error) => format!("{address}: {}", explain(error)),
+                None => format!("{address}: {error}"),
+            })
+        };
+        connect_with_backoff(
+            backoff,
+            &mut StdRng::seed_from_u64(clock::seed()),
+            || self.allowed_addresses(resolver),
+            |addresses| connect_to_any(addresses, connect, |_| false),
+            |failure| log.warn(node, &failure.why),
+        )
+        .await
+    }
+
+    async fn connect(&self, node: Option<&str>, address: SocketAddr) -> Result<(String, Connection)> {
+        let Gateway { config, identity, .. } = &*self.gateway;
+        let name = node.map(hub_dns_names).transpose()?.map_or(HUB_NAME.to_owned(), |[name, _]| name);
+        let endpoint = transport::gateway_endpoint(
+            &config.egress,
+            identity,
+            self.gateway.now(),
+            &Handle::current().into(),
+        )?;
+        let connecting = timeout(ATTEMPT_TIMEOUT, endpoint.connect(address, &name)?);
+        let connection =
+            connecting.await.context("no answer: check that the hub runs and that UDP gets through")??;
+        Ok((transport::peer_node(&connection)?, connection))
+    }
+
+    /// Returns why the session has ended. `None` if the gateway stops, or has no use for this connection.
+    async fn serve(&self, node: &str, connection: &Connection) -> Option<String> {
+        let gateway = &self.gateway;
+        if gateway.state.borrow().nodes.is_revoked_for_good(node) {
+            return Some("it is revoked".to_owned());
+        }
+        if !gateway.connected_nodes.send_if_modified(|nodes| {
+            nodes.len() < NODES_MAX
+                && !nodes.contains_key(node)
+                && nodes.insert(node.to_owned(), connection.clone()).is_none()
+        }) {
+            return None;
+        }
+        let link = Arc::new(NodeLink {
+            gateway: gateway.clone(),
+            node: node.to_owned(),
+            uplink: Uplink::new(connection.clone()),
+            limits: self.limits_of(node),
+            hub_time: Mutex::new(KnownTime::new(gateway.now(), clock::now())),
+            rtsp_filters: Mutex::default(),
+        });
+        let Err(error) = session::run(&link).await;
+        gateway.connected_nodes.send_if_modified(|nodes| nodes.remove(node).is_some());
+        match connection.close_reason() {
+            Some(ConnectionError::LocallyClosed) => None,
+            Some(reason) => Some(explain(&reason)),
+            None => Some(with_causes(&*error)),
+        }
+    }
+
+    /// An authority can invent any number of names. Beyond a few, they inherit what others have left over.
+    fn limits_of(&self, node: &str) -> Arc<NodeLimits> {
+        let mut all = lock(&self.limits);
+        let inherited = match all.len() >= 2 * NODES_MAX && !all.contains_key(node) {
+            true => all.pop_first().map(|(_, limits)| limits),
+            false => None,
+        };
+        all.entry(node.to_owned())
+            .or_insert_with(|| inherited.unwrap_or_else(|| Arc::new(NodeLimits::new())))
+            .clone()
+    }
+}
+
+/// Logs a failure once, however often it repeats.
+#[derive(Default)]
+struct FailureLog {
+    last: String,
+}
+
+impl FailureLog {
+    fn warn(&mut self, node: Option<&str>, why: &str) {
+        let why = excerpt(why);
+        if why != self.last {
+            tracing::warn!(node, why, "no connection to a hub node; trying again");
+            self.last = why;
+        }
+    }
+}

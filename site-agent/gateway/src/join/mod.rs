@@ -1,0 +1,83 @@
+//! `holdfast-gateway join`: makes this machine a site's camera gateway.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+use enroll::client::{self, HubUrl};
+use enroll::install::{Installer, toml_string};
+use enroll::messages::{JoinResponse, MachineKind};
+use wire::discover::HubAddress;
+use wire::gateway::{NODES_MAX, RecorderPublicKey};
+use wire::text::excerpt;
+
+use crate::config::{DEFAULT_STATE_DIR, GatewayConfig};
+use crate::state::{self, GatewayState};
+
+#[derive(clap::Args)]
+pub struct JoinArgs {
+    /// The hub's HTTPS address.
+    url: HubUrl,
+    /// The one-time token.
+    token: String,
+    /// The key to pin, as `site-agent gateway-key` prints it on the recorder.
+    #[arg(long, value_name = "KEY")]
+    recorder_key: RecorderPublicKey,
+    /// The site's line over which this machine reaches the hub, such as lte [default: wan]
+    #[arg(long, value_name = "NAME")]
+    line: Option<String>,
+    /// A folder of its own that survives a reboot [default: /var/lib/holdfast-gateway]
+    #[arg(long, value_name = "DIR")]
+    state_dir: Option<PathBuf>,
+}
+
+/// An existing configuration, access log and off switch are kept. Local obstacles are found before the token is spent.
+pub fn join(config: &Path, args: &JoinArgs) -> Result<()> {
+    let token = args.token.parse()?;
+    let line = args.line.as_deref().unwrap_or(wire::dial::CAMERA_PATH);
+    wire::id::check_slug(line).context("--line")?;
+    let mut installer = Installer::new(config, MachineKind::Gateway)?;
+    let state_dir = state_dir(config, args)?;
+    installer.create_data_folder(&state_dir)?;
+    let lock = state::lock(&state_dir)?;
+
+    let (credentials, joined) = client::join(&args.url, &token, MachineKind::Gateway, None, None)?;
+    installer.add_identity(&credentials, &joined.certificates)?;
+    let text = format!(
+        include_str!("gateway.toml"),
+        hub = serde_json::to_string(&hub_addresses(&joined, &args.url))?,
+        state_dir = toml_string(&state_dir.to_string_lossy()),
+        line = toml_string(line),
+    );
+    GatewayState::new(args.recorder_key).save(&state_dir)?;
+    drop(lock);
+    let daemon = installer.finish(&text)?;
+    println!("This machine has joined as gateway {}. {daemon}", excerpt(&joined.name));
+    println!("It trusts only the recorder on which `site-agent gateway-key` prints {}", args.recorder_key);
+    Ok(())
+}
+
+fn state_dir(config: &Path, args: &JoinArgs) -> Result<PathBuf> {
+    let file = config.display();
+    if config.exists() {
+        ensure!(
+            args.line.is_none() && args.state_dir.is_none(),
+            "{file} exists and is kept: set `line` and `state_dir` there, or remove it"
+        );
+        return Ok(service::cli::valid_config(config, GatewayConfig::load(config))?.state_dir);
+    }
+    ensure!(
+        args.state_dir.is_some()
+            || !Path::new("/var").canonicalize().is_ok_and(|var| var.starts_with("/tmp")),
+        "/var doesn't survive a reboot on this machine: add --state-dir /etc/holdfast/gateway"
+    );
+    Ok(std::path::absolute(args.state_dir.as_deref().unwrap_or(DEFAULT_STATE_DIR.as_ref()))?)
+}
+
+/// A hub with a single node may not know its own address.
+fn hub_addresses(joined: &JoinResponse, url: &HubUrl) -> BTreeSet<String> {
+    let host = joined.hub_host.as_deref().unwrap_or(url.host()).to_owned();
+    let answering = HubAddress::Fixed { host, port: joined.hub_port };
+    let nodes = joined.nodes.iter().filter_map(|node| node.address.parse().ok()).take(NODES_MAX);
+    nodes.chain([answering]).map(|address| address.to_string()).collect()
+}

@@ -1,0 +1,107 @@
+//! How much a hub node may ask. Each node has its own limits, so that one can't use up another's.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use wire::clock;
+use wire::gateway::STREAMS_MAX;
+
+use crate::refusal::{Refusal, RefusalCode};
+
+const TUNNELS_PER_CAMERA_MAX: usize = 8;
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Allows a burst of events, and then one in each interval.
+pub(crate) struct RateLimit {
+    interval: Duration,
+    burst: u32,
+    recovered_at: Mutex<Instant>,
+}
+
+impl RateLimit {
+    fn new(burst: u32, interval: Duration) -> Self {
+        Self { interval, burst, recovered_at: Mutex::new(clock::now()) }
+    }
+
+    pub(crate) fn try_acquire(&self) -> bool {
+        let (now, mut recovered_at) = (clock::now(), lock(&self.recovered_at));
+        let next = now.max(*recovered_at) + self.interval;
+        let is_allowed = next <= now + self.interval * self.burst;
+        if is_allowed {
+            *recovered_at = next;
+        }
+        is_allowed
+    }
+
+    pub(crate) async fn acquire(&self) {
+        while !self.try_acquire() {
+            tokio::time::sleep(self.interval).await;
+        }
+    }
+}
+
+/// They outlast a connection, so that reconnecting gains a node nothing.
+pub(crate) struct NodeLimits {
+    pub(crate) messages: RateLimit,
+    pub(crate) tunnels: RateLimit,
+    pub(crate) challenges: RateLimit,
+    pub(crate) reports: RateLimit,
+    /// Protects flash memory from wear.
+    pub(crate) saves: RateLimit,
+    cameras: Mutex<BTreeMap<String, Arc<CameraLimits>>>,
+}
+
+struct CameraLimits {
+    requests: RateLimit,
+    tunnels: Arc<Semaphore>,
+}
+
+/// One of a camera's tunnels.
+pub(crate) struct TunnelPermit {
+    camera: Arc<CameraLimits>,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl NodeLimits {
+    pub(crate) fn new() -> Self {
+        Self {
+            messages: RateLimit::new(100, Duration::from_millis(50)),
+            tunnels: RateLimit::new(512, Duration::from_millis(4)),
+            challenges: RateLimit::new(20, Duration::from_millis(100)),
+            reports: RateLimit::new(30, Duration::from_secs(5)),
+            saves: RateLimit::new(20, Duration::from_secs(600)),
+            cameras: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn admit_tunnel(&self, camera: &str) -> Result<TunnelPermit, Refusal> {
+        let mut cameras = lock(&self.cameras);
+        if cameras.len() > STREAMS_MAX {
+            cameras.retain(|_, limits| Arc::strong_count(limits) > 1);
+        }
+        let camera = cameras.entry(camera.to_owned()).or_insert_with(|| {
+            let requests = RateLimit::new(100, Duration::from_millis(50));
+            Arc::new(CameraLimits { requests, tunnels: Arc::new(Semaphore::new(TUNNELS_PER_CAMERA_MAX)) })
+        });
+        let too_many = |_| Refusal::new(RefusalCode::Limit, "too many connections to this camera");
+        let permit = TunnelPermit {
+            _permit: camera.tunnels.clone().try_acquire_owned().map_err(too_many)?,
+            camera: camera.clone(),
+        };
+        permit.admit_request().map(|()| permit)
+    }
+}
+
+impl TunnelPermit {
+    pub(crate) fn admit_request(&self) -> Result<(), Refusal> {
+        match self.camera.requests.try_acquire() {
+            true => Ok(()),
+            false => Err(Refusal::new(RefusalCode::Limit, "too many requests to this camera")),
+        }
+    }
+}

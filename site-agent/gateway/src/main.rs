@@ -1,0 +1,27 @@
+//! The camera gateway.
+
+use std::process::ExitCode;
+
+use clap::Parser;
+use gateway::arguments::{Arguments, Command};
+use gateway::config::GatewayConfig;
+use gateway::{commands, daemon, join};
+
+fn main() -> ExitCode {
+    service::cli::init_logging();
+    service::cli::exit_code("holdfast-gateway", run(Arguments::parse()).map(|()| true))
+}
+
+fn run(arguments: Arguments) -> anyhow::Result<()> {
+    let config = || service::cli::valid_config(&arguments.config, GatewayConfig::load(&arguments.config));
+    match arguments.command {
+        Command::Run => daemon::run(config()?),
+        Command::Join(args) => join::join(&arguments.config, &args),
+        Command::Check => commands::check(config()?),
+        Command::Status { json } => commands::status(&config()?.state_dir, json),
+        Command::Off => commands::switch_off(&config()?.state_dir),
+        Command::On => commands::switch_on(&config()?.state_dir),
+        Command::Pin { key } => commands::pin(&config()?.state_dir, key),
+        Command::ForgetNodes => commands::forget_nodes(&config()?.state_dir),
+    }
+}

@@ -1,0 +1,206 @@
+//! Which hub nodes exist, and who is revoked, when any one node may be lying. Pure.
+//!
+//! One node's word is enough to stop video, for as long as it stands by it. The accused node is still heard:
+//! otherwise a stolen node could revoke the others first, and the gateway would never learn of the theft. What
+//! two nodes say is final, and voids everything that the revoked node has said.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use wire::discover::HubAddress;
+use wire::gateway::NODES_MAX;
+use wire::id::check_slug;
+use wire::proto;
+use wire::text::excerpt;
+
+use crate::refusal::{Refusal, RefusalCode};
+
+const NODES_TO_CONFIRM: usize = 2;
+pub(crate) const REVOKED_MAX: usize = 256;
+const ADDRESSES_MAX: usize = 4;
+const ADDRESS_BYTES_MAX: usize = 260;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct HubNode {
+    pub(crate) name: String,
+    /// Empty: those in the configuration.
+    pub(crate) addresses: Vec<String>,
+}
+
+/// The last standing that a node has sent.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct NodeView {
+    nodes: BTreeSet<HubNode>,
+    revoked_nodes: BTreeSet<String>,
+    gateway_revocation: Option<String>,
+}
+
+impl NodeView {
+    fn new(standing: &proto::GatewayStanding) -> Self {
+        let is_address =
+            |text: &&String| text.len() <= ADDRESS_BYTES_MAX && text.parse::<HubAddress>().is_ok();
+        let nodes = standing.nodes.iter().filter(|node| check_slug(&node.name).is_ok()).map(|node| HubNode {
+            name: node.name.clone(),
+            addresses: node.addresses.iter().filter(is_address).take(ADDRESSES_MAX).cloned().collect(),
+        });
+        let revoked = standing.revoked_nodes.iter().filter(|name| check_slug(name).is_ok());
+        Self {
+            nodes: nodes.take(NODES_MAX).collect(),
+            revoked_nodes: revoked.take(REVOKED_MAX).cloned().collect(),
+            gateway_revocation: Some(excerpt(&standing.revocation)).filter(|why| !why.is_empty()),
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownNodes {
+    views: BTreeMap<String, NodeView>,
+    revoked_for_good: BTreeSet<String>,
+}
+
+impl KnownNodes {
+    /// Returns whether anything has changed.
+    pub fn handle_standing(&mut self, from: &str, standing: &proto::GatewayStanding) -> bool {
+        if self.is_revoked_for_good(from)
+            || (self.views.len() >= 2 * NODES_MAX && !self.views.contains_key(from))
+        {
+            return false;
+        }
+        let before = self.clone();
+        let mut view = NodeView::new(standing);
+        if view.nodes.is_empty()
+            && let Some(earlier) = self.views.get(from)
+        {
+            // A node tells a revoked gateway nothing about the hub. That doesn't mean that the others have left.
+            view.nodes.clone_from(&earlier.nodes);
+        }
+        self.views.insert(from.to_owned(), view.clone());
+        for node in view.revoked_nodes {
+            if self.accusers(&node).count() >= NODES_TO_CONFIRM && self.revoked_for_good.len() < REVOKED_MAX {
+                self.views.remove(&node);
+                self.revoked_for_good.insert(node);
+            }
+        }
+        // A node that was never listed has not left: it may have joined a moment ago.
+        let knew = |node: &str| before.views.contains_key(node) && !before.is_unlisted(node);
+        let left: Vec<_> =
+            self.views.keys().filter(|node| knew(node) && self.is_unlisted(node)).cloned().collect();
+        self.views.retain(|node, _| !left.contains(node));
+        *self != before
+    }
+
+    /// Whether enough other nodes have listed the hub's nodes, and none of them this one.
+    fn is_unlisted(&self, node: &str) -> bool {
+        let others = self.views.iter().filter(|(name, view)| *name != node && !view.nodes.is_empty());
+        others.clone().count() >= NODES_TO_CONFIRM
+            && others.flat_map(|(_, view)| &view.nodes).all(|listed| listed.name != node)
+    }
+
+    fn accusers(&self, node: &str) -> impl Iterator<Item = &String> {
+        self.views.iter().filter(move |(_, view)| view.revoked_nodes.contains(node)).map(|(name, _)| name)
+    }
+
+    pub(crate) fn is_revoked_for_good(&self, node: &str) -> bool {
+        self.revoked_for_good.contains(node)
+    }
+
+    pub(crate) fn is_revoked(&self, node: &str) -> bool {
+        self.is_revoked_for_good(node) || self.accusers(node).next().is_some()
+    }
+
+    pub(crate) fn has_view_of(&self, node: &str) -> bool {
+        self.views.contains_key(node)
+    }
+
+    /// Whether `node` may use the gateway.
+    pub fn authorize(&self, node: &str) -> Result<(), Refusal> {
+        let revocation =
+            self.views.iter().find_map(|(by, view)| Some((by, view.gateway_revocation.as_ref()?)));
+        let why = match (revocation, self.accusers(node).next()) {
+            (Some((by, why)), _) => format!("hub node {by} says that this gateway is revoked: {why}"),
+            (None, Some(by)) => format!("hub node {by} says that {node} is revoked"),
+            (None, None) if self.has_view_of(node) => return Ok(()),
+            (None, None) => format!("{node} isn't a node of the hub"),
+        };
+        Err(Refusal::new(RefusalCode::Revoked, why))
+    }
+
+    /// The nodes to connect to. There is room for two whole lists, so one liar can't crowd out the real nodes.
+    pub(crate) fn to_dial(&self) -> Vec<HubNode> {
+        let mut mentions = BTreeMap::<&HubNode, usize>::new();
+        for node in self.views.values().flat_map(|view| &view.nodes) {
+            *mentions.entry(node).or_default() += 1;
+        }
+        let mut nodes: Vec<_> =
+            mentions.into_iter().filter(|(node, _)| !self.is_revoked_for_good(&node.name)).collect();
+        nodes.sort_by_key(|(_, mentions)| Reverse(*mentions));
+        nodes.into_iter().take(2 * NODES_MAX).map(|(node, _)| node.clone()).collect()
+    }
+
+    pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
+        self.views.keys().chain(&self.revoked_for_good)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each letter is a node.
+    fn standing(nodes: &str, revoked: &str) -> proto::GatewayStanding {
+        let node = |name: char| proto::GatewayHubNode { name: name.into(), addresses: Vec::new() };
+        let revoked_nodes = revoked.chars().map(String::from).collect();
+        proto::GatewayStanding {
+            nodes: nodes.chars().map(node).collect(),
+            revoked_nodes,
+            ..Default::default()
+        }
+    }
+
+    fn three_nodes() -> KnownNodes {
+        let mut known = KnownNodes::default();
+        for node in ["a", "b", "c"] {
+            assert!(known.handle_standing(node, &standing("abc", "")));
+        }
+        known
+    }
+
+    fn served(known: &KnownNodes) -> String {
+        ["a", "b", "c", "d"].into_iter().filter(|node| known.authorize(node).is_ok()).collect()
+    }
+
+    #[test]
+    fn only_the_accuser_can_withdraw_a_revocation() {
+        let mut known = three_nodes();
+        known.handle_standing("a", &standing("ab", "c"));
+        assert!(!known.handle_standing("b", &standing("abc", "")));
+        known.handle_standing("c", &standing("c", ""));
+        assert_eq!(served(&known), "ab");
+        known.handle_standing("a", &standing("abc", ""));
+        assert_eq!(served(&known), "abc");
+    }
+
+    #[test]
+    fn a_stolen_node_that_strikes_first_is_overruled() {
+        let mut known = three_nodes();
+        let lie = proto::GatewayStanding { revocation: "so there".into(), ..standing("0123456789", "ab") };
+        known.handle_standing("c", &lie);
+        assert_eq!(served(&known), "");
+        assert!(known.to_dial().iter().map(|node| &node.name).take(2).eq(["a", "b"]));
+        known.handle_standing("a", &standing("ab", "c"));
+        known.handle_standing("b", &standing("ab", "c"));
+        assert!(!known.handle_standing("c", &lie));
+        assert_eq!((served(&known).as_str(), known.to_dial().len()), ("ab", 2));
+    }
+
+    #[test]
+    fn nodes_join_and_leave() {
+        let mut known = three_nodes();
+        known.handle_standing("d", &standing("abd", ""));
+        known.handle_standing("a", &standing("abd", ""));
+        assert_eq!(served(&known), "abcd");
+        known.handle_standing("b", &standing("abd", ""));
+        assert_eq!((served(&known).as_str(), known.to_dial().len()), ("abd", 3));
+    }
+}
