@@ -45,7 +45,7 @@ fn site_status(
         SiteState::FootageMissing => matches!(camera.recorded_by, RecordedBy::Nobody(_)),
         SiteState::OnStandby => matches!(camera.recorded_by, RecordedBy::Standby(_)),
         SiteState::Dark | SiteState::Unknown => matches!(camera.recorded_by, RecordedBy::Unknown(_)),
-        SiteState::RecordingOffline | SiteState::Recording => true,
+        SiteState::RecordingOffline | SiteState::NoCameras | SiteState::Recording => true,
     };
     let deciding: Vec<_> = cameras.into_iter().filter(|(_, camera)| decides(camera)).collect();
     // Of several cameras, the one whose state changed first.
@@ -85,7 +85,7 @@ fn describe(state: SiteState, counts: CameraCounts, deciding: &[(&CameraId, &Cam
         (SiteState::RecordingOffline, _) => {
             "The site is recording; its footage arrives when it is connected again".to_owned()
         }
-        (SiteState::Recording, _) if total == 0 => "No cameras yet".to_owned(),
+        (SiteState::NoCameras, _) => "No cameras yet".to_owned(),
         (SiteState::Recording, [_]) => "Recording".to_owned(),
         (SiteState::Recording, _) => format!("Recording all {total} cameras"),
         (SiteState::Unknown | SiteState::OnStandby, _) => {

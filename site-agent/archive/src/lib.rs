@@ -19,6 +19,7 @@ pub mod coverage;
 pub mod disk_recovery;
 pub mod holds;
 pub mod live;
+pub mod previews;
 pub mod retention;
 pub mod scrub;
 pub mod settings;
@@ -30,11 +31,11 @@ pub mod verify_command;
 
 pub use store::{
     Archive, ArchiveChange, ArchiveError, ArchiveEvent, ChangeOutcome, ClockStep, DamageCounts, Disk,
-    DiskNumber, DiskSpace, Disks, EmergencyDeletion, EmergencyDeletionFilter, FootageFilter, LedgerRecord,
-    LedgerSegment, LedgerSender, OpenSegment, PreviousRuns, RecoveredFile, RestoredLedger, Result,
-    SpaceReservation, StoredEntry, StoredSegment, TOMBSTONE_SPAN_MAX, Usage, WriteOffError, WrittenOffDisk,
-    disk_space, disks, import, layout, new_origin, other_site_in, read_at, recover, recover_standby_runs,
-    segment_files, transient, verify,
+    DiskNumber, DiskSpace, Disks, EmergencyDeletion, EmergencyDeletionFilter, LedgerRecord, LedgerSegment,
+    LedgerSender, OpenSegment, PreviousRuns, RecoveredFile, RestoredLedger, Result, SpaceReservation,
+    StoredEntry, StoredSegment, TOMBSTONE_SPAN_MAX, Usage, WriteOffError, WrittenOffDisk, disk_space, disks,
+    import, layout, new_origin, other_site_in, read_at, recover, recover_standby_runs, segment_files,
+    transient, verify,
 };
 #[doc(hidden)]
 pub use store::{fixtures, read_counts};

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use archive::Archive;
 use archive::live::LiveSegments;
 use archive::scrub;
 use archive::unfinished::UnfinishedSegments;
-use archive::{Archive, FootageFilter};
 use audit::AuditLog;
 use axum::extract::State;
 use daemon_status::Status;
@@ -18,8 +18,8 @@ use crate::camera_info::CameraInfoSource;
 use crate::change_log::Changes;
 use crate::error::ApiError;
 use crate::export_jobs::Exports;
-use crate::footage_cache::FootageCache;
 use crate::picture_cache::PictureCache;
+use crate::slots::Slots;
 
 /// Whose cameras are served.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,12 +55,11 @@ pub struct ApiSources {
 pub struct ApiState {
     pub(crate) served: ApiSources,
     pub(crate) audit: Option<AuditLog>,
-    pub(crate) readers: Arc<Semaphore>,
+    pub(crate) downloads: Slots,
     pub(crate) queries: Semaphore,
     /// Separate from `queries`, so that the status never waits for footage.
     pub(crate) statuses: Arc<Semaphore>,
     pub(crate) strips: Strips,
-    pub(crate) footage: FootageCache,
     pub(crate) stills: PictureCache,
     pub(crate) exports: Arc<Exports>,
     pub(crate) changes: Arc<Changes>,
@@ -78,13 +77,4 @@ pub(super) async fn blocking<T: Send + 'static>(
     let _turn = shared.queries.acquire().await.map_err(ApiError::internal)?;
     let shared = Arc::clone(shared);
     tokio::task::spawn_blocking(move || work(&shared)).await.map_err(ApiError::internal)?
-}
-
-impl DaemonRole {
-    pub(crate) fn footage(&self) -> FootageFilter {
-        match self {
-            Self::Site(_) => FootageFilter::Held,
-            Self::Hub => FootageFilter::HeldOrAtSite,
-        }
-    }
 }

@@ -49,14 +49,24 @@ impl Strips {
 
 /// The worst state of each time.
 pub(crate) fn worst(spans: Vec<BarSpan>) -> Vec<BarSpan> {
-    let edges = spans.iter().flat_map(|span| [(span.from_us, span.state, 1), (span.to_us, span.state, -1)]);
+    overlay(&[spans])
+}
+
+/// The worst state of several cameras at each time. A time counts as expired or not scheduled only if it does for all of them,
+/// so that a camera that was added or removed doesn't hide what the others recorded.
+pub(crate) fn overlay(bars: &[Vec<BarSpan>]) -> Vec<BarSpan> {
+    const OFF: [BarState; 2] = [BarState::Expired, BarState::NotScheduled];
+    let edges =
+        bars.iter().flatten().flat_map(|span| [(span.from_us, span.state, 1), (span.to_us, span.state, -1)]);
     let mut edges: Vec<(UnixMicros, BarState, i64)> = edges.collect();
     edges.sort_unstable();
     let mut open: BTreeMap<BarState, i64> = BTreeMap::new();
     let mut result: Vec<BarSpan> = Vec::new();
     for (&(from_us, changed, change), &(to_us, ..)) in edges.iter().zip(edges.iter().skip(1)) {
         *open.entry(changed).or_default() += change;
-        let worst = open.iter().rfind(|(_, count)| **count > 0);
+        let off: i64 = OFF.iter().filter_map(|state| open.get(state)).sum();
+        let all_off = usize::try_from(off).is_ok_and(|off| off >= bars.len());
+        let worst = open.iter().rfind(|(state, count)| **count > 0 && (all_off || !OFF.contains(state)));
         let Some((&state, _)) = worst.filter(|_| from_us < to_us) else { continue };
         match result.last_mut() {
             Some(last) if last.state == state && last.to_us == from_us => last.to_us = to_us,
@@ -91,6 +101,14 @@ mod tests {
 
     fn span(from: i64, to: i64, state: BarState) -> BarSpan {
         BarSpan { from_us: UnixMicros(from * 1_000_000), to_us: UnixMicros(to * 1_000_000), state }
+    }
+
+    #[test]
+    fn a_camera_that_was_added_or_removed_does_not_blank_the_others() {
+        let old = vec![span(0, 2, BarState::NotScheduled), span(4, 6, BarState::Standby)];
+        let added = vec![span(0, 20, BarState::NotScheduled)];
+        let removed = vec![span(0, 3, BarState::Expired), span(10, 24, BarState::NotScheduled)];
+        assert_eq!(overlay(&[old.clone(), added, removed]), old);
     }
 
     #[test]

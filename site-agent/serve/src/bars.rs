@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use access::{Caller, Right};
 use archive::coverage::CoverageState;
+use archive::timeline::Overview;
+use archive::timeline::runs::SiteRuns;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
@@ -16,7 +18,6 @@ use crate::app::{ApiState, App, blocking};
 use crate::bar_span::{BarSpan, BarState, join, worst};
 use crate::coverage::Period;
 use crate::error::{ApiError, ErrorKind};
-use crate::gaps::{SiteLedgers, Stretches, camera_states};
 use crate::params::Range;
 
 const RANGE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
@@ -76,9 +77,9 @@ pub(super) async fn get_bars(
     blocking(&shared, move |shared| {
         let (mut cameras, mut sites) = (Vec::new(), BTreeMap::new());
         for (site, stream) in select(shared, &caller, &query.cameras)? {
-            let ledgers =
-                sites.entry(site.clone()).or_insert_with(|| SiteLedgers::of(&shared.served.archive, &site));
-            let spans = spans(shared, ledgers, (&site, &stream), (from, to), points)?;
+            let runs =
+                sites.entry(site.clone()).or_insert_with(|| SiteRuns::of(&shared.served.archive, &site));
+            let spans = spans(shared, runs, (&site, &stream), (from, to), points)?;
             let (camera, name) = (stream.camera().to_owned(), stream.stream().to_owned());
             cameras.push(Bar { site, camera, stream: name, spans });
         }
@@ -113,12 +114,12 @@ fn select(shared: &ApiState, caller: &Caller, cameras: &str) -> Result<Vec<(Site
 /// The spans to draw for a range, in order and without overlaps.
 pub(crate) fn spans(
     shared: &ApiState,
-    ledgers: &SiteLedgers<'_>,
+    runs: &SiteRuns<'_>,
     (site, stream): (&SiteId, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
     points: u32,
 ) -> archive::Result<Vec<BarSpan>> {
-    let Stretches { stretches, standby } = camera_states(shared, ledgers, (site, stream), (from, to))?;
+    let Overview { spans, standby } = shared.overview(runs, (site, stream), (from, to))?;
     let state = |stretch: &archive::coverage::SummarySpan| {
         use archive::coverage::GapCause::{Expired, NotScheduled};
         Some(match (stretch.state, stretch.cause) {
@@ -131,7 +132,7 @@ pub(crate) fn spans(
             (CoverageState::Gap, _) => BarState::Missing,
         })
     };
-    let others = stretches.iter().filter_map(|stretch| {
+    let others = spans.iter().filter_map(|stretch| {
         Some(BarSpan { from_us: stretch.start, to_us: stretch.end, state: state(stretch)? })
     });
     let standby =

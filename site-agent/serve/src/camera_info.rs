@@ -42,6 +42,8 @@ pub enum SiteState {
     OnStandby,
     /// The site records, and isn't connected to the hub.
     RecordingOffline,
+    /// The site is running, but has nothing to record.
+    NoCameras,
     Recording,
 }
 
@@ -70,7 +72,8 @@ pub struct SiteStatus {
 /// Replication, storage and standby of a site. What isn't known is null.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 pub struct SiteFigures {
-    /// How far the hub is behind: the median for live footage, or the time since the connection was lost.
+    /// How far the hub is behind: the median for live footage, or the time since the connection was lost. Null while a standby
+    /// records in place of a disconnected site.
     pub delay_s: Option<f64>,
     #[serde(flatten)]
     pub outlook: SiteOutlook,
@@ -145,6 +148,7 @@ impl CameraCounts {
             Self { unknown: 1.., .. } => SiteState::Dark,
             Self { by_standby: 1.., .. } => SiteState::OnStandby,
             Self { total: 0, .. } if !is_connected => SiteState::Unknown,
+            Self { total: 0, .. } => SiteState::NoCameras,
             _ if is_connected => SiteState::Recording,
             _ => SiteState::RecordingOffline,
         }
@@ -166,6 +170,7 @@ mod tests {
         assert_eq!(state(1, 1, 0, 0, true), SiteState::OnStandby);
         assert_eq!(state(0, 0, 0, 2, false), SiteState::Dark);
         assert_eq!(state(9, 1, 1, 1, true), SiteState::FootageMissing);
+        assert_eq!(state(0, 0, 0, 0, true), SiteState::NoCameras);
         assert_eq!(state(0, 0, 0, 0, false), SiteState::Unknown);
     }
 }

@@ -31,7 +31,7 @@ pub(crate) struct Changes {
 
 #[derive(Default)]
 pub(crate) struct Known {
-    things: BTreeMap<(&'static str, String), Value>,
+    things: BTreeMap<&'static str, BTreeMap<String, Value>>,
     recent: VecDeque<Arc<Change>>,
     /// The number of the last change.
     pub(crate) last: u64,
@@ -71,21 +71,19 @@ impl Default for Changes {
 }
 
 impl Changes {
-    pub(crate) fn update(&self, now: BTreeMap<(&'static str, String), Value>) {
+    pub(crate) fn update(&self, topic: &'static str, now: BTreeMap<String, Value>) {
         let mut known = self.lock();
-        let before = std::mem::replace(&mut known.things, now);
-        if !self.is_loaded.send_replace(true) {
+        let Some(before) = known.things.insert(topic, now) else {
             return; // clients load what is there from the lists
-        }
-        let is_new = |(key, value): &(&(&'static str, String), &Value)| before.get(key) != Some(value);
-        let new = known.things.iter().filter(is_new).map(|(key, value)| (key.clone(), value));
-        let gone = before.iter().filter(|(key, _)| !known.things.contains_key(key));
-        let gone = gone.map(|(key, value)| (key.clone(), value));
+        };
+        let now = &known.things[topic];
+        let new = now.iter().filter(|(id, value)| before.get(*id) != Some(value));
+        let gone = before.iter().filter(|(id, _)| !now.contains_key(*id));
         let changes: Vec<_> = new
-            .map(|((topic, id), value)| (topic, id, Audience::of(topic, value), Some(value.clone())))
-            .chain(gone.map(|((topic, id), before)| (topic, id, Audience::of(topic, before), None)))
+            .map(|(id, value)| (id.clone(), Audience::of(topic, value), Some(value.clone())))
+            .chain(gone.map(|(id, before)| (id.clone(), Audience::of(topic, before), None)))
             .collect();
-        for (topic, id, audience, value) in changes {
+        for (id, audience, value) in changes {
             known.last += 1;
             let change = Arc::new(Change { number: known.last, topic, id, value, audience });
             if known.recent.len() == RECENT_MAX {
@@ -151,9 +149,8 @@ impl Audience {
 mod tests {
     use super::*;
 
-    fn things(values: &[(&str, u32)]) -> BTreeMap<(&'static str, String), Value> {
-        let thing =
-            |(id, value): &(&str, u32)| (("site", (*id).to_owned()), json!({ "site": id, "value": value }));
+    fn things(values: &[(&str, u32)]) -> BTreeMap<String, Value> {
+        let thing = |(id, value): &(&str, u32)| ((*id).to_owned(), json!({ "site": id, "value": value }));
         values.iter().map(thing).collect()
     }
 
@@ -164,10 +161,10 @@ mod tests {
             let missed = changes.since(&changes.lock(), &format!("{}-{number}", changes.run))?;
             Some(missed.iter().map(|change| (change.id.clone(), change.value.is_some())).collect::<Vec<_>>())
         };
-        changes.update(things(&[("shop-1", 1), ("shop-2", 1)]));
+        changes.update("site", things(&[("shop-1", 1), ("shop-2", 1)]));
         assert_eq!(since(0), Some(vec![]));
-        changes.update(things(&[("shop-1", 2), ("shop-2", 1)]));
-        changes.update(things(&[("shop-1", 2), ("shop-3", 1)]));
+        changes.update("site", things(&[("shop-1", 2), ("shop-2", 1)]));
+        changes.update("site", things(&[("shop-1", 2), ("shop-3", 1)]));
         let all = [("shop-1", true), ("shop-3", true), ("shop-2", false)];
         assert_eq!(since(0), Some(all.map(|(id, is_there)| (id.to_owned(), is_there)).to_vec()));
         assert_eq!(since(1).unwrap().len(), 2);

@@ -1,12 +1,12 @@
 //! One stream of server-sent events for all changes.
 //!
-//! While there are subscribers, the state is compared with the previous one every second. A client that reconnects resumes
+//! While there are subscribers, the state is compared with the previous one twice a second. A client that reconnects resumes
 //! where it left off, or is asked to reload everything.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use access::Caller;
 use axum::Extension;
@@ -24,71 +24,90 @@ use crate::app::{ApiState, App};
 use crate::change_log::{CLIENTS_MAX, Change, Changes, TopicSnapshot};
 use crate::error::{ApiError, ErrorKind};
 
-const INTERVAL: Duration = Duration::from_secs(1);
-/// A large hub compares less often, so that this takes about a tenth of a core.
-const PAUSE_FACTOR: u32 = 9;
+const INTERVAL: Duration = Duration::from_millis(500);
+/// A large topic is compared less often, so that it takes a twentieth of a core at most and doesn't slow the others down.
+const PAUSE_FACTOR: u32 = 20;
 const PAUSE_MAX: Duration = Duration::from_secs(4);
 /// Then the client connects again, and its rights are checked again.
 const LENGTH: Duration = Duration::from_secs(300);
 
+type ById = BTreeMap<String, Value>;
+type ReadTopic = Box<dyn Fn(&ApiState) -> ById + Send>;
+
+struct WatchedTopic {
+    name: &'static str,
+    read: ReadTopic,
+    due: Instant,
+}
+
 /// Runs until the API has ended.
-pub(crate) async fn watch(shared: Weak<ApiState>, topics: Vec<(&'static str, TopicSnapshot)>) {
+pub(crate) async fn watch(shared: Weak<ApiState>, of_daemon: Vec<(&'static str, TopicSnapshot)>) {
+    let topic = |name, read: ReadTopic| WatchedTopic { name, read, due: wire::clock::now() };
+    let mut topics = vec![
+        topic("site", Box::new(sites)),
+        topic("camera", Box::new(cameras)),
+        topic("problem", Box::new(problems)),
+        topic("export", Box::new(exports)),
+    ];
+    topics.extend(of_daemon.into_iter().map(|(name, read)| topic(name, Box::new(move |_| read()))));
     let mut ticks = tokio::time::interval(INTERVAL);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    let topics = Arc::new(topics);
     loop {
         ticks.tick().await;
         let Some(shared) = shared.upgrade() else { return };
         if shared.changes.sender.receiver_count() == 0 {
             continue;
         }
-        let topics = topics.clone();
-        let look = move || {
-            let mut now = sites(&shared);
-            now.extend(cameras(&shared));
-            now.extend(problems(&shared));
-            now.extend(
-                shared.exports.lock().jobs.iter().map(|(id, job)| (("export", id.clone()), json!(job))),
-            );
-            for (topic, things) in &*topics {
-                now.extend(things().into_iter().map(|(id, value)| ((*topic, id), value)));
-            }
-            shared.changes.update(now);
-        };
-        let began = wire::clock::now();
-        if tokio::task::spawn_blocking(look).await.is_err() {
+        let Ok(compared) = tokio::task::spawn_blocking(move || compare(&shared, topics)).await else {
             return;
-        }
-        tokio::time::sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
+        };
+        topics = compared;
     }
 }
 
-fn sites(shared: &ApiState) -> BTreeMap<(&'static str, String), Value> {
+fn compare(shared: &ApiState, mut topics: Vec<WatchedTopic>) -> Vec<WatchedTopic> {
+    for topic in &mut topics {
+        let began = wire::clock::now();
+        if began >= topic.due {
+            shared.changes.update(topic.name, (topic.read)(shared));
+            topic.due = began + (began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX);
+        }
+    }
+    shared.changes.is_loaded.send_replace(true);
+    topics
+}
+
+fn exports(shared: &ApiState) -> ById {
+    shared.exports.lock().jobs.iter().map(|(id, job)| (id.clone(), json!(job))).collect()
+}
+
+fn sites(shared: &ApiState) -> ById {
     let statuses = shared.served.cameras.site_statuses().into_iter();
     let site = |(site, status): (SiteId, crate::SiteStatus)| {
         let value = json!({
             "site": site, "state": status.state, "description": status.description,
             "cameras": status.cameras, "labels": status.labels,
         });
-        (("site", site.to_string()), value)
+        (site.to_string(), value)
     };
     statuses.map(site).collect()
 }
 
-fn cameras(shared: &ApiState) -> impl Iterator<Item = ((&'static str, String), Value)> {
-    shared.served.cameras.cameras().into_iter().map(|camera| {
+fn cameras(shared: &ApiState) -> ById {
+    let camera = |camera: crate::CameraInfo| {
         let state = camera.streams.first().map(|stream| &stream.state);
         let value =
             json!({ "site": camera.site, "camera": camera.camera, "name": camera.name, "state": state });
-        (("camera", format!("{}/{}", camera.site, camera.camera)), value)
-    })
+        (format!("{}/{}", camera.site, camera.camera), value)
+    };
+    shared.served.cameras.cameras().into_iter().map(camera).collect()
 }
 
 /// Without texts and times, some of which change every second.
-fn problems(shared: &ApiState) -> Vec<((&'static str, String), Value)> {
+fn problems(shared: &ApiState) -> ById {
     let problem = |Problem { id, kind, severity, site, camera, .. }: &Problem| {
         let value = json!({ "kind": kind, "severity": severity, "site": site, "camera": camera });
-        (("problem", id.clone()), value)
+        (id.clone(), value)
     };
     shared.status().iter().flat_map(Status::problems).map(problem).collect()
 }

@@ -2,12 +2,14 @@
 //! down; at the hub it covers all sites. `docs/reference/openapi.json` describes it.
 //!
 //! Except for `/healthz`, the files of the web interface and signing in, each request must show who sends it, and what it needs is in `rights`. Whoever
-//! changes something, sees footage or is refused gets into the audit log. Files are read on blocking threads, at most [`READERS_MAX`] at a time,
+//! changes something, sees footage or is refused gets into the audit log. Files are read on blocking threads, a few at a time,
 //! and a slow client occupies only a few chunks of memory. This crate doesn't know who records.
 
 mod app;
 mod audit_query;
+mod audit_quota;
 mod audit_trail;
+mod audit_views;
 mod auth;
 mod background;
 mod bar_span;
@@ -26,7 +28,6 @@ pub mod export;
 mod export_jobs;
 mod exports;
 mod ffmpeg;
-mod footage_cache;
 mod gaps;
 mod hls;
 mod holdings;
@@ -43,6 +44,7 @@ mod scrub;
 mod server;
 mod sign_in;
 mod sites;
+mod slots;
 mod status;
 mod still;
 mod stream;
@@ -65,7 +67,7 @@ pub use change_log::TopicSnapshot;
 pub use client::{ListenerInfo, RemoteClient};
 pub use coverage::{Period, cause_name};
 pub use dry_run::{DryRun, Outcome};
-pub use error::{ApiError, ErrorKind, READERS_MAX};
+pub use error::{ApiError, ErrorKind};
 pub use export::{ExportError, ExportSummary, export_range};
 pub use openapi::openapi_document;
 pub use page::PageQuery;

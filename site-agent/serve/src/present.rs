@@ -2,7 +2,8 @@
 
 use archive::Result;
 use archive::coverage::TimelineLocation;
-use archive::timeline::{RuntimeContext, Timeline, timeline};
+use archive::timeline::runs::SiteRuns;
+use archive::timeline::{Overview, RuntimeContext, Timeline, overview, timeline};
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{ApiState, DaemonRole};
@@ -19,6 +20,18 @@ impl ApiState {
         let info = self.served.cameras.stream_info(site, stream);
         let present = self.present(site, stream, info.as_ref(), wire::clock::wall());
         timeline(&self.served.archive, &*self.served.tails, (site, stream), range, present)
+    }
+
+    /// Like [`Self::timeline`], without single segments, and fast for any range.
+    pub(super) fn overview(
+        &self,
+        runs: &SiteRuns<'_>,
+        (site, stream): (&SiteId, &StreamId),
+        range: (UnixMicros, UnixMicros),
+    ) -> Result<Overview> {
+        let info = self.served.cameras.stream_info(site, stream);
+        let present = self.present(site, stream, info.as_ref(), wire::clock::wall());
+        overview((&self.served.archive, runs), &*self.served.tails, (site, stream), range, present)
     }
 
     /// What is known about a stream besides its footage. `reported` is its state as reported by the recorder.

@@ -1,6 +1,6 @@
 //! The routes of the API.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use audit::AuditLog;
 use axum::Router;
@@ -20,9 +20,8 @@ use crate::audit_trail::Auditor;
 use crate::auth::Authenticator;
 use crate::change_log::TopicSnapshot;
 use crate::client::ListenerInfo;
-use crate::error::{ApiError, ErrorKind, READERS_MAX};
+use crate::error::{ApiError, ErrorKind};
 use crate::export_jobs::Exports;
-use crate::footage_cache::FootageCache;
 use crate::openapi::{DESCRIPTION_PATH, openapi_document, operation_names};
 use crate::token::Token;
 use crate::{
@@ -92,10 +91,9 @@ pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
     let exports = Arc::new(Exports::load(served.archive.dir()));
     let shared = Arc::new(ApiState {
         exports,
-        footage: FootageCache::new(served.role.footage()),
         served,
         audit: extras.audit.clone(),
-        readers: Arc::new(Semaphore::new(READERS_MAX)),
+        downloads: crate::stream::download_slots(),
         queries: Semaphore::new(QUERIES_MAX),
         statuses: Arc::new(Semaphore::new(QUERIES_MAX)),
         backgrounds: Arc::new(Semaphore::new(1)),
@@ -111,11 +109,7 @@ pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
     let (open, open_description) = extras.open_operations.split_for_parts();
     let mut description = openapi_document(&description, &open_description);
     let dry_runs = Arc::new(dry_run::Support::of(&mut description));
-    let auditor = Arc::new(Auditor {
-        log: extras.audit,
-        operations: operation_names(&mut description),
-        views: Mutex::default(),
-    });
+    let auditor = Arc::new(Auditor::new(extras.audit, operation_names(&mut description)));
     let description = Bytes::from(description.to_string());
     let description = move || {
         let json = [(header::CONTENT_TYPE, "application/json")];

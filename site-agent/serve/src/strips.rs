@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::{PoisonError, Weak};
 use std::time::Duration;
 
+use archive::timeline::runs::SiteRuns;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::ApiState;
 use crate::background;
-use crate::bar_span::{BarSpan, worst};
+use crate::bar_span::{BarSpan, overlay};
 use crate::bars::spans;
-use crate::gaps::{SiteLedgers, main_streams};
+use crate::gaps::main_streams;
 
 pub(crate) const LENGTH: Duration = Duration::from_secs(24 * 3600);
 /// One point is five minutes.
@@ -54,10 +55,7 @@ pub(crate) async fn keep_up_to_date(shared: Weak<ApiState>) {
 /// The worst of all cameras of a site.
 fn strip(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> archive::Result<Vec<BarSpan>> {
     let now: UnixMicros = wire::clock::wall();
-    let ledgers = SiteLedgers::of(&shared.served.archive, site);
-    let mut all = Vec::new();
-    for stream in streams {
-        all.extend(spans(shared, &ledgers, (site, stream), (now - LENGTH, now), POINTS)?);
-    }
-    Ok(worst(all))
+    let runs = SiteRuns::of(&shared.served.archive, site);
+    let bar = |stream| spans(shared, &runs, (site, stream), (now - LENGTH, now), POINTS);
+    Ok(overlay(&streams.iter().map(bar).collect::<archive::Result<Vec<_>>>()?))
 }

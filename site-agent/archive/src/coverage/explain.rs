@@ -12,7 +12,8 @@ use std::time::Duration;
 use wire::UnixMicros;
 
 use super::{
-    GapCause, GapEntry, RecorderRun, RunEnd, SETTLES_AFTER, SpanKind, StreamHistory, TimelineLocation,
+    GapCause, GapEntry, RecorderRun, RunEnd, SETTLES_AFTER, SpanKind, StreamHistory, TAKEOVER_WITHIN,
+    TimelineLocation,
 };
 
 pub(super) struct GapExplainer<'a> {
@@ -81,6 +82,15 @@ impl<'a> GapExplainer<'a> {
         self.known.runs.iter().filter(move |run| run.end.is_none() && run.last <= at && run.opened <= at)
     }
 
+    /// Did the site's recorder fall silent before `at`, and a standby take over right away?
+    fn is_during_takeover(&self, at: UnixMicros) -> bool {
+        let own = self.known.runs.iter().filter(|run| run.by_site && run.opened <= at);
+        let own = own.max_by_key(|run| run.opened).filter(|run| run.end.is_none() && run.last <= at);
+        let Some(own) = own else { return false };
+        let mut standbys = self.known.runs.iter().filter(|run| !run.by_site && at < run.last);
+        standbys.any(|run| (own.last..own.last + TAKEOVER_WITHIN).contains(&run.opened))
+    }
+
     fn after_live_run(&self, at: UnixMicros) -> SpanKind {
         if let Some((since, cause, detail)) = &self.known.unrecorded
             && at >= *since
@@ -88,6 +98,10 @@ impl<'a> GapExplainer<'a> {
             return gap(*cause, detail);
         }
         match (&self.known.current, &self.known.viewpoint) {
+            (_, TimelineLocation::Vault { late: Some(_) }) if self.is_during_takeover(at) => gap(
+                GapCause::HostDown,
+                "the recorder fell silent and a standby took over; the recorder may still have some of this time",
+            ),
             // The last reported state is out of date.
             (_, TimelineLocation::Vault { late: Some(late) }) => SpanKind::Pending { detail: late.clone() },
             (Some((cause, detail)), _) if at >= self.recorded_until => gap(*cause, detail),

@@ -31,6 +31,10 @@ pub use sweep::coverage_spans;
 /// continues, and one together with the next segment for a gap that has ended.
 pub const SETTLES_AFTER: Duration = Duration::from_secs(90);
 
+/// If a standby began later than this after the site's last entry, the site was unreachable in between and may
+/// have been recording. Allows for an unfinished segment and for the decision.
+pub(crate) const TAKEOVER_WITHIN: Duration = Duration::from_secs(120);
+
 /// A part of the timeline.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Span {

@@ -31,6 +31,8 @@ struct Candidate<'a> {
     start: UnixMicros,
     end: UnixMicros,
     class: Class,
+    /// Among explanations of a gap, that of the site's own recorder is preferred.
+    by_site: bool,
     precedence: Precedence,
     /// When this archive learned of it, if it was written by the site's own recorder, preceded by whether
     /// its clock was never compared with the hub's.
@@ -123,7 +125,9 @@ impl<'a> Sweep<'a> {
             // continues.
             let place = if same_ledger { candidate.seq } else { (false, 0) };
             let among_equals = (!continues, !same_ledger, place, Reverse(candidate.end), *index);
-            (candidate.class, candidate.precedence, among_equals)
+            // Unlike the choice of a recording, a cause must not depend on where the range or an entry begins.
+            let cause = candidate.what.reason().0.map(|cause| (!candidate.by_site, cause_rank(cause)));
+            (candidate.class, cause, candidate.precedence, among_equals)
         });
         let best = candidates.get(self.shown?)?;
         if best.class <= Class::Arriving {
@@ -138,7 +142,8 @@ impl<'a> Sweep<'a> {
         let active = || self.active.iter().map(|index| (*index, &self.candidates[*index]));
         let Some(class) = active().map(|(_, candidate)| candidate.class).min() else { return Vec::new() };
         let order = |candidate: &Candidate<'_>| Some((candidate.precedence, candidate.own?));
-        let own = || active().filter(|(_, one)| one.class == class && one.own.is_some());
+        let own =
+            || active().filter(|(_, one)| one.class == class && class < Class::Lost && one.own.is_some());
         let Some((_, first)) = own().min_by_key(|(_, one)| order(one)) else { return Vec::new() };
         own()
             .filter(|(_, one)| one.ledger != first.ledger && order(one) > order(first))
@@ -152,9 +157,7 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
         let lost = || {
             let covers =
                 |gone: &&super::Tombstone| gone.ledger == recording.ledger && gone.seqs.contains(recording.seq.0);
-            // If footage was deleted at both sides, use the cause on this side.
-            let causes = || known.gone.iter().filter(covers).map(|gone| gone.cause);
-            causes().find(|cause| *cause == GapCause::Corrupt).or_else(|| causes().next())
+            known.gone.iter().filter(covers).map(|gone| gone.cause).min_by_key(|cause| cause_rank(*cause))
         };
         let ledger = recording.ledger.clone();
         let (class, what) = if recording.held {
@@ -199,12 +202,14 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
         let seq = (unchecked, recording.seq.0);
         let own = recording.received.filter(|_| recording.by_site).map(|received| (unchecked, received));
         let ledger = Some(recording.ledger.clone());
-        Candidate { start, end, class, precedence, own, ledger, seq, what, absence: None }
+        let by_site = recording.by_site;
+        Candidate { start, end, class, by_site, precedence, own, ledger, seq, what, absence: None }
     });
     let tails = known.tails.iter().map(|tail| Candidate {
         start: tail.start,
         end: visible_end(tail.start, tail.end),
         class: Class::Tail,
+        by_site: false,
         precedence: Precedence::Prompt,
         own: None,
         ledger: Some(tail.ledger.clone()),
@@ -222,6 +227,7 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
         start: gap.start,
         end: gap.end,
         class: if gap.is_absence() { Class::Absence } else { Class::Gap },
+        by_site: gap.by_site,
         precedence: Precedence::Prompt,
         own: None,
         ledger: None,
@@ -233,6 +239,7 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
         start: gone.start,
         end: gone.end,
         class: Class::GoneSpan,
+        by_site: false,
         precedence: Precedence::Prompt,
         own: None,
         ledger: None,
@@ -241,6 +248,16 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
         absence: None,
     });
     segments.chain(tails).chain(gaps).chain(gone).collect()
+}
+
+/// The lowest is shown if there are several causes, as when both sides have deleted footage. Routine deletion
+/// doesn't hide a loss.
+fn cause_rank(cause: GapCause) -> (u8, GapCause) {
+    match cause {
+        GapCause::Corrupt => (0, cause),
+        GapCause::Expired => (2, cause),
+        _ => (1, cause),
+    }
 }
 
 /// A connection that breaks after one frame leaves a recording without a duration, which must still be

@@ -2,11 +2,11 @@
 //!
 //! | family | key | value |
 //! |---|---|---|
-//! | `meta` | name | schema, vault id, generation; files to delete; scrub progress; disks |
+//! | `meta` | name | schema, vault id, generation; files to delete; scrub progress; disks; [extents](super::extent) |
 //! | `ledgers` | ledger | `LedgerRecord` |
 //! | `entries` | ledger, seq | the chain's head after it (32 bytes), the original encoding of the entry |
 //! | `numbers` | ledger, segment number | seq; the disk, unless it is the first |
-//! | `times` | site, stream, start, ledger's origin, seq | end; when the row was written, and whether it is a segment (1 byte), both missing in early versions |
+//! | `times` | site, stream, start, ledger's origin, seq | end; when the row was written, which is missing in early versions |
 //! | | 1, magnitude, and the same | the same, for [long entries](super::long_entries) |
 //!
 //! A ledger's key consists of the origin (16 bytes), the length of the stream's name (1 byte) and the name.
@@ -29,11 +29,10 @@ use super::disk_number::{DiskNumber, FIRST};
 use super::records::LedgerRecord;
 use super::{ArchiveError, Result, long_entries, read_counts};
 
-mod footage;
+mod extents;
 mod keys;
 mod meta;
 
-pub(crate) use footage::SegmentRow;
 use keys::{entry_key, from_ordered, ledger_key, number, number_key, ordered, parse_ledger_key, time_prefix};
 pub(crate) use meta::FileDisposal;
 
@@ -295,8 +294,7 @@ impl Index {
                 &seq.0.to_be_bytes(),
             ]
             .concat();
-            let is_segment = [u8::from(entry.segment().is_some())];
-            let value = [ordered(end).as_slice(), &ordered(wire::clock::wall()), &is_segment].concat();
+            let value = [ordered(end).as_slice(), &ordered(wire::clock::wall())].concat();
             batch.put("times", key, value);
         }
     }

@@ -23,6 +23,8 @@ mod disk_contents;
 mod disk_number;
 pub mod disk_space;
 pub mod disks;
+pub(crate) mod extent;
+mod extent_backfill;
 #[doc(hidden)]
 pub mod fixtures;
 mod full_disk;
@@ -43,13 +45,13 @@ mod recover;
 mod restored;
 pub mod segment_files;
 mod settled;
+mod site_ledgers;
 mod space_to_open;
 mod staging;
 #[cfg(test)]
 pub(crate) mod tests;
 mod too_long;
 pub mod transient;
-mod uncovered;
 mod usage;
 pub mod verify;
 mod writer;
@@ -73,10 +75,10 @@ pub use disk_space::{DiskSpace, SpaceReservation};
 pub use disks::{Disk, Disks, WriteOffError, WrittenOffDisk};
 pub use open_segment::OpenSegment;
 pub use query::StoredEntry;
+pub(crate) use query::in_ranges;
 pub use records::{LedgerRecord, LedgerSender};
 pub use recover::{PreviousRuns, RecoveredFile, recover, recover_standby_runs};
 pub use space_to_open::{EmergencyDeletion, EmergencyDeletionFilter};
-pub use uncovered::FootageFilter;
 pub use usage::Usage;
 
 use index::Index;
@@ -240,6 +242,7 @@ pub(crate) struct Inner {
     vault: VaultId,
     generation: u64,
     ledgers: RwLock<BTreeMap<LedgerId, LedgerRecord>>,
+    ledgers_by_site: Mutex<site_ledgers::LedgersBySite>,
     changes: Mutex<changes::Changes>,
     sites: Mutex<settled::Sites>,
     usages: Mutex<usage::Usages>,
@@ -282,6 +285,8 @@ impl Archive {
         let sites = Mutex::new(ledgers.iter().collect());
         let mut changes = changes::Changes::default();
         ledgers.keys().for_each(|ledger| changes.note(ledger));
+        let mut by_site = site_ledgers::LedgersBySite::default();
+        ledgers.iter().for_each(|(ledger, record)| by_site.insert(ledger, record));
         let usages = Mutex::new(ledgers.values().collect());
         let (events, _) = broadcast::channel(4096);
         let inner = Arc::new(Inner {
@@ -290,6 +295,7 @@ impl Archive {
             vault,
             generation,
             ledgers: RwLock::new(ledgers),
+            ledgers_by_site: Mutex::new(by_site),
             changes: Mutex::new(changes),
             sites,
             usages,

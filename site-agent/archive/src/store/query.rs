@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, Seq, SiteId, StreamId, UnixMicros};
 
+use super::extent::Extent;
 use super::{Archive, Inner, Result};
 
 /// An entry about a stream, with its state in this archive.
@@ -97,10 +98,33 @@ impl Archive {
         }
         Ok(())
     }
+
+    /// Complete only for ledgers that [have extents](super::LedgerRecord::has_extents).
+    pub(crate) fn extents(
+        &self,
+        stream: (&SiteId, &StreamId),
+        range: (UnixMicros, UnixMicros),
+    ) -> Result<Vec<(OriginId, Extent)>> {
+        self.inner.index.extents(stream, range)
+    }
+
+    /// One extent for each entry, which is slow but works for any ledger.
+    pub(crate) fn entries_as_extents(
+        &self,
+        stream: (&SiteId, &StreamId),
+        range: (UnixMicros, UnixMicros),
+    ) -> Result<Vec<(OriginId, Extent)>> {
+        let extent =
+            |stored: &StoredEntry| Some((stored.ledger.origin, Extent::of(stored.seq, &stored.entry)?));
+        let mut extents = Vec::new();
+        self.query_in_pieces(stream, range, |piece| extents.extend(piece.iter().filter_map(extent)))?;
+        Ok(extents)
+    }
 }
 
-fn in_ranges(ranges: &[wire::proto::Range], seq: Seq) -> bool {
-    ranges.iter().any(|range| (range.start..range.end).contains(&seq.0))
+/// The ranges must be in order, as in a ledger's record.
+pub(crate) fn in_ranges(ranges: &[wire::proto::Range], seq: Seq) -> bool {
+    ranges.get(ranges.partition_point(|range| range.end <= seq.0)).is_some_and(|range| range.start <= seq.0)
 }
 
 /// The time that an entry covers, if it belongs on the timeline.

@@ -6,6 +6,7 @@ use wire::chain::ChainHead;
 use wire::session::site::LedgerSummary;
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros, proto};
 
+use super::extent::ExtentBuilder;
 use super::{ArchiveError, Result};
 
 /// Who sends ledgers of a site to a vault: the site's own agent, or a host on which its standby ran.
@@ -108,6 +109,8 @@ pub struct LedgerRecord {
     /// Entries before this seq have times from before a clock adjustment. 0 if there was none.
     #[prost(uint64, tag = "40")]
     pub clock_set_seq: u64,
+    #[prost(message, required, tag = "50")]
+    pub extents: ExtentBuilder,
 }
 
 impl LedgerRecord {
@@ -145,6 +148,16 @@ impl LedgerRecord {
     /// Is it written by the site's own recorder? The site only sends those.
     pub fn is_by_site(&self) -> bool {
         !self.salvage && !self.standby && !self.restored
+    }
+
+    /// Was it recorded by a standby, wherever it is now?
+    pub fn is_by_standby(&self) -> bool {
+        (self.standby || self.restored) && !self.salvage
+    }
+
+    /// Do extents describe all of its entries?
+    pub(crate) fn has_extents(&self) -> bool {
+        self.extents.next_seq == self.next
     }
 
     /// Who sends it to the vault, if it isn't written there.

@@ -18,6 +18,7 @@ use super::change_group::{ChangeGroup, Staged};
 use super::deletion::Freed;
 use super::disk_number::{DiskNumber, FIRST};
 use super::disk_space::SpaceReservation;
+use super::extent_backfill::ExtentBackfill;
 use super::records::{LedgerRecord, LedgerSender};
 use super::{ArchiveError, ArchiveEvent, Inner, Result, full_disk, layout, place_files};
 
@@ -53,7 +54,10 @@ pub(super) fn start(inner: Arc<Inner>) -> Result<Writer> {
     let (jobs, mut waiting) = mpsc::channel::<Job>(QUEUE);
     let run = move || {
         let _guard = PoisonOnPanic(inner.clone());
-        while let Some(first) = waiting.blocking_recv() {
+        let mut backfill = ExtentBackfill::new(&inner);
+        loop {
+            while backfill.step(&inner, &mut waiting) && waiting.is_empty() && !waiting.is_closed() {}
+            let Some(first) = waiting.blocking_recv() else { break };
             let mut group = vec![first];
             while group.len() < GROUP
                 && let Ok(job) = waiting.try_recv()
@@ -206,6 +210,7 @@ impl ChangeGroup<'_> {
             ArchiveChange::End { ledger } => {
                 let mut record = self.known(&ledger)?;
                 record.ended = true;
+                record.extents.finish();
                 self.changed.insert(ledger, record);
                 Ok((ChangeOutcome::Stored, None))
             }
@@ -393,6 +398,9 @@ impl ChangeGroup<'_> {
         }
         let (seq, head) = (record.next(), record.head().after(entry.bytes()));
         self.inner.index.put_entry(&mut self.batch, site, ledger, seq, head, entry);
+        if let Some(extent) = record.extents.add(seq, entry) {
+            self.inner.index.put_extent(&mut self.batch, site, ledger, extent);
+        }
         record.next = seq.0 + 1;
         record.entry_bytes += entry.bytes().len() as u64;
         record.head = head.0.to_vec();
@@ -452,10 +460,12 @@ impl ChangeGroup<'_> {
         full_disk::write_rows(self.inner, &batch, waiting)?;
         failpoint::reached("commit/indexed");
         let mut ledgers = self.inner.write_ledgers();
+        let mut by_site = self.inner.ledgers_by_site();
         let mut sites = self.inner.sites();
         let mut usages = self.inner.usages();
         let mut changes = self.inner.changes();
         for (ledger, record) in &changed {
+            by_site.insert(ledger, record);
             sites.note(ledger, record);
             usages.change(ledgers.get(ledger), record);
             changes.note(ledger);
@@ -463,6 +473,7 @@ impl ChangeGroup<'_> {
         ledgers.extend(changed);
         for ledger in removed {
             if let Some(record) = ledgers.remove(&ledger) {
+                by_site.remove(&ledger, &record);
                 sites.remove(&ledger, &record);
                 usages.remove(&record);
                 changes.remove(&ledger);

@@ -1,5 +1,7 @@
 //! Collects from the archive what is needed to calculate a stream's timeline.
 
+mod condensed;
+mod overview;
 pub mod runs;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +18,7 @@ use crate::coverage::{
 use crate::store::{Archive, Result, StoredEntry};
 use crate::unfinished::UnfinishedSegments;
 
+pub use overview::{Overview, overview, recorded_periods};
 use runs::SiteRuns;
 
 #[derive(Clone, Debug)]
@@ -52,31 +55,10 @@ pub fn timeline(
     archive: &Archive,
     tails: &dyn UnfinishedSegments,
     (site, stream): (&SiteId, &StreamId),
-    range: (UnixMicros, UnixMicros),
-    present: RuntimeContext,
-) -> Result<Timeline> {
-    timeline_of((archive, &SiteRuns::of(archive, site)), tails, (site, stream), range, present)
-}
-
-/// Like [`timeline`], with runs that were already read.
-pub fn timeline_of(
-    (archive, runs): (&Archive, &SiteRuns<'_>),
-    tails: &dyn UnfinishedSegments,
-    (site, stream): (&SiteId, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
     present: RuntimeContext,
 ) -> Result<Timeline> {
-    let runs = runs.of_stream(stream, (from, to), present.configured, present.now)?;
-    let mut known = StreamHistory {
-        runs: runs.of_stream,
-        runs_without: runs.without,
-        current: present.current,
-        unrecorded: present.unrecorded,
-        viewpoint: present.viewpoint,
-        replicate: present.replicate,
-        now: present.now,
-        ..StreamHistory::default()
-    };
+    let mut known = empty_history(&SiteRuns::of(archive, site), stream, (from, to), present)?;
     // Unfinished segments first: a segment that is committed between the two queries is then in both
     // results, not in neither.
     let open = tails.tails(site, stream);
@@ -110,6 +92,26 @@ pub fn timeline_of(
     let conflicts = conflicts(&known, from, to);
     let frames_lost = frames_lost(&damage, &spans);
     Ok(Timeline { spans, hidden, conflicts, frames_lost, clock_offsets })
+}
+
+/// A history with the recorders' runs, but no entries yet.
+fn empty_history(
+    runs: &SiteRuns<'_>,
+    stream: &StreamId,
+    range: (UnixMicros, UnixMicros),
+    context: RuntimeContext,
+) -> Result<StreamHistory> {
+    let runs = runs.of_stream(stream, range, context.configured, context.now)?;
+    Ok(StreamHistory {
+        runs: runs.of_stream,
+        runs_without: runs.without,
+        current: context.current,
+        unrecorded: context.unrecorded,
+        viewpoint: context.viewpoint,
+        replicate: context.replicate,
+        now: context.now,
+        ..StreamHistory::default()
+    })
 }
 
 /// Times at which frames were lost, by segment.

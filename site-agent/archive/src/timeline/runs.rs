@@ -8,7 +8,7 @@ use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, Seq, SiteId, StreamId, UnixMicros, proto};
 
-use crate::coverage::{RecorderRun, RunEnd, SETTLES_AFTER};
+use crate::coverage::{RecorderRun, RunEnd, SETTLES_AFTER, TAKEOVER_WITHIN};
 use crate::store::{Archive, LedgerRecord, Result};
 
 /// How many entries to search backwards for the last segment or gap; there may be other events after it.
@@ -72,32 +72,9 @@ impl Ledger {
 
 impl<'a> SiteRuns<'a> {
     pub fn of(archive: &'a Archive, site: &SiteId) -> Self {
-        let ledger = |id: &LedgerId, record: &LedgerRecord| {
-            (record.site == site.as_str()).then(|| Ledger::of(id, record)).flatten()
-        };
-        Self::new(archive, archive.map_ledgers(ledger))
-    }
-
-    /// For all sites in the archive.
-    pub fn of_all(archive: &'a Archive) -> BTreeMap<SiteId, Self> {
-        let ledger =
-            |id: &LedgerId, record: &LedgerRecord| Some((record.site().ok()?, Ledger::of(id, record)?));
-        let mut sites: BTreeMap<SiteId, Vec<Ledger>> = BTreeMap::new();
-        for (site, ledger) in archive.map_ledgers(ledger) {
-            sites.entry(site).or_default().push(ledger);
-        }
-        sites.into_iter().map(|(site, ledgers)| (site, Self::new(archive, ledgers))).collect()
-    }
-
-    /// For a site without recordings.
-    pub fn empty(archive: &'a Archive) -> Self {
-        Self::new(archive, Vec::new())
-    }
-
-    fn new(archive: &'a Archive, all: Vec<Ledger>) -> Self {
         let mut own: BTreeMap<OriginId, OwnRun> = BTreeMap::new();
         let mut ledgers: BTreeMap<StreamId, Vec<Ledger>> = BTreeMap::new();
-        for ledger in all {
+        for ledger in archive.map_site_ledgers(site, Ledger::of) {
             if ledger.by_site {
                 let new = OwnRun { opened: ledger.opened, ended: ledger.ended };
                 let run = own.entry(ledger.id.origin).or_insert(new);
@@ -119,7 +96,8 @@ impl<'a> SiteRuns<'a> {
         now: UnixMicros,
     ) -> Result<RecorderRuns> {
         let mut ledgers: Vec<_> = self.ledgers.get(stream).into_iter().flatten().collect();
-        ledgers.retain(|ledger| ledger.opened < to);
+        // A takeover explains the time before it.
+        ledgers.retain(|ledger| ledger.opened < if ledger.by_site { to } else { to + TAKEOVER_WITHIN });
         let mut origins: BTreeSet<_> = ledgers.iter().map(|ledger| ledger.id.origin).collect();
         let (before, reaching): (Vec<_>, Vec<_>) =
             ledgers.into_iter().partition(|ledger| ledger.ended && ledger.last < from);

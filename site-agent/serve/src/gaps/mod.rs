@@ -21,13 +21,11 @@ use crate::background;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::Range;
 
-pub(crate) use collect::{SiteLedgers, Stretches, camera_states};
-
 use collect::collect;
 use report::Gaps;
 
 const RANGE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
-/// Limits the work per request to about ten seconds.
+/// Limits the work per request.
 const CAMERA_HOURS_MAX: u64 = 50_000;
 
 /// Which gaps to list.

@@ -22,8 +22,9 @@ pub(super) fn recordings(
     range: (UnixMicros, UnixMicros),
 ) -> archive::Result<Vec<Recording>> {
     let archive = &shared.served.archive;
-    let standbys = archive
-        .map_ledgers(|ledger, record| (record.standby && ledger.stream == *stream).then_some(ledger.origin));
+    let standbys = archive.map_site_ledgers(site, |ledger, record| {
+        (record.is_by_standby() && ledger.stream == *stream).then_some(ledger.origin)
+    });
     let mut recordings = Vec::new();
     for span in shared.timeline(site, stream, range)?.spans {
         let SpanKind::Recorded { ledger, segment: number, place, .. } = &span.what else { continue };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use archive::FootageFilter;
+use archive::timeline::recorded_periods;
 use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
 
 use crate::app::{ApiState, DaemonRole};
@@ -36,13 +36,8 @@ pub(super) fn explain(shared: &ApiState, site: &SiteId, streams: &[StreamId]) ->
 pub(super) fn last_picture(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> Option<UnixMicros> {
     let now = wire::clock::wall();
     let of_stream = |stream| {
-        let holes = shared.served.archive.times_without_footage(
-            site,
-            stream,
-            (now - SEARCHED, now),
-            FootageFilter::Held,
-        );
-        let committed = holes.ok()?.last().map(|(start, _)| *start).filter(|start| *start > now - SEARCHED);
+        let recorded = recorded_periods(&shared.served.archive, (site, stream), (now - SEARCHED, now));
+        let committed = recorded.ok()?.last().map(|(_, end)| *end);
         shared.served.tails.tails(site, stream).iter().map(|tail| tail.end).chain(committed).max()
     };
     streams.iter().filter_map(of_stream).max()

@@ -1,0 +1,140 @@
+//! Extents: consecutive entries of a ledger that say the same about adjoining times. A day of undisturbed
+//! recording is one extent, and so is a day without a camera, or a day of deletions.
+//!
+//! An extent describes only entries, which never change, and is written in the same batch as they are. Whether
+//! footage is here, damaged or deleted is looked up in the ledger's record when the extent is read. So there is
+//! nothing to invalidate. Pure.
+
+use std::mem::discriminant;
+use std::time::Duration;
+
+use wire::entry::Entry;
+use wire::proto::entry::Kind;
+use wire::proto::{self, GapCause};
+use wire::{Seq, UnixMicros};
+
+/// Extents stop growing at this length, so that queries know how far to look back.
+pub(super) const LENGTH_MAX: Duration = Duration::from_secs(24 * 3600);
+const DETAIL_CHARS_MAX: usize = 512;
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Extent {
+    /// Entries of other kinds may lie between the first and the last.
+    #[prost(uint64, tag = "1")]
+    pub(crate) first_seq: u64,
+    #[prost(uint64, tag = "2")]
+    pub(crate) last_seq: u64,
+    #[prost(int64, tag = "3")]
+    pub(crate) start_us: i64,
+    #[prost(int64, tag = "4")]
+    pub(crate) end_us: i64,
+    #[prost(oneof = "ExtentKind", tags = "5, 6, 7")]
+    pub(crate) kind: Option<ExtentKind>,
+}
+
+/// What the entries say, without their times.
+#[derive(Clone, PartialEq, prost::Oneof)]
+pub(crate) enum ExtentKind {
+    /// With the number of the first.
+    #[prost(uint64, tag = "5")]
+    Segments(u64),
+    #[prost(message, tag = "6")]
+    Gap(proto::Gap),
+    #[prost(message, tag = "7")]
+    Deletion(proto::Tombstone),
+}
+
+impl Extent {
+    /// `None` for events.
+    pub(super) fn of(seq: Seq, entry: &Entry) -> Option<Self> {
+        let (start_us, end_us, kind) = match entry.kind()? {
+            Kind::Gap(gap) => {
+                let detail = gap.detail.chars().take(DETAIL_CHARS_MAX).collect();
+                let reason = proto::Gap { start_us: 0, end_us: 0, cause: gap.cause, detail };
+                (gap.start_us, gap.end_us, ExtentKind::Gap(reason))
+            }
+            Kind::Tombstone(tombstone) => {
+                let deleted = proto::Tombstone { start_us: 0, end_us: 0, ..tombstone.clone() };
+                (tombstone.start_us, tombstone.end_us, ExtentKind::Deletion(deleted))
+            }
+            Kind::Segment(_) | Kind::Salvage(_) | Kind::Event(_) => {
+                let segment = entry.segment()?;
+                (segment.start_us, segment.end_us, ExtentKind::Segments(segment.number))
+            }
+        };
+        Some(Self { first_seq: seq.0, last_seq: seq.0, start_us, end_us, kind: Some(kind) })
+    }
+
+    pub(crate) fn start(&self) -> UnixMicros {
+        UnixMicros(self.start_us)
+    }
+
+    pub(crate) fn end(&self) -> UnixMicros {
+        UnixMicros(self.end_us)
+    }
+
+    /// Returns false, and changes nothing, if `next` doesn't continue this extent.
+    fn try_extend(&mut self, next: &Self) -> bool {
+        let adjoins =
+            self.start_us < self.end_us && self.end_us == next.start_us && next.start_us < next.end_us;
+        if !adjoins || next.end().since(self.start()) > LENGTH_MAX {
+            return false;
+        }
+        match (&mut self.kind, &next.kind) {
+            (Some(ExtentKind::Segments(_)), Some(ExtentKind::Segments(_))) => {}
+            // Each start is explained by what came just before it.
+            (Some(ExtentKind::Gap(gap)), Some(ExtentKind::Gap(next)))
+                if gap == next && gap.cause() != GapCause::Starting => {}
+            (Some(ExtentKind::Deletion(deleted)), Some(ExtentKind::Deletion(next)))
+                if deleted.ledger == next.ledger && deleted.cause == next.cause =>
+            {
+                match (deleted.seqs.as_mut_slice(), next.seqs.as_slice()) {
+                    ([seqs], [more]) if seqs.start < seqs.end && seqs.end == more.start => {
+                        seqs.end = seqs.end.max(more.end);
+                    }
+                    _ => return false,
+                }
+            }
+            _ => return false,
+        }
+        (self.last_seq, self.end_us) = (next.last_seq, next.end_us);
+        true
+    }
+}
+
+/// Turns the entries of a ledger into extents. Stored in the ledger's record.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct ExtentBuilder {
+    /// The first entry that it hasn't seen.
+    #[prost(uint64, tag = "1")]
+    pub(super) next_seq: u64,
+    /// The latest extent of each kind.
+    #[prost(message, repeated, tag = "2")]
+    growing: Vec<Extent>,
+}
+
+impl ExtentBuilder {
+    /// Returns the extent that is new or has grown. Ignores the entry unless it has seen all earlier ones.
+    pub(super) fn add(&mut self, seq: Seq, entry: &Entry) -> Option<&Extent> {
+        if seq.0 != self.next_seq {
+            return None;
+        }
+        self.next_seq += 1;
+        let new = Extent::of(seq, entry)?;
+        let kind = |extent: &Extent| extent.kind.as_ref().map(discriminant);
+        let Some(position) = self.growing.iter().position(|extent| kind(extent) == kind(&new)) else {
+            self.growing.push(new);
+            return self.growing.last();
+        };
+        let latest = &mut self.growing[position];
+        if !latest.try_extend(&new) {
+            *latest = new;
+        }
+        Some(latest)
+    }
+
+    /// Frees memory. If more entries follow, they begin new extents.
+    pub(super) fn finish(&mut self) {
+        self.growing = Vec::new();
+    }
+}

@@ -1,0 +1,60 @@
+//! The rows of [extents](crate::store::extent).
+
+use prost::Message;
+use rocksdb::ReadOptions;
+use wire::{LedgerId, OriginId, SiteId, StreamId, UnixMicros};
+
+use super::{Batch, Index, long_entries, ordered, time_prefix};
+use crate::store::extent::{Extent, LENGTH_MAX};
+use crate::store::{ArchiveError, Result, read_counts};
+
+/// Prefix in `meta`, followed by site, stream, magnitude, start, origin and first seq.
+const EXTENT: &[u8] = b"extent/";
+
+impl Index {
+    /// An extent that has grown replaces its earlier row.
+    pub(crate) fn put_extent(&self, batch: &mut Batch, site: &SiteId, ledger: &LedgerId, extent: &Extent) {
+        let magnitude = long_entries::magnitude(extent.start(), extent.end()).max(magnitude_min());
+        let mut key = time_key(site, &ledger.stream, magnitude, extent.start());
+        key.extend(ledger.origin.0);
+        key.extend(extent.first_seq.to_be_bytes());
+        batch.put("meta", key, extent.encode_to_vec());
+    }
+
+    /// The extents of a stream that overlap with `from..to`.
+    pub(crate) fn extents(
+        &self,
+        (site, stream): (&SiteId, &StreamId),
+        (from, to): (UnixMicros, UnixMicros),
+    ) -> Result<Vec<(OriginId, Extent)>> {
+        let mut options = ReadOptions::default();
+        options.set_iterate_upper_bound(time_key(site, stream, u8::MAX, to));
+        let mut rows = self.db.raw_iterator_cf_opt(self.family("meta"), options);
+        let mut found = Vec::new();
+        for (magnitude, earliest) in long_entries::reaching(from).skip(magnitude_min().into()) {
+            let end = time_key(site, stream, magnitude, to);
+            rows.seek(time_key(site, stream, magnitude, earliest));
+            while let Some((key, value)) = rows.item().filter(|(key, _)| *key < end.as_slice()) {
+                read_counts::row_read();
+                let origin = key.get(end.len()..end.len() + 16).and_then(|id| OriginId::from_bytes(id).ok());
+                let damaged = || ArchiveError::Damaged("an extent".into(), format!("key {key:02x?}"));
+                let (origin, extent) = origin.zip(Extent::decode(value).ok()).ok_or_else(damaged)?;
+                if extent.end() > from {
+                    found.push((origin, extent));
+                }
+                rows.next();
+            }
+            rows.status().map_err(|source| self.error(source))?;
+        }
+        Ok(found)
+    }
+}
+
+/// That of a fully grown extent, so that growing never changes a key.
+fn magnitude_min() -> u8 {
+    long_entries::magnitude(UnixMicros(0), UnixMicros(0) + LENGTH_MAX)
+}
+
+fn time_key(site: &SiteId, stream: &StreamId, magnitude: u8, at: UnixMicros) -> Vec<u8> {
+    [EXTENT, &time_prefix(0, site, stream), &[magnitude], &ordered(at)].concat()
+}

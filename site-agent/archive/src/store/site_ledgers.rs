@@ -1,0 +1,47 @@
+//! Finds the ledgers of one site without going through those of all others.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{MutexGuard, PoisonError};
+
+use wire::{LedgerId, SiteId};
+
+use super::records::LedgerRecord;
+use super::{Archive, Inner, read_counts};
+
+#[derive(Default)]
+pub(super) struct LedgersBySite(BTreeMap<String, BTreeSet<LedgerId>>);
+
+impl LedgersBySite {
+    pub(super) fn insert(&mut self, ledger: &LedgerId, record: &LedgerRecord) {
+        self.0.entry(record.site.clone()).or_default().insert(ledger.clone());
+    }
+
+    pub(super) fn remove(&mut self, ledger: &LedgerId, record: &LedgerRecord) {
+        if let Some(ledgers) = self.0.get_mut(&record.site) {
+            ledgers.remove(ledger);
+        }
+    }
+}
+
+impl Archive {
+    /// Like [`Archive::map_ledgers`], for one site.
+    pub fn map_site_ledgers<T>(
+        &self,
+        site: &SiteId,
+        take: impl Fn(&LedgerId, &LedgerRecord) -> Option<T>,
+    ) -> Vec<T> {
+        // In the same order as in the writer.
+        let (records, by_site) = (self.inner.read_ledgers(), self.inner.ledgers_by_site());
+        let ledgers = by_site.0.get(site.as_str()).into_iter().flatten();
+        let of_site = |ledger| records.get(ledger).filter(|record| record.site == site.as_str());
+        let taken: Vec<T> = ledgers.filter_map(|ledger| take(ledger, of_site(ledger)?)).collect();
+        read_counts::records_copied(taken.len());
+        taken
+    }
+}
+
+impl Inner {
+    pub(super) fn ledgers_by_site(&self) -> MutexGuard<'_, LedgersBySite> {
+        self.ledgers_by_site.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

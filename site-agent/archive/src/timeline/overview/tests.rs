@@ -1,0 +1,293 @@
+use bytes::Bytes;
+use proptest::prelude::*;
+use wire::entry::Entry;
+use wire::proto::entry::Kind;
+use wire::proto::{self, GapCause, RecalledKind};
+use wire::{ReplicationMode, Seq};
+
+use super::*;
+use crate::coverage::{CoverageState, TimelineLocation};
+use crate::fixtures::{append, gap, ledger, open_ledger, site, store_unchecked};
+use crate::store::{ArchiveChange, RestoredLedger, read_counts};
+use crate::timeline::timeline;
+use crate::unfinished::NoUnfinishedSegments;
+
+const S: i64 = 1_000_000;
+const DAY_S: i64 = 24 * 3600;
+
+fn segment(number: u64, start_s: i64, end_s: i64) -> Kind {
+    let hash = Bytes::from_static(&[0; 32]);
+    Kind::Segment(proto::Segment {
+        number,
+        start_us: start_s * S,
+        end_us: end_s * S,
+        hash: hash.clone(),
+        header_hash: hash,
+        fragments: vec![proto::Fragment::default()],
+        ..Default::default()
+    })
+}
+
+fn minute(number: u64) -> Kind {
+    segment(number, 60 * number.cast_signed(), 60 * (number.cast_signed() + 1))
+}
+
+fn entry(kind: Kind) -> Entry {
+    Entry::new(UnixMicros(1), kind)
+}
+
+fn period(from_s: i64, to_s: i64) -> Period {
+    (UnixMicros(from_s * S), UnixMicros(to_s * S))
+}
+
+fn at_site() -> RuntimeContext {
+    RuntimeContext { now: UnixMicros(1000 * DAY_S * S), ..RuntimeContext::default() }
+}
+
+fn overview_of(archive: &Archive, range: Period, context: RuntimeContext) -> Overview {
+    let runs = SiteRuns::of(archive, &site());
+    overview((archive, &runs), &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, context).unwrap()
+}
+
+fn states(spans: &[SummarySpan]) -> Vec<(Period, CoverageState, Option<GapCause>)> {
+    spans.iter().map(|span| ((span.start, span.end), span.state, span.cause)).collect()
+}
+
+fn assert_matches_timeline(archive: &Archive, range: Period) {
+    let at_hub =
+        RuntimeContext { viewpoint: TimelineLocation::Vault { late: Some("away".into()) }, ..at_site() };
+    let on_demand = RuntimeContext { replicate: ReplicationMode::OnDemand, ..at_hub.clone() };
+    for context in [at_site(), at_hub, on_demand] {
+        let plain =
+            timeline(archive, &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, context.clone());
+        assert_eq!(
+            states(&overview_of(archive, range, context).spans),
+            states(&summary(&plain.unwrap().spans))
+        );
+    }
+}
+
+fn rows_read(archive: &Archive, range: Period) -> usize {
+    read_counts::measure(|| overview_of(archive, range, at_site())).1.rows
+}
+
+#[derive(Clone, Debug)]
+enum Step {
+    Segment {
+        length_s: i64,
+        with_footage: bool,
+    },
+    Gap(i64, GapCause),
+    Event,
+    ClockStep(i64),
+    /// Deletes held entries one by one: how many to skip, and how many to delete.
+    Delete(usize, usize, GapCause),
+    Damage(u64),
+    DiskAway(u64),
+    DiskBack,
+    Acknowledge(u64),
+    Restart,
+    /// Appends a segment as a version without extents does.
+    EarlierVersion,
+}
+
+fn steps() -> impl Strategy<Value = Step> {
+    use GapCause::{CameraDown, Corrupt, DiskFull, Expired, Starting, Stopped};
+    let length_s =
+        || prop::sample::select(vec![0, 7, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 40_000, 150_000]);
+    let gap_cause = prop::sample::select(vec![CameraDown, CameraDown, DiskFull, Starting, Stopped]);
+    let deletion_cause = prop::sample::select(vec![Expired, Expired, Corrupt, DiskFull]);
+    prop_oneof![
+        80 => (length_s(), prop::bool::weighted(0.8))
+            .prop_map(|(length_s, with_footage)| Step::Segment { length_s, with_footage }),
+        25 => (length_s(), gap_cause).prop_map(|(length_s, cause)| Step::Gap(length_s, cause)),
+        10 => Just(Step::Event),
+        5 => (-40..40i64).prop_map(Step::ClockStep),
+        10 => (0..4usize, 1..5usize, deletion_cause).prop_map(|(skip, n, cause)| Step::Delete(skip, n, cause)),
+        6 => (0..25u64).prop_map(Step::Damage),
+        4 => (0..25u64).prop_map(Step::DiskAway),
+        2 => Just(Step::DiskBack),
+        4 => (0..25u64).prop_map(Step::Acknowledge),
+        1 => Just(Step::Restart),
+        1 => Just(Step::EarlierVersion),
+    ]
+}
+
+/// `clock_s` is the time that the run has reached.
+fn play(archive: Archive, run: u8, clock_s: &mut i64, step: Step) -> Archive {
+    let (ledger, at, start_s) = (ledger(run), UnixMicros(1), *clock_s);
+    let record = archive.ledger(&ledger).unwrap();
+    let submit = |change| _ = archive.submit_blocking(change).unwrap();
+    let write = |kind| _ = append(&archive, &ledger, kind, None).unwrap();
+    match step {
+        Step::Segment { length_s, with_footage } => {
+            *clock_s += length_s;
+            let kind = segment(record.next, start_s, *clock_s);
+            if with_footage || record.standby {
+                write(kind);
+            } else {
+                let (first, entries) = (record.next(), vec![entry(kind)]);
+                submit(ArchiveChange::Entries { site: site(), ledger, first, entries });
+            }
+        }
+        Step::Gap(length_s, cause) => {
+            *clock_s += length_s;
+            let (start_us, end_us) = (start_s * S, *clock_s * S);
+            write(Kind::Gap(proto::Gap { start_us, end_us, cause: cause.into(), detail: String::new() }));
+        }
+        Step::Event => write(Kind::Event(proto::Event { at_us: start_s * S, ..Default::default() })),
+        Step::ClockStep(by_s) => *clock_s = (start_s + by_s).max(0),
+        Step::Delete(skip, count, cause) => {
+            for seq in record.held().values().skip(skip).take(count) {
+                let (ledger, of, seqs) = (ledger.clone(), ledger.clone(), RangeSet::from(seq..seq + 1));
+                submit(ArchiveChange::Free { ledger, at, of, seqs, cause });
+            }
+        }
+        Step::Damage(seq) => submit(ArchiveChange::Damaged { ledger, seq: Seq(seq) }),
+        Step::DiskAway(seq) => submit(ArchiveChange::Away { ledger, seqs: RangeSet::from(seq..seq + 3) }),
+        Step::DiskBack => submit(ArchiveChange::Back { ledger, whole: record.away(), not: RangeSet::new() }),
+        Step::Acknowledge(seq) => submit(ArchiveChange::Acked { ledger, seqs: (0..seq).into(), all: true }),
+        Step::Restart | Step::EarlierVersion => {
+            let dir = archive.dir().to_owned();
+            drop(archive);
+            if matches!(step, Step::EarlierVersion) {
+                *clock_s += 10;
+                store_unchecked(&dir, &ledger, [entry(segment(record.next, start_s, *clock_s))]);
+            }
+            return Archive::open(&dir).unwrap();
+        }
+    }
+    archive
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+
+    #[test]
+    fn the_overview_agrees_with_the_timeline(steps in prop::collection::vec((1..=3u8, steps()), 1..100)) {
+        let dir = tempfile::tempdir().unwrap();
+        let mut archive = Archive::open(dir.path()).unwrap();
+        open_ledger(&archive, &ledger(1));
+        open_ledger(&archive, &ledger(2));
+        let standby = ArchiveChange::OpenStandby { ledger: ledger(3), site: site(), opened: UnixMicros(0) };
+        archive.submit_blocking(standby).unwrap();
+        let mut clocks_s = [0, 0, 33, 55];
+        for (run, step) in steps {
+            let clock_s = &mut clocks_s[usize::from(run)];
+            archive = play(archive, run, clock_s, step);
+            assert_matches_timeline(&archive, period(*clock_s - 45, *clock_s + 15));
+        }
+        archive.submit_blocking(ArchiveChange::End { ledger: ledger(2) }).unwrap();
+        assert_matches_timeline(&archive, period(-5, clocks_s.into_iter().max().unwrap() + 5));
+    }
+}
+
+#[test]
+fn days_of_footage_deletions_and_outage_take_a_few_rows() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = Archive::open(dir.path()).unwrap();
+    open_ledger(&archive, &ledger(1));
+    let (at, cause) = (UnixMicros(1), GapCause::Expired);
+    let write = |kind| ArchiveChange::Append { ledger: ledger(1), at, kind, file: None };
+    let delete = |seq| ArchiveChange::Free {
+        ledger: ledger(1),
+        at,
+        of: ledger(1),
+        seqs: (seq..seq + 1).into(),
+        cause,
+    };
+    let outage = (3000..5000).map(|minute| gap(minute * 60 * S, (minute + 1) * 60 * S));
+    for changes in [
+        (0..3000).map(minute).map(write).collect(),
+        (0..2000).map(delete).collect(),
+        outage.map(write).collect(),
+    ] {
+        assert!(archive.submit_all_blocking(changes).iter().all(Result::is_ok));
+    }
+    let range = period(0, 5000 * 60);
+    assert_matches_timeline(&archive, range);
+    assert!(rows_read(&archive, range) < 20, "{}", rows_read(&archive, range));
+    let recorded = recorded_periods(&archive, (&site(), &ledger(1).stream), range).unwrap();
+    assert_eq!(recorded, [period(2000 * 60, 3000 * 60)]);
+}
+
+#[test]
+fn an_archive_without_extents_gets_them_while_it_records() {
+    let dir = tempfile::tempdir().unwrap();
+    open_ledger(&Archive::open(dir.path()).unwrap(), &ledger(1));
+    store_unchecked(dir.path(), &ledger(1), (0..5000).map(minute).map(entry));
+    let (archive, range) = (Archive::open(dir.path()).unwrap(), period(0, 4 * DAY_S));
+    assert_eq!(overview_of(&archive, range, at_site()).spans[0].end, UnixMicros(5000 * 60 * S));
+    // At least one step comes before each commit.
+    for number in 5000..5004 {
+        append(&archive, &ledger(1), minute(number), None).unwrap();
+    }
+    assert!(rows_read(&archive, range) < 20);
+    assert_matches_timeline(&archive, range);
+}
+
+#[test]
+fn restored_footage_of_a_standby_is_not_the_sites_own() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = Archive::open(dir.path()).unwrap();
+    open_ledger(&archive, &ledger(1));
+    for kind in [segment(0, 0, 10), gap(10 * S, 30 * S), segment(1, 30, 40)] {
+        append(&archive, &ledger(1), kind, None).unwrap();
+    }
+    let about = RestoredLedger { site: site(), opened: UnixMicros(12 * S), by: RecalledKind::Standby };
+    let (entries, acked) = (vec![entry(segment(0, 12, 35))], RangeSet::from(0..1));
+    let restored = ArchiveChange::Restored { ledger: ledger(2), about, first: Seq(0), entries, acked };
+    archive.submit_blocking(restored).unwrap();
+    let file = dir.path().join("restored");
+    std::fs::write(&file, []).unwrap();
+    archive.submit_blocking(ArchiveChange::Bytes { ledger: ledger(2), seq: Seq(0), file }).unwrap();
+    assert_eq!(overview_of(&archive, period(0, 40), at_site()).standby, [period(12, 30)]);
+}
+
+#[test]
+fn the_time_before_a_takeover_is_a_gap_unless_the_site_was_unreachable_for_long() {
+    let gap_of_host = (CoverageState::Gap, Some(GapCause::HostDown));
+    let unknown = (CoverageState::Pending, None);
+    for (takeover_s, late, expected) in
+        [(13, Some("away"), gap_of_host), (13, None, unknown), (900, Some("away"), unknown)]
+    {
+        let dir = tempfile::tempdir().unwrap();
+        let archive = Archive::open(dir.path()).unwrap();
+        open_ledger(&archive, &ledger(1));
+        append(&archive, &ledger(1), segment(0, 0, 10), None).unwrap();
+        let opened = UnixMicros(takeover_s * S);
+        archive
+            .submit_blocking(ArchiveChange::OpenStandby { ledger: ledger(2), site: site(), opened })
+            .unwrap();
+        append(&archive, &ledger(2), segment(0, takeover_s + 1, takeover_s + 9), None).unwrap();
+        for range in [period(10, takeover_s + 1), period(11, 12)] {
+            let viewpoint = TimelineLocation::Vault { late: late.map(str::to_owned) };
+            let spans = overview_of(&archive, range, RuntimeContext { viewpoint, ..at_site() }).spans;
+            assert_eq!(states(&spans), [(range, expected.0, expected.1)]);
+        }
+    }
+}
+
+#[test]
+fn a_gap_is_found_however_long_ago_it_began() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = Archive::open(dir.path()).unwrap();
+    open_ledger(&archive, &ledger(1));
+    let begins = 1_700_000_000;
+    let lengths = [3600, 3 * 3600, DAY_S, 21 * DAY_S, 400 * DAY_S, 20 * 365 * DAY_S];
+    for length in lengths {
+        append(&archive, &ledger(1), gap((begins - length) * S, begins * S), None).unwrap();
+    }
+    let found = |at_s: i64| {
+        let range = (UnixMicros(at_s * S), UnixMicros(at_s * S + 1));
+        let found = archive.query(&site(), &ledger(1).stream, range.0, range.1).unwrap();
+        assert!(found.is_sorted_by_key(|one| one.start));
+        assert_eq!(archive.extents((&site(), &ledger(1).stream), range).unwrap().len(), found.len());
+        found.len()
+    };
+    assert_eq!((found(begins - 1), found(begins)), (lengths.len(), 0));
+    for (index, length) in lengths.into_iter().enumerate() {
+        assert_eq!(found(begins - length), lengths.len() - index, "{length} s before the end");
+        assert_eq!(found(begins - length - 1), lengths.len() - index - 1, "before it began");
+    }
+}
