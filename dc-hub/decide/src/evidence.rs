@@ -20,6 +20,9 @@ pub struct CameraProbeResults {
     pub site: SiteId,
     pub host: HostId,
     pub path: PathId,
+    /// Whether the probes went through a gateway. `path` is then the gateway's line.
+    #[serde(default)]
+    pub through_gateway: bool,
     /// For how long before the last answer the path had worked without interruption: some camera answered
     /// every probe. `None` while no camera answers.
     #[serde(rename = "unbroken")]

@@ -142,6 +142,7 @@ pub(crate) fn answers(n: u64, host: HostId) -> CameraProbeResults {
         site: site(n),
         host,
         path: wan(),
+        through_gateway: false,
         path_up_for: Some(secs(3_600)),
         age: Duration::ZERO,
         cameras: cameras.into(),

@@ -24,6 +24,7 @@ pub mod quorum;
 pub mod recording;
 pub mod standby;
 pub mod time;
+pub mod witness;
 
 pub use epoch::{Epoch, Term, VoteRound};
 pub use ids::{CameraId, HostId, NodeId, PathId, SiteId};

@@ -23,6 +23,7 @@ impl World {
             | Event::EpochAnnounced { place: ix, incarnation, .. }
             | Event::Connected { place: ix, incarnation, .. } => Some((place(ix), Some(*incarnation))),
             Event::ProbeDone { hub, incarnation, .. }
+            | Event::Challenge { hub, incarnation, .. }
             | Event::Step { hub, incarnation, .. }
             | Event::Wake { hub, incarnation }
             | Event::Apply { hub, incarnation, .. } => Some((self.hub_node(*hub), Some(*incarnation))),
@@ -30,6 +31,8 @@ impl World {
             | Event::AnswersArrive { hub, .. }
             | Event::Hint { to: hub, .. }
             | Event::Gossip { to: hub, .. }
+            | Event::GatewayBeatArrives { hub, .. }
+            | Event::ProofArrives { hub, .. }
             | Event::Depose { hub, .. }
             | Event::QuorumLost { hub } => Some((self.hub_node(*hub), None)),
             Event::Effect { node, incarnation, .. } => Some((*node, Some(*incarnation))),
@@ -57,6 +60,8 @@ impl World {
             | Event::EffectArrives { .. }
             | Event::CamerasGiveUp { .. }
             | Event::Status
+            | Event::GatewayBeat(_)
+            | Event::ChallengeArrives { .. }
             | Event::TakeoverDue { .. } => None,
         }
     }
@@ -116,6 +121,11 @@ impl World {
             }
             Event::ProbeDone { hub, site, reached, .. } => self.probe_done(hub, site, reached),
             Event::AnswersArrive { hub, answers } => self.answers_arrive(hub, &answers),
+            Event::GatewayBeat(site) => self.gateway_beats(site),
+            Event::GatewayBeatArrives { hub, site } => self.gateway_beat_arrives(hub, site),
+            Event::Challenge { hub, site, .. } => self.challenge(hub, site),
+            Event::ChallengeArrives { hub, site, nonce } => self.challenge_arrives(hub, site, nonce),
+            Event::ProofArrives { hub, site, nonce } => self.proof_arrives(hub, site, nonce),
             Event::Step { hub, site, .. } => self.next_camera(hub, site),
             Event::Wake { hub, .. } => self.woken(hub),
             Event::Hint { to, from, hint } => {

@@ -69,7 +69,7 @@ pub enum Event {
     ToSite { conn: ConnIx },
     /// One end of a connection checks its idle timeout.
     Idle { conn: ConnIx, end: End },
-    /// The vault's tail journal has synced.
+    /// The vault's segment journal has synced.
     Journal { vault: VaultIx, incarnation: u32 },
     /// The vault's index has synced.
     Index { vault: VaultIx, incarnation: u32 },
@@ -85,6 +85,16 @@ pub enum Event {
     ProbeDone { hub: HubIx, incarnation: u32, site: SiteIx, reached: bool },
     /// A probe report arrives at a hub node.
     AnswersArrive { hub: HubIx, answers: Arc<CameraProbeResults> },
+    /// A gateway sends its own heartbeat.
+    GatewayBeat(SiteIx),
+    /// It arrives at a hub node.
+    GatewayBeatArrives { hub: HubIx, site: SiteIx },
+    /// A hub node may challenge a recorder through its gateway.
+    Challenge { hub: HubIx, incarnation: u32, site: SiteIx },
+    /// A hub node's challenge arrives at a gateway.
+    ChallengeArrives { hub: HubIx, site: SiteIx, nonce: u64 },
+    /// The recorder's signature of a nonce arrives at a hub node.
+    ProofArrives { hub: HubIx, site: SiteIx, nonce: u64 },
     /// A runner may take its next step.
     Step { hub: HubIx, incarnation: u32, site: SiteIx },
     /// A hub node's timer fires.

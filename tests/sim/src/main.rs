@@ -28,6 +28,9 @@ struct Arguments {
     /// Simulate ten minutes of operational faults per seed, and check the reported camera status.
     #[arg(long, conflicts_with = "flapping")]
     status: bool,
+    /// Simulate ten minutes per seed of sites behind gateways that lie, die and come back.
+    #[arg(long, conflicts_with_all = ["flapping", "status"])]
+    gateways: bool,
     /// Disable one rule. The run is then expected to fail.
     #[arg(long)]
     mutant: Option<Mutant>,
@@ -47,6 +50,7 @@ impl Arguments {
         match (self.flapping, self.status) {
             (true, _) => run::Suite::Flapping,
             (_, true) => run::Suite::Status,
+            _ if self.gateways => run::Suite::Gateways,
             _ => self.mutant.map_or(run::Suite::Everything, Mutant::suite),
         }
     }

@@ -33,11 +33,15 @@ pub enum Mutant {
     OriginReuse,
     /// Hub nodes refresh the camera status only once a minute.
     StaleStatus,
+    /// A proof counts whatever its nonce.
+    AnyNonce,
+    /// Proofs through gateways are ignored.
+    NoWitness,
 }
 
 impl Mutant {
     /// All mutants, with their command-line names.
-    pub const ALL: [(&'static str, Self); 10] = [
+    pub const ALL: [(&'static str, Self); 12] = [
         ("epoch-check", Self::EpochCheck),
         ("majority", Self::Majority),
         ("ack-before-sync", Self::AckBeforeSync),
@@ -48,6 +52,8 @@ impl Mutant {
         ("proposer-counts", Self::ProposerCounts),
         ("origin-reuse", Self::OriginReuse),
         ("stale-status", Self::StaleStatus),
+        ("any-nonce", Self::AnyNonce),
+        ("no-witness", Self::NoWitness),
     ];
 
     /// The commit order of recorders' archives: [`COMMIT_ORDER`], unless the mutant changes it.
@@ -82,13 +88,19 @@ impl Mutant {
             | Self::IndexBeforeFile
             | Self::Ranges
             | Self::OriginReuse
+            | Self::AnyNonce
+            | Self::NoWitness
             | Self::StaleStatus => None,
         }
     }
 
     /// The suite that must detect this mutant.
     pub fn suite(self) -> Suite {
-        if self == Self::StaleStatus { Suite::Status } else { Suite::Everything }
+        match self {
+            Self::StaleStatus => Suite::Status,
+            Self::AnyNonce | Self::NoWitness => Suite::Gateways,
+            _ => Suite::Everything,
+        }
     }
 }
 

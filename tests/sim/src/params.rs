@@ -8,6 +8,17 @@ use crate::chance::Chance;
 use crate::place::stream_name;
 use crate::time::{ms, secs};
 
+/// How a gateway is connected to the hub.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GatewayLine {
+    /// Over the recorder's line.
+    Shared,
+    /// Over a line of its own.
+    Own,
+    /// Over a line of its own, but it names the recorder's.
+    OwnUndeclared,
+}
+
 #[derive(Clone, Debug)]
 pub struct Params {
     pub seed: u64,
@@ -59,6 +70,10 @@ pub struct Params {
     pub clean_beats: bool,
     /// Whether to check that no site is activated twice within `stable_min`. Requires that standbys don't fail.
     pub backoff_holds: bool,
+    /// If set, hub nodes reach cameras only through a gateway at each site.
+    pub gateways: Option<GatewayLine>,
+    /// Whether to check that no running recorder is taken over. Requires a hub without faults.
+    pub isolation_holds: bool,
     pub settings: decide::quorum::QuorumSettings,
     pub runner: decide::standby::StandbyRunnerSettings,
     /// Replication mode by camera index. Cameras beyond the end replicate live.
@@ -108,6 +123,8 @@ impl Params {
             stable_min: chance.span(secs(5), secs(30)),
             clean_beats: true,
             backoff_holds: false,
+            gateways: None,
+            isolation_holds: false,
             settings: decide::quorum::QuorumSettings { hand_over_again: secs(120), ..Default::default() },
             runner: decide::standby::StandbyRunnerSettings::default(),
             replicate: replicate(seed),
@@ -174,6 +191,18 @@ impl Params {
             fault_every: *chance.pick(&[secs(10), secs(25), secs(60)]),
             ..Self::of(seed)
         }
+    }
+
+    /// Parameters for the gateway suite. In one run of three, all other kinds of faults happen as well.
+    pub fn gateways(seed: u64) -> Self {
+        use GatewayLine::{Own, OwnUndeclared, Shared};
+        let mut chance = Chance::of(seed, "gateways");
+        let gateways = Some(*chance.pick(&[Shared, Own, Own, OwnUndeclared]));
+        let base = match chance.permille(333) {
+            true => Self::of(seed),
+            false => Self { isolation_holds: true, status_asked: false, ..Self::status(seed) },
+        };
+        Self { gateways, faulty: secs(600), ..base }
     }
 
     /// The length of the whole run.

@@ -45,6 +45,8 @@ pub enum Suite {
     Flapping,
     /// Operational faults, with camera status checks.
     Status,
+    /// Gateways that lie, die and come back.
+    Gateways,
 }
 
 impl Suite {
@@ -54,6 +56,7 @@ impl Suite {
             Self::Everything => "",
             Self::Flapping => " --flapping",
             Self::Status => " --status",
+            Self::Gateways => " --gateways",
         }
     }
 }
@@ -69,6 +72,11 @@ pub fn one(suite: Suite, seed: u64, mutant: Option<Mutant>, trace: bool) -> Outc
         Suite::Flapping => {
             let params = Params::flapping(seed);
             let plan = plan::flapping(&params);
+            (params, plan)
+        }
+        Suite::Gateways => {
+            let params = Params::gateways(seed);
+            let plan = plan::gateways(&params);
             (params, plan)
         }
         Suite::Status => {

@@ -151,6 +151,7 @@ impl World {
             self.watched.activations += 1;
             self.watched.left_home.insert(site.clone(), now);
             self.check_activation(site);
+            self.check_isolation(self.names.site(site));
         }
     }
 }

@@ -8,6 +8,7 @@ use decide::{MutantSwitch, NodeId};
 use wire::VaultId;
 
 use crate::chance::Chance;
+use crate::control::gateway::Gateway;
 use crate::control::log::{ControlLog, Entry};
 use crate::control::node::HubNode;
 use crate::control::{HubIx, Names, setup};
@@ -36,6 +37,8 @@ pub struct World {
     pub sites: Vec<Site>,
     /// The sites' own recorders, followed by standbys.
     pub places: Vec<Place>,
+    /// By site. Used only if [`Params::gateways`] is set.
+    pub gateways: Vec<Gateway>,
     /// A vault for each site.
     pub vaults: Vec<Vault>,
     /// The fault schedule.
@@ -135,6 +138,7 @@ impl World {
             runners: Vec::new(),
             probers: Vec::new(),
             probing: Vec::new(),
+            challengers: Vec::new(),
         };
         let hubs = (0..params.hubs).map(hub).collect();
         let fences = (0..params.sites).map(|_| EpochFence::with_rules(rules)).collect();
@@ -145,6 +149,7 @@ impl World {
             ..Watched::default()
         };
         let mut world = Self {
+            gateways: vec![Gateway::default(); params.sites],
             stage,
             sites,
             places,
@@ -164,6 +169,9 @@ impl World {
         let params = world.stage.params.clone();
         world.stage.log(|| format!("{params:?}"));
         world.begin_log();
+        if params.gateways.is_some() {
+            world.site_ixs().for_each(|site| world.gateway_beats(site));
+        }
         for node in 0..machines {
             world.stage.nodes[node].up = false;
             world.start_process(NodeIx::at(node));

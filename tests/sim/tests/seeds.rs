@@ -35,6 +35,13 @@ fn flapping_links_activate_nothing() {
     play(Suite::Flapping, 0, 12);
 }
 
+#[test]
+fn gateways_that_lie_die_and_come_back_break_nothing() {
+    let summary = play(Suite::Gateways, 0, 40);
+    assert!(summary.takeovers.len() >= 30, "only {} takeovers were timed", summary.takeovers.len());
+    assert_eq!(summary.slow_takeovers(), None);
+}
+
 /// A camera's reported status is never wrong for more than 10 s.
 #[test]
 fn camera_status_is_accurate_under_faults() {

@@ -5,12 +5,14 @@
 //! silence depends on what is known about the network path. If the site's cameras have answered without
 //! interruption over the path of the last heartbeat, a few seconds are enough. After an interruption of that
 //! path, the recorder gets time to reconnect. Without any answers of cameras the timeout is longest.
+//! A proof through a gateway (see [`witness`](crate::witness)) ends a silence like a heartbeat does.
 //!
 //! It must not know about rounds, epochs or other voters.
 
 pub mod correlated;
 pub mod fitness;
 pub mod gaps;
+mod gateway_lines;
 mod path;
 mod progress;
 mod silence;
@@ -31,6 +33,7 @@ use crate::heartbeat::Heartbeat;
 use crate::ids::{CameraId, PathId};
 use crate::time::BootInstant;
 use gaps::GapHistogram;
+use gateway_lines::GatewayLines;
 use progress::CameraProgress;
 
 /// Ended runs that are remembered, so that their late heartbeats are ignored.
@@ -50,6 +53,7 @@ pub struct FailureDetector {
     pending: Option<(BootInstant, BootInstant)>,
     path: Option<PathView>,
     cameras: Vec<CameraProgress>,
+    gateways: GatewayLines,
 }
 
 #[derive(Clone, Debug)]
@@ -95,6 +99,7 @@ impl FailureDetector {
             pending: None,
             path: None,
             cameras: Vec::new(),
+            gateways: GatewayLines::default(),
         }
     }
 
@@ -137,6 +142,31 @@ impl FailureDetector {
             self.pending = None;
         }
         self.path = Some(view);
+    }
+
+    /// A gateway of the site was heard on its line.
+    pub fn handle_gateway_heartbeat(&mut self, now: BootInstant, line: &PathId) {
+        self.gateways.handle_heartbeat(now, line);
+    }
+
+    /// The recorder has signed the nonce that this voter sent through a gateway at `challenged`.
+    pub fn handle_proof(&mut self, line: &PathId, challenged: BootInstant) {
+        self.gateways.handle_proof(line, challenged);
+    }
+
+    /// Whether a recent proof shows that the recorder is running.
+    pub fn has_fresh_proof(&self, now: BootInstant, timers: &DetectorTimers) -> bool {
+        self.gateways.last_proof().is_some_and(|at| now.since(at) <= timers.heartbeat_fresh)
+    }
+
+    /// The time of the last heartbeat or proof.
+    pub fn last_sign_of_life(&self) -> Option<BootInstant> {
+        self.last_heartbeat().max(self.gateways.last_proof())
+    }
+
+    /// Since when no heartbeat has arrived, whatever gateways relay.
+    pub fn without_heartbeat_since(&self) -> BootInstant {
+        self.last_heartbeat().map_or(self.watching_since, |at| at.max(self.watching_since))
     }
 
     /// Silence before `now` doesn't count: this voter itself had a problem.
@@ -232,7 +262,7 @@ impl FailureDetector {
     }
 
     fn silent_since(&self) -> BootInstant {
-        self.last_heartbeat().map_or(self.watching_since, |at| at.max(self.watching_since))
+        self.last_sign_of_life().map_or(self.watching_since, |at| at.max(self.watching_since))
     }
 
     /// Records the gap that ends now. A long one counts only if the path was up meanwhile, which the next

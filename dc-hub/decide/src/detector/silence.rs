@@ -22,8 +22,8 @@ pub struct ObservedSilence {
 /// What supports the conclusion that a silent recorder has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SilenceEvidence {
-    /// Cameras have answered without interruption over the path of the last heartbeat: the short timeout
-    /// applies.
+    /// Cameras have answered without interruption over the path of the last heartbeat, or through a gateway
+    /// that had been relaying proofs: the short timeout applies.
     #[serde(rename = "Unbroken")]
     PathUnbroken {
         /// The 99.9th percentile of the gaps between heartbeats. The timeout is three times this, within
@@ -59,10 +59,17 @@ pub(super) fn observe(
     };
     let Some(begun) = view.up_since() else { return alone };
     let since = detector.silent_since();
-    if detector.arrived_over(&view.answers.path)
-        && begun <= since
-        && view.observed_until() >= since + timers.path_proof(short)
-    {
+    let (path, through_gateway) = (&view.answers.path, view.answers.through_gateway);
+    let until = since + timers.path_proof(short);
+    // Answers through a gateway say nothing about a line on which this voter doesn't hear the gateway itself.
+    let was_up_from = |from| {
+        view.was_up(from, until) && (!through_gateway || detector.gateways.was_heard(path, from, until))
+    };
+    let heartbeats_would_arrive =
+        detector.arrived_over(path) && was_up_from(detector.without_heartbeat_since());
+    let proofs_would_arrive =
+        through_gateway && detector.gateways.carried_proofs(path, since) && was_up_from(since);
+    if heartbeats_would_arrive || proofs_would_arrive {
         return quiet(short, SilenceEvidence::PathUnbroken { gap_p999 });
     }
     if begun > since {

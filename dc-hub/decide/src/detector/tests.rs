@@ -328,3 +328,44 @@ fn a_node_abstains_while_it_is_sick_and_for_a_while_after() {
         assert_eq!(fitness.abstain_reason(BootInstant(0) + bounds.recovery_time), None);
     }
 }
+
+/// For how long a recorder is silent until it counts as failed, if its cameras answer through a gateway on
+/// `line`. The closures say whether the gateway is heard, and relays a proof, so many ms after the last heartbeat.
+fn silence_behind_gateway(line: &str, heard: fn(i64) -> bool, proves: fn(i64) -> bool) -> Option<i64> {
+    let mut scene = Scene { via: PathId::new(line).unwrap(), ..Scene::running() };
+    (-20_000..60_000).step_by(500).find(|time| {
+        scene.now = scene.now + ms(500);
+        if *time <= 0 {
+            scene.beat();
+        }
+        if heard(*time) {
+            scene.detector.handle_gateway_heartbeat(scene.now, &scene.via);
+        }
+        if proves(*time) {
+            scene.detector.handle_proof(&scene.via, scene.now);
+        }
+        let report = CameraProbeResults { through_gateway: true, ..scene.report() };
+        scene.detector.handle_answers(scene.now, &report);
+        scene.quiet().is_some()
+    })
+}
+
+#[test]
+fn answers_through_a_gateway_count_only_while_this_voter_hears_it() {
+    assert_eq!(silence_behind_gateway("wan", |_| true, |_| false), Some(2_000));
+    assert_eq!(silence_behind_gateway("wan", |time| time <= 0, |time| time <= 0), Some(15_000));
+    assert_eq!(silence_behind_gateway("wan", |time| !(1..1_500).contains(&time), |_| false), Some(15_000));
+}
+
+#[test]
+fn a_gateway_on_another_line_is_evidence_only_if_it_had_been_relaying_proofs() {
+    assert_eq!(silence_behind_gateway("lte", |_| true, |time| time == -5_000), Some(2_000));
+    assert_eq!(silence_behind_gateway("lte", |_| true, |time| time == -15_000), Some(15_000));
+    assert_eq!(silence_behind_gateway("lte", |_| true, |_| false), Some(15_000));
+}
+
+#[test]
+fn a_recorder_is_not_silent_while_proofs_arrive() {
+    assert_eq!(silence_behind_gateway("lte", |_| true, |_| true), None);
+    assert_eq!(silence_behind_gateway("lte", |_| true, |time| time <= 30_000), Some(32_000));
+}

@@ -66,8 +66,7 @@ impl QuorumNode {
             self.recording.handle_heartbeat(now, site, host, Some(path), beat);
         }
         if self.watch.handle_beat(now, site, host, path, beat) {
-            self.retry.reset(site, ProposalKind::Heard);
-            self.out.extend(voter::report_heard((self.me, now), site, &self.watch, &mut self.retry));
+            self.vote_heard(now, site);
         }
     }
 
@@ -83,6 +82,26 @@ impl QuorumNode {
     ) {
         self.notice_lateness(now);
         self.recording.handle_heartbeat(now, site, host, Some(path), beat);
+    }
+
+    /// A gateway of `site` sent a heartbeat of its own over `line`. It says nothing about the recorder.
+    pub fn handle_gateway_heartbeat(&mut self, now: BootInstant, site: &SiteId, line: &PathId) {
+        self.notice_lateness(now);
+        if self.watch.is_current(now)
+            && let Some(known) = self.watch.sites.get_mut(site)
+        {
+            known.home.handle_gateway_heartbeat(now, line);
+        }
+    }
+
+    /// The site's own recorder has signed the nonce that this node sent through a gateway at `challenged`, see
+    /// [`Challenger`](crate::witness::Challenger). The caller has verified the signature.
+    pub fn handle_proof(&mut self, now: BootInstant, site: &SiteId, line: &PathId, challenged: BootInstant) {
+        self.notice_lateness(now);
+        self.recording.handle_proof(site, challenged);
+        if self.watch.handle_proof(site, line, challenged) {
+            self.vote_heard(now, site);
+        }
     }
 
     /// A connection of the site's own recorder was closed without a goodbye, as happens when its process
@@ -240,6 +259,11 @@ impl QuorumNode {
     /// that its event loop hung, and abstains.
     pub fn poll_timeout(&self) -> BootInstant {
         self.wake
+    }
+
+    fn vote_heard(&mut self, now: BootInstant, site: &SiteId) {
+        self.retry.reset(site, ProposalKind::Heard);
+        self.out.extend(voter::report_heard((self.me, now), site, &self.watch, &mut self.retry));
     }
 
     fn report_unheard(&mut self, now: BootInstant, state: &ControlState) {

@@ -44,6 +44,8 @@ pub struct VerdictInputs {
 pub enum HeardBy {
     ThisNode,
     OtherNode,
+    /// This node gets no heartbeats, but proofs through a gateway.
+    Gateway,
     /// No node is known to hear it.
     Nobody,
 }
@@ -61,6 +63,8 @@ pub enum SiteVerdict {
     Healthy,
     /// Only another node hears the recorder: a network path is broken.
     PathFault,
+    /// The recorder's heartbeats don't arrive, but it answers challenges through a gateway: its line is broken.
+    Isolated,
     /// The recorder is heard, but doesn't record some cameras although they answer: the standby records
     /// those.
     #[serde(rename = "Gray")]
@@ -85,6 +89,7 @@ pub fn site_verdict(facts: &VerdictInputs) -> SiteVerdict {
         }
         HeardBy::ThisNode => SiteVerdict::Healthy,
         HeardBy::OtherNode => SiteVerdict::PathFault,
+        HeardBy::Gateway => SiteVerdict::Isolated,
         HeardBy::Nobody if facts.is_restarting() => SiteVerdict::Undecided,
         HeardBy::Nobody if !facts.is_majority() || !facts.all_have_voted() => SiteVerdict::Undecided,
         HeardBy::Nobody if facts.answers.is_some() && facts.answers_prove_loss() => SiteVerdict::RecorderLost,

@@ -200,6 +200,17 @@ impl Watch {
         first
     }
 
+    /// Returns whether it is the first sign of life since the open round began, so that this node has to vote.
+    pub(super) fn handle_proof(&mut self, site: &SiteId, line: &PathId, challenged: BootInstant) -> bool {
+        let Some(watch) = self.sites.get_mut(site) else { return false };
+        watch.home.handle_proof(line, challenged);
+        let round = watch
+            .open_round
+            .as_mut()
+            .filter(|round| round.holder == watch.home_host && round.at <= challenged);
+        round.is_some_and(|round| round.heard.replace(line.clone()).is_none())
+    }
+
     /// Returns whether the report may change the verdict.
     pub(super) fn handle_answers(&mut self, now: BootInstant, answers: &CameraProbeResults) -> bool {
         let timers = &self.settings.timers;

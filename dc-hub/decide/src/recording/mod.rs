@@ -177,6 +177,11 @@ impl RecordingTracker {
         self.site(site).handle_heartbeat(now, host, path, beat);
     }
 
+    /// The site's own recorder has proven through a gateway that it ran at `at` or later.
+    pub fn handle_proof(&mut self, site: &SiteId, at: BootInstant) {
+        self.site(site).handle_proof(at);
+    }
+
     /// A host reported which of a site's cameras answer.
     pub fn handle_answers(&mut self, now: BootInstant, answers: &CameraProbeResults) {
         self.site(&answers.site).handle_answers(now, answers);

@@ -27,6 +27,8 @@ pub(super) struct SiteRecorders {
     views: BTreeMap<HostId, PathView>,
     /// When a camera last answered any host.
     answered: Option<BootInstant>,
+    /// When the site's own recorder last proved through a gateway that it was running.
+    last_proof: BootInstant,
     ended: Option<Ended>,
     /// When each other node last reported that it doesn't hear the site's own recorder.
     unheard_by: BTreeMap<NodeId, BootInstant>,
@@ -85,6 +87,10 @@ impl SiteRecorders {
             Some(recorder) => recorder.handle_heartbeat(now, path, beat),
             None => drop(self.by_host.insert(host.clone(), Recorder::new(now, path, beat))),
         }
+    }
+
+    pub(super) fn handle_proof(&mut self, at: BootInstant) {
+        self.last_proof = self.last_proof.max(at);
     }
 
     pub(super) fn handle_answers(&mut self, now: BootInstant, answers: &CameraProbeResults) {
@@ -257,7 +263,7 @@ impl SiteRecorders {
             return HomeRecorder::Down(OutageCause::Revoked);
         }
         let recorder = self.by_host.get(&site.spec.home);
-        let silent_since = recorder.map_or(since, |recorder| recorder.at.max(since));
+        let silent_since = recorder.map_or(since, |recorder| recorder.at.max(since)).max(self.last_proof);
         let accused =
             || self.views.values().any(|view| answers_prove_loss(look, view, recorder, silent_since));
         match self.ended.filter(|ended| self.is_over(look, *ended, recorder, silent_since)) {

@@ -17,6 +17,7 @@ pub struct Prober {
     site: SiteId,
     host: HostId,
     path: PathId,
+    through_gateway: bool,
     /// After this time without any answer the path counts as down.
     break_after: Duration,
     /// Since when the path has been up, and the time of the last answer.
@@ -31,7 +32,22 @@ impl Prober {
     /// `break_after` is the probe interval plus the probe timeout: any longer interruption is noticed. It
     /// must be at most half of [`Timers::short_silence_min`](crate::detector::DetectorTimers).
     pub fn new(site: SiteId, host: HostId, path: PathId, break_after: Duration) -> Self {
-        Self { site, host, path, break_after, path_up: None, cut_simulated: false, cameras: Arc::default() }
+        Self {
+            site,
+            host,
+            path,
+            through_gateway: false,
+            break_after,
+            path_up: None,
+            cut_simulated: false,
+            cameras: Arc::default(),
+        }
+    }
+
+    /// For probes that go through a gateway, whose line is the path.
+    #[must_use]
+    pub fn through_gateway(self) -> Self {
+        Self { through_gateway: true, ..self }
     }
 
     /// A camera answered a probe, or (`None`) didn't answer in time.
@@ -69,6 +85,7 @@ impl Prober {
             site: self.site.clone(),
             host: self.host.clone(),
             path: self.path.clone(),
+            through_gateway: self.through_gateway,
             path_up_for: held.map(|(since, last)| last.since(since)),
             age: held.map_or(Duration::ZERO, |(_, last)| now.since(last)),
             cameras: if held.is_some() { self.cameras.clone() } else { Arc::default() },

@@ -444,6 +444,7 @@ fn answers(n: u64, to: u64) -> CameraProbeResults {
         site: site(n),
         host: hub(to),
         path: PathId::new("wan").unwrap(),
+        through_gateway: false,
         path_up_for: Some(Duration::from_secs(9)),
         age: Duration::ZERO,
         cameras: Arc::new([(camera(n), CameraProbeResult::Free)].into()),

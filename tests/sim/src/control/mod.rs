@@ -4,6 +4,7 @@
 //! - [`node`]: the driver for one hub node's cores.
 //! - [`heartbeats`]: heartbeats from recorders.
 //! - [`probes`]: camera probes from candidate hosts.
+//! - [`gateway`]: gateways that relay probes and proofs, lie, die and come back.
 //! - [`standby`]: execution of standby actions.
 //! - [`effects`]: side effects that require authority.
 //! - [`stray_proposals`]: premature and duplicate proposals.
@@ -17,6 +18,7 @@ use decide::{CameraId, HostId, NodeId, PathId, SiteId};
 use crate::node::{NodeIx, SiteIx};
 
 pub mod effects;
+pub mod gateway;
 pub mod heartbeats;
 pub mod log;
 pub mod node;
@@ -57,6 +59,8 @@ pub struct Names {
     pub cameras: Vec<Arc<[CameraId]>>,
     /// The network path used for camera probes.
     pub path: PathId,
+    /// The name of a line that only a gateway uses.
+    pub gateway_line: PathId,
     /// The network path used for heartbeats.
     pub way: PathId,
 }
@@ -75,6 +79,7 @@ impl Names {
             cameras: (0..sites).map(|site| (0..cameras).map(|n| camera(site, n)).collect()).collect(),
             way: path.clone(),
             path,
+            gateway_line: slug(PathId::new("lte")),
         }
     }
 

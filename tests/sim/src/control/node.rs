@@ -3,6 +3,7 @@
 use decide::control::{ControlCommand, ControlState};
 use decide::quorum::{HeartbeatGossip, QuorumAction, QuorumNode};
 use decide::standby::{Prober, StandbyRunner};
+use decide::witness::Challenger;
 use decide::{BootInstant, Term};
 
 use super::HubIx;
@@ -32,6 +33,8 @@ pub struct HubNode {
     pub probers: Vec<Prober>,
     /// Whether a probe loop is running, by site.
     pub probing: Vec<bool>,
+    /// Challenges through gateways, by site.
+    pub challengers: Vec<Challenger<u64>>,
 }
 
 impl World {
@@ -60,22 +63,29 @@ impl World {
         let node = self.hub_node(hub);
         let now = self.boot(node);
         let seed = self.stage.chance.hub.seed();
+        let gateway_line = self.gateway_line();
         let names = &self.names;
         let host = names.hosts[hub.index()].clone();
         let settings = self.stage.params.runner.clone();
         let state = &mut self.hubs[hub.index()];
         let runner = |site: &decide::SiteId| StandbyRunner::new(site.clone(), host.clone(), settings.clone());
         let break_after = self.stage.params.probe_every * 2;
-        let prober =
-            |site: &decide::SiteId| Prober::new(site.clone(), host.clone(), names.path.clone(), break_after);
+        let prober = |site: &decide::SiteId| match gateway_line.clone() {
+            Some(line) => Prober::new(site.clone(), host.clone(), line, break_after).through_gateway(),
+            None => Prober::new(site.clone(), host.clone(), names.path.clone(), break_after),
+        };
         state.runners = names.sites.iter().map(runner).collect();
         state.probers = names.sites.iter().map(prober).collect();
         state.probing = vec![false; names.sites.len()];
+        state.challengers = vec![Challenger::default(); names.sites.len()];
         state.delivered = state.applied;
         state.wake = Time::NEVER;
         let mut core = QuorumNode::new(hub.id(), self.stage.params.settings.clone(), now, seed);
         core.handle_applied(now, &state.state, &[]);
         state.core = Some(core);
+        if gateway_line.is_some() {
+            self.site_ixs().for_each(|site| self.challenge(hub, site));
+        }
         self.follow_log(hub);
         self.drain(hub);
     }

@@ -28,7 +28,8 @@ impl World {
 
     /// Schedules a probe of all of a site's cameras after `wait`.
     fn probe(&mut self, hub: HubIx, site: SiteIx, wait: std::time::Duration) {
-        let (node, there, every) = (self.hub_node(hub), site.node(), self.stage.params.probe_every);
+        let (node, there, every) =
+            (self.hub_node(hub), self.camera_access(site), self.stage.params.probe_every);
         let incarnation = self.stage.node(node).incarnation;
         let round_trip = self.stage.net.delay(node, there) + self.stage.net.delay(there, node);
         let reached = self.stage.net.flows(node, there) && round_trip < every;
@@ -40,7 +41,7 @@ impl World {
     pub fn probe_done(&mut self, hub: HubIx, site: SiteIx, reached: bool) {
         let node = self.hub_node(hub);
         let now = self.boot(node);
-        let reached = reached && self.stage.net.flows(node, site.node());
+        let reached = reached && self.stage.net.flows(node, self.camera_access(site));
         let cameras = &self.sites[site.index()].cameras;
         let prober = &mut self.hubs[hub.index()].probers[site.index()];
         for (camera, name) in cameras.iter().zip(self.names.cameras[site.index()].iter()) {
@@ -66,7 +67,7 @@ impl World {
         self.next_camera(hub, site);
         if self.watches(hub, site) {
             let every = self.stage.params.probe_every;
-            let round_trip = 2 * self.stage.net.way(node, site.node()).delay;
+            let round_trip = 2 * self.stage.net.way(node, self.camera_access(site)).delay;
             self.probe(hub, site, every.saturating_sub(if reached { round_trip } else { every }));
         } else {
             self.hubs[hub.index()].probing[site.index()] = false;

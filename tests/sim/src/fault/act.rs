@@ -90,6 +90,9 @@ impl World {
             Fault::Expire(site) => self.sites[site.index()].expired += 1,
             Fault::Unprotect(site) => self.sites[site.index()].unprotected += 1,
             Fault::Revoke(site) => self.revoke_machine(site),
+            Fault::GatewayDown(site) => self.change_gateway_links(site, None, |link| link.cuts += 1),
+            Fault::GatewayCut(site, hub) => self.change_gateway_links(site, Some(hub), |link| link.cuts += 1),
+            Fault::GatewayLies(site, lie) => self.gateways[site.index()].lies.push(lie),
         }
     }
 
@@ -125,6 +128,9 @@ impl World {
             Fault::Expire(site) => self.sites[site.index()].expired -= 1,
             Fault::Unprotect(site) => self.sites[site.index()].unprotected -= 1,
             Fault::Revoke(site) => self.replace_machine(site),
+            Fault::GatewayDown(site) => self.change_gateway_links(site, None, |link| link.cuts -= 1),
+            Fault::GatewayCut(site, hub) => self.change_gateway_links(site, Some(hub), |link| link.cuts -= 1),
+            Fault::GatewayLies(site, lie) => self.gateways[site.index()].lies.retain(|told| *told != lie),
             Fault::Wall(..)
             | Fault::Snapshot(_)
             | Fault::Restore(_)
@@ -145,6 +151,7 @@ impl World {
             if !hit {
                 continue;
             }
+            self.change_shared_line(from, to, &change);
             let now = self.stage.now;
             let way = self.stage.net.way_mut(from, to);
             let (before, was_cut) = (way.stops_quic(), way.is_cut());
@@ -202,6 +209,7 @@ impl World {
             self.begin(&Fault::Cut(site.node(), self.hub_node(hub), Ways::Both));
         }
         self.begin(&Fault::Power(site.node()));
+        self.begin(&Fault::GatewayDown(site));
     }
 
     fn restore_site_power(&mut self, site: SiteIx) {
@@ -212,6 +220,7 @@ impl World {
             self.end(&Fault::Cut(site.node(), self.hub_node(hub), Ways::Both));
         }
         self.end(&Fault::Power(site.node()));
+        self.end(&Fault::GatewayDown(site));
     }
 
     fn restore(&mut self, site: SiteIx) {

@@ -25,6 +25,15 @@ pub enum Ways {
     Back,
 }
 
+/// What a dishonest gateway does with the recorder's proofs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lie {
+    /// It answers for a dead recorder with old ones, also those of other nodes.
+    Replay,
+    Delay,
+    Withhold,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// Nothing gets through between two nodes.
@@ -73,6 +82,11 @@ pub enum Fault {
     Unprotect(SiteIx),
     /// A site's machine is revoked; it is replaced when this ends.
     Revoke(SiteIx),
+    /// A site's gateway is dead; it comes back when this ends.
+    GatewayDown(SiteIx),
+    /// Nothing gets through between a site's gateway and one hub node.
+    GatewayCut(SiteIx, NodeIx),
+    GatewayLies(SiteIx, Lie),
 }
 
 impl Fault {

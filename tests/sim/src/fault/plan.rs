@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::{Fault, Planned, Ways};
+use super::{Fault, Lie, Planned, Ways};
 use crate::chance::Chance;
 use crate::node::{NodeIx, SiteIx};
 use crate::params::Params;
@@ -148,6 +148,35 @@ pub fn status(params: &Params) -> Vec<Planned> {
             }
         }
     }
+}
+
+/// Lines and gateways that fail together, alternating with calm periods in which a recorder dies while its gateway
+/// tries to hide that.
+pub fn gateways(params: &Params) -> Vec<Planned> {
+    let mut chance = Chance::of(params.seed, "gateway faults");
+    let mut plan = if params.isolation_holds { Vec::new() } else { of(params) };
+    for start in [30, 310].map(|start| Time::ZERO + secs(start)) {
+        let site = SiteIx(NodeIx::at(chance.below(params.sites)).0);
+        let calm = start + secs(120);
+        for _ in 0..chance.between(2, 16) {
+            let at = start + chance.span(Duration::ZERO, secs(110));
+            let lasts = lasting(&mut chance).min(calm.since(at));
+            let hubs: Vec<_> = (0..params.hubs).map(|hub| NodeIx::at(params.sites + hub)).collect();
+            let faults = match chance.below(12) {
+                0..5 => hubs.iter().map(|hub| Fault::Cut(site.node(), *hub, Ways::Both)).collect(),
+                5..8 => vec![Fault::GatewayDown(site)],
+                8..10 => vec![Fault::GatewayCut(site, *chance.pick(&hubs))],
+                10 => vec![Fault::GatewayLies(site, *chance.pick(&[Lie::Delay, Lie::Withhold]))],
+                _ => vec![Fault::Kill(site.node())],
+            };
+            plan.extend(faults.into_iter().map(|fault| Planned { at, fault, lasts }));
+        }
+        let lie = *chance.pick(&[Lie::Replay, Lie::Delay]);
+        plan.push(Planned { at: calm + secs(1), fault: Fault::GatewayLies(site, lie), lasts: secs(100) });
+        let at = calm + chance.span(secs(70), secs(80));
+        plan.push(Planned { at, fault: Fault::Kill(site.node()), lasts: secs(20) });
+    }
+    plan
 }
 
 /// The length of a link outage: roughly log-uniform from 100 ms to 40 s.

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::{Fault, Planned, Ways};
+use super::{Fault, Lie, Planned, Ways};
 use crate::node::{NodeIx, SiteIx};
 use crate::time::{Time, micros};
 
@@ -41,6 +41,11 @@ pub fn describe(fault: &Fault, sites: usize) -> String {
         Fault::Expire(site) => format!("expire {site}"),
         Fault::Unprotect(site) => format!("unprotect {site}"),
         Fault::Revoke(site) => format!("revoke {site}"),
+        Fault::GatewayDown(site) => format!("gateway {site} down"),
+        Fault::GatewayCut(site, hub) => format!("gateway {site} cut {}", name(hub)),
+        Fault::GatewayLies(site, Lie::Replay) => format!("gateway {site} replays"),
+        Fault::GatewayLies(site, Lie::Delay) => format!("gateway {site} delays"),
+        Fault::GatewayLies(site, Lie::Withhold) => format!("gateway {site} withholds"),
     }
 }
 
@@ -108,6 +113,11 @@ fn fault(words: &[&str], sites: usize, hubs: usize) -> Option<Fault> {
         ["expire", a] => Fault::Expire(site(a)?),
         ["unprotect", a] => Fault::Unprotect(site(a)?),
         ["revoke", a] => Fault::Revoke(site(a)?),
+        ["gateway", a, "down"] => Fault::GatewayDown(site(a)?),
+        ["gateway", a, "cut", b] => Fault::GatewayCut(site(a)?, node(b)?),
+        ["gateway", a, "replays"] => Fault::GatewayLies(site(a)?, Lie::Replay),
+        ["gateway", a, "delays"] => Fault::GatewayLies(site(a)?, Lie::Delay),
+        ["gateway", a, "withholds"] => Fault::GatewayLies(site(a)?, Lie::Withhold),
         _ => return None,
     })
 }
@@ -171,6 +181,9 @@ mod tests {
             "expire s1",
             "unprotect s0",
             "revoke s1",
+            "gateway s1 down",
+            "gateway s0 cut h2",
+            "gateway s0 replays",
         ];
         for line in lines {
             let planned = read(&format!("at 2m {line} for 3s"), 2, 3).unwrap();

@@ -11,6 +11,7 @@ pub mod acked;
 pub mod authority;
 pub mod coverage;
 pub mod equal;
+pub mod isolation;
 pub mod majority;
 pub mod recording;
 pub mod settled;
@@ -28,6 +29,8 @@ pub enum Invariant {
     Takeover,
     /// 2: no activation twice within the backoff window.
     Backoff,
+    /// 2: no activation of a running recorder whose gateway is honest.
+    Isolation,
     /// Liveness: authority settles where the failback policy puts it.
     Settled,
     /// 3: an acked segment is never lost or altered; one (origin, stream, seq), one hash.
@@ -53,6 +56,7 @@ impl fmt::Display for Invariant {
             Self::Majority => "2 (no activation without a majority)",
             Self::Takeover => "2 (a dead recorder is taken over)",
             Self::Backoff => "2 (no activation twice within the backoff window)",
+            Self::Isolation => "2 (a recorder that is only cut off is not taken over)",
             Self::Settled => "liveness (authority settles)",
             Self::Acked => "3 (acked data is never lost or altered)",
             Self::Recording => "4 (recording at the site has no gap)",

@@ -8,6 +8,7 @@ use std::time::Duration;
 use decide::authority::AuthorityStage;
 
 use crate::event::Event;
+use crate::fault::{Fault, Lie};
 use crate::invariants::Invariant;
 use crate::node::{NodeIx, SiteIx};
 use crate::time::{Time, secs};
@@ -29,7 +30,12 @@ impl World {
 
     /// Sets a takeover deadline for a process that has just died, if the preconditions hold.
     pub fn note_death(&mut self, node: NodeIx, calm_since: Time) {
-        if node.index() >= self.sites.len() || self.active.len() != 1 || !self.stage.params.clean_beats {
+        // A gateway that pretends that the recorder is running is no excuse.
+        let excuses = |index: &&usize| {
+            !matches!(self.plan[**index].fault, Fault::GatewayLies(_, Lie::Replay | Lie::Delay))
+        };
+        let faults = self.active.iter().filter(excuses).count();
+        if node.index() >= self.sites.len() || faults != 1 || !self.stage.params.clean_beats {
             return;
         }
         let site = SiteIx(node.0);

@@ -1,4 +1,4 @@
-//! A log with group commit, such as a write-ahead log or the hub's tail journal.
+//! A log with group commit, such as a write-ahead log or the hub's segment journal.
 //!
 //! A record is durable once a sync that started after it has finished. A power cut keeps an arbitrary prefix of the
 //! other records, since a torn record fails its checksum and ends the log.

@@ -108,8 +108,10 @@ impl Net {
 pub fn healthy(params: &Params) -> Net {
     let sites = params.sites;
     let wan = params.wan_delay;
-    Net::new(sites + params.hubs, Chance::of(params.seed, "network"), move |from, to| {
-        let wide = from.index() < sites || to.index() < sites;
+    let hubs = sites..sites + params.hubs;
+    let gateways = params.gateways.map_or(0, |_| sites);
+    Net::new(hubs.end + gateways, Chance::of(params.seed, "network"), move |from, to| {
+        let wide = !hubs.contains(&from.index()) || !hubs.contains(&to.index());
         let delay = if wide { wan } else { ms(2) };
         Direction {
             delay,

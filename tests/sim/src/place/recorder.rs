@@ -25,7 +25,7 @@ impl World {
     /// Tries to open a camera session.
     pub fn connect_camera(&mut self, ix: PlaceIx, index: usize) {
         let (site, node) = (self.places[ix.index()].site, self.places[ix.index()].node);
-        let reached = site.node() == node || self.stage.net.flows(node, site.node());
+        let reached = site.node() == node || self.stage.net.flows(node, self.camera_access(site));
         let Some(run) = &mut self.places[ix.index()].run else { return };
         let stream = &mut run.streams[index];
         if stream.on.is_some() || !stream.is_wanted || self.stage.now >= self.stopped_at {
@@ -80,10 +80,11 @@ impl World {
     /// Finishes the current fragment at a keyframe.
     pub fn fragment_ends(&mut self, ix: PlaceIx, index: usize, session: u32) {
         let now = self.stage.now;
-        let (site, node) = (self.places[ix.index()].site.node(), self.places[ix.index()].node);
-        if site != node && !self.stage.net.flows(node, site) {
+        let (site, node) = (self.places[ix.index()].site, self.places[ix.index()].node);
+        let access = self.camera_access(site);
+        if site.node() != node && !self.stage.net.flows(node, access) {
             // Nothing has arrived since the partition began, so the stream ends there.
-            let cut = [self.stage.net.way(site, node), self.stage.net.way(node, site)];
+            let cut = [self.stage.net.way(access, node), self.stage.net.way(node, access)];
             let cut = cut.into_iter().filter(|way| way.is_cut()).map(|way| way.cut_at).min();
             let current = self.places[ix.index()].run.as_ref().map(|run| run.streams[index].session);
             if current == Some(session) {

@@ -69,7 +69,7 @@ pub struct Vault {
     pub store: Store,
     /// The index's write-ahead log.
     pub index: LogFile<VaultChange>,
-    /// The tail journal.
+    /// The segment journal.
     pub journal: LogFile<(ConnIx, PartMessage)>,
     /// Open connections.
     pub downlinks: BTreeMap<PlaceIx, Downlink>,

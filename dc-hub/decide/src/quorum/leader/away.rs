@@ -144,7 +144,7 @@ impl SiteView<'_> {
     }
 
     fn home_relapsed(&self) -> bool {
-        self.watched.home.silent_for(self.now) >= self.watch.settings.relapse_after
+        self.now.since(self.watched.home.without_heartbeat_since()) >= self.watch.settings.relapse_after
     }
 
     /// Whether the standby's recorder has failed.

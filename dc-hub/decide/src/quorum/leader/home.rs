@@ -20,7 +20,8 @@ impl Leader {
         says: &mut Proposals<'_>,
     ) {
         match line {
-            SiteVerdict::Abstain => return,
+            // A proof doesn't say which cameras are stalled, so any assistance continues.
+            SiteVerdict::Abstain | SiteVerdict::Isolated => return,
             SiteVerdict::PlannedOutage => self.take_over(look, facts, says),
             SiteVerdict::RecorderLost => self.activate(look, facts, says),
             SiteVerdict::SiteDark => self.arm(look, facts, says),
@@ -131,7 +132,9 @@ impl Leader {
         let at_home = look.state.sites().iter().filter(|(_, site)| !site.is_away() && !site.revoked);
         let known = at_home.filter_map(|(name, _)| Some((name, look.watch.sites.get(name)?)));
         known
-            .filter(|(_, known)| !known.home.is_fresh(now, timers))
+            .filter(|(_, known)| {
+                !known.home.is_fresh(now, timers) && !known.home.has_fresh_proof(now, timers)
+            })
             .map(|(name, known)| (name, now - known.home.silent_for(now)))
             .collect()
     }

@@ -225,6 +225,9 @@ impl Leader {
         if look.holder.is_fresh(look.now, timers) {
             return HeardBy::ThisNode;
         }
+        if look.holder.has_fresh_proof(look.now, timers) {
+            return HeardBy::Gateway;
+        }
         match &look.watched.last_heard {
             _ if self.round(look.site).is_some() => HeardBy::Nobody,
             Some(heard) if self.still_heard(look, heard) => HeardBy::OtherNode,
@@ -238,12 +241,12 @@ impl Leader {
     }
 
     /// Whether the node that closed the last round still hears the recorder, as far as is known. It would
-    /// have reported otherwise. A heartbeat received here since then makes that vote irrelevant.
+    /// have reported otherwise. A sign of life received here since then makes that vote irrelevant.
     fn still_heard(&self, look: &SiteView<'_>, heard: &HeardReport) -> bool {
         heard.by != self.me
             && !heard.retracted
             && look.now.since(heard.at) < look.watch.settings.ask_again_after_heard
-            && look.holder.last_heartbeat().is_none_or(|beat| beat < heard.at)
+            && look.holder.last_sign_of_life().is_none_or(|beat| beat < heard.at)
     }
 
     /// Ends a planned outage whose time has passed.

@@ -60,6 +60,7 @@ fn the_first_matching_rule_decides() {
         ),
         (VerdictInputs { heard_by: HeardBy::ThisNode, ..lost() }, SiteVerdict::Healthy),
         (VerdictInputs { heard_by: HeardBy::OtherNode, ..lost() }, SiteVerdict::PathFault),
+        (VerdictInputs { heard_by: HeardBy::Gateway, ..lost() }, SiteVerdict::Isolated),
         (VerdictInputs { heard_by: HeardBy::OtherNode, stalled, ..lost() }, SiteVerdict::SomeCamerasStalled),
         (lost(), SiteVerdict::RecorderLost),
         (VerdictInputs { candidate_silent: false, ..lost() }, SiteVerdict::Undecided),
