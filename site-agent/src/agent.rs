@@ -31,6 +31,7 @@ use crate::cameras::{CameraService, CameraStore};
 use crate::colocated::{self, HostedSite};
 use crate::config::{LoginHistory, RunningConfig, SiteConfig};
 use crate::daemon::{self, AgentApiSources};
+use crate::gateway::GatewayService;
 use crate::heartbeats::{ColocatedRecorder, HeartbeatSender, HeartbeatSources};
 use crate::hub_clock::HubClock;
 use crate::reload::Reloader;
@@ -256,6 +257,8 @@ impl Agent {
             .with_clock(hub.clock.clone());
         let heartbeats = Arc::new(heartbeats);
         let tasks = heartbeats.start(&self.workers);
+        let gateways = GatewayService::new(self.config.clone(), server.statuses(), heartbeats.clone());
+        self.workers.spawn_until_shutdown("gateways", |worker| gateways.run(worker));
         Some((heartbeats, tasks))
     }
 

@@ -59,6 +59,14 @@ pub enum Command {
     },
     /// Confirm that this machine's clock is right after it jumped; age-based deletion then resumes
     ConfirmClock(ConfigFile),
+    /// Print the recorder's public key, which the site's gateways pin
+    GatewayKey {
+        #[command(flatten)]
+        config: ConfigFile,
+        /// Have the agent replace the key; gateways learn the new one through the hub
+        #[arg(long)]
+        rotate: bool,
+    },
     /// Verify all hashes of an archive while no daemon uses it
     Verify(VerifyArgs),
 }

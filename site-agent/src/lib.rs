@@ -9,6 +9,7 @@
 //! | [`cameras`] | finds cameras, and keeps those that were added through the API |
 //! | [`uplink`] | opens connections to the hub, over which `sender` replicates the archive |
 //! | [`heartbeats`] | sends heartbeats to every hub node |
+//! | [`gateway`] | signs the camera list and the proofs of life for the site's gateways |
 //! | [`colocated`] | records the cameras of another site nearby |
 //! | [`hub_clock`] | compares this machine's clock with the hub's and corrects it |
 //! | [`join`] | makes this machine a site of a hub |
@@ -24,6 +25,7 @@ pub mod cameras;
 pub mod colocated;
 pub mod config;
 pub mod daemon;
+pub mod gateway;
 pub mod heartbeats;
 pub mod hub_clock;
 pub mod join;

@@ -16,7 +16,7 @@ use service::config::{ConfigProblem, ValidationResult};
 use service::startup::{for_check, for_run, report};
 use site_agent::arguments::{Arguments, Command};
 use site_agent::config::{self, SiteConfig};
-use site_agent::{agent, join, startup, storage};
+use site_agent::{agent, gateway, join, startup, storage};
 
 fn main() -> ExitCode {
     let done = match Arguments::parse().command {
@@ -31,6 +31,7 @@ fn main() -> ExitCode {
         Command::Recover(arguments) => recover(&arguments.config).map(|()| true),
         Command::Adopt { config, dir, disks, json } => take_over(&config.config, (&dir, &disks), json),
         Command::ConfirmClock(arguments) => confirm_clock(&arguments.config).map(|()| true),
+        Command::GatewayKey { config, rotate } => gateway_key(&config.config, rotate).map(|()| true),
         Command::Verify(arguments) => run_verify(&arguments),
     };
     cli::exit_code("site-agent", done)
@@ -118,6 +119,18 @@ fn confirm_clock(file: &Path) -> anyhow::Result<()> {
     let config = cli::valid_config(file, config::load_site(file))?;
     retention::confirm_clock(&config.archive.dir).context("tell the agent")?;
     println!("the clock is confirmed; the agent looks within seconds");
+    Ok(())
+}
+
+fn gateway_key(file: &Path, rotate: bool) -> anyhow::Result<()> {
+    let config = cli::valid_config(file, config::load_site(file))?;
+    let key = gateway::key::public_key(&config.archive.dir)?;
+    if rotate {
+        gateway::key::request_rotation(&config.archive.dir)?;
+        println!("the agent replaces the key {key} within seconds, or at its next start");
+    } else {
+        println!("{key}");
+    }
     Ok(())
 }
 

@@ -9,12 +9,14 @@
 //! | `decoder` | verifies and decodes the messages of one connection (pure) |
 //! | `queue` | the bounded queue to the deciding core |
 //! | `connections` | connections for heartbeats only, over QUIC and TLS |
+//! | `witness` | challenges a recorder through its site's gateway |
 //!
 //! It must not know what silence means.
 
 mod connections;
 mod decoder;
 mod queue;
+mod witness;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,6 +37,7 @@ use wire::text::excerpt;
 use wire::transport::{CertificateSubject, SiteCertificate};
 use wire::{OriginId, SiteId, UnixMicros, frame, proto};
 
+use crate::camera_lists::CameraLists;
 use crate::sites::SiteRegistry;
 use crate::standby::AcceptedConfigs;
 
@@ -42,8 +45,11 @@ pub(crate) use connections::HeartbeatTransport;
 pub(crate) use decoder::shorten_texts;
 pub use decoder::{ColocatedReport, HeartbeatDecoder, HeartbeatError};
 pub use queue::{SiteMessageReceiver, SiteMessageSender, queue};
+pub use witness::GatewayEvidence;
+pub(crate) use witness::GatewayWitness;
 
 use connections::HeartbeatConnections;
+use witness::WitnessedRecorders;
 
 /// A verified message of a site.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,6 +83,13 @@ pub enum SiteMessage {
         origin: OriginId,
         goodbye: Goodbye,
     },
+    /// One of its gateways was heard.
+    Gateway {
+        site: SiteId,
+        gateway: Arc<str>,
+        line: PathId,
+        evidence: GatewayEvidence,
+    },
     /// It confirms its holds.
     Holds {
         site: SiteId,
@@ -93,6 +106,10 @@ pub trait SiteAuthoritySource: Send + Sync {
     }
     /// Why a certificate is revoked, and what to do; `None` if it is trusted.
     fn revocation(&self, shown: &SiteCertificate) -> Option<String>;
+    /// The same for a camera gateway.
+    fn gateway_revocation(&self, _: &wire::transport::GatewayCertificate) -> Option<String> {
+        None
+    }
     /// Whether `site` still has to confirm holds.
     fn has_unconfirmed_holds(&self, _: &SiteId) -> bool {
         false
@@ -110,8 +127,8 @@ pub trait SiteAuthoritySource: Send + Sync {
     fn may_restore(&self, _shown: &SiteCertificate, _now: UnixMicros) -> bool {
         false
     }
-    /// Changes whenever [`Self::standing`] may have changed for any site.
-    fn changes(&self) -> watch::Receiver<u64>;
+    /// Changes whenever [`Self::standing`] or a revocation may have changed for this site.
+    fn changes(&self, site: &SiteId) -> watch::Receiver<u64>;
 }
 
 /// A hub with a single node, which is the only voter and keeps all vaults.
@@ -139,7 +156,7 @@ impl SiteAuthoritySource for SingleNode {
         None
     }
 
-    fn changes(&self) -> watch::Receiver<u64> {
+    fn changes(&self, _: &SiteId) -> watch::Receiver<u64> {
         self.changes.subscribe()
     }
 }
@@ -154,6 +171,8 @@ pub struct HeartbeatIntake {
     /// Stores configurations of sites, if this node can run standbys.
     accepted: Option<Arc<AcceptedConfigs>>,
     lines: Arc<HeartbeatConnections>,
+    camera_lists: Arc<CameraLists>,
+    witnessed: Arc<WitnessedRecorders>,
     /// The runtime for disk access, since heartbeats may be handled on threads that must not block.
     work: Handle,
 }
@@ -169,7 +188,32 @@ impl HeartbeatIntake {
         sites: Arc<SiteRegistry>,
         accepted: Option<Arc<AcceptedConfigs>>,
     ) -> Self {
-        Self { heard, site_authority, sites, accepted, lines: Arc::default(), work: Handle::current() }
+        Self {
+            heard,
+            site_authority,
+            sites,
+            accepted,
+            lines: Arc::default(),
+            camera_lists: Arc::default(),
+            witnessed: Arc::default(),
+            work: Handle::current(),
+        }
+    }
+
+    /// Stores the camera lists of sites there.
+    #[must_use]
+    pub fn with_camera_lists(self, camera_lists: Arc<CameraLists>) -> Self {
+        Self { camera_lists, ..self }
+    }
+
+    /// The site counts as having a gateway until the result is dropped.
+    pub(crate) fn witness(&self, site: &SiteId, gateway: &str, line: &PathId) -> GatewayWitness {
+        GatewayWitness::new(
+            (site, gateway, line),
+            self.heard.clone(),
+            self.camera_lists.clone(),
+            &self.witnessed,
+        )
     }
 
     /// Sites whose cameras this node may not connect to, with the missing configuration.
@@ -195,7 +239,7 @@ impl HeartbeatIntake {
 
     /// Returns an error once the certificate is revoked.
     pub(crate) async fn until_revoked(&self, shown: &SiteCertificate) -> anyhow::Result<()> {
-        let mut changes = self.site_authority.changes();
+        let mut changes = self.site_authority.changes(&shown.site);
         loop {
             if let Some(why) = self.site_authority.revocation(shown) {
                 bail!(why);
@@ -225,7 +269,8 @@ impl HeartbeatIntake {
         R: AsyncRead + Unpin,
         W: AsyncWrite + Unpin,
     {
-        let mut changes = self.site_authority.changes();
+        let mut changes = self.site_authority.changes(speaker.site());
+        changes.mark_changed(); // it may have changed since `last_sent`
         loop {
             let message = tokio::select! {
                 message = timeout(idle, reader.next::<proto::SiteMessage>()) => {
@@ -248,8 +293,9 @@ impl HeartbeatIntake {
                 continue;
             }
             if let Some(number) = self.handle_message(speaker, message)? {
-                let hub_us = wire::clock::wall().0;
-                write_message(send, hub_message::Kind::BeatAck(proto::BeatAck { number, hub_us })).await?;
+                let has_gateway = self.witnessed.handle_heartbeat(speaker.site());
+                let ack = proto::BeatAck { number, hub_us: wire::clock::wall().0, has_gateway };
+                write_message(send, hub_message::Kind::BeatAck(ack)).await?;
             }
         }
     }
@@ -304,6 +350,15 @@ impl HeartbeatIntake {
                 tracing::info!(%site, reason = bye.reason().as_str_name(), "the site's recorder announced its end");
                 self.heard.put(SiteMessage::Goodbye { site, origin, goodbye: speaker.goodbye(&bye) });
                 Ok(Some(bye.number))
+            }
+            Some(site_message::Kind::CameraList(list)) => {
+                // Ending the connection would make the recorder look dead.
+                if let Err(error) =
+                    self.camera_lists.accept(speaker.site(), speaker.certificate().issued, list)
+                {
+                    tracing::debug!(site = %speaker.site(), %error, "ignored the site's camera list");
+                }
+                Ok(None)
             }
             Some(_) => bail!("unexpected message on the heartbeat stream"),
             None => Ok(None), // of a later version

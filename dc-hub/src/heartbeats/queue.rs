@@ -52,6 +52,7 @@ impl SiteMessageSender {
                         SiteMessage::Heartbeat { .. }
                             | SiteMessage::DrillHeartbeat { .. }
                             | SiteMessage::Colocated { .. }
+                            | SiteMessage::Gateway { .. }
                     )
                 })
                 .unwrap_or(0);

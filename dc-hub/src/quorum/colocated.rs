@@ -71,6 +71,7 @@ impl ColocatedHosts {
             site: name.clone(),
             host: host.clone(),
             path: path.clone(),
+            through_gateway: false,
             path_up_for: sees.map(|unbroken| unbroken.min(now.since(since))),
             age: report.age,
             cameras: Arc::new(if sees.is_some() { report.answers.clone() } else { BTreeMap::new() }),
@@ -112,7 +113,7 @@ fn protection(
     all.extend(recorded.map(|camera| (camera.camera.clone(), StandbyReadiness::Recorded)));
     let with_trial = |(camera, protection)| {
         let tried = report.trials.get(&camera).cloned();
-        (camera, CameraProtection { protection, tried })
+        (camera, CameraProtection { protection, tried, gateway: None })
     };
     all.into_iter().map(with_trial).collect()
 }

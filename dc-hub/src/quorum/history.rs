@@ -11,6 +11,8 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
+use super::testimony::Testimonies;
+
 /// Number of remembered decisions. The control log's state keeps the last one of each site.
 const DECISIONS_MAX: usize = 512;
 
@@ -34,6 +36,7 @@ pub struct DecisionHistory(Mutex<Inner>);
 struct Inner {
     verdicts: BTreeMap<SiteId, (UnixMicros, VerdictReport)>,
     decided: VecDeque<Decision>,
+    testimonies: Testimonies,
 }
 
 impl DecisionHistory {
@@ -79,6 +82,10 @@ impl DecisionHistory {
         }
     }
 
+    pub(super) fn with_testimonies<T>(&self, access: impl FnOnce(&mut Testimonies) -> T) -> T {
+        access(&mut self.lock().testimonies)
+    }
+
     fn lock(&self) -> MutexGuard<'_, Inner> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -96,6 +103,9 @@ fn description(report: &VerdictReport) -> String {
         }
         SiteVerdict::Healthy => format!("recorder {holder} is running"),
         SiteVerdict::PathFault => format!("recorder {holder} is running, but this node can't reach it"),
+        SiteVerdict::Isolated => {
+            format!("recorder {holder} is running, but answers only through its gateway")
+        }
         SiteVerdict::SomeCamerasStalled => {
             format!("recorder {holder} doesn't record some cameras that answer")
         }

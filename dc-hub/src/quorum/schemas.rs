@@ -134,13 +134,15 @@ pub(super) enum PlannedOutage {
     },
 }
 
-/// `Gray`: the recorder runs, but misses cameras that answer. `Open`: not decided yet.
+/// `Gray`: the recorder runs, but misses cameras that answer. `Isolated`: it answers only through a gateway.
+/// `Open`: not decided yet.
 #[derive(ToSchema)]
 pub(super) enum SiteVerdict {
     Planned,
     Abstain,
     Well,
     PathFault,
+    Isolated,
     Gray,
     RecorderLost,
     Dark,

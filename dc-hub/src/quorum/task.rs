@@ -26,7 +26,7 @@ use super::registration::{LocalNode, Registration, home};
 use super::{QuorumDependencies, SiteAuthorityView, StandbyProtection};
 use crate::cameras::RecordingSnapshots;
 use crate::drills::DrillUpdate;
-use crate::heartbeats::{ColocatedReport, SiteMessage, SiteMessageReceiver};
+use crate::heartbeats::{ColocatedReport, GatewayEvidence, SiteMessage, SiteMessageReceiver};
 use crate::peers::{HubPeers, PeerMessage, Recipients};
 use crate::sites::SiteRegistry;
 use crate::standby::{SiteStandbySpec, StandbyHost};
@@ -223,6 +223,19 @@ impl Task {
             SiteMessage::Colocated { machine, path, reports } => self.beside(now, machine, path, reports),
             SiteMessage::Goodbye { site, origin, goodbye } => {
                 self.node.handle_goodbye(now, site, *origin, *goodbye)
+            }
+            SiteMessage::Gateway { site, gateway, line, evidence } => {
+                let Some(known) = self.state.site(site) else { return };
+                match *evidence {
+                    GatewayEvidence::Heartbeat => self.node.handle_gateway_heartbeat(now, site, line),
+                    // A revoked machine still has its key, and must not keep the standby away with it.
+                    GatewayEvidence::Proof { issued, .. } if !known.trusts(issued) => return,
+                    GatewayEvidence::Proof { challenged, .. } => {
+                        self.node.handle_proof(now, site, line, challenged)
+                    }
+                    GatewayEvidence::MachineAnswers => {}
+                }
+                self.decisions.with_testimonies(|all| all.record(now, (site, gateway, line), *evidence));
             }
             SiteMessage::Holds { site, digest } => self.register.handle_holds(site.clone(), *digest),
         }

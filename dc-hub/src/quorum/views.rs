@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use control_log::ReplicaStatus;
-use daemon_status::{ExposedCameraPasswords, SiteRecording, StandbyCamera};
+use daemon_status::{ExposedCameraPasswords, GatewayStatus, SiteRecording, StandbyCamera};
 use decide::authority::{AuthorityStage, AuthorityState};
 use decide::control::{
     Drill, HostRecord, PlannedOutage, RemovedSite, RestoreApproval, SiteRecord, StandbyTier,
@@ -17,6 +17,7 @@ use wire::UnixMicros;
 
 use super::evidence::{EvidenceStep, evidence};
 use super::history::Decision;
+use super::testimony::GatewayTestimony;
 use super::{Quorum, schemas};
 use crate::sites::ColocatedRecording;
 use crate::standby::CameraProtection;
@@ -33,6 +34,8 @@ pub(super) struct SiteExplanation {
     /// Many sites went silent at once, so no standby is armed automatically.
     frozen: bool,
     verdict: Option<CurrentVerdict>,
+    /// The gateways that this node hears, as witnesses of the recorder.
+    witnesses: Vec<GatewayTestimony>,
     /// Machines at the same location, by host.
     #[schema(value_type = BTreeMap<String, ColocatedRecording>)]
     beside: BTreeMap<HostId, ColocatedRecording>,
@@ -42,6 +45,9 @@ pub(super) struct SiteExplanation {
     /// The same, with reasons.
     #[schema(value_type = BTreeMap<String, StandbyCamera>)]
     standby_cameras: BTreeMap<CameraId, StandbyCamera>,
+    gateways: Vec<GatewayStatus>,
+    /// The site has no gateway, and the standby can't reach some of its cameras.
+    needs_gateway: bool,
     /// Recent entries of the control log about this site.
     decided: Vec<Decision>,
     quorum: String,
@@ -116,6 +122,8 @@ impl Quorum {
         let known = state.site(site)?;
         let (snapshot, reported) = (self.cameras().latest(), self.sites.state(site));
         let decided = self.history().decisions(Some(site));
+        let now = decide::BootInstant(wire::clock::boot_us());
+        let gateways = self.gateways.statuses(&state, site);
         Some(SiteExplanation {
             site: site.clone(),
             evidence: evidence((site, known), &decided, &snapshot),
@@ -126,9 +134,13 @@ impl Quorum {
                 .history()
                 .verdict(site)
                 .map(|(since_us, telling)| CurrentVerdict { since_us, telling }),
+            witnesses: self.history().with_testimonies(|all| all.of_site(now, site)),
             beside: self.colocated_recordings(site, known),
             protection: self.protection(site),
             standby_cameras: self.map_protection(site, CameraProtection::report),
+            needs_gateway: gateways.is_empty()
+                && self.map_protection(site, CameraProtection::is_unreachable).into_values().any(|is| is),
+            gateways,
             decided,
             quorum: self.in_words(),
         })

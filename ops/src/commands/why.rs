@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use anyhow::Context;
-use daemon_status::{CameraRecording, Recorder, SiteRecording, StandbyCamera};
+use daemon_status::{CameraRecording, GatewayStatus, Recorder, SiteRecording, StandbyCamera};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use wire::UnixMicros;
@@ -79,10 +79,14 @@ fn describe(answer: &Value, recording: &SiteRecording, clock: &Clock) -> String 
             let _ = writeln!(out, "  {camera}: {}", protection::describe(&known, clock));
         }
     }
+    out += &gateways(answer, clock);
     let verdict = &answer["verdict"];
     if let Some(line) = verdict["telling"]["line"].as_str() {
         let holder = text(&verdict["telling"]["facts"]["holder"]);
         let _ = writeln!(out, "heartbeats: {} (for {})", heartbeats(line, holder), ago(&verdict["since_us"]));
+    }
+    for witness in answer["witnesses"].as_array().into_iter().flatten() {
+        let _ = writeln!(out, "{}", testimony(witness));
     }
     if answer["frozen"] == true {
         out += "failover is frozen: too many sites became unreachable at once; check the network first\n";
@@ -138,6 +142,30 @@ fn headline(site: &str, recording: &SiteRecording, clock: &Clock) -> String {
     let mut out = format!("{site}: {recorded} of {} are recorded\n", human::count(cameras.len(), "camera"));
     for camera in cameras {
         let _ = writeln!(out, "  {}: {}", camera.id, recording::sentence(camera, clock));
+    }
+    out
+}
+
+fn testimony(witness: &Value) -> String {
+    let finding = match text(&witness["recorder"]) {
+        "signs" => "the recorder proves that it is running",
+        "machine_only" => "the recorder's machine answers, but the recorder doesn't",
+        _ => "no answer from the recorder; if it is running, let the gateway reach its UDP port 7445",
+    };
+    format!("seen from gateway {} (line {}): {finding}", text(&witness["gateway"]), text(&witness["line"]))
+}
+
+/// The site's gateways and what they have refused, or how to install one if the standby needs it.
+fn gateways(answer: &Value, clock: &Clock) -> String {
+    let mut out = String::new();
+    for gateway in Vec::<GatewayStatus>::deserialize(&answer["gateways"]).unwrap_or_default() {
+        let _ = writeln!(out, "gateway {}: {}", gateway.name, protection::describe_gateway(&gateway, clock));
+        for refusal in &gateway.refusals {
+            let _ = writeln!(out, "  {}  {}", clock.short(refusal.at_us), refusal.description());
+        }
+    }
+    if answer["needs_gateway"] == true {
+        let _ = writeln!(out, "no gateway: {}", protection::gateway_advice(text(&answer["site"])));
     }
     out
 }
@@ -209,6 +237,7 @@ fn heartbeats(line: &str, holder: &str) -> String {
             "unknown: this node was overloaded or suspended, or its control log's disk is slow".to_owned()
         }
         "Well" => format!("received from {holder}"),
+        "Isolated" => format!("none from {holder}, but it answers through its gateway: check its line"),
         "PathFault" => format!("from {holder} to some nodes only: a network path is down"),
         "Gray" => format!("received from {holder}, but it doesn't record some cameras that answer"),
         "RecorderLost" => format!("none from {holder} at a majority of nodes; its cameras answer"),

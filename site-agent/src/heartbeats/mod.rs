@@ -8,7 +8,8 @@
 //! |---|---|
 //! | `facts` | contents of a heartbeat |
 //! | `drill` | failures that are simulated in a drill (pure) |
-//! | `outbox` | the latest heartbeat and goodbye message |
+//! | `gateway_presence` | whether the site has a gateway (pure) |
+//! | `outbox` | the latest heartbeat, camera list and goodbye message |
 //! | `paths` | selects the paths for a heartbeat (pure) |
 //! | `stream` | sends heartbeats over one connection |
 //! | `dialling` | connects to a voter |
@@ -19,6 +20,7 @@
 
 mod dialling;
 mod drill;
+mod gateway_presence;
 mod outbox;
 mod paths;
 mod reach;
@@ -29,7 +31,7 @@ mod voter;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context;
@@ -59,6 +61,7 @@ use crate::config::{SiteConfig, UplinkPath};
 use crate::hub_clock::{HubClock, TimeExchange};
 
 use drill::AnnouncedDrill;
+use gateway_presence::GatewayPresence;
 use outbox::Outbox;
 use roster::Roster;
 use sources::HubState;
@@ -99,6 +102,7 @@ pub struct HeartbeatSender {
     session: watch::Sender<Option<String>>,
     /// Addresses of voters by node name.
     books: Mutex<BTreeMap<String, Vec<Arc<AddressBook>>>>,
+    gateway: Mutex<GatewayPresence>,
 }
 
 /// What changes when the configuration is reloaded.
@@ -149,6 +153,7 @@ impl HeartbeatSender {
             voters: Mutex::default(),
             session: watch::Sender::default(),
             books: Mutex::default(),
+            gateway: Mutex::default(),
         }
     }
 
@@ -198,6 +203,20 @@ impl HeartbeatSender {
         let sealed = key.seal(site, &configuration.encode_to_vec())?;
         let kind = proto::site_message::Kind::Configuration(sealed);
         Ok(Some(frame::encode(&proto::SiteMessage { kind: Some(kind) })?))
+    }
+
+    /// Sends this list to every voter, now and on each new connection.
+    pub(crate) fn set_camera_list(&self, list: proto::SignedCameraList) {
+        self.outgoing.send_modify(|outbox| outbox.set_camera_list(list));
+    }
+
+    /// Whether the site has a gateway; `None` until the hub has told.
+    pub(crate) fn has_gateway(&self) -> Option<bool> {
+        self.gateway_presence().has_gateway
+    }
+
+    fn gateway_presence(&self) -> MutexGuard<'_, GatewayPresence> {
+        self.gateway.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Starts everything that doesn't depend on a connection.

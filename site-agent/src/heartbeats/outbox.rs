@@ -19,6 +19,8 @@ pub(super) struct EncodedMessage {
 pub(super) struct Outbox {
     pub(super) beat: Option<EncodedMessage>,
     pub(super) bye: Option<EncodedMessage>,
+    /// Numbered separately.
+    pub(super) camera_list: Option<EncodedMessage>,
     /// The last used number.
     number: u64,
 }
@@ -34,6 +36,11 @@ impl Outbox {
     /// Discards the last heartbeat, because it doesn't match the cameras that new connections begin with.
     pub(super) fn discard_beat(&mut self) {
         self.beat = None;
+    }
+
+    pub(super) fn set_camera_list(&mut self, list: proto::SignedCameraList) {
+        let number = self.camera_list.as_ref().map_or(1, |last| last.number + 1);
+        self.camera_list = encode(number, Kind::CameraList(list)).or(self.camera_list.take());
     }
 
     /// Returns the message's number.

@@ -44,6 +44,7 @@ where
         }
     }
     let (mut last, mut said_bye) = (0, false);
+    let mut last_list = 0;
     let mut unanswered = VecDeque::new();
     loop {
         // Subscribed before checking the state, so that no change is missed.
@@ -59,6 +60,10 @@ where
             write(send, &beat.frame).await?;
             open_path.note_sent();
             last = beat.number;
+        }
+        if let Some(list) = saying.camera_list.filter(|list| list.number > last_list) {
+            write(send, &list.frame).await?;
+            last_list = list.number;
         }
         if open_path.is_dead() {
             bail!(
@@ -93,7 +98,10 @@ fn handle_message(
 ) -> anyhow::Result<()> {
     use proto::hub_message::Kind;
     match kind {
-        Kind::BeatAck(ack) => open_path.acked(ack.number),
+        Kind::BeatAck(ack) => {
+            heartbeats.gateway_presence().handle_ack(wire::clock::now(), ack.has_gateway);
+            open_path.acked(ack.number);
+        }
         Kind::Standing(standing) => heartbeats.handle_standing(standing, false),
         Kind::Refuse(refuse) => bail!("the hub rejected this site: {}", refuse.detail),
         _ => {} // from a later version

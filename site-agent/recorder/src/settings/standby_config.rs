@@ -169,7 +169,7 @@ fn camera_to_proto(camera: &Camera, wanted: StandbyStream) -> proto::CameraConfi
 }
 
 /// The streams that a standby may record. A standby for the sub-stream doesn't learn about the others.
-fn standby_streams(camera: &Camera, wanted: StandbyStream) -> Vec<&Stream> {
+pub fn standby_streams(camera: &Camera, wanted: StandbyStream) -> Vec<&Stream> {
     let smallest = || camera.streams.iter().skip(1).min_by_key(|stream| stream.rate_bps);
     match wanted {
         StandbyStream::Main => camera.streams.iter().collect(),

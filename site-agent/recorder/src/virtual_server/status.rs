@@ -8,6 +8,8 @@ use service::metrics::Encoder;
 use wire::proto::RecordingState;
 use wire::{SegmentNumber, StreamId, UnixMicros};
 
+use crate::camera::PictureSource;
+
 #[derive(Clone, Debug, Serialize)]
 pub struct StreamStatus {
     #[serde(serialize_with = "serialize_state")]
@@ -25,6 +27,9 @@ pub struct StreamStatus {
     pub keyframes: u64,
     /// As defined by RFC 6381.
     pub codecs: String,
+    /// Where pictures last came from in this run.
+    #[serde(skip)]
+    pub source: Option<Arc<PictureSource>>,
     /// Video frames recorded in this run.
     pub frames: u64,
     /// Bytes recorded in this run.
@@ -60,6 +65,7 @@ impl Default for StreamStatus {
             durable: None,
             keyframes: 0,
             codecs: String::new(),
+            source: None,
             frames: 0,
             bytes: 0,
             segments: 0,

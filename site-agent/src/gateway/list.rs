@@ -1,0 +1,148 @@
+//! Which streams a gateway may reach. Pure.
+//!
+//! The hub can change a site's cameras, so the configuration only ever removes from the list. Addresses, ports and paths
+//! enter it by having delivered pictures, or by having answered as an ONVIF service.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use recorder::camera::PictureSource;
+use recorder::settings::{Camera, Stream, Tier, standby_config};
+use url::{Position, Url};
+use wire::gateway::{CameraList, ListedOnvif, ListedStream, PathDigest, STREAMS_MAX};
+use wire::{ReplicationMode, StreamId, UnixMicros};
+
+use crate::config::SiteConfig;
+
+/// Keeps the longest list within the size of a message.
+const ONVIF_PATH_BYTES_MAX: usize = 128;
+
+/// `source` tells where a stream's pictures last came from in this run. Without any, a stream stays as it was `before`:
+/// a recorder that fails again soon after its start must not take the cameras away from its standby.
+pub(super) fn streams(
+    config: &SiteConfig,
+    source: impl Fn(&StreamId) -> Option<Arc<PictureSource>>,
+    before: &CameraList,
+) -> BTreeMap<StreamId, ListedStream> {
+    let listed = |(camera, stream): (&Camera, &Stream)| {
+        let path = PathDigest::new(&config.site.id, path_and_query(&stream.url));
+        let before = before.streams.get(&stream.id);
+        let (address, mac) = match source(&stream.id) {
+            Some(source) => (source.url == stream.url).then_some((source.address, source.mac))?,
+            None => {
+                let before =
+                    before.filter(|before| before.path == path && may_be_at(&stream.url, before.address))?;
+                (before.address, before.mac)
+            }
+        };
+        let same_device = before.filter(|before| (before.address, before.mac) == (address, mac));
+        let onvif = onvif(camera, address, same_device.and_then(|before| before.onvif.as_ref()));
+        let plaintext_login = camera.login_limiter.uses_plaintext(stream);
+        Some((stream.id.clone(), ListedStream { address, mac, path, onvif, plaintext_login }))
+    };
+    let cameras = config.cameras.iter().filter(|_| config.standby.tier != Tier::None);
+    let shared = cameras.flat_map(|camera| {
+        let streams = standby_config::standby_streams(camera, config.standby.stream).into_iter();
+        streams
+            .filter(|stream| stream.replicate != ReplicationMode::Never)
+            .map(move |stream| (camera, stream))
+    });
+    shared.filter_map(listed).take(STREAMS_MAX).collect()
+}
+
+/// The list after `before`, if anything has changed. Numbers don't fall behind the time in seconds, so that they still
+/// increase after the file was lost.
+pub(super) fn successor(
+    before: &CameraList,
+    streams: BTreeMap<StreamId, ListedStream>,
+    challenge_address: Option<SocketAddr>,
+    now: UnixMicros,
+) -> Option<CameraList> {
+    let is_same =
+        before.number > 0 && before.streams == streams && before.challenge_address == challenge_address;
+    let number = before.number.saturating_add(1).max(u64::try_from(now.0 / 1_000_000).unwrap_or(0));
+    (!is_same).then_some(CameraList { number, streams, challenge_address })
+}
+
+fn onvif(camera: &Camera, pictures: SocketAddr, before: Option<&ListedOnvif>) -> Option<ListedOnvif> {
+    let onvif = camera.onvif.as_ref()?;
+    let Some((address, media)) = onvif.answered_at() else { return before.cloned() };
+    let paths = [onvif.service(), &media].map(|url| path_and_query(url).to_owned());
+    let fits = paths.iter().all(|path| path.len() <= ONVIF_PATH_BYTES_MAX);
+    (fits && address.ip() == pictures.ip()).then(|| ListedOnvif { port: address.port(), paths: paths.into() })
+}
+
+/// A host name may stand for any address.
+fn may_be_at(url: &Url, address: SocketAddr) -> bool {
+    url.host_str().and_then(|host| host.parse().ok()).is_none_or(|ip: std::net::IpAddr| ip == address.ip())
+}
+
+fn path_and_query(url: &Url) -> &str {
+    &url[Position::BeforePath..Position::AfterQuery]
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::gateway::MacAddress;
+
+    use super::*;
+    use crate::config::load_site_with;
+
+    const URL: &str = "rtsp://10.0.0.5/main";
+
+    fn config(url: &str) -> SiteConfig {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("site.toml");
+        let text = format!(
+            "[site]\nid = \"shop-1\"\n[[camera]]\nid = \"till-1\"\n[[camera.stream]]\nname = \"main\"\nurl = \"{url}\"\n"
+        );
+        std::fs::write(&file, text).unwrap();
+        let mut config = load_site_with(&file, std::iter::empty()).unwrap().0;
+        config.standby.tier = Tier::Warm;
+        let onvif = recorder::camera::OnvifClient::new("http://10.0.0.5:8080/admin".parse().unwrap());
+        config.cameras[0].onvif = Some(Arc::new(onvif));
+        config
+    }
+
+    fn pictures(_: &StreamId) -> Option<Arc<PictureSource>> {
+        let (url, address) = (URL.parse().unwrap(), "10.0.0.5:554".parse().unwrap());
+        Some(Arc::new(PictureSource { url, address, mac: Some(MacAddress([2; 6])) }))
+    }
+
+    fn first_list() -> CameraList {
+        let empty = CameraList::default();
+        successor(&empty, streams(&config(URL), pictures, &empty), None, UnixMicros(7_000_000)).unwrap()
+    }
+
+    #[test]
+    fn a_configuration_alone_lists_nothing() {
+        let list = first_list();
+        let listed = list.streams.values().next().unwrap();
+        assert_eq!((listed.mac, &listed.onvif), (Some(MacAddress([2; 6])), &None));
+        assert!(streams(&config(URL), |_| None, &CameraList::default()).is_empty());
+        for changed in ["rtsp://10.0.0.1/main", "rtsp://10.0.0.5/private"] {
+            assert!(streams(&config(changed), pictures, &list).is_empty(), "{changed}");
+            assert!(streams(&config(changed), |_| None, &list).is_empty(), "{changed} after a restart");
+        }
+    }
+
+    #[test]
+    fn streams_that_no_standby_may_record_are_removed() {
+        let (mut private, mut unprotected) = (config(URL), config(URL));
+        private.cameras[0].streams[0].replicate = ReplicationMode::Never;
+        unprotected.standby.tier = Tier::None;
+        for config in [private, unprotected] {
+            assert!(streams(&config, pictures, &first_list()).is_empty());
+        }
+    }
+
+    #[test]
+    fn the_number_rises_with_changes_but_not_with_restarts() {
+        let list = first_list();
+        let restarted = streams(&config(URL), |_| None, &list);
+        assert_eq!(successor(&list, restarted, None, UnixMicros(9_000_000)), None);
+        let emptied = successor(&list, BTreeMap::new(), None, UnixMicros(0)).unwrap();
+        assert_eq!((list.number, emptied.number), (7, 8), "even if the clock was set back");
+    }
+}
