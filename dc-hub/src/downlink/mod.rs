@@ -8,11 +8,13 @@ mod connection;
 mod connection_limits;
 mod control;
 mod fetch;
+mod gateway;
 mod greeting;
 mod hosted;
 mod ledgers;
 mod memory;
 mod parts;
+mod previews;
 mod recall;
 mod repair_quota;
 mod session;
@@ -32,6 +34,7 @@ use wire::transport::{self, Identity, QuicHandle, TcpHub, TransportSettings};
 
 use crate::config::{HubConfig, PerSiteLimits};
 use crate::fetch_requests::FetchRequests;
+use crate::gateways::Gateways;
 use crate::heartbeats::HeartbeatIntake;
 use crate::policies::SitePolicies;
 use crate::provisioning::Provisioning;
@@ -56,6 +59,7 @@ pub struct Downlink {
     /// Passes new footage on to live viewers.
     pub live: Arc<LiveSegments>,
     pub sites: Arc<SiteRegistry>,
+    pub gateways: Arc<Gateways>,
     pub intake: HeartbeatIntake,
     /// This node's name, as in its certificate.
     pub node: String,

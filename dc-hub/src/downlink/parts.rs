@@ -15,6 +15,7 @@ use tokio::task::JoinSet;
 use wire::{LedgerId, SegmentNumber, UnixMicros, frame, proto};
 
 use super::memory::Reservation;
+use super::previews;
 use super::site_connection::{SiteConnection, StoredPart};
 use crate::journal::PartToJournal;
 
@@ -100,7 +101,7 @@ struct Checked {
     _memory: Reservation,
 }
 
-/// `None` for parts of refused ledgers, which were already on their way.
+/// `None` for previews, and for parts of refused ledgers, which were already on their way.
 async fn check(
     peer: &SiteConnection,
     message: proto::Part,
@@ -111,6 +112,9 @@ async fn check(
         Ok(true) => {}
         Ok(false) => return Ok(None),
         Err(_) => bail!("received a part of ledger {ledger}, which was never offered"),
+    }
+    if message.preview.is_some() {
+        return previews::publish(peer, &ledger, &message).map(|()| None);
     }
     let kept = peer.downlink.vault.journal().site_bytes(&peer.site);
     if kept + message.data.len() as u64 > peer.downlink.limits.tail_bytes_per_site_max {

@@ -10,7 +10,7 @@ use wire::{OriginId, frame, proto};
 use super::ledgers::Ledgers;
 use super::memory::Window;
 use super::site_connection::SiteConnection;
-use super::{Downlink, control, parts};
+use super::{Downlink, control, parts, previews};
 use crate::heartbeats;
 
 /// Stored parts that can wait for the session; more senders have to wait.
@@ -50,6 +50,7 @@ impl Session {
         let mut tasks = JoinSet::new();
         tasks.spawn(control::run(peer.clone(), send, reader, to_session));
         tasks.spawn(parts::accept(peer.clone()));
+        tasks.spawn(previews::request(peer.clone()));
         Ok(Self { peer, tasks })
     }
 

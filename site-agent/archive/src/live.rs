@@ -14,10 +14,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use media::FragmentPreview;
+use tokio::sync::broadcast;
 pub use tokio::sync::broadcast::error::RecvError;
-use tokio::sync::{broadcast, watch};
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros};
+
+use crate::previews::SitePreviews;
 
 /// The queue of a subscriber of one stream: about a minute.
 const FOLLOWER_PARTS: usize = 64;
@@ -53,15 +54,11 @@ pub struct LivePart {
     pub since: Instant,
 }
 
-/// The latest preview of a stream that is recorded in this process.
-pub type PreviewSender = watch::Sender<Option<Arc<(LedgerId, FragmentPreview)>>>;
-
 #[derive(Debug)]
 struct Feed {
     /// The open segment of each recorder; the one updated last is at the end.
     open: Vec<Open>,
     followers: broadcast::Sender<Arc<LivePart>>,
-    previews: PreviewSender,
 }
 
 /// The parts of a recorder's open segment. Empty if it was too large.
@@ -81,6 +78,7 @@ struct Open {
 pub struct LiveSegments {
     open: Mutex<Feeds>,
     tap: broadcast::Sender<Arc<LivePart>>,
+    previews: Mutex<BTreeMap<SiteId, SitePreviews>>,
 }
 
 #[derive(Debug)]
@@ -103,7 +101,7 @@ impl LiveSegments {
     pub fn bounded(bytes: u64) -> Self {
         let kept_max = usize::try_from(bytes).unwrap_or(usize::MAX);
         let open = Mutex::new(Feeds { of: BTreeMap::new(), kept: BTreeMap::new(), kept_max });
-        Self { open, tap: broadcast::channel(TAP_PARTS).0 }
+        Self { open, tap: broadcast::channel(TAP_PARTS).0, previews: Mutex::default() }
     }
 
     /// Passes a part on to all subscribers.
@@ -142,9 +140,9 @@ impl LiveSegments {
         (newest, feed.followers.subscribe())
     }
 
-    /// The channel for previews. It exists while the stream has an open segment or is followed.
-    pub fn previews(&self, site: &SiteId, stream: &StreamId) -> Option<PreviewSender> {
-        self.feeds().of.get(&(site.clone(), stream.clone())).map(|feed| feed.previews.clone())
+    /// The site must exist, since its entry is never removed.
+    pub fn previews(&self, site: &SiteId) -> SitePreviews {
+        self.previews.lock().unwrap_or_else(PoisonError::into_inner).entry(site.clone()).or_default().clone()
     }
 
     /// Subscribes to all streams.
@@ -210,11 +208,7 @@ impl Feed {
     }
 
     fn new() -> Self {
-        Self {
-            open: Vec::new(),
-            followers: broadcast::channel(FOLLOWER_PARTS).0,
-            previews: PreviewSender::new(None),
-        }
+        Self { open: Vec::new(), followers: broadcast::channel(FOLLOWER_PARTS).0 }
     }
 
     fn parts(&self) -> impl Iterator<Item = Arc<LivePart>> {

@@ -12,6 +12,7 @@ pub mod frame;
 mod header;
 mod index;
 pub mod nal;
+pub mod preview;
 pub mod proof;
 pub mod read;
 pub mod remux;
@@ -24,8 +25,8 @@ pub use frame::{
 };
 pub use sample::{Sample, samples_hash};
 pub use segmenter::{
-    FRAGMENT_BYTES_MAX, FRAGMENTS_MAX, FRAME_BYTES_MAX, FragmentPreview, SegmentPart, Segmenter,
-    SegmenterConfig, SegmenterOutput,
+    FRAGMENT_BYTES_MAX, FRAGMENTS_MAX, FRAME_BYTES_MAX, SegmentPart, Segmenter, SegmenterConfig,
+    SegmenterOutput,
 };
 
 /// Ticks per second of every video track, and of the ledger's media timeline.

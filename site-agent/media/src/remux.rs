@@ -42,6 +42,19 @@ pub fn media_segment(fragments: &[ParsedFragment], audio: Option<&AudioTrack>, s
     w.into_bytes()
 }
 
+/// Shortens consecutive fragments to `duration_90k`. What remains can be decoded, since frames are in decoding order.
+pub fn truncate(fragments: &mut Vec<ParsedFragment>, audio: Option<&AudioTrack>, duration_90k: i64) {
+    let end = fragments.first().map_or(0, |first| first.info.decode_time_90k).saturating_add(duration_90k);
+    let audio_end = audio.map(|track| rescale(end, VIDEO_TIMESCALE, track.clock_rate));
+    fragments.retain_mut(|fragment| {
+        fragment.video.retain(|sample| sample.dts < end);
+        fragment.audio.retain(|sample| Some(sample.dts) < audio_end);
+        let Some(last) = fragment.video.last_mut() else { return false };
+        last.duration = last.duration.min(u32::try_from(end.saturating_sub(last.dts)).unwrap_or(u32::MAX));
+        true
+    });
+}
+
 /// Writes video on a timeline that begins at 0 and has no holes, at which a browser would stop.
 #[derive(Debug, Default)]
 pub struct LiveMuxer {

@@ -145,7 +145,7 @@ pub(crate) async fn send_parts(
 
 /// How many streams fill the congestion window six times over. Where every stream loses packets in every round trip, and some
 /// of the retransmissions as well, it takes 3.6 to 4.9 round trips to deliver its receive window
-/// (`Settings::backlog_streams`), and there must be room for the congestion window to grow by a quarter. With fewer streams
+/// (`TransportSettings::backlog_streams`), and there must be room for the congestion window to grow by a quarter. With fewer streams
 /// they become the bottleneck and the congestion window shrinks with them: with three times over, a third of 50 Mbit/s at
 /// 600 ms and 5 % loss stayed unused for minutes.
 fn stream_count(window: u64, settings: &TransportSettings) -> usize {
@@ -178,6 +178,7 @@ async fn send_part(
         running_hash: Bytes::new(), // the entry, which is sent first, has the hash of the whole segment
         data,
         live: false,
+        preview: None,
     };
     let message = frame::encode(&message).context("encode backlog part")?;
     shared.shaper.write(stream, *class, &message).await.context("send backlog part")?;

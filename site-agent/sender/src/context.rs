@@ -27,6 +27,7 @@ pub mod priority {
     pub const LIVE: i32 = 10;
     pub const BACKLOG: i32 = 0;
     pub const FETCH: i32 = -10;
+    pub const PREVIEWS: i32 = -20;
 }
 
 /// Maximum number of responses in the queue; the oldest are dropped.
@@ -143,5 +144,6 @@ pub(crate) fn part_message(part: &LivePart, live: bool) -> proto::Part {
         running_hash: bytes::Bytes::copy_from_slice(&part.running_hash),
         data: part.data.clone(),
         live,
+        preview: None,
     }
 }

@@ -25,6 +25,7 @@ mod lag;
 mod limits;
 mod link_metrics;
 mod live;
+mod previews;
 mod queue;
 pub mod reconcile;
 mod repair;

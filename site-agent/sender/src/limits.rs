@@ -66,6 +66,20 @@ impl TokenBucket {
         self.bytes -= bytes as f64;
         Ok(())
     }
+
+    /// Like [`Self::take`], but only while the bucket is half full. So whoever waits in `take` comes first.
+    pub(crate) fn take_spare(
+        &mut self,
+        now: Instant,
+        rate: Option<f64>,
+        bytes: usize,
+    ) -> Result<(), Duration> {
+        self.take(now, rate, 0)?;
+        if rate.is_some_and(|rate| self.bytes < rate * BURST_MAX.as_secs_f64() / 2.0) {
+            return Err(BURST_MAX / 8);
+        }
+        self.take(now, rate, bytes)
+    }
 }
 
 /// The measured capacity of the link. While our own limit throttles traffic, measurements show only that limit, and a limit
@@ -178,5 +192,24 @@ mod tests {
         assert_eq!(capacity.add_measurement(now, 120.0), Some(120.0));
         // Nobody has to wait anymore, so the link itself is slower.
         assert_eq!(capacity.add_measurement(now + THROTTLED_FOR, 20.0), Some(20.0));
+    }
+
+    #[test]
+    fn previews_get_only_what_the_recording_leaves_of_a_limit() {
+        for (recorded_per_s, spare_per_s) in [(30_000, 70_000), (100_000, 0)] {
+            let (start, rate) = (wire::clock::now(), Some(100_000.0));
+            let (mut bucket, mut recorded, mut spare) = (TokenBucket::new(start), 0_u64, 0_u64);
+            for ms in 0..100_000 {
+                let now = start + Duration::from_millis(ms);
+                if bucket.take_spare(now, rate, 1000).is_ok() {
+                    spare += 1000;
+                }
+                if recorded < (ms / 1000 + 1) * recorded_per_s && bucket.take(now, rate, 10_000).is_ok() {
+                    recorded += 10_000;
+                }
+            }
+            assert_eq!(recorded / 100, recorded_per_s);
+            assert!((spare / 100).abs_diff(spare_per_s) < 1000, "{spare}");
+        }
     }
 }

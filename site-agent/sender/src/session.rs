@@ -19,7 +19,7 @@ use wire::{frame, proto};
 use super::backlog::{self, Job};
 use super::context::{SenderContext, SessionOwner, priority};
 use super::source::ReplicationSource;
-use super::{control, live, repair, restore};
+use super::{control, live, previews, repair, restore};
 use crate::restorer::{RestoreSettings, Restorer};
 
 /// How long the hub may take after the handshake to report what it has; enough for slow links.
@@ -57,6 +57,7 @@ impl ReplicationSession {
         tasks.spawn(control::write(shared.clone(), send, jobs, cancel.clone()));
         tasks.spawn(live::watch_archive(shared.clone(), events, open, parts, new_queues));
         tasks.spawn(live::run_senders(shared.clone(), ledgers));
+        tasks.spawn(previews::run(shared.clone()));
         tasks.spawn(check_progress(shared.clone()));
         let (planned, parts) = mpsc::channel(1);
         tasks.spawn(backlog::split_jobs(shared.clone(), waiting, planned));

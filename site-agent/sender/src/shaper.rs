@@ -60,6 +60,27 @@ impl TrafficShaper {
         Ok(())
     }
 
+    /// Writes a preview with what live parts leave of their limit.
+    pub(crate) async fn write_preview(
+        &self,
+        stream: &mut quinn::SendStream,
+        message: &Bytes,
+    ) -> Result<(), quinn::WriteError> {
+        for chunk in message.chunks(CHUNK_BYTES) {
+            while let Err(wait) = self.take_spare(chunk.len()) {
+                tokio::time::sleep(wait).await;
+            }
+            stream.write_all(chunk).await?;
+        }
+        Ok(())
+    }
+
+    fn take_spare(&self, bytes: usize) -> Result<(), std::time::Duration> {
+        let mut state = self.lock();
+        let rate = self.rate(&mut state.capacity, TrafficClass::Live);
+        state.live.take_spare(wire::clock::now(), rate, bytes)
+    }
+
     fn take(&self, class: TrafficClass, bytes: usize) -> Result<(), std::time::Duration> {
         let (mut state, now) = (self.lock(), wire::clock::now());
         let rate = self.rate(&mut state.capacity, class);

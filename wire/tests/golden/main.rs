@@ -25,6 +25,7 @@ const ABOUT: &str = "\
 #
 # frame.site.*, frame.hub.*   a SiteMessage or HubMessage with its four bytes of length: on the control stream, or beats
 # frame.part.*                a Part on a data stream, likewise
+# frame.watched               the hub's request for previews, likewise
 # frame.fetch.*               a Fetch, its answer and a Chunk on a stream for fetching, likewise
 # frame.recall.*              a Fetch that asks what there is, and what else the site says on that stream, likewise
 # frame.recalled.*            what the hub says there, likewise
@@ -47,6 +48,8 @@ fn vectors() -> Vec<(String, Vec<u8>)> {
         (format!("frame.hub.{name}"), frame.to_vec())
     });
     let part = ("frame.part.live".to_owned(), encode(&part()).unwrap().to_vec());
+    let preview = ("frame.part.preview".to_owned(), encode(&preview()).unwrap().to_vec());
+    let watched = ("frame.watched".to_owned(), encode(&watched()).unwrap().to_vec());
     let fetch = [
         ("request", encode(&fetch())),
         ("answer", encode(&fetched())),
@@ -71,7 +74,7 @@ fn vectors() -> Vec<(String, Vec<u8>)> {
         entries().into_iter().map(|(name, entry)| (format!("entry.{name}"), entry.bytes().to_vec()));
     let heads = heads().into_iter().enumerate().map(|(n, head)| (format!("head.{n}"), head.0.to_vec()));
     site.chain(hub)
-        .chain([part])
+        .chain([part, preview, watched])
         .chain(fetch)
         .chain(recall)
         .chain(recalled)
@@ -148,7 +151,8 @@ fn the_bytes_in_the_file_decode_to_the_messages() {
     assert!(read_hub.eq(hub_messages().into_iter().map(|(_, kind)| kind)));
     let parts = kept_under("frame.part.");
     let read_parts = parts.iter().map(|frame| read::<proto::Part>(frame, PART_BYTES_MAX));
-    assert!(read_parts.eq([part()]));
+    assert!(read_parts.eq([part(), preview()]));
+    assert_eq!(read::<proto::Watched>(&kept_under("frame.watched")[0], CONTROL_BYTES_MAX), watched());
     let fetches = kept_under("frame.fetch.");
     assert_eq!(read::<proto::Fetch>(&fetches[0], CONTROL_BYTES_MAX), fetch());
     assert_eq!(read::<proto::Fetched>(&fetches[1], CONTROL_BYTES_MAX), fetched());

@@ -397,7 +397,7 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         detail: "same seq, other bytes".to_owned(),
         ledger: ledger.clone(),
     };
-    let dated_ack = proto::BeatAck { number: 9, hub_us: 1_750_000_004_100_000 };
+    let dated_ack = proto::BeatAck { number: 9, hub_us: 1_750_000_004_100_000, has_gateway: false };
     vec![
         ("welcome", hub_message::Kind::Welcome(welcome)),
         ("welcome_clock", hub_message::Kind::Welcome(dated)),
@@ -413,7 +413,7 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         ("scrub", hub_message::Kind::ScrubRequest(proto::ScrubRequest { number: 3, begin: true })),
         ("resend", hub_message::Kind::Resend(proto::Resend { ledger, segment: 4 })),
         ("refuse", hub_message::Kind::Refuse(refuse)),
-        ("beat_ack", hub_message::Kind::BeatAck(proto::BeatAck { number: 9, hub_us: 0 })),
+        ("beat_ack", hub_message::Kind::BeatAck(proto::BeatAck { number: 9, hub_us: 0, has_gateway: false })),
         ("beat_ack_clock", hub_message::Kind::BeatAck(dated_ack)),
         ("standing", hub_message::Kind::Standing(standing)),
         ("standing_drilled", hub_message::Kind::Standing(drilled)),
@@ -460,7 +460,17 @@ pub(crate) fn part() -> proto::Part {
         running_hash: Bytes::copy_from_slice(blake3::hash(b"so far").as_bytes()),
         data: Bytes::from_static(b"fragment"),
         live: true,
+        preview: None,
     }
+}
+
+pub(crate) fn preview() -> proto::Part {
+    let preview = proto::Preview { first_frame: 3, start_us: 1_750_000_000_000_000, last: true };
+    proto::Part { preview: Some(preview), running_hash: Bytes::new(), ..part() }
+}
+
+pub(crate) fn watched() -> proto::Watched {
+    proto::Watched { ledgers: vec![ledger().to_proto()] }
 }
 
 pub(crate) fn fetch() -> proto::Fetch {

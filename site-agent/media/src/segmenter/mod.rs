@@ -18,6 +18,7 @@ use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros};
 use crate::VIDEO_TIMESCALE;
 use crate::frame::{ArrivalTime, AudioFrame, AudioTrack, VideoFrame, VideoTrack};
 use crate::header::nominal_duration;
+use crate::preview::FragmentPreview;
 use crate::sample::Sample;
 use crate::timeline::{AudioClock, VideoClock, ticks};
 use open::{Identity, OpenFragment, OpenSegment};
@@ -66,18 +67,6 @@ pub struct SegmentPart {
     pub video_frames: u32,
     /// Does it begin with a keyframe? False for a header.
     pub key: bool,
-}
-
-/// The video of a fragment so far, for viewers who don't want to wait for its end.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FragmentPreview {
-    pub segment: SegmentNumber,
-    /// The number that the fragment has as a [`SegmentPart`].
-    pub part: u32,
-    /// When its first frame arrived.
-    pub start: UnixMicros,
-    /// From the fragment's first frame on, so a later preview replaces an earlier one.
-    pub video: Vec<Sample>,
 }
 
 /// Creates the segment files of one camera stream.

@@ -74,7 +74,14 @@ impl OpenSegment {
         let (mut video, _) = fragment.decode_times(None, self.last_duration);
         video.pop();
         let (part, start) = (u32::try_from(self.fragments() + 1).ok()?, fragment.began()?.1.wall);
-        (!video.is_empty()).then_some(FragmentPreview { segment: self.number, part, start, video })
+        (!video.is_empty()).then_some(FragmentPreview {
+            segment: self.number,
+            part,
+            start,
+            first_frame: 0,
+            is_last: false,
+            video,
+        })
     }
 
     /// Closes a fragment and returns it with the decode time of its end. `next` is the media time and

@@ -4,14 +4,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use archive::live::LivePart;
+use archive::previews::PreviewSubscription;
 use axum::extract::ws::Message;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::SelectAll;
+use media::preview::FragmentPreview;
 use media::read::Header;
 use media::remux::init_segment;
 use tokio::sync::{Semaphore, mpsc};
-use tokio_stream::wrappers::{BroadcastStream, WatchStream};
+use tokio_stream::wrappers::BroadcastStream;
 use wire::{LedgerId, SiteId, StreamId, UnixMicros};
 
 use super::messages::{self, LiveEvent, LiveFallback, Preferences, Recorder, TileId};
@@ -74,6 +76,14 @@ struct Shown {
     is_fallback: bool,
     pieces: Pieces,
     transcoder: Option<Transcoder>,
+    previews: PreviewSubscription,
+}
+
+enum SourceEvent {
+    Preview(LedgerId, Arc<FragmentPreview>),
+    /// With its epoch.
+    Transcoded(UnixMicros, Vec<u8>),
+    TranscoderEnded,
 }
 
 struct Outage {
@@ -84,13 +94,9 @@ struct Outage {
 impl Tile {
     async fn run(mut self) {
         let (live, camera) = (self.shared.served.live.clone(), self.camera.clone());
-        let (mut parts, mut previews) = (SelectAll::new(), SelectAll::new());
+        let mut parts = SelectAll::new();
         for stream in &camera.streams {
             parts.push(BroadcastStream::new(live.follow(&camera.site, stream).1));
-            previews.extend(
-                live.previews(&camera.site, stream)
-                    .map(|channel| WatchStream::from_changes(channel.subscribe())),
-            );
             live.open(&camera.site, stream).iter().for_each(|part| self.observe(part, part.since));
         }
         while !self.viewer.is_closed() {
@@ -102,12 +108,10 @@ impl Tile {
                     self.observe(&part, wire::clock::now());
                     self.forward(&part.ledger, |pieces| pieces.handle_fragment(&part));
                 },
-                Some(Some(preview)) = previews.next() => {
-                    self.forward(&preview.0, |pieces| pieces.handle_preview(&preview.1));
-                }
-                Some(output) = transcoded(&mut self.shown) => match output {
-                    (epoch, Some(mp4)) => self.send(messages::video(camera.tile, epoch, &mp4)).await,
-                    (_, None) => self.report_transcoder("the transcoder has ended".to_owned()).await,
+                Some(event) = next_event(&mut self.shown) => match event {
+                    SourceEvent::Preview(ledger, frames) => self.forward(&ledger, |pieces| pieces.handle_preview(&frames)),
+                    SourceEvent::Transcoded(epoch, mp4) => self.send(messages::video(camera.tile, epoch, &mp4)).await,
+                    SourceEvent::TranscoderEnded => self.report_transcoder("the transcoder has ended".to_owned()).await,
                 },
                 () = self.viewer.closed() => {}
                 () = tokio::time::sleep(TICK) => {}
@@ -181,12 +185,18 @@ impl Tile {
         // Nobody else sends, so the room remains for the header, which must not be dropped.
         drop(self.viewer.reserve().await);
 
+        let previews = self.shared.served.live.previews(&self.camera.site).subscribe(&source.ledger);
         let mut open = self.shared.served.live.open(&self.camera.site, &source.ledger.stream);
         open.retain(|part| part.ledger == source.ledger);
         let keyframe = open.iter().rposition(|part| part.key).unwrap_or(open.len());
         let (ledger, mut mp4) = (source.ledger.clone(), vec![init_segment(&source.track, None)]);
-        self.shown =
-            Some(Shown { source, is_fallback: fallback.is_some(), pieces: Pieces::default(), transcoder });
+        self.shown = Some(Shown {
+            source,
+            is_fallback: fallback.is_some(),
+            pieces: Pieces::default(),
+            transcoder,
+            previews,
+        });
         self.forward(&ledger, |pieces| {
             mp4.extend(open.iter().skip(keyframe).filter_map(|part| pieces.handle_fragment(part)));
             Some(mp4.concat().into())
@@ -219,8 +229,15 @@ impl Tile {
     }
 }
 
-/// The transcoder's next output with its epoch. `None` if there is no transcoder.
-async fn transcoded(shown: &mut Option<Shown>) -> Option<(UnixMicros, Option<Vec<u8>>)> {
-    let shown = shown.as_mut()?;
-    Some((shown.pieces.epoch(), shown.transcoder.as_mut()?.read().await))
+/// `None` if nothing is shown. Cancel safe.
+async fn next_event(shown: &mut Option<Shown>) -> Option<SourceEvent> {
+    let Shown { source, pieces, transcoder, previews, .. } = shown.as_mut()?;
+    let transcoded = async { Some(transcoder.as_mut()?.read().await) };
+    Some(tokio::select! {
+        frames = previews.recv() => SourceEvent::Preview(source.ledger.clone(), frames),
+        Some(output) = transcoded => match output {
+            Some(mp4) => SourceEvent::Transcoded(pieces.epoch(), mp4),
+            None => SourceEvent::TranscoderEnded,
+        },
+    })
 }

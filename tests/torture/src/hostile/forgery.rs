@@ -70,6 +70,7 @@ impl Segment {
             running_hash,
             data: data.clone(),
             live: false,
+            preview: None,
         };
         [
             part(0, hash(&[&self.header]), &self.header),
