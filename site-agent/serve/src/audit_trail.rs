@@ -1,66 +1,33 @@
 //! Writes into the audit log who changed something, saw footage, or was refused.
+//!
+//! A caller who exceeds their quota of records is refused, so nothing happens without a record.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use access::{Caller, Right};
 use audit::{AuditLog, Outcome, Record};
 use axum::RequestExt;
 use axum::extract::{MatchedPath, RawPathParams, Request, State};
 use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
-use axum::response::Response;
-use wire::UnixMicros;
+use axum::response::{IntoResponse, Response};
+use wire::text::excerpt;
 
+use crate::audit_note::AuditNote;
+use crate::audit_quota::{Activity, AuditQuotas};
+use crate::audit_views::RecentViews;
 use crate::client::RemoteClient;
-
-/// A player asks for the same playlist every few seconds. That is one view, until this time has passed.
-const SAME_VIEW: Duration = Duration::from_secs(600);
-/// Views that are remembered for that.
-const VIEWS_MAX: usize = 10_000;
-
-/// What a handler adds to the record of a request, as an extension of its response.
-#[derive(Clone, Debug, Default)]
-pub struct AuditNote {
-    /// The sender of the request, if not signed in.
-    pub who: Option<String>,
-    /// A human-readable description.
-    pub detail: String,
-    /// The footage in the response. Live pictures begin and end at the same time.
-    pub footage: Option<(UnixMicros, UnixMicros)>,
-}
-
-impl AuditNote {
-    pub fn of_footage(from: UnixMicros, to: UnixMicros) -> Self {
-        Self { footage: Some((from, to)), ..Self::default() }
-    }
-
-    pub fn new(detail: impl Into<String>) -> Self {
-        Self { detail: detail.into(), ..Self::default() }
-    }
-}
+use crate::error::{ApiError, ErrorKind};
 
 /// Records requests.
 pub(crate) struct Auditor {
-    pub(crate) log: Option<AuditLog>,
+    log: Option<AuditLog>,
     /// Names of operations by method and path.
-    pub(crate) operations: BTreeMap<String, String>,
-    pub(crate) views: Mutex<BTreeMap<View, Seen>>,
+    operations: BTreeMap<String, String>,
+    views: Mutex<RecentViews>,
+    quotas: Mutex<AuditQuotas>,
 }
-
-/// Who saw which camera in which way.
-type View = (String, String, Option<String>, Option<String>);
-
-/// The footage that was seen, and when.
-#[derive(Clone, Copy)]
-pub(crate) struct Seen {
-    footage: (UnixMicros, UnixMicros),
-    at: UnixMicros,
-}
-
-/// The name of whoever sent the request, as an extension of the response.
-#[derive(Clone)]
-pub(crate) struct Actor(pub(crate) String);
 
 pub(crate) async fn record(
     State(auditor): State<Arc<Auditor>>,
@@ -72,8 +39,8 @@ pub(crate) async fn record(
     let route = request.extract_parts::<(MatchedPath, RawPathParams)>().await;
     let Ok((path, parameters)) = route else { return next.run(request).await };
     let parameter =
-        |wanted: &str| parameters.iter().find(|(name, _)| *name == wanted).map(|(_, value)| value.to_owned());
-    let is_change = !matches!(*request.method(), Method::GET | Method::HEAD);
+        |wanted: &str| parameters.iter().find(|(name, _)| *name == wanted).map(|(_, value)| excerpt(value));
+    let is_change = is_change(request.method());
     let operation = format!("{} {}", request.method(), path.as_str());
     let mut record = Record {
         from: request.extensions().get::<RemoteClient>().and_then(|client| client.address),
@@ -84,24 +51,43 @@ pub(crate) async fn record(
     };
     let response = next.run(request).await;
     let note = response.extensions().get::<AuditNote>().cloned().unwrap_or_default();
-    let actor = response.extensions().get::<Actor>().map(|actor| actor.0.clone());
+    let caller = response.extensions().get::<Caller>().cloned();
     // Otherwise, a rate-limited client could flood the log until its oldest records are deleted.
     if response.status() == StatusCode::TOO_MANY_REQUESTS {
         return response;
     }
     record.outcome = outcome(response.status());
     // Anonymous clients could fill the log.
-    let Some(who) = note.who.or(actor) else { return response };
+    let Some(who) = note.who.or_else(|| Some(caller.as_ref()?.name().to_owned())) else { return response };
     let is_refused = record.outcome == Outcome::Refused;
     if !is_change && note.footage.is_none() && !is_refused {
         return response;
     }
     (record.who, record.detail, record.footage_us) = (who, note.detail, note.footage);
-    if !is_change && !auditor.is_new(&record) {
-        return response;
+    if record.outcome != Outcome::Done {
+        record.detail = excerpt(&record.detail); // it may quote a request of any length
     }
-    log.append(record).await;
+    let admitted = match (is_change, &caller, record.outcome) {
+        (false, ..) => auditor.admit_view(caller.as_ref(), &mut record).await,
+        // A sign-in. Failed ones have their own limit, and must not use up the quota of the account that they name.
+        (true, None, Outcome::Done) => auditor.charge(&record.who, Activity::Changing).await.map(|()| true),
+        (true, ..) => Ok(true),
+    };
+    match admitted {
+        Ok(true) => log.append(record).await,
+        Ok(false) => {}
+        Err(refusal) => return refusal.into_response(),
+    }
     response
+}
+
+fn is_change(method: &Method) -> bool {
+    !matches!(*method, Method::GET | Method::HEAD)
+}
+
+/// Administrators of the whole installation could create further accounts anyway.
+fn has_quota(caller: &Caller) -> bool {
+    !caller.may_everywhere(Right::Administer)
 }
 
 fn outcome(status: StatusCode) -> Outcome {
@@ -113,82 +99,63 @@ fn outcome(status: StatusCode) -> Outcome {
 }
 
 impl Auditor {
-    /// Records that a camera is watched over a WebSocket, or that this was refused. A view that lasts is recorded again every
-    /// [`SAME_VIEW`].
-    pub(crate) async fn record_live(&self, mut record: Record) {
-        let Some(log) = &self.log else { return };
-        // A refusal must not hide a view that follows it.
-        if self
-            .is_new(&Record { action: format!("{} {:?}", record.action, record.outcome), ..record.clone() })
+    pub(crate) fn new(log: Option<AuditLog>, operations: BTreeMap<String, String>) -> Self {
+        Self { log, operations, views: Mutex::default(), quotas: Mutex::default() }
+    }
+
+    /// Must be called before a request is handled: unlike footage, a change can't be withheld afterwards.
+    pub(crate) async fn admit_request(&self, caller: &Caller, method: &Method) -> Result<(), ApiError> {
+        if is_change(method) && has_quota(caller) {
+            self.charge(caller.name(), Activity::Changing).await?;
+        }
+        Ok(())
+    }
+
+    /// Records that a camera is watched over a WebSocket, or that this was refused. After an error it must not be shown.
+    pub(crate) async fn record_live(&self, caller: &Caller, mut record: Record) -> Result<(), ApiError> {
+        if let Some(log) = &self.log
+            && self.admit_view(Some(caller), &mut record).await?
         {
             let now = wire::clock::wall();
             record.footage_us = (record.outcome == Outcome::Done).then_some((now, now));
             log.append(record).await;
         }
+        Ok(())
     }
 
-    /// Whether this isn't part of a view that is recorded already.
-    fn is_new(&self, record: &Record) -> bool {
-        let view = (record.who.clone(), record.action.clone(), record.site.clone(), record.camera.clone());
-        let (now, footage) = (wire::clock::wall(), record.footage_us.unwrap_or_default());
-        let mut views = self.views.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(seen) = views.get(&view)
-            && now.since(seen.at) < SAME_VIEW
-            && seen.footage.0 <= footage.0
-            && (footage.1 <= seen.footage.1 || footage.0 == seen.footage.0)
-        {
-            return false;
+    /// Returns whether the record has to be written, because no earlier one stands for it.
+    async fn admit_view(&self, caller: Option<&Caller>, record: &mut Record) -> Result<bool, ApiError> {
+        let now = wire::clock::wall();
+        if lock(&self.views).covers(record, now) {
+            return Ok(false);
         }
-        // The record of a playlist stands for the segments within its range.
-        if record.action == "getSegment"
-            && record.footage_us.is_some()
-            && let Some(seen) =
-                views.get(&(view.0.clone(), "play".to_owned(), view.2.clone(), view.3.clone()))
-            && now.since(seen.at) < SAME_VIEW
-            && seen.footage.0 <= footage.0
-            && footage.1 <= seen.footage.1
-        {
-            return false;
+        if caller.is_some_and(has_quota) {
+            self.charge(&record.who, Activity::Viewing).await?;
         }
-        if views.len() >= VIEWS_MAX {
-            views.retain(|_, seen| now.since(seen.at) < SAME_VIEW);
+        lock(&self.views).insert(record, now);
+        Ok(true)
+    }
+
+    /// Takes one record from a quota. Refusals share one record, like the requests of one view.
+    async fn charge(&self, who: &str, activity: Activity) -> Result<(), ApiError> {
+        let Some(log) = &self.log else { return Ok(()) };
+        if lock(&self.quotas).try_take(who, activity, wire::clock::now()) {
+            return Ok(());
         }
-        if views.len() >= VIEWS_MAX {
-            views.clear();
+        let detail = format!(
+            "{who} has sent too many requests that the audit log must record; slow down to one a second"
+        );
+        let refusal = ApiError::new(ErrorKind::TooManyRequests, &detail);
+        let (who, action, now) = (who.to_owned(), "exceedRateLimit".to_owned(), wire::clock::wall());
+        let mut record = Record { who, action, outcome: Outcome::Refused, detail, ..Record::default() };
+        if !lock(&self.views).covers(&record, now) {
+            lock(&self.views).insert(&mut record, now);
+            log.append(record).await;
         }
-        views.insert(view, Seen { footage, at: now });
-        true
+        Err(refusal)
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_growing_playlist_is_one_view() {
-        let auditor = Auditor { log: None, operations: BTreeMap::new(), views: Mutex::default() };
-        let view = |camera: &str, from: i64, to: i64| {
-            auditor.is_new(&Record {
-                camera: Some(camera.to_owned()),
-                footage_us: Some((UnixMicros(from), UnixMicros(to))),
-                ..Record::default()
-            })
-        };
-        assert!(view("till-1", 100, 200));
-        assert!(!view("till-1", 100, 200) && !view("till-1", 100, 300) && !view("till-1", 150, 160));
-        assert!(view("till-2", 100, 200));
-        assert!(view("till-1", 50, 200), "earlier footage");
-    }
-
-    #[test]
-    fn only_segments_outside_the_playlist_are_recorded() {
-        let auditor = Auditor { log: None, operations: BTreeMap::new(), views: Mutex::default() };
-        let is_new = |action: &str, from: i64, to: i64| {
-            let footage_us = Some((UnixMicros(from), UnixMicros(to)));
-            auditor.is_new(&Record { action: action.to_owned(), footage_us, ..Record::default() })
-        };
-        assert!(is_new("play", 100, 200) && !is_new("getSegment", 110, 120));
-        assert!(is_new("getSegment", 195, 205) && is_new("export", 110, 120));
-    }
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -10,7 +10,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use wire::SiteId;
 
-use crate::audit_trail::Actor;
+use crate::audit_trail::Auditor;
 use crate::error::{ApiError, ErrorKind};
 use crate::rights::{Reach, needed};
 use crate::token::Token;
@@ -67,16 +67,15 @@ pub(super) async fn require(
     let Some(caller) = credentials.as_ref().and_then(|shown| authenticator.caller(shown)) else {
         return unauthorized(credentials.is_some());
     };
-    let actor = Actor(caller.name().to_owned());
     let mut response = match permit(&caller, credentials.as_ref(), &mut request).await {
         Ok(()) => {
-            request.extensions_mut().insert(caller);
+            request.extensions_mut().insert(caller.clone());
             request.extensions_mut().insert(Identity { authenticator, credentials });
             next.run(request).await
         }
         Err(refusal) => refusal.into_response(),
     };
-    response.extensions_mut().insert(actor);
+    response.extensions_mut().insert(caller); // for the audit log
     response
 }
 
@@ -85,6 +84,10 @@ async fn permit(
     credentials: Option<&Credentials>,
     request: &mut Request,
 ) -> Result<(), ApiError> {
+    if let Some(auditor) = request.extensions().get::<Arc<Auditor>>().cloned() {
+        let method = request.method().clone();
+        auditor.admit_request(caller, &method).await?;
+    }
     if matches!(credentials, Some(Credentials::Session(_))) && !is_same_origin(request) {
         let detail = "a page of another origin sent this request with your session";
         return Err(ApiError::new(ErrorKind::CrossSiteRequest, detail));

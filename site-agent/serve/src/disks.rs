@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::app::App;
-use crate::audit_trail::AuditNote;
+use crate::audit_note::AuditNote;
 use crate::error::{ApiError, ErrorKind};
 
 /// A disk that is lost for good.

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
-use crate::audit_trail::AuditNote;
+use crate::audit_note::AuditNote;
 use crate::error::{ApiError, ErrorKind};
 use crate::openapi::operations;
 use crate::params::Flag;

@@ -11,10 +11,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 use utoipa::ToSchema;
 
-use crate::audit_trail::AuditNote;
-
-/// Maximum number of concurrent exports and segment downloads.
-pub const READERS_MAX: usize = 16;
+use crate::audit_note::AuditNote;
 
 const CONTENT_TYPE: &str = "application/problem+json";
 /// Clients may try again after this many seconds.
@@ -48,6 +45,8 @@ pub enum ErrorKind {
     Conflict,
     TooLarge,
     TooManyAttempts,
+    /// The caller has reached a limit that applies to each caller. Trying again later helps.
+    TooManyRequests,
     Internal,
     /// A limit is reached. Trying again helps.
     Busy,
@@ -81,6 +80,9 @@ impl ErrorKind {
             Self::TooLarge => (StatusCode::PAYLOAD_TOO_LARGE, "too-large", "Request too large"),
             Self::TooManyAttempts => {
                 (StatusCode::TOO_MANY_REQUESTS, "too-many-attempts", "Too many attempts")
+            }
+            Self::TooManyRequests => {
+                (StatusCode::TOO_MANY_REQUESTS, "too-many-requests", "Too many requests")
             }
             Self::Internal => (StatusCode::INTERNAL_SERVER_ERROR, "internal", "Internal error"),
             Self::Busy => (StatusCode::SERVICE_UNAVAILABLE, "busy", "Busy"),
@@ -151,10 +153,8 @@ impl ApiError {
         Self::new(ErrorKind::Internal, detail)
     }
 
-    /// Too many concurrent downloads.
-    pub(crate) fn busy() -> Self {
-        let detail = format!("{READERS_MAX} files are already being sent; try again in a moment");
-        Self::new(ErrorKind::Busy, detail)
+    pub(crate) fn kind(&self) -> ErrorKind {
+        self.kind
     }
 
     /// Names the sender of an unauthenticated request for the audit log.
@@ -186,7 +186,7 @@ impl IntoResponse for ApiError {
         let note = AuditNote { who: self.by, detail: self.detail, footage: None };
         let headers = [(header::CONTENT_TYPE, CONTENT_TYPE)];
         let mut response = (status, headers, Extension(note), body).into_response();
-        if status == StatusCode::SERVICE_UNAVAILABLE {
+        if status == StatusCode::SERVICE_UNAVAILABLE || self.kind == ErrorKind::TooManyRequests {
             response.headers_mut().insert(header::RETRY_AFTER, RETRY_AFTER);
         }
         response

@@ -6,6 +6,7 @@
 //! and a slow client occupies only a few chunks of memory. This crate doesn't know who records.
 
 mod app;
+mod audit_note;
 mod audit_query;
 mod audit_quota;
 mod audit_trail;
@@ -53,7 +54,7 @@ mod token;
 mod ui;
 mod verifier;
 
-pub use crate::audit_trail::AuditNote;
+pub use crate::audit_note::AuditNote;
 pub use app::{ApiSources, ApiState, DaemonRole};
 pub use auth::{
     Authenticator, Credentials, LOCAL_SESSION_COOKIE, SESSION_COOKIE, bearer, cookie, forbidden,

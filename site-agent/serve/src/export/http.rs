@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use access::Caller;
 use axum::Extension;
 use axum::extract::{Path, Query, State};
 use axum::http::header;
@@ -14,7 +15,7 @@ use wire::{SiteId, StreamId, UnixMicros};
 
 use super::{Export, ExportError, ExportPlan};
 use crate::app::{ApiState, App, blocking};
-use crate::audit_trail::AuditNote;
+use crate::audit_note::AuditNote;
 use crate::coverage::Coverage;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::{Flag, Range, StreamQuery, target};
@@ -44,13 +45,14 @@ pub(crate) struct Options {
 )]
 pub(crate) async fn export(
     State(shared): App,
+    Extension(caller): Extension<Caller>,
     Path((site, camera)): Path<(String, String)>,
     Query(stream): Query<StreamQuery>,
     Query(range): Query<Range>,
     Query(Options { tail: Flag(with_tails) }): Query<Options>,
 ) -> Result<Response, ApiError> {
     let range = range.check(wire::clock::wall(), RANGE_MAX)?;
-    let room = stream::room(&shared)?;
+    let slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
     let plan = blocking(&shared, move |shared| {
         let (site, stream) = target(shared, &site, &camera, &stream)?;
         plan(shared, &site, &stream, range, with_tails)
@@ -59,7 +61,7 @@ pub(crate) async fn export(
     let note = AuditNote::of_footage(plan.from, plan.to);
     let mut response = (Extension(note), headers(&plan)).into_response();
     let export = Export::begin(&shared.served.archive, shared.served.tails.clone(), plan);
-    *response.body_mut() = stream::body(room, export);
+    *response.body_mut() = stream::body(slot, export);
     Ok(response)
 }
 

@@ -3,18 +3,16 @@
 use std::time::Duration;
 
 use access::Caller;
-use axum::body::Body;
 use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
-use tokio_util::io::ReaderStream;
 use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{ApiState, App, blocking};
-use crate::audit_trail::AuditNote;
+use crate::audit_note::AuditNote;
 use crate::dry_run::{DryRun, Outcome};
 use crate::error::{ApiError, ErrorKind};
 use crate::export_jobs::Job;
@@ -189,7 +187,7 @@ pub(crate) async fn download_export(
     }
     let missing = || ApiError::not_found("this export has no such file");
     let file = job.files.iter().find(|file| file.name == name).ok_or_else(missing)?;
-    let room = stream::room(&shared)?;
+    let slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
     let opened = tokio::fs::File::open(shared.exports.folder(&id).join(&file.name)).await;
     let opened = opened.map_err(ApiError::internal)?;
     let headers = [
@@ -201,11 +199,8 @@ pub(crate) async fn download_export(
         detail: format!("{}/{}", job.site, file.camera),
         ..AuditNote::of_footage(job.from_us, job.to_us)
     };
-    let pieces = futures::StreamExt::map(ReaderStream::new(opened), move |piece| {
-        let _room = &room;
-        piece
-    });
-    Ok((headers, Extension(note), Body::from_stream(pieces)).into_response())
+    let body = stream::from_reader(slot, opened.into_std().await);
+    Ok((headers, Extension(note), body).into_response())
 }
 
 fn find(shared: &ApiState, caller: &Caller, id: &str) -> Result<Job, ApiError> {

@@ -2,21 +2,27 @@
 //! must not (RFC 8216, 6.2.1).
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use wire::{SiteId, StreamId, UnixMicros};
 
 use super::footage::recordings;
 use super::playlist::Playlist;
+use super::playlist_file;
 use super::render::{Player, render};
 use crate::app::ApiState;
 use crate::error::{ApiError, ErrorKind};
 
 /// Players reload a playlist every few seconds.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(120);
-/// Limits the ranges of all playlists together, each rounded up to whole hours. An hour takes about 200 kB.
-const HOURS_MAX: u64 = 1000;
+/// Limits the ranges of all playlists together, each rounded up to whole hours. An hour takes about 200 kB of
+/// memory and 400 kB on disk.
+const HOURS_MAX: u64 = 500;
+/// In the archive's folder.
+const FOLDER: &str = "playlists";
 /// How long footage from just before the end of the range is waited for.
 const LAST_FOOTAGE: Duration = Duration::from_secs(5);
 /// This much earlier footage is searched for the camera's keyframe interval.
@@ -25,9 +31,15 @@ const EXAMPLES: Duration = Duration::from_secs(60);
 type Key = (SiteId, StreamId, (UnixMicros, UnixMicros));
 type Slot = Arc<Mutex<Option<Playlist>>>;
 
-/// Each playlist with the time of its last use.
+struct RememberedPlaylist {
+    used: UnixMicros,
+    hours: u64,
+    slot: Slot,
+}
+
+/// By the paths of their files.
 #[derive(Default)]
-pub(super) struct Growing(Mutex<BTreeMap<Key, (UnixMicros, Slot)>>);
+pub(super) struct Growing(OnceLock<Mutex<BTreeMap<PathBuf, RememberedPlaylist>>>);
 
 impl Growing {
     /// Brings the playlist up to date. `None` if the range is over and no player has seen it grow.
@@ -38,9 +50,14 @@ impl Growing {
         player: &Player,
         now: UnixMicros,
     ) -> Result<Option<String>, ApiError> {
-        let Some(slot) = self.slot(&key, now)? else { return Ok(None) };
         let (site, stream, (from, to)) = key;
+        let folder = shared.served.archive.dir().join(FOLDER);
+        let path = folder.join(format!("{site}_{}_{}_{}_{}", stream.camera(), stream.stream(), from.0, to.0));
+        let playlists = self.0.get_or_init(|| Mutex::new(of_previous_run(&folder, now)));
+        let Some(slot) = find_or_add(&mut lock(playlists), &path, (from, to), now)? else { return Ok(None) };
         let mut slot = lock(&slot);
+        *slot = slot.take().or_else(|| playlist_file::load(&path));
+        let is_new = slot.is_none();
         let playlist = match &mut *slot {
             Some(playlist) => playlist,
             None => {
@@ -51,31 +68,53 @@ impl Growing {
         if !playlist.has_ended {
             let from = playlist.end().unwrap_or(from);
             let new = if from < to { recordings(shared, (&site, &stream), (from, to))? } else { Vec::new() };
+            let listed = playlist.segments.len();
             playlist.extend(&new, now >= to + LAST_FOOTAGE);
+            if (is_new || playlist.has_ended || playlist.segments.len() > listed)
+                && let Err(error) = playlist_file::append(&path, playlist, listed)
+            {
+                tracing::debug!(path = %path.display(), %error, "Can't save a growing playlist; it won't survive a restart");
+            }
         }
         Ok(Some(render(playlist, player)))
     }
+}
 
-    fn slot(&self, key: &Key, now: UnixMicros) -> Result<Option<Slot>, ApiError> {
-        let (_, _, (_, to)) = *key;
-        let mut playlists = lock(&self.0);
-        playlists.retain(|_, (used, _)| now.since(*used) < FORGOTTEN_AFTER);
-        if !playlists.contains_key(key) {
-            if to <= now {
-                return Ok(None);
-            }
-            let hours = |(_, _, (from, to)): &Key| to.since(*from).as_secs() / 3600 + 1;
-            if playlists.keys().chain([key]).map(hours).sum::<u64>() > HOURS_MAX {
-                let detail =
-                    "too many growing playlists are being played; try again later, or with `to` in the past";
-                return Err(ApiError::new(ErrorKind::Busy, detail));
-            }
+/// They are read when a player asks for them.
+fn of_previous_run(folder: &Path, now: UnixMicros) -> BTreeMap<PathBuf, RememberedPlaylist> {
+    let files = fs::read_dir(folder).into_iter().flatten().flatten();
+    files
+        .map(|file| (file.path(), RememberedPlaylist { used: now, hours: 0, slot: Slot::default() }))
+        .collect()
+}
+
+fn find_or_add(
+    playlists: &mut BTreeMap<PathBuf, RememberedPlaylist>,
+    path: &Path,
+    (from, to): (UnixMicros, UnixMicros),
+    now: UnixMicros,
+) -> Result<Option<Slot>, ApiError> {
+    playlists.retain(|path, playlist| {
+        let is_played = now.since(playlist.used) < FORGOTTEN_AFTER;
+        if !is_played {
+            let _ = fs::remove_file(path); // it may never have been written
         }
-        let (used, slot) = playlists.entry(key.clone()).or_default();
-        // Requests after the end don't keep it, so that later viewers get the backlog, too.
-        *used = now.min(to);
-        Ok(Some(slot.clone()))
-    }
+        is_played
+    });
+    let hours = to.since(from).as_secs() / 3600 + 1;
+    let slot = match playlists.get(path) {
+        Some(known) if now < to + FORGOTTEN_AFTER => known.slot.clone(),
+        // Later viewers get the backlog, too.
+        _ if to <= now => return Ok(None),
+        _ if playlists.values().map(|other| other.hours).sum::<u64>() + hours > HOURS_MAX => {
+            let detail =
+                "too many growing playlists are being played; try again later, or with `to` in the past";
+            return Err(ApiError::new(ErrorKind::Busy, detail));
+        }
+        _ => Slot::default(),
+    };
+    playlists.insert(path.to_owned(), RememberedPlaylist { used: now, hours, slot: slot.clone() });
+    Ok(Some(slot))
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -4,6 +4,7 @@ mod byte_range;
 mod footage;
 mod growing;
 mod playlist;
+mod playlist_file;
 mod render;
 mod segments;
 
@@ -20,7 +21,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::app::{ApiState, App, blocking};
-use crate::audit_trail::AuditNote;
+use crate::audit_note::AuditNote;
 use crate::auth::query_token;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::{Flag, Range, StreamQuery, target};

@@ -1,5 +1,6 @@
 //! Divides recordings into HLS segments of whole keyframe intervals. A playlist only ever changes at its end. Pure.
 
+use serde::{Deserialize, Serialize};
 use wire::{OriginId, SegmentNumber, UnixMicros};
 
 pub(super) const SECOND_90K: i64 = media::VIDEO_TIMESCALE as i64;
@@ -13,7 +14,7 @@ pub(super) const SEGMENT_BYTES_MAX: u64 = 64 << 20;
 const SEAM_90K: u64 = 900;
 
 /// A file of the archive.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct File {
     pub(super) origin: OriginId,
     pub(super) number: SegmentNumber,
@@ -21,7 +22,7 @@ pub(super) struct File {
     pub(super) by_standby: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Fragment {
     pub(super) start: UnixMicros,
     pub(super) end: UnixMicros,
@@ -43,7 +44,7 @@ pub(super) struct Recording {
     pub(super) is_open: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Segment {
     pub(super) file: File,
     pub(super) start: UnixMicros,
@@ -52,6 +53,14 @@ pub(super) struct Segment {
     pub(super) is_discontinuous: bool,
     pub(super) frames_lost: Vec<(UnixMicros, UnixMicros)>,
     pub(super) last: Fragment,
+    /// Where another recording takes over, if that is before the end of the last fragment.
+    pub(super) cut_at: Option<UnixMicros>,
+}
+
+impl Segment {
+    pub(super) fn end(&self) -> UnixMicros {
+        self.cut_at.unwrap_or(self.last.end)
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -79,14 +88,18 @@ impl Playlist {
 
     /// The end of the listed footage.
     pub(super) fn end(&self) -> Option<UnixMicros> {
-        self.segments.last().map(|segment| segment.last.end)
+        self.segments.last().map(Segment::end)
     }
 
     /// Appends the complete segments after [`Self::end`]. If `is_final`, also the rest.
     pub(super) fn extend(&mut self, recordings: &[Recording], is_final: bool) {
+        let published = self.end().unwrap_or(UnixMicros::MIN);
         for (index, recording) in recordings.iter().enumerate() {
             let may_grow = recording.is_open && !is_final && index + 1 == recordings.len();
-            let mut rest = self.unlisted(recording);
+            let mut rest = self.unlisted(recording, published);
+            if let Some(first) = rest.first().filter(|first| !self.is_continued_by(recording.file, first)) {
+                self.cut(first.start);
+            }
             while let Some((fragments, later)) = rest.split_at_checked(self.next_length(rest)) {
                 if later.is_empty() && may_grow {
                     break;
@@ -98,8 +111,20 @@ impl Playlist {
         self.has_ended = is_final;
     }
 
-    /// The fragments to append. They begin with a keyframe, unless they continue the last segment.
-    fn unlisted<'a>(&self, recording: &'a Recording) -> &'a [Fragment] {
+    /// Ends the listed footage at this time, since no date may occur twice (RFC 8216, 6.2.1).
+    fn cut(&mut self, at: UnixMicros) {
+        while self.segments.pop_if(|last| last.start >= at).is_some() {}
+        if let Some(last) = self.segments.last_mut().filter(|last| last.end() > at) {
+            let kept_90k = at.0.saturating_sub(last.start.0).saturating_mul(SECOND_90K) / 1_000_000;
+            last.duration_90k = last.duration_90k.min(kept_90k.max(1));
+            last.cut_at = Some(at);
+            last.frames_lost.retain(|(start, _)| *start < at);
+        }
+    }
+
+    /// The fragments to append. Unless they continue the last segment, they begin with a keyframe that isn't earlier than the
+    /// end of what players have seen.
+    fn unlisted<'a>(&self, recording: &'a Recording, published: UnixMicros) -> &'a [Fragment] {
         let from = recording.shown.0.max(self.end().unwrap_or(UnixMicros::MIN));
         let shown = recording.fragments.iter().rposition(|fragment| fragment.start < recording.shown.1);
         let all = &recording.fragments[..shown.map_or(0, |last| last + 1)];
@@ -107,8 +132,8 @@ impl Playlist {
         if self.is_continued_by(recording.file, &all[first]) {
             return &all[first..];
         }
-        let keyframe = all[..=first].iter().rposition(|fragment| fragment.key);
-        let keyframe = keyframe.or_else(|| all.iter().position(|fragment| fragment.key));
+        let may_begin = |fragment: &Fragment| fragment.key && fragment.start >= published;
+        let keyframe = all[..=first].iter().rposition(may_begin).or_else(|| all.iter().position(may_begin));
         &all[keyframe.unwrap_or(all.len())..]
     }
 
@@ -133,7 +158,8 @@ impl Playlist {
         self.segments.last().is_some_and(|before| {
             // A fragment that exceeds the target duration is listed shorter than it is.
             let listed = before.duration_90k.min(before.last.duration_90k.into());
-            (before.file.origin, before.file.header_hash) == (file.origin, file.header_hash)
+            before.cut_at.is_none()
+                && (before.file.origin, before.file.header_hash) == (file.origin, file.header_hash)
                 && next.decode_time_90k.abs_diff(before.last.decode_time_90k.saturating_add(listed))
                     <= SEAM_90K
         })
@@ -153,6 +179,7 @@ impl Playlist {
             is_discontinuous: !self.segments.is_empty() && !self.is_continued_by(file, first),
             frames_lost: runs.filter_map(damaged).collect(),
             last: *last,
+            cut_at: None,
         });
     }
 }
@@ -230,7 +257,15 @@ mod tests {
     #[test]
     fn another_recorder_continues_from_its_last_keyframe_so_that_no_frame_is_left_out() {
         let playlist = Playlist::finished(&[recording(1, 0, "K.K"), recording(2, 0, "K.K.K.")]);
-        assert_eq!(listed(&playlist), "0+3 | 2+4");
+        assert_eq!(listed(&playlist), "0+2 | 2+4");
+    }
+
+    #[test]
+    fn what_players_have_seen_is_neither_cut_nor_repeated() {
+        let mut playlist = Playlist::growing(&[]);
+        playlist.extend(&[Recording { is_open: false, ..recording(1, 0, "K.K") }], false);
+        playlist.extend(&[recording(2, 0, "K.K.K.")], true);
+        assert_eq!(listed(&playlist), "0+3 | 4+2");
     }
 
     #[test]

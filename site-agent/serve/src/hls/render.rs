@@ -42,7 +42,10 @@ pub(super) fn render(playlist: &Playlist, player: &Player) -> String {
         let seconds = segment.duration_90k as f64 / SECOND_90K as f64;
         // The timeline page reads the title. Frames don't arrive evenly, so the end doesn't follow from the duration.
         let recorder = if segment.file.by_standby { "standby" } else { "site" };
-        text += &format!("#EXTINF:{seconds:.6},{recorder} until {}\n", rfc3339(segment.last.end));
+        text += &format!("#EXTINF:{seconds:.6},{recorder} until {}\n", rfc3339(segment.end()));
+        if segment.cut_at.is_some() {
+            query += &format!("&duration_90k={}", segment.duration_90k);
+        }
         if segment.is_discontinuous && player.is_vlc {
             query += "&with_header=true";
         }

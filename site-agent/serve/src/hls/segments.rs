@@ -1,8 +1,8 @@
 //! The segments of playlists: recorded fragments, repackaged for players.
 
-use std::sync::Arc;
-use std::time::Duration;
+use std::io::Cursor;
 
+use access::Caller;
 use axum::Extension;
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, header};
@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use media::proof::{MIN_DURATION, original_name};
 use media::read::{Header, ParsedFragment, parse_fragment};
-use media::remux::{init_segment, media_segment, playable_audio};
+use media::remux::{init_segment, media_segment, playable_audio, truncate};
 use serde::Deserialize;
 use utoipa::IntoParams;
 use wire::entry::part_span;
@@ -19,14 +19,13 @@ use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros, proto};
 use super::playlist::SEGMENT_BYTES_MAX;
 use super::{SoundQuery, byte_range, footage};
 use crate::app::{ApiState, App, blocking};
-use crate::audit_trail::AuditNote;
+use crate::audit_note::AuditNote;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::{StreamQuery, target};
+use crate::stream;
 
 const HEADERS: [(header::HeaderName, &str); 2] =
     [(header::CONTENT_TYPE, "video/mp4"), (header::CACHE_CONTROL, "private, max-age=31536000, immutable")];
-/// Players of many cameras ask at the same moment, so they wait for their turn.
-const TURN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Site, camera, origin and number.
 type Address = (String, String, String, String);
@@ -45,6 +44,8 @@ pub(super) struct LengthQuery {
     fragments: Option<usize>,
     /// The media time at which they begin, in 1/90,000 s. By default as recorded.
     position_90k: Option<i64>,
+    /// Leave out the frames after this time, in 1/90,000 s from the first one.
+    duration_90k: Option<u32>,
     /// Begin with the initialization section.
     with_header: Option<bool>,
 }
@@ -86,27 +87,29 @@ pub(super) async fn get_segment(
     Query(start): Query<StartQuery>,
     Query(length): Query<LengthQuery>,
     Query(sound): Query<SoundQuery>,
-    request: HeaderMap,
+    (Extension(caller), request): (Extension<Caller>, HeaderMap),
 ) -> Result<Response, ApiError> {
     let number = file
         .strip_suffix(".m4s")
         .ok_or_else(|| ApiError::not_found("segment files are named {number}.m4s"))?;
     let address = (site, camera, origin, number.to_owned());
-    let turn = tokio::time::timeout(TURN_TIMEOUT, Arc::clone(&shared.readers).acquire_owned()).await;
-    let turn = turn.ok().and_then(Result::ok).ok_or_else(ApiError::busy)?;
+    let slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
     blocking(&shared, move |shared| {
         let stored = Stored::find(shared, &address, &stream, &start)?;
-        let (header, fragments) = (stored.header()?, stored.fragments(start.start_us, length.fragments)?);
+        let (header, mut fragments) = (stored.header()?, stored.fragments(start.start_us, length.fragments)?);
         let (first, last) = fragments.first().zip(fragments.last()).ok_or_else(|| stored.missing())?;
         let note =
             AuditNote::of_footage(UnixMicros(first.info.first_arrival_us), UnixMicros(last.info.end_us));
         let position = length.position_90k.unwrap_or(first.info.decode_time_90k);
         let audio = playable_audio(&header).filter(|_| !sound.mute.0);
+        if let Some(duration) = length.duration_90k {
+            truncate(&mut fragments, audio, duration.into());
+        }
         let mut data = media_segment(&fragments, audio, position);
         if length.with_header == Some(true) {
             data = [init_segment(&header.video, audio), data].concat().into();
         }
-        let body = byte_range::respond(&request, data, |part| crate::stream::from_memory(turn, part));
+        let body = byte_range::respond(&request, data, |part| stream::from_reader(slot, Cursor::new(part)));
         Ok((HEADERS, Extension(note), body).into_response())
     })
     .await

@@ -23,7 +23,7 @@ use wire::{LedgerId, SegmentNumber, SiteId, StreamId};
 
 use super::messages::Recorder;
 use crate::app::{ApiState, App, blocking};
-use crate::audit_trail::AuditNote;
+use crate::audit_note::AuditNote;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::{StreamQuery, target};
 

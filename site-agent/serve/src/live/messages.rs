@@ -60,7 +60,8 @@ pub(crate) enum LiveEvent {
     /// There is no picture until the next `start`.
     Unavailable {
         tile: u32,
-        /// The cause of a gap, or `waiting`, `site_unreachable`, `not_sent_live`, `other_node`, `no_transcoder` or `refused`.
+        /// The cause of a gap, or `waiting`, `site_unreachable`, `not_sent_live`, `other_node`, `no_transcoder`,
+        /// `rate_limited` (ask again later) or `refused`.
         cause: String,
         detail: String,
         /// The time of the last picture, if there was one within a day.

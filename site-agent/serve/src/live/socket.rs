@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::Right;
+use access::{Caller, Right};
 use audit::{Outcome, Record};
 use axum::Extension;
 use axum::extract::State;
@@ -23,8 +23,10 @@ use crate::audit_trail::Auditor;
 use crate::auth::{Identity, forbidden};
 use crate::client::RemoteClient;
 use crate::error::{ApiError, ErrorKind};
+use crate::slots::Slots;
 
 const CONNECTIONS_MAX: usize = 128;
+const CONNECTIONS_PER_CALLER_MAX: usize = 32;
 const TILES_MAX: usize = 16;
 /// Of one camera.
 const STREAMS_MAX: usize = 8;
@@ -37,14 +39,18 @@ const SESSION_ENDED: &str = "the session has ended: sign in again";
 
 #[derive(Clone)]
 pub(super) struct Limits {
-    connections: Arc<Semaphore>,
+    connections: Arc<Slots>,
     transcoders: Arc<Semaphore>,
 }
 
 impl Default for Limits {
     fn default() -> Self {
         Self {
-            connections: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
+            connections: Arc::new(Slots::new(
+                "live connections",
+                CONNECTIONS_MAX,
+                CONNECTIONS_PER_CALLER_MAX,
+            )),
             transcoders: Arc::new(transcoder::permits()),
         }
     }
@@ -63,20 +69,16 @@ pub(super) async fn watch_cameras(
     Extension(identity): Extension<Identity>,
     Extension(auditor): Extension<Arc<Auditor>>,
     Extension(client): Extension<RemoteClient>,
+    Extension(caller): Extension<Caller>,
     upgrade: WebSocketUpgrade,
 ) -> Result<Response, ApiError> {
-    let permit = limits.connections.clone().try_acquire_owned().map_err(|_| {
-        ApiError::new(
-            ErrorKind::Busy,
-            format!("{CONNECTIONS_MAX} viewers are already watching; try again later"),
-        )
-    })?;
+    let slot = limits.connections.take(&caller, Duration::ZERO).await?;
     let (cameras, tiles) = (BTreeMap::new(), StreamMap::new());
     let viewer = Viewer { shared, limits, identity, auditor, client, cameras, tiles };
     let upgrade = upgrade.max_message_size(REQUEST_BYTES_MAX).max_frame_size(REQUEST_BYTES_MAX);
     Ok(upgrade.read_buffer_size(REQUEST_BYTES_MAX).on_upgrade(|socket| async move {
         viewer.serve(socket).await;
-        drop(permit);
+        drop(slot);
     }))
 }
 
@@ -185,14 +187,14 @@ impl Viewer {
             camera: Some(camera.to_owned()),
             ..Record::default()
         };
-        self.auditor.record_live(record).await;
+        self.auditor.record_live(&caller, record).await?;
         may.then_some(()).ok_or_else(|| forbidden(&caller, &format!("{} site {site}", Right::View.verb())))
     }
 }
 
 fn refusal(tile: TileId, error: &ApiError) -> Message {
-    LiveEvent::Unavailable { tile, cause: "refused".to_owned(), detail: error.to_string(), since_us: None }
-        .into()
+    let cause = if error.kind() == ErrorKind::TooManyRequests { "rate_limited" } else { "refused" };
+    LiveEvent::Unavailable { tile, cause: cause.to_owned(), detail: error.to_string(), since_us: None }.into()
 }
 
 fn close(code: u16, reason: &'static str) -> Message {

@@ -14,7 +14,7 @@ use utoipa::IntoParams;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{ApiState, App, blocking};
-use crate::audit_trail::AuditNote;
+use crate::audit_note::AuditNote;
 use crate::error::{ApiError, ErrorKind};
 use crate::export::{Export, ExportError, ExportPlan};
 use crate::params::{Instant, StreamQuery, target};

@@ -43,6 +43,12 @@ async fn conforming(server: &Server, path: &str) -> String {
     for after in text.split("#EXT-X-DISCONTINUITY\n").skip(1) {
         assert!(after.split("#EXTINF").next().unwrap().contains("PROGRAM-DATE-TIME"), "6.2.1: {text}");
     }
+    let dates = values(&text, "#EXT-X-PROGRAM-DATE-TIME");
+    for (pair, duration) in dates.windows(2).zip(values(&text, "#EXTINF")) {
+        let [start, next] = [pair[0], pair[1]].map(|date| date.parse::<jiff::Timestamp>().unwrap());
+        let seconds: f64 = duration.split_once(',').unwrap().0.parse().unwrap();
+        assert!(seconds <= next.duration_since(start).as_secs_f64() + 1e-3, "6.2.1: dates overlap in {text}");
+    }
     let target: u32 = values(&text, "#EXT-X-TARGETDURATION")[0].parse().unwrap();
     let (durations, mut next_90k) = (values(&text, "#EXTINF"), None);
     assert_eq!(durations.len(), addresses(&text).len(), "4.3.2.1: {text}");
@@ -93,6 +99,8 @@ async fn a_growing_playlist_lists_unfinished_footage_and_only_changes_at_its_end
 
     scene.record(A, &mut segmenter, h264(), start_s + 20.0).await;
     assert_eq!(conforming(&server, &growing).await, second, "6.2.1: backlog must not be inserted");
+    let restarted = scene.serve().await;
+    assert_eq!(conforming(&restarted, &growing).await, second, "6.2.1: nor after a restart");
     let later = conforming(&server, &path(at(start_s), at(start_s + 90.0))).await;
     assert_eq!(addresses(&later).len(), 7, "a new playlist has the backlog");
 }

@@ -52,7 +52,7 @@ async fn live_begins_at_the_latest_keyframe_and_ends_with_the_run() {
     assert_eq!(parts.len(), 15);
     parts[..4].iter().for_each(|part| publish(&scene, 7, part));
     let path = format!("{}?token={}", Server::camera("live.mp4"), server.token);
-    let mut connection = server.ask(&path, "").await;
+    let mut connection = server.ask("GET", &path, "").await;
     // Wait for the answer to begin, then go on: two new segments, then another run.
     let mut first = [0; 1];
     connection.read_exact(&mut first).await.unwrap();

@@ -139,6 +139,10 @@ impl Scene {
     }
 
     pub(crate) async fn serve(&self) -> Server {
+        self.serve_with(|_| {}).await
+    }
+
+    pub(crate) async fn serve_with(&self, adjust: impl FnOnce(&mut serve::DaemonRoutes)) -> Server {
         let token = Token::load_or_make(self.dir.path()).unwrap();
         let served = ApiSources {
             archive: self.archive.clone(),
@@ -157,7 +161,9 @@ impl Scene {
         let listener = serve::bind(([127, 0, 0, 1], 0).into()).await.unwrap();
         let address = listener.local_addr().unwrap();
         let cancel = CancellationToken::new();
-        let router = serve::router(served, serve::DaemonRoutes::new(token.clone()));
+        let mut routes = serve::DaemonRoutes::new(token.clone());
+        adjust(&mut routes);
+        let router = serve::router(served, routes);
         let task = tokio::spawn(serve::serve(listener, None, router, cancel.clone()));
         Server { address, token: token.reveal().to_owned(), cancel, task }
     }
@@ -235,7 +241,11 @@ impl Server {
     }
 
     pub(crate) async fn get_as(&self, path: &str, headers: &str) -> Answer {
-        let mut connection = self.ask(path, headers).await;
+        self.request("GET", path, headers).await
+    }
+
+    pub(crate) async fn request(&self, method: &str, path: &str, headers: &str) -> Answer {
+        let mut connection = self.ask(method, path, headers).await;
         let mut bytes = Vec::new();
         connection.read_to_end(&mut bytes).await.unwrap();
         let end = bytes.windows(4).position(|found| found == b"\r\n\r\n").unwrap();
@@ -245,9 +255,9 @@ impl Server {
     }
 
     /// HTTP/1.0: the body comes as it is and ends with the connection.
-    pub(crate) async fn ask(&self, path: &str, headers: &str) -> TcpStream {
+    pub(crate) async fn ask(&self, method: &str, path: &str, headers: &str) -> TcpStream {
         let mut connection = TcpStream::connect(self.address).await.unwrap();
-        let request = format!("GET {path} HTTP/1.0\r\nHost: test\r\n{headers}\r\n");
+        let request = format!("{method} {path} HTTP/1.0\r\nHost: test\r\n{headers}\r\n");
         connection.write_all(request.as_bytes()).await.unwrap();
         connection
     }

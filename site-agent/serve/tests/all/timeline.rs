@@ -101,11 +101,11 @@ async fn the_playlist_plays() {
         let url = server.url(&path);
         tokio::task::spawn_blocking(move || what(&url))
     };
-    // Run A twice, B from its last keyframe before A's end, and C.
-    assert_eq!(counted(path.clone(), count_packets).await.unwrap(), 4 * 300 - 50);
+    // Run A twice, B and C. The 3 s that both A and B recorded occur once.
+    assert_eq!(counted(path.clone(), count_packets).await.unwrap(), 4 * 300 - 75);
     assert_eq!(
         counted(path, count_frames).await.unwrap(),
-        4 * 300 - 50,
+        4 * 300 - 75,
         "frames were dropped at a discontinuity"
     );
     let now = wire::clock::wall().0 / 1_000_000;

@@ -1,0 +1,24 @@
+//! How handlers add to the audit log.
+
+use wire::UnixMicros;
+
+/// What a handler adds to the record of a request, as an extension of its response.
+#[derive(Clone, Debug, Default)]
+pub struct AuditNote {
+    /// The sender of the request, if not signed in.
+    pub who: Option<String>,
+    /// A human-readable description.
+    pub detail: String,
+    /// The footage in the response. Live pictures begin and end at the same time.
+    pub footage: Option<(UnixMicros, UnixMicros)>,
+}
+
+impl AuditNote {
+    pub fn of_footage(from: UnixMicros, to: UnixMicros) -> Self {
+        Self { footage: Some((from, to)), ..Self::default() }
+    }
+
+    pub fn new(detail: impl Into<String>) -> Self {
+        Self { detail: detail.into(), ..Self::default() }
+    }
+}

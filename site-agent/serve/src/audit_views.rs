@@ -1,0 +1,111 @@
+//! Recognizes requests that an earlier record of the audit log already stands for. Pure.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use audit::{Outcome, Record};
+use wire::UnixMicros;
+
+/// A player asks for the same playlist every few seconds. That is one view, until this time has passed.
+const SAME_VIEW: Duration = Duration::from_secs(600);
+const VIEWS_MAX: usize = 10_000;
+const MINUTE_US: i64 = 60_000_000;
+
+/// Who saw which camera in which way.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ViewKey {
+    who: String,
+    action: String,
+    site: Option<String>,
+    camera: Option<String>,
+    /// Names the camera of an export's file.
+    detail: String,
+    is_refused: bool,
+}
+
+impl ViewKey {
+    fn new(record: &Record, action: &str) -> Self {
+        let Record { who, site, camera, detail, outcome, .. } = record.clone();
+        Self { who, action: action.to_owned(), site, camera, detail, is_refused: outcome == Outcome::Refused }
+    }
+}
+
+struct RecordedView {
+    footage: (UnixMicros, UnixMicros),
+    at: UnixMicros,
+}
+
+#[derive(Default)]
+pub(crate) struct RecentViews(BTreeMap<ViewKey, RecordedView>);
+
+impl RecentViews {
+    pub(crate) fn covers(&self, record: &Record, now: UnixMicros) -> bool {
+        let (from, to) = record.footage_us.unwrap_or_default();
+        let recorded = |action| {
+            let view = self.0.get(&ViewKey::new(record, action))?;
+            (now.since(view.at) < SAME_VIEW).then_some(view.footage)
+        };
+        let is_within = |action| recorded(action).is_some_and(|(start, end)| start <= from && to <= end);
+        is_within(record.action.as_str())
+            || match record.action.as_str() {
+                // A playlist may end "now". Segments beyond its recorded range get records of their own.
+                "play" => recorded("play").is_some_and(|(start, _)| start == from),
+                "getSegment" => is_within("play"),
+                _ => false,
+            }
+    }
+
+    /// Stills and segments are fetched by the dozen, so their records are widened to whole minutes.
+    pub(crate) fn insert(&mut self, record: &mut Record, now: UnixMicros) {
+        if let ("getStill" | "getSegment", Some((from, to))) =
+            (record.action.as_str(), &mut record.footage_us)
+        {
+            from.0 = from.0.saturating_sub(from.0.rem_euclid(MINUTE_US));
+            to.0 = to.0.saturating_add(MINUTE_US - to.0.rem_euclid(MINUTE_US));
+        }
+        if self.0.len() >= VIEWS_MAX {
+            self.0.retain(|_, view| now.since(view.at) < SAME_VIEW);
+        }
+        if self.0.len() >= VIEWS_MAX {
+            self.0.clear();
+        }
+        let view = RecordedView { footage: record.footage_us.unwrap_or_default(), at: now };
+        self.0.insert(ViewKey::new(record, &record.action), view);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_stands_only_for_footage_that_it_names() {
+        let (mut views, now) = (RecentViews::default(), UnixMicros(0));
+        for (action, detail, from_s, to_s, is_new) in [
+            ("play", "", 100, 200, true),
+            ("play", "", 100, 300, false),
+            ("play", "", 150, 160, false),
+            ("play", "", 50, 200, true),
+            ("getSegment", "", 110, 120, false),
+            ("getSegment", "", 195, 205, true),
+            ("getSegment", "", 205, 209, false),
+            ("getStill", "", 70, 70, true),
+            ("getStill", "", 61, 61, false),
+            ("getStill", "", 121, 121, true),
+            ("export", "", 110, 120, true),
+            ("export", "", 110, 900, true),
+            ("downloadExport", "shop-1/till", 110, 120, true),
+            ("downloadExport", "shop-1/door", 110, 120, true),
+        ] {
+            let footage_us = Some((UnixMicros(from_s * 1_000_000), UnixMicros(to_s * 1_000_000)));
+            let mut record =
+                Record { action: action.into(), detail: detail.into(), footage_us, ..Record::default() };
+            assert_eq!(!views.covers(&record, now), is_new, "{record:?}");
+            if is_new {
+                views.insert(&mut record, now);
+            }
+            assert!(!views.covers(&record, now + SAME_VIEW));
+            assert!(!views.covers(&Record { camera: Some("other".into()), ..record }, now));
+        }
+    }
+}
