@@ -10,6 +10,7 @@ use service::workers::{Worker, Workers};
 use tokio::runtime::{Builder, Handle};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
+use wire::clock;
 use wire::text::with_causes;
 
 use crate::access_log::VIEWING_PAUSE_MAX;
@@ -24,7 +25,8 @@ const OFF_SWITCH_INTERVAL: Duration = Duration::from_millis(250);
 const LOG_SYNC_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the time is saved if nothing else changes.
 const SAVE_INTERVAL: Duration = Duration::from_secs(3600);
-const SAVE_RETRY: Duration = Duration::from_secs(10);
+/// After a failure, and for a node that keeps changing its standing.
+const SAVE_DELAY_MAX: Duration = Duration::from_secs(30);
 /// For quinn to send its last packets. No answer is awaited.
 const CLOSING_TIME: Duration = Duration::from_millis(50);
 
@@ -81,17 +83,21 @@ async fn watch_off_switch(gateway: &Gateway) -> Infallible {
 
 /// A change takes effect before it is saved, so that a slow disk can't delay a revocation.
 async fn keep_saved(gateway: &Arc<Gateway>) -> Result<()> {
-    let mut pause = SAVE_INTERVAL;
+    let (mut changes, mut due) = (gateway.state.subscribe(), clock::now() + SAVE_INTERVAL);
     loop {
-        let _ = timeout(pause, gateway.needs_saving.notified()).await; // either is a reason to save
+        let is_urgent = timeout(SAVE_DELAY_MAX, gateway.needs_saving.notified()).await.is_ok();
+        let has_changed = changes.borrow_and_update().has_changed();
+        if !is_urgent && !has_changed && clock::now() < due {
+            continue;
+        }
         let shared = gateway.clone();
-        pause = SAVE_INTERVAL;
+        due = clock::now() + SAVE_INTERVAL;
         if let Err(error) = spawn_blocking(move || shared.save()).await? {
             let why = format!("the gateway can't save its state: {}", with_causes(&*error));
             tracing::error!("{why}");
             // Fails if no node is connected.
             let _ = gateway.refusals.send(Refusal::new(RefusalCode::Storage, why).to_proto("", ""));
-            pause = SAVE_RETRY;
+            due = clock::now();
         }
     }
 }
@@ -112,7 +118,10 @@ async fn renew_certificate(gateway: &Gateway, dialer: &Dialer, worker: &Worker) 
     let (Gateway { config, identity, state, .. }, quic) = (gateway, Handle::current().into());
     let ask = |_| async {
         let routes = dialer.all_addresses().await.into_iter().map(|address| (config.egress.clone(), address));
-        ask_nodes(routes.collect(), (identity, &quic), |node| state.borrow().nodes.is_revoked(node)).await
+        ask_nodes(routes.collect(), (identity, &config.identity, &quic), |node| {
+            state.borrow().nodes.is_revoked(node)
+        })
+        .await
     };
     keep_renewed(identity, || config.identity.clone(), ask, worker).await
 }

@@ -104,7 +104,7 @@ impl Dialer {
 
     /// Of all known nodes.
     pub(crate) async fn all_addresses(&self) -> Vec<SocketAddr> {
-        let mut all = self.configured.addresses().await.unwrap_or_default();
+        let mut all = self.allowed_addresses(&self.configured).await.unwrap_or_default();
         let nodes = self.gateway.state.borrow().nodes.to_dial();
         for node in nodes {
             all.extend(self.allowed_addresses(&Resolver::for_node(&node)).await.unwrap_or_default());
@@ -115,26 +115,23 @@ impl Dialer {
     }
 
     /// A hub could name a till as one of its nodes, to have packets sent there. So an address must be public, or
-    /// of the same kind as a configured one.
+    /// of the same kind as a configured one. Whoever runs the hub's DNS can't open this machine's own network.
     async fn allowed_addresses(&self, resolver: &Resolver) -> Result<Vec<SocketAddr>, DialFailure> {
         let (configured, addresses) = tokio::join!(self.configured.addresses(), resolver.addresses());
-        if resolver.books.is_empty() {
-            return configured;
-        }
+        let addresses = if resolver.books.is_empty() { configured.clone() } else { addresses };
         let failure = |why| DialFailure { why, refused: false };
         let network = LocalNetwork::read().map_err(|refusal| failure(refusal.detail))?;
-        let scopes: Vec<_> = configured
-            .iter()
-            .flatten()
-            .map(|address| network.scope(address.ip()))
-            .chain([AddressScope::Public])
-            .collect();
+        let scope = |address: SocketAddr| network.scope(address.ip());
+        let numeric = self.gateway.config.hub.iter().filter_map(|address| address.to_string().parse().ok());
+        let resolved =
+            configured.into_iter().flatten().map(scope).filter(|scope| *scope == AddressScope::Private);
+        let scopes: Vec<_> = numeric.map(scope).chain(resolved).chain([AddressScope::Public]).collect();
         let (allowed, local): (Vec<_>, Vec<_>) =
             addresses?.into_iter().partition(|address| scopes.contains(&network.scope(address.ip())));
         match local.first() {
-            Some(address) if allowed.is_empty() => {
-                Err(failure(format!("{address} is a local address: if a hub node is there, add it to `hub`")))
-            }
+            Some(address) if allowed.is_empty() => Err(failure(format!(
+                "{address} is a local address: if a hub node is there, add this address to `hub`"
+            ))),
             _ => Ok(allowed),
         }
     }

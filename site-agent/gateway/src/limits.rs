@@ -50,7 +50,8 @@ pub(crate) struct NodeLimits {
     pub(crate) messages: RateLimit,
     pub(crate) tunnels: RateLimit,
     pub(crate) challenges: RateLimit,
-    pub(crate) reports: RateLimit,
+    /// By kind, so that harmless refusals can't hide others.
+    reports: Mutex<BTreeMap<RefusalCode, RateLimit>>,
     /// Protects flash memory from wear.
     pub(crate) saves: RateLimit,
     cameras: Mutex<BTreeMap<String, Arc<CameraLimits>>>,
@@ -73,10 +74,17 @@ impl NodeLimits {
             messages: RateLimit::new(100, Duration::from_millis(50)),
             tunnels: RateLimit::new(512, Duration::from_millis(4)),
             challenges: RateLimit::new(20, Duration::from_millis(100)),
-            reports: RateLimit::new(30, Duration::from_secs(5)),
+            reports: Mutex::default(),
             saves: RateLimit::new(20, Duration::from_secs(600)),
             cameras: Mutex::default(),
         }
+    }
+
+    pub(crate) fn admit_report(&self, code: RefusalCode) -> bool {
+        lock(&self.reports)
+            .entry(code)
+            .or_insert_with(|| RateLimit::new(30, Duration::from_secs(5)))
+            .try_acquire()
     }
 
     pub(crate) fn admit_tunnel(&self, camera: &str) -> Result<TunnelPermit, Refusal> {

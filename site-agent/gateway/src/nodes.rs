@@ -63,6 +63,7 @@ impl KnownNodes {
     /// Returns whether anything has changed.
     pub fn handle_standing(&mut self, from: &str, standing: &proto::GatewayStanding) -> bool {
         if self.is_revoked_for_good(from)
+            || self.is_unlisted(from)
             || (self.views.len() >= 2 * NODES_MAX && !self.views.contains_key(from))
         {
             return false;
@@ -82,10 +83,10 @@ impl KnownNodes {
                 self.revoked_for_good.insert(node);
             }
         }
-        // A node that was never listed has not left: it may have joined a moment ago.
-        let knew = |node: &str| before.views.contains_key(node) && !before.is_unlisted(node);
-        let left: Vec<_> =
-            self.views.keys().filter(|node| knew(node) && self.is_unlisted(node)).cloned().collect();
+        // An open accusation is kept, or the accused could erase it by no longer listing its author.
+        let is_settled = |view: &NodeView| view.revoked_nodes.iter().all(|node| !self.has_view_of(node));
+        let left = self.views.iter().filter(|(node, view)| self.is_unlisted(node) && is_settled(view));
+        let left: Vec<_> = left.map(|(node, _)| node.clone()).collect();
         self.views.retain(|node, _| !left.contains(node));
         *self != before
     }
@@ -95,6 +96,11 @@ impl KnownNodes {
         let others = self.views.iter().filter(|(name, view)| *name != node && !view.nodes.is_empty());
         others.clone().count() >= NODES_TO_CONFIRM
             && others.flat_map(|(_, view)| &view.nodes).all(|listed| listed.name != node)
+    }
+
+    /// For a gateway that has a new certificate. Revocations of nodes stay.
+    pub(crate) fn forget_gateway_revocation(&mut self) {
+        self.views.values_mut().for_each(|view| view.gateway_revocation = None);
     }
 
     fn accusers(&self, node: &str) -> impl Iterator<Item = &String> {
@@ -120,7 +126,7 @@ impl KnownNodes {
         let why = match (revocation, self.accusers(node).next()) {
             (Some((by, why)), _) => format!("hub node {by} says that this gateway is revoked: {why}"),
             (None, Some(by)) => format!("hub node {by} says that {node} is revoked"),
-            (None, None) if self.has_view_of(node) => return Ok(()),
+            (None, None) if self.has_view_of(node) && !self.is_unlisted(node) => return Ok(()),
             (None, None) => format!("{node} isn't a node of the hub"),
         };
         Err(Refusal::new(RefusalCode::Revoked, why))
@@ -197,10 +203,21 @@ mod tests {
     #[test]
     fn nodes_join_and_leave() {
         let mut known = three_nodes();
-        known.handle_standing("d", &standing("abd", ""));
+        assert!(!known.handle_standing("d", &standing("abd", "")), "nobody has named it yet");
         known.handle_standing("a", &standing("abd", ""));
+        known.handle_standing("d", &standing("abd", ""));
         assert_eq!(served(&known), "abcd");
         known.handle_standing("b", &standing("abd", ""));
         assert_eq!((served(&known).as_str(), known.to_dial().len()), ("abd", 3));
+        assert!(!known.handle_standing("c", &standing("abc", "ab")), "it came back by itself");
+    }
+
+    #[test]
+    fn a_revoked_node_cant_make_its_accuser_leave() {
+        let mut known = three_nodes();
+        known.handle_standing("c", &standing("abcd", ""));
+        known.handle_standing("d", &standing("abd", "c"));
+        known.handle_standing("c", &standing("abc", ""));
+        assert!(known.authorize("c").is_err());
     }
 }

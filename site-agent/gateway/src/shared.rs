@@ -87,7 +87,7 @@ pub(crate) struct NodeLink {
 
 impl NodeLink {
     pub(crate) fn report(&self, stream: &str, refusal: &Refusal) {
-        if refusal.is_reported() && self.limits.reports.try_acquire() {
+        if refusal.is_reported() && self.limits.admit_report(refusal.code) {
             let report = refusal.to_proto(&self.node, stream);
             tracing::warn!(
                 node = self.node,

@@ -70,19 +70,25 @@ async fn open_and_run(
     send: &mut SendStream,
     receive: RecvStream,
 ) -> Result<(), TunnelError> {
-    let opened = Tunnel::open(link, open).await.inspect_err(|refusal| link.report(&open.stream, refusal));
+    // A node gives up on a mute camera sooner than the gateway. Its abandoned tunnels must not use up its limit.
+    let opened = tokio::select! {
+        opened = Tunnel::open(link, open) => opened.inspect_err(|refusal| link.report(&open.stream, refusal)),
+        _ = send.stopped() => return Err(TunnelError::Broken),
+    };
     let refusal = opened.as_ref().err().map(|refusal| refusal.to_proto(&link.node, &open.stream));
     let answer = frame::encode(&TunnelAnswer { refusal }).map_err(broken)?;
     send.set_priority(ANSWER_PRIORITY).map_err(broken)?;
     write_answer(link, send, &answer).await?;
     let Ok((tunnel, mut camera)) = opened else { return Ok(()) };
     let (from_camera, to_camera) = camera.split();
+    let abandoned = send.stopped();
     let reply = tokio::select! {
         // The permission may have ended while connecting.
         biased;
         () = tunnel.until_withdrawn() => return Err(TunnelError::Broken),
         reply = tunnel.forward_requests(receive, to_camera) => reply?,
         ended = tunnel.forward_answers(from_camera, send) => return ended,
+        _ = abandoned => return Err(TunnelError::Broken),
     };
     write_answer(link, send, reply.as_bytes()).await
 }

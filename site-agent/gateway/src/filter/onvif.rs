@@ -4,7 +4,7 @@
 
 use super::Verdict;
 use super::request::Request;
-use super::values::{is_authority, is_authorization, is_word};
+use super::values::{has_keyword, is_authority, is_authorization, is_word};
 use crate::refusal::Refusal;
 
 /// Stands for a value in the templates below.
@@ -43,9 +43,9 @@ pub fn check_onvif(request: &Request<'_>, paths: &[String]) -> Result<Verdict, R
     let host = request.required("Host", is_authority)?;
     let login = request.optional("Authorization", |value| is_authorization(value, target))?;
     Ok(Verdict::Forward(format!(
-        "POST {target} HTTP/1.1\r\n{host}{login}User-Agent: holdfast-gateway\r\n\
+        "POST {target} HTTP/1.1\r\n{host}User-Agent: holdfast-gateway\r\n\
          Content-Type: application/soap+xml; charset=utf-8; action=\"{action}\"\r\n\
-         Content-Length: {}\r\n\r\n{body}",
+         Content-Length: {}\r\n{login}\r\n{body}",
         body.len()
     )))
 }
@@ -65,6 +65,6 @@ fn strip_template<'a>(text: &'a str, template: &str) -> Option<&'a str> {
     let rest = text.strip_prefix(literals.next()?)?;
     literals.try_fold(rest, |rest, literal| {
         let (value, after) = rest.split_at(rest.find('<')?);
-        after.strip_prefix(literal).filter(|_| is_word(value, " +-./:=@_", 64))
+        after.strip_prefix(literal).filter(|_| is_word(value, " +-./:=@_", 64) && !has_keyword(value))
     })
 }

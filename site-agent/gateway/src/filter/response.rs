@@ -2,6 +2,7 @@
 
 /// Descriptions have a few kilobytes.
 const BUFFER_BYTES_MAX: usize = 96 << 10;
+const HEAD_BYTES_MAX: usize = 4096;
 
 pub struct Response {
     head: String,
@@ -47,7 +48,8 @@ impl ResponseReader {
             return None;
         }
         let is_head = |bytes: &[u8]| bytes.ends_with(b"\n\r\n") || bytes.ends_with(b"\n\n");
-        let head_end = (0..=self.buffer.len()).find(|end| is_head(&self.buffer[..*end]))?;
+        let head_end =
+            (0..=self.buffer.len().min(HEAD_BYTES_MAX)).find(|end| is_head(&self.buffer[..*end]))?;
         let head = String::from_utf8_lossy(&self.buffer[..head_end]).into_owned();
         let mut response = Response { head, body: String::new() };
         let length = response.header("Content-Length").and_then(|length| length.parse().ok()).unwrap_or(0);

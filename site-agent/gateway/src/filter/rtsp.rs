@@ -42,7 +42,9 @@ impl RtspFilter {
             return Ok(Verdict::Reply(format!("RTSP/1.0 454 Session Not Found\r\n{sequence}\r\n")));
         }
         self.check_target(request)?;
-        head += &request.optional("Authorization", |value| is_authorization(value, request.target))?;
+        // The login comes last, so that nothing in it is found before a checked header.
+        let end =
+            request.optional("Authorization", |value| is_authorization(value, request.target))? + "\r\n";
         match request.method {
             "DESCRIBE" => {
                 self.described = Url::parse(request.target).ok();
@@ -51,13 +53,13 @@ impl RtspFilter {
             "SETUP" => {
                 head += &request.optional("Session", is_own_session)?;
                 head += &request.required("Transport", is_interleaved)?;
-                return Ok(Verdict::Setup(head + "\r\n"));
+                return Ok(Verdict::Setup(head + &end));
             }
             "PLAY" => {
                 head += &request.required("Session", is_own_session)?;
                 head += &request
                     .optional("Range", |range| matches!(range, "npt=0.000-" | "npt=0-" | "npt=now-"))?;
-                return Ok(Verdict::Play(head + "\r\n"));
+                return Ok(Verdict::Play(head + &end));
             }
             "OPTIONS" => head += &request.optional("Session", is_own_session)?,
             // Without a body, the first two only keep the session alive.
@@ -66,7 +68,7 @@ impl RtspFilter {
             }
             method => return Err(Refusal::forbidden_request(format!("recording doesn't need {method}"))),
         }
-        Ok(Verdict::Forward(head + "\r\n"))
+        Ok(Verdict::Forward(head + &end))
     }
 
     fn check_target(&self, request: &Request<'_>) -> Result<(), Refusal> {

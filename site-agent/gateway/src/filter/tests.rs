@@ -58,6 +58,11 @@ fn only_what_recording_needs_reaches_the_camera() {
         ("PLAY rtsp://cam/live", "Session: 6\r\n"),
         ("PLAY rtsp://cam/live", "Session: 7\r\nRange: clock=20260101T000000Z-\r\n"),
         ("SET_PARAMETER rtsp://cam/live", "Session: 7\r\nContent-Length: 4\r\n"),
+        ("DESCRIBE rtsp://Content-Length:99/live", ""),
+        ("SETUP rtsp://xTransport:1/live/t", TCP),
+        ("DESCRIBE rtsp://cam/live", "Authorization: Digest opaque=\"content-length 99\"\r\n"),
+        ("DESCRIBE rtsp://cam/live", "Authorization: Digest realm=\"x-playNow: 1\"\r\n"),
+        ("DESCRIBE rtsp://cam/live", "Authorization: Digest cnonce=\"Transport: RTP/AVP\"\r\n"),
         ("ANNOUNCE rtsp://cam/live", ""),
         ("RECORD rtsp://cam/live", "Session: 7\r\n"),
         ("$\0\0\x04talk", ""),
@@ -105,7 +110,7 @@ async fn camera_behind_filter(listener: TcpListener, description: &str) {
         let (status, rest) = match (request.header("Authorization"), request.method) {
             (None, _) => (
                 401,
-                "WWW-Authenticate: Digest realm=\"IP Camera(C1)\", nonce=\"a=\", qop=\"auth\"\r\n\r\n".into(),
+                "WWW-Authenticate: Digest realm=\"IP Camera(C1)\", nonce=\"4e6a:1f:a=\", qop=\"auth\"\r\n\r\n".into(),
             ),
             (_, "DESCRIBE") => (
                 200,

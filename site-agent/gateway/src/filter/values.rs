@@ -16,6 +16,22 @@ const DIGEST_PARAMETERS: [&str; 12] = [
     "nc",
 ];
 
+/// Many cameras search a whole request for these, not only the starts of its lines.
+const KEYWORDS: [&str; 12] = [
+    "content-length",
+    "transfer-encoding",
+    "destination=",
+    "client_port",
+    "transport:",
+    "session:",
+    "range:",
+    "require:",
+    "scale:",
+    "speed:",
+    "cseq:",
+    "authorization:",
+];
+
 /// Not empty, and only letters, digits and `punctuation`.
 pub(super) fn is_word(text: &str, punctuation: &str, bytes_max: usize) -> bool {
     (1..=bytes_max).contains(&text.len())
@@ -28,7 +44,21 @@ pub(super) fn is_number(text: &str) -> bool {
 
 /// `host` or `host:port`. The gateway never connects to it, but a digest login covers it.
 pub(super) fn is_authority(text: &str) -> bool {
-    is_word(text, ".-_:[]", 100)
+    let (host, port) = text.split_once(':').unwrap_or((text, "0"));
+    is_word(host, ".-_", 100) && is_number(port) && !has_keyword(text)
+}
+
+pub(super) fn has_keyword(text: &str) -> bool {
+    let text = text.to_ascii_lowercase();
+    KEYWORDS.iter().any(|keyword| text.contains(keyword))
+}
+
+/// Nonces and realms have colons between hexadecimal numbers. After any other word, one could end a header's name.
+fn has_colons_only_after_numbers(text: &str) -> bool {
+    text.rsplit(':').skip(1).all(|before| {
+        let word = before.rsplit([' ', '_', '(']).next().unwrap_or_default();
+        !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_hexdigit())
+    })
 }
 
 pub(super) fn is_authorization(value: &str, target: &str) -> bool {
@@ -50,7 +80,11 @@ fn check_digest(mut rest: &str, target: &str) -> Option<()> {
         };
         let is_allowed = match name {
             "uri" => value == target,
-            _ => value.len() <= 128 && !value.contains(['"', '\\', '`']),
+            "username" | "username*" | "realm" | "nonce" | "opaque" => {
+                let is_plain = value.is_empty() || is_word(value, " !#%&'()*+,-./:=@[]_~", 128);
+                is_plain && has_colons_only_after_numbers(value) && !has_keyword(value)
+            }
+            _ => is_word(value, "-", 64) && !has_keyword(value),
         };
         if !is_allowed || after.is_empty() {
             return is_allowed.then_some(());

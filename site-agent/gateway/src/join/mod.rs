@@ -1,6 +1,6 @@
 //! `holdfast-gateway join`: makes this machine a site's camera gateway.
 
-use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
@@ -8,11 +8,11 @@ use enroll::client::{self, HubUrl};
 use enroll::install::{Installer, toml_string};
 use enroll::messages::{JoinResponse, MachineKind};
 use wire::discover::HubAddress;
-use wire::gateway::{NODES_MAX, RecorderPublicKey};
+use wire::gateway::RecorderPublicKey;
 use wire::text::excerpt;
 
 use crate::config::{DEFAULT_STATE_DIR, GatewayConfig};
-use crate::state::{self, GatewayState};
+use crate::state::{self, GatewayState, STATE_FILE};
 
 #[derive(clap::Args)]
 pub struct JoinArgs {
@@ -31,7 +31,7 @@ pub struct JoinArgs {
     state_dir: Option<PathBuf>,
 }
 
-/// An existing configuration, access log and off switch are kept. Local obstacles are found before the token is spent.
+/// An existing configuration and state are kept. Local obstacles are found before the token is spent.
 pub fn join(config: &Path, args: &JoinArgs) -> Result<()> {
     let token = args.token.parse()?;
     let line = args.line.as_deref().unwrap_or(wire::dial::CAMERA_PATH);
@@ -40,16 +40,21 @@ pub fn join(config: &Path, args: &JoinArgs) -> Result<()> {
     let state_dir = state_dir(config, args)?;
     installer.create_data_folder(&state_dir)?;
     let lock = state::lock(&state_dir)?;
+    let state = state_after_joining(&state_dir, args.recorder_key)?;
 
     let (credentials, joined) = client::join(&args.url, &token, MachineKind::Gateway, None, None)?;
     installer.add_identity(&credentials, &joined.certificates)?;
+    let hub = hub_address(&joined, &args.url).to_string();
+    if !config.exists() {
+        println!("The hub is at {}.", excerpt(&hub));
+    }
     let text = format!(
         include_str!("gateway.toml"),
-        hub = serde_json::to_string(&hub_addresses(&joined, &args.url))?,
+        hub = toml_string(&hub),
         state_dir = toml_string(&state_dir.to_string_lossy()),
         line = toml_string(line),
     );
-    GatewayState::new(args.recorder_key).save(&state_dir)?;
+    state.save(&state_dir)?;
     drop(lock);
     let daemon = installer.finish(&text)?;
     println!("This machine has joined as gateway {}. {daemon}", excerpt(&joined.name));
@@ -74,10 +79,24 @@ fn state_dir(config: &Path, args: &JoinArgs) -> Result<PathBuf> {
     Ok(std::path::absolute(args.state_dir.as_deref().unwrap_or(DEFAULT_STATE_DIR.as_ref()))?)
 }
 
-/// A hub with a single node may not know its own address.
-fn hub_addresses(joined: &JoinResponse, url: &HubUrl) -> BTreeSet<String> {
-    let host = joined.hub_host.as_deref().unwrap_or(url.host()).to_owned();
-    let answering = HubAddress::Fixed { host, port: joined.hub_port };
-    let nodes = joined.nodes.iter().filter_map(|node| node.address.parse().ok()).take(NODES_MAX);
-    nodes.chain([answering]).map(|address| address.to_string()).collect()
+/// The key comes from the hub, which could revoke a gateway just to have somebody paste a new line. So joining again
+/// changes neither the pinned key nor the list.
+fn state_after_joining(state_dir: &Path, key: RecorderPublicKey) -> Result<GatewayState> {
+    if !state_dir.join(STATE_FILE).try_exists()? {
+        return Ok(GatewayState::new(key));
+    }
+    let mut state = GatewayState::load(state_dir)?;
+    ensure!(
+        state.pinned_key == key,
+        "this gateway trusts another recorder: if that was replaced, run `site-agent gateway-key` on the new one, then `holdfast-gateway pin KEY` here, and try again"
+    );
+    state.nodes.forget_gateway_revocation();
+    Ok(state)
+}
+
+/// Only the answering node, since each configured address lets nodes name others of its kind, such as private ones.
+fn hub_address(joined: &JoinResponse, url: &HubUrl) -> HubAddress {
+    let is_loopback = |host: &str| host.parse::<IpAddr>().is_ok_and(|ip| ip.to_canonical().is_loopback());
+    let host = joined.hub_host.as_deref().filter(|host| !is_loopback(host)).unwrap_or(url.host());
+    HubAddress::Fixed { host: host.to_owned(), port: joined.hub_port }
 }

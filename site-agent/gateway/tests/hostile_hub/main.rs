@@ -256,7 +256,17 @@ fn floods_and_a_thin_uplink_neither_fill_memory_nor_delay_probes() {
     in_shop("thin", async |shop| {
         let (hub, gateway) = (hub(&shop), shop.start_gateway());
         let (greedy, mut standby, _third) = accept(&hub).await;
-        standby.deliver(1, signed(1, &[CAMERA; 12])).await;
+        standby.deliver(1, signed(1, &[&[CAMERA; 12][..], &["192.168.1.99"]].concat())).await;
+        for _ in 0..12 {
+            let abandoned = timeout(SECOND / 10, standby.refusal_of("cam-12/main")).await;
+            assert_ne!(abandoned, Ok(Some(Limit)), "attempts at a dead camera have piled up");
+        }
+        for _ in 0..40 {
+            assert_eq!(greedy.refusal_of("to-hide/the-rest").await, Some(NotListed));
+        }
+        for _ in 0..30 {
+            standby.expect_report(NotListed, "").await;
+        }
         let mut tunnels = Vec::new();
         while let Ok(tunnel) = greedy.open(STREAM, TunnelKind::Probe).await {
             tunnels.push(tunnel);
