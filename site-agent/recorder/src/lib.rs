@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`camera`] | receives frames over RTSP |
 //! | [`virtual_server`] | records the cameras of a site, at the site or on a standby |
-//! | `access` | allowed addresses, login limits, ONVIF |
+//! | `access` | allowed addresses, tunnels, login limits, ONVIF |
 //! | `stream` | settings of a camera stream, and workarounds for faulty cameras |
 //! | [`probe`] | checks whether cameras are reachable and would deliver their streams |
 //! | [`settings`] | the configuration of cameras |

@@ -10,6 +10,9 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
+use wire::StreamId;
+
+use super::tunnel::{CameraEndpoint, TunnelDialer};
 
 /// At most this many addresses of a name are tried.
 const ADDRESSES_MAX: usize = 4;
@@ -131,6 +134,8 @@ pub enum AllowedAddresses {
     /// Only these ranges. This machine's own addresses must be listed individually, and loopback and link-local
     /// addresses need ranges of their own: `0.0.0.0/0` doesn't include them.
     Within(Arc<[AddressRange]>),
+    /// None: every connection is a tunnel, and names are not looked up.
+    Tunneled(Arc<dyn TunnelDialer>),
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -146,6 +151,23 @@ pub enum AddressError {
 impl AllowedAddresses {
     pub fn none() -> Self {
         Self::Within(Arc::new([]))
+    }
+
+    pub(crate) fn tunnels(&self) -> Option<&Arc<dyn TunnelDialer>> {
+        if let Self::Tunneled(dialer) = self { Some(dialer) } else { None }
+    }
+
+    /// Where connections for `stream` to this host and port go. Returns at least one endpoint.
+    pub(crate) async fn endpoints(
+        &self,
+        stream: &StreamId,
+        host: &str,
+        port: u16,
+    ) -> Result<Vec<CameraEndpoint>, AddressError> {
+        Ok(match self.tunnels() {
+            Some(dialer) => vec![CameraEndpoint::Tunnel(dialer.clone(), stream.clone())],
+            None => self.resolve(host, port).await?.into_iter().map(CameraEndpoint::Socket).collect(),
+        })
     }
 
     /// Resolves a host name or address. Returns at least one allowed address.
@@ -167,13 +189,13 @@ impl AllowedAddresses {
     /// Whether `host` is certainly not allowed. A host name can only be judged after it was resolved.
     pub fn certainly_denies(&self, host: &str) -> bool {
         match host.trim_matches(['[', ']']).parse() {
-            Ok(address) => !self.allows(address, is_own),
+            Ok(address) => self.tunnels().is_none() && !self.allows(address, is_own),
             Err(_) => *self == Self::none(),
         }
     }
 
     fn allows(&self, address: IpAddr, is_own: impl FnOnce(IpAddr) -> bool) -> bool {
-        let Self::Within(ranges) = self else { return true };
+        let Self::Within(ranges) = self else { return *self == Self::Any };
         let address = address.to_canonical();
         let mut ranges = ranges.iter().filter(|range| range.contains(address));
         match SPECIAL.iter().find(|special| special.contains(address)) {

@@ -10,7 +10,8 @@
 //! colocated recorder records the site as well: the camera may have been fixed since, and footage is being lost.
 //!
 //! A camera that has ever used digest authentication never gets the password in plain text again, because the request
-//! may come from an attacker. Other cameras get it in the form they ask for.
+//! may come from an attacker. Other cameras get it in the form they ask for, except through a tunnel, whose other
+//! end could ask in their name.
 //!
 //! The history survives restarts. It is stored as keyed hashes, which don't reveal passwords or addresses.
 
@@ -26,6 +27,7 @@ use tokio::sync::OwnedMutexGuard;
 use url::Url;
 use wire::{StreamId, UnixMicros, clock};
 
+use super::tunnel::TunnelDialer;
 use crate::stream::{Credentials, Stream};
 
 /// Retry interval for a password that has worked before. It may have been changed at the camera, or the camera is still
@@ -71,6 +73,10 @@ pub(crate) enum LoginDenied {
         "now asks for the password in plain text (Basic), but has used digest authentication before. The password was not sent, since the request may come from an attacker. If this is a new camera, set it to Digest or give it another user"
     )]
     PlaintextDowngrade,
+    #[error(
+        "asks for the password in plain text (Basic) through a gateway, but is not known to ask the site's recorder for that. The password was not sent: check the gateway, or set the camera to Digest"
+    )]
+    PlaintextInTunnel,
 }
 
 /// Decides whether a password may be sent to a camera. Clones of the history are shared; the budget isn't.
@@ -165,6 +171,14 @@ impl LoginLimiter {
         Ok(outcome)
     }
 
+    /// Whether the camera has accepted this stream's password, and has never asked for a digest.
+    pub fn uses_plaintext(&self, stream: &Stream) -> bool {
+        let (camera, password) = self.history.keys_of(stream, None);
+        let records = &self.history.state().records;
+        records.get(&password).is_some_and(|record| record.worked)
+            && !records.get(&camera).is_some_and(|record| record.used_digest)
+    }
+
     /// Shares the history, but with another budget.
     pub fn with_budget(&self, budget: LoginBudget) -> Self {
         Self { budget, history: self.history.clone() }
@@ -192,6 +206,15 @@ impl LoginHistory {
         let mut name = LoginKey::default();
         hash.finalize_xof().fill(&mut name);
         name
+    }
+
+    /// The keys of the stream's user and of its password. Each tunnel has its own.
+    fn keys_of(&self, stream: &Stream, tunnel: Option<&str>) -> (LoginKey, LoginKey) {
+        let log_in = stream.credentials.as_ref();
+        let (user, password) = log_in.map_or(("", ""), |log_in| (&log_in.username, log_in.password.reveal()));
+        let scope = tunnel.map_or_else(Vec::new, |name| vec!["tunnel", name]);
+        let key = |log_in: &[&str]| self.key_of(&stream.url, &[&scope, log_in].concat());
+        (key(&[user]), key(&[user, password]))
     }
 
     fn camera_lock(&self, camera: LoginKey) -> Arc<tokio::sync::Mutex<()>> {
@@ -262,6 +285,7 @@ pub(crate) struct LoginAttempt {
     stream: StreamId,
     camera: LoginKey,
     password: LoginKey,
+    allows_plaintext: bool,
     /// Held from sending the password until the outcome is known.
     guard: Mutex<Option<OwnedMutexGuard<()>>>,
     denied: Mutex<Option<LoginDenied>>,
@@ -269,17 +293,19 @@ pub(crate) struct LoginAttempt {
 
 impl LoginAttempt {
     /// Fails if the password must not be sent now, so that there's no need to connect.
-    pub(crate) fn new(log_ins: &LoginLimiter, stream: &Stream) -> Result<Arc<Self>, LoginDenied> {
+    pub(crate) fn new(
+        log_ins: &LoginLimiter,
+        stream: &Stream,
+        tunnels: Option<&Arc<dyn TunnelDialer>>,
+    ) -> Result<Arc<Self>, LoginDenied> {
         let LoginLimiter { budget, history } = log_ins;
-        let log_in = stream.credentials.as_ref();
-        let (user, password) = log_in.map_or(("", ""), |log_in| (&log_in.username, log_in.password.reveal()));
-        let (camera, password) =
-            (history.key_of(&stream.url, &[user]), history.key_of(&stream.url, &[user, password]));
+        let (camera, password) = history.keys_of(stream, tunnels.map(|dialer| dialer.name()));
+        let allows_plaintext = tunnels.is_none_or(|dialer| dialer.allows_plaintext_login(&stream.id));
         let record = history.state().records.get(&password).copied().unwrap_or_default();
         record.may_log_in(*budget, clock::wall())?;
         let (budget, history, stream) = (*budget, history.clone(), stream.id.clone());
         let (guard, denied) = (Mutex::default(), Mutex::default());
-        Ok(Arc::new(Self { budget, history, stream, camera, password, guard, denied }))
+        Ok(Arc::new(Self { budget, history, stream, camera, password, allows_plaintext, guard, denied }))
     }
 
     /// Called by retina before it answers the camera's authentication challenge.
@@ -305,6 +331,7 @@ impl LoginAttempt {
         };
         password.may_log_in(self.budget, clock::wall())?;
         match scheme {
+            AuthScheme::Basic if !self.allows_plaintext => return Err(LoginDenied::PlaintextInTunnel),
             AuthScheme::Basic if camera.used_digest => return Err(LoginDenied::PlaintextDowngrade),
             AuthScheme::Basic => tracing::warn!(
                 stream = %self.stream,

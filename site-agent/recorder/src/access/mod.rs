@@ -3,6 +3,7 @@
 pub(crate) mod address;
 pub(crate) mod log_ins;
 pub(crate) mod onvif;
+pub(crate) mod tunnel;
 
 pub use address::{AddressError, AddressRange, AllowedAddresses, RangeError};
 pub use log_ins::{LoginBudget, LoginLimiter};

@@ -11,17 +11,20 @@ use retina::client::{
     Credentials, Demuxed, PlayOptions, Session, SessionGroup, SessionOptions, SetupOptions,
 };
 use retina::codec::FrameFormat;
+use wire::proto::TunnelKind;
 
 use super::CameraTask;
 use super::failure::{Failure, FailureContext, Step};
 use super::track;
 use crate::access::log_ins::LoginAttempt;
+use crate::access::tunnel::CameraEndpoint;
 
 const RTSP_PORT: u16 = 554;
 
 /// A playing session, with the indexes of its streams.
 pub(super) struct Playing {
     pub(super) items: Demuxed,
+    pub(super) address: Option<SocketAddr>,
     pub(super) video: usize,
     pub(super) audio: Option<(usize, AudioTrack)>,
     pub(super) metadata: Option<(usize, &'static str)>,
@@ -41,6 +44,7 @@ pub(super) async fn connect(
 /// A session after DESCRIBE.
 pub(super) struct Described {
     session: Session<retina::client::Described>,
+    address: Option<SocketAddr>,
     log_in: Arc<LoginAttempt>,
 }
 
@@ -62,17 +66,22 @@ pub(super) async fn describe(
     group: &Arc<SessionGroup>,
 ) -> Result<Described, Failure> {
     let url = &task.stream.url;
-    let log_in = LoginAttempt::new(&task.login_limiter, &task.stream).map_err(|why| context.denied(why))?;
+    let log_in = LoginAttempt::new(&task.login_limiter, &task.stream, task.addresses.tunnels())
+        .map_err(|why| context.denied(why))?;
     let (host, port) = (url.host_str().unwrap_or_default(), url.port().unwrap_or(RTSP_PORT));
     let limit = task.stream.connect_timeout;
     let describe = async {
-        let addresses =
-            task.addresses.resolve(host, port).await.map_err(|why| context.address_error(&why))?;
+        let endpoints = task
+            .addresses
+            .endpoints(&task.stream.id, host, port)
+            .await
+            .map_err(|why| context.address_error(&why))?;
         let mut failure = context.hung_up();
-        for address in addresses {
-            let options = session_options(task, group, address).login_check(log_in.check());
+        for endpoint in endpoints {
+            let address = endpoint.address();
+            let options = session_options(task, group, endpoint).login_check(log_in.check());
             let error = match answered(&log_in, Session::describe(url.clone(), options)).await {
-                Ok(session) => return Ok(session),
+                Ok(session) => return Ok((session, address)),
                 Err(error) => error,
             };
             failure = context.failed_with(&log_in, Step::Describe, &error);
@@ -88,8 +97,8 @@ pub(super) async fn describe(
         let what = "sent a stream description that can't be parsed: update its firmware";
         Ok(Err(context.unsupported(what)))
     });
-    let session = session.unwrap_or_else(|_| Err(context.timed_out(Step::Describe, limit)))?;
-    Ok(Described { session, log_in })
+    let (session, address) = session.unwrap_or_else(|_| Err(context.timed_out(Step::Describe, limit)))?;
+    Ok(Described { session, address, log_in })
 }
 
 /// Sends a request and records whether the camera accepted the password, if the request carried it.
@@ -108,7 +117,7 @@ pub(super) async fn play(
     described: Described,
 ) -> Result<Playing, Failure> {
     let video = described.video(context)?;
-    let Described { mut session, log_in } = described;
+    let Described { mut session, address, log_in } = described;
     let limit = Limit { task, context, log_in: &log_in };
     limit.step(Step::Setup, session.setup(video, setup_options(task))).await?;
 
@@ -128,7 +137,7 @@ pub(super) async fn play(
     let playing = session.play(task.quirks().play(PlayOptions::default()));
     let playing = limit.step(Step::Play, playing).await?;
     let items = playing.demuxed().map_err(|error| context.failed(Step::Parse, &error))?;
-    Ok(Playing { items, video, audio, metadata })
+    Ok(Playing { items, address, video, audio, metadata })
 }
 
 struct Limit<'a> {
@@ -192,17 +201,21 @@ fn wanted_metadata(session: &Session<retina::client::Described>) -> Option<(usiz
     streams.filter_map(|(index, stream)| Some((index, track::metadata_type(stream)?))).next()
 }
 
-fn session_options(task: &CameraTask, group: &Arc<SessionGroup>, address: SocketAddr) -> SessionOptions {
+fn session_options(task: &CameraTask, group: &Arc<SessionGroup>, endpoint: CameraEndpoint) -> SessionOptions {
     let credentials = task.stream.credentials.as_ref().map(|known| Credentials {
         username: known.username.clone(),
         password: known.password.reveal().to_owned(),
     });
     let options = SessionOptions::default()
         .creds(credentials)
-        .address(address)
         .session_group(group.clone())
         .user_agent(concat!("holdfast/", env!("CARGO_PKG_VERSION")).to_owned());
-    task.quirks().session(options)
+    task.quirks().session(match endpoint {
+        CameraEndpoint::Socket(address) => options.address(address),
+        CameraEndpoint::Tunnel(dialer, stream) => {
+            options.connector(Arc::new(move || dialer.open(&stream, TunnelKind::Rtsp)))
+        }
+    })
 }
 
 fn setup_options(task: &CameraTask) -> SetupOptions {

@@ -22,21 +22,26 @@ mod run;
 mod sample;
 mod track;
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use media::{ArrivalTime, AudioFrame, AudioTrack, VideoFrame, VideoTrack};
 use tokio::sync::Notify;
+use url::Url;
+use wire::gateway::MacAddress;
 use wire::proto::GapCause;
 
 use crate::access::onvif::Service;
 use crate::settings::Camera;
+use crate::stream::quirks::Transport;
 use crate::stream::{Quirks, Stream};
 
 pub use crate::access::OnvifClient;
 #[doc(hidden)]
 pub use crate::access::onvif::parse_all as onvif_answer;
 pub use crate::access::onvif::{Device, DeviceStreams, InspectError, VideoFormat, discover, inspect};
+pub use crate::access::tunnel::{ByteStream, TunnelDialer};
 pub use crate::access::{AddressError, AddressRange, AllowedAddresses, RangeError};
 pub use crate::access::{LoginBudget, LoginLimiter};
 pub use failure::CameraFailureKind;
@@ -60,6 +65,8 @@ pub enum CameraEvent {
         audio: Option<AudioTrack>,
         /// Whether a new session has started. Timestamps then start at zero again.
         new_session: bool,
+        /// `None` through a tunnel.
+        source: Option<Arc<PictureSource>>,
     },
     Video(VideoFrame),
     Audio(AudioFrame),
@@ -84,6 +91,22 @@ pub enum CameraEvent {
         /// What happened, at which URL, and what to do. Never contains credentials.
         detail: String,
     },
+}
+
+/// Where a session's pictures come from.
+#[derive(Clone, PartialEq, Eq)]
+pub struct PictureSource {
+    pub url: Url,
+    pub address: SocketAddr,
+    /// `None` unless the camera is in a network of this machine.
+    pub mac: Option<MacAddress>,
+}
+
+/// Without the URL, in which some cameras expect a password.
+impl std::fmt::Debug for PictureSource {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("PictureSource").field("address", &self.address).finish_non_exhaustive()
+    }
 }
 
 /// What to receive from a camera.
@@ -121,7 +144,13 @@ impl CameraTask {
     /// How the camera must be treated, by its configuration and its model.
     fn quirks(&self) -> Quirks {
         let model = self.onvif.as_ref().and_then(|onvif| onvif.model()).unwrap_or_default();
-        self.stream.quirks.of_model(&model)
+        let quirks = self.stream.quirks.of_model(&model);
+        // A tunnel carries nothing but the RTSP connection.
+        if self.addresses.tunnels().is_some() {
+            Quirks { transport: Transport::Tcp, ..quirks }
+        } else {
+            quirks
+        }
     }
 
     fn onvif(&self) -> Option<Service<'_>> {

@@ -1,6 +1,7 @@
 //! Converts what a playing session delivers to events, until the session ends.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -11,10 +12,11 @@ use retina::codec::CodecItem;
 use retina::rtcp::ReceivedCompoundPacket;
 use tokio::sync::mpsc;
 use wire::clock;
+use wire::gateway::MacAddress;
 
 use super::connect::Playing;
 use super::failure::{Failure, FailureContext, Step};
-use super::{CameraEvent, CameraTask, arrival_now, track};
+use super::{CameraEvent, CameraTask, PictureSource, arrival_now, track};
 use crate::access::onvif::KeyframeRequester;
 
 /// A camera that sends no video frame for this long is considered dead. TCP alone would notice only after minutes. The
@@ -210,7 +212,11 @@ impl Receiver<'_> {
         let new_session = self.track.replace(video.clone()).is_none();
         self.connected.get_or_insert(self.last_frame);
         let audio = self.playing.audio.as_ref().map(|(_, track)| track.clone());
-        self.send(CameraEvent::Connected { video, audio, new_session }).await;
+        let source = self.playing.address.map(|address| {
+            let mac = MacAddress::of_neighbor(address.ip()).ok().flatten();
+            Arc::new(PictureSource { url: self.task.stream.url.clone(), address, mac })
+        });
+        self.send(CameraEvent::Connected { video, audio, new_session, source }).await;
         Ok(())
     }
 

@@ -10,17 +10,18 @@ mod rtsp;
 mod schedule;
 mod trials;
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, MissedTickBehavior};
+use wire::StreamId;
+use wire::proto::TunnelKind;
 
 use crate::access::AllowedAddresses;
+use crate::access::tunnel::{ByteStream, CameraEndpoint};
 use crate::settings::Camera;
 
 pub use schedule::TrialResult;
@@ -48,6 +49,7 @@ pub enum ProbeAnswer {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProbeTarget<I> {
     id: I,
+    stream: StreamId,
     host: String,
     port: u16,
     addresses: AllowedAddresses,
@@ -56,9 +58,10 @@ pub struct ProbeTarget<I> {
 impl<I> ProbeTarget<I> {
     /// Probes the address of the camera's first stream.
     pub fn of(id: I, camera: &Camera) -> Option<Self> {
-        let url = &camera.streams.first()?.url;
+        let main = camera.streams.first()?;
+        let (stream, url) = (main.id.clone(), &main.url);
         let host = url.host_str()?.trim_matches(['[', ']']).to_owned();
-        Some(Self { id, host, port: url.port().unwrap_or(554), addresses: camera.addresses.clone() })
+        Some(Self { id, stream, host, port: url.port().unwrap_or(554), addresses: camera.addresses.clone() })
     }
 
     pub fn id(&self) -> &I {
@@ -109,8 +112,8 @@ async fn probe_continuously<I>(
 struct Prober<I> {
     target: Arc<ProbeTarget<I>>,
     /// A DNS lookup in progress; never two per camera.
-    lookup: Option<JoinHandle<std::io::Result<SocketAddr>>>,
-    connection: Option<TcpStream>,
+    lookup: Option<JoinHandle<std::io::Result<CameraEndpoint>>>,
+    connection: Option<Box<dyn ByteStream>>,
     cseq: u32,
 }
 
@@ -124,13 +127,12 @@ impl<I: Send + Sync + 'static> Prober<I> {
                 Err(_) => self.connection = None,
             }
         }
-        let address = self.address().await?;
-        let connection = self.connection.insert(TcpStream::connect(address).await?);
-        connection.set_nodelay(true)?;
+        let endpoint = self.endpoint().await?;
+        let connection = self.connection.insert(endpoint.connect(TunnelKind::Probe).await?);
         exchange(connection, &self.target, self.cseq).await
     }
 
-    async fn address(&mut self) -> std::io::Result<SocketAddr> {
+    async fn endpoint(&mut self) -> std::io::Result<CameraEndpoint> {
         let target = self.target.clone();
         let lookup = self.lookup.get_or_insert_with(|| tokio::spawn(look_up(target)));
         let found = lookup.await;
@@ -139,13 +141,13 @@ impl<I: Send + Sync + 'static> Prober<I> {
     }
 }
 
-async fn look_up<I>(target: Arc<ProbeTarget<I>>) -> std::io::Result<SocketAddr> {
-    let found = target.addresses.resolve(&target.host, target.port).await;
-    found.map(|found| found[0]).map_err(std::io::Error::other)
+async fn look_up<I>(target: Arc<ProbeTarget<I>>) -> std::io::Result<CameraEndpoint> {
+    let found = target.addresses.endpoints(&target.stream, &target.host, target.port).await;
+    found.map(|found| found[0].clone()).map_err(std::io::Error::other)
 }
 
 async fn exchange<I>(
-    connection: &mut TcpStream,
+    connection: &mut Box<dyn ByteStream>,
     target: &ProbeTarget<I>,
     cseq: u32,
 ) -> std::io::Result<ProbeAnswer> {

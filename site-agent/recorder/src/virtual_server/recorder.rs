@@ -215,7 +215,7 @@ impl Recorder {
 
     fn handle_camera_event(&mut self, event: CameraEvent) {
         match event {
-            CameraEvent::Connected { video, audio, new_session } => {
+            CameraEvent::Connected { video, audio, new_session, source } => {
                 let codecs = video.rfc6381.clone();
                 let outputs = if new_session {
                     self.segmenter.connected(video, audio)
@@ -227,6 +227,7 @@ impl Recorder {
                 let mut status = lock(&self.context.status);
                 status.connects += u64::from(new_session);
                 status.codecs.clone_from(&codecs);
+                status.source = source;
                 drop(status);
                 let kind = if new_session { "camera.connected" } else { "camera.parameters" };
                 self.append_event(kind, "text/plain", codecs.into(), wire::clock::wall());

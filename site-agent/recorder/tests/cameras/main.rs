@@ -4,4 +4,5 @@ mod common;
 mod keyframe;
 mod logins;
 mod recording;
+mod tunnels;
 mod watch;

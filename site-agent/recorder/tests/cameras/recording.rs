@@ -101,7 +101,7 @@ async fn changed_parameters_are_reported_before_their_first_frame() {
     let (second, _, new_session) = loop {
         match watch.next().await {
             CameraEvent::Video(frame) => frames.push(frame),
-            CameraEvent::Connected { video, audio, new_session } => break (video, audio, new_session),
+            CameraEvent::Connected { video, audio, new_session, .. } => break (video, audio, new_session),
             other => panic!("unexpected {other:?}"),
         }
     };

@@ -10,7 +10,8 @@ use url::Url;
 use wire::clock;
 
 use super::soap::{self, Request};
-use super::{Discovered, OnvifClient};
+use super::{Discovered, OnvifClient, tunneled};
+use crate::access::tunnel::CameraEndpoint;
 use crate::stream::Credentials;
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -37,12 +38,12 @@ pub(super) enum OnvifError {
 /// Discovers the camera's profiles, unless they are known.
 pub(super) fn prepare(
     onvif: &OnvifClient,
-    address: SocketAddr,
+    endpoint: CameraEndpoint,
     log_in: Option<&Credentials>,
     deadline: Instant,
 ) -> Result<(), OnvifError> {
     if onvif.discovered().is_none() {
-        let client = Client::new(address, log_in, deadline);
+        let client = Client::new(endpoint, log_in, deadline);
         let discovered = discover(onvif, &client)?;
         discover_model(onvif, &client, &discovered);
     }
@@ -52,11 +53,11 @@ pub(super) fn prepare(
 /// Requests a keyframe from each encoder.
 pub(super) fn keyframe(
     onvif: &OnvifClient,
-    address: SocketAddr,
+    endpoint: CameraEndpoint,
     log_in: Option<&Credentials>,
     deadline: Instant,
 ) -> Result<(), OnvifError> {
-    let client = Client::new(address, log_in, deadline);
+    let client = Client::new(endpoint, log_in, deadline);
     let known = onvif.discovered();
     let fresh = known.is_none();
     let mut discovered = known.map_or_else(|| discover(onvif, &client), Ok)?;
@@ -96,7 +97,7 @@ fn discover(onvif: &OnvifClient, client: &Client<'_>) -> Result<Discovered, Onvi
     if profiles.is_empty() {
         return Err(OnvifError::NoProfile);
     }
-    let discovered = Discovered { media, profiles, clock_offset_s };
+    let discovered = Discovered { address: client.address, media, profiles, clock_offset_s };
     onvif.set_discovered(Some(discovered.clone()));
     Ok(discovered)
 }
@@ -114,8 +115,8 @@ fn at_configured_host(service: &Url, advertised: Option<&str>) -> Url {
 
 pub(super) struct Client<'a> {
     agent: Agent,
-    /// The service's resolved address.
-    address: SocketAddr,
+    /// The service's resolved address; `None` through a tunnel.
+    address: Option<SocketAddr>,
     log_in: Option<&'a Credentials>,
     deadline: Instant,
     response_timeout: Duration,
@@ -124,12 +125,15 @@ pub(super) struct Client<'a> {
 }
 
 impl<'a> Client<'a> {
-    pub(super) fn new(address: SocketAddr, log_in: Option<&'a Credentials>, deadline: Instant) -> Self {
+    pub(super) fn new(endpoint: CameraEndpoint, log_in: Option<&'a Credentials>, deadline: Instant) -> Self {
         // Without proxy and redirects, since the credentials are for this camera only.
         let config = Agent::config_builder().max_redirects(0).proxy(None).http_status_as_error(false);
         Self {
-            agent: config.build().new_agent(),
-            address,
+            address: endpoint.address(),
+            agent: match endpoint {
+                CameraEndpoint::Socket(_) => config.build().new_agent(),
+                CameraEndpoint::Tunnel(..) => tunneled::agent(config.build(), endpoint),
+            },
             log_in,
             deadline,
             response_timeout: RESPONSE_TIMEOUT,
@@ -204,8 +208,9 @@ impl<'a> Client<'a> {
         }
         let kind = format!("application/soap+xml; charset=utf-8; action=\"{}\"", request.action());
         let host = &at[url::Position::BeforeHost..url::Position::AfterPort];
-        let to =
-            format!("http://{}{}", self.address, &at[url::Position::BeforePath..url::Position::AfterQuery]);
+        // A tunnel ignores the address, but a name in its place would be looked up.
+        let address = self.address.unwrap_or(([0, 0, 0, 0], 80).into());
+        let to = format!("http://{address}{}", &at[url::Position::BeforePath..url::Position::AfterQuery]);
         let mut request = self.agent.post(to).header(header::HOST, host).header(header::CONTENT_TYPE, kind);
         if let Some(authorization) = authorization {
             request = request.header(header::AUTHORIZATION, authorization);

@@ -19,6 +19,7 @@ mod client;
 mod discovery;
 mod soap;
 mod streams;
+mod tunneled;
 
 pub use discovery::{Device, discover};
 pub use streams::{DeviceStreams, InspectError, VideoFormat, inspect};
@@ -33,6 +34,7 @@ use url::Url;
 use wire::clock;
 
 use super::address::AllowedAddresses;
+use super::tunnel::CameraEndpoint;
 use crate::stream::{Credentials, Stream};
 
 /// For all HTTP requests of one keyframe request together.
@@ -60,6 +62,8 @@ pub struct OnvifClient {
 /// What is needed to request a keyframe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Discovered {
+    /// `None` through a tunnel.
+    address: Option<SocketAddr>,
     /// URL of the Media service, at the configured host.
     media: Url,
     /// One profile token per video encoder, escaped as in the camera's response.
@@ -89,6 +93,11 @@ impl OnvifClient {
 
     pub fn service(&self) -> &Url {
         &self.service
+    }
+
+    /// The address and the URL of the media service, once the camera has listed its profiles there.
+    pub fn answered_at(&self) -> Option<(SocketAddr, Url)> {
+        self.discovered().and_then(|discovered| Some((discovered.address?, discovered.media)))
     }
 
     /// Manufacturer and model, once the camera was asked for them.
@@ -168,7 +177,7 @@ pub(crate) fn discover_in_background(service: Option<Service<'_>>) {
 }
 
 type RequestFn =
-    fn(&OnvifClient, SocketAddr, Option<&Credentials>, Instant) -> Result<(), client::OnvifError>;
+    fn(&OnvifClient, CameraEndpoint, Option<&Credentials>, Instant) -> Result<(), client::OnvifError>;
 
 fn spawn(service: Option<Service<'_>>, request: RequestFn, what: &'static str) {
     let Some(Service { onvif, stream, addresses }) =
@@ -185,9 +194,9 @@ fn spawn(service: Option<Service<'_>>, request: RequestFn, what: &'static str) {
     let (onvif, addresses, deadline) = (onvif.clone(), addresses.clone(), clock::now() + TIMEOUT);
     tokio::spawn(async move {
         let (host, port) = (onvif.service.host_str().unwrap_or_default(), onvif.service.port().unwrap_or(80));
-        let found = tokio::time::timeout_at(deadline.into(), addresses.resolve(host, port)).await;
-        let address = match found {
-            Ok(Ok(found)) => found[0],
+        let found = tokio::time::timeout_at(deadline.into(), addresses.endpoints(&stream, host, port)).await;
+        let endpoint = match found {
+            Ok(Ok(found)) => found[0].clone(),
             Ok(Err(why)) => {
                 return tracing::info!(%stream, %why, "Can't use the camera's ONVIF service {what}");
             }
@@ -203,7 +212,7 @@ fn spawn(service: Option<Service<'_>>, request: RequestFn, what: &'static str) {
         let outcome = tokio::task::spawn_blocking(move || {
             let _turn = turn;
             let _alone = onvif.request_lock.lock().unwrap_or_else(PoisonError::into_inner);
-            let outcome = request(&onvif, address, log_in.as_ref(), deadline);
+            let outcome = request(&onvif, endpoint, log_in.as_ref(), deadline);
             if let Err(client::OnvifError::Refused { .. } | client::OnvifError::UnsupportedLogin(_)) =
                 &outcome
             {

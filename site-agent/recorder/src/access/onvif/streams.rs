@@ -12,6 +12,7 @@ use super::client::{Client, OnvifError};
 use super::soap::{self, Request, elements, first, text};
 use crate::access::address::AllowedAddresses;
 use crate::access::log_ins::LoginLimiter;
+use crate::access::tunnel::CameraEndpoint;
 use crate::stream::Credentials;
 
 /// For all requests to one device together.
@@ -74,7 +75,8 @@ fn failed(error: impl ToString) -> InspectError {
 
 /// Stops at the first refusal.
 fn ask(service: &Url, address: SocketAddr, login: Option<&Credentials>) -> Result<DeviceStreams, OnvifError> {
-    let client = Client::new(address, login, clock::now() + TIMEOUT).for_unproven_login(service)?;
+    let client = Client::new(CameraEndpoint::Socket(address), login, clock::now() + TIMEOUT)
+        .for_unproven_login(service)?;
     let offset_s = client.clock_offset_s(service);
     let model = excerpt(&soap::model(&client.send(service, Request::Device, Some(offset_s))?));
     let media = client.media_service(service, offset_s)?;

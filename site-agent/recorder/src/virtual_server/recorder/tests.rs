@@ -80,7 +80,12 @@ fn timeline_of_a_clock_set_by(by_us: i64) -> Vec<(i64, i64, String)> {
         width: 16,
         height: 16,
     };
-    recorder.handle_camera_event(CameraEvent::Connected { video, audio: None, new_session: true });
+    recorder.handle_camera_event(CameraEvent::Connected {
+        video,
+        audio: None,
+        new_session: true,
+        source: None,
+    });
     for tenths in 0..=60 {
         let key = tenths % 10 == 0;
         let data =

@@ -1,0 +1,69 @@
+//! Connections to cameras that another machine makes for this one.
+//!
+//! A tunnel is opened by the name of a stream, and no socket is involved on this side. So no address in a URL or in
+//! a camera's answer can lead into this machine's own network. URLs pass unchanged, as digest logins require.
+
+use std::sync::Arc;
+use std::{fmt, io};
+
+use futures::future::BoxFuture;
+pub use retina::client::ByteStream;
+use wire::StreamId;
+use wire::proto::TunnelKind;
+
+/// Opens tunnels to the cameras of one site. The machine at the other end is not trusted.
+pub trait TunnelDialer: Send + Sync {
+    /// Unique among all sites. Failed logins are counted under this name: sites share addresses and passwords, and
+    /// one must not use up the attempts of another.
+    fn name(&self) -> &str;
+    /// Whether it is known from another source that the camera needs its password in plain text.
+    fn allows_plaintext_login(&self, stream: &StreamId) -> bool;
+    /// The caller sets the timeout.
+    fn open(
+        &self,
+        stream: &StreamId,
+        kind: TunnelKind,
+    ) -> BoxFuture<'static, io::Result<Box<dyn ByteStream>>>;
+}
+
+impl PartialEq for dyn TunnelDialer {
+    fn eq(&self, other: &Self) -> bool {
+        self.name() == other.name()
+    }
+}
+
+impl Eq for dyn TunnelDialer {}
+
+impl fmt::Debug for dyn TunnelDialer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+/// Where the connections of one session go.
+#[derive(Clone, Debug)]
+pub(crate) enum CameraEndpoint {
+    Socket(std::net::SocketAddr),
+    Tunnel(Arc<dyn TunnelDialer>, StreamId),
+}
+
+impl CameraEndpoint {
+    pub(crate) async fn connect(&self, kind: TunnelKind) -> io::Result<Box<dyn ByteStream>> {
+        match self {
+            Self::Socket(address) => {
+                let connection = tokio::net::TcpStream::connect(address).await?;
+                connection.set_nodelay(true)?;
+                Ok(Box::new(connection))
+            }
+            Self::Tunnel(dialer, stream) => dialer.open(stream, kind).await,
+        }
+    }
+
+    /// `None` for a tunnel.
+    pub(crate) fn address(&self) -> Option<std::net::SocketAddr> {
+        match self {
+            Self::Socket(address) => Some(*address),
+            Self::Tunnel(..) => None,
+        }
+    }
+}
