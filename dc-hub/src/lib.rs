@@ -31,6 +31,8 @@
 //! | `node_status` | the state of this node, for the API, health and metrics | who asks |
 //! | `topics` | what a hub adds to the stream of changes | who listens |
 //! | [`node`] | starts and stops all parts of a hub node | |
+//! | [`camera_lists`] | the lists that recorders sign for their gateways | how they travel |
+//! | [`gateways`] | connected camera gateways, and tunnels through them | when they are used |
 //! | [`standby`] | records sites whose own recorder has failed | who decided it |
 
 pub mod accounts;
@@ -38,6 +40,7 @@ pub mod api;
 pub mod arguments;
 mod assemble;
 pub mod audit_log;
+pub mod camera_lists;
 pub mod cameras;
 mod certificates;
 pub mod config;
@@ -48,6 +51,7 @@ pub mod fetch_requests;
 mod fixtures;
 pub mod forwarding;
 mod founding;
+pub mod gateways;
 pub mod heartbeats;
 pub mod holds;
 pub mod joining;

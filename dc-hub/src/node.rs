@@ -24,6 +24,7 @@ use wire::dial::CAMERA_PATH;
 use wire::transport::{Identity, QuicHandle, TransportSettings};
 
 use crate::api::{self, HubTails};
+use crate::camera_lists::CameraLists;
 use crate::certificates::Certificates;
 use crate::config::{HubConfig, RunningConfig};
 use crate::downlink::{
@@ -32,6 +33,7 @@ use crate::downlink::{
 use crate::drills::{self, DrillService, DrillUpdate};
 use crate::fetch_requests::FetchRequests;
 use crate::forwarding::{self, FootageForwarder};
+use crate::gateways::Gateways;
 use crate::heartbeats::{self, HeartbeatIntake, SiteMessageSender};
 use crate::joining::networks::AllowedNetworks;
 use crate::joining::{self, JoinService};
@@ -53,6 +55,8 @@ const MB: u64 = 1_000_000;
 const CONTROL_LOG_BYTES_MAX: u64 = 48 << 20;
 /// Subfolder of the vault: configurations of sites, including camera passwords.
 const SITE_CONFIGS_DIR: &str = "cameras";
+/// Subfolder of the vault: the camera lists that recorders have signed for their gateways.
+const CAMERA_LISTS_DIR: &str = "camera-lists";
 /// Subfolder of the vault: replication policies of sites.
 const POLICIES: &str = "replicate";
 /// Subfolder of the vault: reports of drills.
@@ -119,7 +123,8 @@ pub async fn run(
         clock: node.retention.clone(),
         settings: decide::quorum::QuorumSettings::default(),
     };
-    let (quorum, mut quorum_ended) = Quorum::start(parts, downlink.sites.clone(), workers)?;
+    let (quorum, mut quorum_ended) =
+        Quorum::start(parts, downlink.sites.clone(), node.gateways.clone(), workers)?;
 
     let certificates = Certificates::new(identity, &downlink.sites, &log, config.control.node);
     certificates.clone().watch(workers);
@@ -128,6 +133,8 @@ pub async fn run(
         quorum.clone(),
         node.site_authority.clone(),
         accepted,
+        node.gateways.clone(),
+        node.camera_lists.clone(),
     ));
     joining::start(&registrar, identity, quic, workers);
     let parts = (quorum, drills, forwarder.watched(), registrar.clone());
@@ -157,6 +164,8 @@ struct Node {
     workers: Workers,
     identity: Identity,
     site_authority: Arc<SiteAuthorityView>,
+    gateways: Arc<Gateways>,
+    camera_lists: Arc<CameraLists>,
     vault: Vault,
     live: Arc<LiveSegments>,
     holds: Arc<retention::Holds>,
@@ -173,6 +182,11 @@ impl Node {
     ) -> anyhow::Result<Self> {
         let vault = Vault::open_with(&config.vault.dir, &config.vault.disks, JOURNAL_FILE_BYTES)?;
         vault.set_site_quota(config.limits.vault_bytes_per_site_max);
+        let (gateways, lists_dir) = (Arc::<Gateways>::default(), config.vault.dir.join(CAMERA_LISTS_DIR));
+        let camera_lists = Arc::new(CameraLists::load(&lists_dir, gateways.clone()));
+        workers.spawn_until_shutdown("camera lists", |worker| {
+            camera_lists.clone().keep_saving(lists_dir, worker)
+        });
         // Holds are in the control log, so it has to be read before anything is deleted.
         let unknown = "it is not known what is held: the control log has not been read yet";
         Ok(Self {
@@ -181,6 +195,8 @@ impl Node {
             workers,
             identity: identity.clone(),
             site_authority,
+            gateways,
+            camera_lists,
             vault,
             holds: Arc::new(retention::Holds::unknown(unknown)),
             retention: Arc::default(),
@@ -238,7 +254,9 @@ impl Node {
             vault: self.vault.clone(),
             live: self.live.clone(),
             sites: sites.clone(),
-            intake: HeartbeatIntake::new(site_messages, self.site_authority.clone(), sites, accepted),
+            gateways: self.gateways.clone(),
+            intake: HeartbeatIntake::new(site_messages, self.site_authority.clone(), sites, accepted)
+                .with_camera_lists(self.camera_lists.clone()),
             node: config.hub.name.clone(),
             limits: config.limits.clone(),
             connection_limits: ConnectionLimits::default(),
@@ -290,6 +308,7 @@ impl Node {
             archive: self.vault.archive().clone(),
             live: self.live.clone(),
             accepted,
+            gateways: self.gateways.clone(),
             runner: StandbyRunnerSettings::default(),
         };
         Ok(StandbyHost::start(options, &self.workers))

@@ -60,6 +60,9 @@ impl NodeStatus {
         let protections = protections.iter().filter(|(camera, _)| !removed.contains_key(camera.site()));
         let unprotected =
             intake.without_addresses().into_iter().map(|(site, lines)| (site.to_string(), lines));
+        let gateways = state.sites().keys().map(|site| (site, self.downlink.gateways.statuses(&state, site)));
+        let gateways: BTreeMap<_, _> =
+            gateways.filter(|(_, all)| !all.is_empty()).map(|(site, all)| (site.to_string(), all)).collect();
         Ok(HubStatus {
             name: node.clone(),
             software: concat!("holdfast dc-hub ", env!("CARGO_PKG_VERSION")).to_owned(),
@@ -81,7 +84,10 @@ impl NodeStatus {
                 .map(|(camera, known)| (camera.to_string(), known.report()))
                 .collect(),
             new_passwords: quorum::http::sites_with_exposed_passwords(&state),
-            unprotected: unprotected.filter(|(site, _)| !removed.contains_key(site)).collect(),
+            unprotected: unprotected
+                .filter(|(site, _)| !removed.contains_key(site) && !gateways.contains_key(site))
+                .collect(),
+            gateways,
             standbys: StandbyTransfers {
                 bring: convert(self.forwarder.snapshot())?,
                 brought: forwarding(hosts),
@@ -166,6 +172,7 @@ impl NodeStatus {
         vault.encode_metrics(|site| in_service.contains_key(site), metrics);
         self.retention.snapshot().encode_metrics(metrics);
         intake.encode_metrics(metrics);
+        self.downlink.gateways.encode_metrics(&state, metrics);
         crate::sites::metrics::encode(&in_service, metrics);
         vault.archive().encode_disk_metrics(metrics);
         self.scrub.encode_metrics(metrics);

@@ -9,7 +9,8 @@ use enroll::certificate::MachineCertificate;
 use tokio_util::task::AbortOnDropHandle;
 use wire::transport::names::peer_certificate;
 use wire::transport::{
-    SiteCertificate, explain, is_host_connection, is_renewal_connection, peer_node, peer_site,
+    SiteCertificate, explain, is_gateway_connection, is_host_connection, is_renewal_connection, peer_node,
+    peer_site,
 };
 use wire::{SiteId, StreamPolicies, frame, proto};
 
@@ -17,7 +18,7 @@ use super::connection_limits::Handshake;
 use super::greeting::{HELLO_TIMEOUT, greet, refuse, welcome};
 use super::session::Session;
 use super::site_connection::SiteConnection;
-use super::{Downlink, fetch, hosted, recall};
+use super::{Downlink, fetch, gateway, hosted, recall};
 use crate::heartbeats::{self, HeartbeatDecoder};
 use crate::joining::JoinService;
 use crate::peers::HubPeers;
@@ -50,6 +51,9 @@ pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, 
             tracing::debug!(%from, %error, "a connection for renewal has failed");
         }
         return;
+    }
+    if is_gateway_connection(&connection) {
+        return gateway::serve(downlink, connection).await;
     }
     if is_host_connection(&connection) {
         return hosted::serve(downlink, connection).await;

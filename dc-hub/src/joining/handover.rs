@@ -1,6 +1,8 @@
 //! Gives the cameras of a site to the machine that replaces its recorder, with the passwords that this node has for
 //! the standby. Only a replacement token gets them, never a site's certificate.
 
+use std::sync::Arc;
+
 use catalog::{CameraSettings, Catalog};
 use provision::password;
 use provision::settings::host;
@@ -14,16 +16,15 @@ use super::registrar::JoinService;
 pub(super) struct Handover {
     site: SiteId,
     catalog: Catalog,
-    standby: Option<StandbyConfig>,
+    standby: Option<Arc<StandbyConfig>>,
 }
 
 impl Handover {
     /// `None` if the site has never reported its cameras.
-    pub(super) async fn load(registrar: &JoinService, site: &SiteId) -> Option<Self> {
+    pub(super) fn load(registrar: &JoinService, site: &SiteId) -> Option<Self> {
         let catalog = registrar.log().state().camera_catalogs().get(site)?.catalog.clone();
-        let (accepted, site) = (registrar.accepted.clone(), site.clone());
-        let load = move || Self { standby: accepted.and_then(|all| all.as_sent(&site)), site, catalog };
-        tokio::task::spawn_blocking(load).await.ok()
+        let standby = registrar.accepted.as_ref().and_then(|all| all.unmapped(site));
+        Some(Self { standby, site: site.clone(), catalog })
     }
 
     pub(super) fn sealed_to(&self, key: &str) -> Catalog {

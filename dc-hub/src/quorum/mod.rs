@@ -11,6 +11,7 @@
 //! | `site_authority` | what the hub tells each site: voters, vault, holds, drills |
 //! | `site_requests` | operators' requests about sites |
 //! | `colocated` | reports of hosts that record for other sites at their location (pure) |
+//! | `testimony` | what gateways say about recorders, for `holdfast why` (pure) |
 //! | `footage` | checks that footage arrives from such hosts (pure) |
 //! | `node_requests` | operators' requests about hub nodes |
 //! | `plan` | where standbys would run if nodes were lost (pure) |
@@ -31,6 +32,7 @@ mod schemas;
 mod site_authority;
 mod site_requests;
 mod task;
+mod testimony;
 mod views;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,6 +52,7 @@ use tokio::sync::{mpsc, watch};
 use crate::cameras::{RecordingSnapshot, RecordingSnapshots, RecordingView, site_statuses};
 use crate::config::StandbyPolicy;
 use crate::drills::DrillUpdate;
+use crate::gateways::Gateways;
 use crate::heartbeats::SiteMessageReceiver;
 use crate::peers::{HubPeers, PeerMessage};
 use crate::sites::{ColocatedRecording, SiteRegistry};
@@ -93,6 +96,7 @@ pub struct Quorum {
     history: Arc<DecisionHistory>,
     cameras: Arc<RecordingSnapshots>,
     sites: Arc<SiteRegistry>,
+    gateways: Arc<Gateways>,
     protection: watch::Receiver<StandbyProtection>,
     /// `None` in tests without a network.
     peers: Option<HubPeers>,
@@ -109,6 +113,7 @@ impl Quorum {
     pub fn start(
         parts: QuorumDependencies,
         sites: Arc<SiteRegistry>,
+        gateways: Arc<Gateways>,
         workers: &Workers,
     ) -> anyhow::Result<(Self, watch::Receiver<bool>)> {
         let (history, cameras) =
@@ -120,6 +125,7 @@ impl Quorum {
             history: history.clone(),
             cameras: cameras.clone(),
             sites: sites.clone(),
+            gateways,
             protection,
             peers: Some(parts.peers.clone()),
         };
@@ -149,6 +155,7 @@ impl Quorum {
             history: Arc::default(),
             cameras: Arc::default(),
             sites: Arc::default(),
+            gateways: Arc::default(),
             protection,
             peers: None,
         }

@@ -49,6 +49,7 @@ pub enum AcceptedConfigError {
 struct Kept {
     version: ConfigVersion,
     accepted: Arc<StandbyConfig>,
+    unmapped: Arc<StandbyConfig>,
 }
 
 pub struct AcceptedConfigs {
@@ -160,7 +161,7 @@ impl AcceptedConfigs {
         tracing::info!(%site, revision = new.version.revision, cameras = new.accepted.cameras.len(), "received the site's configuration");
         if !new.accepted.cameras.is_empty() && addresses.allowed(site).is_empty() {
             let add = address_map::lines_to_add(site);
-            tracing::warn!(%site, "the site is not protected: this node may not connect to its cameras. Run `holdfast site allow {site} RANGE`, or add their addresses to its configuration:\n{add}");
+            tracing::info!(%site, "the site is not protected unless it has a gateway: this node may not connect to its cameras. For a direct route, run `holdfast site allow {site} RANGE`, or add their addresses to its configuration:\n{add}");
         }
         let facts = new.facts();
         self.lock().insert(site.clone(), new);
@@ -196,9 +197,9 @@ impl AcceptedConfigs {
         self.lock().get(site).map(|kept| kept.accepted.clone())
     }
 
-    /// With the addresses that the cameras have at the site. Reads a file.
-    pub(crate) fn as_sent(&self, site: &SiteId) -> Option<StandbyConfig> {
-        read(&self.key, site, &self.dir.join(site.as_str())).ok().map(|(_, config)| config)
+    /// With the addresses that the cameras have at the site, none of which this node may connect to.
+    pub(crate) fn unmapped(&self, site: &SiteId) -> Option<Arc<StandbyConfig>> {
+        self.lock().get(site).map(|kept| kept.unmapped.clone())
     }
 
     /// Sites whose cameras this node may not connect to, with the missing configuration.
@@ -227,10 +228,11 @@ impl Kept {
         addresses: &CameraAddresses,
         log_ins: &Arc<LoginLimiter>,
     ) -> Self {
-        addresses.apply(&mut accepted);
         accepted.cameras.iter_mut().for_each(|camera| camera.login_limiter = log_ins.clone());
+        let unmapped = Arc::new(accepted.clone());
+        addresses.apply(&mut accepted);
         let version = ConfigVersion { certificate, revision: accepted.revision };
-        Self { version, accepted: Arc::new(accepted) }
+        Self { version, accepted: Arc::new(accepted), unmapped }
     }
 
     fn facts(&self) -> SiteStandbySpec {

@@ -10,6 +10,9 @@
 //! | `facts` | the part of a configuration that goes to the control log | addresses, passwords |
 //! | `protection` | whether each camera could be recorded by the standby | |
 //! | `recorders` | records the cameras of one site | why |
+//! | `route`, `routes` | the ways to a site's cameras: direct, and through each gateway | what is recorded |
+//! | `route_choice` | which of them a camera uses (pure) | |
+//! | `thin_uplink` | when sub streams replace main streams (pure) | |
 //! | `site` | one site's task | other sites |
 //!
 //! No call blocks, and all outputs go through bounded queues. Each site has its own task, so that problems of
@@ -19,8 +22,12 @@ mod accepted;
 mod address_map;
 pub(crate) mod protection;
 mod recorders;
+mod route;
+mod route_choice;
+mod routes;
 mod site;
 mod site_spec;
+mod thin_uplink;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -36,6 +43,8 @@ use service::workers::{Task, Workers};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+
+use crate::gateways::Gateways;
 
 pub use accepted::{AcceptedConfigError, AcceptedConfigs};
 pub use address_map::{AddressRule, CameraAddresses};
@@ -59,6 +68,7 @@ pub struct StandbyHostOptions {
     pub live: Arc<LiveSegments>,
     /// The configurations of sites.
     pub accepted: Arc<AcceptedConfigs>,
+    pub gateways: Arc<Gateways>,
     pub runner: StandbyRunnerSettings,
 }
 

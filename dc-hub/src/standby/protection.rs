@@ -1,18 +1,9 @@
 //! Whether the standby could record each camera of a site if the site's own recorder failed now.
 
-use std::collections::BTreeMap;
-
 use daemon_status::StandbyCamera;
-use decide::CameraId;
-use decide::control::{RecordingLoad, SiteRecord};
-use decide::evidence::CameraProbeResult;
-use decide::standby::streams::{protection, select_streams};
-use decide::standby::{StandbyReadiness, StreamRole, StreamTrial, UnprotectedReason};
+use decide::standby::{StandbyReadiness, StreamTrial, UnprotectedReason};
 use recorder::camera::CameraFailureKind;
-use recorder::probe::{CameraTester, TrialResult};
-use recorder::settings::{Camera, StandbyConfig, Stream};
-
-use super::site_spec;
+use recorder::probe::TrialResult;
 
 /// Whether a camera is protected by a standby.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,6 +11,8 @@ pub struct CameraProtection {
     pub protection: StandbyReadiness,
     /// The standby's last trial connection to the camera.
     pub tried: Option<TrialResult>,
+    /// `None` for a direct route.
+    pub gateway: Option<String>,
 }
 
 impl CameraProtection {
@@ -34,7 +27,8 @@ impl CameraProtection {
                 StandbyReadiness::NoSpareSession | StandbyReadiness::NotTried => None,
                 StandbyReadiness::Unprotected(_) => Some(false),
             },
-            description: self.description().to_owned(),
+            description: self.description(),
+            gateway: self.gateway.clone(),
             needs_attention: self.needs_attention(),
             tried_us: tried.map(|tried| tried.at),
             worked_us: tried.and_then(|tried| tried.last_success),
@@ -43,8 +37,20 @@ impl CameraProtection {
     }
 
     /// A description for operators.
-    pub fn description(&self) -> &'static str {
-        describe(self.protection)
+    pub fn description(&self) -> String {
+        let text = describe(self.protection);
+        let Some(gateway) = &self.gateway else { return text.to_owned() };
+        let (verdict, reason) = text.split_at(text.find(':').unwrap_or(text.len()));
+        let other_reason = match self.protection {
+            StandbyReadiness::SubStreamOnly => ", or the recorder has not listed its main stream",
+            _ => "",
+        };
+        format!("{verdict} through the gateway {gateway}{reason}{other_reason}")
+    }
+
+    pub fn is_unreachable(&self) -> bool {
+        use UnprotectedReason::{AddressNotAllowed, NoAnswer};
+        matches!(self.protection, StandbyReadiness::Unprotected(NoAnswer | AddressNotAllowed))
     }
 
     /// Whether an operator has to fix something before the camera could be recorded.
@@ -101,50 +107,5 @@ pub(crate) fn trial(tried: &TrialResult) -> StreamTrial {
         }
         Some(CameraFailureKind::Unsupported) => StreamTrial::Failed(UnprotectedReason::Unsupported),
         Some(CameraFailureKind::Down) => StreamTrial::Failed(UnprotectedReason::NoStream),
-    }
-}
-
-/// A site's cameras as seen by the standby's host.
-pub(super) struct SiteCameras<'a> {
-    pub(super) site: &'a SiteRecord,
-    pub(super) accepted: Option<&'a StandbyConfig>,
-    pub(super) answering: &'a BTreeMap<CameraId, CameraProbeResult>,
-    pub(super) budget: RecordingLoad,
-}
-
-impl SiteCameras<'_> {
-    /// Starts trial connections that are due, to the streams that would be recorded now.
-    pub(super) fn start_trials(&self, trials: &mut CameraTester) {
-        for (camera, which) in self.chosen() {
-            if let Some((camera, stream)) = self.find(&camera, which) {
-                trials.start_due(camera, stream);
-            }
-        }
-    }
-
-    /// The protection of each camera.
-    pub(super) fn protection(&self, trials: &CameraTester) -> BTreeMap<CameraId, CameraProtection> {
-        let tried = |camera: &CameraId, which| trials.last_result(self.find(camera, which)?.1);
-        let chosen = self.chosen();
-        let found = protection(&self.site.cameras, self.answering, self.budget, |camera, which| {
-            tried(camera, which).map(trial)
-        });
-        let with_trial = |(camera, protection): (CameraId, StandbyReadiness)| {
-            let which = chosen.get(&camera).copied().unwrap_or(StreamRole::Main);
-            let tried = tried(&camera, which).cloned();
-            (camera, CameraProtection { protection, tried })
-        };
-        found.into_iter().map(with_trial).collect()
-    }
-
-    /// The streams that would be recorded.
-    fn chosen(&self) -> BTreeMap<CameraId, StreamRole> {
-        let chosen = select_streams(&self.site.cameras, self.answering, self.budget.rate).selected;
-        chosen.into_iter().take(self.budget.streams.try_into().unwrap_or(usize::MAX)).collect()
-    }
-
-    fn find(&self, camera: &CameraId, which: StreamRole) -> Option<(&Camera, &Stream)> {
-        let camera = self.accepted?.camera(camera.local())?;
-        Some((camera, site_spec::stream(camera, which)?))
     }
 }

@@ -10,7 +10,7 @@ use archive::ArchiveError;
 use decide::heartbeat::{CameraReport, CameraState, FragmentPosition, Heartbeat};
 use decide::standby::StreamRole;
 use decide::{CameraId, Epoch, SiteId};
-use recorder::camera::{self, CameraTask, DescribedSession, LoginBudget};
+use recorder::camera::{self, AllowedAddresses, CameraTask, DescribedSession, LoginBudget};
 use recorder::settings::{Camera, StandbyConfig, Stream};
 use recorder::virtual_server::{ServerContext, StopReason, StreamStatus, VirtualServer};
 use tokio::task::JoinSet;
@@ -18,6 +18,7 @@ use tokio_util::task::AbortOnDropHandle;
 use wire::StreamId;
 use wire::proto::RecordingState;
 
+use super::thin_uplink::UplinkAdjustment;
 use super::{StandbyHostOptions, site_spec};
 
 /// Why a camera is not being recorded.
@@ -48,10 +49,13 @@ pub(super) struct Recorders {
 struct Recorded {
     stream: StreamId,
     on: bool,
+    /// The sub stream is recorded only because a gateway's uplink was full.
+    is_reduced: bool,
 }
 
 struct Preparing {
     stream: StreamId,
+    addresses: AllowedAddresses,
     task: AbortOnDropHandle<Option<DescribedSession>>,
 }
 
@@ -78,7 +82,10 @@ impl Recorders {
     pub(super) fn prepare(&mut self, accepted: &StandbyConfig, id: &CameraId) {
         let Some((camera, stream)) = find(accepted, id, StreamRole::Main) else { return };
         let task = AbortOnDropHandle::new(tokio::spawn(camera::prepare(CameraTask::of(camera, stream))));
-        self.prepared.insert(id.clone(), Preparing { stream: stream.id.clone(), task });
+        self.prepared.insert(
+            id.clone(),
+            Preparing { stream: stream.id.clone(), addresses: camera.addresses.clone(), task },
+        );
     }
 
     pub(super) async fn record(
@@ -88,18 +95,92 @@ impl Recorders {
         which: StreamRole,
     ) -> Result<(), BeginError> {
         let (camera, stream) = find(accepted, id, which).ok_or(BeginError::Unknown)?;
-        let prepared = match self.prepared.remove(id) {
-            // If the connection is not complete yet, a new one is as fast.
-            Some(preparing) if preparing.stream == stream.id && preparing.task.is_finished() => {
-                preparing.task.await.ok().flatten()
-            }
-            _ => None,
-        };
+        let prepared =
+            match self.prepared.remove(id).filter(|preparing| preparing.addresses == camera.addresses) {
+                // If the connection is not complete yet, a new one is as fast.
+                Some(preparing) if preparing.stream == stream.id && preparing.task.is_finished() => {
+                    preparing.task.await.ok().flatten()
+                }
+                _ => None,
+            };
         let camera = self.with_budget(accepted, camera);
         let server = self.server(accepted);
         server.start_stream(&camera, stream, prepared).await?;
-        self.cameras.insert(id.clone(), Recorded { stream: stream.id.clone(), on: true });
+        self.cameras.insert(id.clone(), Recorded { stream: stream.id.clone(), on: true, is_reduced: false });
         Ok(())
+    }
+
+    /// Replaces a camera's main stream with its sub stream, or the reverse.
+    pub(super) async fn adjust(
+        &mut self,
+        accepted: &StandbyConfig,
+        id: &CameraId,
+        adjustment: UplinkAdjustment,
+    ) -> Result<(), BeginError> {
+        let is_reduced = adjustment == UplinkAdjustment::Reduce;
+        self.end(id, StopReason::Stopped);
+        self.record(accepted, id, if is_reduced { StreamRole::Sub } else { StreamRole::Main }).await?;
+        self.cameras.entry(id.clone()).and_modify(|recorded| recorded.is_reduced = is_reduced);
+        Ok(())
+    }
+
+    /// The cameras that an adjustment applies to, among those that use the uplink.
+    pub(super) fn cameras_to_adjust(
+        &self,
+        accepted: &StandbyConfig,
+        adjustment: UplinkAdjustment,
+        uses_uplink: impl Fn(&CameraId) -> bool,
+    ) -> Vec<CameraId> {
+        let is_eligible = |id: &CameraId, recorded: &Recorded| match adjustment {
+            UplinkAdjustment::Restore => recorded.is_reduced,
+            UplinkAdjustment::Reduce => {
+                find(accepted, id, StreamRole::Sub).is_some_and(|(_, sub)| sub.id != recorded.stream)
+            }
+        };
+        let eligible = self
+            .cameras
+            .iter()
+            .filter(|(id, recorded)| recorded.on && uses_uplink(id) && is_eligible(id, recorded));
+        let mut cameras: Vec<_> = eligible.map(|(id, _)| id.clone()).collect();
+        cameras.sort_by_key(|id| accepted.camera(id.local()).map(|camera| camera.priority));
+        match adjustment {
+            UplinkAdjustment::Reduce => cameras[..cameras.len().div_ceil(2)].to_vec(),
+            UplinkAdjustment::Restore => cameras.pop().into_iter().collect(),
+        }
+    }
+
+    /// Cameras that no longer have the stream that is being recorded.
+    pub(super) fn cameras_without_stream(&self, accepted: &StandbyConfig) -> Vec<CameraId> {
+        let is_gone = |id: &CameraId, recorded: &StreamId| {
+            accepted
+                .camera(id.local())
+                .is_some_and(|camera| camera.streams.iter().all(|stream| stream.id != *recorded))
+        };
+        let affected =
+            self.cameras.iter().filter(|(id, recorded)| recorded.on && is_gone(id, &recorded.stream));
+        affected.map(|(id, _)| id.clone()).collect()
+    }
+
+    pub(super) fn is_reduced(&self, id: &CameraId) -> bool {
+        self.cameras.get(id).is_some_and(|recorded| recorded.on && recorded.is_reduced)
+    }
+
+    /// The frame count of each camera that is being recorded.
+    pub(super) fn frames(&self) -> BTreeMap<CameraId, u64> {
+        let Some(statuses) = self.server.as_ref().map(VirtualServer::statuses) else {
+            return BTreeMap::new();
+        };
+        let running = self.cameras.iter().filter(|(_, recorded)| recorded.on);
+        running
+            .filter_map(|(id, recorded)| Some((id.clone(), statuses.get(&recorded.stream)?.frames)))
+            .collect()
+    }
+
+    /// Ends the delay before the next attempt to connect to this camera.
+    pub(super) fn connect_now(&self, id: &CameraId) {
+        if let Some(server) = &self.server {
+            server.connect_now(&[id.local().to_owned()].into());
+        }
     }
 
     /// Applies a changed configuration or change of authority to running recordings, so that for example a

@@ -6,27 +6,24 @@ use std::time::Duration;
 
 use decide::authority::AuthorityState;
 use decide::control::{ControlState, SiteRecord};
-use decide::evidence::CameraProbeResult;
-use decide::standby::{Prober, StandbyAction, StandbyReadiness, UnprotectedReason};
+use decide::standby::{StandbyAction, StandbyReadiness};
 use decide::{BootInstant, CameraId, Epoch, SiteId, standby};
-use recorder::probe::{self, CameraTester, ProbeAnswer, ProbeResult, ProbeTarget};
-use recorder::settings::{Camera, StandbyConfig, Tier};
+use recorder::settings::{StandbyConfig, Tier};
 use recorder::virtual_server::StopReason;
-use tokio::sync::{mpsc, watch};
-use tokio::task::JoinSet;
+use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use super::protection::{CameraProtection, SiteCameras};
 use super::recorders::Recorders;
-use super::{Shared, boot, site_spec};
+use super::routes::SiteRoutes;
+use super::thin_uplink::UplinkGovernor;
+use super::{Shared, boot};
+use crate::gateways::GatewayLink;
 
 /// The interval of reports and heartbeats.
 const TICK: Duration = Duration::from_millis(500);
 /// A camera that could not be started is tried again after this time.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
-/// Size of the queue of answers.
-const ANSWER_QUEUE_SIZE: usize = 256;
 
 /// Runs until this host doesn't have to watch the site any more, or until `cancel`.
 pub(super) async fn run(
@@ -40,28 +37,22 @@ pub(super) async fn run(
     let mut configs = options.accepted.changes();
     let mut ticks = tokio::time::interval(TICK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (asked, mut answers) = mpsc::channel(ANSWER_QUEUE_SIZE);
-    let host = options.host.clone();
-    let path = options.path.clone();
     let mut task = Task {
-        runner: standby::StandbyRunner::new(site.clone(), host.clone(), options.runner.clone()),
-        prober: Prober::new(site.clone(), host, path, probe::INTERVAL + probe::TIMEOUT),
+        runner: standby::StandbyRunner::new(site.clone(), options.host.clone(), options.runner.clone()),
+        routes: SiteRoutes::new(options.clone(), site.clone()),
         recorders: Recorders::new(options, site.clone()),
         shared,
         site,
         accepted: None,
         known_epoch: Epoch::default(),
         failed: BTreeMap::new(),
-        asked,
-        probes: JoinSet::new(),
-        targets: Vec::new(),
-        not_allowed: Vec::new(),
-        trials: CameraTester::new(),
+        uplinks: BTreeMap::new(),
     };
-    task.configured();
+    task.routes.configure();
     let state = states.borrow_and_update().clone();
     task.applied(&state);
     loop {
+        task.follow_routes();
         task.run_actions().await;
         let step = task.next_step();
         tokio::select! {
@@ -75,25 +66,27 @@ pub(super) async fn run(
                     break;
                 }
             }
-            Some((camera, answer)) = answers.recv() => {
-                task.prober.handle_answer(boot(), &camera, answer.map(evidence));
+            reachable = task.routes.answer_changed() => {
+                if let Some(camera) = reachable.filter(|camera| task.routes.gateway_of(camera).is_some()) {
+                    task.recorders.connect_now(&camera);
+                }
             }
             Ok(()) = home_beats.changed() => {
                 if let Some(at) = *home_beats.borrow_and_update() {
                     task.runner.handle_home_heartbeat(at);
                 }
             }
-            Ok(()) = configs.changed() => task.configured(),
-            Some(()) = task.trials.finished() => {}
+            Ok(()) = configs.changed() => task.routes.configure(),
             _ = ticks.tick() => {
                 let state = states.borrow().clone();
+                task.review_routes(&state).await;
                 task.report(&state);
             }
             () = tokio::time::sleep(step) => {}
             () = cancel.cancelled() => break,
         }
     }
-    task.probes.shutdown().await;
+    drop(task.routes);
     task.recorders.close().await;
 }
 
@@ -101,25 +94,22 @@ struct Task {
     shared: Arc<Shared>,
     site: SiteId,
     runner: standby::StandbyRunner,
-    prober: Prober,
+    routes: SiteRoutes,
     recorders: Recorders,
+    /// With each camera on its chosen route.
     accepted: Option<Arc<StandbyConfig>>,
     /// The highest epoch that this host knows of.
     known_epoch: Epoch,
     /// Cameras that could not be begun, and when to try again.
     failed: BTreeMap<CameraId, BootInstant>,
-    asked: mpsc::Sender<ProbeResult<CameraId>>,
-    probes: JoinSet<()>,
-    targets: Vec<Arc<ProbeTarget<CameraId>>>,
-    /// Cameras that this node may not connect to.
-    not_allowed: Vec<CameraId>,
-    trials: CameraTester,
+    /// By gateway.
+    uplinks: BTreeMap<String, UplinkGovernor>,
 }
 
 impl Task {
     /// Applies the control log's present state.
     fn applied(&mut self, state: &ControlState) {
-        self.prober.simulate_cut(state.site(&self.site).is_some_and(SiteRecord::hides_cameras));
+        self.routes.simulate_cut(state.site(&self.site).is_some_and(SiteRecord::hides_cameras));
         for act in self.runner.handle_state(state) {
             match act {
                 StandbyAction::Authority(epoch) => self.authority(epoch),
@@ -159,24 +149,44 @@ impl Task {
         }
     }
 
-    /// Applies the site's configuration and probes its cameras.
-    fn configured(&mut self) {
-        self.accepted = self.shared.options.accepted.of(&self.site);
-        self.configure_recorders();
-        let cameras = self.accepted.iter().flat_map(|accepted| &accepted.cameras);
-        let (refused, allowed): (Vec<_>, Vec<_>) = cameras.partition(|camera| is_refused(camera));
-        self.not_allowed =
-            refused.iter().filter_map(|camera| site_spec::camera_id(&self.site, &camera.id)).collect();
-        let targets = allowed.into_iter().filter_map(|camera| target(&self.site, camera));
-        let targets: Vec<_> = targets.map(Arc::new).collect();
-        if targets == self.targets {
-            return;
+    /// Applies changes of the site's configuration and of routes to the recordings.
+    fn follow_routes(&mut self) {
+        if let Some(config) = self.routes.take_changed_config() {
+            for camera in self.recorders.cameras_without_stream(&config) {
+                self.recorders.end(&camera, StopReason::Stopped);
+                self.runner.handle_ended(&camera);
+            }
+            self.accepted = Some(Arc::new(config));
+            self.configure_recorders();
         }
-        for gone in self.targets.iter().filter(|known| !targets.contains(known)) {
-            self.prober.handle_answer(boot(), gone.id(), None);
+    }
+
+    async fn review_routes(&mut self, state: &ControlState) {
+        let mut links = self.shared.options.gateways.of_site(&self.site);
+        links.retain(|link| state.gateway_revocation(&link.certificate).is_none());
+        self.routes.set_gateways(&links);
+        self.routes.handle_progress(&self.recorders.frames());
+        self.follow_routes();
+        if !self.recorders.any() {
+            return self.uplinks.clear();
         }
-        self.probes = probe::probe_all(&targets, &self.asked);
-        self.targets = targets;
+        for link in links {
+            self.adapt_to_uplink(&link).await;
+        }
+    }
+
+    async fn adapt_to_uplink(&mut self, link: &GatewayLink) {
+        let gateway = link.certificate.name.as_str();
+        let due = self.uplinks.entry(gateway.to_owned()).or_default().update(boot(), link.is_uplink_full());
+        let (Some(adjustment), Some(accepted)) = (due, &self.accepted) else { return };
+        let uses_uplink = |camera: &CameraId| self.routes.gateway_of(camera) == Some(gateway);
+        for camera in self.recorders.cameras_to_adjust(accepted, adjustment, uses_uplink) {
+            tracing::info!(%camera, gateway, ?adjustment, "standby changes streams to fit the gateway's uplink");
+            if let Err(error) = self.recorders.adjust(accepted, &camera, adjustment).await {
+                tracing::error!(%camera, %error, "standby can't record");
+                self.failed.insert(camera, boot() + RETRY_INTERVAL);
+            }
+        }
     }
 
     /// Carries out all actions that are due.
@@ -186,7 +196,7 @@ impl Task {
         for (camera, _) in again {
             self.runner.handle_ended(&camera);
         }
-        while let Some(act) = self.runner.next(boot(), self.prober.answering()) {
+        while let Some(act) = self.runner.next(boot(), self.routes.answering()) {
             match (act, self.accepted.clone()) {
                 (StandbyAction::Prepare(camera), Some(accepted)) if accepted.tier != Tier::Cold => {
                     self.recorders.prepare(&accepted, &camera)
@@ -229,58 +239,34 @@ impl Task {
     /// Sends a report and a heartbeat.
     fn report(&mut self, state: &ControlState) {
         // Items are dropped if the queue is full: newer ones will follow.
-        let _ = self.shared.answers.try_send(self.prober.report(boot()));
+        if let Some(report) = self.routes.report() {
+            let _ = self.shared.answers.try_send(report);
+        }
         if self.runner.authority().is_some()
             && let Some(accepted) = self.accepted.clone()
         {
             self.recorders.server(&accepted);
         }
         let Some(site) = state.site(&self.site) else { return };
-        let seen = SiteCameras {
-            site,
-            accepted: self.accepted.as_deref(),
-            answering: self.prober.answering(),
-            budget: site.spec.standby_budget(),
-        };
         // No trials while cameras may be needed, nor on hosts that only probe.
         if site.authority == AuthorityState::Home
             && site.placement.as_ref() == Some(&self.shared.options.host)
         {
-            seen.start_trials(&mut self.trials);
+            self.routes.start_trials(site);
         }
-        let mut protection = seen.protection(&self.trials);
-        let mut set = |camera: &CameraId, found| {
-            let known = CameraProtection { protection: found, tried: None };
-            protection.entry(camera.clone()).or_insert(known).protection = found;
-        };
-        for camera in self.not_allowed.iter().filter(|camera| site.cameras.contains_key(*camera)) {
-            set(camera, StandbyReadiness::Unprotected(UnprotectedReason::AddressNotAllowed));
-        }
+        let mut protection = self.routes.protection(site);
         if let Some(beat) = self.recorders.heartbeat(self.known_epoch, self.runner.applied_index()) {
-            let recorded = beat.cameras.iter().filter(|camera| camera.is_recorded());
-            recorded.for_each(|camera| set(&camera.camera, StandbyReadiness::Recorded));
+            for report in beat.cameras.iter().filter(|report| report.is_recorded()) {
+                let Some(known) = protection.get_mut(&report.camera) else { continue };
+                known.protection = match self.recorders.is_reduced(&report.camera) {
+                    true => StandbyReadiness::SubStreamOnly,
+                    false => StandbyReadiness::Recorded,
+                };
+            }
             let _ = self.shared.beats.try_send((self.site.clone(), beat));
         }
         if let Some(desk) = self.shared.sites().get_mut(&self.site) {
             desk.protection = protection;
         }
-    }
-}
-
-fn is_refused(camera: &Camera) -> bool {
-    camera
-        .streams
-        .iter()
-        .any(|stream| camera.addresses.certainly_denies(stream.url.host_str().unwrap_or_default()))
-}
-
-fn target(site: &SiteId, camera: &Camera) -> Option<ProbeTarget<CameraId>> {
-    ProbeTarget::of(site_spec::camera_id(site, &camera.id)?, camera)
-}
-
-fn evidence(answer: ProbeAnswer) -> CameraProbeResult {
-    match answer {
-        ProbeAnswer::Free => CameraProbeResult::Free,
-        ProbeAnswer::Busy => CameraProbeResult::Busy,
     }
 }

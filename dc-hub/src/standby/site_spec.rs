@@ -8,7 +8,7 @@ use decide::{CameraId, HostId, SiteId};
 use recorder::settings::{self, Camera, StandbyConfig, Stream};
 use wire::UnixMicros;
 
-/// A site's configuration, for `Command::SetSiteConfig`.
+/// A site's configuration, for `ControlCommand::SetSiteConfig`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SiteStandbySpec {
     pub site: SiteId,

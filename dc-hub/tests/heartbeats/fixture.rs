@@ -147,6 +147,7 @@ impl Hub {
             dir.clone(),
         );
         let downlink = Downlink {
+            gateways: Arc::default(),
             vault: vault.clone(),
             live: Arc::default(),
             sites: sites.clone(),
@@ -296,7 +297,7 @@ impl SiteAuthoritySource for FixedAuthority {
         self.0.borrow().clone()
     }
 
-    fn changes(&self) -> watch::Receiver<u64> {
+    fn changes(&self, _: &SiteId) -> watch::Receiver<u64> {
         self.1.subscribe()
     }
 }

@@ -78,6 +78,7 @@ impl Host {
             archive: vault.archive().clone(),
             live: live.clone(),
             accepted: accepted.clone(),
+            gateways: Arc::default(),
             runner: StandbyRunnerSettings::default(),
         };
         let (standby, outputs) = StandbyHost::start(options, &Workers::default());

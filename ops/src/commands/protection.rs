@@ -1,6 +1,6 @@
 //! Whether a standby could record a camera, as reported by hub nodes.
 
-use daemon_status::StandbyCamera;
+use daemon_status::{GatewayStatus, StandbyCamera};
 
 use super::time::Clock;
 
@@ -16,6 +16,25 @@ pub(super) fn describe(camera: &StandbyCamera, clock: &Clock) -> String {
         };
     }
     text
+}
+
+pub(super) fn describe_gateway(gateway: &GatewayStatus, clock: &Clock) -> String {
+    let mut text = gateway.state.description().to_owned();
+    if !gateway.detail.is_empty() {
+        return format!("{text}: {}", gateway.detail);
+    }
+    let since = clock.minute(gateway.since_us);
+    text += &format!(", on line {} since {since}, version {}", gateway.line, gateway.version);
+    for (applies, note) in [(gateway.outdated, " (OUTDATED)"), (gateway.uplink_full, ", uplink full")] {
+        if applies {
+            text += note;
+        }
+    }
+    text
+}
+
+pub(super) fn gateway_advice(site: &str) -> String {
+    format!("`holdfast gateway add {site} gateway-1` prints the line that installs a gateway at the site")
 }
 
 #[cfg(test)]

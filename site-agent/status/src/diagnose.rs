@@ -22,6 +22,9 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     problems.extend(control_log(hub));
     problems.extend(hub.vault.iter().flat_map(vault));
     problems.extend(protection(hub));
+    for (site, gateways) in &hub.gateways {
+        problems.extend(gateways.iter().flat_map(|gateway| gateway.problems(site, now)));
+    }
     problems.extend(hub.certificates.iter().filter_map(certificate));
     for (name, site) in &hub.sites {
         let is_listed = hub.recording.get(name).is_some_and(|site| !site.cameras.is_empty());

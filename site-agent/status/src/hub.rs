@@ -8,6 +8,7 @@ use wire::UnixMicros;
 
 use crate::archive::ArchiveStatus;
 use crate::backlog::RestoreProgress;
+use crate::gateway::GatewayStatus;
 use crate::problem::Problem;
 use crate::process::{CertificateStatus, Worker};
 use crate::recording::{SiteRecording, StandbyCamera};
@@ -34,8 +35,11 @@ pub struct HubStatus {
     pub replicate: BTreeMap<String, BTreeMap<String, String>>,
     /// Cameras whose standby is this node, by `SITE/CAMERA`.
     pub standby_cameras: BTreeMap<String, StandbyCamera>,
+    /// Only sites that have any.
+    #[serde(default)]
+    pub gateways: BTreeMap<String, Vec<GatewayStatus>>,
     pub new_passwords: BTreeMap<String, ExposedCameraPasswords>,
-    /// Sites without an address range for their cameras, with the lines to add to the configuration.
+    /// Sites with neither a gateway nor an address range for their cameras, with the lines to add to the configuration.
     pub unprotected: BTreeMap<String, String>,
     pub standbys: StandbyTransfers,
     pub certificates: Vec<CertificateStatus>,

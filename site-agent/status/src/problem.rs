@@ -59,6 +59,9 @@ pub enum ProblemKind {
     NodeOutside,
     NewPasswords,
     NotProtected,
+    GatewayUnavailable,
+    GatewayRefused,
+    GatewayWithoutProofs,
     StandbyFails,
     CertificateEnds,
     DeletionSuspended,
@@ -67,6 +70,7 @@ pub enum ProblemKind {
     RestoreApproval,
     ClockOff,
     ScrubLate,
+    GatewayOutdated,
     #[serde(other)]
     Other,
 }
@@ -199,7 +203,27 @@ impl ProblemKind {
             Self::NotProtected => (
                 Warning,
                 "If the site's recorder fails, this node can't record its cameras.",
-                "Add the cameras' address range to standby.allow.",
+                "Install a gateway at the site with `holdfast gateway add`, or add the cameras' address range to standby.allow.",
+            ),
+            Self::GatewayUnavailable => (
+                Warning,
+                "If the site's recorder fails, cameras that need this gateway may not be recorded.",
+                "Check the gateway's power and network, and run `holdfast-gateway status` there.",
+            ),
+            Self::GatewayRefused => (
+                Warning,
+                "A camera may be unprotected, or a hub node asks for more than recording needs.",
+                "Read the gateway's access log. Check the device at the camera's address, and the node that asked.",
+            ),
+            Self::GatewayWithoutProofs => (
+                Warning,
+                "If the recorder's line fails while the gateway's works, the standby takes over needlessly.",
+                "Let the gateway reach UDP port 7445 of the recorder, and check that the recorder stores footage.",
+            ),
+            Self::GatewayOutdated => (
+                Notice,
+                "The gateway lacks the fixes of later versions.",
+                "Install the current package on it.",
             ),
             Self::StandbyFails => (
                 Warning,

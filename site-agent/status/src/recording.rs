@@ -74,6 +74,8 @@ pub struct StandbyCamera {
     pub protected: Option<bool>,
     pub description: String,
     pub needs_attention: bool,
+    /// The gateway through which the standby reaches the camera; null for a direct route.
+    pub gateway: Option<String>,
     /// The standby's last trial connection.
     #[schema(value_type = Option<i64>)]
     pub tried_us: Option<UnixMicros>,

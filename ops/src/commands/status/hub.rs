@@ -1,9 +1,9 @@
 //! The status of a hub and its sites.
 
-use daemon_status::{HoldCounts, HubStatus, Retention, VaultStatus};
+use daemon_status::{GatewayState, HoldCounts, HubStatus, Retention, VaultStatus};
 
-use super::super::human;
 use super::super::table::{Table, Tone, cell, number};
+use super::super::{human, protection};
 use super::View;
 
 pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
@@ -27,10 +27,15 @@ pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
         text += "\n";
         text += &super::cameras(hub.recording.iter(), &view.clock).render(view.colours);
     }
+    if !hub.gateways.is_empty() {
+        text += "\n";
+        text += &gateways(hub, view).render(view.colours);
+    }
     for (name, add) in &hub.unprotected {
         text += &format!(
             "\nTo protect {name} with this node, add the address range of its cameras to its configuration:\n\n{add}\n"
         );
+        text += &format!("\nIf there is no route to them, {}.\n", protection::gateway_advice(name));
     }
     text
 }
@@ -53,6 +58,28 @@ fn sites(hub: &HubStatus, view: &View<'_>) -> Table {
             number(if never { "–".to_owned() } else { lag }),
             cell(detail),
         ]);
+    }
+    table
+}
+
+fn gateways(hub: &HubStatus, view: &View<'_>) -> Table {
+    let mut table = Table::with_heading(&["GATEWAY", ">PROTECTS", "STATE"]);
+    for (site, gateways) in &hub.gateways {
+        let prefix = format!("{site}/");
+        let cameras =
+            hub.standby_cameras.range(prefix.clone()..).take_while(|(id, _)| id.starts_with(&prefix));
+        let cameras: Vec<_> = cameras.map(|(_, camera)| camera).collect();
+        for gateway in gateways {
+            let through = cameras.iter().filter(|camera| camera.gateway.as_ref() == Some(&gateway.name));
+            let protected = through.filter(|camera| camera.protected == Some(true)).count();
+            table.row([
+                cell(format!("{prefix}{}", gateway.name)),
+                // Only the standby's node knows.
+                number(if cameras.is_empty() { "–".to_owned() } else { human::count(protected, "camera") }),
+                cell(protection::describe_gateway(gateway, &view.clock))
+                    .tone(Tone::of(gateway.state == GatewayState::Connected)),
+            ]);
+        }
     }
     table
 }
