@@ -9,7 +9,9 @@ use enroll::messages::{Certificates, RenewalResponse};
 use enroll::renewal::{ANSWER_TIMEOUT, ask_nodes, keep_renewed};
 use service::workers::Worker;
 use wire::text::with_causes;
-use wire::transport::{CertificateSubject, Egress, Identity, QuicHandle, SiteCertificate};
+use wire::transport::{
+    CertificateSubject, Egress, GatewayCertificate, Identity, QuicHandle, SiteCertificate,
+};
 
 use super::address::NodeAddress;
 use super::registrar::JoinService;
@@ -71,6 +73,13 @@ impl JoinService {
                 ensure!(shown.issued >= state.newest_certificate(site), "site {site} has a newer machine");
                 Ok(state.joins().sites.get(site).map(|joined| joined.https_names.clone()).unwrap_or_default())
             }
+            CertificateSubject::Gateway(gateway) => {
+                let (site, name) = (gateway.site.clone(), gateway.name.clone());
+                match state.gateway_revocation(&GatewayCertificate { site, name, issued: shown.issued }) {
+                    Some(why) => bail!(why),
+                    None => Ok(Vec::new()),
+                }
+            }
             CertificateSubject::Hub(name) => {
                 ensure!(!self.is_revoked_node(name), "hub node {name} is revoked");
                 let node = self.nodes(&state).into_values().find(|node| node.name == *name);
@@ -109,7 +118,7 @@ impl JoinService {
             let found = tokio::net::lookup_host(node.address).await;
             routes.extend(found.into_iter().flatten().map(|address| (Egress::default(), address)));
         }
-        ask_nodes(routes, (identity, quic), |node| self.is_revoked_node(node))
+        ask_nodes(routes, (identity, &config.identity, quic), |node| self.is_revoked_node(node))
             .await
             .context(with_causes(&*here))
     }

@@ -4,6 +4,7 @@
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
@@ -69,21 +70,34 @@ pub async fn keep_renewed<Answer: Future<Output = Result<Option<Certificates>>>>
     }
 }
 
-/// Asks hub nodes in turn, since not all of them can sign. Nodes for which `is_revoked` holds are ignored.
+/// Asks hub nodes in turn until one sends a valid renewal: not all of them can sign, and a stolen one must not be able to
+/// keep this machine from the others. Nodes for which `is_revoked` holds are ignored.
 pub async fn ask_nodes(
     routes: Vec<(Egress, SocketAddr)>,
-    (identity, quic): (&Identity, &QuicHandle),
+    (identity, files, quic): (&Identity, &IdentityFiles, &QuicHandle),
     is_revoked: impl Fn(&str) -> bool,
 ) -> Result<Option<Certificates>> {
-    let mut failures = Vec::new();
+    let (mut failures, mut not_due_at) = (Vec::new(), Vec::new());
     for (egress, address) in routes {
+        if not_due_at.contains(&address) {
+            continue;
+        }
         match ask_node(&egress, address, identity, quic).await {
             Ok((node, _)) if is_revoked(&node) => failures.push(format!("{node} is revoked")),
-            Ok((_, RenewalResponse::Renewed(certificates))) => return Ok(Some(certificates)),
-            Ok((_, RenewalResponse::NotDue)) => return Ok(None),
+            Ok((node, RenewalResponse::Renewed(offered))) => {
+                let files = files.clone();
+                match tokio::task::spawn_blocking(move || check(&offered, &files).map(|()| offered)).await? {
+                    Ok(certificates) => return Ok(Some(certificates)),
+                    Err(error) => failures.push(format!("can't use the answer of {node}: {error:#}")),
+                }
+            }
+            Ok((_, RenewalResponse::NotDue)) => not_due_at.push(address),
             Ok((node, RenewalResponse::Refused(why))) => failures.push(format!("{node} refused: {why}")),
             Err(error) => failures.push(with_causes(&*error)),
         }
+    }
+    if !not_due_at.is_empty() {
+        return Ok(None);
     }
     ensure!(!failures.is_empty(), "no address of a hub node that can sign is known");
     Err(anyhow!(failures.join("; ")))
@@ -111,20 +125,30 @@ async fn read_answer(connection: &quinn::Connection) -> Result<RenewalResponse> 
     Ok(serde_json::from_slice(&stream.read_to_end(MESSAGE_BYTES_MAX).await?)?)
 }
 
-/// Replaces the files only with certificates that work. The identity is written last, so that an interrupted renewal
-/// is repeated.
-fn store(certificates: &Certificates, files: &IdentityFiles, identity: &Identity) -> Result<()> {
-    let write = |file: &std::path::Path, text: &str| {
-        private_file::replace(file, text.as_bytes()).with_context(|| format!("write {}", file.display()))
-    };
+/// Fails unless the certificates work and only extend the present ones. It doesn't depend on this machine's clock.
+fn check(certificates: &Certificates, files: &IdentityFiles) -> Result<()> {
+    let present = MachineCertificate::read(&files.certificate)?;
     let trial = files.certificate.with_added_extension("renewed");
     write(&trial, &certificates.identity)?;
     let renewed = Identity::load(&files.ca, &trial, &files.key);
     std::fs::remove_file(&trial)?;
     let renewed = renewed?;
     renewed.check(renewed.expires())?;
-    ensure!(renewed.holder() == identity.holder(), "the hub sent a certificate for another name");
-    first_in_pem(&certificates.https)?;
+    ensure!(*renewed.holder() == present.holder, "the hub sent a certificate for another name");
+    ensure!(
+        renewed.issued()? == present.issued && renewed.expires() > present.expires,
+        "the hub sent a certificate that doesn't extend the present one"
+    );
+    first_in_pem(&certificates.https).map(drop)
+}
+
+fn write(file: &Path, text: &str) -> Result<()> {
+    private_file::replace(file, text.as_bytes()).with_context(|| format!("write {}", file.display()))
+}
+
+/// The identity is written last, so that an interrupted renewal is repeated.
+fn store(certificates: &Certificates, files: &IdentityFiles, identity: &Identity) -> Result<()> {
+    check(certificates, files)?;
     write(&https_file(&files.certificate), &certificates.https)?;
     write(&files.certificate, &certificates.identity)?;
     identity.replace(&service::startup::load_identity(files)?);
@@ -149,7 +173,10 @@ mod tests {
         let issue = |issuer: &CertificateAuthority, site: &str, key: &KeyPair| {
             issuer.issue((&CertificateSubject::Site(SiteId::new(site).unwrap()), key), now, &[], now).unwrap()
         };
-        let first = issue(&issuer, "shop-1", &own.key);
+        let (subject, hour) =
+            (CertificateSubject::Site(SiteId::new("shop-1").unwrap()), Duration::from_secs(3600));
+        let dated = |issued, signed| issuer.issue((&subject, &own.key), issued, &[], signed).unwrap();
+        let first = dated(now, now - hour);
         let mut installer = Installer::new(&dir.path().join("site.toml"), MachineKind::Site).unwrap();
         installer.add_identity(&own, &first).unwrap();
         installer.finish("").unwrap();
@@ -158,6 +185,8 @@ mod tests {
         let files = IdentityFiles { ca, certificate, key };
         let identity = service::startup::load_identity(&files).unwrap();
         for wrong in [
+            dated(now, now - 2 * hour),
+            dated(now + hour, now),
             issue(&issuer, "shop-2", &own.key),
             issue(&issuer, "shop-1", &KeyPair::generate().unwrap()),
             issue(&CertificateAuthority::create(now).unwrap().1, "shop-1", &own.key),

@@ -15,7 +15,9 @@ impl Uplink {
             for (_, path) in self.heartbeats.paths() {
                 routes.extend(addresses.iter().map(|address| (path.egress.clone(), *address)));
             }
-            ask_nodes(routes, (&self.identity, &self.quic), |node| self.heartbeats.is_revoked(node)).await
+            let files = self.config.now().identity.clone();
+            ask_nodes(routes, (&self.identity, &files, &self.quic), |node| self.heartbeats.is_revoked(node))
+                .await
         };
         keep_renewed(&self.identity, || self.config.now().identity.clone(), ask, &self.worker).await
     }
