@@ -90,7 +90,7 @@ fn join_tokens(state: &ControlState) -> ById {
     let tokens = state.joins().tokens.iter().map(|token| {
         let value =
             json!({ "expires_us": token.expires, "used_us": token.used, "cancelled": token.cancelled });
-        (token.invitation.name().to_owned(), value)
+        (token.invitation.name().into_owned(), value)
     });
     tokens.collect()
 }

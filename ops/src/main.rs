@@ -4,8 +4,8 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use ops::commands::{
-    account, audit, cameras, coverage, disk, drill, events, export, fetch, gaps, hold, login, node, plan,
-    reconcile, requests, restore, scrub, shell_help, site, status, verify, why,
+    account, audit, cameras, coverage, disk, drill, events, export, fetch, gaps, gateway, hold, login, node,
+    plan, reconcile, requests, restore, scrub, shell_help, site, status, verify, why,
 };
 
 /// Keep video evidence when something breaks: the operator's tools
@@ -74,6 +74,8 @@ enum Command {
     Node(node::Args),
     /// Add a site, replace its machine, or take it out of service
     Site(site::Args),
+    /// Add or revoke a camera gateway, through which a standby reaches a site's cameras without a VPN
+    Gateway(gateway::Args),
     /// Manage accounts of a hub
     User(account::UserArgs),
     /// Manage API tokens for programs
@@ -125,6 +127,7 @@ fn main() -> ExitCode {
         Command::Restore(arguments) => restore::run(&arguments),
         Command::Node(arguments) => node::run(&arguments),
         Command::Site(arguments) => site::run(&arguments),
+        Command::Gateway(arguments) => gateway::run(&arguments),
         Command::User(arguments) => arguments.run(),
         Command::Token(arguments) => arguments.run(),
         Command::Admin(arguments) => arguments.run(),

@@ -89,11 +89,8 @@ impl JoinTokenList {
     pub(super) fn of(joins: &JoinRegistry) -> Self {
         let now = wire::clock::wall();
         let summary = |token: &JoinToken| JoinTokenSummary {
-            name: token.invitation.name().to_owned(),
-            kind: match token.invitation {
-                Invitation::Site(_) => MachineKind::Site,
-                Invitation::Node(_) => MachineKind::Node,
-            },
+            name: token.invitation.name().into_owned(),
+            kind: machine_kind(&token.invitation),
             state: match token.check_usable(now) {
                 Ok(()) => JoinTokenState::Open,
                 Err(JoinRefusal::Used(_)) => JoinTokenState::Used,
@@ -105,5 +102,13 @@ impl JoinTokenList {
             used_us: token.used.map(|used| used.0),
         };
         Self { tokens: joins.tokens.iter().map(summary).collect() }
+    }
+}
+
+pub(super) fn machine_kind(invitation: &Invitation) -> MachineKind {
+    match invitation {
+        Invitation::Site(_) => MachineKind::Site,
+        Invitation::Node(_) => MachineKind::Node,
+        Invitation::Gateway(_) => MachineKind::Gateway,
     }
 }

@@ -1,9 +1,10 @@
-//! Lets sites and hub nodes join with one-time tokens, and renews their certificates.
+//! Lets sites, gateways and hub nodes join with one-time tokens, and renews their certificates.
 //!
 //! | module | content |
 //! |---|---|
 //! | `registrar` | what the others share: the issuing authority and the control log |
 //! | `tokens` | the API with which administrators create tokens |
+//! | `gateways` | the same for camera gateways, and their revocation |
 //! | `redeem` | the API with which machines use them |
 //! | `handover` | the cameras and passwords that a site's next machine gets |
 //! | `renewal` | who may renew, and this node's own certificates |
@@ -12,6 +13,7 @@
 
 mod address;
 mod bodies;
+mod gateways;
 mod handover;
 pub mod networks;
 mod redeem;
@@ -31,7 +33,7 @@ pub use redeem::public_routes;
 pub use registrar::JoinService;
 
 pub fn routes() -> OpenApiRouter<Arc<JoinService>> {
-    tokens::operations().merge(networks::operations())
+    tokens::operations().merge(networks::operations()).merge(gateways::operations())
 }
 
 pub fn start(registrar: &Arc<JoinService>, identity: &Identity, quic: &QuicHandle, workers: &Workers) {

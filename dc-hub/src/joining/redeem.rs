@@ -15,9 +15,10 @@ use enroll::token::Token;
 use serve::{ApiError, AuditNote, ErrorKind, RemoteClient};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-use wire::transport::CertificateSubject;
+use wire::transport::{CertificateSubject, GatewayId};
 
 use super::address::NodeAddress;
+use super::bodies::machine_kind;
 use super::handover::Handover;
 use super::registrar::{App, JoinService, refused};
 
@@ -34,7 +35,7 @@ async fn get_authority(State(registrar): App) -> Result<Json<RootCertificate>, A
 
 /// Exchange a join token for certificates
 ///
-/// This is what `site-agent join` and `dc-hub join` call.
+/// This is what `site-agent join`, `dc-hub join` and `holdfast-gateway join` call.
 #[utoipa::path(post, path = "/join", tag = "hub", request_body = JoinRequest, responses((status = 200, body = JoinResponse)))]
 async fn join(
     State(registrar): App,
@@ -57,7 +58,7 @@ async fn join(
     let mut joined = registrar.sign(&issuer, &state, &token, &key).map_err(refused)?;
     if let (Invitation::Site(invited), Some(key)) = (&token.invitation, &request.sealing_key)
         && invited.replace
-        && let Some(handover) = Handover::load(&registrar, &invited.site).await
+        && let Some(handover) = Handover::load(&registrar, &invited.site)
     {
         joined.cameras = Some(serde_json::to_string(&handover.sealed_to(key)).map_err(ApiError::internal)?);
     }
@@ -70,14 +71,17 @@ async fn join(
 fn check(token: &JoinToken, request: &JoinRequest) -> Result<(), String> {
     token.check_usable(wire::clock::wall()).map_err(|refusal| refusal.to_string())?;
     let name = token.invitation.name();
-    match (&token.invitation, request.kind, &request.name) {
-        (Invitation::Site(_), MachineKind::Node, _) => {
-            Err(format!("the token is for site {name}: use it with `site-agent join`"))
-        }
-        (Invitation::Node(_), MachineKind::Site, _) => {
-            Err(format!("the token is for hub node {name}: use it with `dc-hub join`"))
-        }
-        (_, _, Some(expected)) if expected != name => {
+    let kind = machine_kind(&token.invitation);
+    if kind != request.kind {
+        let noun = match kind {
+            MachineKind::Site => "site",
+            MachineKind::Node => "hub node",
+            MachineKind::Gateway => "gateway",
+        };
+        return Err(format!("the token is for {noun} {name}: use it with `{} join`", kind.program()));
+    }
+    match &request.name {
+        Some(expected) if *expected != name => {
             let expected: String = expected.escape_default().take(64).collect();
             Err(format!(
                 "the token is for {name}, but this machine is {expected}: use the token that was created for it"
@@ -108,7 +112,7 @@ impl JoinService {
         token: &JoinToken,
         key: &SubjectPublicKeyInfo,
     ) -> anyhow::Result<JoinResponse> {
-        let name = token.invitation.name().to_owned();
+        let name = token.invitation.name().into_owned();
         let (holder, issued, https_names, nodes) = match &token.invitation {
             Invitation::Site(invited) => {
                 let joined =
@@ -121,6 +125,14 @@ impl JoinService {
                     joined.https_names.clone(),
                     Vec::new(),
                 )
+            }
+            Invitation::Gateway(invited) => {
+                let joined = state.joins().gateway(&invited.site, &invited.name);
+                let joined = joined
+                    .filter(|joined| joined.token == Some(token.hash))
+                    .with_context(|| format!("gateway {name} was revoked or replaced meanwhile"))?;
+                let id = GatewayId::new(invited.site.clone(), &invited.name)?;
+                (CertificateSubject::Gateway(id), joined.certificate, Vec::new(), Vec::new())
             }
             // As old as the authority, for sites whose clock is stuck at the date of their own certificate.
             Invitation::Node(invited) => {

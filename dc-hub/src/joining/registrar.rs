@@ -17,7 +17,9 @@ use wire::text::with_causes;
 
 use super::address::NodeAddress;
 use super::voters;
+use crate::camera_lists::CameraLists;
 use crate::config::RunningConfig;
+use crate::gateways::Gateways;
 use crate::quorum::{Quorum, SiteAuthorityView};
 use crate::standby::AcceptedConfigs;
 
@@ -30,6 +32,8 @@ pub struct JoinService {
     pub(super) site_authority: Arc<SiteAuthorityView>,
     /// `None` on a witness.
     pub(super) accepted: Option<Arc<AcceptedConfigs>>,
+    pub(super) gateways: Arc<Gateways>,
+    pub(super) camera_lists: Arc<CameraLists>,
     /// Refused tokens, by address.
     pub(super) attempts: Mutex<FailedAttempts>,
 }
@@ -42,8 +46,10 @@ impl JoinService {
         quorum: Quorum,
         site_authority: Arc<SiteAuthorityView>,
         accepted: Option<Arc<AcceptedConfigs>>,
+        gateways: Arc<Gateways>,
+        camera_lists: Arc<CameraLists>,
     ) -> Self {
-        Self { config, quorum, site_authority, accepted, attempts: Mutex::default() }
+        Self { config, quorum, site_authority, accepted, gateways, camera_lists, attempts: Mutex::default() }
     }
 
     pub(super) fn log(&self) -> &ControlLog {

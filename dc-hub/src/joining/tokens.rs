@@ -23,7 +23,9 @@ use wire::id::check_slug;
 use wire::{SiteId, UnixMicros};
 
 use super::address::NodeAddress;
-use super::bodies::{CreatedJoinToken, JoinTokenList, JoinTokenOptions, NodeTokenRequest, SiteTokenRequest};
+use super::bodies::{
+    CreatedJoinToken, JoinTokenList, JoinTokenOptions, NodeTokenRequest, SiteTokenRequest, machine_kind,
+};
 use super::handover::Handover;
 use super::networks::{self, site_id};
 use super::registrar::{App, JoinService, refused};
@@ -33,7 +35,7 @@ const VALID_S: u64 = 24 * 3600;
 const VALID_S_MAX: u64 = 30 * VALID_S;
 const HTTPS_NAMES_MAX: usize = 8;
 
-type Done<T> = Result<(Extension<AuditNote>, Json<T>), ApiError>;
+pub(super) type Done<T> = Result<(Extension<AuditNote>, Json<T>), ApiError>;
 
 pub(super) fn operations() -> OpenApiRouter<Arc<JoinService>> {
     OpenApiRouter::default()
@@ -96,7 +98,7 @@ async fn create_site_token(
         notes.push(format!("The present machine of {site} is revoked when the new one joins."));
     }
     if request.replace
-        && let Some(handover) = Handover::load(&registrar, &site).await
+        && let Some(handover) = Handover::load(&registrar, &site)
     {
         notes.extend(handover.notes());
     }
@@ -151,7 +153,11 @@ async fn revoke(
         };
         registrar.quorum.handle_site_request(site, body).await.map_err(refused)?;
     }
-    Ok(format!("The stolen machine of {site} is revoked. Change the passwords of the site's cameras."))
+    let has_gateway = state.joins().gateways_of(site).next().is_some();
+    let gateways = if has_gateway { ", and so are its gateways: add them again afterwards" } else { "" };
+    Ok(format!(
+        "The stolen machine of {site} is revoked{gateways}. Change the passwords of the site's cameras."
+    ))
 }
 
 /// Create the command with which a machine joins as a hub node
@@ -193,10 +199,10 @@ async fn create_node_token(
 }
 
 /// The parts of a request that tell under which address it reached the hub.
-type Origin = (Extension<RemoteClient>, Uri, HeaderMap);
+pub(super) type Origin = (Extension<RemoteClient>, Uri, HeaderMap);
 
 /// A token that isn't in the control log yet.
-struct Draft {
+pub(super) struct Draft {
     token: Token,
     url: HubUrl,
     expires: UnixMicros,
@@ -204,7 +210,7 @@ struct Draft {
 }
 
 impl Draft {
-    fn new(
+    pub(super) fn new(
         registrar: &JoinService,
         options: &JoinTokenOptions,
         caller: &Caller,
@@ -223,7 +229,7 @@ impl Draft {
         })
     }
 
-    async fn commit(
+    pub(super) async fn commit(
         self,
         registrar: &JoinService,
         dry_run: DryRun,
@@ -231,8 +237,8 @@ impl Draft {
         mut notes: Vec<String>,
     ) -> Done<CreatedJoinToken> {
         let Self { token, url, expires, by } = self;
-        let name = invitation.name().to_owned();
-        let program = if matches!(invitation, Invitation::Site(_)) { "site-agent" } else { "dc-hub" };
+        let name = invitation.name().into_owned();
+        let program = machine_kind(&invitation).program();
         let stored = JoinToken { hash: token.hash(), invitation, expires, by, used: None, cancelled: false };
         registrar.commit_unless(dry_run, JoinCommand::CreateToken(Box::new(stored))).await?;
         if dry_run.is_set() {

@@ -9,7 +9,7 @@ use decide::control::{ControlState, Drill, DrillKind, HostKind, SiteRecord, Stan
 use decide::{CameraId, HostId, NodeId, SiteId};
 use jiff::Timestamp;
 use tokio::sync::watch;
-use wire::transport::{CERTIFICATE_BACKDATE, CertificateSubject, SiteCertificate};
+use wire::transport::{CERTIFICATE_BACKDATE, CertificateSubject, GatewayCertificate, SiteCertificate};
 use wire::{UnixMicros, proto};
 
 use crate::heartbeats::SiteAuthoritySource;
@@ -19,7 +19,6 @@ use crate::heartbeats::SiteAuthoritySource;
 pub struct SiteAuthorityView {
     own: String,
     known: Mutex<StandingsState>,
-    changes: watch::Sender<u64>,
 }
 
 #[derive(Debug, Default)]
@@ -32,6 +31,20 @@ struct StandingsState {
     recorded: BTreeMap<SiteId, BTreeSet<CameraId>>,
     /// What sites' machines have to do for other sites, by host.
     hosting: BTreeMap<HostId, Vec<proto::Hosting>>,
+    /// Wakes the connections of each site that has shown a valid certificate.
+    changes: BTreeMap<SiteId, watch::Sender<u64>>,
+}
+
+impl StandingsState {
+    fn notify(&self, site: &SiteId) {
+        if let Some(changes) = self.changes.get(site) {
+            changes.send_modify(|count| *count += 1);
+        }
+    }
+
+    fn notify_all(&self) {
+        self.changes.keys().for_each(|site| self.notify(site));
+    }
 }
 
 impl SiteAuthorityView {
@@ -41,7 +54,7 @@ impl SiteAuthorityView {
             "hub node {own} doesn't have its control log yet: it is waiting for the other nodes, or to be added to the hub"
         );
         let known = Mutex::new(StandingsState { not_ready: Some(closed), ..StandingsState::default() });
-        Self { own: own.to_owned(), known, changes: watch::Sender::default() }
+        Self { own: own.to_owned(), known }
     }
 
     /// Loads the present state of the control log.
@@ -60,19 +73,26 @@ impl SiteAuthorityView {
         self.lock().not_ready = Some(why);
     }
 
-    /// Takes in a new state of the log. Connections are only notified if something has changed for sites:
-    /// there are thousands of them, and many log entries are votes.
+    /// Takes in a new state of the log. Only the connections that it may concern are notified: there are thousands
+    /// of them, and as many log entries when they register.
     pub(super) fn applied(&self, state: Arc<ControlState>) {
         let mut known = self.lock();
-        let changed = !is_same_for_sites(&known.state, &state);
+        let earlier = std::mem::replace(&mut known.state, state.clone());
         known.recorded.retain(|site, _| state.site(site).is_some_and(SiteRecord::is_away));
-        if changed {
+        if !is_same_for_all_sites(&earlier, &state) {
             known.hosting = hosting(&state);
+            return known.notify_all();
         }
-        known.state = state;
-        drop(known);
-        if changed {
-            self.changes.send_modify(|count| *count += 1);
+        let mut hosts = BTreeSet::new();
+        for site in changed_sites(&earlier, &state) {
+            known.notify(site);
+            hosts.extend(
+                earlier.site(site).into_iter().chain(state.site(site)).flat_map(|site| &site.colocated_hosts),
+            );
+        }
+        if !hosts.is_empty() {
+            known.hosting = hosting(&state);
+            hosts.iter().flat_map(|host| SiteId::new(host.as_str())).for_each(|site| known.notify(&site));
         }
     }
 
@@ -83,15 +103,15 @@ impl SiteAuthorityView {
             true => known.recorded.remove(site).unwrap_or_default(),
             false => known.recorded.insert(site.clone(), cameras.clone()).unwrap_or_default(),
         };
-        drop(known);
         if before != cameras {
-            self.changes.send_modify(|count| *count += 1);
+            known.notify(site);
         }
     }
 
     pub(super) fn members(&self, members: BTreeMap<NodeId, Member>) {
-        self.lock().members = members;
-        self.changes.send_modify(|count| *count += 1);
+        let mut known = self.lock();
+        known.members = members;
+        known.notify_all();
     }
 
     fn lock(&self) -> MutexGuard<'_, StandingsState> {
@@ -146,6 +166,10 @@ impl SiteAuthoritySource for SiteAuthorityView {
         revocation(&self.lock().state, shown)
     }
 
+    fn gateway_revocation(&self, shown: &GatewayCertificate) -> Option<String> {
+        self.lock().state.gateway_revocation(shown)
+    }
+
     fn has_unconfirmed_holds(&self, site: &SiteId) -> bool {
         self.lock().state.site(site).is_some_and(SiteRecord::has_unconfirmed_holds)
     }
@@ -169,6 +193,7 @@ impl SiteAuthoritySource for SiteAuthorityView {
                 let is = |kind: &HostKind| matches!(kind, HostKind::Node(node) if members.get(node).is_some_and(|node| node.name == *name));
                 state.check_was_standby(site, &HostId::new(name)?, is)?;
             }
+            CertificateSubject::Gateway(gateway) => bail!("gateway {gateway} is no host"),
             CertificateSubject::Site(own) => {
                 if let Some(why) = revocation(state, &SiteCertificate { site: own.clone(), issued }) {
                     bail!(why);
@@ -184,8 +209,8 @@ impl SiteAuthoritySource for SiteAuthorityView {
         self.lock().state.site(&shown.site).is_some_and(|known| known.may_restore(shown.issued, now))
     }
 
-    fn changes(&self) -> watch::Receiver<u64> {
-        self.changes.subscribe()
+    fn changes(&self, site: &SiteId) -> watch::Receiver<u64> {
+        self.lock().changes.entry(site.clone()).or_default().subscribe()
     }
 }
 
@@ -248,38 +273,34 @@ fn is_covered(site: &SiteRecord) -> bool {
     site.placement.is_some() && site.spec.tier != StandbyTier::None
 }
 
-/// Whether nothing has changed for any site between two states.
-fn is_same_for_sites(earlier: &ControlState, later: &ControlState) -> bool {
-    let drill = |site: &SiteRecord| site.drill.as_ref().map(|drill| (drill.index, drill.failure_over));
-    let whose = |site: &SiteRecord| {
-        (site.vault, site.epoch, is_covered(site), site.is_away(), site.revoked, site.revoked_until)
-    };
-    let at_work = |site: &SiteRecord| {
-        (site.wants_colocated_recording(), site.assisted.is_empty(), site.standby_changed_at())
-    };
-    let beside = |site: &SiteRecord| {
-        (!site.colocated_hosts.is_empty()).then(|| (at_work(site), site.placement.clone(), site.spec.tier))
-    };
-    let published = |site: &SiteRecord| (whose(site), drill(site), site.holds_revision, beside(site));
-    // Unchanged sites are shared between copies of the state.
-    let same = |before: &Arc<SiteRecord>, after: &Arc<SiteRecord>| {
-        Arc::ptr_eq(before, after)
-            || (published(before) == published(after) && before.colocated_hosts == after.colocated_hosts)
-    };
+/// Sites that are new, gone or different. The records of the others are shared between copies of the state.
+fn changed_sites<'a>(earlier: &'a ControlState, later: &'a ControlState) -> Vec<&'a SiteId> {
+    let (mut before, mut changed) = (earlier.sites().iter().peekable(), Vec::new());
+    for (name, record) in later.sites() {
+        while before.next_if(|(_, known)| Arc::ptr_eq(known, record)).is_none() {
+            let Some((outdated, _)) = before.next_if(|(known, _)| *known <= name) else {
+                changed.push(name);
+                break;
+            };
+            changed.push(outdated);
+        }
+    }
+    changed.extend(before.map(|(gone, _)| gone));
+    changed.dedup();
+    changed
+}
+
+/// Whether everything that sites have in common is unchanged.
+fn is_same_for_all_sites(earlier: &ControlState, later: &ControlState) -> bool {
     // Also changed by people who sign out, but there are thousands of connections to notify.
     let same_access = Arc::ptr_eq(earlier.accounts(), later.accounts())
         || earlier.accounts().access_to_sites() == later.accounts().access_to_sites();
     same_access
+        && (Arc::ptr_eq(earlier.joins(), later.joins()) || earlier.joins() == later.joins())
         && earlier.membership() == later.membership()
         && earlier.nodes() == later.nodes()
         && earlier.revoked_nodes().eq(later.revoked_nodes())
         && earlier.generation() == later.generation()
-        && earlier.sites().len() == later.sites().len()
-        && earlier
-            .sites()
-            .iter()
-            .zip(later.sites())
-            .all(|(one, other)| one.0 == other.0 && same(one.1, other.1))
 }
 
 fn drill(drill: &Drill) -> proto::Drill {
@@ -318,6 +339,49 @@ mod tests {
         Arc::new(state)
     }
 
+    fn site_spec(home: HostId) -> SiteSpec {
+        SiteSpec {
+            home,
+            priority: 1,
+            tier: StandbyTier::Warm,
+            failback: FailbackPolicy::default(),
+            uplink: BitsPerSecond(1_000_000),
+            streams_max: 9,
+            prefer: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn a_change_of_one_site_wakes_only_its_connections() {
+        let view = SiteAuthorityView::new("hub-1");
+        let sites = ["shop-2", "shop-1", "shop-3"].map(|name| SiteId::new(name).unwrap());
+        let mut changes = sites.each_ref().map(|site| view.changes(site));
+        let (mut state, mut index) = (ControlState::default(), 0);
+        let mut woken_by = |command| {
+            index += 1;
+            state.apply(LogStamp { index, term: Term(1), time: UnixMicros(0) }, &command).unwrap();
+            view.applied(Arc::new(state.clone()));
+            changes.each_mut().map(|changes| changes.borrow_and_update().has_changed())
+        };
+        assert_eq!(woken_by(ControlCommand::AddNode { node: NodeId(1), role: NodeRole::Full }), [true; 3]);
+        for site in &sites {
+            let only_it = sites.each_ref().map(|other| other == site);
+            let (home, kind) = (HostId::new(site.as_str()).unwrap(), HostKind::Site(site.clone()));
+            let spec = HostSpec {
+                kind,
+                capacity: RecordingLoad::default(),
+                domain: site.to_string(),
+                draining: false,
+            };
+            assert_eq!(woken_by(ControlCommand::SetHost { host: home.clone(), spec }), [false; 3]);
+            assert_eq!(
+                woken_by(ControlCommand::SetSite { site: site.clone(), spec: site_spec(home) }),
+                only_it
+            );
+            assert_eq!(woken_by(ControlCommand::SetVault { site: site.clone(), node: NodeId(1) }), only_it);
+        }
+    }
+
     #[test]
     fn sites_get_the_address_of_the_last_remaining_node() {
         let site = SiteId::new("shop-1").unwrap();
@@ -348,15 +412,7 @@ mod tests {
         };
         let nodes = (1..=3).map(|n| ControlCommand::AddNode { node: NodeId(n), role: NodeRole::Full });
         let hosts = (1..=3).map(|n| set_host(&format!("hub-{n}"), HostKind::Node(NodeId(n)), 9));
-        let spec = SiteSpec {
-            home: host("shop-1"),
-            priority: 1,
-            tier: StandbyTier::Warm,
-            failback: FailbackPolicy::default(),
-            uplink: BitsPerSecond(1_000_000),
-            streams_max: 9,
-            prefer: Vec::new(),
-        };
+        let spec = site_spec(host("shop-1"));
         let mut commands: Vec<_> = nodes.chain(hosts).collect();
         commands.push(set_host("shop-1", HostKind::Site(site.clone()), 0));
         commands.push(ControlCommand::SetSite { site: site.clone(), spec });

@@ -364,7 +364,7 @@ fn command(
         SiteRequest::Revoke { for_ever: false } => {
             let until = revoked_until(present);
             let says = format!(
-                "the machine of {site} is revoked: its connections are closed. The site's history, holds and vault are kept for its next machine, which needs a new certificate (`holdfast site replace {site}` or `holdfast init --renew`)"
+                "the machine of {site} is revoked: its connections are closed. If the site has gateways, they are revoked too, and no standby records through them any more. The site's history, holds and vault are kept for its next machine, which needs a new certificate (`holdfast site replace {site}` or `holdfast init --renew`)"
             );
             (ControlCommand::RevokeSite { site, until: Some(until) }, says)
         }

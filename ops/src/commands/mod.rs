@@ -14,6 +14,7 @@ pub mod events;
 pub mod export;
 pub mod fetch;
 pub mod gaps;
+pub mod gateway;
 pub mod hold;
 mod invite;
 mod local_daemon;

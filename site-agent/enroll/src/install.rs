@@ -5,8 +5,8 @@
 //! certificates/site.pem  certificates/site-https.pem   replaced by the daemon at each renewal
 //! ```
 
-use std::fs::{self, File};
-use std::os::unix::fs::{MetadataExt, chown};
+use std::fs::{self, DirBuilder, File};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, chown};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -75,7 +75,7 @@ impl Installer {
 
     /// Fails unless the certificate is for this key and was signed under this root.
     pub fn add_identity(&mut self, credentials: &Credentials, certificates: &Certificates) -> Result<()> {
-        let (stem, _) = self.names();
+        let stem = self.file_stem();
         let certificate = Path::new(CERTIFICATES).join(format!("{stem}.pem"));
         self.add(https_file(&certificate), &certificates.https)?;
         let identity = Identity::load(
@@ -94,13 +94,12 @@ impl Installer {
             self.add(self.config.strip_prefix(&self.folder)?.to_owned(), config)?;
         }
         self.move_into_place().with_context(|| format!("write to {}", self.folder.display()))?;
-        let (stem, program) = self.names();
+        let (stem, program) = (self.file_stem(), self.kind.program());
         let is_packaged = self.config == Path::new(PACKAGE_FOLDER).join(format!("{stem}.toml"));
-        if !is_packaged || !Path::new("/run/systemd/system").exists() {
+        let Some(mut restart) = restart_command(program).filter(|_| is_packaged) else {
             return Ok(format!("Start it with `{program} run --config {}`.", self.config.display()));
-        }
-        let started =
-            Command::new("systemctl").args(["restart", program]).status().context("run systemctl")?;
+        };
+        let started = restart.status().with_context(|| format!("start {program}"))?;
         ensure!(
             started.success(),
             "the machine is set up, but {program} didn't start: run `{program} check`"
@@ -108,30 +107,57 @@ impl Installer {
         Ok(format!("{program} is running."))
     }
 
-    fn move_into_place(&self) -> Result<()> {
+    /// Creates a folder that only the daemon's user can use. An existing one is left as it is.
+    pub fn create_data_folder(&self, folder: &Path) -> Result<()> {
+        if folder.exists() {
+            return Ok(());
+        }
+        let create = || {
+            folder.parent().map_or(Ok(()), fs::create_dir_all)?;
+            DirBuilder::new().mode(0o700).create(folder)?;
+            self.hand_over(folder)
+        };
+        create().with_context(|| format!("create {}", folder.display()))
+    }
+
+    /// Gives a file to the packages' user, if the configuration's folder belongs to that user's group.
+    fn hand_over(&self, path: &Path) -> Result<()> {
         let group = fs::metadata(&self.folder)?.gid();
         let user = User::from_name(PACKAGE_USER)?;
         let user = user.filter(|user| Uid::effective().is_root() && user.gid.as_raw() == group);
-        let hand_over = |path: &Path| {
-            user.as_ref().map_or(Ok(()), |user| chown(path, Some(user.uid.as_raw()), Some(group)))
-        };
+        Ok(user.map_or(Ok(()), |user| chown(path, Some(user.uid.as_raw()), Some(group)))?)
+    }
+
+    fn move_into_place(&self) -> Result<()> {
         for name in &self.staged {
             let staged = self.staging.path().join(name);
-            hand_over(&staged)?;
+            self.hand_over(&staged)?;
             fs::rename(staged, self.folder.join(name))?;
         }
         let certificates = self.folder.join(CERTIFICATES);
-        hand_over(&self.config)?;
-        hand_over(&certificates)?;
+        self.hand_over(&self.config)?;
+        self.hand_over(&certificates)?;
         File::open(certificates)?.sync_all()?;
         Ok(File::open(&self.folder)?.sync_all()?)
     }
 
-    /// The stem of its files, and its program.
-    fn names(&self) -> (&'static str, &'static str) {
+    fn file_stem(&self) -> &'static str {
         match self.kind {
-            MachineKind::Site => ("site", "site-agent"),
-            MachineKind::Node => ("hub", "dc-hub"),
+            MachineKind::Site => "site",
+            MachineKind::Node => "hub",
+            MachineKind::Gateway => "gateway",
         }
     }
+}
+
+/// `None` unless systemd or OpenWrt's procd manages this machine's services.
+fn restart_command(program: &str) -> Option<Command> {
+    let script = Path::new("/etc/init.d").join(program);
+    let (manager, unit) = match Path::new("/run/systemd/system").exists() {
+        true => (Path::new("systemctl"), Some(program)),
+        false => (script.exists().then_some(script.as_path())?, None),
+    };
+    let mut command = Command::new(manager);
+    command.arg("restart").args(unit);
+    Some(command)
 }

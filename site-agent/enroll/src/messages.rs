@@ -18,6 +18,18 @@ pub struct RootCertificate {
 pub enum MachineKind {
     Site,
     Node,
+    Gateway,
+}
+
+impl MachineKind {
+    /// The daemon that such a machine runs.
+    pub fn program(self) -> &'static str {
+        match self {
+            Self::Site => "site-agent",
+            Self::Node => "dc-hub",
+            Self::Gateway => "holdfast-gateway",
+        }
+    }
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

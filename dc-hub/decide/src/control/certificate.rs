@@ -80,3 +80,9 @@ impl ConfigVersion {
         }
     }
 }
+
+/// The first time of issue after `revoked`. Times in certificates are whole seconds.
+pub(super) fn next_issue_time(revoked: UnixMicros) -> UnixMicros {
+    const SECOND_US: i64 = 1_000_000;
+    UnixMicros((revoked.0 / SECOND_US + 1).saturating_mul(SECOND_US))
+}

@@ -1,6 +1,8 @@
 //! Join tokens, and the machines that have joined the hub with one. Only hashes of tokens are stored.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::fmt;
 
 use access::SecretHash;
 use serde::{Deserialize, Serialize};
@@ -12,6 +14,10 @@ use crate::ids::{HostId, NodeId, SiteId};
 
 /// Number of stored tokens. Beyond it, the oldest one that can't be used any more is forgotten.
 pub const JOIN_TOKENS_MAX: usize = 2000;
+/// Gateways of one site that are in service.
+pub const GATEWAYS_MAX: usize = 4;
+/// Gateways of one site including revoked ones, which are never forgotten.
+pub const GATEWAY_NAMES_MAX: usize = 64;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinRegistry {
@@ -23,6 +29,9 @@ pub struct JoinRegistry {
     /// Address ranges in which standbys may connect to a site's cameras, besides those that a node's
     /// configuration allows.
     pub camera_networks: BTreeMap<SiteId, Vec<String>>,
+    /// By site and name.
+    #[serde(default)]
+    pub gateways: BTreeMap<SiteId, BTreeMap<String, GatewayRecord>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +50,7 @@ pub struct JoinToken {
 pub enum Invitation {
     Site(SiteInvitation),
     Node(NodeInvitation),
+    Gateway(GatewayName),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,6 +82,20 @@ pub struct JoinedSite {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GatewayName {
+    pub site: SiteId,
+    pub name: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GatewayRecord {
+    /// The token that it joined with; `None` once it is revoked.
+    pub token: Option<SecretHash>,
+    /// The time of issue in its certificate. Earlier certificates are revoked.
+    pub certificate: UnixMicros,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JoinCommand {
     /// Also cancels unused tokens for the same name.
     CreateToken(Box<JoinToken>),
@@ -83,6 +107,8 @@ pub enum JoinCommand {
         site: SiteId,
         networks: Vec<String>,
     },
+    /// Also cancels its unused token.
+    RevokeGateway(GatewayName),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
@@ -103,14 +129,33 @@ pub enum JoinRefusal {
     NameTaken(String),
     #[error("there are {JOIN_TOKENS_MAX} unused tokens: cancel some, or wait until they expire")]
     TooManyTokens,
+    #[error("the recorder of {0} is revoked: add a gateway once its replacement has connected")]
+    RecorderRevoked(SiteId),
+    #[error("site {0} already has {GATEWAYS_MAX} gateways: revoke one with `holdfast gateway revoke`")]
+    TooManyGateways(SiteId),
+    #[error("site {0} has had {GATEWAY_NAMES_MAX} gateways: reuse the name of a revoked one")]
+    TooManyGatewayNames(SiteId),
+}
+
+impl fmt::Display for GatewayName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.site, self.name)
+    }
+}
+
+impl GatewayRecord {
+    pub fn is_revoked(&self) -> bool {
+        self.token.is_none()
+    }
 }
 
 impl Invitation {
-    /// The name of the site or node.
-    pub fn name(&self) -> &str {
+    /// The name of the site or node, or `site/name` of a gateway.
+    pub fn name(&self) -> Cow<'_, str> {
         match self {
-            Self::Site(invitation) => invitation.site.as_str(),
-            Self::Node(invitation) => invitation.name.as_str(),
+            Self::Site(invitation) => invitation.site.as_str().into(),
+            Self::Node(invitation) => invitation.name.as_str().into(),
+            Self::Gateway(gateway) => gateway.to_string().into(),
         }
     }
 }
@@ -123,13 +168,23 @@ impl JoinToken {
             _ if now >= self.expires => JoinRefusal::Expired,
             _ => return Ok(()),
         };
-        Err(refusal(self.invitation.name().to_owned()))
+        Err(refusal(self.invitation.name().into_owned()))
     }
 }
 
 impl JoinRegistry {
     pub fn token(&self, hash: SecretHash) -> Option<&JoinToken> {
         self.tokens.iter().find(|token| token.hash == hash)
+    }
+
+    pub fn gateway(&self, site: &SiteId, name: &str) -> Option<&GatewayRecord> {
+        self.gateways.get(site)?.get(name)
+    }
+
+    /// The names of a site's gateways that have joined and aren't revoked.
+    pub fn gateways_of<'a>(&'a self, site: &SiteId) -> impl Iterator<Item = &'a str> + use<'a> {
+        let gateways = self.gateways.get(site).into_iter().flatten();
+        gateways.filter(|(_, gateway)| !gateway.is_revoked()).map(|(name, _)| name.as_str())
     }
 
     /// Whether another machine has joined as this site since `certificate` was issued.

@@ -17,7 +17,7 @@ use crate::control::state::{ExposedCameraPasswords, RemovedSite};
 use crate::ids::{CameraId, SiteId};
 
 impl ControlState {
-    /// Revokes a site's certificates. Its cameras, holds and standby host are kept, and it is treated like
+    /// Revokes a site's certificates and gateways. Its cameras, holds and standby host are kept, and it is treated like
     /// any site whose recorder has failed.
     pub(super) fn revoke_site(&mut self, name: &SiteId, until: Option<UnixMicros>) -> Applied {
         let site = self.active_site(name)?;
@@ -29,6 +29,7 @@ impl ControlState {
         }
         let home = site.spec.home.clone();
         Arc::make_mut(&mut self.joins).cancel_token(name.as_str());
+        self.revoke_gateways_of(name);
         let site = self.active_site_mut(name)?;
         (site.drill, site.restore_approval) = (None, None);
         let mut events = vec![ControlEvent::SiteRevoked(name.clone())];
@@ -54,6 +55,7 @@ impl ControlState {
         events.extend(release_standby(name, site));
         self.frozen.remove(name);
         Arc::make_mut(&mut self.joins).cancel_token(name.as_str());
+        self.revoke_gateways_of(name);
         events.extend(self.exclude_host(&home));
         Ok(events)
     }

@@ -9,6 +9,7 @@ use wire::transport::CERTIFICATE_BACKDATE;
 
 use super::{Applied, CommandRefusal, ControlState};
 use crate::control::RestoreApproval;
+use crate::control::certificate::next_issue_time;
 use crate::control::join::{
     Invitation, JOIN_TOKENS_MAX, JoinCommand, JoinRefusal, JoinToken, JoinedSite, NodeInvitation,
     SiteInvitation,
@@ -18,14 +19,13 @@ use crate::ids::{NodeId, SiteId};
 
 /// How long a replacement may fetch the footage of earlier machines.
 const RESTORE_PERIOD: Duration = Duration::from_secs(7 * 24 * 3600);
-/// Times in certificates are whole seconds.
-const SECOND_US: i64 = 1_000_000;
 
 impl ControlState {
     pub(super) fn change_joins(&mut self, now: UnixMicros, command: &JoinCommand) -> Applied {
         match command {
             JoinCommand::CreateToken(token) => self.create_token(now, token)?,
             JoinCommand::UseToken(hash) => self.use_token(now, *hash)?,
+            JoinCommand::RevokeGateway(gateway) => self.revoke_gateway(now, gateway)?,
             JoinCommand::CancelToken { name } => {
                 if !Arc::make_mut(&mut self.joins).cancel_token(name) {
                     return Err(JoinRefusal::NoOpenToken(name.clone()).into());
@@ -55,7 +55,7 @@ impl ControlState {
             let spent = joins.tokens.iter().position(|token| token.check_usable(now).is_err());
             joins.tokens.remove(spent.ok_or(JoinRefusal::TooManyTokens)?);
         }
-        joins.cancel_token(token.invitation.name());
+        joins.cancel_token(&token.invitation.name());
         joins.tokens.push(token.clone());
         Ok(())
     }
@@ -66,7 +66,8 @@ impl ControlState {
         let SiteInvitation { site, replace, .. } = match (invitation, host) {
             (Invitation::Site(invitation), None | Some(HostKind::Site(_))) => invitation,
             (Invitation::Node(_), None) => return Ok(()),
-            _ => return Err(JoinRefusal::NameTaken(name.to_owned()).into()),
+            (Invitation::Gateway(gateway), _) => return self.check_gateway(gateway),
+            _ => return Err(JoinRefusal::NameTaken(name.into_owned()).into()),
         };
         match self.site(site) {
             Some(known) if known.removed.is_some() => Ok(()),
@@ -90,6 +91,7 @@ impl ControlState {
         match &token.invitation {
             Invitation::Site(invitation) => self.join_site(now, &token, invitation),
             Invitation::Node(invitation) => self.join_node(invitation),
+            Invitation::Gateway(gateway) => self.replace_gateway(now, gateway, Some(hash)),
         }
         Ok(())
     }
@@ -99,7 +101,7 @@ impl ControlState {
         let name = &invitation.site;
         let revoked = self.site(name).and_then(|site| site.revoked_until).unwrap_or_default();
         let revoked = revoked.max(self.newest_certificate(name)).max(now - CERTIFICATE_BACKDATE);
-        let certificate = UnixMicros((revoked.0 / SECOND_US + 1).saturating_mul(SECOND_US));
+        let certificate = next_issue_time(revoked);
         if let Some(site) = self.sites.get_mut(name).map(Arc::make_mut) {
             let approval = RestoreApproval { certificate, until: now + RESTORE_PERIOD, by: token.by.clone() };
             site.revoked_until = Some(revoked);

@@ -3,6 +3,7 @@
 mod authority;
 mod certificate;
 mod drill;
+mod gateways;
 mod holds;
 mod join;
 mod members;

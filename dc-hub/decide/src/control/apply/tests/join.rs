@@ -2,10 +2,12 @@
 
 use access::SecretHash;
 use wire::UnixMicros;
+use wire::transport::GatewayCertificate;
 
 use super::*;
 use crate::control::join::{
-    Invitation, JOIN_TOKENS_MAX, JoinCommand, JoinRefusal, JoinToken, NodeInvitation, SiteInvitation,
+    GATEWAYS_MAX, GatewayName, Invitation, JOIN_TOKENS_MAX, JoinCommand, JoinRefusal, JoinToken,
+    NodeInvitation, SiteInvitation,
 };
 use crate::control::{CommandRefusal, NodeRole};
 
@@ -98,4 +100,51 @@ fn a_restored_backup_revives_no_token() {
     log.must(create("a", for_site(2, false), NEVER));
     log.must(ControlCommand::BeginGeneration { seen: log.state.generation(), salt: 1 });
     assert_eq!(log.apply(redeem("a")), Err(JoinRefusal::Cancelled(site(2).to_string()).into()));
+}
+
+fn gateway(name: &str) -> GatewayName {
+    GatewayName { site: site(1), name: name.to_owned() }
+}
+
+fn join_gateway(log: &mut Log, name: &str) -> GatewayCertificate {
+    let secret = log.state.joins().tokens.len().to_string();
+    log.must(create(&secret, Invitation::Gateway(gateway(name)), NEVER));
+    log.must(redeem(&secret));
+    let issued = log.state.joins().gateway(&site(1), name).unwrap().certificate;
+    GatewayCertificate { site: site(1), name: name.to_owned(), issued }
+}
+
+#[test]
+fn a_revoked_gateway_stays_revoked_and_a_lagging_node_trusts_its_successor() {
+    let mut log = Log::fleet(1);
+    let [first, other] = ["nas", "router"].map(|name| join_gateway(&mut log, name));
+    log.must(ControlCommand::Join(JoinCommand::RevokeGateway(gateway("nas"))));
+    let lagging = log.state.clone();
+    let second = join_gateway(&mut log, "nas");
+    for state in [&lagging, &log.state] {
+        let revoked = [&first, &second, &other].map(|shown| state.gateway_revocation(shown).is_some());
+        assert_eq!(revoked, [true, false, false]);
+    }
+    for n in 2..GATEWAYS_MAX {
+        join_gateway(&mut log, &format!("pc-{n}"));
+    }
+    let one_more = create("a", Invitation::Gateway(gateway("pc")), NEVER);
+    assert_eq!(log.apply(one_more), Err(JoinRefusal::TooManyGateways(site(1)).into()));
+}
+
+#[test]
+fn gateways_outlast_a_replaced_recorder_but_not_a_stolen_one() {
+    let mut log = Log::fleet(1);
+    let shown = join_gateway(&mut log, "nas");
+    log.must(create("unused", Invitation::Gateway(gateway("pc")), NEVER));
+    log.must(create("a", for_site(1, true), NEVER));
+    log.must(redeem("a"));
+    assert_eq!(log.state.gateway_revocation(&shown), None);
+    log.must(ControlCommand::RevokeSite { site: site(1), until: Some(UnixMicros(0)) });
+    log.must(create("b", for_site(1, true), NEVER));
+    log.must(redeem("b"));
+    assert!(log.state.gateway_revocation(&shown).is_some());
+    assert_eq!(log.apply(redeem("unused")), Err(JoinRefusal::Cancelled(gateway("pc").to_string()).into()));
+    let too_early = create("c", Invitation::Gateway(gateway("nas")), NEVER);
+    assert_eq!(log.apply(too_early), Err(JoinRefusal::RecorderRevoked(site(1)).into()));
 }

@@ -1,0 +1,56 @@
+//! `holdfast gateway add` and `revoke`.
+
+use serde_json::json;
+use wire::SiteId;
+use wire::transport::GatewayId;
+
+use super::account::Common;
+use super::invite::InviteArgs;
+
+/// Arguments of `holdfast gateway`.
+#[derive(clap::Args, Clone, Debug)]
+pub struct Args {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(clap::Subcommand, Clone, Debug)]
+enum Action {
+    /// Print the command with which a second machine at a site becomes its camera gateway
+    Add {
+        /// Site
+        site: String,
+        /// A name for the gateway, such as nas-1: lower-case letters, digits and hyphens
+        name: String,
+        #[command(flatten)]
+        invite: InviteArgs,
+    },
+    /// Revoke a gateway and cancel its unused token. What a standby records through it ends at once
+    Revoke {
+        /// Site
+        site: String,
+        /// The gateway's name
+        name: String,
+        #[command(flatten)]
+        common: Common,
+    },
+}
+
+/// `holdfast gateway`
+pub fn run(args: &Args) -> anyhow::Result<bool> {
+    match &args.action {
+        Action::Add { site, name, invite } => {
+            invite.run("/gateway-tokens", json!({ "site": site, "name": name }))
+        }
+        Action::Revoke { site, name, common } => common.run(|hub| {
+            let GatewayId { site, name } = GatewayId::new(SiteId::new(site)?, name)?;
+            let answer = hub.delete(&format!("/gateways/{site}/{name}"))?;
+            Ok((
+                answer,
+                format!(
+                    "Gateway {name} of {site} is revoked. If it was stolen, change the cameras' passwords.\n"
+                ),
+            ))
+        }),
+    }
+}
