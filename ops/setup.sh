@@ -27,7 +27,7 @@ tools=()
 # Tests and lints build what they need themselves, in the same profile.
 build=()
 # With --workspace, libraries get the same features whichever programs are built, so that the tests don't compile them again.
-programs=(--workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-demo)
+programs=(--workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway --bin holdfast-demo)
 case ${1:-} in
     --tests)
         tools+=(cargo-nextest@0.9.143)

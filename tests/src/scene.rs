@@ -23,6 +23,9 @@ pub const QUICK: Settings = Settings { segment_s: 2, fragment_ms: 500, failback_
 /// Like `QUICK`, with a standby that fails back quickly.
 pub const STANDBY: Settings = Settings { failback_s: 2, tier: "warm", ..QUICK };
 
+/// The daemons handle frames and bytes, not pixels: small pictures give them the same work and are cheaper to encode.
+pub const CAMERA_SPEC: &str = "codec=h264,size=128x72,kbit=300";
+
 /// Only one scene runs at a time, even if tests share a process.
 static ALONE: Mutex<()> = Mutex::new(());
 
@@ -53,11 +56,11 @@ pub struct EntryName {
 
 /// A camera that needs little CPU.
 pub fn camera(id: &str) -> CameraPlan {
-    CameraPlan::new(id, "codec=h264,size=320x180,kbit=300")
+    CameraPlan::new(id, CAMERA_SPEC)
 }
 
 pub fn site(id: &str, cameras: Vec<CameraPlan>) -> SiteSpec {
-    SiteSpec { id: SiteId::new(id).unwrap_or_else(|error| panic!("{error}")), cameras }
+    SiteSpec::new(SiteId::new(id).unwrap_or_else(|error| panic!("{error}")), cameras)
 }
 
 /// Creates an installation and runs `story` in it. On error, panics with the end of the daemons' logs and keeps all files.
@@ -96,7 +99,7 @@ impl Scene {
         let mut secrets = self.secrets.clone();
         let configs = self.rig.sites.iter().map(|site| site.config.as_path()).chain([self.rig.hub_config()]);
         for folder in configs.filter_map(Path::parent) {
-            for key in ["site-key.pem", "hub-key.pem", "https-key.pem"] {
+            for key in ["site-key.pem", "hub-key.pem", "https-key.pem", "gateway/gateway-key.pem"] {
                 let text = std::fs::read_to_string(folder.join(key)).unwrap_or_default();
                 secrets.extend(text.lines().nth(1).map(str::to_owned));
             }
@@ -166,7 +169,7 @@ impl Scene {
             Ok(coverage["recorded_s"].as_f64().unwrap_or(0.0) >= seconds)
         };
         let what = format!("{seconds} s of {camera} are recorded ({side:?})");
-        wait_until(&what, PATIENCE + Duration::from_secs_f64(seconds), enough).map(drop)
+        await_footage(&what, from, seconds, enough)
     }
 
     /// Waits until everything that a site recorded in a range is committed and acked. Footage from other recorders may
@@ -339,6 +342,18 @@ impl Drop for Scene {
             lines.iter().skip(lines.len().saturating_sub(25)).for_each(|line| eprintln!("{line}"));
         }
     }
+}
+
+/// Waits until `enough` finds `seconds` of footage since `from`. Polling begins when that much time has passed.
+pub(crate) fn await_footage(
+    what: &str,
+    from: UnixMicros,
+    seconds: f64,
+    enough: impl FnMut() -> anyhow::Result<bool>,
+) -> anyhow::Result<()> {
+    let length = Duration::from_secs_f64(seconds);
+    std::thread::sleep((from + length).since(wire::clock::wall()));
+    wait_until(what, PATIENCE + length, enough).map(drop)
 }
 
 pub fn spans(coverage: &Value) -> anyhow::Result<&Vec<Value>> {

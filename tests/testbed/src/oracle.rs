@@ -90,6 +90,18 @@ pub fn read_open_archive(archive: &Archive, site: &SiteId, stream: &StreamId) ->
     Ok(recorded)
 }
 
+/// The times of a standby's segments that a site knows of, but hasn't copied from the hub yet.
+pub fn restoring_spans(
+    archive: &Archive,
+    site: &SiteId,
+    stream: &StreamId,
+) -> anyhow::Result<Vec<(UnixMicros, UnixMicros)>> {
+    let stored = archive.query(site, stream, UnixMicros(0), UnixMicros::MAX)?;
+    let restoring =
+        stored.iter().filter(|stored| stored.missing && !stored.by_site && stored.entry.segment().is_some());
+    Ok(restoring.map(|stored| (stored.start, stored.end)).collect())
+}
+
 /// The times of all segments of a stream.
 fn recorded_spans(
     archive: &Archive,

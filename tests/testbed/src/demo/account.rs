@@ -2,6 +2,7 @@
 //! cameras' logs.
 
 use std::io::Read;
+use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use anyhow::{Context, ensure};
 use archive::Archive;
 use archive::verify::verify;
 use media::proof::verify_export;
-use testbed::oracle::{self, Comparison};
+use testbed::oracle::{self, Comparison, Recorded, Sent};
 use testbed::rig::Rig;
 use wire::{StreamId, UnixMicros};
 
@@ -28,8 +29,8 @@ pub(super) struct Account {
 }
 
 impl Account {
-    /// Checks the archives of the stopped rig. `killed` is when the recorder of one site was killed.
-    pub(super) fn take(rig: &Rig, show: &Show, killed: UnixMicros) -> anyhow::Result<Self> {
+    /// Checks the archives of the stopped rig. `outage` is when the recorder of one site was dead.
+    pub(super) fn take(rig: &Rig, show: &Show, outage: Range<UnixMicros>) -> anyhow::Result<Self> {
         let mut account = Self::default();
         account.verify(&rig.vault);
         for site in &rig.sites {
@@ -44,13 +45,16 @@ impl Account {
             for camera in &site.cameras {
                 let stream = StreamId::new(&camera.id, "main")?;
                 let log = oracle::read_log(&site.camera_logs.join(format!("{}.log", camera.id)))?;
-                let at_site = oracle::read_open_archive(&archive, &site.id, &stream)?;
+                let mut at_site = oracle::read_open_archive(&archive, &site.id, &stream)?;
                 let at_hub = match had_gap {
                     true => oracle::read_merged(&[&vault], &site.id, &stream)?,
                     false => oracle::read_open_archive(&vault, &site.id, &stream)?,
                 };
                 if had_gap {
-                    let gap = oracle::gap_around(&at_hub.gaps, killed);
+                    // A site fetches a standby's segments one by one, half a minute after each has ended.
+                    at_site.gaps.extend(oracle::restoring_spans(&archive, &site.id, &stream)?);
+                    account.compare_outage(&stream, &log, &outage, (&at_site, &at_hub))?;
+                    let gap = oracle::gap_around(&at_hub.gaps, outage.start);
                     account.failover_gaps.push(gap.map_or(Duration::ZERO, |(from, to)| to.since(from)));
                 }
                 account.compare(&stream, ("site", had_gap), &oracle::compare(&log, &at_site, &at_site)?);
@@ -97,6 +101,27 @@ impl Account {
         sum.explained += found.explained;
         sum.foreign += found.foreign;
         sum.audio_wrong += found.audio_wrong;
+    }
+
+    /// Checks the standby's frames. The totals may leave them out: they begin at the site's first frame of each run of a
+    /// camera, and a camera begins a new run for the standby.
+    fn compare_outage(
+        &mut self,
+        stream: &StreamId,
+        log: &[Sent],
+        outage: &Range<UnixMicros>,
+        (at_site, at_hub): (&Recorded, &Recorded),
+    ) -> anyhow::Result<()> {
+        let log: Vec<_> =
+            log.iter().filter(|sent| outage.contains(&UnixMicros(sent.wall_us))).cloned().collect();
+        for (side, recorded) in [("site", at_site), ("hub", at_hub)] {
+            let Comparison { sent, lost, .. } = oracle::compare(&log, at_hub, recorded)?;
+            if sent == 0 || lost > 0 {
+                self.problems
+                    .push(format!("{stream} at the {side}: {lost} of the standby's {sent} frames are lost"));
+            }
+        }
+        Ok(())
     }
 
     /// Exports the time of the WAN cut from the hub and verifies the file.

@@ -4,6 +4,7 @@
 mod account;
 mod show;
 
+use std::ops::Range;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -11,7 +12,7 @@ use anyhow::{Context, bail};
 use ops::length;
 use serde::Serialize;
 use serde_json::{Value, json};
-use testbed::rig::{CameraPlan, Rig, Settings, SiteSpec, wait_until};
+use testbed::rig::{CameraPlan, GatewayLine, Rig, Settings, SiteSpec, wait_until};
 use wire::{SiteId, UnixMicros};
 
 use account::Account;
@@ -108,7 +109,7 @@ pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
     Ok(outcome.verified)
 }
 
-/// Two sites, two cameras each: H.264 and H.265, sound at one.
+/// Two sites, two cameras each: H.264 and H.265, sound at one. The hub has no route to the cameras of the first.
 fn sites(show_scenes: bool) -> anyhow::Result<Vec<SiteSpec>> {
     let camera = |id: &str, spec: &str, scene: &str, audio| {
         let scene = if show_scenes { format!(",scene={scene},fps=12,gop=12") } else { String::new() };
@@ -117,6 +118,7 @@ fn sites(show_scenes: bool) -> anyhow::Result<Vec<SiteSpec>> {
     Ok(vec![
         SiteSpec {
             id: SiteId::new("shop-1")?,
+            gateway: Some(GatewayLine::Wan),
             cameras: vec![
                 camera("till-1", "codec=h264,audio=aac", "till", true),
                 camera("door-1", "codec=h265", "entrance", false),
@@ -124,6 +126,7 @@ fn sites(show_scenes: bool) -> anyhow::Result<Vec<SiteSpec>> {
         },
         SiteSpec {
             id: SiteId::new("shop-2")?,
+            gateway: None,
             cameras: vec![
                 camera("till-2", "codec=h264", "aisle", false),
                 camera("door-2", "codec=h265", "forecourt", false),
@@ -160,7 +163,7 @@ const FAILOVER_MAX: Duration = Duration::from_secs(60);
 impl Demo {
     fn run(&mut self, rig: &mut Rig, args: &Args) -> anyhow::Result<Outcome> {
         let length = args.length;
-        self.show.say("starting a hub, two sites and four cameras");
+        self.show.say("starting a hub, two sites, four cameras and a camera gateway");
         rig.start()?;
         let invitation = args.stay.then(|| invite(rig)).transpose()?;
         match &invitation {
@@ -174,7 +177,7 @@ impl Demo {
         let quarter = length.unwrap_or(if args.stay { LENGTH_MIN } else { 2 * LENGTH_MIN }) / 4;
         self.watch(rig, quarter, "")?;
         let cut = self.cut(rig, quarter)?;
-        let killed = self.fail_over(rig)?;
+        let outage = self.fail_over(rig)?;
         match length {
             Some(length) => {
                 let left = length.saturating_sub(self.began.elapsed());
@@ -193,7 +196,7 @@ impl Demo {
         let unexplained = Account::unexplained(rig)?;
         self.show.say("stopping, then counting every frame");
         rig.stop()?;
-        let mut account = Account::take(rig, &self.show, killed)?;
+        let mut account = Account::take(rig, &self.show, outage)?;
         account.add_export(export);
         account.add_unexplained(unexplained);
         let (lag, bytes_sent) = links?;
@@ -218,14 +221,16 @@ impl Demo {
         Ok(Cut { from, to, reconciled })
     }
 
-    /// Kills a site's recorder, waits for the standby, and restarts the recorder. Returns when it was killed.
-    fn fail_over(&self, rig: &mut Rig) -> anyhow::Result<UnixMicros> {
+    /// Kills a site's recorder, waits for the standby, and restarts the recorder. Returns when it was dead.
+    fn fail_over(&self, rig: &mut Rig) -> anyhow::Result<Range<UnixMicros>> {
         let id = rig.sites[KILLED_SITE].id.clone();
         let life = |rig: &Rig| -> anyhow::Result<Value> {
             Ok(rig.hub()?.get(&format!("/sites/{id}/why"))?["known"]["life"].take())
         };
         wait_until("the standby could take over", FAILOVER_MAX, || is_protected(rig, KILLED_SITE))?;
-        self.show.say(&format!("killing the recorder of {id}; its cameras keep working"));
+        self.show.say(&format!(
+            "killing the recorder of {id}; the hub reaches its cameras only through the gateway"
+        ));
         rig.kill_agent(KILLED_SITE)?;
         let killed = wire::clock::wall();
         let wait = |what: &str, rig: &Rig, right: &dyn Fn(&Value) -> bool| {
@@ -242,10 +247,11 @@ impl Demo {
             recorded_s(rig, KILLED_SITE, taken).map(|seconds| seconds >= STANDBY_S)
         })?;
         self.show.say(&format!("starting the recorder of {id} again"));
+        let restarted = wire::clock::wall();
         rig.start_agent(KILLED_SITE)?;
         let back = wait("authority is back home", rig, &|life| life == "Home")?;
         self.show.say(&format!("{id} records its own cameras again after {:.1} s", back.as_secs_f64()));
-        Ok(killed)
+        Ok(killed..restarted)
     }
 
     /// Shows progress for `length`, or until Ctrl-C.

@@ -1,24 +1,35 @@
 //! A complete installation on one machine, for the demo and the end-to-end tests: a hub in this network
-//! namespace, and each site with its RTSP cameras in its own namespace behind a virtual cable.
+//! namespace, and each site with its RTSP cameras in its own namespace behind a virtual cable. For a site
+//! with a gateway, that namespace is the router of a [`Lan`].
 //!
 //! Its processes end with it, also if it is killed. Namespaces left by a killed run are removed by the next.
 
+mod gateway;
+mod lan;
 mod net;
+mod plan;
 mod process;
+mod wait;
 
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use ops::client::Client;
 use ops::init::{self, HubPlan, InstallationPlan, SitePlan};
 use recorder::camera::AddressRange;
 use service::config::Secret;
+use wire::SiteId;
 use wire::discover::HubAddress;
-use wire::{ReplicationMode, SiteId};
 
-pub use net::Cable;
+pub use gateway::Gateway;
+pub use lan::{COMMON_SUBNET, Lan, LanHost};
+use net::SITE_HTTP_PORT;
+pub use net::{Cable, ip};
+pub use plan::{CameraPlan, GatewayLine, Settings, SiteSpec};
 pub use process::{Process, programs};
+pub use wait::wait_until;
 
 /// The timeout of HTTP requests.
 const SILENCE: Duration = Duration::from_secs(10);
@@ -32,34 +43,6 @@ const FREE_LOW_MB: u64 = 12;
 const CAMERA_PORT: u16 = 8554;
 /// The ONVIF port of cameras whose `spec` has `onvif`.
 const ONVIF_PORT: u16 = CAMERA_PORT + 1;
-const SITE_HTTP_PORT: u16 = 8081;
-
-#[derive(Clone, Debug)]
-pub struct CameraPlan {
-    pub id: String,
-    /// The camera server's settings; see `tests/testbed/camera/README.md`.
-    pub spec: String,
-    /// Whether its sound is recorded.
-    pub audio: bool,
-    /// User and password for the site.
-    pub credentials: Option<(String, String)>,
-    /// The replication policy.
-    pub replicate: ReplicationMode,
-}
-
-impl CameraPlan {
-    /// A camera without sound and password.
-    pub fn new(id: impl Into<String>, spec: impl Into<String>) -> Self {
-        let replicate = ReplicationMode::default();
-        Self { id: id.into(), spec: spec.into(), audio: false, credentials: None, replicate }
-    }
-}
-
-#[derive(Clone, Debug)]
-pub struct SiteSpec {
-    pub id: SiteId,
-    pub cameras: Vec<CameraPlan>,
-}
 
 /// One site, running or not.
 pub struct Site {
@@ -67,6 +50,10 @@ pub struct Site {
     pub cameras: Vec<CameraPlan>,
     /// Its WAN link and network namespace.
     pub cable: Cable,
+    /// Only a site with a gateway has one.
+    pub lan: Option<Lan>,
+    /// The gateway's own line.
+    pub lte: Option<Cable>,
     pub archive: PathBuf,
     /// Where its cameras log what they send.
     pub camera_logs: PathBuf,
@@ -75,6 +62,23 @@ pub struct Site {
     log: PathBuf,
     camera_server: Option<Process>,
     agent: Option<Process>,
+    gateway: Option<Gateway>,
+}
+
+impl Site {
+    fn add_gateway(&mut self, line: GatewayLine, block: &net::Block, index: usize) -> anyhow::Result<()> {
+        let lan = self.lan.as_ref().context("a site with a gateway has a LAN")?;
+        if line == GatewayLine::Lte {
+            self.lte = Some(Cable::lay_second(&lan.gateway.namespace, block, index)?);
+        }
+        let hub = format!("{}:{}", self.lte.as_ref().unwrap_or(&self.cable).hub_address, block.ports()[0]);
+        let log = self.log.with_file_name(format!("{}-gateway.log", self.id));
+        self.gateway = Some(Gateway::new(&self.config.with_file_name("gateway"), log, lan, &hub, line)?);
+        // The recorder's certificate names the router, which forwards the port.
+        let [outside, inside] =
+            [self.cable.site_address, lan.recorder.address].map(|ip| format!("{ip}:{SITE_HTTP_PORT}"));
+        Ok(std::fs::write(&self.config, std::fs::read_to_string(&self.config)?.replace(&outside, &inside))?)
+    }
 }
 
 pub struct Rig {
@@ -88,23 +92,6 @@ pub struct Rig {
     /// Environment variables of daemons started from now on, as `NAME=value`.
     pub environment: Vec<String>,
     _block: net::Block,
-}
-
-/// Settings that tests change.
-#[derive(Clone, Debug)]
-pub struct Settings {
-    pub segment_s: u64,
-    pub fragment_ms: u64,
-    /// `failback.stable_min_s`
-    pub failback_s: u64,
-    /// The kind of standby: `hot`, `warm`, `cold` or `none`.
-    pub tier: &'static str,
-}
-
-impl Default for Settings {
-    fn default() -> Self {
-        Self { segment_s: 10, fragment_ms: 1000, failback_s: 600, tier: "warm" }
-    }
 }
 
 impl Rig {
@@ -125,7 +112,11 @@ impl Rig {
         let mut made = Vec::new();
         for (index, spec) in sites.iter().enumerate() {
             let cable = Cable::lay(&block, index)?;
-            hub.cameras.push((spec.id.clone(), AddressRange::single(cable.site_address.into())));
+            let lan = spec.gateway.map(|_| Lan::behind(&cable.namespace, COMMON_SUBNET)).transpose()?;
+            let cameras_at = lan.as_ref().map_or(cable.site_address, |lan| lan.cameras.address);
+            if lan.is_none() {
+                hub.cameras.push((spec.id.clone(), AddressRange::single(cameras_at.into())));
+            }
             let archive = dir.join("sites").join(spec.id.as_str());
             let mut site = SitePlan::new(spec.id.clone());
             site.hub_address = Some(
@@ -137,28 +128,37 @@ impl Rig {
             site.free_low_mb = Some(FREE_LOW_MB);
             site.tier = Some(settings.tier.to_owned());
             site.http_listen = Some(format!("{}:{SITE_HTTP_PORT}", cable.site_address));
-            site.cameras = spec.cameras.iter().map(|camera| camera_plan(camera, &cable)).collect();
+            site.cameras = spec.cameras.iter().map(|camera| camera_plan(camera, cameras_at)).collect();
             plan.sites.push(site);
-            made.push((spec.clone(), cable, archive));
+            made.push((spec.clone(), cable, lan, archive));
         }
         plan.hub = Some(hub);
         let installed = init::init(&plan)?;
         let logs = dir.join("logs");
         std::fs::create_dir_all(&logs).context("make log folder")?;
-        let site =
-            |((spec, cable, archive), (_, config)): ((SiteSpec, Cable, PathBuf), (SiteId, PathBuf))| Site {
+        let mut sites = Vec::new();
+        for ((spec, cable, lan, archive), (_, config)) in made.into_iter().zip(installed.sites) {
+            let mut site = Site {
                 log: logs.join(format!("{}.log", spec.id)),
                 camera_logs: dir.join("cameras").join(spec.id.as_str()),
                 id: spec.id,
                 cameras: spec.cameras,
                 cable,
+                lan,
+                lte: None,
                 archive,
                 config,
                 camera_server: None,
                 agent: None,
+                gateway: None,
             };
+            if let Some(line) = spec.gateway {
+                site.add_gateway(line, &block, sites.len())?;
+            }
+            sites.push(site);
+        }
         Ok(Self {
-            sites: made.into_iter().zip(installed.sites).map(site).collect(),
+            sites,
             vault,
             hub_http,
             hub_config: installed.hub.context("the plan has a hub")?,
@@ -185,10 +185,13 @@ impl Rig {
         let site = &mut self.sites[site];
         ensure!(site.camera_server.is_none(), "the cameras of {} are running", site.id);
         std::fs::create_dir_all(&site.camera_logs).context("make camera log folder")?;
-        let address = site.cable.site_address.to_string();
+        let (namespace, address) = match &site.lan {
+            Some(lan) => (&lan.cameras.namespace, lan.cameras.address.to_string()),
+            None => (&site.cable.namespace, site.cable.site_address.to_string()),
+        };
         let command = programs::cameras(&address, CAMERA_PORT, &site.camera_logs, &site.cameras)?;
         let log = self.dir.join("logs").join(format!("{}-cameras.log", site.id));
-        let mut server = Process::start("camera server", &command, Some(&site.cable.namespace), &log)?;
+        let mut server = Process::start("camera server", &command, Some(namespace), &log)?;
         server.await_line("ready", START)?;
         site.camera_server = Some(server);
         Ok(())
@@ -199,7 +202,8 @@ impl Rig {
         let command = self.with_environment(programs::daemon("site-agent", &self.sites[site].config)?);
         let site = &mut self.sites[site];
         ensure!(site.agent.is_none(), "the agent of {} is running", site.id);
-        let mut agent = Process::start("site-agent", &command, Some(&site.cable.namespace), &site.log)?;
+        let namespace = site.lan.as_ref().map_or(&site.cable.namespace, |lan| &lan.recorder.namespace);
+        let mut agent = Process::start("site-agent", &command, Some(namespace), &site.log)?;
         agent.await_line(AGENT_IS_THERE, START)?;
         site.agent = Some(agent);
         Ok(())
@@ -211,7 +215,17 @@ impl Rig {
             self.start_cameras(site)?;
             self.start_agent(site)?;
         }
+        for site in 0..self.sites.len() {
+            if let Some(gateway) = &self.sites[site].gateway {
+                gateway.join(&self.hub()?, &self.sites[site].id)?;
+                self.gateway(site)?.start()?;
+            }
+        }
         Ok(())
+    }
+
+    pub fn gateway(&mut self, site: usize) -> anyhow::Result<&mut Gateway> {
+        self.sites[site].gateway.as_mut().context("the site has no gateway")
     }
 
     /// Waits until the hub ends by itself; false if it doesn't in time.
@@ -286,6 +300,7 @@ impl Rig {
             hub.stop()?;
         }
         for site in &mut self.sites {
+            site.gateway.iter_mut().try_for_each(Gateway::stop)?;
             if let Some(cameras) = site.camera_server.take() {
                 cameras.stop()?;
             }
@@ -342,32 +357,12 @@ impl Rig {
     }
 }
 
-/// Calls `holds` until it returns true, or fails with `what` after `limit`.
-pub fn wait_until(
-    what: &str,
-    limit: Duration,
-    mut holds: impl FnMut() -> anyhow::Result<bool>,
-) -> anyhow::Result<Duration> {
-    let began = wire::clock::now();
-    loop {
-        if holds()? {
-            return Ok(began.elapsed());
-        }
-        if began.elapsed() > limit {
-            bail!("waited {} s until {what}, in vain", limit.as_secs());
-        }
-        std::thread::sleep(Duration::from_millis(100));
-    }
-}
-
-/// An address that the hub also reaches while the WAN works.
-fn camera_plan(camera: &CameraPlan, cable: &Cable) -> init::PlannedCamera {
-    let url = format!("rtsp://{}:{CAMERA_PORT}/{}", cable.site_address, camera.id);
+fn camera_plan(camera: &CameraPlan, address: Ipv4Addr) -> init::PlannedCamera {
+    let url = format!("rtsp://{address}:{CAMERA_PORT}/{}", camera.id);
     let mut planned = init::PlannedCamera::new(&camera.id, url);
     planned.audio = camera.audio;
     if camera.spec.split(',').any(|setting| setting.starts_with("onvif=")) {
-        let service =
-            format!("http://{}:{ONVIF_PORT}/{}/onvif/device_service", cable.site_address, camera.id);
+        let service = format!("http://{address}:{ONVIF_PORT}/{}/onvif/device_service", camera.id);
         planned.onvif = Some(service);
     }
     let credentials = camera.credentials.clone().map(|(user, password)| (user, Secret::new(password)));

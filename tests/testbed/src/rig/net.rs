@@ -3,6 +3,7 @@
 //! Addresses are from 198.18.0.0/15, which is reserved for network tests (RFC 2544). Names start with `hf-`
 //! and the process id, so that leftovers can be found and removed.
 
+use std::io::Write;
 use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
@@ -11,8 +12,9 @@ use std::process::Command;
 
 use anyhow::{Context, bail, ensure};
 
-use super::SITE_HTTP_PORT;
-
+pub(super) const SITE_HTTP_PORT: u16 = 8081;
+/// Each cable takes a /30 of the block.
+const CABLES_MAX: usize = 64;
 /// Below the ephemeral ports, one of which any connection could take before a hub starts or while it restarts.
 const FIRST_PORT: u16 = 21_000;
 
@@ -61,18 +63,27 @@ pub struct Cable {
 
 impl Cable {
     pub(super) fn lay(block: &Block, index: usize) -> anyhow::Result<Self> {
+        let namespace = format!("hf-{}-{index}", std::process::id());
+        run("ip", &["netns", "add", &namespace]).context(
+            "make a network namespace: the demo and the end-to-end tests need root for their own networks",
+        )?;
+        Self::lay_into(namespace, block, index)
+    }
+
+    /// A second line of the site with this index, into one of its namespaces.
+    pub(super) fn lay_second(namespace: &str, block: &Block, index: usize) -> anyhow::Result<Self> {
+        Self::lay_into(namespace.to_owned(), block, CABLES_MAX / 2 + index)
+    }
+
+    fn lay_into(namespace: String, block: &Block, index: usize) -> anyhow::Result<Self> {
         let base = u8::try_from(index * 4).context("too many sites for one rig")?;
         let cable = Self {
-            namespace: format!("hf-{}-{index}", std::process::id()),
+            namespace,
             hub_address: Ipv4Addr::new(198, 18, block.third, base + 1),
             site_address: Ipv4Addr::new(198, 18, block.third, base + 2),
             near: format!("hf{}n{index}", std::process::id() % 1_000_000),
         };
         let (namespace, near) = (cable.namespace.as_str(), cable.near.as_str());
-        let made = run("ip", &["netns", "add", namespace]);
-        made.context(
-            "make a network namespace: the demo and the end-to-end tests need root for their own networks",
-        )?;
         run("ip", &["link", "add", near, "type", "veth", "peer", "name", "wan", "netns", namespace])?;
         run("ip", &["address", "add", &format!("{}/30", cable.hub_address), "dev", near])?;
         run("ip", &["link", "set", near, "up"])?;
@@ -104,7 +115,9 @@ impl Cable {
              chain out {{ type filter hook output priority 0; oifname wan meta l4proto udp drop; \
              oifname wan tcp sport != {SITE_HTTP_PORT} drop; }}\n\
              chain in {{ type filter hook input priority 0; iifname wan meta l4proto udp drop; \
-             iifname wan tcp dport != {SITE_HTTP_PORT} drop; }}\n}}\n"
+             iifname wan tcp dport != {SITE_HTTP_PORT} drop; }}\n\
+             chain through {{ type filter hook forward priority 0; tcp sport {SITE_HTTP_PORT} accept; \
+             tcp dport {SITE_HTTP_PORT} accept; iifname wan drop; oifname wan drop; }}\n}}\n"
         );
         self.nft(&rules)
     }
@@ -112,6 +125,8 @@ impl Cable {
     /// Blocks UDP but not TCP, like a firewall.
     pub fn block_udp(&self) -> anyhow::Result<()> {
         let rules = "table inet wan {\n\
+            chain through { type filter hook forward priority 0; oifname wan meta l4proto udp drop; \
+            iifname wan meta l4proto udp drop; }\n\
             chain out { type filter hook output priority 0; oifname wan meta l4proto udp drop; }\n\
             chain in { type filter hook input priority 0; iifname wan meta l4proto udp drop; }\n}\n";
         self.nft(rules)
@@ -123,15 +138,7 @@ impl Cable {
     }
 
     fn nft(&self, rules: &str) -> anyhow::Result<()> {
-        use std::io::Write;
-        let mut nft = Command::new("ip")
-            .args(["netns", "exec", &self.namespace, "nft", "-f", "-"])
-            .stdin(std::process::Stdio::piped())
-            .spawn()
-            .context("start nft: run ops/setup.sh")?;
-        nft.stdin.take().context("nft's input")?.write_all(rules.as_bytes()).context("tell nft")?;
-        ensure!(nft.wait()?.success(), "nft refused the rules for {}", self.namespace);
-        Ok(())
+        nft(&self.namespace, rules)
     }
 }
 
@@ -156,7 +163,23 @@ pub(super) fn sweep() {
     }
 }
 
-fn run(program: &str, arguments: &[&str]) -> anyhow::Result<String> {
+pub(super) fn nft(namespace: &str, rules: &str) -> anyhow::Result<()> {
+    let mut nft = Command::new("ip")
+        .args(["netns", "exec", namespace, "nft", "-f", "-"])
+        .stdin(std::process::Stdio::piped())
+        .spawn()
+        .context("start nft: run ops/setup.sh")?;
+    nft.stdin.take().context("nft's input")?.write_all(rules.as_bytes()).context("tell nft")?;
+    ensure!(nft.wait()?.success(), "nft refused the rules for {namespace}");
+    Ok(())
+}
+
+/// Runs `ip` in a namespace. `arguments` are separated by spaces.
+pub fn ip(namespace: &str, arguments: &str) -> anyhow::Result<()> {
+    run("ip", &["-n", namespace].into_iter().chain(arguments.split(' ')).collect::<Vec<_>>()).map(drop)
+}
+
+pub(super) fn run(program: &str, arguments: &[&str]) -> anyhow::Result<String> {
     let output = Command::new(program)
         .args(arguments)
         .output()

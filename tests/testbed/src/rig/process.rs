@@ -69,7 +69,7 @@ impl Process {
                     };
                     let last: Vec<_> = seen.iter().rev().take(10).rev().cloned().collect();
                     bail!(
-                        "{} did not say `{text}` {how}; the last it said, from {}:\n{}",
+                        "{} did not log `{text}` {how}; its last lines, from {}:\n{}",
                         self.name,
                         self.log.display(),
                         last.join("\n")
@@ -158,9 +158,9 @@ pub mod programs {
 
     use anyhow::{Context, ensure};
 
-    use super::super::CameraPlan;
+    use super::super::plan::CameraPlan;
 
-    /// `site-agent` or `dc-hub` with a configuration.
+    /// A daemon with a configuration.
     pub fn daemon(name: &str, config: &Path) -> anyhow::Result<Vec<String>> {
         let program = beside_this(name)?;
         Ok([&program, Path::new("run"), Path::new("--config"), config].map(text).into())

@@ -1,5 +1,6 @@
 //! Machines join with one-time tokens, renew their certificates, and are replaced.
 
+mod gateways;
 mod nodes;
 mod renewal;
 mod replacement;
