@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the Debian packages of the hub and of the site agent: target/holdfast-hub_*.deb and target/holdfast-site_*.deb
+# Builds the Debian packages of the hub, the site agent and the camera gateway: target/holdfast-{hub,site,gateway}_*.deb
 #
 #   ops/package.sh [--for-tests]    with --for-tests, from the unoptimised programs, into target/debug
 set -euo pipefail
@@ -14,10 +14,10 @@ case ${1:-} in
 esac
 ops/setup.sh --packages
 . ops/env.sh
-cargo build --locked --profile $profile --workspace --bin site-agent --bin dc-hub --bin holdfast
+cargo build --locked --profile $profile --workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway
 
 made=target/package
-rm -rf "$made" $output/holdfast-hub_*.deb $output/holdfast-site_*.deb
+rm -rf "$made" $output/holdfast-{hub,site,gateway}_*.deb
 mkdir -p "$made"
 $programs/holdfast manual-pages "$made/man"
 $programs/holdfast completion bash > "$made/holdfast.bash"
@@ -32,3 +32,4 @@ package() { # CRATE PACKAGE CONFIGURATION SIGNAL
 }
 package dc-hub holdfast-hub hub.toml TERM
 package site-agent holdfast-site site.toml USR2
+package holdfast-gateway holdfast-gateway gateway.toml TERM

@@ -217,7 +217,7 @@ fn help(words: &[String], page: &mut String) {
 #[test]
 fn the_reference_has_every_command() {
     let mut page = "# Commands\n\nWhat each program prints for `--help`.\n".to_owned();
-    for program in ["holdfast", "site-agent", "dc-hub"] {
+    for program in ["holdfast", "site-agent", "dc-hub", "holdfast-gateway"] {
         help(&[program.to_owned()], &mut page);
     }
     check_reference("commands.md", &page);

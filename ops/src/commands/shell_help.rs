@@ -33,6 +33,7 @@ impl ManualPagesArgs {
     pub fn run(&self, holdfast: clap::Command) -> anyhow::Result<()> {
         write_pages(&self.dir.join("holdfast"), holdfast)?;
         write_pages(&self.dir.join("dc-hub"), dc_hub::arguments::Arguments::command())?;
+        write_pages(&self.dir.join("holdfast-gateway"), gateway::arguments::Arguments::command())?;
         write_pages(&self.dir.join("site-agent"), site_agent::arguments::Arguments::command())
     }
 }

@@ -12,6 +12,7 @@ use super::join::{age, await_renewal};
 use super::packages::package;
 
 const PAGE: &str = include_str!("../../../docs/guide/install.md");
+const GATEWAY_PAGE: &str = include_str!("../../../docs/guide/gateway.md");
 const CAMERAS: [&str; 3] = ["till", "door", "yard"];
 
 #[test]
@@ -22,8 +23,7 @@ fn the_first_page_is_short() {
 
 #[test]
 fn the_first_page_leads_from_packages_to_replicated_footage() -> anyhow::Result<()> {
-    let blocks: Vec<_> = PAGE.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
-    let [start_hub, add_site, join, add_found, add_by_url, check] = blocks[..] else {
+    let [start_hub, add_site, join, add_found, add_by_url, check] = shell_blocks(PAGE)[..] else {
         anyhow::bail!("the page has other steps than this test");
     };
     let dir = tempfile::tempdir()?;
@@ -73,7 +73,33 @@ fn the_first_page_leads_from_packages_to_replicated_footage() -> anyhow::Result<
         eventually(machine, "holdfast status --json", |status| status["ok"] == true)?;
         done("a daemon has renewed its certificates");
     }
+    replace_route_with_gateway(&hub, &shops[0].machine)?;
+    done("a gateway protects the cameras");
     Ok(())
+}
+
+/// Follows the gateway's page. The recorder's machine stands in for the second one, which saves booting another.
+fn replace_route_with_gateway(hub: &Machine, shop: &Machine) -> anyhow::Result<()> {
+    let [add, join] = shell_blocks(GATEWAY_PAGE)[..] else {
+        anyhow::bail!("the gateway's page has other steps than this test");
+    };
+    hub.run("ip route delete 10.7.1.0/24")?;
+    shop.copy(&package("holdfast-gateway")?, "holdfast-gateway_test.deb")?;
+    let (printed, key) = (hub.run(add)?, shop.run("site-agent gateway-key")?);
+    let join =
+        join.replace("KEY", key.trim()).replace("TOKEN", printed.split(' ').nth(3).context("a token")?);
+    ensure!(join.ends_with(&printed), "the hub printed another line than the page has: {printed}");
+    shop.run(&join)?;
+    let why = || hub.run("holdfast why shop-1 || true");
+    let is_used = || Ok(why()?.matches("protected through the gateway nas-1").count() >= CAMERAS.len());
+    let log = || shop.run("journalctl --lines 40 --unit holdfast-gateway").unwrap_or_default();
+    wait_until("the gateway is used", PATIENCE, is_used)
+        .map(drop)
+        .with_context(|| why().unwrap_or_default() + &log())
+}
+
+fn shell_blocks(page: &str) -> Vec<&str> {
+    page.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next()).collect()
 }
 
 /// A machine with a package file in its working folder, on which apt asks no questions.

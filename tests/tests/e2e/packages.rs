@@ -79,7 +79,7 @@ fn packages_install_upgrade_and_leave_everything_that_was_recorded() -> anyhow::
     running(&machine, "site-agent", &first)?;
     let log = machine.run("journalctl --unit site-agent")?;
     ensure!(log.contains("restart=true"), "the hub isn't told of the restart, and takes over:\n{log}");
-    for unit in ["dc-hub", "site-agent"] {
+    for unit in ["dc-hub", "site-agent", "holdfast-gateway"] {
         let file = format!("{}/../ops/systemd/{unit}.service", env!("CARGO_MANIFEST_DIR"));
         let rated = std::process::Command::new("systemd-analyze")
             .args(["security", "--offline=true", "--threshold=30", &file])
