@@ -9,6 +9,8 @@ mod coverage;
 mod cpu;
 mod failover;
 mod fleet;
+mod gateway;
+mod lab;
 mod latency;
 mod reconcile;
 mod report;
@@ -35,8 +37,10 @@ enum Command {
     Wan(wan_bench::Args),
     /// An hour of a bad line: one connection that survives it, nothing durable sent twice; needs root
     Soak(soak::Args),
-    /// A recorder killed over and over, three voters, a WAN: how long the gap is; needs root
+    /// Recorders killed over and over, three voters, a WAN: how long the gap is; needs root
     Failover(failover::Args),
+    /// CPU and memory of a camera gateway while a standby records through it, beside `ssh -L`; needs root
+    Gateway(gateway::Args),
     /// Beats of many sites at one hub node: what that costs it
     Fleet(fleet::Args),
     /// Two archives, nearly equal: what it costs to find out what is wanted
@@ -62,6 +66,7 @@ fn main() -> ExitCode {
         Command::Wan(args) => wan_bench::run(&args),
         Command::Soak(args) => soak::run(&args),
         Command::Failover(args) => failover::run(&args),
+        Command::Gateway(args) => gateway::run(&args),
         Command::Fleet(args) => fleet::run(&args),
         Command::Reconcile(args) => reconcile::run(&args),
         Command::Archive(args) => archive::run(&args),

@@ -1,19 +1,24 @@
 //! `holdfast-bench failover`: the length of a failover's recording gap, and its breakdown.
 //!
-//! A site's recorder is repeatedly killed, stopped or put into maintenance while its cameras stay up. Several hub nodes
+//! Recorders are repeatedly killed, stopped or put into maintenance while their cameras stay up. Several hub nodes
 //! decide, across an emulated WAN.
 
-mod lab;
 mod listeners;
 mod sample;
 mod summary;
+mod trials;
 
-use anyhow::{Context, ensure};
-use testbed::oracle::Comparison;
-use testbed::rig::wait_until;
+use std::time::Duration;
 
-use lab::Lab;
+use anyhow::ensure;
+use testbed::rig::CameraPlan;
+
+use crate::lab::{Lab, LabOptions, SiteOptions, Through};
 use sample::Sample;
+
+const CAMERAS: [&str; 2] = ["till-1", "door-1"];
+/// One keyframe a second, the camera server's default.
+const CAMERA: &str = "codec=h264,size=320x180,kbit=300";
 
 /// Arguments of `holdfast-bench failover`.
 #[derive(clap::Args, Clone, Debug)]
@@ -24,7 +29,13 @@ pub(crate) struct Args {
     /// What happens to the site
     #[arg(long, value_enum, default_value_t = By::Kill)]
     by: By,
-    /// How often
+    /// How the hub reaches the cameras; `route,gateway` measures both and compares them
+    #[arg(long, value_enum, value_delimiter = ',', default_value = "route")]
+    through: Vec<Through>,
+    /// Sites that fail independently of each other; `--by leader` uses one
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=16))]
+    sites: u8,
+    /// How often, at all sites together
     #[arg(long, default_value_t = 10)]
     times: u32,
     /// Hub nodes that vote: 1, 3 or 5
@@ -39,6 +50,12 @@ pub(crate) struct Args {
     /// The last line of the output is one JSON object
     #[arg(long)]
     json: bool,
+}
+
+impl Args {
+    fn sites(&self) -> u8 {
+        if self.by == By::Leader { 1 } else { self.sites }
+    }
 }
 
 #[derive(clap::ValueEnum, Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,27 +114,28 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
         args.by != By::Leader || args.voters > 1,
         "with one voter nobody is left when the leader is killed"
     );
-    let mut lab = Lab::make(args)?;
-    let held = measure(&mut lab, args).map(|(samples, frames)| summary::conclude(args, &samples, &frames));
-    if !matches!(held, Ok(true)) {
-        eprintln!("logs and archives are kept in {}", lab.keep().display());
+    let (mut all_met, mut with_route) = (true, None);
+    for through in [Through::Route, Through::Gateway].into_iter().filter(|way| args.through.contains(way)) {
+        let (met, samples) = run_through(args, through, with_route.as_deref())?;
+        all_met &= met;
+        with_route = Some(samples);
     }
-    held
+    Ok(all_met)
 }
 
-fn measure(lab: &mut Lab, args: &Args) -> anyhow::Result<(Vec<Sample>, Comparison)> {
-    lab.start()?;
-    let streams = usize::from(args.event_streams.unwrap_or(0));
-    let listeners = (streams > 0).then(|| lab.listen(streams)).transpose()?;
-    let mut samples = Vec::new();
-    for number in 1..=args.times {
-        let are_connected =
-            || Ok(listeners.as_ref().is_none_or(|all| all.are_connected(streams * args.voters)));
-        wait_until("all clients of the API are connected", lab::PATIENCE, are_connected)?;
-        let sample = Sample::take(lab, args.by, number).with_context(|| format!("time {number}"))?;
-        eprintln!("{number:>3}: {sample}");
-        samples.push(sample);
+fn run_through(
+    args: &Args,
+    through: Through,
+    with_route: Option<&[Sample]>,
+) -> anyhow::Result<(bool, Vec<Sample>)> {
+    let cameras = CAMERAS.map(|id| CameraPlan::new(id, CAMERA)).into();
+    let site = SiteOptions { tier: args.tier.name(), cameras, copies: 0 };
+    let rtt = Duration::from_millis(args.rtt_ms.into());
+    let mut lab = Lab::new(&LabOptions { voters: args.voters, sites: args.sites(), rtt, through, site })?;
+    let result = trials::measure(&mut lab, args)
+        .map(|(samples, frames)| (summary::conclude(args, through, &samples, &frames, with_route), samples));
+    if !matches!(result, Ok((true, _))) {
+        eprintln!("logs and archives are kept in {}", lab.keep().display());
     }
-    let frames = lab.account(&mut samples)?;
-    Ok((samples, frames))
+    result
 }

@@ -10,7 +10,7 @@ use testbed::rig::wait_until;
 use wire::UnixMicros;
 
 use super::By;
-use super::lab::Lab;
+use crate::lab::{LabHub, LabSite};
 
 /// The benchmark aborts if a takeover takes longer.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -38,62 +38,70 @@ pub(super) struct Sample {
 
 impl Sample {
     /// Takes the recorder away, waits for the standby, and lets the recorder come back.
-    pub(super) fn take(lab: &mut Lab, by: By, number: u32) -> anyhow::Result<Self> {
+    pub(super) fn take(hub: &LabHub, site: &mut LabSite, by: By, number: u32) -> anyhow::Result<Self> {
+        // A failback ends at a keyframe. This spreads the failures evenly over the second until the next one.
+        std::thread::sleep(Duration::from_millis(u64::from(number) * 618 % 1000));
         match by {
-            By::Kill => Self::without(lab, Lab::kill_agent),
-            By::Shutdown => Self::without(lab, Lab::stop_agent),
+            By::Kill => Self::without(hub, site, LabSite::kill_agent),
+            By::Shutdown => Self::without(hub, site, LabSite::stop_agent),
             By::Maintenance => {
                 let maintenance =
                     |for_s: Option<u64>| json!({ "action": "maintenance", "for_s": for_s, "by": "bench" });
-                Self::planned(lab, &maintenance(Some(600)), &maintenance(None))
+                Self::planned(hub, site, &maintenance(Some(600)), &maintenance(None))
             }
             By::Person => Self::planned(
-                lab,
+                hub,
+                site,
                 &json!({ "action": "failover", "reason": "a measurement", "by": "bench" }),
                 &json!({ "action": "failback", "by": "bench" }),
             ),
-            By::Leader => Self::without_leader(lab, number),
+            By::Leader => Self::without_leader(hub, site, number),
         }
     }
 
-    fn without(lab: &mut Lab, take: fn(&mut Lab) -> anyhow::Result<UnixMicros>) -> anyhow::Result<Self> {
-        let gone = take(lab)?;
-        let (suspected, decided) = await_authority(lab, gone)?;
-        await_recorded(lab, decided)?;
-        lab.start_agent()?;
-        lab.await_home()?;
+    fn without(
+        hub: &LabHub,
+        site: &mut LabSite,
+        take: fn(&mut LabSite) -> anyhow::Result<UnixMicros>,
+    ) -> anyhow::Result<Self> {
+        let gone = take(site)?;
+        let (suspected, decided) = await_authority(hub, site, gone)?;
+        site.await_standby(hub, decided, RECORDED_S)?;
+        site.start_agent()?;
+        site.await_home(hub)?;
         Ok(Self { began: gone, gone, leader_gone: None, suspected, decided, gaps: Vec::new() })
     }
 
-    fn planned(lab: &mut Lab, on: &Value, off: &Value) -> anyhow::Result<Self> {
+    fn planned(hub: &LabHub, site: &mut LabSite, on: &Value, off: &Value) -> anyhow::Result<Self> {
         let began = wire::clock::wall();
-        lab.request(on)?;
-        let (suspected, decided) = await_authority(lab, began)?;
-        await_recorded(lab, decided)?;
-        let gone = lab.kill_agent()?;
-        await_recorded(lab, gone)?;
-        lab.start_agent()?;
-        lab.await_recording()?;
-        lab.request(off)?;
-        lab.await_home()?;
+        request(hub, site, on)?;
+        let (suspected, decided) = await_authority(hub, site, began)?;
+        site.await_standby(hub, decided, RECORDED_S)?;
+        let gone = site.kill_agent()?;
+        site.await_standby(hub, gone, RECORDED_S)?;
+        site.start_agent()?;
+        site.await_recording()?;
+        request(hub, site, off)?;
+        site.await_home(hub)?;
         Ok(Self { began, gone, leader_gone: None, suspected, decided, gaps: Vec::new() })
     }
 
-    fn without_leader(lab: &mut Lab, number: u32) -> anyhow::Result<Self> {
-        let gone = lab.kill_agent()?;
+    fn without_leader(hub: &LabHub, site: &mut LabSite, number: u32) -> anyhow::Result<Self> {
+        let gone = site.kill_agent()?;
         std::thread::sleep(LEADER_FROM + LEADER_STEP * (number % LEADER_STEPS));
-        let (leader, leader_gone) = lab.kill_leader()?;
-        let (suspected, decided) = await_authority(lab, gone)?;
-        let witness = lab.alive()?;
-        lab.start_hub(leader)?;
-        await_recorded(lab, decided)?;
-        lab.start_agent()?;
-        lab.await_home()?;
+        let (leader, leader_gone) = hub.kill_leader()?;
+        let (suspected, decided) = await_authority(hub, site, gone)?;
+        let witness = hub.alive()?;
+        hub.start(leader)?;
+        site.await_standby(hub, decided, RECORDED_S)?;
+        site.start_agent()?;
+        site.await_home(hub)?;
         // Ask a node that stayed up: a restarted one replays its log.
-        let why = lab.why_of(witness)?;
+        let why = hub.why(witness, &site.id)?;
         let moves = times_of(&why, "Authority", gone).count();
         ensure!(moves == 2, "authority moved {moves} times, and not there and back: {why:#}");
-        let epochs = lab.epochs()?;
+        let epochs = hub.nodes().map(|node| Ok(hub.why(node, &site.id)?["known"]["epoch"].take()));
+        let epochs = epochs.collect::<anyhow::Result<Vec<_>>>()?;
         ensure!(epochs.iter().all(|epoch| *epoch == epochs[0]), "nodes know different epochs: {epochs:?}");
         Ok(Self { began: gone, gone, leader_gone: Some(leader_gone), suspected, decided, gaps: Vec::new() })
     }
@@ -143,20 +151,23 @@ impl fmt::Display for Sample {
 }
 
 /// When the round was opened, and when authority moved to the standby.
-fn await_authority(lab: &Lab, after: UnixMicros) -> anyhow::Result<(UnixMicros, UnixMicros)> {
+fn await_authority(
+    hub: &LabHub,
+    site: &LabSite,
+    after: UnixMicros,
+) -> anyhow::Result<(UnixMicros, UnixMicros)> {
     let mut times = None;
     wait_until("a standby has authority", PATIENCE, || {
-        times = lab.why().ok().and_then(|why| decided_after(&why, after));
+        times = hub.why(hub.alive()?, &site.id).ok().and_then(|why| decided_after(&why, after));
         Ok(times.is_some())
     })?;
     times.context("a standby has authority")
 }
 
-fn await_recorded(lab: &Lab, from: UnixMicros) -> anyhow::Result<()> {
-    wait_until("the standby records", PATIENCE, || {
-        Ok(lab.recorded_s(from).is_ok_and(|seconds| seconds >= RECORDED_S))
-    })
-    .map(drop)
+/// Sends an operator's request.
+fn request(hub: &LabHub, site: &LabSite, body: &Value) -> anyhow::Result<()> {
+    let path = format!("/sites/{}/actions", site.id);
+    hub.with_client(hub.alive()?, |client| client.post(&path, body))?.map(drop)
 }
 
 fn decided_after(why: &Value, after: UnixMicros) -> Option<(UnixMicros, UnixMicros)> {

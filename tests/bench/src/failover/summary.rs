@@ -7,25 +7,32 @@ use testbed::oracle::Comparison;
 
 use super::sample::Sample;
 use super::{Args, By, Tier};
+use crate::lab::Through;
 
 const P50_MAX: Duration = Duration::from_secs(4);
 const WARM_P50_MAX: Duration = Duration::from_millis(3_500);
 const LONG: Duration = Duration::from_secs(6);
 /// From the death of the leader to authority.
 const LEADERLESS_MAX: Duration = Duration::from_secs(10);
+/// How much longer gaps may be through a gateway than with a route, by percentile.
+const GATEWAY_EXTRA_MAX: [(usize, Duration); 2] =
+    [(50, Duration::from_millis(300)), (99, Duration::from_secs(1))];
 
 /// Prints the summary. Returns whether the targets were met.
-pub(super) fn conclude(args: &Args, samples: &[Sample], frames: &Comparison) -> bool {
-    let of = |what: fn(&Sample) -> Duration| {
-        let mut times: Vec<Duration> = samples.iter().map(what).collect();
-        times.sort_unstable();
-        times
-    };
+pub(super) fn conclude(
+    args: &Args,
+    through: Through,
+    samples: &[Sample],
+    frames: &Comparison,
+    with_route: Option<&[Sample]>,
+) -> bool {
+    let of = |what: fn(&Sample) -> Duration| sorted(samples, what);
+    let route_gaps = with_route.map(|samples| sorted(samples, Sample::gap));
     let gaps = of(Sample::gap);
     let over = gaps.iter().filter(|gap| **gap > LONG).count();
     let p50 = permille(&gaps, 500);
     let p50_max = if args.tier == Tier::Warm { WARM_P50_MAX } else { P50_MAX };
-    let mut problems = Vec::new();
+    let mut problems = route_gaps.as_ref().map_or_else(Vec::new, |route| compare_with_route(&gaps, route));
     if p50 > p50_max {
         problems.push(format!("half of the gaps are longer than {:.1} s", p50_max.as_secs_f64()));
     }
@@ -57,6 +64,7 @@ pub(super) fn conclude(args: &Args, samples: &[Sample], frames: &Comparison) -> 
     if args.json {
         let line = json!({
             "tier": args.tier.name(), "by": args.by.name(), "times": samples.len(), "voters": args.voters, "rtt_ms": args.rtt_ms,
+            "through": through, "sites": args.sites(), "route_gap_ms": route_gaps.as_deref().map(percentiles),
             "gap_ms": percentiles(&gaps), "over_6s": over, "event_streams": args.event_streams,
             "frames_lost": frames.lost + frames.foreign, "frames_sent": frames.sent, "frames_in_gaps": frames.explained,
             "detect_ms": percentiles(&of(Sample::detect)), "decide_ms": percentiles(&of(Sample::decide)),
@@ -65,6 +73,21 @@ pub(super) fn conclude(args: &Args, samples: &[Sample], frames: &Comparison) -> 
         println!("{line}");
     }
     problems.is_empty()
+}
+
+fn compare_with_route(gaps: &[Duration], route: &[Duration]) -> Vec<String> {
+    let problem = |(percent, extra_max): (usize, Duration)| {
+        let extra = permille(gaps, percent * 10).saturating_sub(permille(route, percent * 10));
+        (extra > extra_max)
+            .then(|| format!("p{percent} is {extra:.2?} longer than with a route; {extra_max:?} are allowed"))
+    };
+    GATEWAY_EXTRA_MAX.into_iter().filter_map(problem).collect()
+}
+
+fn sorted(samples: &[Sample], what: fn(&Sample) -> Duration) -> Vec<Duration> {
+    let mut times: Vec<Duration> = samples.iter().map(what).collect();
+    times.sort_unstable();
+    times
 }
 
 fn percentiles(sorted: &[Duration]) -> Value {

@@ -5,7 +5,7 @@ pub(crate) mod backlog;
 pub(crate) mod case;
 pub(crate) mod line;
 pub(crate) mod ours;
-mod peers;
+pub(crate) mod peers;
 pub(crate) mod record;
 mod summary;
 pub(crate) mod verdict;
@@ -141,7 +141,7 @@ impl Parts {
         let peers = due.iter().any(|(_, contender)| *contender != Contender::Ours);
         Ok(Self {
             installation: Installation::make(dir, &site, args.congestion.clone())?,
-            ssh: peers.then(|| Ssh::make(dir)).transpose()?,
+            ssh: peers.then(|| Ssh::make(dir, line::HUB)).transpose()?,
             backlog: backlog::make(dir, &site, bytes)?,
         })
     }

@@ -2,6 +2,7 @@
 //! same files as Holdfast, but don't have to sync them to disk.
 
 use std::fs;
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -10,7 +11,7 @@ use anyhow::{Context, bail, ensure};
 use testbed::rig::{Process, wait_until};
 
 use super::case::{Contender, Times};
-use super::line::{self, HUB, Line};
+use super::line::{self, Line};
 use super::watch::{Watched, watch};
 use crate::cpu::tree;
 
@@ -20,11 +21,12 @@ const START: Duration = Duration::from_secs(10);
 /// A server's and a user's key, and a server's configuration.
 pub(crate) struct Ssh {
     dir: PathBuf,
+    server: Ipv4Addr,
 }
 
 impl Ssh {
     /// Creates the keys and the configuration in `dir`.
-    pub(crate) fn make(dir: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn make(dir: &Path, server: Ipv4Addr) -> anyhow::Result<Self> {
         for program in ["/usr/sbin/sshd", "/usr/bin/ssh-keygen", "/usr/bin/rsync", "/usr/bin/rclone"] {
             ensure!(Path::new(program).exists(), "{program} is missing: run ops/setup.sh --bench");
         }
@@ -40,38 +42,51 @@ impl Ssh {
         };
         let write = |name: &str, text: &str| fs::write(dir.join(name), text).context("write ssh's files");
         write("authorized_keys", &public("user")?)?;
-        write("known_hosts", &format!("[{HUB}]:{SSH_PORT} {}", public("host")?))?;
-        write("sshd_config", &server_config(&dir))?;
+        write("known_hosts", &format!("[{server}]:{SSH_PORT} {}", public("host")?))?;
+        write("sshd_config", &server_config(&dir, server))?;
         // sshd's privilege separation directory, normally created by its service.
         fs::create_dir_all("/run/sshd").context("make /run/sshd")?;
-        Ok(Self { dir })
+        Ok(Self { dir, server })
     }
 
-    fn start(&self, line: &Line) -> anyhow::Result<Process> {
+    pub(crate) fn start(&self, namespace: &str) -> anyhow::Result<Process> {
         let config = self.dir.join("sshd_config");
         let command: Vec<String> =
             ["/usr/sbin/sshd", "-D", "-e", "-f", &text(&config)].map(String::from).into();
         let log = self.dir.join("sshd.log");
-        let mut sshd = Process::start("sshd", &command, Some(&line::name(&line.hub)), &log)?;
+        let mut sshd = Process::start("sshd", &command, Some(namespace), &log)?;
         sshd.await_line("Server listening", START)?;
         Ok(sshd)
     }
 
-    fn rsync(&self, from: &Path, to: &Path) -> Vec<String> {
+    fn client(&self) -> String {
         let (key, hosts) = (text(&self.dir.join("user")), text(&self.dir.join("known_hosts")));
-        let ssh = format!(
+        format!(
             "ssh -F none -i {key} -p {SSH_PORT} -o UserKnownHostsFile={hosts} -o StrictHostKeyChecking=yes \
              -o BatchMode=yes -o Compression=no"
-        );
-        let (from, to) = (format!("{}/", text(from)), format!("root@{HUB}:{}/", text(to)));
-        ["rsync", "-r", "--whole-file", "--no-compress", "-e", &ssh, &from, &to].map(String::from).into()
+        )
+    }
+
+    /// `ssh -L`
+    pub(crate) fn forward(&self, ports: &str) -> Vec<String> {
+        format!("{} -v -N -L {ports} root@{}", self.client(), self.server)
+            .split(' ')
+            .map(String::from)
+            .collect()
+    }
+
+    fn rsync(&self, from: &Path, to: &Path) -> Vec<String> {
+        let (from, to) = (format!("{}/", text(from)), format!("root@{}:{}/", self.server, text(to)));
+        ["rsync", "-r", "--whole-file", "--no-compress", "-e", &self.client(), &from, &to]
+            .map(String::from)
+            .into()
     }
 
     /// Disables hash checks, which would cost a round trip per file.
     fn rclone(&self, from: &Path, to: &Path) -> Vec<String> {
         let (key, hosts) = (text(&self.dir.join("user")), text(&self.dir.join("known_hosts")));
         let port = SSH_PORT.to_string();
-        let hub = HUB.to_string();
+        let hub = self.server.to_string();
         let to = format!(":sftp:{}", text(to));
         let from = text(from);
         let options = [
@@ -107,13 +122,13 @@ impl Ssh {
             Contender::Ours => bail!("ours is no peer"),
         };
         line.set_tcp(tcp)?;
-        let sshd = self.start(line)?;
+        let sshd = self.start(&line::name(&line.hub))?;
         let log = self.dir.join(format!("{}.log", contender.key()));
         let sender = Process::start("sender", &command, Some(&line::name(&line.site)), &log)?;
         let programs = [("sender", sender.id()), ("receiver", sshd.id())];
         let watched = watch(line, times, &programs, || bytes_below(target.path()));
         let used = line.tcp()?;
-        end(sender, sshd);
+        Self::end(sender, sshd);
         let watched = watched.with_context(|| format!("see {}", log.display()))?;
         ensure!(
             !used.is_empty() && used.iter().all(|used| used == tcp),
@@ -122,15 +137,15 @@ impl Ssh {
         );
         Ok(watched)
     }
-}
 
-/// Kills the sender and all it started, lets the server's sessions notice, then ends the server.
-fn end(sender: Process, sshd: Process) {
-    kill_tree(sender.id());
-    drop(sender);
-    let alone = || Ok(tree(sshd.id()).len() == 1);
-    if wait_until("the server's sessions have ended", START, alone).is_err() {
-        kill_tree(sshd.id());
+    /// Kills the sender and all it started, lets the server's sessions notice, then ends the server.
+    pub(crate) fn end(sender: Process, sshd: Process) {
+        kill_tree(sender.id());
+        drop(sender);
+        let alone = || Ok(tree(sshd.id()).len() == 1);
+        if wait_until("the server's sessions have ended", START, alone).is_err() {
+            kill_tree(sshd.id());
+        }
     }
 }
 
@@ -141,10 +156,10 @@ fn kill_tree(root: u32) {
     }
 }
 
-fn server_config(dir: &Path) -> String {
+fn server_config(dir: &Path, server: Ipv4Addr) -> String {
     let file = |name: &str| text(&dir.join(name));
     format!(
-        "Port {SSH_PORT}\nListenAddress {HUB}\nHostKey {}\nAuthorizedKeysFile {}\nPidFile none\n\
+        "Port {SSH_PORT}\nListenAddress {server}\nHostKey {}\nAuthorizedKeysFile {}\nPidFile none\n\
          PermitRootLogin prohibit-password\nPasswordAuthentication no\nKbdInteractiveAuthentication no\n\
          UsePAM no\nStrictModes no\nMaxStartups 100\nUseDNS no\nCompression no\n\
          Subsystem sftp internal-sftp\n",
