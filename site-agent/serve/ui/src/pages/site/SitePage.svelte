@@ -16,6 +16,7 @@
   import { t } from '../../texts';
   import RecentGaps from '../problems/RecentGaps.svelte';
   import Actions from './Actions.svelte';
+  import Gateways from './Gateways.svelte';
   import Holds from './Holds.svelte';
   import SiteCameras from './SiteCameras.svelte';
 
@@ -106,6 +107,7 @@
   <div class={{ split: session.isHub }}>
     <div class="parts">
       <SiteCameras {site} why={why.value} />
+      {#if why.value}<Gateways {site} why={why.value} onchange={why.reload} />{/if}
       {#if troubles.length}
         <section>
           <h2>{t.problems.title}</h2>
