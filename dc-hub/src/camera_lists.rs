@@ -13,7 +13,7 @@ use prost::Message;
 use service::private_file;
 use service::workers::Worker;
 use tokio::sync::Notify;
-use wire::gateway::{CameraList, CameraListError, RecorderPublicKey, VerifiedCameraList};
+use wire::gateway::{CameraListError, RecorderPublicKey};
 use wire::text::with_causes;
 use wire::{SiteId, UnixMicros, proto};
 
@@ -26,7 +26,7 @@ const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 pub struct StoredCameraList {
     pub signed: proto::SignedCameraList,
     pub key: RecorderPublicKey,
-    pub list: CameraList,
+    number: u64,
     /// When the certificate of the machine that sent it was issued. The key is only as trustworthy as that machine.
     pub issued: UnixMicros,
 }
@@ -84,11 +84,12 @@ impl CameraLists {
         issued: UnixMicros,
         signed: proto::SignedCameraList,
     ) -> Result<(), CameraListError> {
-        let VerifiedCameraList { key, list } = signed.verify_self_signed(site)?;
-        let new = Arc::new(StoredCameraList { signed, key, list, issued });
+        let verified = signed.verify_self_signed(site)?;
+        let new =
+            Arc::new(StoredCameraList { signed, key: verified.key, number: verified.list.number, issued });
         let mut inner = self.lock();
         if inner.lists.get(site).is_none_or(|known| new.replaces(known)) {
-            self.gateways.set_camera_list(site, new.signed.clone());
+            self.gateways.set_camera_list(site, new.signed.clone(), verified);
             inner.lists.insert(site.clone(), new);
             inner.unsaved.insert(site.clone());
             self.changed.notify_one();
@@ -133,7 +134,7 @@ impl StoredCameraList {
     fn replaces(&self, known: &Self) -> bool {
         match self.key == known.key {
             _ if self.issued != known.issued => self.issued > known.issued,
-            true => self.list.number > known.list.number,
+            true => self.number > known.number,
             false => known.signed.successions.iter().all(|succession| succession.previous != self.signed.key),
         }
     }
@@ -141,7 +142,7 @@ impl StoredCameraList {
 
 #[cfg(test)]
 mod tests {
-    use wire::gateway::RecorderKey;
+    use wire::gateway::{CameraList, RecorderKey};
 
     use super::*;
 

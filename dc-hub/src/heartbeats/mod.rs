@@ -271,6 +271,7 @@ impl HeartbeatIntake {
     {
         let mut changes = self.site_authority.changes(speaker.site());
         changes.mark_changed(); // it may have changed since `last_sent`
+        let mut next_list = wire::clock::now();
         loop {
             let message = tokio::select! {
                 message = timeout(idle, reader.next::<proto::SiteMessage>()) => {
@@ -292,8 +293,12 @@ impl HeartbeatIntake {
                 self.store_configuration(speaker.certificate().clone(), configuration, session);
                 continue;
             }
+            if matches!(message.kind, Some(site_message::Kind::CameraList(_))) {
+                tokio::time::sleep_until(next_list.into()).await;
+                next_list = wire::clock::now() + CAMERA_LIST_INTERVAL;
+            }
             if let Some(number) = self.handle_message(speaker, message)? {
-                let has_gateway = self.witnessed.handle_heartbeat(speaker.site());
+                let has_gateway = self.witnessed.has_gateway(speaker.site());
                 let ack = proto::BeatAck { number, hub_us: wire::clock::wall().0, has_gateway };
                 write_message(send, hub_message::Kind::BeatAck(ack)).await?;
             }
@@ -330,6 +335,9 @@ impl HeartbeatIntake {
                 if !beat.drilled && !beside.is_empty() {
                     let (machine, path) = (site.clone(), path.clone());
                     self.heard.put(SiteMessage::Colocated { machine, path, reports: beside });
+                }
+                if !beat.drilled {
+                    self.witnessed.handle_heartbeat(&site);
                 }
                 // In a drill the recorder counts as failed, here and at the standby.
                 self.heard.put(match beat.drilled {
@@ -383,6 +391,8 @@ impl ReadError {
     }
 }
 
+/// Verifying a camera list is costly, so a connection's lists are read no faster. An agent sends at most two a second.
+const CAMERA_LIST_INTERVAL: Duration = Duration::from_millis(250);
 /// The longest message: a heartbeat with 4,096 streams, or a configuration.
 const MESSAGE_BYTES_MAX: usize = 1 << 20;
 /// Number of items in a hello or a heartbeat: streams, policies, colocated hosts.

@@ -19,6 +19,10 @@ use crate::camera_lists::CameraLists;
 
 /// A gateway's heartbeats that follow each other more closely are dropped.
 const HEARTBEAT_GAP_MIN: Duration = Duration::from_millis(100);
+/// A recorder whose last heartbeat is no older than this ought to answer a challenge.
+const HEARTBEAT_RECENT: Duration = Duration::from_millis(600);
+/// About a minute of challenges.
+const MISSED_PROOFS_MAX: u32 = 12;
 
 /// What a gateway has contributed to the judgement of its site's recorder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,10 +40,18 @@ pub enum GatewayEvidence {
 pub(super) struct WitnessedRecorders(Mutex<BTreeMap<SiteId, watch::Sender<Option<BootInstant>>>>);
 
 impl WitnessedRecorders {
-    /// Returns whether a gateway of the site is connected.
-    pub(super) fn handle_heartbeat(&self, site: &SiteId) -> bool {
-        let sites = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        sites.get(site).is_some_and(|witnesses| witnesses.send(Some(boot())).is_ok())
+    pub(super) fn handle_heartbeat(&self, site: &SiteId) {
+        if let Some(witnesses) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get(site) {
+            witnesses.send_replace(Some(boot()));
+        }
+    }
+
+    pub(super) fn has_gateway(&self, site: &SiteId) -> bool {
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .get(site)
+            .is_some_and(|witnesses| !witnesses.is_closed())
     }
 
     fn subscribe(&self, site: &SiteId) -> watch::Receiver<Option<BootInstant>> {
@@ -59,6 +71,8 @@ pub(crate) struct GatewayWitness {
     gateway_heard: BootInstant,
     /// Whether the gateway may still report that the machine has answered the last challenge.
     machine_asked: bool,
+    /// Challenges since the last proof that were sent while the recorder was heard directly.
+    missed_proofs: u32,
 }
 
 impl GatewayWitness {
@@ -78,6 +92,7 @@ impl GatewayWitness {
             recorder_heard: recorders.subscribe(site),
             gateway_heard: BootInstant(0),
             machine_asked: false,
+            missed_proofs: 0,
         }
     }
 
@@ -85,12 +100,25 @@ impl GatewayWitness {
     pub(crate) async fn next_challenge(&mut self) -> proto::Challenge {
         loop {
             let (now, heard) = (boot(), *self.recorder_heard.borrow());
-            if let Some(nonce) = self.challenger.poll_challenge(now, heard, Nonce::random) {
-                self.machine_asked = true;
+            if let Some(nonce) = self.poll_challenge(now, heard) {
                 return proto::Challenge { nonce: nonce.to_bytes() };
             }
             tokio::time::sleep(self.challenger.poll_timeout(heard).since(now)).await;
         }
+    }
+
+    fn poll_challenge(&mut self, now: BootInstant, heard: Option<BootInstant>) -> Option<Nonce> {
+        let nonce = self.challenger.poll_challenge(now, heard, Nonce::random)?;
+        self.machine_asked = true;
+        if heard.is_some_and(|at| now.since(at) <= HEARTBEAT_RECENT) {
+            self.missed_proofs = self.missed_proofs.saturating_add(1);
+        }
+        Some(nonce)
+    }
+
+    /// Whether the gateway relays no proofs although the recorder is running.
+    pub(crate) fn lacks_proofs(&self) -> bool {
+        self.missed_proofs > MISSED_PROOFS_MAX
     }
 
     pub(crate) fn handle_heartbeat(&mut self) {
@@ -119,6 +147,7 @@ impl GatewayWitness {
         let challenged = self.challenger.handle_answer(boot(), Nonce::from_bytes(&proof.nonce)?)?;
         let recorder = self.camera_lists.get(&self.site)?;
         proof.verify(&self.site, &recorder.key).ok()?;
+        self.missed_proofs = 0;
         Some(GatewayEvidence::Proof { challenged, issued: recorder.issued })
     }
 
@@ -159,8 +188,17 @@ mod tests {
         assert!(counts(&recorder, second));
         assert!(!counts(&recorder, second), "a replay");
 
-        assert!(recorders.handle_heartbeat(&site));
+        let mut now = boot();
+        for is_running in [false, true] {
+            for _ in 0..=MISSED_PROOFS_MAX {
+                now = now + Duration::from_secs(5);
+                witness.poll_challenge(now, is_running.then_some(now)).unwrap();
+            }
+            assert_eq!(witness.lacks_proofs(), is_running);
+        }
+
+        assert!(recorders.has_gateway(&site));
         drop(witness);
-        assert!(!recorders.handle_heartbeat(&site), "the gateway has gone");
+        assert!(!recorders.has_gateway(&site), "the gateway has gone");
     }
 }
