@@ -123,7 +123,7 @@ impl Control {
             Some(Kind::Offer(offer)) => self.offer(&offer).await?,
             Some(Kind::Opened(opened)) => self.opened(&opened).await?,
             Some(Kind::Entries(entries)) => self.entries(&entries).await?,
-            Some(Kind::Beat(_) | Kind::Configuration(_)) => {
+            Some(Kind::Beat(_) | Kind::Configuration(_) | Kind::CameraList(_)) => {
                 bail!("received a heartbeat message on the control stream")
             }
             Some(Kind::ScrubReport(scrubbed)) => self.unanswered.answered(scrubbed),
