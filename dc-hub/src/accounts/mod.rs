@@ -1,6 +1,6 @@
 //! Who may use this hub: signing in, and changes of accounts.
 //!
-//! Accounts are in the control log (`decide::control::State::accounts`), so every node knows them. Checking a session or a
+//! Accounts are in the control log (`ControlState::accounts`), so every node knows them. Checking a session or a
 //! token needs no other node; changes need a majority.
 
 mod groups;
@@ -28,6 +28,7 @@ use openid::OpenId;
 
 /// Each takes 19 MiB of memory and tens of milliseconds of a processor.
 const PASSWORDS_CHECKED_AT_ONCE: usize = 2;
+const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 const ADMIN_LINK_VALIDITY: Duration = Duration::from_secs(24 * 3600);
 
 /// The accounts of this hub, as this node knows them.
@@ -177,9 +178,15 @@ impl AccountService {
         self.change(AccountCommand::UseAdminLink { link, user, password }).await
     }
 
-    /// Returns once this node has applied the change.
+    /// Returns once this node has applied the change, unless it is far behind.
     async fn change(&self, command: AccountCommand) -> Result<(), AccountError> {
-        self.log.propose(ControlCommand::Accounts(command)).await?.outcome?;
+        let committed = self.log.propose(ControlCommand::Accounts(command)).await?;
+        // A follower hears of the commit after the leader's answer.
+        let mut entries = self.log.follow();
+        let applied =
+            async { while entries.next().await.is_some_and(|entry| entry.index < committed.index) {} };
+        let _ = tokio::time::timeout(APPLY_TIMEOUT, applied).await; // it is committed in any case
+        committed.outcome?;
         Ok(())
     }
 
