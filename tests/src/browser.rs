@@ -19,29 +19,44 @@ pub fn ui_dir() -> PathBuf {
 
 /// Runs `browser/NAME.spec.ts`. With `HOLDFAST_BROWSER_STAY=1` it prints the command instead, and keeps the scene running.
 pub fn run(scene: &mut Scene, name: &str) -> anyhow::Result<()> {
-    let (socket, description) = (scene.file("rig.socket"), scene.file("rig.json"));
+    let (description, dir) = (describe(scene)?, scene.rig.dir().to_owned());
+    run_described(name, &dir, description, None, |line| act(scene, line))
+}
+
+/// Like [`run`], for any installation. The browser runs in `namespace`, and `act` carries out the test's actions.
+pub fn run_described(
+    name: &str,
+    dir: &Path,
+    mut rig: Value,
+    namespace: Option<&str>,
+    act: impl FnMut(&str) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let (socket, description) = (dir.join("rig.socket"), dir.join("rig.json"));
+    (rig["socket"], rig["dir"]) = (json!(socket), json!(dir));
     let listener = UnixListener::bind(&socket).context("listen for the browser test")?;
-    std::fs::write(&description, describe(scene, &socket)?.to_string())?;
+    std::fs::write(&description, rig.to_string())?;
     let spec = format!("browser/{name}.spec.ts");
     if std::env::var_os("HOLDFAST_BROWSER_STAY").is_some() {
         eprintln!("HOLDFAST_RIG={} npx playwright test {spec}", description.display());
-        return serve(scene, &listener);
+        return serve(&listener, act);
     }
     let mut playwright = Command::new("setpriv");
-    playwright.args(["--pdeathsig", "INT", "node_modules/.bin/playwright", "test", &spec]);
+    playwright.args(["--pdeathsig", "INT"]);
+    playwright.args(namespace.into_iter().flat_map(|name| ["ip", "netns", "exec", name]));
+    playwright.args(["node_modules/.bin/playwright", "test", &spec]);
     playwright.current_dir(ui_dir()).env("HOLDFAST_RIG", description);
     let mut playwright = playwright.spawn().context("start Playwright: run ops/setup.sh --tests")?;
     let waiting = std::thread::spawn(move || {
         let status = playwright.wait();
         UnixStream::connect(socket)?.write_all(b"end\n").and(status)
     });
-    serve(scene, &listener)?;
+    serve(&listener, act)?;
     let status = waiting.join().ok().context("wait for Playwright")??;
     ensure!(status.success(), "{spec} failed");
     Ok(())
 }
 
-fn describe(scene: &Scene, socket: &Path) -> anyhow::Result<Value> {
+fn describe(scene: &Scene) -> anyhow::Result<Value> {
     let rig = &scene.rig;
     let site = |(index, site): (usize, &Site)| {
         json!({
@@ -50,8 +65,6 @@ fn describe(scene: &Scene, socket: &Path) -> anyhow::Result<Value> {
         })
     };
     Ok(json!({
-        "socket": socket,
-        "dir": rig.dir(),
         "programs": programs::beside_this("holdfast")?.parent(),
         "hub": format!("http://{}", rig.hub_http),
         "hubLog": rig.hub_log(),
@@ -62,7 +75,7 @@ fn describe(scene: &Scene, socket: &Path) -> anyhow::Result<Value> {
 }
 
 /// Each connection sends `ACTION SITE` in one line, and gets `ok` or the error.
-fn serve(scene: &mut Scene, listener: &UnixListener) -> anyhow::Result<()> {
+fn serve(listener: &UnixListener, mut act: impl FnMut(&str) -> anyhow::Result<()>) -> anyhow::Result<()> {
     loop {
         let (mut stream, _) = listener.accept()?;
         let mut line = String::new();
@@ -70,7 +83,7 @@ fn serve(scene: &mut Scene, listener: &UnixListener) -> anyhow::Result<()> {
         if line.trim() == "end" {
             return Ok(());
         }
-        let answer = act(scene, line.trim()).map_or_else(|error| format!("{error:#}"), |()| "ok".to_owned());
+        let answer = act(line.trim()).map_or_else(|error| format!("{error:#}"), |()| "ok".to_owned());
         let _ = stream.write_all(answer.as_bytes()); // the test may have timed out
     }
 }

@@ -1,7 +1,8 @@
 //! Nodes join and leave a running hub. Sites learn about it, and takeovers still work.
 
 use anyhow::{Context, ensure};
-use holdfast_tests::cluster::{Cluster, play};
+use holdfast_tests::browser;
+use holdfast_tests::cluster::play;
 use holdfast_tests::scene::PATIENCE;
 use testbed::rig::wait_until;
 
@@ -41,12 +42,13 @@ fn a_follower_that_is_left_alone_reports_that_there_is_no_majority() {
     play(3, 1, |cluster| {
         let leader = cluster.leader()?;
         let (follower, other) = ((leader + 1) % 3, (leader + 2) % 3);
-        let is_reported = |cluster: &Cluster| {
-            anyhow::Ok(cluster.hubs[follower].get("/problems")?.to_string().contains("no_majority"))
-        };
-        wait_until("the follower has a majority", PATIENCE, || Ok(!is_reported(cluster)?))?;
-        cluster.hubs[leader].kill()?;
-        cluster.hubs[other].kill()?;
-        wait_until("the follower has none", PATIENCE, || is_reported(cluster)).map(drop)
+        let (hub, dir) = (cluster.hubs[follower].asked(), tempfile::tempdir()?);
+        let rig = serde_json::json!({"hub": hub.url, "tokenFile": hub.token});
+        browser::run_described("no-majority", dir.path(), rig, hub.namespace.as_deref(), |action| {
+            [leader, other].into_iter().try_for_each(|node| match action.starts_with("kill-hub") {
+                true => cluster.hubs[node].kill().map(drop),
+                false => cluster.start_hub(node),
+            })
+        })
     });
 }

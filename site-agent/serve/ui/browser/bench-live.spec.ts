@@ -3,10 +3,14 @@
 import type { Page } from '@playwright/test';
 import { report, percentiles } from './bench';
 import { expect, rig, signIn, test } from './harness';
-import { expectMoving, readClocks } from './video';
+import { expectMoving, pieceLengthsMs, readClocks } from './video';
 
 const SETTLE_MS = 8000;
-const SAMPLES = 60;
+const MEASURE_MS = 12_000;
+const PIECES = 60;
+
+// Without a graphics card, scaling up the videos would take a whole core.
+test.use({ viewport: { width: 800, height: 560 } });
 
 /** From the capture of a picture until the browser shows it. */
 async function delay(page: Page) {
@@ -15,23 +19,25 @@ async function delay(page: Page) {
   await Promise.all((await tiles.all()).map(expectMoving));
   await page.waitForTimeout(SETTLE_MS);
   const delays = [];
-  for (let sample = 0; sample < SAMPLES; sample++) {
+  for (const end = Date.now() + MEASURE_MS; Date.now() < end;) {
     delays.push(...(await readClocks(tiles)).map(({ capturedMs, nowMs }) => nowMs - capturedMs));
-    await page.waitForTimeout(230);
+    await page.waitForTimeout(470);
   }
+  console.error(page.url(), percentiles(delays));
   return percentiles(delays);
 }
 
 /** How far apart the pictures of nine cameras are during playback. */
 async function spread(page: Page, fromMs: number) {
   await page.goto(`/timeline?at=${fromMs * 1000}`);
+  await expect(page.getByRole('figure')).toHaveCount(9);
   await page.getByRole('button', { name: 'Play', exact: true }).click();
   await Promise.all((await page.getByRole('figure').all()).map(expectMoving));
   const spreads = [];
-  for (let sample = 0; sample < SAMPLES; sample++) {
+  for (const end = Date.now() + MEASURE_MS; Date.now() < end;) {
     const behind = (await readClocks(page.getByRole('figure'))).map(({ capturedMs, nowMs }) => nowMs - capturedMs);
     spreads.push(Math.max(...behind) - Math.min(...behind));
-    await page.waitForTimeout(230);
+    await page.waitForTimeout(470);
   }
   return percentiles(spreads);
 }
@@ -54,6 +60,7 @@ test('delay of 16 live tiles', async ({ page }) => {
   const playback_spread_ms = await spread(page, began);
   await page.goto('/live');
   const hub_ms = await delay(page);
+  const hub_piece_ms = percentiles(await pieceLengthsMs(page, site.id, 'cam-01', PIECES));
 
   await rig.do('await-protected');
   const killed = Date.now();
@@ -65,7 +72,9 @@ test('delay of 16 live tiles', async ({ page }) => {
   const failover_ms = Date.now() - killed;
   const standby_ms = await delay(page);
 
-  report({ site_ms, hub_ms, standby_ms, failover_ms, playback_spread_ms });
+  report({ site_ms, hub_ms, hub_piece_ms, standby_ms, failover_ms, playback_spread_ms });
   expect(Math.max(site_ms.p99, hub_ms.p99, standby_ms.p99)).toBeLessThan(1500);
+  expect(hub_piece_ms.max).toBeLessThanOrEqual(200);
+  expect(playback_spread_ms.p50).toBeLessThan(300);
   expect(failover_ms).toBeLessThan(5000);
 });

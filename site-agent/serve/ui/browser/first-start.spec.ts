@@ -162,7 +162,7 @@ test('an administrator manages accounts and tokens, and the audit log shows it',
   await press(page, 'Add an account');
   await dialog.getByLabel('Applies to').selectOption('Some sites');
   await fill(dialog, { 'User name': 'night-shift', Password: PASSWORD, 'Site IDs': 'shop-1' });
-  await review(page);
+  await review(page, 'account-dialog');
   await press(dialog, 'Create account');
   await press(page, 'Edit night-shift');
   await dialog.getByLabel('Role').selectOption('Operator');
@@ -177,13 +177,15 @@ test('an administrator manages accounts and tokens, and the audit log shows it',
   const status = async () => (await request.get('/api/v1/sites', { headers })).status();
   expect(await status()).toBe(200);
   await page.keyboard.press('Escape');
+  await expect(page.getByRole('button', { name: 'Add a token' })).toBeFocused();
   await expect(page.getByText('Viewer of all sites')).toBeVisible();
   await review(page, 'accounts');
   await press(page, 'Remove monitoring');
   await press(dialog, 'Remove');
   await expect.poll(status).toBe(401);
 
-  await page.getByRole('main').getByRole('link', { name: 'Audit log' }).click();
+  await press(page, 'Account and administration');
+  await page.getByRole('menuitem', { name: 'Audit log' }).press('Enter');
   await expect(page.getByRole('row', { name: /admin.*Create token/ })).toBeVisible();
   await review(page, 'audit');
   await page.getByLabel('Result').selectOption('Refused');
@@ -194,8 +196,11 @@ test('an administrator manages accounts and tokens, and the audit log shows it',
 test('people change their own password, and a removed account is signed out', async ({ page }) => {
   await signIn(page, 'night-shift');
   await page.goto('/problems');
-  await press(page, 'Account and administration');
-  await press(page, 'Change your password');
+  await page.getByRole('button', { name: 'Account and administration' }).press('Enter');
+  await expect(page.getByRole('menuitem', { name: 'Change your password' })).toBeFocused();
+  await review(page, 'account-menu');
+  await page.keyboard.press('Enter');
+  await expect(page.getByLabel('Current password')).toBeFocused();
   await fill(page, { 'Current password': PASSWORD, 'New password': 'a better sentence' });
   const signedIn = page.waitForResponse('**/api/v1/sign-in');
   await press(page, 'Save');
@@ -227,6 +232,7 @@ test('many sites are grouped by label and filtered by state', async ({ page }) =
   await press(page, 'All 7');
   const first = page.locator('.normal').getByRole('link', { name: 'shop-1' });
   await expect(first).toBeVisible();
+  await expect(page.getByText('6 sites have no cameras yet.')).toBeVisible();
   await review(page, 'sites-many');
   await press(page, 'North');
   await expect(first).toBeHidden();

@@ -2,8 +2,9 @@
 
 import type { Page } from '@playwright/test';
 import type { Schemas } from '../src/lib/api';
+import { percentiles } from './bench';
 import { expect, expectAccessible, review, rig, screenshot, signIn, test } from './harness';
-import { expectMoving, readClocks } from './video';
+import { expectMoving, pieceLengthsMs, readClocks } from './video';
 
 const SECOND = 1_000_000;
 const picture = (page: Page, camera: string) => page.getByRole('figure', { name: camera });
@@ -25,6 +26,8 @@ test('live pictures continue from the standby while the recorder is dead', async
   await page.goto('/live?site=shop-1');
   await Promise.all(['clock', 'door', 'till', 'yard'].map((camera) => expectMoving(picture(page, camera))));
   expect(sockets).toBe(1);
+  // The archive's fragments last a second.
+  expect(percentiles(await pieceLengthsMs(page, 'shop-1', 'clock', 20)).p50).toBeLessThanOrEqual(200);
   await expect(picture(page, 'till')).toContainText('Sub stream instead of H.265');
   await expect(picture(page, 'yard')).toContainText('Converted from H.265');
   const clock = picture(page, 'clock');

@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from '@playwright/test';
 import { expect, fill, headline, press, review, rig, screenshot, signIn, test } from './harness';
+import { expectMoving } from './video';
 
 const HOSTILE = '<img src=x onerror=alert(1)>';
 let killedUs = 0;
@@ -220,10 +221,12 @@ test('with an access code, a site shows its cameras while its line is cut', asyn
   await expect(page.locator('.cameras img')).toHaveCount(4);
   await expect(page.getByRole('link', { name: 'Drills' })).toBeHidden();
   await review(page, 'at-a-site');
+  await page.goto(`${url}/live?camera=till`);
+  await expectMoving(page.getByRole('figure'));
 
   const [cookie] = await page.context().cookies(url);
   await press(page, 'Account and administration');
-  await press(page, 'Sign out');
+  await page.getByRole('menuitem', { name: 'Sign out' }).click();
   await expect(headline(page)).toHaveText('Sign in');
   const reused = await request.get(`${url}/api/v1/session`, { headers: { Cookie: `${cookie.name}=${cookie.value}` } });
   expect(reused.status()).toBe(401);

@@ -1,4 +1,4 @@
-import { expect, type Locator } from '@playwright/test';
+import { expect, type Locator, type Page } from '@playwright/test';
 
 /** When the pictures of test cameras with `clock=1` were captured, in Unix milliseconds, and when they were read. */
 export async function readClocks(pictures: Locator): Promise<{ capturedMs: number; nowMs: number }[]> {
@@ -30,4 +30,26 @@ export async function expectMoving(picture: Locator) {
     return frames - least;
   };
   await expect.poll(progress, { intervals: [200] }).toBeGreaterThan(15);
+}
+
+/** Watches a camera on a socket of its own. Returns the length of each piece after the first two seconds. */
+export function pieceLengthsMs(page: Page, site: string, camera: string, count: number): Promise<number[]> {
+  return page.evaluate(
+    ({ site, camera, count }) => {
+      const socket = new WebSocket(`${location.origin.replace('http', 'ws')}/api/v1/live`);
+      socket.binaryType = 'arraybuffer';
+      socket.onopen = () => socket.send(JSON.stringify({ type: 'watch', tile: 1, site, camera }));
+      const startsMs: number[] = [];
+      return new Promise<number[]>((resolve) => {
+        socket.onmessage = ({ data }) => {
+          const box = typeof data === 'string' ? -1 : new TextDecoder('latin1').decode(data).indexOf('tfdt');
+          const startMs = box < 0 ? 0 : Number(new DataView(data).getBigUint64(box + 8)) / 90;
+          if (startMs < 2000 || startsMs.push(startMs) <= count) return;
+          socket.close();
+          resolve(startsMs.slice(1).map((start, index) => start - startsMs[index]));
+        };
+      });
+    },
+    { site, camera, count },
+  );
 }

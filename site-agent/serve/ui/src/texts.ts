@@ -19,6 +19,7 @@ const live = {
   noPicture: 'No picture',
   noPictureSince: (time: string) => `No picture since ${time}`,
   lastMinute: 'See the last minute',
+  checkPassword: 'Check its password',
   pictureFrom: 'Picture from',
   recorders: { site: 'Site', standby: 'Standby' },
   fallbacks: { sub_stream: 'Sub stream instead of H.265', transcoded: 'Converted from H.265' },
@@ -33,6 +34,7 @@ const live = {
     no_transcoder: 'This browser cannot decode H.265, and the camera has no H.264 stream.',
     undecodable: 'This browser cannot decode the video.',
     disconnected: 'The connection to the server is lost. Reconnecting…',
+    rate_limited: 'Too many cameras were opened in a short time. Trying again…',
     refused: 'The server refuses to show this camera.',
   } as Record<string, string>,
 };
@@ -210,6 +212,7 @@ export const t = {
     unknown: 'Not known',
     on_standby: 'On standby',
     recording_offline: 'Recording offline',
+    no_cameras: 'No cameras',
     recording: 'Recording',
   },
 
@@ -282,8 +285,9 @@ export const t = {
 
   sites: {
     title: 'Sites',
-    headline: (recording: number, all: number) => {
+    headline: (recording: number, all: number, hasOthers: boolean) => {
       if (all === 0) return 'No site has cameras yet.';
+      if (recording === all && hasOthers) return `${count(all, 'site is', 'sites are')} recording.`;
       if (recording < all)
         return `${number(recording)} of ${count(all, 'site')} ${recording === 1 ? 'is' : 'are'} fully recorded.`;
       return (
@@ -296,11 +300,13 @@ export const t = {
       unknown: 'has not reported yet.',
       on_standby: 'is on standby.',
       recording_offline: 'is offline.',
+      no_cameras: 'has no cameras.',
       recording: '',
     },
     recorded: (bySite: number, byStandby: number, all: number) =>
       `${number(bySite + byStandby)} of ${count(all, 'camera')} recorded right now${byStandby ? `, ${number(byStandby)} of them by a standby` : ''}.`,
     seeProblems: (n: number) => (n ? `See ${count(n, 'problem')}` : 'See the last 24 hours'),
+    withoutCameras: (n: number) => `${count(n, 'site has', 'sites have')} no cameras yet.`,
     none: 'There are no sites to show.',
     groupBy: 'Group by',
     worstFirst: 'Site, worst first',
@@ -316,7 +322,29 @@ export const t = {
     others: 'Other sites',
   },
 
+  gateways: {
+    title: 'Gateways',
+    add: 'Add a gateway',
+    needed:
+      'The standby can’t reach every camera. A gateway on a second device at the site, such as a NAS or a router, connects them without a VPN.',
+    name: 'Name of the device',
+    run: 'Install the package holdfast-gateway on the device, then run:',
+    done: 'Done',
+    states: {
+      connected: 'Connected',
+      away: 'Away',
+      switched_off: 'Switched off',
+      list_rejected: 'Rejects the camera list',
+    },
+    facts: (line: string, version: string) => `Line ${line}, version ${version}.`,
+    outdated: 'Needs an update.',
+    uplinkFull: 'Its uplink is full.',
+    revoke: 'Revoke',
+    revokeOf: (name: string) => `Revoke ${name}`,
+    revokeText: 'Its streams end at once. If the device was stolen, change the cameras’ passwords too.',
+  },
   site: {
+    lastTried: (time: string) => `Last tried ${time}`,
     local: 'Directly at the site’s recorder',
     stored: 'Stored here',
     storedSince: (day: string) => `since ${day}`,
@@ -405,6 +433,7 @@ export const t = {
       site_away: (site) => `${site} is not connected`,
     } as Partial<Record<string, (site: string, cameras: number) => string>>,
     meaning: 'What happened',
+    details: 'Technical details',
     consequence: 'If nothing is done',
     advice: 'What to do',
     open: (site: string) => `Open ${site}`,

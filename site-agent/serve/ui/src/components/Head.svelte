@@ -14,7 +14,7 @@
 <div class="head">
   <div>
     {#if trail}<div class="trail">
-        {#each trail as [text, to]}<a href={to}>{text}</a>{' / '}{/each}
+        {#each trail as [text, to], index}{index ? ' / ' : ''}<a href={to}>{text}</a>{/each}
       </div>{/if}
     <h1>{title}</h1>
     {@render children?.()}

@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { DropdownMenu } from 'bits-ui';
   import Icon from '../components/Icon.svelte';
   import Refusal from '../components/Refusal.svelte';
   import { Task } from '../lib/resource.svelte';
@@ -9,24 +10,36 @@
 
   import { mayOpen } from './routes';
 
-  let menu: HTMLElement;
   let changesPassword = $state(false);
   const signingOut = new Task();
-  const close = () => menu.hidePopover();
 </script>
 
-<button class="btn quiet only" popovertarget="user-menu" aria-label={t.frame.menu} title={t.frame.menu}>
-  <Icon name="user" />
-</button>
-<div id="user-menu" class="menu" popover bind:this={menu}>
-  <div>
-    <b>{session.user?.name}</b>
-    {#if session.isHub}<div class="small weak"><GrantList grants={session.user?.grants ?? []} /></div>{/if}
-  </div>
-  {#if mayOpen('/accounts')}<a href="/accounts" onclick={close}>{t.accounts.title}</a>{/if}
-  {#if mayOpen('/audit')}<a href="/audit" onclick={close}>{t.audit.title}</a>{/if}
-  {#if session.isHub}<button onclick={() => (changesPassword = true)}>{t.accounts.changeOwnPassword}</button>{/if}
-  <button onclick={() => signingOut.run(() => session.signOut())}>{t.frame.signOut}</button>
-  <Refusal error={signingOut.error} />
-</div>
+{#snippet link(href: string, text: string)}
+  {#if mayOpen(href)}<DropdownMenu.Item>
+      {#snippet child({ props })}<a {...props} {href}>{text}</a>{/snippet}
+    </DropdownMenu.Item>{/if}
+{/snippet}
+
+<DropdownMenu.Root>
+  <DropdownMenu.Trigger class="btn quiet only" aria-label={t.frame.menu} title={t.frame.menu}>
+    <Icon name="user" />
+  </DropdownMenu.Trigger>
+  <DropdownMenu.Portal>
+    <DropdownMenu.Content class="menu" aria-label={t.frame.menu} align="end" sideOffset={8} preventScroll={false}>
+      <DropdownMenu.Item disabled>
+        <b>{session.user?.name}</b>
+        {#if session.isHub}<div class="small weak"><GrantList grants={session.user?.grants ?? []} /></div>{/if}
+      </DropdownMenu.Item>
+      {@render link('/accounts', t.accounts.title)}
+      {@render link('/audit', t.audit.title)}
+      {#if session.isHub}
+        <DropdownMenu.Item onSelect={() => (changesPassword = true)}>{t.accounts.changeOwnPassword}</DropdownMenu.Item>
+      {/if}
+      <DropdownMenu.Item closeOnSelect={false} onSelect={() => signingOut.run(() => session.signOut())}>
+        {t.frame.signOut}
+        <Refusal error={signingOut.error} />
+      </DropdownMenu.Item>
+    </DropdownMenu.Content>
+  </DropdownMenu.Portal>
+</DropdownMenu.Root>
 {#if changesPassword}<OwnPassword onclose={() => (changesPassword = false)} />{/if}

@@ -2,6 +2,7 @@
   import { sentence, type Schemas } from '../lib/api';
   import { fleet } from '../lib/fleet.svelte';
   import { href } from '../lib/links';
+  import { session } from '../lib/session.svelte';
   import { formatTime, MINUTE } from '../lib/time';
   import { t } from '../texts';
   import type { LiveConnection } from './live-connection';
@@ -52,7 +53,9 @@
       <b>{sinceUs ? t.live.noPictureSince(time(sinceUs)) : t.live.noPicture}</b>
       <p>{sentence(t.live.causes[cause] ?? t.timeline.causes[cause] ?? cause)}</p>
       <p class="detail" title={detail}>{sentence(detail)}</p>
-      {#if sinceUs}
+      {#if cause === 'camera_refused' && session.may('administer', site)}
+        <a class="btn" href="/sites/{site}/cameras">{t.live.checkPassword}</a>
+      {:else if sinceUs}
         <a class="btn" href={href('/timeline', { site, camera, at: Math.round(sinceUs - MINUTE) })}>
           {t.live.lastMinute}
         </a>

@@ -47,10 +47,15 @@ export class LiveView implements TileListener {
     this.stop();
     this.source = undefined;
     this.outage = { cause, detail, sinceUs };
+    if (cause === 'rate_limited') this.#retryLater();
   }
 
   #fail() {
     this.#interrupt('undecodable');
+    this.#retryLater();
+  }
+
+  #retryLater() {
     this.#retry = setTimeout(() => this.attempt++, RETRY_MS);
   }
 }

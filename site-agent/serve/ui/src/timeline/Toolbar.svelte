@@ -76,6 +76,6 @@
         </div>
       {/each}
     </div>
-    <form method="dialog"><button class="btn">{t.common.close}</button></form>
+    <div><button class="btn" onclick={() => (showsKeys = false)}>{t.common.close}</button></div>
   </Dialog>
 {/if}

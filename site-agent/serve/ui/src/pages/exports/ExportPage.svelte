@@ -5,7 +5,7 @@
   import Icon from '../../components/Icon.svelte';
   import Loaded from '../../components/Loaded.svelte';
   import Refusal from '../../components/Refusal.svelte';
-  import { api, ok, API, sentence } from '../../lib/api';
+  import { api, ok, API, listCameras, sentence } from '../../lib/api';
   import { fleet } from '../../lib/fleet.svelte';
   import { formatBytes } from '../../lib/format';
   import { href } from '../../lib/links';
@@ -21,6 +21,9 @@
     everyMs: 1000,
     until: ({ state }) => state === 'done' || state === 'failed',
   });
+  const site = $derived(found.value?.site);
+  const cameras = new Resource(() => (site ? listCameras(site) : undefined));
+  const nameOf = (camera: string) => cameras.value?.find((one) => one.camera === camera)?.name || camera;
   const fileUrl = (name: string) => `${API}/exports/${id}/files/${encodeURIComponent(name)}`;
 
   async function remove() {
@@ -76,7 +79,7 @@
           <tbody>
             {#each job.files as file (file.name)}
               <tr>
-                <td><b>{file.name}</b></td>
+                <td><b>{nameOf(file.camera)}</b><small>{file.name}</small></td>
                 <td>
                   {t.exports.gaps(file.gaps)}{#if file.stopped}<p class="bad">{t.exports.stopped(file.stopped)}</p>{/if}
                 </td>
@@ -88,7 +91,9 @@
                 </td>
               </tr>
             {/each}
-            {#each empty as camera}<tr><td>{camera}</td><td class="bad" colspan="3">{t.exports.nothing}</td></tr>{/each}
+            {#each empty as camera}<tr>
+                <td>{nameOf(camera)}</td><td class="bad" colspan="3">{t.exports.nothing}</td>
+              </tr>{/each}
           </tbody>
         </table>
 

@@ -11,6 +11,8 @@
   const { site, kind, severity, summary, message, since_us, consequence, advice } = $derived(group[0]);
   const isStandby = $derived(kind === 'standby_records' || kind === 'standby_has_authority');
   const reason = $derived((isStandby && fleet.get(site ?? '')?.description) || message.replace(`${summary}: `, ''));
+  // The server puts what a camera or the system said in brackets, after the plain reason.
+  const plain = $derived(/^([^(]{20,}) \(.{40,}/.exec(reason)?.[1]);
 </script>
 
 <article class="problem">
@@ -29,7 +31,10 @@
   </div>
   <dl>
     <dt>{t.problems.meaning}</dt>
-    <dd><Prose text={reason} /></dd>
+    <dd>
+      <Prose text={plain ?? reason} />
+      {#if plain}<details class="soft"><summary>{t.problems.details}</summary><Prose text={reason} /></details>{/if}
+    </dd>
   </dl>
   <dl>
     <dt>{t.problems.consequence}</dt>

@@ -54,8 +54,9 @@
                   </a>
                 </td>
                 <td>{formatRecent(gap.from_us, found.to_us, fleet.zone(gap.site))}</td>
-                <td class="soft">
-                  <Prose text={gap.detail || (gap.cause?.replaceAll('_', ' ') ?? t.gaps.unexplained)} />
+                <td>
+                  {t.timeline.causes[gap.cause ?? ''] ?? gap.cause?.replaceAll('_', ' ') ?? t.gaps.unexplained}
+                  {#if gap.detail}<small><Prose text={gap.detail} /></small>{/if}
                 </td>
                 <td class={['n', { bad: gap.ongoing }]} data-label={t.bar.missing}>
                   {formatLength(gap.to_us - gap.from_us)}{#if gap.ongoing}<small>{t.gaps.ongoing}</small>{/if}

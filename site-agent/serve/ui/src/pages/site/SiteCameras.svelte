@@ -5,10 +5,12 @@
   import Loaded from '../../components/Loaded.svelte';
   import Still from '../../components/Still.svelte';
   import { type Schemas } from '../../lib/api';
+  import { clock } from '../../lib/clock.svelte';
   import { fleet } from '../../lib/fleet.svelte';
   import { href } from '../../lib/links';
   import { RecentFootage } from '../../lib/recent.svelte';
   import { session } from '../../lib/session.svelte';
+  import { formatRecent } from '../../lib/time';
   import { t } from '../../texts';
 
   let { site, why }: { site: string; why?: Schemas['SiteExplanation'] } = $props();
@@ -61,7 +63,10 @@
                 <td><Still {site} {camera} standby={shape === 'standby'} /></td>
                 <td>
                   <a class="name" href={href('/timeline', { site, camera })}>{name || camera}</a>
-                  <p><span class="state {shape}">{word}</span></p>
+                  <!-- The heading already says what is true of the whole site. -->
+                  <p class={{ 'only-read': word === t.states[fleet.get(site)?.state ?? 'unknown'] }}>
+                    <span class="state {shape}">{word}</span>
+                  </p>
                   <small>{detail}</small>
                 </td>
                 <td class="day"><Bar spans={bars.get(camera)} {fromUs} {toUs} /></td>
@@ -71,6 +76,11 @@
                         /^./,
                         (first) => first.toUpperCase(),
                       )}{:else}{t.common.unknown}{/if}
+                    {#if shape !== 'standby' && standby?.tried_us}<p>
+                        <small>
+                          {t.site.lastTried(formatRecent(standby.tried_us, clock.tickUs, fleet.zone(site)))}
+                        </small>
+                      </p>{/if}
                   </td>
                 {/if}
               </tr>

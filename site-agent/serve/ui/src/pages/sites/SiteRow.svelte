@@ -16,7 +16,8 @@
 
   const name = $derived(fleet.name(site.site));
   const why = $derived.by(() => {
-    if (site.state === 'recording') return sentence(problems.bySite.get(site.site)?.[0].summary ?? site.late ?? '');
+    if (site.state === 'recording' || site.state === 'no_cameras')
+      return sentence(problems.bySite.get(site.site)?.[0].summary ?? site.late ?? '');
     const since = site.since_us
       ? `${t.common.since(formatRecent(site.since_us, clock.nowUs(), fleet.zone(site.site)))}. `
       : '';

@@ -25,6 +25,7 @@
   const inService = $derived(sites.filter(({ cameras }) => cameras.total));
   const worst = $derived(inService.find(({ state }) => state !== 'recording'));
   const byState = $derived(groupBy(sites, ({ state }) => state));
+  const withoutCameras = $derived(byState.get('no_cameras')?.length ?? 0);
   const labels = $derived(
     [...new Set(sites.flatMap((site) => Object.keys(site.labels)))].filter((name) => name !== 'name').sort(),
   );
@@ -49,13 +50,16 @@
   <div class="head">
     <div>
       <h1>
-        {sites.length ? t.sites.headline(countRecording(inService), inService.length) : t.sites.none}
+        {sites.length
+          ? t.sites.headline(countRecording(inService), inService.length, withoutCameras > 0)
+          : t.sites.none}
         {#if worst}<a class={worst.state} href="/sites/{worst.site}">{fleet.name(worst.site)}</a>
           {t.sites.worst[worst.state]}{/if}
       </h1>
       {#if sites.length}
         <p>
           {t.sites.recorded(sum('by_site'), sum('by_standby'), sum('total'))}
+          {#if withoutCameras && inService.length}{t.sites.withoutCameras(withoutCameras)}{/if}
           <a href="/problems">{t.sites.seeProblems(problems.groups.length)}</a>
         </p>
       {:else}
