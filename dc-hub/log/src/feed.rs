@@ -78,6 +78,17 @@ impl LogSubscription {
         }
     }
 
+    /// Like [`Self::next`], but skips to the present state, without events. For subscribers that come in thousands.
+    pub async fn latest(&mut self) -> Option<AppliedEntry> {
+        loop {
+            let newest = self.newest.borrow_and_update().clone();
+            match newest {
+                Some(newest) if self.is_new(&newest) => return Some(newest),
+                _ => self.newest.changed().await.ok()?,
+            }
+        }
+    }
+
     fn is_new(&mut self, applied: &AppliedEntry) -> bool {
         let new = self.seen.is_none_or(|seen| seen < applied.index);
         self.seen = self.seen.max(Some(applied.index));
@@ -107,6 +118,8 @@ mod tests {
         assert_eq!(follow.next().await.unwrap().index, 499);
         feed.publish(applied(500));
         assert_eq!(follow.next().await.unwrap().index, 500, "and then each again");
+        (501..504).for_each(|index| feed.publish(applied(index)));
+        assert_eq!(follow.latest().await.unwrap().index, 503);
         drop(feed);
         assert!(follow.next().await.is_none());
     }

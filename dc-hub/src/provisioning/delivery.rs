@@ -14,13 +14,11 @@ use super::links::call;
 use super::mirrors::Mirrors;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
-/// A new site is registered within moments of its first connection.
-const REGISTRATION_POLL: Duration = Duration::from_millis(250);
 
-/// Returns when the connection is closed.
+/// Returns when the connection or the control log is closed.
 pub(super) async fn run(mirrors: &Mirrors, site: &SiteId, connection: &Connection) {
-    while mirrors.log.state().site(site).is_none_or(|known| known.revoked) {
-        tokio::time::sleep(REGISTRATION_POLL).await;
+    if !await_registration(mirrors, site).await {
+        return;
     }
     let delivery = Delivery { mirrors, site, connection };
     let mut last_error = String::new();
@@ -36,6 +34,17 @@ pub(super) async fn run(mirrors: &Mirrors, site: &SiteId, connection: &Connectio
         last_error = error;
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
+}
+
+/// A new site is registered after its first connection. Returns false if the control log closes first.
+async fn await_registration(mirrors: &Mirrors, site: &SiteId) -> bool {
+    let mut entries = mirrors.log.follow();
+    while let Some(applied) = entries.latest().await {
+        if applied.state.site(site).is_some_and(|known| !known.revoked) {
+            return true;
+        }
+    }
+    false
 }
 
 struct Delivery<'a> {

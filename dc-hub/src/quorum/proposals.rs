@@ -9,7 +9,6 @@ use std::mem::{Discriminant, discriminant};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use control_log::{ControlLog, ProposeError};
-use decide::SiteId;
 use decide::control::ControlCommand;
 use tokio::runtime::Handle;
 
@@ -96,13 +95,26 @@ impl Urgency {
     }
 }
 
+/// A kind of command, and the name of its site or host.
+type ProposalKey = (Discriminant<ControlCommand>, String);
+
+/// Whatever is repeated for each site needs a key, or the repetitions of a large fleet fill the log faster than it is
+/// written.
+fn key_of(command: &ControlCommand) -> Option<ProposalKey> {
+    let subject = match command {
+        ControlCommand::SetHost { host, .. } => host.as_str(),
+        _ => command.site()?.as_str(),
+    };
+    Some((discriminant(command), subject.to_owned()))
+}
+
 /// Waiting proposals, and the number of those being sent.
 #[derive(Default)]
 struct Queue {
     /// By urgency, then by age.
     waiting: BTreeMap<(Urgency, u64), ControlCommand>,
-    /// The position of the waiting proposal of each kind and site. A newer one replaces it.
-    places: HashMap<(Discriminant<ControlCommand>, SiteId), (Urgency, u64)>,
+    /// The position of the waiting proposal of each kind and subject. A newer one replaces it.
+    places: HashMap<ProposalKey, (Urgency, u64)>,
     count: u64,
     under_way: usize,
     others: usize,
@@ -112,7 +124,7 @@ impl Queue {
     /// Returns whether there was room for it.
     fn put(&mut self, command: ControlCommand) -> bool {
         let urgency = Urgency::of(&command);
-        let key = command.site().map(|site| (discriminant(&command), site.clone()));
+        let key = key_of(&command);
         if let Some(place) = key.as_ref().and_then(|key| self.places.get(key)) {
             self.waiting.insert(*place, command);
             return true;
@@ -138,8 +150,8 @@ impl Queue {
             return None;
         }
         let command = first.remove();
-        if let Some(site) = command.site() {
-            self.places.remove(&(discriminant(&command), site.clone()));
+        if let Some(key) = key_of(&command) {
+            self.places.remove(&key);
         }
         self.under_way += 1;
         self.others += usize::from(is_other);
@@ -159,6 +171,9 @@ mod tests {
 
     use decide::control::PlannedOutage;
     use decide::{HostId, NodeId};
+
+    use decide::SiteId;
+    use decide::control::{HostKind, HostSpec};
 
     use super::*;
     use crate::fixtures::log_of_one_node;
@@ -192,6 +207,18 @@ mod tests {
             async { while follow.next().await.is_some_and(|applied| applied.index < before + 1_000) {} };
         tokio::time::timeout(Duration::from_secs(60), all).await.expect("some were dropped");
         log.stop().await;
+    }
+
+    #[test]
+    fn repeated_registrations_do_not_pile_up() {
+        let mut queue = Queue::default();
+        for n in [1, 2, 1, 2, 1] {
+            let kind = HostKind::Site(site(n));
+            let spec =
+                HostSpec { kind, capacity: Default::default(), domain: String::new(), draining: false };
+            queue.put(ControlCommand::SetHost { host: HostId::new(site(n).as_str()).unwrap(), spec });
+        }
+        assert_eq!(std::iter::from_fn(|| queue.take()).count(), 2);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Registers this node and the sites that connect to it in the control log, by comparing what is known here
 //! with the log. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use decide::control::{
@@ -18,6 +18,8 @@ use crate::standby::SiteStandbySpec;
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// A site is registered in several steps. The next one is proposed after this time.
 const STEP_INTERVAL: Duration = Duration::from_millis(100);
+/// With more unfinished sites, a new one waits for the next step, which looks at all of them.
+const UNFINISHED_FEW: usize = 8;
 /// An expired hold stays visible for this long before it is removed from the log.
 const EXPIRED_HOLDS_SHOWN: Duration = Duration::from_secs(24 * 3600);
 /// The priority of sites.
@@ -39,6 +41,8 @@ pub struct LocalNode {
 pub(super) struct Registration {
     own: LocalNode,
     sites: BTreeMap<SiteId, SiteStandbySpec>,
+    /// Sites that may need another step. The others are only checked at `next`.
+    unfinished: BTreeSet<SiteId>,
     /// The holds that sites have confirmed.
     kept: BTreeMap<SiteId, Digest>,
     /// When to check everything again, and when to take the next step for sites that are not completely
@@ -54,6 +58,7 @@ impl Registration {
         Self {
             own,
             sites: BTreeMap::new(),
+            unfinished: BTreeSet::new(),
             kept: BTreeMap::new(),
             next: BootInstant(0),
             step: BootInstant(0),
@@ -63,7 +68,13 @@ impl Registration {
 
     /// A connected site sent its configuration.
     pub(super) fn handle_site(&mut self, facts: SiteStandbySpec) {
-        self.next = BootInstant(0);
+        if self.sites.is_empty() {
+            self.next = BootInstant(0); // this node may not be a host yet
+        }
+        if self.unfinished.len() < UNFINISHED_FEW {
+            self.step = BootInstant(0);
+        }
+        self.unfinished.insert(facts.site.clone());
         self.sites.insert(facts.site.clone(), facts);
     }
 
@@ -95,6 +106,7 @@ impl Registration {
             return commands;
         }
         if all {
+            self.unfinished = self.sites.keys().cloned().collect();
             commands.extend(self.host(state));
             commands.extend(wall.into_iter().flat_map(|wall| self.expired_holds(state, wall)));
         }
@@ -104,9 +116,12 @@ impl Registration {
 
     /// The next step for each site, unless it was proposed a moment ago.
     fn steps(&mut self, now: BootInstant, state: &ControlState) -> Vec<ControlCommand> {
-        let wanted =
-            self.sites.values().filter_map(|facts| Some((facts.site.clone(), self.site(state, facts)?)));
+        let wanted = self
+            .unfinished
+            .iter()
+            .filter_map(|site| Some((site.clone(), self.site(state, self.sites.get(site)?)?)));
         let wanted: BTreeMap<SiteId, ControlCommand> = wanted.collect();
+        self.unfinished.retain(|site| wanted.contains_key(site));
         self.proposed.retain(|site, _| wanted.contains_key(site));
         if !wanted.is_empty() {
             self.step = self.next.min(now + STEP_INTERVAL);
