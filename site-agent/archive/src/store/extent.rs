@@ -11,7 +11,7 @@ use std::time::Duration;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause};
-use wire::{Seq, UnixMicros};
+use wire::{LedgerId, Seq, UnixMicros};
 
 /// Extents stop growing at this length, so that queries know how far to look back.
 pub(super) const LENGTH_MAX: Duration = Duration::from_secs(24 * 3600);
@@ -45,7 +45,7 @@ pub(crate) enum ExtentKind {
 }
 
 impl Extent {
-    /// `None` for events.
+    /// `None` for events and invalid tombstones.
     pub(super) fn of(seq: Seq, entry: &Entry) -> Option<Self> {
         let (start_us, end_us, kind) = match entry.kind()? {
             Kind::Gap(gap) => {
@@ -54,7 +54,9 @@ impl Extent {
                 (gap.start_us, gap.end_us, ExtentKind::Gap(reason))
             }
             Kind::Tombstone(tombstone) => {
-                let deleted = proto::Tombstone { start_us: 0, end_us: 0, ..tombstone.clone() };
+                // Encoded anew, since the entry's own id would keep all of its bytes in memory.
+                let ledger = Some(LedgerId::from_proto(tombstone.ledger.as_ref()).ok()?.to_proto());
+                let deleted = proto::Tombstone { ledger, start_us: 0, end_us: 0, ..tombstone.clone() };
                 (tombstone.start_us, tombstone.end_us, ExtentKind::Deletion(deleted))
             }
             Kind::Segment(_) | Kind::Salvage(_) | Kind::Event(_) => {
@@ -115,22 +117,28 @@ pub struct ExtentBuilder {
 
 impl ExtentBuilder {
     /// Returns the extent that is new or has grown. Ignores the entry unless it has seen all earlier ones.
-    pub(super) fn add(&mut self, seq: Seq, entry: &Entry) -> Option<&Extent> {
+    pub(super) fn add(&mut self, seq: Seq, entry: &Entry) -> Option<Extent> {
         if seq.0 != self.next_seq {
             return None;
         }
         self.next_seq += 1;
         let new = Extent::of(seq, entry)?;
+        // Such a deletion can't grow, and its sender could make the ledger's record as large as it likes.
+        if let Some(ExtentKind::Deletion(deleted)) = &new.kind
+            && deleted.seqs.len() != 1
+        {
+            return Some(new);
+        }
         let kind = |extent: &Extent| extent.kind.as_ref().map(discriminant);
         let Some(position) = self.growing.iter().position(|extent| kind(extent) == kind(&new)) else {
             self.growing.push(new);
-            return self.growing.last();
+            return self.growing.last().cloned();
         };
         let latest = &mut self.growing[position];
         if !latest.try_extend(&new) {
             *latest = new;
         }
-        Some(latest)
+        Some(latest.clone())
     }
 
     /// Frees memory. If more entries follow, they begin new extents.

@@ -55,7 +55,7 @@ fn add_extents(inner: &Inner, ledger: &LedgerId, record: &mut LedgerRecord, unti
     let (site, mut batch) = (record.site()?, Batch::default());
     inner.index.walk(ledger, record.extents.next_seq..until, |seq, _, entry| {
         if let Some(extent) = record.extents.add(seq, &entry) {
-            inner.index.put_extent(&mut batch, &site, ledger, extent);
+            inner.index.put_extent(&mut batch, &site, ledger, &extent);
         }
         Ok(())
     })?;

@@ -399,7 +399,7 @@ impl ChangeGroup<'_> {
         let (seq, head) = (record.next(), record.head().after(entry.bytes()));
         self.inner.index.put_entry(&mut self.batch, site, ledger, seq, head, entry);
         if let Some(extent) = record.extents.add(seq, entry) {
-            self.inner.index.put_extent(&mut self.batch, site, ledger, extent);
+            self.inner.index.put_extent(&mut self.batch, site, ledger, &extent);
         }
         record.next = seq.0 + 1;
         record.entry_bytes += entry.bytes().len() as u64;

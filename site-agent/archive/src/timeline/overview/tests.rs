@@ -291,3 +291,15 @@ fn a_gap_is_found_however_long_ago_it_began() {
         assert_eq!(found(begins - length - 1), lengths.len() - index - 1, "before it began");
     }
 }
+
+#[test]
+fn a_huge_tombstone_does_not_stay_in_the_ledgers_record() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = Archive::open(dir.path()).unwrap();
+    open_ledger(&archive, &ledger(1));
+    let seqs = (0..5000).map(|n| proto::Range { start: 2 * n, end: 2 * n + 1 }).collect();
+    let tombstone =
+        proto::Tombstone { ledger: Some(ledger(2).to_proto()), seqs, end_us: S, ..Default::default() };
+    append(&archive, &ledger(1), Kind::Tombstone(tombstone), None).unwrap();
+    assert!(prost::Message::encoded_len(&archive.ledger(&ledger(1)).unwrap()) < 1000);
+}
