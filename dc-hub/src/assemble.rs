@@ -1,4 +1,4 @@
-//! Assembles segments from their parts in the tail journal, and verifies them against their ledger entries.
+//! Assembles segments from their parts in the segment journal, and verifies them against their ledger entries.
 //!
 //! The parts of a segment that was recovered after a crash may be stored under the name it had before. The
 //! site tells that name, so it is only used for parts of the same site and sender, which are only forgotten

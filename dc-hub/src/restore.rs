@@ -28,7 +28,7 @@ pub fn restore(config: &HubConfig, from: Option<&Path>) -> anyhow::Result<String
     ensure!(control.role == NodeRole::Full, "a witness can't restore the control log: use a full node");
     let own = control.members.get(&control.node).context("control.member names this node")?.clone();
     let (name, node) = (own.name.clone(), control.node);
-    // Sites report any higher epoch themselves (`Command::ReportForeignEpoch`).
+    // Sites report any higher epoch themselves (`ControlCommand::ReportForeignEpoch`).
     let (seen, chance) = (Generation::default(), wire::clock::seed());
     std::fs::create_dir_all(&control.dir).with_context(|| format!("make {}", control.dir.display()))?;
     write(control.dir.clone(), &export, (node, own), seen, (wire::clock::wall(), chance))

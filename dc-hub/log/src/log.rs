@@ -63,7 +63,7 @@ impl ControlLog {
         let raft = raft.map_err(|error| unreadable(error.to_string()))?;
         // Wait until Raft's metrics include the log on disk: before that there are no members.
         let found = |now: &RaftMetrics<Types>| now.last_log_index >= last.map(|last| last.index);
-        let ready = raft.wait(None).metrics(found, "it has told what it found").await;
+        let ready = raft.wait(None).metrics(found, "the stored state is loaded").await;
         ready.map_err(|error| unreadable(error.to_string()))?;
         let watched = Arc::new(Watches::default());
         let lease = options.timing.election_max;

@@ -149,7 +149,7 @@ fn pending_cookie(client: RemoteClient, value: &str, length: Duration) -> String
 
 fn unavailable(error: &anyhow::Error) -> ApiError {
     let why = wire::text::with_causes(&**error);
-    tracing::warn!(error = why, "can't sign somebody in with OpenID Connect");
+    tracing::warn!(error = why, "OpenID Connect sign-in failed");
     ApiError::new(ErrorKind::Busy, format!("can't sign in with the OpenID provider: {why}"))
 }
 

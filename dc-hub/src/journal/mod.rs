@@ -1,4 +1,4 @@
-//! The tail journal: stores the parts of all sites' unfinished segments in one log, which is synced for many
+//! The segment journal: stores the parts of all sites' unfinished segments in one log, which is synced for many
 //! parts at once.
 //!
 //! Every part is written twice, here and later into the file of its segment. In return, one sync is enough
@@ -28,15 +28,15 @@ pub enum JournalError {
     #[error("{what} {path}: {source}")]
     Io { what: &'static str, path: PathBuf, source: Arc<std::io::Error> },
     /// The disk is full. Later parts can be written once there is room.
-    #[error("the disk of the tail journal {0} is full: make room, and it continues by itself")]
+    #[error("the disk of the segment journal {0} is full: free some space; writing resumes automatically")]
     Full(PathBuf),
     /// A write failed earlier. The journal accepts nothing more.
-    #[error("the tail journal stopped after a failed write: {0}; restart the hub to recover")]
+    #[error("the segment journal stopped after a failed write: {0}; restart the hub to recover")]
     Poisoned(String),
     /// A record is damaged.
     #[error("record at {offset} of {path} is damaged")]
     Damaged { path: PathBuf, offset: u64 },
-    #[error("the tail journal is closed")]
+    #[error("the segment journal is closed")]
     Closed,
 }
 

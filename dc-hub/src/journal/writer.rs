@@ -106,7 +106,7 @@ impl Writer {
         {
             // After a failed write it is unknown what was written, so the journal stops.
             if self.inner.poison.set(error.to_string()).is_ok() {
-                tracing::error!(%error, "the tail journal has stopped");
+                tracing::error!(%error, "the segment journal has stopped");
             }
         }
         for job in group {

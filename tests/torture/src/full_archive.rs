@@ -149,7 +149,7 @@ fn a_full_disk_without_a_ballast_does_not_keep_an_archive_from_opening() {
     assert!(report.ok, "deleted segments must not count as missing: {:?}", report.bad);
 }
 
-/// A part that the hub's tail journal rejects for lack of space can be appended again later.
+/// A part that the hub's segment journal rejects for lack of space can be appended again later.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_tail_journal_recovers_from_a_full_disk() {
     let dir = tempfile::tempdir().unwrap();

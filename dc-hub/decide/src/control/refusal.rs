@@ -141,7 +141,7 @@ pub enum CommandRefusal {
     DrillNotRunning(SiteId),
     /// The site is disconnected from the network by its drill.
     #[error(
-        "{0} is disconnected by its drill and can't be told: it comes back when the drill's time has passed"
+        "{0} is disconnected by its drill and can't be reached: it reconnects when the drill ends"
     )]
     SiteCutOff(SiteId),
     /// The hold is invalid.

@@ -1,6 +1,6 @@
 //! Every order of events, not only the likely ones: a small fleet, explored exhaustively to a depth.
 //!
-//! What is explored is the real `State::apply` and the real `Gate`; around them, at each step, any command that
+//! What is explored is the real `ControlState::apply` and the real `EpochFence`; around them, at each step, any command that
 //! anybody could ever have proposed may be committed: under the round or the epoch that is in force or the one
 //! before, by this leader or (until it has committed something) the one before it. So lost, late, repeated and
 //! overtaken proposals are all there, and so are a standby that acts long after it was replaced and a log that

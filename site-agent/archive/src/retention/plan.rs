@@ -1,7 +1,7 @@
 //! Decides which segments are deleted, in which order, and why. Pure: no clock, no disk.
 //!
-//! There are three reasons, in this order: a segment is too old (`Policy::age_max`), a camera uses too much
-//! space (`Policy::bytes_max`), or a disk is getting full ([`Watermarks`]). For the last two, segments that the
+//! There are three reasons, in this order: a segment is too old (`RetentionPolicy::age_max`), a camera uses too much
+//! space (`RetentionPolicy::bytes_max`), or a disk is getting full ([`Watermarks`]). For the last two, segments that the
 //! hub has acknowledged are deleted first, oldest first, and then others, if the site allows it. Segments
 //! under a hold are never deleted. Each disk is handled separately.
 //!
