@@ -20,7 +20,7 @@ use wire::discover::HubAddress;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::disk::Disk;
-use crate::scene::PATIENCE;
+use crate::scene::{CAMERA_SPEC, PATIENCE, await_footage};
 
 pub use machine::Machine;
 use machine::{HTTP_PORT, LAN, START, Switch, ip, name};
@@ -194,7 +194,7 @@ impl Cluster {
         for site in &mut self.sites {
             if !self.one_camera || self.cameras.is_empty() {
                 let small = "codec=h264,size=64x48,fps=2,gop=2,kbit=16";
-                let spec = if self.one_camera { small } else { "codec=h264,size=320x180,kbit=300" };
+                let spec = if self.one_camera { small } else { CAMERA_SPEC };
                 self.cameras.push(start_camera(site, &dir, spec)?);
             }
             site.start(&dir)?;
@@ -321,7 +321,7 @@ impl Cluster {
     ) -> anyhow::Result<()> {
         let enough = || Ok(self.recorded_s(machine, site, from)? >= seconds);
         let what = format!("{seconds} s of {} are at {}", self.sites[site].name, machine.name);
-        wait_until(&what, PATIENCE + Duration::from_secs_f64(seconds), enough).map(drop)
+        await_footage(&what, from, seconds, enough)
     }
 
     /// Seconds of a site's camera that a machine has since `from`.

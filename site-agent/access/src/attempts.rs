@@ -74,8 +74,9 @@ mod tests {
     #[test]
     fn memory_is_bounded() {
         let mut attempts = FailedAttempts::default();
-        for number in 0..100 + REMEMBERED_MAX as u64 {
-            attempts.fail(&[number.to_string()], Duration::from_micros(number));
+        let keys: Vec<_> = (0..100 + REMEMBERED_MAX).map(|number| number.to_string()).collect();
+        for (micros, keys) in (0..).zip(keys.chunks(100)) {
+            attempts.fail(keys, Duration::from_micros(micros));
         }
         assert_eq!(attempts.0.len(), REMEMBERED_MAX);
     }

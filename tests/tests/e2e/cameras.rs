@@ -121,7 +121,7 @@ fn changes_once(account: &CameraAccount) -> anyhow::Result<()> {
     let sizes: Vec<_> = account.segments.iter().map(|(_, one)| (one.video_width, one.video_height)).collect();
     let mut distinct = sizes.clone();
     distinct.dedup();
-    ensure!(distinct == [(320, 180), (160, 90)], "the segments have the sizes {sizes:?}");
+    ensure!(distinct == [(128, 72), (64, 36)], "the segments have the sizes {sizes:?}");
     Ok(())
 }
 

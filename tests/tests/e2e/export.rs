@@ -72,7 +72,7 @@ fn plays(file: &Path, frames: u64, seconds: f64) -> anyhow::Result<()> {
     ensure!(decoded == frames, "{frames} frames, of which ffmpeg decodes {decoded}");
     vlc_plays(file, seconds)?;
     let played = chromium_plays(file)?;
-    ensure!((played.width, played.height) == (320, 180), "Chromium shows {played:?}");
+    ensure!((played.width, played.height) == (128, 72), "Chromium shows {played:?}");
     ensure!((played.duration_s - seconds).abs() < 0.5, "{seconds} s, of which Chromium shows {played:?}");
     Ok(())
 }

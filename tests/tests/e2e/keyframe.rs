@@ -10,7 +10,7 @@ use serde_json::Value;
 use testbed::rig::{CameraPlan, Process, wait_until};
 use wire::UnixMicros;
 
-const LONG: &str = "codec=h264,size=320x180,kbit=300,gop=250";
+const LONG: &str = "codec=h264,size=128x72,kbit=300,gop=250";
 /// Requesting a keyframe must shorten the gap by more than this.
 const SOONER: Duration = Duration::from_secs(2);
 
@@ -60,7 +60,20 @@ fn watch(scene: &Scene, camera: &str) -> anyhow::Result<Process> {
         camera.split_once('@').map_or((String::new(), camera), |(log_in, name)| (format!("{log_in}@"), name));
     let cable = &scene.rig.sites[0].cable;
     let url = format!("rtsp://{log_in}{}:8554/{name}", cable.site_address);
-    let command = ["ffmpeg", "-loglevel", "error", "-rtsp_transport", "tcp", "-i", &url, "-f", "null", "-"];
+    let command = [
+        "ffmpeg",
+        "-loglevel",
+        "error",
+        "-rtsp_transport",
+        "tcp",
+        "-i",
+        &url,
+        "-c",
+        "copy",
+        "-f",
+        "null",
+        "-",
+    ];
     let log = scene.file(&format!("watch-{name}.log"));
     Process::start("ffmpeg", &command.map(String::from), Some(&cable.namespace), &log)
 }

@@ -200,6 +200,11 @@ impl Session {
         Ok((send, receive))
     }
 
+    /// Ends the control stream. The hub closes the connection when it has handled everything that was sent.
+    pub(super) fn finish(&mut self) -> anyhow::Result<()> {
+        self.control.finish().context("end control stream")
+    }
+
     /// Waits for an ack, a refusal, or the end of the connection.
     pub(super) async fn await_answer(&mut self) -> anyhow::Result<()> {
         loop {

@@ -19,6 +19,7 @@ pub(super) fn run(stage: &mut Stage<'_>) -> anyhow::Result<()> {
             for number in 0..LEDGERS_EACH {
                 session.open(&format!("till-2/s{number}")).await?;
             }
+            session.finish()?;
             session.await_answer().await
         });
     }
