@@ -53,6 +53,7 @@ pub(super) async fn serve(downlink: Downlink, connection: quinn::Connection) {
         (Ok(()), None) => "the gateway closed the connection".to_owned(),
         (Err(error), None) => with_causes(&*error),
     });
+    let why = downlink.intake.site_authority.gateway_revocation(&certificate).unwrap_or(why);
     tracing::info!(gateway, why, "gateway disconnected");
     session.link.close(&why);
 }

@@ -37,7 +37,7 @@ impl GatewayDialer {
     }
 
     /// Fails for requests that the gateway is known to refuse, since it reports refusals to all nodes.
-    fn link_for(&self, stream: &StreamId) -> anyhow::Result<Arc<GatewayLink>> {
+    fn link_for(&self, stream: &StreamId, kind: TunnelKind) -> anyhow::Result<Arc<GatewayLink>> {
         let site = self.gateways.site(&self.site);
         let link =
             site.links.get(&self.gateway).filter(|link| link.is_connected()).context("not connected")?;
@@ -45,7 +45,11 @@ impl GatewayDialer {
         ensure!(!state.switched_off, "switched off");
         if let Some(ours) = &site.list {
             let list_state = state.compare_list(&ours.verified);
-            ensure!(list_state != ListState::Updating || state.has_list(), "it has no camera list yet");
+            // Other tunnels are opened only to cameras that have answered a probe, and must not wait.
+            ensure!(
+                list_state != ListState::Updating || kind != TunnelKind::Probe,
+                "it is receiving the camera list"
+            );
             ensure!(
                 matches!(list_state, ListState::Newer | ListState::Rejected)
                     || ours.verified.list.streams.contains_key(stream),
@@ -71,7 +75,7 @@ impl TunnelDialer for GatewayDialer {
         stream: &StreamId,
         kind: TunnelKind,
     ) -> BoxFuture<'static, io::Result<Box<dyn ByteStream>>> {
-        let (link, gateway) = (self.link_for(stream), self.gateway.clone());
+        let (link, gateway) = (self.link_for(stream, kind), self.gateway.clone());
         let request = proto::OpenTunnel { stream: stream.to_string(), kind: kind.into() };
         Box::pin(async move {
             let opened = async { open_tunnel(link?, &request).await }.await;

@@ -135,10 +135,6 @@ impl GatewayLink {
 }
 
 impl LinkState {
-    pub(super) fn has_list(&self) -> bool {
-        self.list_in_use.is_some_and(|(_, number)| number > 0)
-    }
-
     pub(super) fn compare_list(&self, ours: &VerifiedCameraList) -> ListState {
         let version = (ours.key, ours.list.number);
         match (self.list_in_use, self.list_sent) {

@@ -14,7 +14,7 @@
   let { site, why, onchange }: { site: string; why: Schemas['SiteExplanation']; onchange: () => unknown } = $props();
   let isAdding = $state(false);
   let name = $state('gateway-1');
-  let invitation = $state.raw<{ command: string; expires_us: number; notes: string[] }>();
+  let invitation = $state.raw<Schemas['CreatedJoinToken']>();
   const mayChange = $derived(session.may('administer'));
 
   async function invite() {
@@ -73,7 +73,7 @@
       <div class="stack">
         <p>{t.gateways.run}</p>
         <Copyable text="sudo {invitation.command}" />
-        {#each invitation.notes as text}<p class="soft"><Prose {text} /></p>{/each}
+        <p class="soft"><Prose text={invitation.message} /></p>
         <p class="soft">{t.join.validUntil(formatInstant(invitation.expires_us, fleet.zone(site)))}</p>
         <div class="row"><button class="btn" onclick={close}>{t.gateways.done}</button></div>
       </div>
