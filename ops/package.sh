@@ -20,6 +20,10 @@ made=target/package
 rm -rf "$made" $output/holdfast-{hub,site,gateway}_*.deb
 mkdir -p "$made"
 $programs/holdfast manual-pages "$made/man"
+# holdfast-gateway(1) is the subcommand `holdfast gateway`, so the daemon's pages go into section 8.
+for page in "$made"/man/holdfast-gateway/*.1; do
+    sed -E '/^\.TH/s/ 1 / 8 /; s/\(1\)$/(8)/' "$page" > "${page%.1}.8"
+done
 $programs/holdfast completion bash > "$made/holdfast.bash"
 $programs/holdfast completion zsh > "$made/_holdfast"
 

@@ -13,6 +13,8 @@ use super::packages::package;
 
 const PAGE: &str = include_str!("../../../docs/guide/install.md");
 const GATEWAY_PAGE: &str = include_str!("../../../docs/guide/gateway.md");
+/// Beyond the shops' own networks: a gateway follows no name that leads into those.
+const HUB_ADDRESS: &str = "10.5.0.1";
 const CAMERAS: [&str; 3] = ["till", "door", "yard"];
 
 #[test]
@@ -28,6 +30,7 @@ fn the_first_page_leads_from_packages_to_replicated_footage() -> anyhow::Result<
     };
     let dir = tempfile::tempdir()?;
     let hub = machine(dir.path(), "hub", "holdfast-hub")?;
+    hub.run(&format!("ip address add {HUB_ADDRESS}/32 dev lo"))?;
     let shops = [Shop::build(dir.path(), 1, &hub)?, Shop::build(dir.path(), 2, &hub)?];
 
     let began = wire::clock::now();
@@ -138,7 +141,9 @@ impl Shop {
         hub.network()?.connect(&format!("{wan}.1"), &own, &format!("{wan}.2"))?;
         own.connect(&format!("{cameras}.1"), &lan, &format!("{cameras}.9"))?;
         hub.run(&format!("ip route add {cameras}.0/24 via {wan}.2"))?;
-        machine.run(&format!("sysctl net.ipv4.ip_forward=1; echo {wan}.1 hub.example.com >> /etc/hosts"))?;
+        machine.run(&format!(
+            "sysctl net.ipv4.ip_forward=1; echo {HUB_ADDRESS} hub.example.com >> /etc/hosts"
+        ))?;
 
         let serve = |port, plan: CameraPlan| {
             let command = programs::cameras(&format!("{cameras}.9"), port, &log.with_extension(""), &[plan])?;
