@@ -9,6 +9,7 @@
     unknown: 'unknown',
     on_standby: 'standby',
     recording_offline: 'offline',
+    no_cameras: 'unknown',
     recording: 'plain',
   };
 </script>

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { overlay, stripOf, windowFor, type BarSpan } from './bar';
+import { overlay, simplify, stripOf, windowFor, type BarSpan } from './bar';
 import { DAY, MINUTE } from './time';
 
 const span = (state: BarSpan['state'], from_us: number, to_us: number) => ({ state, from_us, to_us });
@@ -23,4 +23,12 @@ test('an old strip does not show a dark site as recording', () => {
 test('the window grows with the footage, up to a day', () => {
   const cameras = [{ first: '1970-01-01T00:00:00Z' }, {}];
   expect([3.5 * MINUTE, 30 * DAY].map((now) => windowFor(cameras, now))).toEqual([4 * MINUTE, DAY]);
+});
+
+test('a crowded bar has few elements, and loses no gap', () => {
+  const gaps = Array.from({ length: 100 }, (_, n) => ({ from_us: 5 * n, to_us: 5 * n + 1, state: 'missing' as const }));
+  const long = { from_us: 600, to_us: 900, state: 'missing' as const };
+  const { elements, paths } = simplify([...gaps, long], (us) => us / 1000);
+  expect(elements).toEqual([long]);
+  expect(paths.get('gap')?.match(/M/g)).toHaveLength(100);
 });

@@ -21,6 +21,23 @@ export function clip(spans: BarSpan[], fromUs: number, toUs: number): BarSpan[] 
     .filter((span) => span.from_us < span.to_us);
 }
 
+/** An element for each of a month's gaps would take several frames to draw. */
+const ELEMENTS_MAX = 24;
+/** As a share of the bar: too narrow to show a pattern. */
+const NARROW = 0.004;
+
+/** In a crowded bar, the narrow spans of each class become one SVG path in a square of size 1. */
+export function simplify(spans: BarSpan[], share: (us: number) => number) {
+  const elements: BarSpan[] = [];
+  const paths = new Map<string, string>();
+  for (const span of spans) {
+    const [from, to, name] = [share(span.from_us), share(span.to_us), BAR_CLASSES[span.state]];
+    if (spans.length <= ELEMENTS_MAX || to - from > NARROW) elements.push(span);
+    else paths.set(name, `${paths.get(name) ?? ''}M${((from + to) / 2).toFixed(5)} 0v1`);
+  }
+  return { elements, paths };
+}
+
 const SEVERITY: BarSpan['state'][] = [
   'expired',
   'not_scheduled',
@@ -59,6 +76,7 @@ const PRESENT: Record<Schemas['SiteState'], BarSpan['state'] | undefined> = {
   unknown: 'unknown',
   on_standby: 'standby',
   recording_offline: 'arriving',
+  no_cameras: 'not_scheduled',
   recording: undefined,
 };
 

@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { untrack } from 'svelte';
   import Refusal from '../components/Refusal.svelte';
   import { sentence } from '../lib/api';
   import { BAR_CLASSES } from '../lib/bar';
@@ -11,12 +12,19 @@
 
   let {
     coverage,
-    view,
+    view: moving,
     zone,
     onseek,
   }: { coverage: Coverage; view: TimeRange; zone: string; onseek: (at: number) => void } = $props();
 
   const ROWS_MAX = 30;
+  /** Nobody can read the table while the view moves, and laying it out would slow that down. */
+  const REST_MS = 200;
+  let view = $state.raw(untrack(() => moving));
+  $effect(() => {
+    const timer = setTimeout((latest: TimeRange) => (view = latest), REST_MS, moving);
+    return () => clearTimeout(timer);
+  });
   const visible = $derived(coverage.incidents.filter(({ range }) => range.overlap(view)));
   const longest = $derived(new Set(visible.toSorted((a, b) => b.range.length - a.range.length).slice(0, ROWS_MAX)));
   const withDay = $derived(formatDay(view.from, zone) !== formatDay(view.to, zone));

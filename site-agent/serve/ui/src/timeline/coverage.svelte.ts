@@ -29,6 +29,7 @@ export class Coverage {
   readonly overview = new RangeLoader((range) => this.#loadBars(range, 500));
   readonly gaps = new RangeLoader((range) => this.#loadGaps(range));
   readonly incidents = $derived(incidents(this.gaps.loaded?.value.gaps ?? []));
+  #lastView?: TimeRange;
 
   constructor(
     readonly site: string,
@@ -37,9 +38,11 @@ export class Coverage {
 
   /** The bars come first: the other answers would compete with them for the server. */
   follow({ view, overview }: Timeline, nowUs: number) {
+    const isResting = view === this.#lastView;
+    this.#lastView = view;
     void this.bars.follow(view, nowUs);
     if (!this.bars.loaded) return;
-    void this.gaps.follow(view, nowUs);
+    if (isResting) void this.gaps.follow(view, nowUs);
     if (view.length < DAY) void this.overview.follow(overview, nowUs);
   }
 

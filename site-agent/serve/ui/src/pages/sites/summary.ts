@@ -10,6 +10,7 @@ export const STATES: Site['state'][] = [
   'unknown',
   'on_standby',
   'recording_offline',
+  'no_cameras',
   'recording',
 ];
 
