@@ -206,7 +206,7 @@ fn view(downlink: &Downlink) -> BacklogPlanner {
     }
 }
 
-/// Unfinished segments: of sites from the tail journal, of standbys on this node from memory.
+/// Unfinished segments: of sites from the segment journal, of standbys on this node from memory.
 pub(crate) struct HubTails {
     vault: Vault,
     live: Arc<LiveSegments>,
@@ -283,7 +283,10 @@ impl CameraInfoSource for SiteCameras {
     fn figures(&self, site: &SiteId) -> SiteFigures {
         let state = self.sites.state(site).unwrap_or_default();
         let delay_s = SiteFigures::delay_s(state.connected, state.since_us, state.live_lag_ms_p50.into());
-        SiteFigures { delay_s, outlook: state.outlook, standby: self.quorum.standby_summary(site) }
+        let standby = self.quorum.standby_summary(site);
+        // Nothing piles up at a site whose recorder is down.
+        let is_replaced = !state.connected && standby.as_ref().is_some_and(|standby| standby.recording);
+        SiteFigures { delay_s: delay_s.filter(|_| !is_replaced), outlook: state.outlook, standby }
     }
 
     fn late(&self, site: &SiteId) -> Option<String> {

@@ -284,11 +284,13 @@ impl CameraInfoSource for AgentApiSources {
             since = since.max(status.map(|status| status.since_us));
         }
         // A site without a hub is never offline.
-        let state = cameras.state(self.heartbeats.is_none() || self.uplink.snapshot().connected);
+        let is_connected = self.heartbeats.is_none() || self.uplink.snapshot().connected;
+        let state = if cameras.total == 0 { SiteState::NoCameras } else { cameras.state(is_connected) };
         let description = match state {
             SiteState::FootageMissing => {
                 format!("{} of {} cameras are not recorded", cameras.not_recorded, cameras.total)
             }
+            SiteState::NoCameras => "No cameras yet".to_owned(),
             SiteState::Recording => "Recording all cameras".to_owned(),
             SiteState::RecordingOffline => "Recording all cameras; the hub is not connected".to_owned(),
             _ => "Connecting to the cameras".to_owned(),

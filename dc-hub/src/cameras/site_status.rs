@@ -30,6 +30,8 @@ fn site_status(
     cameras: Option<&BTreeMap<CameraId, CameraStatus>>,
     is_connected: bool,
 ) -> SiteStatus {
+    // A site that has just registered isn't in the snapshot yet, which doesn't mean that it has no cameras.
+    let is_connected = is_connected && cameras.is_some();
     let cameras: Vec<_> = cameras.into_iter().flatten().collect();
     let mut counts = CameraCounts { total: cameras.len(), ..CameraCounts::default() };
     for (_, camera) in &cameras {

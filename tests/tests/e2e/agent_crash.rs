@@ -92,8 +92,14 @@ fn one_kill_is_one_cause_for_all_cameras_at_both_sides() {
         let taken = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, taken, 3.0)?;
         let around = (killed - FRAGMENT, taken + Duration::from_secs(1));
-        let away = causes(scene, &[Side::Hub], around)?;
-        ensure!(away.iter().all(|cause| cause == "pending"), "while the site is away: {away:?}");
+        wait_until("the hub explains the takeover while the site is away", PATIENCE, || {
+            Ok(causes(scene, &[Side::Hub], around)?.iter().all(|cause| cause == "host_down"))
+        })?;
+        let hub = scene.rig.hub()?;
+        let gaps = hub.get(&format!("/gaps?from={}&to={}", around.0.0, around.1.0))?;
+        ensure!(gaps["gaps"][1]["cause"] == "host_down", "one gap for each camera: {gaps:#}");
+        let sites = hub.get("/sites")?;
+        ensure!(sites["sites"][0].get("delay_s") == Some(&Value::Null), "nothing is delayed: {sites:#}");
 
         scene.rig.start_agent(0)?;
         scene.await_authority(0, "authority is back home", |life| life == "Home")?;
