@@ -15,16 +15,18 @@ use wire::{LedgerId, OriginId, UnixMicros};
 
 use crate::reconcile::archives::{self, JOURNAL_FILE_BYTES, SITE};
 
-const SEGMENT: Duration = Duration::from_secs(10);
-const SEGMENTS_PER_DAY: u32 = 8640;
+const DAY_S: u32 = 24 * 3600;
 /// About four gaps a day for each camera.
-const GAP_EVERY: u32 = 2003;
+const GAP_EVERY_S: u32 = 20_030;
 
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct TimelineArgs {
     /// Days of footage; 30 are 2.3 million entries
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=366))]
     days: u32,
+    /// Length of a segment; longer ones give the same gaps with fewer entries
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=3600))]
+    segment_s: u32,
 }
 
 pub(crate) fn live() -> anyhow::Result<bool> {
@@ -38,14 +40,18 @@ pub(crate) fn live() -> anyhow::Result<bool> {
 /// The hub's index is real. The segments' files don't exist, so no video is played.
 pub(crate) fn timeline(args: &TimelineArgs) -> anyhow::Result<bool> {
     try_play(&[site(SITE, Vec::new())], &Settings::default(), |scene| {
-        let entries = args.days * SEGMENTS_PER_DAY;
-        let start = wire::clock::wall() - SEGMENT * entries;
+        let entries = args.days * DAY_S / args.segment_s;
+        let start = wire::clock::wall() - Duration::from_secs((entries * args.segment_s).into());
         let (vault, runtime) =
             (Vault::open(&scene.rig.vault, JOURNAL_FILE_BYTES)?, tokio::runtime::Runtime::new()?);
         for camera in 1..=9 {
             eprintln!("writing {entries} entries of camera {camera}");
-            runtime.block_on(archives::submit(vault.archive(), ledger(camera, start, entries)?.map(Ok)))?;
+            runtime.block_on(archives::submit(
+                vault.archive(),
+                ledger(camera, start, entries, args.segment_s)?.map(Ok),
+            ))?;
         }
+        crate::archive::await_idle()?;
         drop(vault);
         scene.rig.start_hub()?;
         measure(scene, "bench-timeline")
@@ -56,19 +62,25 @@ fn ledger(
     camera: u32,
     opened: UnixMicros,
     entries: u32,
+    segment_s: u32,
 ) -> anyhow::Result<impl Iterator<Item = ArchiveChange>> {
     let ledger = LedgerId { origin: OriginId([1; 16]), stream: format!("cam-{camera}/main").parse()? };
     let open = ArchiveChange::Open { ledger: ledger.clone(), site: archives::site()?, opened };
+    let length = Duration::from_secs(segment_s.into());
     let append = move |seq: u32| {
-        let (start, end) = (opened + SEGMENT * seq, opened + SEGMENT * (seq + 1));
+        let (start, end) = (opened + length * seq, opened + length * (seq + 1));
         let gap = Gap {
             start_us: start.0,
             end_us: end.0,
             cause: GapCause::CameraDown.into(),
             detail: String::new(),
         };
-        let is_gap = (seq + 211 * camera).is_multiple_of(GAP_EVERY);
-        let kind = if is_gap { Kind::Gap(gap) } else { archives::segment(seq.into(), start..end) };
+        let is_gap = (seq + 211 * camera).is_multiple_of(GAP_EVERY_S / segment_s);
+        let mut kind = if is_gap { Kind::Gap(gap) } else { archives::segment(seq.into(), start..end) };
+        if let Kind::Segment(segment) = &mut kind {
+            segment.fragments.truncate(1); // ten would make the index 2 GB, and take minutes to write
+            segment.bytes = u64::from(segment.header_bytes) + u64::from(segment.fragments[0].bytes);
+        }
         ArchiveChange::Append { ledger: ledger.clone(), at: end, kind, file: None }
     };
     Ok(std::iter::once(open).chain((0..entries).map(append)))

@@ -3,7 +3,7 @@
 //! The index and the HTTP server are real. They run in this process, because there are no segment files and a daemon would
 //! start to repair that. Each camera has segments of 10 s.
 //!
-//! The first request is reported separately. A daemon keeps the last 24 hours cached, but reads older days on demand.
+//! The first request after opening the archive is reported separately, and has the same target.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -70,7 +70,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
         "a day of {} cameras: {first_ms:.1} ms uncached, then {latency}; the target is {P99_MS_MAX} ms",
         args.cameras
     );
-    let ok = latency.p99_ms < P99_MS_MAX;
+    let ok = latency.p99_ms.max(first_ms) < P99_MS_MAX;
     if args.json {
         let times = json!({ "uncached": first_ms, "p50": latency.p50_ms, "p99": latency.p99_ms });
         println!("{}", json!({ "cameras": args.cameras, "coverage_ms": times, "ok": ok }));

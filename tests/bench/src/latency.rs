@@ -1,8 +1,11 @@
 //! How long something takes when it is repeated.
 
 use std::fmt;
+use std::time::Duration;
 
 const REPETITIONS: usize = 200;
+/// Slow work is repeated less often. With fewer than 100 repetitions, p99 is the maximum.
+const DURATION_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Latency {
@@ -16,9 +19,11 @@ impl Latency {
             let began = wire::clock::now();
             work().map(|()| began.elapsed().as_secs_f64() * 1000.0)
         };
-        let mut times = (0..REPETITIONS).map(once).collect::<anyhow::Result<Vec<_>>>()?;
+        let began = wire::clock::now();
+        let repetitions = (0..REPETITIONS).take_while(|done| *done == 0 || began.elapsed() < DURATION_MAX);
+        let mut times = repetitions.map(once).collect::<anyhow::Result<Vec<_>>>()?;
         times.sort_by(f64::total_cmp);
-        let percentile = |percent: usize| times[(REPETITIONS * percent).div_ceil(100) - 1];
+        let percentile = |percent: usize| times[(times.len() * percent).div_ceil(100) - 1];
         Ok(Self { p50_ms: percentile(50), p99_ms: percentile(99) })
     }
 }

@@ -1,27 +1,23 @@
 //! Measures the web interface of a hub with many sites, in Chromium.
 
 use std::path::Path;
-use std::process::Command;
 
-use anyhow::{Context, ensure};
-use serde_json::json;
+use anyhow::{Context, bail};
+use holdfast_tests::browser::run_described;
+use serde_json::{Value, json};
 
-/// Prints the figures, and fails if one misses its target.
-pub(super) fn measure(http: &str, vault: &Path) -> anyhow::Result<()> {
+pub(super) struct BrowserFigures {
+    pub(super) figures: Value,
+    /// Whether they meet their targets.
+    pub(super) ok: bool,
+}
+
+pub(super) fn measure(http: &str, vault: &Path) -> anyhow::Result<BrowserFigures> {
     let dir = tempfile::tempdir().context("make a folder")?;
-    let file = dir.path().join("rig.json");
-    let rig =
-        json!({ "dir": dir.path(), "hub": format!("http://{http}"), "tokenFile": vault.join("http-token") });
-    std::fs::write(&file, rig.to_string())?;
-    let status = Command::new("npx")
-        .args(["--no", "playwright", "test", "browser/fleet-bench.spec.ts"])
-        .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../site-agent/serve/ui"))
-        .env("HOLDFAST_RIG", file)
-        .stdout(std::io::stderr())
-        .status();
-    ensure!(
-        status.context("start Playwright: run ops/setup.sh --tests")?.success(),
-        "the web interface missed a target"
-    );
-    Ok(())
+    let rig = json!({ "hub": format!("http://{http}"), "tokenFile": vault.join("http-token") });
+    let outcome =
+        run_described("fleet-bench", dir.path(), rig, None, |action| bail!("unknown action `{action}`"));
+    let figures = std::fs::read(dir.path().join("figures.json"));
+    let figures = figures.with_context(|| format!("nothing was measured: {outcome:?}"))?;
+    Ok(BrowserFigures { figures: serde_json::from_slice(&figures)?, ok: outcome.is_ok() })
 }

@@ -31,9 +31,11 @@ use site::{Hub, Site};
 const START: Duration = Duration::from_secs(30);
 const SILENCE: Duration = Duration::from_secs(10);
 /// Settling time after the last connection.
-const SETTLED: Duration = Duration::from_secs(10);
+const SETTLED: Duration = Duration::from_secs(3);
 /// Time allowed for registering all sites, in addition to connecting them.
-const REGISTERED_MAX: Duration = Duration::from_secs(120);
+const REGISTERED_MAX: Duration = Duration::from_secs(60);
+/// Unlike agents, these sites don't try again, so their handshakes must not queue up until they time out.
+const CONNECTING_MAX: usize = 16;
 
 const STATUS_P99_MS_MAX: f64 = 200.0;
 const CORES_MAX: f64 = 0.25;
@@ -51,11 +53,11 @@ pub(crate) struct Args {
     /// Between two beats of a site
     #[arg(long, default_value_t = 500)]
     beat_ms: u64,
-    /// How many connect in a second
-    #[arg(long, default_value_t = 50)]
+    /// How many connect in a second at most
+    #[arg(long, default_value_t = 100)]
     per_second: u32,
     /// Seconds that are measured
-    #[arg(long = "for", default_value_t = 60)]
+    #[arg(long = "for", default_value_t = 10)]
     for_s: u64,
     /// Instead of a hub, QUIC with nothing behind it: what no hub can be below
     #[arg(long, value_name = "ANSWER")]
@@ -97,6 +99,7 @@ struct Measured {
     taken: Taken,
     /// How long `holdfast status` takes, without and with `--json`.
     status: Option<[Latency; 2]>,
+    browser: Option<browser::BrowserFigures>,
 }
 
 impl Lab {
@@ -143,13 +146,14 @@ impl Lab {
         });
         let fleet = runtime.spawn(connect_all(self.sites.clone(), to, args.clone()));
         let connecting = Duration::from_secs((args.sites / args.per_second).into());
-        wait_until("every site is in the control log", connecting + REGISTERED_MAX, || {
+        let took = wait_until("every site is in the control log", connecting + REGISTERED_MAX, || {
             ensure!(!fleet.is_finished(), "the sites have ended");
+            ensure!(counts.take().lost == 0, "a site has lost its connection; is the machine overloaded?");
             let known =
                 || Ok::<_, anyhow::Error>(args.bare.is_some() || self.known()? == args.sites as usize);
             Ok(counts.sites() == args.sites as usize && known()?)
         })?;
-        eprintln!("everybody is there; measuring for {} s", args.for_s);
+        eprintln!("all sites are registered after {took:.1?}; measuring for {} s", args.for_s);
         std::thread::sleep(SETTLED);
         counts.take();
         let (began, used) = (wire::clock::now(), Snapshot::take(hub.id()));
@@ -161,13 +165,11 @@ impl Lab {
             Some(_) => None,
             None => Some([self.time_status(&[])?, self.time_status(&["--json"])?]),
         };
-        if args.browser {
-            browser::measure(&self.http, &self.vault)?;
-        }
+        let browser = args.browser.then(|| browser::measure(&self.http, &self.vault)).transpose()?;
         fleet.abort();
         runtime.shutdown_background();
         hub.stop()?;
-        Ok(Measured { hub: usage, resident_mb, resident_mb_max, taken, status })
+        Ok(Measured { hub: usage, resident_mb, resident_mb_max, taken, status, browser })
     }
 
     /// Runs the whole command, while the sites go on.
@@ -202,12 +204,12 @@ impl Lab {
         Ok(command)
     }
 
-    /// The number of sites that are fully registered in the control log.
+    /// The number of sites that the hub knows to be recording.
     fn known(&self) -> anyhow::Result<usize> {
         let token = self.vault.join("http-token");
-        let control = Client::open(&format!("http://{}", self.http), &token, SILENCE)?.get("/control")?;
-        let sites = control["sites"].as_object().context("the control log's sites")?;
-        Ok(sites.values().filter(|site| site["vault"].is_number()).count())
+        let client = Client::open(&format!("http://{}", self.http), &token, SILENCE)?;
+        let total = client.get("/sites?state=recording&limit=1")?["total"].as_u64();
+        Ok(usize::try_from(total.context("the number of sites")?)?)
     }
 }
 
@@ -217,15 +219,19 @@ async fn connect_all(sites: Vec<(SiteId, PathBuf)>, hub: Arc<Hub>, args: Args) -
     let mut running = tokio::task::JoinSet::new();
     for (id, folder) in sites {
         pace.tick().await;
+        while running.len() >= hub.counts.sites() + CONNECTING_MAX {
+            pace.tick().await;
+        }
         let beat = Duration::from_millis(args.beat_ms);
         let site = Site::new(id, &folder, args.cameras, beat)?;
         let hub = hub.clone();
-        running.spawn(async move { site.run(&hub).await });
+        running.spawn(async move {
+            let error = site.run(&hub).await.err().unwrap_or_else(|| anyhow::anyhow!("it ended"));
+            hub.counts.lost();
+            eprintln!("a site was lost: {error:#}");
+        });
     }
-    while let Some(ended) = running.join_next().await {
-        hub.counts.lost();
-        eprintln!("a site was lost: {:#}", ended?.err().unwrap_or_else(|| anyhow::anyhow!("it ended")));
-    }
+    running.join_all().await;
     Ok(())
 }
 
@@ -263,6 +269,10 @@ impl Measured {
                 problems.push(format!("holdfast status took longer than {STATUS_P99_MS_MAX} ms"));
             }
         }
+        if let Some(browser) = &self.browser {
+            eprintln!("the web interface: {}", browser.figures);
+            problems.extend((!browser.ok).then(|| "the web interface missed a target".to_owned()));
+        }
         problems.iter().for_each(|problem| eprintln!("{problem}"));
         if args.json {
             let line = json!({
@@ -273,6 +283,7 @@ impl Measured {
                 "status_ms_p50": text.map(|took| took.p50_ms), "status_ms_p99": text.map(|took| took.p99_ms),
                 "status_json_ms_p99": json.map(|took| took.p99_ms),
                 "ack_ms_p50": self.taken.ack_ms_p50, "ack_ms_p99": self.taken.ack_ms_p99,
+                "browser": self.browser.as_ref().map(|browser| &browser.figures),
                 "ok": problems.is_empty(),
             });
             println!("{line}");
