@@ -140,9 +140,7 @@ pub enum CommandRefusal {
     #[error("no such drill of {0} is running")]
     DrillNotRunning(SiteId),
     /// The site is disconnected from the network by its drill.
-    #[error(
-        "{0} is disconnected by its drill and can't be reached: it reconnects when the drill ends"
-    )]
+    #[error("{0} is disconnected by its drill and can't be reached: it reconnects when the drill ends")]
     SiteCutOff(SiteId),
     /// The hold is invalid.
     #[error("invalid hold: {0}")]

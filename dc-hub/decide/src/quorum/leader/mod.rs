@@ -32,8 +32,8 @@ use overlap::Overlap;
 pub(super) struct Leader {
     me: NodeId,
     term: Term,
-    /// The last verdict about each site.
-    last_verdicts: BTreeMap<SiteId, SiteVerdict>,
+    /// The last verdict about each site, and the host that had authority then.
+    last_verdicts: BTreeMap<SiteId, (SiteVerdict, HostId)>,
     overlaps: BTreeMap<SiteId, Overlap>,
     /// Since when the stalled cameras of a site have differed from those that its standby records.
     assistance_pending_since: BTreeMap<SiteId, BootInstant>,
@@ -143,8 +143,8 @@ impl Leader {
         } else {
             self.evaluate_home(&look, verdict, &facts, &mut says);
         }
-        if self.last_verdicts.get(name) != Some(&verdict) {
-            self.last_verdicts.insert(name.clone(), verdict);
+        if !self.has_reported(&look, verdict) {
+            self.last_verdicts.insert(name.clone(), (verdict, site.holder().clone()));
             says.out.push(QuorumAction::VerdictChanged(Box::new(VerdictReport {
                 site: name.clone(),
                 verdict,
@@ -168,10 +168,16 @@ impl Leader {
         out.extend(says.out);
     }
 
+    fn has_reported(&self, look: &SiteView<'_>, verdict: SiteVerdict) -> bool {
+        self.last_verdicts
+            .get(look.name)
+            .is_some_and(|(last, holder)| *last == verdict && holder == look.site.holder())
+    }
+
     /// Whether the site is still healthy. Most checks end here.
     fn is_unchanged(&self, look: &SiteView<'_>) -> bool {
         let (site, timers) = (look.site, &look.watch.settings.timers);
-        self.last_verdicts.get(look.name) == Some(&SiteVerdict::Healthy)
+        self.has_reported(look, SiteVerdict::Healthy)
             && !site.is_away()
             && site.round.is_none()
             && site.planned_outage.is_none()

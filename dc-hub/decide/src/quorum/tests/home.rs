@@ -38,6 +38,8 @@ fn a_healed_site_gets_its_authority_back_after_five_and_ten_minutes() {
     assert!((secs(600)..secs(610)).contains(&took), "{took:?}");
     assert_eq!(world.holder(1), home(1));
     assert_eq!(world.moves(1).len(), 2);
+    world.pass(secs(2));
+    assert_eq!(world.judged_hosts[&1], home(1), "the verdict is still about the standby");
 }
 
 #[test]

@@ -71,6 +71,8 @@ pub(super) struct World {
     /// Every event, when the log got it.
     pub(super) events: Vec<(BootInstant, ControlEvent)>,
     pub(super) last_verdicts: BTreeMap<u64, SiteVerdict>,
+    /// The host that each site's last verdict was about.
+    pub(super) judged_hosts: BTreeMap<u64, HostId>,
     standby_number: u64,
 }
 
@@ -142,6 +144,7 @@ impl World {
             log_delay: ms(50),
             events: Vec::new(),
             last_verdicts: BTreeMap::new(),
+            judged_hosts: BTreeMap::new(),
             standby_number: 0,
             random: SmallRng::seed_from_u64(random.random()),
         };
@@ -471,6 +474,7 @@ impl World {
                 QuorumAction::VerdictChanged(telling) => {
                     let about = self.places.keys().find(|n| site(**n) == telling.site).copied().unwrap();
                     self.last_verdicts.insert(about, telling.verdict);
+                    self.judged_hosts.insert(about, telling.facts.holder);
                 }
             }
         }
