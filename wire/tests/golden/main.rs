@@ -6,6 +6,7 @@
 
 #![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
 
+mod gateway;
 mod messages;
 
 use std::fmt::Write;
@@ -32,6 +33,7 @@ const ABOUT: &str = "\
 # configuration.*             a Configuration, before it is sealed and without a frame
 # entry.*                     an entry as first encoded, without a frame
 # head.N                      the chain's head before entry N of the ledger in the other vectors
+# gateway.*                   frames and datagrams for camera gateways, from `wire/tests/golden/gateway.rs`
 ";
 
 fn file() -> PathBuf {
@@ -81,6 +83,7 @@ fn vectors() -> Vec<(String, Vec<u8>)> {
         .chain(configurations)
         .chain(entries)
         .chain(heads)
+        .chain(gateway::vectors())
         .collect()
 }
 
