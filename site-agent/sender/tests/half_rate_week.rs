@@ -6,7 +6,7 @@
 
 #![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use archive::retention::plan::{
@@ -62,6 +62,9 @@ struct Site {
     /// When a segment was first announced to be lost.
     announced: BTreeMap<Name, u64>,
     making_room: bool,
+    /// The segments that no hold keeps, oldest first.
+    deletable_acked: VecDeque<Segment>,
+    deletable_unacked: VecDeque<Segment>,
 }
 
 impl Site {
@@ -104,12 +107,19 @@ impl Site {
     }
 
     /// As the survey shows them: the oldest of each kind that no hold keeps.
-    fn shown(&self) -> Vec<Segment> {
-        let oldest = |of: &BTreeSet<Name>| -> Vec<Name> {
-            of.iter().copied().filter(|name| !Self::is_held(*name)).take(WINDOW).collect()
-        };
-        let names = oldest(&self.acked).into_iter().chain(oldest(&self.unacked));
-        names.map(|name| self.segment(name)).collect()
+    fn candidates(&self) -> Vec<Segment> {
+        let acked = self.deletable_acked.iter().take(WINDOW);
+        acked.chain(self.deletable_unacked.iter().take(WINDOW)).cloned().collect()
+    }
+
+    /// Live takes the whole line: one camera's segment is sent in ten seconds.
+    fn record(&mut self, step: u64) {
+        let (sent, unsent) = ((step, u8::from(step.is_multiple_of(2))), (step, u8::from(step % 2 == 1)));
+        self.acked.insert(sent);
+        self.unacked.insert(unsent);
+        let [sent, unsent] = [sent, unsent].map(|name| (!Self::is_held(name)).then(|| self.segment(name)));
+        self.deletable_acked.extend(sent);
+        self.deletable_unacked.extend(unsent);
     }
 
     fn make_room(&mut self, now: u64) {
@@ -122,7 +132,7 @@ impl Site {
                 held: BTreeMap::new(),
                 kept: BTreeMap::new(),
             };
-            let plan = retain(&Self::rules(), &state, self.shown(), WINDOW);
+            let plan = retain(&Self::rules(), &state, self.candidates(), WINDOW);
             self.making_room = !plan.making_room.is_empty();
             assert!(plan.stuck.is_empty(), "recording would stop");
             if plan.free.is_empty() {
@@ -142,13 +152,12 @@ impl Site {
         assert!(!hold().keeps(end, &camera(name.1), end - STEP, end), "held footage was freed");
         if self.acked.remove(&name) {
             assert_eq!(tombstone_cause(&Self::rules(), segment), GapCause::Expired);
+            assert_eq!(self.deletable_acked.pop_front().unwrap().seq, segment.seq, "not the oldest");
             return;
         }
         assert_eq!(tombstone_cause(&Self::rules(), segment), GapCause::LostBeforeReplication);
-        let safe = self.acked.iter().any(|name| !Self::is_held(*name));
-        assert!(!safe, "the hub had others, that could have gone before");
-        let oldest = self.unacked.iter().find(|name| !Self::is_held(**name)).unwrap();
-        assert_eq!(oldest.0, name.0, "not the oldest");
+        assert!(self.deletable_acked.is_empty(), "replicated footage should have been deleted first");
+        assert_eq!(self.deletable_unacked.pop_front().unwrap().seq, segment.seq, "not the oldest");
         self.unacked.remove(&name);
         self.lost.insert(name, now);
     }
@@ -158,11 +167,9 @@ impl Site {
         let waiting: Vec<PendingSegments> =
             self.unacked.iter().map(|name| Self::waiting(self.segment(*name), *name)).collect();
         let kept = SEGMENT_BYTES
-            * (0..2)
-                .flat_map(|index| (0..now).map(move |step| (step, index)))
-                .filter(|name| {
-                    Self::is_held(*name) && (self.acked.contains(name) || self.unacked.contains(name))
-                })
+            * (HELD.start..HELD.end.min(now))
+                .map(|step| (step, 0))
+                .filter(|name| self.acked.contains(name) || self.unacked.contains(name))
                 .count() as u64;
         let acked = SEGMENT_BYTES * self.acked.len() as u64;
         let unkept = (self.free_bytes() - MARKS.low.min(self.free_bytes()) + acked).saturating_sub(kept);
@@ -207,9 +214,7 @@ impl Site {
 fn a_week_at_half_the_rate_loses_what_the_policy_says_and_what_was_announced() {
     let mut site = Site::default();
     for step in 0..STEPS {
-        // Live takes the whole line: one camera's segment crosses in ten seconds.
-        site.acked.insert((step, u8::from(step % 2 == 0)));
-        site.unacked.insert((step, u8::from(step % 2 == 1)));
+        site.record(step);
         if step % (3 * HOUR) == 0 {
             site.announce(step);
         }
@@ -220,7 +225,7 @@ fn a_week_at_half_the_rate_loses_what_the_policy_says_and_what_was_announced() {
     assert!(lost > STEPS / 2, "{lost} lost");
     for (name, at) in &site.lost {
         let announced_at =
-            site.announced.get(name).unwrap_or_else(|| panic!("{name:?} was lost, and nobody had been told"));
+            site.announced.get(name).unwrap_or_else(|| panic!("{name:?} was lost without warning"));
         assert!(
             announced_at + 12 * HOUR <= *at,
             "{name:?} was announced {} s before",
