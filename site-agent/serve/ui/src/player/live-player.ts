@@ -11,6 +11,17 @@ const mimeType = (codec: string) => `video/mp4; codecs="${codec}"`;
 export const canDecode = (codec: string) => Source?.isTypeSupported(mimeType(codec)) ?? false;
 export const H265 = 'hvc1.1.6.L120.90';
 
+/** A busy browser that appended pieces one by one would fall further and further behind. */
+function concat(pieces: Uint8Array[]): Uint8Array<ArrayBuffer> {
+  const all = new Uint8Array(pieces.reduce((bytes, piece) => bytes + piece.length, 0));
+  let offset = 0;
+  for (const piece of pieces) {
+    all.set(piece, offset);
+    offset += piece.length;
+  }
+  return all;
+}
+
 /** Plays one MP4 stream as it arrives. The codec must have passed `canDecode`. */
 export class LivePlayer {
   readonly #edge = new LiveEdge();
@@ -62,7 +73,7 @@ export class LivePlayer {
     if (paused && buffered.length) this.#start(buffered);
     try {
       if (buffered.length && currentTime - buffered.start(0) > 2 * KEPT_S) this.#buffer.remove(0, currentTime - KEPT_S);
-      else if (this.#queue.length) this.#buffer.appendBuffer(this.#queue.shift()!);
+      else if (this.#queue.length) this.#buffer.appendBuffer(concat(this.#queue.splice(0)));
     } catch {
       this.onFailure();
     }
@@ -78,7 +89,7 @@ export class LivePlayer {
     const { buffered, currentTime } = this.video;
     if (!buffered.length) return;
     const { rate, skipS } = this.#edge.advise(buffered.end(buffered.length - 1) - currentTime, performance.now());
-    this.video.playbackRate = rate;
+    if (this.video.playbackRate !== rate) this.video.playbackRate = rate;
     if (skipS) this.video.currentTime += skipS;
   }
 }
