@@ -67,7 +67,7 @@ impl Vault {
             // Intact parts are kept: the site may not have them any more.
             Assembled::Incomplete => return Ok(AssemblyResult::Mismatch),
             Assembled::HashMismatch => {
-                tracing::error!(%ledger, segment = %number, "the parts of a segment don't match its entry: requesting them again");
+                tracing::error!(%ledger, segment = %number, "a received segment doesn't match its recorded size or hash: requesting it again");
                 self.journal().forget(ledger, number);
                 self.is_unlike_recovered(ledger, number);
                 return Ok(AssemblyResult::Mismatch);

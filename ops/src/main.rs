@@ -32,7 +32,7 @@ enum Command {
     Events(events::Args),
     /// Export a camera's footage as one MP4 that can be verified
     Export(export::Args),
-    /// Fetch up to 24 hours of footage from a site to the hub now, ahead of everything else that waits
+    /// Fetch up to 24 hours of footage from a site to the hub now, ahead of the backlog
     Fetch(fetch::Args),
     /// Verify an exported file; needs no hub or site
     Verify(verify::Args),
@@ -44,7 +44,7 @@ enum Command {
     Failover(requests::FailoverArgs),
     /// Switch a site back to its own recorder
     Failback(requests::FailbackArgs),
-    /// Move a standby that has authority to another host
+    /// Move an active standby to another host
     Relocate(requests::RelocateArgs),
     /// Set the preferred standby hosts of a site
     Prefer(requests::PreferArgs),
@@ -80,7 +80,7 @@ enum Command {
     User(account::UserArgs),
     /// Manage API tokens for programs
     Token(account::TokenArgs),
-    /// Create an administrator, also if nobody can sign in any more
+    /// Create an administrator, even if all accounts are locked out
     Admin(account::AdminArgs),
     /// Create a code with which you sign in at a site while its connection is down
     AccessCode(account::AccessCodeArgs),
@@ -90,7 +90,7 @@ enum Command {
     Login(login::LoginArgs),
     /// Sign out of a hub
     Logout(login::LogoutArgs),
-    /// Print what a shell needs to complete commands
+    /// Print a shell completion script
     Completion(shell_help::CompletionArgs),
     /// Write the manual pages of all programs, for packages
     #[command(hide = true)]

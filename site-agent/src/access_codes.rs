@@ -60,7 +60,7 @@ impl AccessCodes {
         *known = codes.clone();
         drop(known);
         if let Err(error) = self.save(&codes) {
-            tracing::warn!(%error, "Can't store access codes: after a restart, those of before apply");
+            tracing::warn!(%error, "can't store access codes: the previous ones apply again after a restart");
         }
     }
 
@@ -123,7 +123,7 @@ impl SiteAuthenticator {
         let code = AccessCode::typed(typed).hash();
         if self.codes.of(user).is_none_or(|access| access.hash != code) {
             attempts.fail(&keys, now);
-            tracing::warn!(%user, address = %client.address(), "Failed to sign in: wrong user name or access code");
+            tracing::warn!(%user, address = %client.address(), "failed to sign in: wrong user name or access code");
             let detail = "the user name or the access code is wrong; `holdfast access-code` makes a new one at the hub";
             return Err(ApiError::new(ErrorKind::WrongPassword, detail));
         }

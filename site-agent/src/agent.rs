@@ -32,7 +32,7 @@ use crate::colocated::{self, HostedSite};
 use crate::config::{LoginHistory, RunningConfig, SiteConfig};
 use crate::daemon::{self, AgentApiSources};
 use crate::gateway::GatewayService;
-use crate::heartbeats::{ColocatedRecorder, HeartbeatSender, HeartbeatSources};
+use crate::heartbeats::{ColocatedRecorder, HeartbeatBuilder, HeartbeatSender};
 use crate::hub_clock::HubClock;
 use crate::reload::Reloader;
 use crate::uplink::Uplink;
@@ -248,7 +248,7 @@ impl Agent {
         let address = config.hub.as_ref()?.address.clone();
         let colocated =
             self.hosted.iter().map(|hosted| Arc::new(hosted.clone()) as Arc<dyn ColocatedRecorder>);
-        let facts = HeartbeatSources::new(&config, server.origin(), server.statuses(), self.uplink.clone())
+        let facts = HeartbeatBuilder::new(&config, server.origin(), server.statuses(), self.uplink.clone())
             .with_hosted(colocated.collect());
         let file = self.archive.dir().join("hub-voters");
         let heartbeats = HeartbeatSender::new(facts, config.uplink.paths.clone(), address, file)
@@ -331,7 +331,7 @@ impl Agent {
 /// An unreadable file must not prevent recording. Without it, only streams of configured cameras are sent unrequested.
 fn open_replication(config: &SiteConfig, archive: &Archive) -> ReplicationRulesWatch {
     ReplicationRulesWatch::open(&config.replication_config(), archive.dir()).unwrap_or_else(|error| {
-        tracing::error!(%error, "recordings of cameras that are not configured stay here unless asked for");
+        tracing::error!(%error, "footage of cameras that are no longer configured is only replicated on request");
         ReplicationRulesWatch::without_stored_policies(
             &config.replication_config(),
             archive.streams().into_iter().map(|(_, stream)| stream),

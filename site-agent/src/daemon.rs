@@ -403,7 +403,7 @@ pub async fn drain(archive: &Archive, uplink: &UplinkStatus, rules: &replication
         }
     };
     if tokio::time::timeout(DRAIN, acked).await.is_err() {
-        tracing::warn!("Not all footage is at the hub yet; the rest is sent after the next start");
+        tracing::warn!("not all footage is at the hub yet; the rest is sent after the next start");
     }
 }
 

@@ -70,7 +70,7 @@ pub enum CameraState {
 
 /// Announces that a run ends on purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Goodbye {
+pub enum ShutdownNotice {
     /// It isn't coming back soon: the standby takes over at once.
     Shutdown,
     /// It is about to come back: the standby takes over only if it doesn't.

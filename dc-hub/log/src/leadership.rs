@@ -52,7 +52,7 @@ impl Watches {
 
     pub(crate) fn exclude(&self, why: &str) {
         if first(&self.excluded, why.to_owned()) {
-            tracing::error!("this node was excluded from the control log: {why}");
+            tracing::error!("this node may no longer take part in the hub's Raft group: {why}");
         }
     }
 }
@@ -115,7 +115,7 @@ async fn finish_changes(raft: Raft, calls: Calls) {
         && let Err(error) =
             raft.change_membership(openraft::ChangeMembers::AddVoterIds(Default::default()), false).await
     {
-        tracing::warn!(%error, "a change of the control log's nodes is unfinished: the next leader completes it");
+        tracing::warn!(%error, "a membership change of the control log is unfinished: the next leader completes it");
     }
     name_disks(&raft, &calls).await;
 }

@@ -168,7 +168,7 @@ async fn set_grants(
     Path(user): Path<UserName>,
     Json(grants): Json<Vec<Grant>>,
 ) -> Result<Outcome<Changed>, ApiError> {
-    tracing::info!(%user, ?grants, by = caller.name(), dry_run = dry_run.is_set(), "changing what an account may do");
+    tracing::info!(%user, ?grants, by = caller.name(), dry_run = dry_run.is_set(), "changing an account's permissions");
     let message = format!("the roles of {user} become: {}", described(&grants));
     service.change_unless(dry_run, AccountCommand::SetGrants { user: user.clone(), grants }).await?;
     Ok(dry_run.outcome(Changed { user }, message))

@@ -230,7 +230,7 @@ impl Control {
         if self.peer.sender.host.is_none()
             && let Err(error) = vault.adopt_unknown(&self.peer.site).await
         {
-            tracing::error!(site = %self.peer.site, %error, "can't enter files without ledger entries");
+            tracing::error!(site = %self.peer.site, %error, "can't add unindexed segment files to the index");
         }
         Ok(())
     }

@@ -45,7 +45,7 @@ pub use report::{CameraReport, Report};
 pub use requests::{DrillOutcome, DrillRequest};
 pub use schedule::{ScheduledDrill, ScheduledDrills};
 pub use store::ReportStore;
-pub use timeline::{DrillTimeline, DrillVerdict};
+pub use timeline::{DrillTimeline, TakeoverDecision};
 
 use report::ReportInput;
 

@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use super::measure::{FrameComparison, RecordedSpans, SEGMENT_GAP_MAX, Span, longest_hole};
-use super::timeline::{DrillTimeline, DrillVerdict};
+use super::timeline::{DrillTimeline, TakeoverDecision};
 
 /// The allowed time from the last heartbeat of a failed recorder until a standby has taken over
 /// (docs/design/quorum.md, goal 3).
@@ -105,7 +105,7 @@ impl Report {
     pub fn new(facts: ReportInput<'_>) -> Self {
         let ReportInput { site, node, drill, course, cameras, recorded, compared, earlier } = facts;
         let order = &drill.order;
-        let took_over = course.verdict == Some(DrillVerdict::RecorderLost);
+        let took_over = course.verdict == Some(TakeoverDecision::RecorderLost);
         let cameras: Vec<CameraReport> = cameras
             .iter()
             .filter_map(|camera| stream_of(camera, &recorded))
@@ -157,7 +157,7 @@ impl Report {
             problems.push("nothing was recorded of any camera".to_owned());
         }
         if self.course.home_us.is_none()
-            && self.course.verdict.is_some_and(|found| found != DrillVerdict::Frozen)
+            && self.course.verdict.is_some_and(|found| found != TakeoverDecision::Frozen)
         {
             problems.push("the site did not get its authority back".to_owned());
         }
@@ -171,7 +171,7 @@ impl Report {
         if course.suspect_us.is_none() {
             return vec!["the failure was not noticed: does the site run an older version?".to_owned()];
         }
-        if course.verdict != Some(DrillVerdict::RecorderLost) {
+        if course.verdict != Some(TakeoverDecision::RecorderLost) {
             return vec!["no standby took over".to_owned()];
         }
         let took = course.last_beat_us.zip(course.verdict_us).map(|(from, to)| to.since(from));
@@ -293,7 +293,7 @@ pub(super) mod tests {
             last_beat_us: Some(at(0.0)),
             suspect_us: Some(at(2.0)),
             verdict_us: Some(at(2.2)),
-            verdict: Some(DrillVerdict::RecorderLost),
+            verdict: Some(TakeoverDecision::RecorderLost),
             host: Some(HostId::new("hub-1").unwrap()),
             over_us: Some(at(30.0)),
             heard_us: Some(at(30.5)),
@@ -378,7 +378,7 @@ pub(super) mod tests {
             };
         problem(DrillTimeline { suspect_us: None, ..course() }, beside(), FRAMES, "not noticed");
         problem(
-            DrillTimeline { verdict: Some(DrillVerdict::Dark), ..course() },
+            DrillTimeline { verdict: Some(TakeoverDecision::Dark), ..course() },
             beside(),
             FRAMES,
             "no standby took over",
@@ -415,7 +415,7 @@ pub(super) mod tests {
     #[test]
     fn a_link_drill_passes_if_the_site_keeps_recording_without_a_takeover() {
         let wan = (DrillKind::Wan, false);
-        let dark = DrillTimeline { verdict: Some(DrillVerdict::Dark), moves: 0, ..course() };
+        let dark = DrillTimeline { verdict: Some(TakeoverDecision::Dark), moves: 0, ..course() };
         let alone = RecordedSpans { site: vec![(at(-60.0), at(40.0))], standby: Vec::new() };
         let report = drawn_up(wan, dark.clone(), alone.clone(), FrameComparison::default());
         assert!(report.ok, "{:?}", report.problems);

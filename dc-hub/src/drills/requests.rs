@@ -130,7 +130,7 @@ impl DrillService {
             }
         };
         if tokio::time::timeout(APPLY_TIMEOUT, known).await.is_err() {
-            tracing::warn!("this node is behind in the control log");
+            tracing::warn!("this node's replica of the control log is lagging");
         }
         Ok(proposed)
     }

@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 use wire::UnixMicros;
 
 use super::report::Report;
-use super::timeline::DrillVerdict;
+use super::timeline::TakeoverDecision;
 
 #[derive(Serialize, ToSchema)]
 pub(super) struct SiteDrill {
@@ -44,8 +44,10 @@ impl From<Report> for SiteDrill {
             Some(DrillStep { name, from_us: from?, to_us: to?.max(from?), text: text.to_owned() })
         };
         let decision = match course.verdict {
-            Some(DrillVerdict::RecorderLost) => "The hub nodes agreed that the recorder was lost.",
-            Some(DrillVerdict::Frozen) => "Too many sites were silent at once, so an operator was alerted.",
+            Some(TakeoverDecision::RecorderLost) => "The hub nodes agreed that the recorder was lost.",
+            Some(TakeoverDecision::Frozen) => {
+                "Too many sites were silent at once, so an operator was alerted."
+            }
             _ => "The hub nodes agreed that the site could not be reached.",
         };
         let first_frames = || report.cameras.iter().filter_map(|camera| camera.first_frame_us);

@@ -10,7 +10,7 @@ use wire::UnixMicros;
 /// What was decided about the silent recorder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
-pub enum DrillVerdict {
+pub enum TakeoverDecision {
     /// A standby took over.
     RecorderLost,
     /// The site couldn't be reached: a standby was armed.
@@ -33,7 +33,7 @@ pub struct DrillTimeline {
     /// When the decision was made.
     #[schema(value_type = Option<i64>)]
     pub verdict_us: Option<UnixMicros>,
-    pub verdict: Option<DrillVerdict>,
+    pub verdict: Option<TakeoverDecision>,
     /// The host that took over or was armed.
     #[schema(value_type = Option<String>)]
     pub host: Option<HostId>,
@@ -87,7 +87,7 @@ impl DrillTimeline {
                 if *from != AuthorityStage::Healing =>
             {
                 self.moves += 1;
-                self.decided(at, DrillVerdict::RecorderLost);
+                self.decided(at, TakeoverDecision::RecorderLost);
             }
             ControlEvent::StageChanged { to: AuthorityStage::Healing, .. } => self.heard_again(at),
             ControlEvent::StageChanged { to: AuthorityStage::Failback, .. } => self.failback_us = Some(at),
@@ -96,11 +96,11 @@ impl DrillTimeline {
                 self.host = Some(host.clone())
             }
             ControlEvent::StandbyArmed { host, .. } => {
-                self.decided(at, DrillVerdict::Dark);
+                self.decided(at, TakeoverDecision::Dark);
                 self.host = self.host.take().or_else(|| host.clone());
             }
             ControlEvent::OperatorNeeded(OperatorAlert::ManySitesDark { .. }) => {
-                self.decided(at, DrillVerdict::Frozen)
+                self.decided(at, TakeoverDecision::Frozen)
             }
             ControlEvent::DrillChanged { drill, .. } => self.drill(at, drill.as_deref()),
             _ => {}
@@ -116,7 +116,7 @@ impl DrillTimeline {
         }
     }
 
-    fn decided(&mut self, at: UnixMicros, verdict: DrillVerdict) {
+    fn decided(&mut self, at: UnixMicros, verdict: TakeoverDecision) {
         if self.verdict.is_none() {
             (self.verdict_us, self.verdict) = (Some(at), Some(verdict));
         }
@@ -173,7 +173,7 @@ mod tests {
             last_beat_us: Some(UnixMicros(0)),
             suspect_us: Some(UnixMicros(2)),
             verdict_us: Some(UnixMicros(3)),
-            verdict: Some(DrillVerdict::RecorderLost),
+            verdict: Some(TakeoverDecision::RecorderLost),
             heard_us: Some(UnixMicros(5)),
             failback_us: Some(UnixMicros(8)),
             home_us: Some(UnixMicros(9)),
@@ -215,6 +215,9 @@ mod tests {
         course.handle_event(UnixMicros(2), &stage(AuthorityStage::Home, AuthorityStage::Healing), None);
         assert_eq!(course.heard_us, None);
         course.handle_event(UnixMicros(3), &heard, None);
-        assert_eq!((course.verdict, course.verdict_us), (Some(DrillVerdict::Frozen), Some(UnixMicros(3))));
+        assert_eq!(
+            (course.verdict, course.verdict_us),
+            (Some(TakeoverDecision::Frozen), Some(UnixMicros(3)))
+        );
     }
 }

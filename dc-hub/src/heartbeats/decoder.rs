@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use decide::epoch::{Epoch, Generation};
 use decide::evidence::CameraProbeResult;
-use decide::heartbeat::{CameraReport, CameraState, FragmentPosition, Goodbye, Heartbeat};
+use decide::heartbeat::{CameraReport, CameraState, FragmentPosition, Heartbeat, ShutdownNotice};
 use decide::{CameraId, PathId};
 use recorder::camera::{CameraFailureKind, CameraUnavailable};
 use recorder::probe::TrialResult;
@@ -144,13 +144,13 @@ impl HeartbeatDecoder {
         beat.colocated.iter().take(HOSTS_MAX).filter_map(|report| beside(report, beat.number, now)).collect()
     }
 
-    pub fn goodbye(&self, bye: &proto::Bye) -> Goodbye {
+    pub fn goodbye(&self, bye: &proto::Bye) -> ShutdownNotice {
         match bye.reason() {
             proto::ByeReason::Restart => {
-                Goodbye::Restart { back_in: Duration::from_secs(bye.back_in_s.into()) }
+                ShutdownNotice::Restart { back_in: Duration::from_secs(bye.back_in_s.into()) }
             }
             // Without an announced restart nobody waits for it.
-            proto::ByeReason::Shutdown | proto::ByeReason::Unspecified => Goodbye::Shutdown,
+            proto::ByeReason::Shutdown | proto::ByeReason::Unspecified => ShutdownNotice::Shutdown,
         }
     }
 }
@@ -412,8 +412,11 @@ mod tests {
         let say = |reason: proto::ByeReason, back_in_s| {
             speaker().goodbye(&proto::Bye { reason: reason.into(), back_in_s, number: 1 })
         };
-        assert_eq!(say(proto::ByeReason::Unspecified, 5), Goodbye::Shutdown);
-        assert_eq!(say(proto::ByeReason::Shutdown, 5), Goodbye::Shutdown);
-        assert_eq!(say(proto::ByeReason::Restart, 5), Goodbye::Restart { back_in: Duration::from_secs(5) });
+        assert_eq!(say(proto::ByeReason::Unspecified, 5), ShutdownNotice::Shutdown);
+        assert_eq!(say(proto::ByeReason::Shutdown, 5), ShutdownNotice::Shutdown);
+        assert_eq!(
+            say(proto::ByeReason::Restart, 5),
+            ShutdownNotice::Restart { back_in: Duration::from_secs(5) }
+        );
     }
 }

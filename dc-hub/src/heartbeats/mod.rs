@@ -25,7 +25,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use bytes::Bytes;
 use decide::PathId;
-use decide::heartbeat::{Goodbye, Heartbeat};
+use decide::heartbeat::{Heartbeat, ShutdownNotice};
 use service::metrics::Encoder;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::runtime::Handle;
@@ -81,7 +81,7 @@ pub enum SiteMessage {
     Goodbye {
         site: SiteId,
         origin: OriginId,
-        goodbye: Goodbye,
+        goodbye: ShutdownNotice,
     },
     /// One of its gateways was heard.
     Gateway {
@@ -355,7 +355,7 @@ impl HeartbeatIntake {
             }
             Some(site_message::Kind::Bye(bye)) => {
                 let (site, origin) = (speaker.site().clone(), speaker.origin());
-                tracing::info!(%site, reason = bye.reason().as_str_name(), "the site's recorder announced its end");
+                tracing::info!(%site, reason = bye.reason().as_str_name(), "the site's recorder announced a shutdown or restart");
                 self.heard.put(SiteMessage::Goodbye { site, origin, goodbye: speaker.goodbye(&bye) });
                 Ok(Some(bye.number))
             }

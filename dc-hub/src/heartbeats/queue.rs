@@ -105,7 +105,7 @@ impl Shared {
 #[cfg(test)]
 mod tests {
     use decide::PathId;
-    use decide::heartbeat::{Goodbye, Heartbeat};
+    use decide::heartbeat::{Heartbeat, ShutdownNotice};
     use wire::{OriginId, SiteId};
 
     use super::*;
@@ -130,7 +130,7 @@ mod tests {
         SiteMessage::Goodbye {
             site: SiteId::new("shop-1").unwrap(),
             origin: ORIGIN,
-            goodbye: Goodbye::Shutdown,
+            goodbye: ShutdownNotice::Shutdown,
         }
     }
 

@@ -44,7 +44,7 @@ pub(super) async fn promote(log: ControlLog, worker: Worker) {
         match log.add_node(id, member, TwoVoterPolicy::Accept).await {
             Ok(()) => tracing::info!(node, "a new hub node has become a voter"),
             Err(error) => {
-                tracing::warn!(node, %error, "can't add a new hub node: start it, or give it up with `holdfast node remove`");
+                tracing::warn!(node, %error, "can't add a new hub node: start it, or remove it with `holdfast node remove`");
                 worker.record_error(error);
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }

@@ -148,7 +148,11 @@ impl Quorum {
         if !state.deletion_suspended() {
             return Err(Rejection::Impossible("deletion is not suspended: nothing to confirm".to_owned()));
         }
-        tracing::info!(by = body.by, dry_run = body.dry_run, "operator request: resume deletion");
+        tracing::info!(
+            by = body.by,
+            dry_run = body.dry_run,
+            "an operator asked to resume retention, which was suspended after the control log was restored"
+        );
         let holds =
             state.sites().values().flat_map(|site| site.holds.values()).filter(|hold| hold.is_in_force());
         let says = format!(

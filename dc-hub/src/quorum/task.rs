@@ -294,7 +294,7 @@ impl Task {
             PeerMessage::Verdict(_) => {} // of somebody who led until just now
             PeerMessage::Audit(_) => {}   // has a queue of its own
             PeerMessage::Answers(_) | PeerMessage::Heartbeat { .. } => {
-                tracing::warn!(%from, "ignored a message of a hub node about another host")
+                tracing::warn!(%from, "ignored a standby report that a hub node sent in the name of another host")
             }
         }
     }
@@ -506,7 +506,7 @@ fn log_event(event: &ControlEvent) {
                 match how {
                     HandOverState::ReleasedToSite => tracing::warn!(
                         %camera,
-                        "the site can't connect to this camera while the standby records it: the standby releases it. If the site can connect now, set camera.single_session in the site's configuration"
+                        "the camera may allow only one RTSP session: disconnecting the standby so that the site can connect. If that works, set camera.single_session in the site's configuration"
                     ),
                     HandOverState::TakenBack => tracing::warn!(
                         %camera,

@@ -25,7 +25,7 @@ use sender::UplinkStatus;
 use sender::replication::ReplicationRulesWatch;
 use service::workers::{Task, Worker, Workers};
 use site_agent::config::{RunningConfig, load_site_with};
-use site_agent::heartbeats::{HeartbeatSender, HeartbeatSources};
+use site_agent::heartbeats::{HeartbeatBuilder, HeartbeatSender};
 use site_agent::uplink::Uplink;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
@@ -237,7 +237,7 @@ impl Agent {
             .await
             .unwrap();
         let status = Arc::new(UplinkStatus::default());
-        let facts = HeartbeatSources::new(&config, server.origin(), server.statuses(), status.clone());
+        let facts = HeartbeatBuilder::new(&config, server.origin(), server.statuses(), status.clone());
         let hub = config.hub.as_ref().unwrap();
         let voters = archive.dir().join("hub-voters");
         let beats = HeartbeatSender::new(facts, config.uplink.paths.clone(), hub.address.clone(), voters);

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use dc_hub::heartbeats::{SingleNode, SiteMessage};
 use dc_hub::quorum::SiteAuthorityView;
-use decide::heartbeat::{CameraState, Goodbye, Heartbeat};
+use decide::heartbeat::{CameraState, Heartbeat, ShutdownNotice};
 use decide::{CameraId, PathId};
 use wire::proto;
 
@@ -150,7 +150,7 @@ async fn a_goodbye_reaches_every_voter_and_recording_goes_on_until_a_standby_doe
             _ => None,
         };
         let (site, origin, bye) = hub.hear(bye).await;
-        assert_eq!((site.as_str(), origin, bye), ("shop-1", agent.origin, Goodbye::Shutdown));
+        assert_eq!((site.as_str(), origin, bye), ("shop-1", agent.origin, ShutdownNotice::Shutdown));
         // It still records, and says so.
         hub.hear(beat).await;
     }

@@ -42,7 +42,7 @@ struct GrantArgs {
 
 #[derive(clap::ValueEnum, Clone, Copy, Debug)]
 enum RoleName {
-    /// See states, timelines and pictures
+    /// View status, timelines, live video and recordings
     Viewer,
     /// Also change how sites are recorded
     Operator,
@@ -139,7 +139,7 @@ pub struct AdminArgs {
 
 #[derive(clap::Subcommand, Clone, Debug)]
 enum AdminCommand {
-    /// Print a link with which somebody becomes administrator, once, within 24 hours
+    /// Print a one-time link that creates an administrator, valid for 24 hours
     Link(Common),
 }
 

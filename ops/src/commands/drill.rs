@@ -36,7 +36,7 @@ pub struct Args {
     /// Duration, 5s to 15m
     #[arg(long = "for", value_name = "TIME", default_value = "30s", value_parser = length::parse)]
     length: Duration,
-    /// Required for `--kind site` without `--shadow`: nothing is recorded during the drill
+    /// Accept losing footage: a real (not --shadow) drill of `--kind site` stops all recording at the site
     #[arg(long)]
     accept_loss: bool,
     /// Stop this drill early

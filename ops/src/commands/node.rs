@@ -89,7 +89,7 @@ struct Remove {
 struct Revoke {
     /// Node
     name: String,
-    /// Also if it stores footage of sites, or records for one
+    /// Revoke it even if it stores footage or is an active standby
     #[arg(long)]
     lost: bool,
     #[command(flatten)]

@@ -24,7 +24,7 @@ pub struct Args {
 enum RestoreCommand {
     /// Allow the site's current machine to fetch footage of earlier machines. It needs a new certificate
     Allow(Allow),
-    /// List sites that are allowed to, and sites that request it
+    /// List sites that may fetch earlier footage, or have asked to
     List(List),
     /// Stop a site's replacement machine from downloading the site's old footage
     End(End),

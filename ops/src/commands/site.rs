@@ -74,7 +74,7 @@ struct Remove {
     /// Reason, for the audit log
     #[arg(long, value_name = "TEXT", default_value = "requested")]
     reason: String,
-    /// Also if its recorder is still running
+    /// Remove it even if its recorder is still running
     #[arg(long)]
     running: bool,
     #[command(flatten)]

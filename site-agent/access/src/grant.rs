@@ -12,7 +12,7 @@ use crate::name::LabelName;
 /// A permission that a request requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Right {
-    /// See states, timelines and pictures.
+    /// View status, timelines, live video and recordings.
     View,
     /// Take footage away as a file.
     Export,

@@ -207,7 +207,7 @@ fn write(
         let (mut records, written): (Vec<_>, Vec<_>) = batch.drain(..).unzip();
         if let Err(error) = files.append(wire::clock::wall(), &mut records) {
             let lost = records.len();
-            tracing::error!(%error, lost, "can't write the audit log: look after the daemon's disk");
+            tracing::error!(%error, lost, "can't write the audit log: check the daemon's disk");
         }
         *lock(end) = files.end();
         for written in written {

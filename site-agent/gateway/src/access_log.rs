@@ -60,7 +60,7 @@ impl AccessLog {
                     "from": from, "hub_time": rfc3339(hub_time),
                 });
                 self.unsynced = Some(append(&self.path, &line)?);
-                tracing::info!(node, stream, %from, "a hub node started watching");
+                tracing::info!(node, stream, %from, "a hub node opened a camera stream");
                 new.insert(Viewing { connections: 0, bytes: 0, last_closed: clock::now() })
             }
         };
@@ -83,7 +83,7 @@ impl AccessLog {
             .extract_if(.., |_, viewing| viewing.connections == 0 && viewing.last_closed.elapsed() >= pause);
         for (Viewer { node, stream }, Viewing { bytes, last_closed, .. }) in ended {
             let time = rfc3339(now - last_closed.elapsed());
-            tracing::info!(node, stream, time, bytes, "a hub node stopped watching");
+            tracing::info!(node, stream, time, bytes, "a hub node closed a camera stream");
             let line =
                 json!({ "time": time, "event": "stopped", "node": node, "stream": stream, "bytes": bytes });
             match append(&self.path, &line) {

@@ -111,7 +111,7 @@ fn handle_standing(link: &NodeLink, standing: &proto::GatewayStanding) -> Result
             node = link.node,
             nodes = standing.nodes.len(),
             revoked_nodes,
-            "received a new standing"
+            "received an updated list of hub nodes and revocations"
         );
         gateway.needs_saving.notify_one();
     }

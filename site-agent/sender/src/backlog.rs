@@ -167,7 +167,7 @@ async fn send_part(
         Err(_) if !shared.source.archive.holds(ledger, *seq) => return Ok(()), // deleted since it was planned
         Err(error) => {
             // One unreadable segment must not block the others.
-            tracing::error!(%ledger, %seq, part, %error, "Can't read a segment that the hub is missing; skipping it");
+            tracing::error!(%ledger, %seq, part, %error, "can't read a segment that the hub is missing; skipping it");
             return Ok(());
         }
     };

@@ -50,7 +50,7 @@ pub(crate) async fn read(
         };
         if running {
             let address = shared.connection.remote_address();
-            tracing::info!(hub = %address, "Connected to the hub");
+            tracing::info!(hub = %address, "connected to the hub");
             let _ = shared.running_since.set(wire::clock::now());
             shared.source.status.update(|state| {
                 state.connected = true;
@@ -176,7 +176,7 @@ async fn perform(
             shared.source.status.update(|state| state.live_lag_ms = summary);
         }
         SiteAction::Quarantined { ledger, detail } => {
-            tracing::error!(%ledger, detail, "Ledger differs from the hub's copy and is no longer sent; check why before resuming");
+            tracing::error!(%ledger, detail, "ledger differs from the hub's copy and is no longer sent; check why before resuming");
             let line = format!("{ledger}: {detail}");
             shared.source.status.update(|state| {
                 if !state.quarantined.contains(&line) {

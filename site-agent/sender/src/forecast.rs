@@ -70,11 +70,11 @@ impl Forecaster {
                 }
                 Ok(Ok(None)) => {}
                 Ok(Err(error)) => {
-                    tracing::warn!(%error, "Can't forecast which footage will be lost");
+                    tracing::warn!(%error, "can't forecast which footage will be lost");
                     worker.record_error(error);
                 }
                 Err(error) => {
-                    tracing::error!(%error, "Can't forecast which footage will be lost");
+                    tracing::error!(%error, "can't forecast which footage will be lost");
                     worker.record_error(error);
                 }
             }
@@ -89,9 +89,9 @@ impl Forecaster {
                 bytes = lost.iter().map(|lost| lost.piece.bytes).sum::<u64>(),
                 from = %first.piece.from,
                 at = %first.at,
-                "Footage of this camera will be deleted before the hub has it, unless the connection gets faster"
+                "footage of this camera will be deleted before the hub has it, unless the connection gets faster"
             ),
-            None => tracing::info!(%stream, "This camera's footage is no longer at risk of being lost"),
+            None => tracing::info!(%stream, "this camera's footage is no longer at risk of being lost"),
         }
         let now = wire::clock::wall();
         let body = json!({ "lost": &lost[..lost.len().min(PERIODS_MAX)], "pieces": lost.len() });
@@ -107,7 +107,7 @@ impl Forecaster {
         }
         let change = ArchiveChange::Append { ledger, at: now, kind: Kind::Event(event), file: None };
         if let Err(error) = self.archive.submit(change).await {
-            tracing::warn!(%stream, %error, "Can't save the forecast of footage loss as a camera event");
+            tracing::warn!(%stream, %error, "can't save the forecast of footage loss as a camera event");
         }
     }
 }

@@ -39,7 +39,7 @@ pub(crate) async fn run(context: Arc<SenderContext>) -> anyhow::Result<()> {
         let (queue, queued) = mpsc::channel(QUEUED_MAX);
         let requests = follow_requests(&context.source, requests, queue);
         let ended = tokio::join!(requests, send(&context, queued));
-        tracing::debug!(?ended, "No longer sending previews");
+        tracing::debug!(?ended, "no longer sending previews");
     }
     std::future::pending().await
 }
@@ -113,7 +113,7 @@ async fn send(context: &SenderContext, mut queued: mpsc::Receiver<QueuedPreview>
             }
         }
         tracing::debug!(
-            "The link has no room for previews; viewers at the hub get whole fragments for a while"
+            "the link has no room for previews; viewers at the hub get whole fragments for a while"
         );
         if stream.finish().is_ok() {
             let _ = stream.stopped().await; // opening the next one fails if the connection is lost

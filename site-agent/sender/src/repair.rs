@@ -41,14 +41,14 @@ pub(crate) async fn run(restorer: Restorer) -> anyhow::Result<()> {
                 Ok(RepairOutcome::Done) => {}
                 Ok(RepairOutcome::NeedsApproval(why)) => {
                     if waits_for != why {
-                        tracing::warn!("Can't repair damaged segments yet: the hub requires {why}");
+                        tracing::warn!("can't repair damaged segments yet: the hub requires {why}");
                         waits_for = why;
                     }
                     break;
                 }
                 Err(error) => {
                     let (ledger, seq) = (&placed.ledger, placed.seq);
-                    tracing::warn!(%ledger, %seq, error = wire::text::with_causes(&*error), "Can't repair a damaged segment; trying again later");
+                    tracing::warn!(%ledger, %seq, error = wire::text::with_causes(&*error), "can't repair a damaged segment; trying again later");
                 }
             }
             after = Some((placed.ledger, placed.seq));
@@ -112,7 +112,7 @@ async fn repair(restorer: &Restorer, placed: &LedgerSegment) -> anyhow::Result<R
             let change = ArchiveChange::Bytes { ledger: ledger.clone(), seq: *seq, file };
             archive.submit(change).await.context("replace the damaged file")?;
             failpoint::reached("repair/taken-in");
-            tracing::info!(%ledger, %seq, "Repaired a damaged segment with the hub's copy");
+            tracing::info!(%ledger, %seq, "repaired a damaged segment with the hub's copy");
         }
         // The disk may become available again.
         FetchResponse::NotHeld if waits => {}

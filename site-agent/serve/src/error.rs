@@ -149,7 +149,7 @@ impl ApiError {
 
     pub fn internal(detail: impl std::fmt::Display) -> Self {
         let detail = detail.to_string();
-        tracing::error!(%detail, "Can't handle an HTTP request");
+        tracing::error!(%detail, "can't handle an HTTP request");
         Self::new(ErrorKind::Internal, detail)
     }
 

@@ -123,7 +123,7 @@ impl Exports {
         let old: Vec<String> = self.lock().jobs.values().filter(is_old).map(|job| job.id.clone()).collect();
         for id in old {
             if let Err(error) = self.delete(&id) {
-                tracing::warn!(id, %error, "Can't delete an old export");
+                tracing::warn!(id, %error, "can't delete an old export");
             }
         }
     }

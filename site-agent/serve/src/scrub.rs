@@ -24,7 +24,7 @@ pub(crate) async fn start_scrub(
 ) -> Result<Outcome<Scrub>, ApiError> {
     let size = human::bytes(shared.served.archive.held_bytes());
     if !dry_run.is_set() {
-        tracing::info!("Verification of the whole archive was requested");
+        tracing::info!("verification of the whole archive was requested");
         shared.served.scrub.ask();
     }
     let Json(scrub) = get_scrub(State(shared)).await?;

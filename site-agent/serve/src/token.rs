@@ -46,7 +46,7 @@ impl Token {
         let context = || format!("read the API token in {}", path.display());
         let mode = fs::metadata(path).with_context(context)?.permissions().mode();
         if mode & 0o077 != 0 {
-            tracing::warn!(path = %path.display(), "Other users can read the API token; run chmod 600 on the file and replace the token");
+            tracing::warn!(path = %path.display(), "other users can read the API token; run chmod 600 on the file and replace the token");
         }
         Self::new(fs::read_to_string(path).with_context(context)?.trim()).with_context(context)
     }

@@ -54,7 +54,7 @@ impl CameraService {
             anyhow::bail!(why);
         }
         if let Err(error) = std::fs::remove_file(file.path()) {
-            tracing::warn!(%error, file = %file.path().display(), "Can't delete a file that is no longer needed");
+            tracing::warn!(%error, file = %file.path().display(), "can't delete a file that is no longer needed");
         }
         Ok(())
     }
@@ -107,11 +107,11 @@ impl CameraService {
         let Catalog { mut cameras, history, last_from_hub, .. } = copy;
         for (id, settings) in cameras.clone() {
             if let Err(why) = trials::check_may_leave_site(&self.store, &id, &settings).await {
-                tracing::warn!(%why, "A camera is not restored from the hub");
+                tracing::warn!(%why, "a camera is not restored from the hub");
                 cameras.remove(&id);
             }
         }
-        tracing::info!(cameras = cameras.len(), "Restoring the camera settings from the hub");
+        tracing::info!(cameras = cameras.len(), "restoring the camera settings from the hub");
         let restore = move |catalog: &mut Catalog| {
             (catalog.cameras, catalog.history, catalog.last_from_hub) = (cameras, history, last_from_hub);
         };
@@ -155,8 +155,8 @@ impl CameraService {
 
 fn log(Revision { number, change, rejection }: &Revision) {
     match rejection {
-        None => tracing::info!(revision = number, by = change.by, "Applied a change of cameras"),
-        Some(why) => tracing::warn!(revision = number, by = change.by, %why, "Rejected a change of cameras"),
+        None => tracing::info!(revision = number, by = change.by, "applied a change of cameras"),
+        Some(why) => tracing::warn!(revision = number, by = change.by, %why, "rejected a change of cameras"),
     }
 }
 

@@ -135,7 +135,7 @@ impl CameraStore {
         let config = self.combine(from_file, &catalog);
         // The catalog affects only the priorities, which are no reason not to record.
         if let Err(error) = self.replication.replace(&config.replication_config()) {
-            tracing::warn!(%error, "Can't update the priorities of the cameras");
+            tracing::warn!(%error, "can't update the priorities of the cameras");
         }
         self.publish(from_file, config, catalog);
     }
@@ -147,7 +147,7 @@ impl CameraStore {
             match self.camera(id, settings) {
                 Ok(camera) => config.cameras.push(camera),
                 Err(why) => {
-                    tracing::error!(%why, "A camera is not recorded; correct it with `holdfast camera set`")
+                    tracing::error!(%why, "a camera is not recorded; correct it with `holdfast camera set`")
                 }
             }
         }

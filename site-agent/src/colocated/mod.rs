@@ -143,7 +143,7 @@ async fn record(hosted: &HostedSite, base: ServerContext, heartbeats: &Heartbeat
             return;
         }
         worker.set_running();
-        tracing::info!(site = %host.site, cameras = host.cameras.len(), "Starting to record the cameras of another site");
+        tracing::info!(site = %host.site, cameras = host.cameras.len(), "starting to record the cameras of another site");
         let mut server = VirtualServer::standby(base.clone());
         *hosted.recording() = Some(Run { origin: server.origin(), statuses: server.statuses() });
         // A standby has already tested the cameras, which may have used up its login budget.
@@ -154,13 +154,13 @@ async fn record(hosted: &HostedSite, base: ServerContext, heartbeats: &Heartbeat
             let login_limiter = Arc::new(camera.login_limiter.with_budget(budget));
             let camera = &Camera { login_limiter, ..camera.clone() };
             if let Err(error) = server.start_stream(camera, stream, None).await {
-                tracing::error!(site = %host.site, camera = camera.id, %error, "Can't record a camera of another site");
+                tracing::error!(site = %host.site, camera = camera.id, %error, "can't record a camera of another site");
             }
         }
         stop.run_until_cancelled(until_unwanted(host, heartbeats)).await;
         server.stop().await;
         *hosted.recording() = None;
-        tracing::info!(site = %host.site, "Stopped recording the cameras of another site");
+        tracing::info!(site = %host.site, "stopped recording the cameras of another site");
     }
 }
 

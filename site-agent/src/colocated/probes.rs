@@ -90,7 +90,7 @@ pub(super) async fn run(hosted: &HostedSite, heartbeats: &HeartbeatSender) {
     let mut trials = CameraTester::new();
     loop {
         heartbeats.until_hosting(site, |order| order.ask).await;
-        tracing::info!(%site, "This machine is now a standby for another site; probing its cameras");
+        tracing::info!(%site, "this machine is now a standby for another site; probing its cameras");
         let (asked, mut answers) = mpsc::channel(ASKED);
         let probes = probe::probe_all(&targets, &asked);
         let take = async {
@@ -108,7 +108,7 @@ pub(super) async fn run(hosted: &HostedSite, heartbeats: &HeartbeatSender) {
         }
         drop(probes);
         *hosted.probe_results() = ProbeResults::default();
-        tracing::info!(%site, "This machine is no longer a standby for the site");
+        tracing::info!(%site, "this machine is no longer a standby for the site");
     }
 }
 

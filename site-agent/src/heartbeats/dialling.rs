@@ -51,7 +51,7 @@ impl RetryDelays {
         attempt: impl Fn(Vec<SocketAddr>) -> Attempt,
     ) -> C {
         let failed =
-            |failure: DialFailure| tracing::debug!(why = failure.why, "Can't connect for heartbeats");
+            |failure: DialFailure| tracing::debug!(why = failure.why, "can't connect for heartbeats");
         let addresses = || resolve(books);
         dial::connect_with_backoff(&mut self.backoff, &mut self.random, addresses, attempt, failed).await
     }

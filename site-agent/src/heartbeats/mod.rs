@@ -18,6 +18,7 @@
 //!
 //! Recorders never wait for anything here.
 
+mod builder;
 mod dialling;
 mod drill;
 mod gateway_presence;
@@ -25,7 +26,6 @@ mod outbox;
 mod paths;
 mod reach;
 mod roster;
-mod sources;
 mod stream;
 mod voter;
 
@@ -43,11 +43,11 @@ use wire::discover::HubAddress;
 use wire::seal::SealingKey;
 use wire::{SiteId, UnixMicros, frame, proto};
 
+pub(crate) use builder::stream_beat;
+pub use builder::{ColocatedRecorder, HeartbeatBuilder};
 pub(crate) use dialling::Dialling;
 pub use drill::{LENGTH_MAX as DRILL_MAX, SimulatedFailures};
 pub(crate) use paths::{HeartbeatPath, HeartbeatTransport, SwitchReason};
-pub(crate) use sources::stream_beat;
-pub use sources::{ColocatedRecorder, HeartbeatSources};
 pub(crate) use stream::send_heartbeats;
 pub(crate) use voter::Voter;
 
@@ -60,11 +60,11 @@ use crate::access_codes::AccessCodes;
 use crate::config::{SiteConfig, UplinkPath};
 use crate::hub_clock::{HubClock, TimeExchange};
 
+use builder::HubState;
 use drill::AnnouncedDrill;
 use gateway_presence::GatewayPresence;
 use outbox::Outbox;
 use roster::Roster;
-use sources::HubState;
 
 /// Limits the size of a voter's messages.
 pub(crate) const BYTES_MAX: usize = 64 << 10;
@@ -108,7 +108,7 @@ pub struct HeartbeatSender {
 /// What changes when the configuration is reloaded.
 #[derive(Clone)]
 struct Configured {
-    facts: HeartbeatSources,
+    facts: HeartbeatBuilder,
     /// The permitted drills.
     drills: Drills,
     /// The camera configuration for hub nodes that may be a standby.
@@ -135,7 +135,7 @@ impl Drop for AtNode<'_> {
 
 impl HeartbeatSender {
     /// Sends heartbeats over the given paths. Loads from `file` what the voters of this hub have said to earlier runs.
-    pub fn new(facts: HeartbeatSources, paths: Vec<UplinkPath>, hub: HubAddress, file: PathBuf) -> Self {
+    pub fn new(facts: HeartbeatBuilder, paths: Vec<UplinkPath>, hub: HubAddress, file: PathBuf) -> Self {
         let roster = roster::load(&file, &hub).unwrap_or_default();
         let configured = Configured { facts, drills: Drills::default(), configuration: None };
         Self {
@@ -274,7 +274,7 @@ impl HeartbeatSender {
             self.lost.send_if_modified(|known| {
                 let before = std::mem::replace(known, lost);
                 if before != lost {
-                    tracing::warn!(?lost, "Simulated failures of a drill have changed");
+                    tracing::warn!(?lost, "simulated failures of a drill have changed");
                 }
                 before != lost
             });
@@ -364,7 +364,7 @@ impl HeartbeatSender {
         let voters = self.heard();
         let acks = join_all(voters.iter().map(|voter| voter.await_ack(number)));
         if tokio::time::timeout(GOODBYE_MAX, acks).await.is_err() {
-            tracing::info!("Not all hub nodes have acknowledged the goodbye message");
+            tracing::info!("not all hub nodes have acknowledged the shutdown notice");
         }
         voters.iter().any(|voter| voter.heartbeat_paths().highest_acked() >= number)
     }
@@ -377,7 +377,7 @@ impl HeartbeatSender {
         let facts = &self.configured().facts;
         let taken_over = roster.wait_for(|roster| roster.has_taken_over(&facts.shared_cameras()));
         if tokio::time::timeout(HAND_OVER_MAX, taken_over).await.is_err() {
-            tracing::warn!("No standby has taken over all cameras in time; shutting down anyway");
+            tracing::warn!("no standby has taken over all cameras in time; shutting down anyway");
         }
     }
 
@@ -436,7 +436,7 @@ impl HeartbeatSender {
                 changed
             }
             Err(why) => {
-                tracing::warn!(why, "Ignoring an invalid list of voters from the hub");
+                tracing::warn!(why, "ignoring an invalid list of voters from the hub");
                 false
             }
         });
@@ -444,7 +444,7 @@ impl HeartbeatSender {
             && let Err(error) = roster::save(&self.file, &self.hub, &roster)
         {
             // The file is needed only after a restart.
-            tracing::warn!(path = %self.file.display(), %error, "Can't save the list of voters");
+            tracing::warn!(path = %self.file.display(), %error, "can't save the list of voters");
         }
     }
 
@@ -549,16 +549,16 @@ async fn keep(kept: Arc<SiteHolds>, announced: proto::Holds) -> bool {
     match tokio::task::spawn_blocking(move || kept.take(&announced)).await {
         Ok(Ok(new)) => {
             if new {
-                tracing::info!(revision, "Saved the hub's holds");
+                tracing::info!(revision, "saved the hub's holds");
             }
             false
         }
         Ok(Err(error)) => {
-            tracing::error!(%error, revision, "Can't save the hub's holds; trying again later");
+            tracing::error!(%error, revision, "can't save the hub's holds; trying again later");
             true
         }
         Err(error) => {
-            tracing::error!(%error, "Can't save the hub's holds");
+            tracing::error!(%error, "can't save the hub's holds");
             true
         }
     }

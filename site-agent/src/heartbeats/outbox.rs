@@ -4,8 +4,8 @@ use bytes::Bytes;
 use wire::proto::site_message::Kind;
 use wire::{frame, proto};
 
-use super::HeartbeatSources;
-use super::sources::HubState;
+use super::HeartbeatBuilder;
+use super::builder::HubState;
 
 /// An encoded message and its number within the run.
 #[derive(Clone, Debug)]
@@ -27,7 +27,7 @@ pub(super) struct Outbox {
 
 impl Outbox {
     /// Replaces the heartbeat with a new one.
-    pub(super) fn beat(&mut self, facts: &HeartbeatSources, announced: &HubState) {
+    pub(super) fn beat(&mut self, facts: &HeartbeatBuilder, announced: &HubState) {
         self.number += 1;
         let beat = facts.beat(self.number, announced);
         self.beat = encode(self.number, Kind::Beat(beat)).or(self.beat.take());

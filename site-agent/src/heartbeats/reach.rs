@@ -156,7 +156,7 @@ impl HeartbeatSender {
                     voter = target.name(),
                     heartbeat_path = self.name_of(heartbeat_path),
                     why = wire::text::with_causes(&*error),
-                    "Connection for heartbeats was lost"
+                    "connection for heartbeats was lost"
                 );
             }
             if stood >= HEALTHY_AFTER {
@@ -285,7 +285,7 @@ impl HeartbeatSender {
         tracing::debug!(
             node,
             heartbeat_path = self.name_of(heartbeat_path),
-            "Opened a connection for heartbeats"
+            "opened a connection for heartbeats"
         );
         send_heartbeats(self, &self.voter(node), (heartbeat_path, sealing_key), send, &mut reader).await
     }

@@ -40,7 +40,7 @@ where
         Ok(None) => {}
         // Heartbeats are sent nevertheless.
         Err(error) => {
-            tracing::error!(%error, "Can't send the camera configuration to a hub node; it can't be a standby for this site")
+            tracing::error!(%error, "can't send the camera configuration to a hub node; it can't be a standby for this site")
         }
     }
     let (mut last, mut said_bye) = (0, false);

@@ -90,7 +90,7 @@ impl HubClock {
             && let Err(error) = self.save(booted_us)
         {
             // The file is needed only after a restart without connection to the hub.
-            tracing::warn!(path = %self.file.path().display(), %error, "Can't save the difference between this machine's clock and the hub's");
+            tracing::warn!(path = %self.file.path().display(), %error, "can't save the difference between this machine's clock and the hub's");
         }
     }
 
@@ -168,9 +168,9 @@ impl State {
         let notable = offset.is_notable(self.warned);
         match (std::mem::replace(&mut self.warned, notable), notable) {
             (false, true) => tracing::warn!(
-                "This machine's clock is {offset} compared to the hub's, so recordings use the hub's time. Set the clock or enable NTP"
+                "this machine's clock is {offset} compared to the hub's, so recordings use the hub's time. Set the clock or enable NTP"
             ),
-            (true, false) => tracing::info!("This machine's clock agrees with the hub's again"),
+            (true, false) => tracing::info!("this machine's clock agrees with the hub's again"),
             _ => {}
         }
     }

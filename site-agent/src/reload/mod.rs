@@ -51,12 +51,12 @@ impl Reloader {
         if let Some((current, new)) = identity
             && current.replace(&new)
         {
-            tracing::info!("Using a new certificate or authority");
+            tracing::info!("using a new certificate or authority");
         }
         let changes = CameraChanges::between(&running.cameras, &self.config.now().cameras);
         if changes != CameraChanges::default() {
             let CameraChanges { added, removed, changed } = changes;
-            tracing::info!(?added, ?removed, ?changed, "The camera configuration has changed");
+            tracing::info!(?added, ?removed, ?changed, "the camera configuration has changed");
         }
         Ok(needs_restart)
     }

@@ -141,7 +141,7 @@ async fn wait_for_better_path(
             SwitchReason::PreferredPathRecovered => match dialler.over(|path| path < dialled.path).await {
                 Ok(better) => return Ok(better),
                 Err(failure) => {
-                    tracing::debug!(why = failure.why, "Can't connect over the preferred path yet");
+                    tracing::debug!(why = failure.why, "can't connect over the preferred path yet");
                     tokio::time::sleep(TRY_PREFERRED).await;
                 }
             },

@@ -129,7 +129,7 @@ impl Uplink {
         let numbered = move || with_revision(&config, &dir, wire::clock::wall());
         let message = tokio::task::spawn_blocking(numbered).await.map_err(io::Error::other).flatten();
         message.inspect_err(|error| {
-            tracing::error!(%error, "Can't save the revision of the configuration; standbys don't receive changes");
+            tracing::error!(%error, "can't save the revision of the configuration; standbys don't receive changes");
         })
         .ok()
     }
@@ -223,7 +223,7 @@ impl Uplink {
     fn set_down(&self, why: &str) {
         self.worker.set_waiting("a connection to the hub");
         if self.status.set_down(why) {
-            tracing::warn!(why, "Disconnected from the hub");
+            tracing::warn!(why, "disconnected from the hub");
         }
     }
 }

@@ -149,18 +149,18 @@ fn a_camera_that_is_not_recorded_is_one_line_of_the_log() {
             let printed = || Ok(lines(scene, camera, what)?.len() == count);
             wait_until(&format!("{camera}: {what}, {count} times"), KNOWN_WITHIN, printed)
         };
-        await_lines(scene, "safe-1", "Camera is not being recorded", 1)?;
-        await_lines(scene, "till-1", "Camera is being recorded", 1)?;
+        await_lines(scene, "safe-1", "camera is not being recorded", 1)?;
+        await_lines(scene, "till-1", "camera is being recorded", 1)?;
         scene.rig.kill_cameras(0)?;
-        await_lines(scene, "till-1", "Camera is not being recorded", 1)?;
+        await_lines(scene, "till-1", "camera is not being recorded", 1)?;
         scene.rig.start_cameras(0)?;
-        await_lines(scene, "till-1", "Camera is being recorded", 2)?;
+        await_lines(scene, "till-1", "camera is being recorded", 2)?;
         // The password is retried only once, after 10 to 15 s.
         scene.await_recorded(Side::Site, 0, wire::clock::wall(), 20.0)?;
         let refused = lines(scene, "safe-1", "refused the password")?;
         ensure!(refused.len() == 1, "each attempt is a line: {refused:#?}");
         ensure!(!refused[0].contains("wrong-7431") && refused[0].contains("main"), "{refused:#?}");
-        ensure!(lines(scene, "till-1", "Camera is not being recorded")?.len() == 1, "each attempt is a line");
+        ensure!(lines(scene, "till-1", "camera is not being recorded")?.len() == 1, "each attempt is a line");
         scene.rig.stop()
     });
 }

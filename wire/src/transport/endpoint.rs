@@ -80,7 +80,7 @@ pub fn site_endpoint_with(
     quic: &QuicHandle,
     adjust: impl FnOnce(&mut TransportConfig),
 ) -> Result<Endpoint, EndpointError> {
-    client_endpoint(egress, tls::site(identity)?, settings, quic, adjust)
+    client_endpoint(egress, tls::site_client_config(identity)?, settings, quic, adjust)
 }
 
 /// An endpoint for one connection of a gateway. It refuses certificates that expired before `earliest`, whatever
@@ -91,7 +91,13 @@ pub fn gateway_endpoint(
     earliest: UnixMicros,
     quic: &QuicHandle,
 ) -> Result<Endpoint, EndpointError> {
-    client_endpoint(egress, tls::gateway(identity, earliest)?, &TransportSettings::gateway(), quic, |_| ())
+    client_endpoint(
+        egress,
+        tls::gateway_client_config(identity, earliest)?,
+        &TransportSettings::gateway(),
+        quic,
+        |_| (),
+    )
 }
 
 fn client_endpoint(
@@ -121,7 +127,7 @@ fn client_endpoint(
 /// The configuration for incoming connections. Pass it to `Endpoint::set_server_config` after certificates
 /// have changed.
 pub fn hub_config(identity: &Identity, settings: &TransportSettings) -> Result<ServerConfig, TlsError> {
-    let mut config = ServerConfig::with_crypto(tls::hub(identity)?);
+    let mut config = ServerConfig::with_crypto(tls::hub_server_config(identity)?);
     config
         .transport_config(without_pacing(settings))
         .max_incoming(settings.handshakes_max)
@@ -132,21 +138,21 @@ pub fn hub_config(identity: &Identity, settings: &TransportSettings) -> Result<S
 
 /// The configuration for connections from one hub node to another, over the endpoint that sites connect to.
 pub fn hub_node_config(identity: &Identity, settings: &TransportSettings) -> Result<ClientConfig, TlsError> {
-    let mut config = ClientConfig::new(Arc::new(tls::hub_node(identity)?));
+    let mut config = ClientConfig::new(Arc::new(tls::node_client_config(identity)?));
     config.transport_config(without_pacing(settings));
     Ok(config)
 }
 
 /// The configuration for connections on which a standby host forwards what it recorded.
 pub fn host_config(identity: &Identity, settings: &TransportSettings) -> Result<ClientConfig, TlsError> {
-    let mut config = ClientConfig::new(Arc::new(tls::host(identity)?));
+    let mut config = ClientConfig::new(Arc::new(tls::forwarder_client_config(identity)?));
     config.transport_config(without_pacing(settings));
     Ok(config)
 }
 
 /// The configuration for connections on which a certificate is renewed.
 pub fn renewal_config(identity: &Identity, settings: &TransportSettings) -> Result<ClientConfig, TlsError> {
-    let mut config = ClientConfig::new(Arc::new(tls::renewal(identity)?));
+    let mut config = ClientConfig::new(Arc::new(tls::renewal_client_config(identity)?));
     config.transport_config(without_pacing(settings));
     Ok(config)
 }

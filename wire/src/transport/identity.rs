@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use webpki::{EndEntityCert, KeyUsage};
 
 pub use super::names::CertificateSubject;
-use super::names::{self, GatewayId, NamesError, issued, subject_of};
+use super::names::{self, CertificateSubjectError, GatewayId, issued, subject_of};
 use crate::id::SiteId;
 use crate::seal::OpeningKey;
 use crate::time::UnixMicros;
@@ -31,7 +31,7 @@ pub enum IdentityError {
     #[error("can't read {what} {}: {why}", path.display())]
     File { what: &'static str, path: PathBuf, why: String },
     #[error("certificate {}: {source}", path.display())]
-    Names { path: PathBuf, source: NamesError },
+    Names { path: PathBuf, source: CertificateSubjectError },
     #[error(
         "key {} doesn't belong to certificate {}: were the files of two machines mixed up?",
         key.display(), cert.display()
@@ -117,7 +117,7 @@ impl Identity {
             store.add(root).map_err(|error| file("authority", roots, error))?;
         }
         let chain = certificates("certificate", cert)?;
-        let holder = chain.first().map_or(Err(NamesError::Missing), subject_of);
+        let holder = chain.first().map_or(Err(CertificateSubjectError::Missing), subject_of);
         let in_certificate = |source| IdentityError::Names { path: cert.to_owned(), source };
         let holder = holder.map_err(in_certificate)?;
         let expires: Result<Vec<_>, _> = chain.iter().map(names::expires).collect();
@@ -184,7 +184,7 @@ impl Identity {
         match &self.holder {
             CertificateSubject::Site(site) => Ok(site),
             CertificateSubject::Gateway(gateway) => {
-                Err(self.wrong_kind(NamesError::OfAGateway(gateway.clone())))
+                Err(self.wrong_kind(CertificateSubjectError::OfAGateway(gateway.clone())))
             }
             CertificateSubject::Hub(node) => {
                 Err(IdentityError::NotASite { path: self.current().cert_path.clone(), node: node.clone() })
@@ -196,7 +196,7 @@ impl Identity {
         match &self.holder {
             CertificateSubject::Hub(node) => Ok(node),
             CertificateSubject::Gateway(gateway) => {
-                Err(self.wrong_kind(NamesError::OfAGateway(gateway.clone())))
+                Err(self.wrong_kind(CertificateSubjectError::OfAGateway(gateway.clone())))
             }
             CertificateSubject::Site(site) => {
                 Err(IdentityError::NotAHub { path: self.current().cert_path.clone(), site: site.clone() })
@@ -207,11 +207,11 @@ impl Identity {
     pub fn gateway(&self) -> Result<&GatewayId, IdentityError> {
         match &self.holder {
             CertificateSubject::Gateway(gateway) => Ok(gateway),
-            _ => Err(self.wrong_kind(NamesError::NotAGateway)),
+            _ => Err(self.wrong_kind(CertificateSubjectError::NotAGateway)),
         }
     }
 
-    fn wrong_kind(&self, source: NamesError) -> IdentityError {
+    fn wrong_kind(&self, source: CertificateSubjectError) -> IdentityError {
         IdentityError::Names { path: self.current().cert_path.clone(), source }
     }
 
@@ -251,8 +251,8 @@ impl Identity {
     }
 
     /// When the certificate was issued. A clock that shows an earlier time is wrong.
-    pub fn issued(&self) -> Result<UnixMicros, NamesError> {
-        self.current().certified.cert.first().map_or(Err(NamesError::Missing), issued)
+    pub fn issued(&self) -> Result<UnixMicros, CertificateSubjectError> {
+        self.current().certified.cert.first().map_or(Err(CertificateSubjectError::Missing), issued)
     }
 
     pub(super) fn roots(&self) -> Arc<RootCertStore> {

@@ -45,7 +45,7 @@ pub use endpoint::{
 };
 pub use identity::{CertificateSubject, Identity, IdentityError};
 pub use names::{
-    CERTIFICATE_BACKDATE, GatewayCertificate, GatewayId, HUB_NAME, NamesError, SiteCertificate,
+    CERTIFICATE_BACKDATE, CertificateSubjectError, GatewayCertificate, GatewayId, HUB_NAME, SiteCertificate,
     gateway_dns_name, hub_dns_names, node_of, peer_expires, peer_gateway, peer_node, peer_site, peer_subject,
     site_certificate, site_dns_name, site_of,
 };

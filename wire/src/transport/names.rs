@@ -31,7 +31,7 @@ const HUB_SUFFIX: &str = ".hub.holdfast.internal";
 
 /// Why a certificate can't be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NamesError {
+pub enum CertificateSubjectError {
     #[error("can't read the certificate ({0}): create a new one with `holdfast init`")]
     Unreadable(String),
     #[error(
@@ -117,9 +117,9 @@ pub fn hub_dns_names(node: &str) -> Result<[String; 2], NameError> {
 }
 
 /// The owner of a certificate. The signature isn't checked here, but in the handshake.
-pub fn subject_of(cert: &CertificateDer<'_>) -> Result<CertificateSubject, NamesError> {
-    let cert =
-        webpki::EndEntityCert::try_from(cert).map_err(|error| NamesError::Unreadable(error.to_string()))?;
+pub fn subject_of(cert: &CertificateDer<'_>) -> Result<CertificateSubject, CertificateSubjectError> {
+    let cert = webpki::EndEntityCert::try_from(cert)
+        .map_err(|error| CertificateSubjectError::Unreadable(error.to_string()))?;
     let names: Vec<&str> = cert.valid_dns_names().collect();
     let all = || if names.is_empty() { "none".to_owned() } else { names.join(", ") };
     let mut holders = Vec::new();
@@ -145,92 +145,97 @@ pub fn subject_of(cert: &CertificateDer<'_>) -> Result<CertificateSubject, Names
         }
     }
     match (holders.pop(), says_hub) {
-        (None, _) => Err(NamesError::NotOurs(all())),
-        (Some(_), _) if !holders.is_empty() => Err(NamesError::Ambiguous(all())),
+        (None, _) => Err(CertificateSubjectError::NotOurs(all())),
+        (Some(_), _) if !holders.is_empty() => Err(CertificateSubjectError::Ambiguous(all())),
         (Some(CertificateSubject::Site(_) | CertificateSubject::Gateway(_)), true) => {
-            Err(NamesError::Ambiguous(all()))
+            Err(CertificateSubjectError::Ambiguous(all()))
         }
-        (Some(CertificateSubject::Hub(_)), false) => Err(NamesError::NotOurs(all())),
+        (Some(CertificateSubject::Hub(_)), false) => Err(CertificateSubjectError::NotOurs(all())),
         (Some(holder), _) => Ok(holder),
     }
 }
 
-fn unusable(name: &str, source: NameError) -> NamesError {
-    NamesError::NotASlug { name: name.to_owned(), source }
+fn unusable(name: &str, source: NameError) -> CertificateSubjectError {
+    CertificateSubjectError::NotASlug { name: name.to_owned(), source }
 }
 
 /// Fails for a hub's certificate.
-pub fn site_of(cert: &CertificateDer<'_>) -> Result<SiteId, NamesError> {
+pub fn site_of(cert: &CertificateDer<'_>) -> Result<SiteId, CertificateSubjectError> {
     match subject_of(cert)? {
         CertificateSubject::Site(site) => Ok(site),
-        CertificateSubject::Hub(node) => Err(NamesError::NotASite(node)),
-        CertificateSubject::Gateway(gateway) => Err(NamesError::OfAGateway(gateway)),
+        CertificateSubject::Hub(node) => Err(CertificateSubjectError::NotASite(node)),
+        CertificateSubject::Gateway(gateway) => Err(CertificateSubjectError::OfAGateway(gateway)),
     }
 }
 
 /// Fails for a hub's certificate.
-pub fn site_certificate(cert: &CertificateDer<'_>) -> Result<SiteCertificate, NamesError> {
+pub fn site_certificate(cert: &CertificateDer<'_>) -> Result<SiteCertificate, CertificateSubjectError> {
     Ok(SiteCertificate { site: site_of(cert)?, issued: issued(cert)? })
 }
 
-pub(super) fn issued(cert: &CertificateDer<'_>) -> Result<UnixMicros, NamesError> {
+pub(super) fn issued(cert: &CertificateDer<'_>) -> Result<UnixMicros, CertificateSubjectError> {
     Ok(validity(cert)?.0)
 }
 
 /// End of validity, in whole seconds.
-pub fn expires(cert: &CertificateDer<'_>) -> Result<UnixMicros, NamesError> {
+pub fn expires(cert: &CertificateDer<'_>) -> Result<UnixMicros, CertificateSubjectError> {
     Ok(validity(cert)?.1)
 }
 
-fn validity(cert: &CertificateDer<'_>) -> Result<(UnixMicros, UnixMicros), NamesError> {
-    let (_, cert) =
-        X509Certificate::from_der(cert).map_err(|error| NamesError::Unreadable(error.to_string()))?;
+fn validity(cert: &CertificateDer<'_>) -> Result<(UnixMicros, UnixMicros), CertificateSubjectError> {
+    let (_, cert) = X509Certificate::from_der(cert)
+        .map_err(|error| CertificateSubjectError::Unreadable(error.to_string()))?;
     let micros = |time: ASN1Time| UnixMicros(time.timestamp().saturating_mul(1_000_000));
     Ok((micros(cert.validity().not_before), micros(cert.validity().not_after)))
 }
 
 /// Fails for a site's certificate.
-pub fn node_of(cert: &CertificateDer<'_>) -> Result<String, NamesError> {
+pub fn node_of(cert: &CertificateDer<'_>) -> Result<String, CertificateSubjectError> {
     match subject_of(cert)? {
         CertificateSubject::Hub(node) => Ok(node),
-        CertificateSubject::Site(site) => Err(NamesError::NotAHub(site)),
-        CertificateSubject::Gateway(gateway) => Err(NamesError::OfAGateway(gateway)),
+        CertificateSubject::Site(site) => Err(CertificateSubjectError::NotAHub(site)),
+        CertificateSubject::Gateway(gateway) => Err(CertificateSubjectError::OfAGateway(gateway)),
     }
 }
 
 /// The certificate of the site at the other end of a connection.
-pub fn peer_site(connection: &quinn::Connection) -> Result<SiteCertificate, NamesError> {
+pub fn peer_site(connection: &quinn::Connection) -> Result<SiteCertificate, CertificateSubjectError> {
     site_certificate(&peer_certificate(connection)?)
 }
 
 /// The certificate of the gateway at the other end of a connection.
-pub fn peer_gateway(connection: &quinn::Connection) -> Result<GatewayCertificate, NamesError> {
+pub fn peer_gateway(connection: &quinn::Connection) -> Result<GatewayCertificate, CertificateSubjectError> {
     match peer_subject(connection)? {
         (CertificateSubject::Gateway(GatewayId { site, name }), issued) => {
             Ok(GatewayCertificate { site, name, issued })
         }
-        _ => Err(NamesError::NotAGateway),
+        _ => Err(CertificateSubjectError::NotAGateway),
     }
 }
 
 /// The hub node at the other end of a connection.
-pub fn peer_node(connection: &quinn::Connection) -> Result<String, NamesError> {
+pub fn peer_node(connection: &quinn::Connection) -> Result<String, CertificateSubjectError> {
     node_of(&peer_certificate(connection)?)
 }
 
 /// The owner of the certificate at the other end of a connection, and when it was issued.
-pub fn peer_subject(connection: &quinn::Connection) -> Result<(CertificateSubject, UnixMicros), NamesError> {
+pub fn peer_subject(
+    connection: &quinn::Connection,
+) -> Result<(CertificateSubject, UnixMicros), CertificateSubjectError> {
     let cert = peer_certificate(connection)?;
     Ok((subject_of(&cert)?, issued(&cert)?))
 }
 
 /// When the certificate at the other end of a connection expires.
-pub fn peer_expires(connection: &quinn::Connection) -> Result<UnixMicros, NamesError> {
+pub fn peer_expires(connection: &quinn::Connection) -> Result<UnixMicros, CertificateSubjectError> {
     expires(&peer_certificate(connection)?)
 }
 
-pub fn peer_certificate(connection: &quinn::Connection) -> Result<CertificateDer<'static>, NamesError> {
-    let identity = connection.peer_identity().ok_or(NamesError::Missing)?;
-    let chain = identity.downcast::<Vec<CertificateDer<'static>>>().map_err(|_| NamesError::Missing)?;
-    chain.into_iter().next().ok_or(NamesError::Missing)
+pub fn peer_certificate(
+    connection: &quinn::Connection,
+) -> Result<CertificateDer<'static>, CertificateSubjectError> {
+    let identity = connection.peer_identity().ok_or(CertificateSubjectError::Missing)?;
+    let chain =
+        identity.downcast::<Vec<CertificateDer<'static>>>().map_err(|_| CertificateSubjectError::Missing)?;
+    chain.into_iter().next().ok_or(CertificateSubjectError::Missing)
 }

@@ -17,7 +17,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 use super::egress::Egress;
 use super::identity::Identity;
 use super::incoming;
-use super::names::{HUB_NAME, NamesError, SiteCertificate, node_of, site_certificate};
+use super::names::{CertificateSubjectError, HUB_NAME, SiteCertificate, node_of, site_certificate};
 use super::refusal::explain_io;
 use super::tls;
 use crate::transport::crypto::TlsError;
@@ -35,7 +35,7 @@ pub enum TcpError {
     Io { address: SocketAddr, error: io::Error },
     /// The certificate belongs to somebody else.
     #[error("{address} over TCP: {source}")]
-    Names { address: SocketAddr, source: NamesError },
+    Names { address: SocketAddr, source: CertificateSubjectError },
 }
 
 impl TcpError {
@@ -197,8 +197,10 @@ impl AsyncWrite for TcpConnection {
     }
 }
 
-fn peer<'a>(chain: Option<&'a [CertificateDer<'static>]>) -> Result<&'a CertificateDer<'static>, NamesError> {
-    chain.and_then(<[_]>::first).ok_or(NamesError::Missing)
+fn peer<'a>(
+    chain: Option<&'a [CertificateDer<'static>]>,
+) -> Result<&'a CertificateDer<'static>, CertificateSubjectError> {
+    chain.and_then(<[_]>::first).ok_or(CertificateSubjectError::Missing)
 }
 
 async fn with_timeout<T>(

@@ -372,24 +372,33 @@ fn certificates_speak_for_exactly_one_party() {
     // A name that is not ours says nothing.
     assert!(of(&["shop-7.site.holdfast.internal", "recorder.example.com"]).is_ok());
 
-    assert!(matches!(of(&["recorder.example.com"]), Err(NamesError::NotOurs(_))));
-    assert!(matches!(of(&[]), Err(NamesError::NotOurs(_))));
-    assert!(matches!(of(&["site.holdfast.internal"]), Err(NamesError::NotOurs(_))));
-    assert!(matches!(of(&["n.hub.holdfast.internal"]), Err(NamesError::NotOurs(_))));
+    assert!(matches!(of(&["recorder.example.com"]), Err(CertificateSubjectError::NotOurs(_))));
+    assert!(matches!(of(&[]), Err(CertificateSubjectError::NotOurs(_))));
+    assert!(matches!(of(&["site.holdfast.internal"]), Err(CertificateSubjectError::NotOurs(_))));
+    assert!(matches!(of(&["n.hub.holdfast.internal"]), Err(CertificateSubjectError::NotOurs(_))));
     assert!(matches!(
         of(&["a.site.holdfast.internal", "b.site.holdfast.internal"]),
-        Err(NamesError::Ambiguous(_))
+        Err(CertificateSubjectError::Ambiguous(_))
     ));
-    assert!(matches!(of(&["a.site.holdfast.internal", HUB_NAME]), Err(NamesError::Ambiguous(_))));
+    assert!(matches!(
+        of(&["a.site.holdfast.internal", HUB_NAME]),
+        Err(CertificateSubjectError::Ambiguous(_))
+    ));
     assert!(matches!(
         of(&["a.site.holdfast.internal", "n.hub.holdfast.internal", HUB_NAME]),
-        Err(NamesError::Ambiguous(_))
+        Err(CertificateSubjectError::Ambiguous(_))
     ));
-    assert_eq!(of(&["n.hub.holdfast.internal", HUB_NAME]), Err(NamesError::NotASite("n".to_owned())));
+    assert_eq!(
+        of(&["n.hub.holdfast.internal", HUB_NAME]),
+        Err(CertificateSubjectError::NotASite("n".to_owned()))
+    );
     for bad in ["*.site.holdfast.internal", "a.b.site.holdfast.internal", "A.site.holdfast.internal"] {
-        assert!(matches!(of(&[bad]), Err(NamesError::NotASlug { .. })), "{bad}");
+        assert!(matches!(of(&[bad]), Err(CertificateSubjectError::NotASlug { .. })), "{bad}");
     }
-    assert!(matches!(site_of(&CertificateDer::from(vec![1, 2, 3])), Err(NamesError::Unreadable(_))));
+    assert!(matches!(
+        site_of(&CertificateDer::from(vec![1, 2, 3])),
+        Err(CertificateSubjectError::Unreadable(_))
+    ));
     assert!(hub_dns_names("No Slug").is_err());
 }
 

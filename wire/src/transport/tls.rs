@@ -27,33 +27,36 @@ use crate::clock;
 use crate::time::UnixMicros;
 
 /// The hub's TLS configuration for QUIC.
-pub fn hub(identity: &Identity) -> Result<Arc<dyn crypto::ServerConfig>, TlsError> {
+pub fn hub_server_config(identity: &Identity) -> Result<Arc<dyn crypto::ServerConfig>, TlsError> {
     Ok(Arc::new(IncomingHandshakes::new(identity)?))
 }
 
 /// A site's TLS configuration for QUIC.
-pub fn site(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
+pub fn site_client_config(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
     Ok(QuicClientConfig::try_from(caller(identity, ALPN)?)?)
 }
 
 /// The TLS configuration of a hub node that connects to another.
-pub fn hub_node(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
+pub fn node_client_config(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
     Ok(QuicClientConfig::try_from(caller(identity, HUB_ALPN)?)?)
 }
 
 /// The TLS configuration of a standby host that forwards what it recorded. It shows a hub node's or a
 /// site's certificate.
-pub fn host(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
+pub fn forwarder_client_config(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
     Ok(QuicClientConfig::try_from(caller(identity, HOST_ALPN)?)?)
 }
 
 /// The TLS configuration of a site or hub node that renews its certificate.
-pub fn renewal(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
+pub fn renewal_client_config(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
     Ok(QuicClientConfig::try_from(caller(identity, RENEWAL_ALPN)?)?)
 }
 
 /// The TLS configuration of a gateway, which knows that the time is `earliest` or later.
-pub(super) fn gateway(identity: &Identity, earliest: UnixMicros) -> Result<QuicClientConfig, TlsError> {
+pub(super) fn gateway_client_config(
+    identity: &Identity,
+    earliest: UnixMicros,
+) -> Result<QuicClientConfig, TlsError> {
     let mut config = caller(identity, GATEWAY_ALPN)?;
     config.time_provider = Arc::new(CallerTime { earliest });
     Ok(QuicClientConfig::try_from(config)?)

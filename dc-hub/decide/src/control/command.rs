@@ -19,7 +19,7 @@ use super::spec::{CameraSpec, HostSpec, SiteSpec};
 use crate::detector::ObservedSilence;
 use crate::epoch::{Epoch, VoteRound};
 use crate::evidence::CameraProbeResults;
-use crate::heartbeat::Goodbye;
+use crate::heartbeat::ShutdownNotice;
 use crate::ids::{CameraId, HostId, NodeId, PathId, SiteId};
 
 /// One entry of the control log.
@@ -371,7 +371,7 @@ pub enum PlannedOutage {
     Goodbye {
         origin: OriginId,
         #[serde(rename = "bye")]
-        goodbye: Goodbye,
+        goodbye: ShutdownNotice,
     },
 }
 

@@ -17,7 +17,7 @@ use crate::control::{ControlEvent, ControlState};
 use crate::detector::{AbstainReason, NodeHealth};
 use crate::epoch::Term;
 use crate::evidence::CameraProbeResults;
-use crate::heartbeat::{Goodbye, Heartbeat};
+use crate::heartbeat::{Heartbeat, ShutdownNotice};
 use crate::ids::{CameraId, HostId, NodeId, PathId, SiteId};
 use crate::recording::{CameraStatus, RecordingTracker};
 use crate::time::BootInstant;
@@ -118,7 +118,7 @@ impl QuorumNode {
     }
 
     /// The site's own recorder announced its end.
-    pub fn handle_goodbye(&mut self, now: BootInstant, site: &SiteId, origin: OriginId, bye: Goodbye) {
+    pub fn handle_goodbye(&mut self, now: BootInstant, site: &SiteId, origin: OriginId, bye: ShutdownNotice) {
         self.notice_lateness(now);
         self.recording.handle_ended(now, site, origin, true);
         let Some(known) = self.watch.sites.get_mut(site) else { return };

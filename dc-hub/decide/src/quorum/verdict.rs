@@ -8,7 +8,7 @@ use crate::control::{PlannedOutage, VoteTally};
 use crate::detector::{AbstainReason, ObservedSilence, SilenceEvidence};
 use crate::epoch::VoteRound;
 use crate::evidence::CameraProbeResults;
-use crate::heartbeat::Goodbye;
+use crate::heartbeat::ShutdownNotice;
 use crate::ids::{CameraId, HostId, NodeId};
 
 /// What a verdict is based on.
@@ -103,13 +103,16 @@ impl VerdictInputs {
     fn is_planned(&self) -> bool {
         !matches!(
             self.planned_outage,
-            None | Some(PlannedOutage::Goodbye { goodbye: Goodbye::Restart { .. }, .. })
+            None | Some(PlannedOutage::Goodbye { goodbye: ShutdownNotice::Restart { .. }, .. })
         )
     }
 
     /// The leader ends the planned outage if the restart takes too long.
     pub(super) fn is_restarting(&self) -> bool {
-        matches!(self.planned_outage, Some(PlannedOutage::Goodbye { goodbye: Goodbye::Restart { .. }, .. }))
+        matches!(
+            self.planned_outage,
+            Some(PlannedOutage::Goodbye { goodbye: ShutdownNotice::Restart { .. }, .. })
+        )
     }
 
     fn is_majority(&self) -> bool {

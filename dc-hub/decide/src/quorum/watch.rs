@@ -11,7 +11,7 @@ use crate::control::{ControlEvent, ControlState, HandOverState, LogStamp, RoundO
 use crate::detector::{FailureDetector, HeartbeatAge, NodeHealth, VoterFitness};
 use crate::epoch::VoteRound;
 use crate::evidence::CameraProbeResults;
-use crate::heartbeat::{Goodbye, Heartbeat};
+use crate::heartbeat::{Heartbeat, ShutdownNotice};
 use crate::ids::{CameraId, HostId, NodeId, PathId, SiteId};
 use crate::time::BootInstant;
 
@@ -39,7 +39,7 @@ pub(super) struct SiteWatch {
     /// The last vote that the recorder was heard.
     pub(super) last_heard: Option<HeardReport>,
     /// An announced end of the recorder, until it is in the log or another run is heard.
-    pub(super) goodbye: Option<(OriginId, Goodbye)>,
+    pub(super) goodbye: Option<(OriginId, ShutdownNotice)>,
     /// When the present planned outage was first seen here.
     pub(super) plan_since: Option<BootInstant>,
     /// The running drill.

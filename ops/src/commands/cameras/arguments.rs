@@ -14,7 +14,7 @@ pub(super) enum Action {
     Remove(Remove),
     /// List a site's cameras and where they are defined
     List(Site),
-    /// List the latest changes to a site's cameras, including those that wait for it
+    /// List the latest changes to a site's cameras, including pending ones
     History(Site),
     /// Restore the cameras of an earlier revision
     Rollback(Rollback),

@@ -154,13 +154,13 @@ impl RetentionWorker {
             let deleted = self.archive.delete_unindexed(&path, &segment.ledger, number);
             self.survey.unindexed.freed(segment, deleted.is_ok());
             if let Err(error) = deleted {
-                tracing::error!(%error, "can't delete a segment without an entry: skipping it");
+                tracing::error!(%error, "can't delete an unindexed segment file: skipping it");
                 continue;
             }
             freed += 1;
             let cause = plan::tombstone_cause(&self.rules, segment);
             self.status.freed(1, segment.bytes, cause);
-            tracing::info!(file = %path.display(), cause = cause.as_str_name(), "deleted a segment without an entry");
+            tracing::info!(file = %path.display(), cause = cause.as_str_name(), "deleted an unindexed segment file");
             folders.extend(path.parent().map(ToOwned::to_owned));
         }
         for folder in folders {

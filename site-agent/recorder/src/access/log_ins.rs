@@ -134,7 +134,7 @@ impl LoginLimiter {
             Ok(text) => text.lines().filter_map(read_line).collect(),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => BTreeMap::new(),
             Err(error) => {
-                tracing::warn!(file = %file.display(), %error, "Can't read the camera login history; passwords that cameras have refused will be tried again");
+                tracing::warn!(file = %file.display(), %error, "can't read the camera login history; passwords that cameras have refused will be tried again");
                 BTreeMap::new()
             }
         };
@@ -248,7 +248,7 @@ impl LoginHistory {
         let Some(file) = self.file.clone() else { return };
         let write = move || {
             if let Err(error) = private_file::replace(&file, text.as_bytes()) {
-                tracing::warn!(file = %file.display(), %error, "Can't save the camera login history");
+                tracing::warn!(file = %file.display(), %error, "can't save the camera login history");
             }
         };
         let _ = tokio::task::spawn_blocking(write).await; // it can't panic
@@ -335,7 +335,7 @@ impl LoginAttempt {
             AuthScheme::Basic if camera.used_digest => return Err(LoginDenied::PlaintextDowngrade),
             AuthScheme::Basic => tracing::warn!(
                 stream = %self.stream,
-                "Camera requests the password in plain text (Basic), so anybody on its network can read it; set the camera to Digest if possible"
+                "camera requests the password in plain text (Basic), so anybody on its network can read it; set the camera to Digest if possible"
             ),
             AuthScheme::Digest => {
                 self.history

@@ -175,7 +175,7 @@ impl Limit<'_> {
         };
         // A refused login concerns the whole session.
         if error.status_code().is_some_and(|code| code >= 400 && !matches!(code, 401 | 403)) {
-            tracing::warn!(stream = %self.task.stream.id, encoding = %name, "Camera refuses to send one of its streams; recording without it");
+            tracing::warn!(stream = %self.task.stream.id, encoding = %name, "camera refuses to send one of its streams; recording without it");
             return Ok(false);
         }
         Err(self.context.failed_with(self.log_in, Step::Setup, &error))
@@ -190,7 +190,7 @@ fn wanted_audio(
     match track::audio(stream) {
         Ok(track) => Some((index, track)),
         Err(why) => {
-            tracing::warn!(stream = %task.stream.id, %why, "Can't record the camera's audio; recording without it");
+            tracing::warn!(stream = %task.stream.id, %why, "can't record the camera's audio; recording without it");
             None
         }
     }

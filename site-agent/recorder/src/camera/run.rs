@@ -110,7 +110,7 @@ async fn keep_connected(
             reported = None;
         }
         let wait = backoff.wait(retry, ended.healthy_for);
-        tracing::debug!(stream = %task.stream.id, ?cause, %detail, retry_in = ?wait, "Camera session ended");
+        tracing::debug!(stream = %task.stream.id, ?cause, %detail, retry_in = ?wait, "camera session ended");
         let why = Some((cause, detail.clone()));
         if reported != why {
             reported = why;

@@ -177,7 +177,7 @@ impl VirtualServer {
         for (camera, stream) in streams(cameras) {
             self.reconfigure(camera, stream);
             if let Err(error) = self.start_stream(camera, stream, None).await {
-                tracing::error!(stream = %stream.id, %error, "Can't start recording");
+                tracing::error!(stream = %stream.id, %error, "can't start recording");
             }
         }
     }
@@ -201,7 +201,7 @@ impl VirtualServer {
                 && standby
                 && let Err(error) = self.context.archive.submit(ArchiveChange::End { ledger }).await
             {
-                tracing::error!(site = %self.context.site, %error, "Can't end a standby's ledger");
+                tracing::error!(site = %self.context.site, %error, "can't end a standby's ledger");
             }
         }
     }

@@ -482,9 +482,9 @@ impl Recorder {
         let (camera, stream) = (stream.camera(), stream.stream());
         let by = if self.context.is_standby { " by this standby" } else { "" };
         if self.states.is_recorded() {
-            tracing::info!(%site, camera, stream, "Camera is being recorded{by}{more}");
+            tracing::info!(%site, camera, stream, "camera is being recorded{by}{more}");
         } else {
-            tracing::warn!(%site, camera, stream, reason = self.cause.1, "Camera is not being recorded{by}{more}");
+            tracing::warn!(%site, camera, stream, reason = self.cause.1, "camera is not being recorded{by}{more}");
         }
     }
 
@@ -515,7 +515,7 @@ impl Recorder {
                 let full_of = full.then(|| self.context.archive.room().full_of()).flatten();
                 let why = full_of.map_or_else(|| error.to_string(), |full_of| format!("{error}; {full_of}"));
                 if self.logged_error.as_ref() != Some(&why) {
-                    tracing::error!(stream = %self.context.ledger.stream, error = why, "Can't write the recording to disk");
+                    tracing::error!(stream = %self.context.ledger.stream, error = why, "can't write the recording to disk");
                     self.logged_error = Some(why.clone());
                 }
                 let mut status = lock(&self.context.status);

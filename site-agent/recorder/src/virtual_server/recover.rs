@@ -27,7 +27,7 @@ pub fn recover_standby_runs(archive: &Archive) -> Result<u64, ArchiveError> {
     let mut left = BTreeSet::new();
     for found in remains.files {
         let Some(record) = archive.ledger(&found.ledger).filter(|record| record.is_standby_here()) else {
-            tracing::error!(file = %found.file.display(), "Unfinished segment belongs to no standby; leaving it in place");
+            tracing::error!(file = %found.file.display(), "unfinished segment belongs to no standby; leaving it in place");
             continue;
         };
         let site = record.site()?;
@@ -105,11 +105,11 @@ fn enter(
     let (ledger, segment) = (found.ledger.clone(), found.number);
     match archive.submit_blocking(found.entered(origin, number, at)) {
         Ok(_) => {
-            tracing::info!(%ledger, %segment, "Recovered an unfinished segment");
+            tracing::info!(%ledger, %segment, "recovered an unfinished segment");
             Ok(true)
         }
         Err(error) if error.is_out_of_space() => {
-            tracing::error!(%ledger, %segment, %error, "Disk is too full to recover an unfinished segment; trying again at the next start");
+            tracing::error!(%ledger, %segment, %error, "disk is too full to recover an unfinished segment; trying again at the next start");
             Ok(false)
         }
         Err(error) => Err(error),

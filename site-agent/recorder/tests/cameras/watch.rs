@@ -44,7 +44,9 @@ impl Watch {
     pub(crate) async fn connected(&mut self) -> (VideoTrack, Option<AudioTrack>, bool) {
         loop {
             match self.next().await {
-                CameraEvent::Connected { video, audio, new_session, .. } => return (video, audio, new_session),
+                CameraEvent::Connected { video, audio, new_session, .. } => {
+                    return (video, audio, new_session);
+                }
                 CameraEvent::Down { detail, .. } => panic!("down instead of connected: {detail}"),
                 _ => {}
             }

@@ -36,7 +36,7 @@ pub(super) async fn fetch_all(restorer: &Restorer, news: &Notify, received_all: 
         if let Err(error) = done {
             tracing::warn!(
                 error = wire::text::with_causes(&*error),
-                "Can't restore footage from the hub; trying again later"
+                "can't restore footage from the hub; trying again later"
             );
             update_status(restorer, |state| state.waits_for = wire::text::with_causes(&*error));
         }
@@ -101,7 +101,7 @@ async fn restore_missing(restorer: &Restorer, limiter: &mut RateLimiter) -> anyh
     if let Some(approval) = &approval
         && restorer.shared.source.status.snapshot().restore.waits_for != *approval
     {
-        tracing::warn!("Can't restore all footage from the hub yet: the hub requires {approval}");
+        tracing::warn!("can't restore all footage from the hub yet: the hub requires {approval}");
     }
     update_status(restorer, |state| state.waits_for = approval.unwrap_or(waits_for));
     count_missing(restorer).await
@@ -177,7 +177,7 @@ async fn fetch_segment(
         FetchResponse::Received(file) => {
             let change = ArchiveChange::Bytes { ledger: ledger.clone(), seq: *seq, file };
             archive.submit(change).await.context("add the segment to the archive")?;
-            tracing::info!(%ledger, %seq, "Restored a segment from the hub");
+            tracing::info!(%ledger, %seq, "restored a segment from the hub");
             update_status(restorer, |state| {
                 state.segments = state.segments.saturating_sub(1);
                 state.bytes = state.bytes.saturating_sub(segment.bytes);

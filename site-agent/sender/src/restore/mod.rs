@@ -39,7 +39,7 @@ async fn receive_entries(restorer: &Restorer, news: &Notify, received_all: &Atom
         let Err(error) = entries::follow(restorer, news, received_all).await;
         tracing::debug!(
             error = wire::text::with_causes(&*error),
-            "Can't receive entries from the hub; trying again later"
+            "can't receive entries from the hub; trying again later"
         );
         tokio::time::sleep(RETRY_AFTER).await;
     }

@@ -274,7 +274,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
     }
 
     fn damaged(&mut self, piece: &Piece, fragment: u32, what: &str) {
-        tracing::warn!(ledger = %piece.ledger, segment = %piece.number, fragment, reason = what, "Skipped a fragment of an export");
+        tracing::warn!(ledger = %piece.ledger, segment = %piece.number, fragment, reason = what, "skipped a fragment of an export");
         let detail =
             format!("segment {} of {}, fragment {fragment}: {what}", piece.number, piece.ledger.origin);
         self.summary.not_exported.push(NotExported {

@@ -55,7 +55,7 @@ pub(crate) async fn work(shared: Weak<ApiState>) {
             job.detail = failed.unwrap_or_default();
         });
         if let Err(error) = finished {
-            tracing::warn!(id, %error, "Can't store the list of exports");
+            tracing::warn!(id, %error, "can't store the list of exports");
             tokio::time::sleep(Duration::from_secs(10)).await;
         }
     }

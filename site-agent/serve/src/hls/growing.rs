@@ -73,7 +73,7 @@ impl Growing {
             if (is_new || playlist.has_ended || playlist.segments.len() > listed)
                 && let Err(error) = playlist_file::append(&path, playlist, listed)
             {
-                tracing::debug!(path = %path.display(), %error, "Can't save a growing playlist; it won't survive a restart");
+                tracing::debug!(path = %path.display(), %error, "can't save a growing playlist; it won't survive a restart");
             }
         }
         Ok(Some(render(playlist, player)))

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use decide::control::{ControlCommand, SiteSpec, StandbyTier};
-use decide::heartbeat::Goodbye;
+use decide::heartbeat::ShutdownNotice;
 use wire::UnixMicros;
 use wire::proto::GapCause;
 
@@ -27,7 +27,7 @@ impl World {
         for hub in self.hub_ixs() {
             if self.stage.net.flows(node, self.hub_node(hub)) && self.is_admitted(site, hub) {
                 self.with_core(hub, |core, now, _| {
-                    core.handle_goodbye(now, &name, origin, Goodbye::Shutdown)
+                    core.handle_goodbye(now, &name, origin, ShutdownNotice::Shutdown)
                 });
             }
         }

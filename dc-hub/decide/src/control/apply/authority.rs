@@ -14,7 +14,7 @@ use crate::control::person::OperatorName;
 use crate::control::spec::FailbackPolicy;
 use crate::control::state::{Failback, SiteRecord};
 use crate::epoch::Epoch;
-use crate::heartbeat::Goodbye;
+use crate::heartbeat::ShutdownNotice;
 use crate::ids::{CameraId, HostId, SiteId};
 
 impl ControlState {
@@ -222,6 +222,6 @@ fn record_decision(site: &mut SiteRecord, at: LogStamp, reason: AuthorityReason)
 fn allows_take_over(plan: &PlannedOutage) -> bool {
     match plan {
         PlannedOutage::Maintenance { .. } => true,
-        PlannedOutage::Goodbye { goodbye, .. } => *goodbye == Goodbye::Shutdown,
+        PlannedOutage::Goodbye { goodbye, .. } => *goodbye == ShutdownNotice::Shutdown,
     }
 }

@@ -22,7 +22,7 @@ use crate::control::{ControlCommand, ControlState, HostKind, OpenRound, PlannedO
 use crate::detector::FailureDetector;
 use crate::epoch::Term;
 use crate::evidence::CameraProbeResult;
-use crate::heartbeat::Goodbye;
+use crate::heartbeat::ShutdownNotice;
 use crate::ids::{CameraId, HostId, NodeId, SiteId};
 use crate::time::BootInstant;
 use overlap::Overlap;
@@ -313,8 +313,8 @@ impl SiteView<'_> {
     }
 
     /// Whether an announced restart has taken too long.
-    fn restart_over(&self, bye: Goodbye) -> bool {
-        let Goodbye::Restart { back_in } = bye else { return false };
+    fn restart_over(&self, bye: ShutdownNotice) -> bool {
+        let ShutdownNotice::Restart { back_in } = bye else { return false };
         let wait = back_in.min(self.watch.settings.restart_max);
         self.watched.plan_since.is_some_and(|since| self.now.since(since) >= wait)
     }

@@ -11,7 +11,7 @@ use crate::control::{
     ControlCommand, FailbackPolicy, HandOverState, PlannedOutage, SiteSpec, TakeoverReason,
 };
 use crate::fixtures::{Log, camera, home, hub, ms, origin, secs, site, site_spec};
-use crate::heartbeat::Goodbye;
+use crate::heartbeat::ShutdownNotice;
 
 /// The recorder dies and a standby takes over.
 fn away(seed: u64) -> World {
@@ -22,7 +22,7 @@ fn away(seed: u64) -> World {
     world
 }
 
-fn bye(world: &mut World, bye: Goodbye) {
+fn bye(world: &mut World, bye: ShutdownNotice) {
     world.say_bye(1, origin(1), bye);
     world.places.get_mut(&1).unwrap().alive = false;
     world.pass(ms(500));
@@ -138,7 +138,7 @@ fn cameras_that_turn_out_to_serve_one_client_come_home_too() {
 #[test]
 fn a_shutdown_hands_over_at_once() {
     let mut world = World::new(1, 5);
-    bye(&mut world, Goodbye::Shutdown);
+    bye(&mut world, ShutdownNotice::Shutdown);
     assert_eq!((world.stage(1), world.holder(1)), (AuthorityStage::Recording, hub(1)));
     world.pass(secs(60));
     assert_eq!(world.moves(1).len(), 1);
@@ -149,7 +149,7 @@ fn a_shutdown_hands_over_at_once() {
 #[test]
 fn a_restart_is_waited_for_as_long_as_it_said() {
     let mut world = World::new(1, 6);
-    bye(&mut world, Goodbye::Restart { back_in: secs(30) });
+    bye(&mut world, ShutdownNotice::Restart { back_in: secs(30) });
     world.pass(secs(25));
     assert!(world.moves(1).is_empty());
     world.places.get_mut(&1).unwrap().restart();
@@ -157,12 +157,12 @@ fn a_restart_is_waited_for_as_long_as_it_said() {
     assert!(world.moves(1).is_empty() && world.log.state.site(&site(1)).unwrap().planned_outage.is_none());
 
     let mut world = World::new(1, 7);
-    bye(&mut world, Goodbye::Restart { back_in: secs(30) });
+    bye(&mut world, ShutdownNotice::Restart { back_in: secs(30) });
     let took = world.until(secs(60), |world| world.stage(1) == AuthorityStage::Recording);
     assert!((secs(29)..secs(33)).contains(&took), "it never came back: {took:?}");
 
     let mut world = World::new(1, 8);
-    bye(&mut world, Goodbye::Restart { back_in: Duration::MAX });
+    bye(&mut world, ShutdownNotice::Restart { back_in: Duration::MAX });
     let took = world.until(secs(700), |world| world.stage(1) == AuthorityStage::Recording);
     assert!((secs(599)..secs(603)).contains(&took), "nobody is waited for for ever: {took:?}");
 }

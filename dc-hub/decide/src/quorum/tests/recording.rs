@@ -10,7 +10,7 @@ use crate::BootInstant;
 use crate::authority::AuthorityStage;
 use crate::control::{ControlCommand, DrillKind, DrillSpec, SiteSpec, StandbyTier};
 use crate::fixtures::{camera, hub, ms, origin, secs, site, site_spec};
-use crate::heartbeat::Goodbye;
+use crate::heartbeat::ShutdownNotice;
 use crate::recording::{NoStandbyReason, OutageCause, RecordedBy};
 
 /// Whatever happens, it is known after this.
@@ -103,7 +103,7 @@ fn a_connection_that_closes_while_the_recorder_beats_on_means_nothing() {
 fn after_a_goodbye_a_recorder_counts_as_stopped_only_once_silent() {
     let mut world = World::new(1, 4);
     set_tier(&mut world, StandbyTier::None);
-    world.say_bye(1, origin(1), Goodbye::Shutdown);
+    world.say_bye(1, origin(1), ShutdownNotice::Shutdown);
     world.pass(secs(8));
     assert_eq!(world.camera(1, 1, 1).recorded_by, RecordedBy::Site);
     world.places.get_mut(&1).unwrap().alive = false;

@@ -9,7 +9,7 @@ use crate::control::{PlannedOutage, VoteTally};
 use crate::detector::{AbstainReason, ObservedSilence, SilenceEvidence};
 use crate::epoch::VoteRound;
 use crate::fixtures::{answers, camera, home, hub, origin, quiet, secs, site};
-use crate::heartbeat::Goodbye;
+use crate::heartbeat::ShutdownNotice;
 use crate::ids::NodeId;
 use crate::quorum::{HeardBy, SiteVerdict, VerdictInputs, site_verdict};
 
@@ -40,14 +40,14 @@ fn the_first_matching_rule_decides() {
     for (facts, line) in [
         (
             VerdictInputs {
-                planned_outage: plan(Goodbye::Shutdown),
+                planned_outage: plan(ShutdownNotice::Shutdown),
                 abstain_reason: Some(AbstainReason::Disk(Duration::MAX)),
                 ..lost()
             },
             SiteVerdict::PlannedOutage,
         ),
         (
-            VerdictInputs { planned_outage: plan(Goodbye::Restart { back_in: secs(9) }), ..lost() },
+            VerdictInputs { planned_outage: plan(ShutdownNotice::Restart { back_in: secs(9) }), ..lost() },
             SiteVerdict::Undecided,
         ),
         (

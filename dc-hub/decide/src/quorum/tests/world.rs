@@ -233,7 +233,7 @@ impl World {
     }
 
     /// The agent of site `n` says goodbye to every node.
-    pub(super) fn say_bye(&mut self, n: u64, origin: wire::OriginId, bye: crate::heartbeat::Goodbye) {
+    pub(super) fn say_bye(&mut self, n: u64, origin: wire::OriginId, bye: crate::heartbeat::ShutdownNotice) {
         for to in 1..=3 {
             let member = self.members.get_mut(&to).unwrap();
             member.node.handle_goodbye(self.now, &site(n), origin, bye);

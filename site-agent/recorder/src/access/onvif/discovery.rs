@@ -49,7 +49,7 @@ pub async fn discover() -> io::Result<Vec<Device>> {
         // Tunnels and interfaces that are down can't send multicast.
         search(own)
             .await
-            .inspect_err(|error| tracing::info!(%own, %error, "Can't search this network for cameras"))
+            .inspect_err(|error| tracing::info!(%own, %error, "can't search this network for cameras"))
     });
     let found: Found = join_all(searches).await.into_iter().flatten().flatten().collect();
     Ok(found.into_values().take(DEVICES_MAX).collect())

@@ -187,7 +187,7 @@ fn spawn(service: Option<Service<'_>>, request: RequestFn, what: &'static str) {
     };
     // The configuration check ensures this, but credentials are worth a second check.
     if onvif.service.host_str() != stream.url.host_str() {
-        tracing::error!(stream = %stream.id, "Not using the camera's ONVIF service, because its host differs from the stream's");
+        tracing::error!(stream = %stream.id, "not using the camera's ONVIF service, because its host differs from the stream's");
         return;
     }
     let (stream, log_in) = (stream.id.clone(), stream.credentials.clone());
@@ -198,15 +198,15 @@ fn spawn(service: Option<Service<'_>>, request: RequestFn, what: &'static str) {
         let endpoint = match found {
             Ok(Ok(found)) => found[0].clone(),
             Ok(Err(why)) => {
-                return tracing::info!(%stream, %why, "Can't use the camera's ONVIF service {what}");
+                return tracing::info!(%stream, %why, "can't use the camera's ONVIF service {what}");
             }
             Err(_) => {
-                return tracing::info!(%stream, "Resolving the host name of the camera's ONVIF service timed out");
+                return tracing::info!(%stream, "resolving the host name of the camera's ONVIF service timed out");
             }
         };
         let turn = tokio::time::timeout_at(deadline.into(), PERMITS.acquire());
         let Ok(Ok(turn)) = turn.await else {
-            tracing::warn!(%stream, "Too many ONVIF requests at once; none was sent {what}");
+            tracing::warn!(%stream, "too many ONVIF requests at once; none was sent {what}");
             return;
         };
         let outcome = tokio::task::spawn_blocking(move || {

@@ -9,7 +9,7 @@ use super::*;
 use crate::authority::{AuthorityStage, InvalidTransition};
 use crate::control::{CommandRefusal, FailbackCompletion, FailbackPolicy, PlannedOutage};
 use crate::fixtures::{camera, origin, secs, site_spec};
-use crate::heartbeat::Goodbye;
+use crate::heartbeat::ShutdownNotice;
 
 fn planned(n: u64, expected: Epoch) -> ControlCommand {
     ControlCommand::TakeOver { site: site(n), expected, host: hub(1), reason: TakeoverReason::Planned }
@@ -48,10 +48,10 @@ fn a_shutdown_hands_over_without_a_round_and_a_restart_does_not() {
     assert_eq!(log.apply(planned(1, epoch)), Err(CommandRefusal::NoPlannedOutage(site(1))));
     log.must(declare(PlannedOutage::Goodbye {
         origin: origin(1),
-        goodbye: Goodbye::Restart { back_in: secs(30) },
+        goodbye: ShutdownNotice::Restart { back_in: secs(30) },
     }));
     assert_eq!(log.apply(planned(1, epoch)), Err(CommandRefusal::NoPlannedOutage(site(1))));
-    log.must(declare(PlannedOutage::Goodbye { origin: origin(1), goodbye: Goodbye::Shutdown }));
+    log.must(declare(PlannedOutage::Goodbye { origin: origin(1), goodbye: ShutdownNotice::Shutdown }));
     let events = log.must(planned(1, epoch));
     assert_eq!(authorities(&events), [(epoch.next(), hub(1))]);
     assert_eq!(
@@ -65,8 +65,10 @@ fn a_shutdown_hands_over_without_a_round_and_a_restart_does_not() {
 fn a_goodbye_does_not_end_maintenance() {
     let mut log = Log::fleet(1);
     log.must(declare(PlannedOutage::Maintenance { until: UnixMicros(1), by: "ada".into() }));
-    let bye =
-        declare(PlannedOutage::Goodbye { origin: origin(1), goodbye: Goodbye::Restart { back_in: secs(1) } });
+    let bye = declare(PlannedOutage::Goodbye {
+        origin: origin(1),
+        goodbye: ShutdownNotice::Restart { back_in: secs(1) },
+    });
     assert_eq!(log.apply(bye), Err(CommandRefusal::NoChange));
     let epoch = log.epoch(1);
     log.must(planned(1, epoch));

@@ -160,7 +160,7 @@ impl World {
                 ControlCommand::TakeOver { site, expected, host: hub(1), reason: TakeoverReason::Planned }
             }
             Step::Declare(n, on) => {
-                let goodbye = crate::heartbeat::Goodbye::Shutdown;
+                let goodbye = crate::heartbeat::ShutdownNotice::Shutdown;
                 let plan = on.then_some(PlannedOutage::Goodbye { origin: origin(1), goodbye });
                 ControlCommand::SetPlannedOutage { site: site(n), plan }
             }

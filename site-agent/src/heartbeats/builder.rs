@@ -26,7 +26,7 @@ pub trait ColocatedRecorder: Send + Sync {
 
 /// The data sources of heartbeats.
 #[derive(Clone)]
-pub struct HeartbeatSources {
+pub struct HeartbeatBuilder {
     origin: OriginId,
     cameras: Vec<proto::Camera>,
     /// Main streams of cameras that support several clients, so that a standby can record them at the same time.
@@ -52,7 +52,7 @@ pub(super) struct HubState {
     pub(super) clock_offset: Option<ClockOffset>,
 }
 
-impl HeartbeatSources {
+impl HeartbeatBuilder {
     /// `origin` identifies the current run.
     pub fn new(
         config: &SiteConfig,
