@@ -12,6 +12,7 @@ case ${1:-} in
         exit 2
         ;;
 esac
+[ $profile = dev ] || export HOLDFAST_ROCKSDB_OPT_LEVEL=2
 ops/setup.sh --packages
 . ops/env.sh
 cargo build --locked --profile $profile --workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway

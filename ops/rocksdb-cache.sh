@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds librocksdb.a once, outside every target folder, from the sources of the librocksdb-sys that
-# Cargo.lock names, and prints the folder that holds it. Compiling it takes about seven minutes on two
+# Cargo.lock names, and prints the folder that holds it. Compiling it takes about five minutes on two
 # cores; every clean clone on the same machine then links it in seconds.
 #
 # The sources are compiled about sixty to a unit, which takes a quarter of the time that the crate's own
@@ -12,7 +12,8 @@ set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
 cache=${HOLDFAST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/holdfast}
 version=${1:-$(awk '/^name = "librocksdb-sys"$/ { getline; gsub(/version = |"/, ""); print; exit }' "$root/Cargo.lock")}
-opt_level=2
+# Packages and benchmarks ask for level 2, which takes longer to compile.
+opt_level=${HOLDFAST_ROCKSDB_OPT_LEVEL:-1}
 target=$(rustc -vV | awk '/^host:/ { print $2 }')
 compiler=$("${CXX:-c++}" -dumpfullversion -dumpversion)
 lib=$cache/rocksdb-$version-O$opt_level-$target-cxx$compiler
@@ -23,7 +24,7 @@ if [ ! -f "$lib/librocksdb.a" ]; then
     flock 9 # two builds at once wait for each other instead of compiling twice
 fi
 if [ ! -f "$lib/librocksdb.a" ]; then
-    echo "building RocksDB ($version) once into the cache; about seven minutes on two cores" >&2
+    echo "building RocksDB ($version) once into the cache; about five minutes on two cores" >&2
     work=$cache/rocksdb-build
     rm -rf "$work"
     mkdir -p "$work/src"

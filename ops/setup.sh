@@ -41,6 +41,7 @@ case ${1:-} in
     --bench)
         packages+=("${peers[@]}")
         build=(--release --workspace)
+        export HOLDFAST_ROCKSDB_OPT_LEVEL=2
         ;;
     "") build=("${programs[@]}") ;;
     *)

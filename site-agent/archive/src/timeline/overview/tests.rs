@@ -79,7 +79,7 @@ enum Step {
     },
     Gap(i64, GapCause),
     Event,
-    ClockStep(i64),
+    ClockJump(i64),
     /// Deletes held entries one by one: how many to skip, and how many to delete.
     Delete(usize, usize, GapCause),
     Damage(u64),
@@ -102,7 +102,7 @@ fn steps() -> impl Strategy<Value = Step> {
             .prop_map(|(length_s, with_footage)| Step::Segment { length_s, with_footage }),
         25 => (length_s(), gap_cause).prop_map(|(length_s, cause)| Step::Gap(length_s, cause)),
         10 => Just(Step::Event),
-        5 => (-40..40i64).prop_map(Step::ClockStep),
+        5 => (-40..40i64).prop_map(Step::ClockJump),
         10 => (0..4usize, 1..5usize, deletion_cause).prop_map(|(skip, n, cause)| Step::Delete(skip, n, cause)),
         6 => (0..25u64).prop_map(Step::Damage),
         4 => (0..25u64).prop_map(Step::DiskAway),
@@ -136,7 +136,7 @@ fn play(archive: Archive, run: u8, clock_s: &mut i64, step: Step) -> Archive {
             write(Kind::Gap(proto::Gap { start_us, end_us, cause: cause.into(), detail: String::new() }));
         }
         Step::Event => write(Kind::Event(proto::Event { at_us: start_s * S, ..Default::default() })),
-        Step::ClockStep(by_s) => *clock_s = (start_s + by_s).max(0),
+        Step::ClockJump(by_s) => *clock_s = (start_s + by_s).max(0),
         Step::Delete(skip, count, cause) => {
             for seq in record.held().values().skip(skip).take(count) {
                 let (ledger, of, seqs) = (ledger.clone(), ledger.clone(), RangeSet::from(seq..seq + 1));
