@@ -77,7 +77,10 @@ test('data is loaded ahead of panning, again after zooming in, and within the li
   const view = TimeRange.around(NOW - 40 * DAY, HOUR);
   for (const next of [view, view.moved(20 * MINUTE), view.resized(MINUTE, view.to), view.resized(30 * DAY, view.to)]) {
     await loader.follow(next, NOW);
+    vi.advanceTimersByTime(250);
   }
-  expect(load.mock.calls.map(([range]) => range.length)).toEqual([2 * HOUR, 2 * MINUTE, RANGE_MAX]);
+  await loader.follow(view, NOW);
+  await loader.follow(view.moved(DAY), NOW); // too soon
+  expect(load.mock.calls.map(([range]) => range.length)).toEqual([2 * HOUR, 2 * MINUTE, RANGE_MAX, 2 * HOUR]);
   vi.useRealTimers();
 });
