@@ -123,6 +123,6 @@ if [ "${1:-}" = --tests ] && ! cmp -s tests/schemathesis/requirements.txt "$venv
 fi
 
 if [ ${#build[@]} -gt 0 ]; then
-    echo "building Holdfast; the first time takes about twelve minutes on two cores"
+    echo "building Holdfast; the first time takes about seven minutes on two cores, or half an hour with --bench"
     cargo build --locked "${build[@]}"
 fi
