@@ -46,6 +46,7 @@ struct Ledger {
 #[derive(Clone, Copy)]
 struct OwnRun {
     opened: UnixMicros,
+    last: UnixMicros,
     ended: bool,
 }
 
@@ -76,9 +77,10 @@ impl<'a> SiteRuns<'a> {
         let mut ledgers: BTreeMap<StreamId, Vec<Ledger>> = BTreeMap::new();
         for ledger in archive.map_site_ledgers(site, Ledger::of) {
             if ledger.by_site {
-                let new = OwnRun { opened: ledger.opened, ended: ledger.ended };
+                let new = OwnRun { opened: ledger.opened, last: ledger.last, ended: ledger.ended };
                 let run = own.entry(ledger.id.origin).or_insert(new);
                 run.opened = run.opened.min(ledger.opened);
+                run.last = run.last.max(ledger.last);
                 run.ended &= ledger.ended;
             }
             ledgers.entry(ledger.id.stream.clone()).or_default().push(ledger);
@@ -126,13 +128,21 @@ impl<'a> SiteRuns<'a> {
                 }
             }
         }
-        let without = self.own.iter().filter(|(origin, run)| {
+        let mut without = Vec::new();
+        for (origin, run) in &self.own {
             // Some of its ledgers may have been rejected here.
             let may_record = configured && !run.ended;
-            run.opened < to && !may_record && !origins.contains(origin)
-        });
-        let without = without.map(|(_, run)| run.opened).collect();
+            let is_absent = run.opened < to && !may_record && !origins.contains(origin);
+            if is_absent && !self.crashed_while_starting(*origin, run)? {
+                without.push(run.opened);
+            }
+        }
         Ok(RecorderRuns { of_stream: runs, without })
+    }
+
+    /// Such a run may have had streams that wrote no entry. The hub never learns of those.
+    fn crashed_while_starting(&self, origin: OriginId, run: &OwnRun) -> Result<bool> {
+        Ok(run.ended && run.last.since(run.opened) < SETTLES_AFTER && self.stopped_at(origin)?.is_none())
     }
 
     /// `None` if it has never recorded: retention also opens ledgers, for cameras that don't exist any

@@ -303,3 +303,23 @@ fn a_huge_tombstone_does_not_stay_in_the_ledgers_record() {
     append(&archive, &ledger(1), Kind::Tombstone(tombstone), None).unwrap();
     assert!(prost::Message::encoded_len(&archive.ledger(&ledger(1)).unwrap()) < 1000);
 }
+
+#[test]
+fn a_run_that_crashed_at_its_start_does_not_prove_that_a_camera_was_removed() {
+    for (lasted_s, cause) in [(1, GapCause::HostDown), (600, GapCause::NotScheduled)] {
+        let dir = tempfile::tempdir().unwrap();
+        let archive = Archive::open(dir.path()).unwrap();
+        let other_camera = wire::LedgerId { stream: "other/main".parse().unwrap(), ..ledger(2) };
+        for (ledger, from_s, to_s) in [(ledger(1), 0, 10), (other_camera, 20, 20 + lasted_s)] {
+            let opened = UnixMicros(from_s * S);
+            archive
+                .submit_blocking(ArchiveChange::Open { ledger: ledger.clone(), site: site(), opened })
+                .unwrap();
+            append(&archive, &ledger, segment(0, from_s, to_s), None).unwrap();
+            archive.submit_blocking(ArchiveChange::End { ledger }).unwrap();
+        }
+        let range = period(1000, 2000);
+        let spans = overview_of(&archive, range, at_site()).spans;
+        assert_eq!(states(&spans), [(range, CoverageState::Gap, Some(cause))]);
+    }
+}
