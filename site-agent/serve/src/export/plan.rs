@@ -124,8 +124,22 @@ impl ExportPlan {
                         let of_it = tail.ledger == *ledger && tail.segment == *segment;
                         of_it && span.start < tail.end.max(tail.start + MIN_DURATION)
                     };
-                    let tail = open.iter().find(shown);
-                    plan.add_tail(tails, span, tail);
+                    let tail = open.iter().find(shown).zip(tails.read(ledger, *segment, 0));
+                    // It may have been committed since the timeline was read.
+                    let committed =
+                        archive.seq_of(ledger, *segment)?.filter(|seq| archive.holds(ledger, *seq));
+                    match (committed, tail) {
+                        (Some(seq), _) => plan.add_segment(archive, span, ledger, seq)?,
+                        (None, Some((tail, header))) => plan.add_tail(span, tail, header),
+                        (None, None) => {
+                            plan.leave_out(
+                                span,
+                                "tail",
+                                None,
+                                "the segment has just been closed; export again",
+                            );
+                        }
+                    }
                 }
                 what => plan.leave_out(span, what.state().name(), what.reason().0, what.reason().1),
             }
@@ -194,12 +208,7 @@ impl ExportPlan {
         Ok(())
     }
 
-    fn add_tail(&mut self, tails: &dyn UnfinishedSegments, span: &Span, tail: Option<&UnfinishedSpan>) {
-        let header = tail.and_then(|tail| tails.read(&tail.ledger, tail.segment, 0));
-        let (Some(tail), Some(header)) = (tail, header) else {
-            self.leave_out(span, "tail", None, "the segment has just been closed; export again");
-            return;
-        };
+    fn add_tail(&mut self, span: &Span, tail: &UnfinishedSpan, header: Bytes) {
         let choices = tail_choices(tail);
         let Some((first, last)) = self.choose(&choices, span, &tail.ledger, tail.segment) else { return };
         let piece = Piece {

@@ -173,11 +173,17 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
 
     /// Copies a fragment. `None` if it had to be skipped.
     fn copy(&mut self, piece: &Piece, fragment: u32) -> Result<Option<Bytes>, ExportError> {
+        let mut data = self.read(fragment);
+        if let Some(open) = self.open.as_ref().filter(|open| data.is_none() && open.file.is_none()) {
+            // An unfinished segment may have been committed since it was opened.
+            self.open = self.open(open.index, piece)?;
+            data = self.read(fragment);
+        }
         let Some(open) = &self.open else {
             self.damaged(piece, fragment, "the segment no longer exists");
             return Ok(None);
         };
-        let Some(data) = self.read(open, fragment) else {
+        let Some(data) = data else {
             self.damaged(piece, fragment, "the fragment can't be read");
             return Ok(None);
         };
@@ -229,12 +235,14 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
         Ok(Some(Open { index, piece: Piece { seq, ..piece.clone() }, header, entry, file }))
     }
 
-    fn read(&self, open: &Open, fragment: u32) -> Option<Bytes> {
+    /// Reads from the open segment. At the hub, its ledger entry can arrive before its file is complete.
+    fn read(&self, fragment: u32) -> Option<Bytes> {
+        let open = self.open.as_ref()?;
         let (ledger, number) = (&open.piece.ledger, open.piece.number);
-        match open.entry.as_ref().and_then(Entry::segment) {
-            Some(segment) => {
+        match open.entry.as_ref().and_then(Entry::segment).zip(open.file.as_ref()) {
+            Some((segment, file)) => {
                 let (offset, length) = part_span(segment, fragment)?;
-                read_at(open.file.as_ref()?, offset, length).ok().map(Bytes::from)
+                read_at(file, offset, length).ok().map(Bytes::from)
             }
             None => self.tails.read(ledger, number, fragment),
         }

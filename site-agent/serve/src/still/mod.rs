@@ -84,18 +84,19 @@ fn read(
     let range = (at, at + LENGTH);
     let timeline = shared.timeline(site, stream, range)?;
     let (archive, tails) = (&shared.served.archive, &*shared.served.tails);
-    let plan = ExportPlan::make(archive, tails, (site, stream), range, &timeline, true);
-    let plan = plan.map_err(|error| match error {
+    let to_api_error = |error| match error {
         ExportError::Nothing => ApiError::new(
             ErrorKind::NothingRecorded,
             format!("{site}/{stream} was not recorded at this time"),
         ),
         error => ApiError::internal(error),
-    })?;
+    };
+    let plan =
+        ExportPlan::make(archive, tails, (site, stream), range, &timeline, true).map_err(to_api_error)?;
     let skip = at.since(plan.from);
     let mut footage = Vec::new();
     for piece in Export::begin(archive, tails, plan) {
-        footage.extend_from_slice(&piece.map_err(ApiError::internal)?);
+        footage.extend_from_slice(&piece.map_err(to_api_error)?);
         if footage.len() > FOOTAGE_BYTES_MAX {
             return Err(ApiError::new(
                 ErrorKind::TooLarge,

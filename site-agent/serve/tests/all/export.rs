@@ -1,11 +1,14 @@
 use std::io::Cursor;
 
 use archive::Archive;
-use archive::unfinished::NoUnfinishedSegments;
+use archive::timeline::{RuntimeContext, timeline};
+use archive::unfinished::{LiveUnfinishedSegments, NoUnfinishedSegments};
+use serve::export::{Export, ExportPlan};
 use serve::{ExportError, ExportSummary, export_range};
 use wire::SegmentNumber;
 
 use crate::clip::{count_frames, h264, h265};
+use crate::live::{parts, publish};
 use crate::scene::{A, BEGIN_S, C, Scene, Server, at, ledger, site, stream};
 use crate::verifiers::verify_export;
 
@@ -148,4 +151,35 @@ async fn another_codec_ends_the_file() {
     let (file, summary) = export(&scene.archive, 60.0, 80.0).unwrap();
     assert_eq!((summary.stop, decoded_frames(&file)), (None, 300));
     assert!(verify_export(Cursor::new(&file)).ok);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_segment_that_is_committed_during_an_export_is_exported() {
+    let scene = Scene::empty().await;
+    let mut segmenter = scene.open(A, 0.0).await;
+    parts(A, at(0.0))[..5].iter().for_each(|part| publish(&scene, A, part));
+    let (archive, tails) = (&scene.archive, LiveUnfinishedSegments::new(scene.live.clone(), site()));
+    let (camera, range) = ((&site(), &stream()), (at(0.0), at(3.5)));
+    let context = RuntimeContext { now: at(4.0), ..RuntimeContext::default() };
+    let timeline = timeline(archive, &tails, camera, range, context).unwrap();
+    let begin = || {
+        let plan = ExportPlan::make(archive, &tails, camera, range, &timeline, true).unwrap();
+        Export::begin(archive, &tails, plan)
+    };
+    let (planned, mut half_written) = (begin(), begin());
+    let first_half: Vec<u8> = half_written.by_ref().take(3).flat_map(Result::unwrap).collect();
+
+    scene.record(A, &mut segmenter, h264(), 0.0).await;
+    scene.live.closed(&site(), &ledger(A), SegmentNumber(0));
+
+    // Fragments that were written before the commit have no proof, which is the only problem.
+    let exports =
+        [(first_half, half_written, (2, 1)), (Vec::new(), planned, (4, 0)), (Vec::new(), begin(), (4, 0))];
+    for (mut file, mut export, proven_and_problems) in exports {
+        file.extend(export.by_ref().flat_map(Result::unwrap));
+        let summary = export.summary();
+        assert_eq!((summary.fragments, summary.not_exported), (4, Vec::new()));
+        let report = verify_export(Cursor::new(&file));
+        assert_eq!((report.proven, report.problems.len()), proven_and_problems, "{report:#?}");
+    }
 }
