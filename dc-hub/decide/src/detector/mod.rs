@@ -52,6 +52,8 @@ pub struct FailureDetector {
     /// A long gap between heartbeats, until it is known whether the path was up meanwhile.
     pending: Option<(BootInstant, BootInstant)>,
     path: Option<PathView>,
+    /// When a camera was last reported to answer the candidate host.
+    camera_answered_at: Option<BootInstant>,
     cameras: Vec<CameraProgress>,
     gateways: GatewayLines,
 }
@@ -98,6 +100,7 @@ impl FailureDetector {
             gaps: GapHistogram::default(),
             pending: None,
             path: None,
+            camera_answered_at: None,
             cameras: Vec::new(),
             gateways: GatewayLines::default(),
         }
@@ -140,6 +143,9 @@ impl FailureDetector {
                 self.gaps.add(to.since(from));
             }
             self.pending = None;
+        }
+        if answers.any_camera_answers() {
+            self.camera_answered_at = Some(now);
         }
         self.path = Some(view);
     }
@@ -226,6 +232,11 @@ impl FailureDetector {
     pub fn answers(&self, now: BootInstant, timers: &DetectorTimers) -> Option<&CameraProbeResults> {
         let view = self.path.as_ref()?;
         (view.is_fresh(now, timers) && view.answers.any_camera_answers()).then_some(&view.answers)
+    }
+
+    /// Whether any report of this last stretch of time named a camera that answers.
+    pub fn camera_answered_within(&self, now: BootInstant, time: Duration) -> bool {
+        self.camera_answered_at.is_some_and(|at| now.since(at) <= time)
     }
 
     /// Cameras of which nothing new becomes durable although they answer the candidate host. Empty while no

@@ -3,10 +3,15 @@
 //! A new leader ends running drills: something has really failed. A site that is disconnected by its drill
 //! can't be told and comes back when the time has passed.
 
+use std::time::Duration;
+
 use super::{Leader, Proposals, SiteView};
 use crate::authority::AuthorityState;
 use crate::control::{ControlCommand, DrillKind};
 use crate::quorum::retry::ProposalKind;
+
+/// A camera can miss a probe while it closes the session of the recorder that the drill has stopped.
+const CAMERA_SILENCE_MAX: Duration = Duration::from_secs(3);
 
 impl Leader {
     /// Ends the simulated failure when its time has passed or it would only lose footage. Closes the drill
@@ -47,7 +52,7 @@ impl SiteView<'_> {
         let order = self.site.drill.as_ref().map(|drill| &drill.order);
         let real = order.is_some_and(|order| order.kind == DrillKind::Recorder && !order.shadow);
         real && !self.site.is_away()
-            && self.watched.home.answers(self.now, &self.watch.settings.timers).is_none()
+            && !self.watched.home.camera_answered_within(self.now, CAMERA_SILENCE_MAX)
     }
 
     /// Whether a drill has ended, so that the site gets its authority back without waiting.

@@ -115,3 +115,13 @@ fn a_drill_does_not_keep_a_recorder_stopped_if_the_standby_reaches_no_camera() {
     world.pass(secs(25));
     assert!(drilled(&world));
 }
+
+#[test]
+fn a_missed_probe_does_not_end_a_drill() {
+    let mut world = World::new(1, 8);
+    begin_as(&mut world, DrillKind::Recorder, false);
+    let cameras = std::mem::take(&mut world.places.get_mut(&1).unwrap().cameras);
+    world.pass(ms(1_500));
+    world.places.get_mut(&1).unwrap().cameras = cameras;
+    world.until(secs(20), |world| world.stage(1) == AuthorityStage::Recording);
+}
