@@ -29,7 +29,20 @@ export async function expectMoving(picture: Locator) {
     least = Math.min(least, frames);
     return frames - least;
   };
-  await expect.poll(progress, { intervals: [200] }).toBeGreaterThan(15);
+  try {
+    await expect.poll(progress, { intervals: [200] }).toBeGreaterThan(15);
+  } catch (cause) {
+    throw new Error(`The picture stands still: ${await describeVideo(picture)}`, { cause });
+  }
+}
+
+function describeVideo(picture: Locator): Promise<string> {
+  return picture.locator('video').evaluate((video: HTMLVideoElement) => {
+    const { currentTime, readyState, seeking, paused, buffered, error } = video;
+    const ranges = Array.from({ length: buffered.length }, (_, index) => [buffered.start(index), buffered.end(index)]);
+    const text = video.parentElement?.innerText;
+    return JSON.stringify({ text, currentTime, readyState, seeking, paused, ranges, error: error?.message });
+  });
 }
 
 /** Watches a camera on a socket of its own. Returns the length of each piece after the first two seconds. */

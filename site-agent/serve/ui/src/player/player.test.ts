@@ -2,6 +2,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { SECOND } from '../lib/time';
 import { LiveConnection } from './live-connection';
 import { LiveEdge } from './live-edge';
+import { StallWatch } from './stall-watch';
 import { correct, locate } from './sync';
 
 describe('live edge', () => {
@@ -81,4 +82,11 @@ describe('live connection', () => {
     vi.advanceTimersByTime(60_000);
     expect(sockets).toHaveLength(2);
   });
+});
+
+test('a player without a picture is restarted, less often each time, until it has one', () => {
+  const watch = new StallWatch();
+  const seconds = Array.from({ length: 100 }, (_, second) => second);
+  const restarts = seconds.filter((second) => watch.update(second !== 80, second * 1000));
+  expect(restarts).toEqual([10, 30, 70, 91]);
 });

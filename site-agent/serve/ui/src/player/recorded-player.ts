@@ -2,6 +2,7 @@ import type Hls from 'hls.js';
 import type { ErrorData, LevelDetails } from 'hls.js';
 import { href } from '../lib/links';
 import { MINUTE, SECOND } from '../lib/time';
+import { StallWatch } from './stall-watch';
 import { correct, endMs, locate } from './sync';
 
 export type PictureState = 'loading' | 'site' | 'standby' | 'absent' | 'failed' | 'undecodable';
@@ -21,6 +22,7 @@ export class RecordedPlayer {
   #playlist?: LevelDetails;
   #request?: { from: number; to: number; atMs: number };
   #problem?: 'absent' | 'failed' | 'undecodable';
+  #stalls = new StallWatch();
 
   constructor(
     private readonly video: HTMLVideoElement,
@@ -34,7 +36,8 @@ export class RecordedPlayer {
     if (state !== 'site' && state !== 'standby') this.video.pause();
     const ageMs = performance.now() - (this.#request?.atMs ?? -Infinity);
     const isStale = state === 'failed' || (state === 'absent' && isExpected);
-    if (this.#covers(atUs) ? isStale && ageMs > RETRY_MS : ageMs > RELOAD_MIN_MS) {
+    const isStalled = this.#stalls.update(state === 'loading', performance.now());
+    if (isStalled || (this.#covers(atUs) ? isStale && ageMs > RETRY_MS : ageMs > RELOAD_MIN_MS)) {
       this.#load(Math.round(atUs)).catch(() => (this.#problem = 'failed'));
     }
     return state;
@@ -52,6 +55,7 @@ export class RecordedPlayer {
   #show(atUs: number, speed: number, isExpected: boolean): PictureState {
     if (!this.#covers(atUs)) return 'loading';
     if (this.#problem || !this.#playlist) return this.#problem ?? 'loading';
+    if (this.video.error) return 'failed';
     const place = locate(this.#playlist.fragments, atUs);
     if (!place) {
       const beyond = atUs - endMs(this.#playlist.fragments.at(-1)) * 1000;
