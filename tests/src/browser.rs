@@ -17,6 +17,12 @@ pub fn ui_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../site-agent/serve/ui")
 }
 
+/// The `size=` setting of a camera. Only screenshots need the full size, which takes four times as long to encode.
+pub fn camera_size(width: u32, height: u32) -> String {
+    let divisor = if std::env::var_os("HOLDFAST_BLESS").is_some() { 1 } else { 2 };
+    format!("size={}x{}", width / divisor, height / divisor)
+}
+
 /// Runs `browser/NAME.spec.ts`. With `HOLDFAST_BROWSER_STAY=1` it prints the command instead, and keeps the scene running.
 pub fn run(scene: &mut Scene, name: &str) -> anyhow::Result<()> {
     let (description, dir) = (describe(scene)?, scene.rig.dir().to_owned());

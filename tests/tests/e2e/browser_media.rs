@@ -9,7 +9,8 @@ use holdfast_tests::scene::{STANDBY, Side, play, site};
 use testbed::rig::{CameraPlan, Settings};
 
 fn camera(id: &str, spec: &str) -> CameraPlan {
-    let plan = CameraPlan::new(id, format!("size=320x180,fps=10,gop=10,kbit=200,{spec}"));
+    let size = browser::camera_size(320, 180);
+    let plan = CameraPlan::new(id, format!("{size},fps=10,gop=10,kbit=200,{spec}"));
     CameraPlan { audio: spec.contains("audio="), ..plan }
 }
 
@@ -19,7 +20,10 @@ fn a_failover_is_watched_live_and_played_back() {
         camera("clock", "scene=forecourt,clock=1,audio=alaw"),
         camera("door", "scene=entrance,bframes=2,audio=aac"),
         camera("yard", "scene=yard,codec=h265,fps=4,gop=4,kbit=60"),
-        camera("till", "scene=till,codec=h265,fps=2,gop=2,kbit=60,size=352x198"),
+        camera(
+            "till",
+            &format!("scene=till,codec=h265,fps=2,gop=2,kbit=60,{}", browser::camera_size(356, 200)),
+        ),
     ];
     // Both record until the test asks for the failback.
     let settings = Settings { failback_s: 600, ..STANDBY };

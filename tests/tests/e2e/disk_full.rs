@@ -110,8 +110,8 @@ fn daemons_that_were_killed_on_full_disks_start_again_and_have_all_that_was_acke
         let disks = [Disk::mount(&archive)?, Disk::mount(&vault)?];
         scene.start()?;
         let began = wire::clock::wall();
-        scene.await_recorded(Side::Hub, 0, began, 8.0)?;
-        scene.await_acked(0, (began, wire::clock::wall()))?;
+        let enough = || Ok(scene.acked(0, "till-1", began)?.len() >= 4);
+        wait_until("four segments are acked", 2 * PATIENCE, enough)?;
         let acked = scene.acked(0, "till-1", began)?;
         // Killed first: a running daemon would delete all it may, and leave nothing to free at its next start.
         scene.rig.kill_hub()?;
@@ -126,7 +126,7 @@ fn daemons_that_were_killed_on_full_disks_start_again_and_have_all_that_was_acke
         let emptied = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, emptied, 3.0)?;
         let held = scene.held_at_hub(0, "till-1", began)?;
-        ensure!(acked.len() > 2 && acked.is_subset(&held), "acked were {acked:?}, held are {held:?}");
+        ensure!(acked.is_subset(&held), "acked were {acked:?}, held are {held:?}");
         let site = scene.coverage(Side::Site, 0, "till-1", (began, wire::clock::wall()))?;
         ensure!(site["unexplained_s"] == 0.0, "{site:#}");
         scene.rig.stop()?;

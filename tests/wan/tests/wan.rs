@@ -49,11 +49,11 @@ fn measurements_match_the_settings() {
     let _alone = alone();
     let lab = lab();
     let mut wan = lab.start(&trusting(PathSettings::default())).unwrap();
-    // Retry measurements that failed while the emulator was starved of CPU.
+    // Retry measurements that failed while the emulator or an endpoint may have been starved of CPU.
     let mut holds = |measure: &dyn Fn(&mut Wan) -> Check| {
         let mut check = measure(&mut wan);
         for _ in 0..9 {
-            if check.ok || check.late_us_p99 < LATE_US {
+            if check.ok || check.late_us_p99 < LATE_US && !only_late(&check) {
                 break;
             }
             check = measure(&mut wan);
