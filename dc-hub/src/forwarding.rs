@@ -235,7 +235,7 @@ async fn forward(shared: &Shared, site: &SiteId, keeper: &PeerAddress, cancel: &
         let Err(error) = served else { return };
         let why = wire::text::with_causes(&*error);
         if source.status.set_down(&why) {
-            tracing::warn!(%site, to = keeper.name, why, "can't forward footage of a standby to the node with the site's vault");
+            tracing::warn!(%site, to = keeper.name, why, "can't send standby footage to the hub node that stores this site; keeping it and trying again");
         }
         redial =
             if status.snapshot().connects > 0 { ReconnectBackoff::new(wire::clock::now()) } else { redial };

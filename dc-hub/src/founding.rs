@@ -11,7 +11,7 @@ use service::workers::Workers;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::config::ControlLogConfig;
-use crate::log_binding::SiteAdmission;
+use crate::control_log_marker::SiteAdmission;
 use crate::peers::{HubPeers, PeerAddress};
 
 /// Time between two attempts to create the control log.

@@ -20,7 +20,7 @@
 //! | [`scrubs`] | scrubs of sites, requested at the hub | connections |
 //! | `removed` | hides sites that are out of service | who removed them |
 //! | [`forwarding`] | forwards footage of standbys to the node that keeps the site's vault | why this node recorded |
-//! | [`log_binding`] | checks that vault and control log belong together before sites are accepted | what is in the log |
+//! | [`control_log_marker`] | checks that vault and control log belong together before sites are accepted | what is in the log |
 //! | `founding` | opens the control log, and creates it at the first start | what is in it |
 //! | [`joining`] | join tokens, and certificates for sites and nodes | footage |
 //! | [`setup`] | sets up a machine as a hub node | a running node |
@@ -44,6 +44,7 @@ pub mod camera_lists;
 pub mod cameras;
 mod certificates;
 pub mod config;
+pub mod control_log_marker;
 pub mod downlink;
 pub mod drills;
 pub mod fetch_requests;
@@ -56,7 +57,6 @@ pub mod heartbeats;
 pub mod holds;
 pub mod joining;
 pub mod journal;
-pub mod log_binding;
 pub mod node;
 mod node_status;
 pub mod peers;

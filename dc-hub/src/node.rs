@@ -27,6 +27,7 @@ use crate::api::{self, HubTails};
 use crate::camera_lists::CameraLists;
 use crate::certificates::Certificates;
 use crate::config::{HubConfig, RunningConfig};
+use crate::control_log_marker::SiteAdmission;
 use crate::downlink::{
     ConnectionLimits, Downlink, FetchLimiter, MemoryPools, ProtocolHandlers, SessionLocks,
 };
@@ -37,7 +38,6 @@ use crate::gateways::Gateways;
 use crate::heartbeats::{self, HeartbeatIntake, SiteMessageSender};
 use crate::joining::networks::AllowedNetworks;
 use crate::joining::{self, JoinService};
-use crate::log_binding::SiteAdmission;
 use crate::node_status::RetentionRules;
 use crate::peers::HubPeers;
 use crate::policies::SitePolicies;

@@ -12,7 +12,7 @@ use decide::control::NodeRole;
 use decide::epoch::Generation;
 
 use crate::config::HubConfig;
-use crate::log_binding;
+use crate::control_log_marker;
 
 /// Creates the control log of this node from the backup `from`, or an empty one. Returns a message for the
 /// operator.
@@ -34,7 +34,7 @@ pub fn restore(config: &HubConfig, from: Option<&Path>) -> anyhow::Result<String
     write(control.dir.clone(), &export, (node, own), seen, (wire::clock::wall(), chance))
         .context("restore the control log (control.node must be an id that was never used)")?;
     // The operator has decided that this log belongs to the vault.
-    log_binding::unbind_vault(&config.vault.dir)?;
+    control_log_marker::unbind_vault(&config.vault.dir)?;
     let what = match export.state.at() {
         None => "without holds and revocations: revoke sites again if necessary".to_owned(),
         Some(at) => format!(

@@ -6,7 +6,7 @@ use service::startup::{StartupProblems, check_identity, http_listen_error, load_
 use wire::transport::{Identity, can_listen};
 
 use crate::config::HubConfig;
-use crate::log_binding;
+use crate::control_log_marker;
 
 /// Subfolders of a vault that must be writable if they exist, in addition to those of an archive.
 const VAULT_FOLDERS: &[&str] = &["tails", "cameras", "drills", "replicate"];
@@ -19,7 +19,7 @@ pub fn check(config: &HubConfig) -> StartupProblems {
     let folders = [FOLDERS, VAULT_FOLDERS].concat();
     found.fatal.extend(why_not_writable(vault, &folders).map(|why| ("vault.dir", why)));
     found.fatal.extend(why_not_writable(control, &[]).map(|why| ("control.dir", why)));
-    let lineage = log_binding::check(vault, &config.control).map(drop);
+    let lineage = control_log_marker::check(vault, &config.control).map(drop);
     found.fatal.extend(lineage.err().map(|error| ("control.dir", error.to_string())));
     let owner = ControlLog::check_owner(control, config.control.node);
     found.fatal.extend(owner.err().map(|error| ("control.node", error.to_string())));

@@ -16,7 +16,7 @@ use crate::startup;
 pub fn open(config: &SiteConfig, holds: &Holds) -> anyhow::Result<Archive> {
     let (dir, site, rules) = (&config.archive.dir, &config.site.id, config.retention());
     let may_delete = |file: &SegmentFile, acked| {
-        file.site == *site && retention::may_delete_to_open(&rules, holds, file, acked)
+        file.site == *site && retention::allows_emergency_deletion(&rules, holds, file, acked)
     };
     let archive = Archive::open_freeing(dir, &config.archive.disks, &may_delete)?;
     if let Some(other) = archive.other_than(site) {

@@ -47,7 +47,7 @@ pub fn routes() -> OpenApiRouter<Arc<AccountService>> {
     http::routes().merge(sessions::routes())
 }
 
-/// The same, for which nobody has to be signed in.
+/// The operations that work without signing in.
 pub fn public_routes() -> OpenApiRouter<Arc<AccountService>> {
     sessions::public_routes().merge(openid::open_operations())
 }

@@ -76,7 +76,7 @@ pub(super) struct UseAdminLink {
 )]
 async fn use_admin_link(State(service): App, Json(body): Json<UseAdminLink>) -> Done<Changed> {
     service.use_admin_link(&body.link, body.user.clone(), body.password).await?;
-    tracing::info!(user = %body.user, "created an administrator with an admin link");
+    tracing::info!(user = %body.user, "a one-time link was used to create an administrator");
     let note = AuditNote { who: Some(body.user.to_string()), ..AuditNote::default() };
     Ok((Extension(note), Json(Changed { user: body.user })))
 }

@@ -1,6 +1,6 @@
 //! The progress of a fetch request, from the index and the timeline.
 
-use archive::coverage::{CoverageState, CoverageTotals, TimelineLocation, totals};
+use archive::coverage::{ArchiveSide, CoverageState, CoverageTotals, totals};
 use archive::timeline::{RuntimeContext, timeline};
 use archive::unfinished::UnfinishedSegments;
 use archive::{Archive, Result};
@@ -69,7 +69,7 @@ pub(super) fn measure(
         }
     }
     let present = RuntimeContext {
-        viewpoint: TimelineLocation::Vault { late },
+        viewpoint: ArchiveSide::Vault { late },
         replicate,
         now: wire::clock::wall(),
         ..RuntimeContext::default()

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use access::{Caller, Right};
 use archive::Archive;
-use archive::coverage::{SpanKind, TimelineLocation};
+use archive::coverage::{ArchiveSide, SpanKind};
 use archive::retention::{Availability, availability};
 use archive::timeline::{RuntimeContext, timeline};
 use archive::unfinished::UnfinishedSegments;
@@ -324,7 +324,7 @@ fn covered(
     }
     let present = RuntimeContext {
         now: wire::clock::wall(),
-        viewpoint: TimelineLocation::Vault { late: None },
+        viewpoint: ArchiveSide::Vault { late: None },
         ..RuntimeContext::default()
     };
     let mut seconds: BTreeMap<String, f64> = BTreeMap::new();

@@ -189,7 +189,6 @@ pub fn sites_with_exposed_passwords(
         .collect()
 }
 
-/// The same as a metric.
 pub fn encode_exposed_password_metrics(state: &decide::control::ControlState, metrics: &mut Encoder) {
     let sites = state.sites().iter().filter(|(_, site)| !site.revoked);
     metrics

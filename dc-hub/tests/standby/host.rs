@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use archive::coverage::{Span, TimelineLocation};
+use archive::coverage::{ArchiveSide, Span};
 use archive::live::LiveSegments;
 use archive::timeline::{RuntimeContext, timeline};
 use archive::unfinished::NoUnfinishedSegments;
@@ -216,7 +216,7 @@ impl Host {
         let stream = wire::StreamId::new(camera, "main").unwrap();
         let present = RuntimeContext {
             current: None,
-            viewpoint: TimelineLocation::Vault { late: None },
+            viewpoint: ArchiveSide::Vault { late: None },
             now,
             ..RuntimeContext::default()
         };

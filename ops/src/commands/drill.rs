@@ -27,7 +27,7 @@ pub struct Args {
     /// All sites of the hub, at the same time
     #[arg(long)]
     all: bool,
-    /// What to fail
+    /// Which failure to rehearse
     #[arg(long, value_enum, default_value_t = Kind::Recorder)]
     kind: Kind,
     /// Only simulate the failure; recording is not affected

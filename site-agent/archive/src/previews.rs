@@ -52,7 +52,7 @@ impl SitePreviews {
     }
 }
 
-/// Its ledger counts as watched until it is dropped.
+/// The recorder makes previews of a stream only while a subscription exists.
 #[derive(Debug)]
 pub struct PreviewSubscription {
     site: SitePreviews,

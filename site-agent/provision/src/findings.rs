@@ -58,7 +58,7 @@ pub struct FoundStream {
 pub struct CameraTrial {
     /// Whether a keyframe of the main stream has arrived.
     pub ok: bool,
-    pub problem: Option<TrialProblem>,
+    pub problem: Option<CameraTestFailure>,
     /// What is wrong, and what to do.
     pub detail: String,
     /// As in RFC 6381.
@@ -71,7 +71,7 @@ pub struct CameraTrial {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum TrialProblem {
+pub enum CameraTestFailure {
     Unreachable,
     LoginRefused,
     NoSuchStream,
@@ -79,7 +79,7 @@ pub enum TrialProblem {
     Unsupported,
 }
 
-impl From<CameraFailureKind> for TrialProblem {
+impl From<CameraFailureKind> for CameraTestFailure {
     fn from(problem: CameraFailureKind) -> Self {
         match problem {
             CameraFailureKind::Down | CameraFailureKind::AddressNotAllowed => Self::Unreachable,

@@ -1,7 +1,7 @@
 //! Timelines, with what the daemon knows in addition to the archive.
 
 use archive::Result;
-use archive::coverage::TimelineLocation;
+use archive::coverage::ArchiveSide;
 use archive::timeline::runs::SiteRuns;
 use archive::timeline::{Overview, RuntimeContext, Timeline, overview, timeline};
 use wire::{SiteId, StreamId, UnixMicros};
@@ -43,8 +43,8 @@ impl ApiState {
         now: UnixMicros,
     ) -> RuntimeContext {
         let viewpoint = match self.served.role {
-            DaemonRole::Site(_) => TimelineLocation::Recorder,
-            DaemonRole::Hub => TimelineLocation::Vault { late: self.served.cameras.late(site) },
+            DaemonRole::Site(_) => ArchiveSide::Recorder,
+            DaemonRole::Hub => ArchiveSide::Vault { late: self.served.cameras.late(site) },
         };
         RuntimeContext {
             current: reported.and_then(|info| info.not_recording.clone()),

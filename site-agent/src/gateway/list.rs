@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use recorder::camera::PictureSource;
+use recorder::camera::StreamEndpoint;
 use recorder::settings::{Camera, Stream, Tier, standby_config};
 use url::{Position, Url};
 use wire::gateway::{CameraList, ListedOnvif, ListedStream, PathDigest, STREAMS_MAX};
@@ -22,7 +22,7 @@ const ONVIF_PATH_BYTES_MAX: usize = 128;
 /// a recorder that fails again soon after its start must not take the cameras away from its standby.
 pub(super) fn streams(
     config: &SiteConfig,
-    source: impl Fn(&StreamId) -> Option<Arc<PictureSource>>,
+    source: impl Fn(&StreamId) -> Option<Arc<StreamEndpoint>>,
     before: &CameraList,
 ) -> BTreeMap<StreamId, ListedStream> {
     let listed = |(camera, stream): (&Camera, &Stream)| {
@@ -105,9 +105,9 @@ mod tests {
         config
     }
 
-    fn pictures(_: &StreamId) -> Option<Arc<PictureSource>> {
+    fn pictures(_: &StreamId) -> Option<Arc<StreamEndpoint>> {
         let (url, address) = (URL.parse().unwrap(), "10.0.0.5:554".parse().unwrap());
-        Some(Arc::new(PictureSource { url, address, mac: Some(MacAddress([2; 6])) }))
+        Some(Arc::new(StreamEndpoint { url, address, mac: Some(MacAddress([2; 6])) }))
     }
 
     fn first_list() -> CameraList {

@@ -12,8 +12,8 @@ use std::time::Duration;
 use wire::UnixMicros;
 
 use super::{
-    GapCause, GapEntry, RecorderRun, RunEnd, SETTLES_AFTER, SpanKind, StreamHistory, TAKEOVER_WITHIN,
-    TimelineLocation,
+    ArchiveSide, GapCause, GapEntry, RecorderRun, RunEnd, SETTLES_AFTER, SpanKind, StreamHistory,
+    TAKEOVER_WITHIN,
 };
 
 pub(super) struct GapExplainer<'a> {
@@ -98,20 +98,20 @@ impl<'a> GapExplainer<'a> {
             return gap(*cause, detail);
         }
         match (&self.known.current, &self.known.viewpoint) {
-            (_, TimelineLocation::Vault { late: Some(_) }) if self.is_during_takeover(at) => gap(
+            (_, ArchiveSide::Vault { late: Some(_) }) if self.is_during_takeover(at) => gap(
                 GapCause::HostDown,
                 "the recorder fell silent and a standby took over; the recorder may still have some of this time",
             ),
             // The last reported state is out of date.
-            (_, TimelineLocation::Vault { late: Some(late) }) => SpanKind::Pending { detail: late.clone() },
+            (_, ArchiveSide::Vault { late: Some(late) }) => SpanKind::Pending { detail: late.clone() },
             (Some((cause, detail)), _) if at >= self.recorded_until => gap(*cause, detail),
-            (_, TimelineLocation::Vault { late: None }) => {
+            (_, ArchiveSide::Vault { late: None }) => {
                 SpanKind::Pending { detail: "not received yet".to_owned() }
             }
-            (_, TimelineLocation::Recorder) if at >= self.known.now - SETTLES_AFTER => {
+            (_, ArchiveSide::Recorder) if at >= self.known.now - SETTLES_AFTER => {
                 SpanKind::Pending { detail: "not yet recorded".to_owned() }
             }
-            (_, TimelineLocation::Recorder) => {
+            (_, ArchiveSide::Recorder) => {
                 unexplained("the recorder is running, but wrote no entry for this time")
             }
         }

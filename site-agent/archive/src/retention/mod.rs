@@ -10,7 +10,7 @@
 mod availability;
 pub mod clock_guard;
 mod context;
-mod deleted_to_open;
+mod emergency_deletions;
 mod file_sizes;
 mod holds;
 pub mod plan;
@@ -38,7 +38,7 @@ use crate::store::{
 };
 
 pub use availability::{Availability, SegmentTotals, availability};
-pub use deleted_to_open::may_delete_to_open;
+pub use emergency_deletions::allows_emergency_deletion;
 pub use holds::Holds;
 pub use status::{RetentionSnapshot, RetentionStatus};
 
@@ -177,7 +177,7 @@ struct RetentionWorker {
     noted_boot_us: u64,
     making_room: BTreeSet<DiskNumber>,
     /// Files that were deleted to open the archive and aren't recorded yet.
-    deleted_to_open: Vec<EmergencyDeletion>,
+    emergency_deletions: Vec<EmergencyDeletion>,
 }
 
 impl RetentionWorker {
@@ -191,7 +191,7 @@ impl RetentionWorker {
             clock_file(&archive).load_or_set_aside("a jump of the clock while it was off isn't noticed");
         let clock = ClockGuard::new(known, &now);
         let noted_boot_us = 0;
-        let deleted_to_open = archive.take_deleted_to_open();
+        let emergency_deletions = archive.take_emergency_deletions();
         Self {
             archive,
             rules: (settings.rules)(),
@@ -202,7 +202,7 @@ impl RetentionWorker {
             clock,
             noted_boot_us,
             making_room: BTreeSet::new(),
-            deleted_to_open,
+            emergency_deletions,
         }
     }
 

@@ -145,7 +145,7 @@ pub enum ArchiveChange {
     Test(fn()),
 }
 
-/// Describes a ledger that is restored from the hub.
+/// What a site needs to know to recreate a ledger (the list of a stream's segments and gaps) from the hub's copy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RestoredLedger {
     pub site: SiteId,

@@ -251,7 +251,7 @@ pub(crate) struct Inner {
     disks: Disks,
     damage: damage::Counts,
     undeletable: Mutex<deletion::Undeletable>,
-    deleted_to_open: Mutex<Vec<EmergencyDeletion>>,
+    emergency_deletions: Mutex<Vec<EmergencyDeletion>>,
     _lock: File,
 }
 
@@ -276,7 +276,7 @@ impl Archive {
         layout::create_folders(dir)?;
         let lock = layout::lock(dir)?;
         layout::clear_incoming(dir)?;
-        let deleted_to_open = Mutex::new(space_to_open::make_room(dir, may_delete)?);
+        let emergency_deletions = Mutex::new(space_to_open::make_room(dir, may_delete)?);
         let index = rebuild::open_index(dir, places)?;
         let (vault, generation) = index.identity()?;
         let ledgers = index.ledgers()?;
@@ -304,7 +304,7 @@ impl Archive {
             disks,
             damage: damage::Counts::default(),
             undeletable: Mutex::default(),
-            deleted_to_open,
+            emergency_deletions,
             _lock: lock,
         });
         let writer = Arc::new(writer::start(inner.clone())?);

@@ -3,7 +3,7 @@
 //!
 //! The reserve file is deleted first. If that isn't enough, the oldest files that may be deleted go,
 //! without the index. This is recorded in the index after it has been opened
-//! ([`Archive::take_deleted_to_open`]). If the process crashes in between, the scrubber finds entries without
+//! ([`Archive::take_emergency_deletions`]). If the process crashes in between, the scrubber finds entries without
 //! files, as after any damage.
 
 use std::collections::BTreeSet;
@@ -33,8 +33,9 @@ pub struct EmergencyDeletion {
 
 impl Archive {
     /// The files that were deleted to open this archive. The caller has to record this in a ledger.
-    pub fn take_deleted_to_open(&self) -> Vec<EmergencyDeletion> {
-        let mut freed = self.inner.deleted_to_open.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+    pub fn take_emergency_deletions(&self) -> Vec<EmergencyDeletion> {
+        let mut freed =
+            self.inner.emergency_deletions.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         std::mem::take(&mut freed)
     }
 }

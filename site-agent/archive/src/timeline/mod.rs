@@ -12,7 +12,7 @@ use wire::proto::entry::Kind;
 use wire::{LedgerId, RangeSet, ReplicationMode, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 use crate::coverage::{
-    GapEntry, RecordedSegment, RecordingOverlap, Span, SpanKind, StreamHistory, TimelineLocation, Tombstone,
+    ArchiveSide, GapEntry, RecordedSegment, RecordingOverlap, Span, SpanKind, StreamHistory, Tombstone,
     UnfinishedSegment, conflicts, coverage_spans,
 };
 use crate::store::{Archive, Result, StoredEntry};
@@ -43,7 +43,7 @@ pub struct RuntimeContext {
     pub current: Option<(GapCause, String)>,
     /// See [`StreamHistory::unrecorded`].
     pub unrecorded: Option<(UnixMicros, GapCause, String)>,
-    pub viewpoint: TimelineLocation,
+    pub viewpoint: ArchiveSide,
     pub replicate: ReplicationMode,
     /// Is the stream currently supposed to be recorded, according to its site?
     pub configured: bool,

@@ -66,7 +66,7 @@ pub enum CameraEvent {
         /// Whether a new session has started. Timestamps then start at zero again.
         new_session: bool,
         /// `None` through a tunnel.
-        source: Option<Arc<PictureSource>>,
+        source: Option<Arc<StreamEndpoint>>,
     },
     Video(VideoFrame),
     Audio(AudioFrame),
@@ -95,7 +95,7 @@ pub enum CameraEvent {
 
 /// Where a session's pictures come from.
 #[derive(Clone, PartialEq, Eq)]
-pub struct PictureSource {
+pub struct StreamEndpoint {
     pub url: Url,
     pub address: SocketAddr,
     /// `None` unless the camera is in a network of this machine.
@@ -103,9 +103,9 @@ pub struct PictureSource {
 }
 
 /// Without the URL, in which some cameras expect a password.
-impl std::fmt::Debug for PictureSource {
+impl std::fmt::Debug for StreamEndpoint {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("PictureSource").field("address", &self.address).finish_non_exhaustive()
+        f.debug_struct("StreamEndpoint").field("address", &self.address).finish_non_exhaustive()
     }
 }
 

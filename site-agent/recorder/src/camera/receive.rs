@@ -16,7 +16,7 @@ use wire::gateway::MacAddress;
 
 use super::connect::Playing;
 use super::failure::{Failure, FailureContext, Step};
-use super::{CameraEvent, CameraTask, PictureSource, arrival_now, track};
+use super::{CameraEvent, CameraTask, StreamEndpoint, arrival_now, track};
 use crate::access::onvif::KeyframeRequester;
 
 /// A camera that sends no video frame for this long is considered dead. TCP alone would notice only after minutes. The
@@ -214,7 +214,7 @@ impl Receiver<'_> {
         let audio = self.playing.audio.as_ref().map(|(_, track)| track.clone());
         let source = self.playing.address.map(|address| {
             let mac = MacAddress::of_neighbor(address.ip()).ok().flatten();
-            Arc::new(PictureSource { url: self.task.stream.url.clone(), address, mac })
+            Arc::new(StreamEndpoint { url: self.task.stream.url.clone(), address, mac })
         });
         self.send(CameraEvent::Connected { video, audio, new_session, source }).await;
         Ok(())

@@ -27,7 +27,7 @@ pub fn recover_standby_runs(archive: &Archive) -> Result<u64, ArchiveError> {
     let mut left = BTreeSet::new();
     for found in remains.files {
         let Some(record) = archive.ledger(&found.ledger).filter(|record| record.is_standby_here()) else {
-            tracing::error!(file = %found.file.display(), "unfinished segment belongs to no standby; leaving it in place");
+            tracing::error!(file = %found.file.display(), "can't recover an unfinished segment, because the index has no standby recording for it; the file is kept");
             continue;
         };
         let site = record.site()?;

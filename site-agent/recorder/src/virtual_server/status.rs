@@ -8,7 +8,7 @@ use service::metrics::Encoder;
 use wire::proto::RecordingState;
 use wire::{SegmentNumber, StreamId, UnixMicros};
 
-use crate::camera::PictureSource;
+use crate::camera::StreamEndpoint;
 
 #[derive(Clone, Debug, Serialize)]
 pub struct StreamStatus {
@@ -29,7 +29,7 @@ pub struct StreamStatus {
     pub codecs: String,
     /// Where pictures last came from in this run.
     #[serde(skip)]
-    pub source: Option<Arc<PictureSource>>,
+    pub source: Option<Arc<StreamEndpoint>>,
     /// Video frames recorded in this run.
     pub frames: u64,
     /// Bytes recorded in this run.

@@ -10,9 +10,14 @@ use super::{Holds, RetentionWorker};
 use crate::store::segment_files::SegmentFile;
 use crate::store::{ArchiveChange, EmergencyDeletion, Result};
 
-/// May a file be deleted before the archive is open? The clock isn't used here: no hold has expired, and
-/// nothing is too old.
-pub fn may_delete_to_open(rules: &DeletionRules, holds: &Holds, file: &SegmentFile, acked: bool) -> bool {
+/// May a file be deleted because the disk is too full to open the index? The clock isn't used here: no hold
+/// has expired, and nothing is too old.
+pub fn allows_emergency_deletion(
+    rules: &DeletionRules,
+    holds: &Holds,
+    file: &SegmentFile,
+    acked: bool,
+) -> bool {
     let holds = holds.during();
     let camera = CameraKey::of(&file.site, &file.ledger);
     let keeps = |hold: &super::plan::Hold| hold.keeps(UnixMicros::MIN, &camera, file.start, file.end);
@@ -25,10 +30,10 @@ pub fn may_delete_to_open(rules: &DeletionRules, holds: &Holds, file: &SegmentFi
 impl RetentionWorker {
     /// Records the files that were deleted to open the archive. If this fails, the next step tries again.
     pub(super) fn enter_freed_to_open(&mut self, at: UnixMicros) -> Result<()> {
-        while let Some(one) = self.deleted_to_open.last() {
+        while let Some(one) = self.emergency_deletions.last() {
             let change = self.gone_to_open(one, at)?;
             self.archive.submit_blocking(change)?;
-            self.deleted_to_open.pop();
+            self.emergency_deletions.pop();
         }
         Ok(())
     }
