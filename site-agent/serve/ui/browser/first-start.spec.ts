@@ -33,7 +33,7 @@ function joinAndRun(site: string, command: string) {
 async function startCameras(users: Record<string, string>) {
   const cameras = Object.entries(users).map(
     ([id, user]) =>
-      `--camera=${id}=size=384x216,fps=10,gop=10,kbit=300,scene=${id},onvif=wsse,user=${user},password=${user}-secret`,
+      `--camera=${id}=size=${process.env.HOLDFAST_BLESS ? '384x216' : '192x108'},fps=10,gop=10,kbit=300,scene=${id},onvif=wsse,user=${user},password=${user}-secret`,
   );
   const server = ['/usr/bin/python3', '../../../tests/testbed/camera/camera_server.py', '--discovery'];
   const log = startAtSite('cameras', [
