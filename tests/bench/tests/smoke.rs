@@ -60,3 +60,12 @@ fn a_report_needs_results() {
         "{reported:?}"
     );
 }
+
+#[test]
+fn a_fleet_is_measured_against_bare_quic() {
+    let arguments = "fleet --sites 3 --for 1 --bare acks --json".split_whitespace();
+    let done = Command::new(env!("CARGO_BIN_EXE_holdfast-bench")).args(arguments).output().unwrap();
+    let printed = String::from_utf8_lossy(&done.stdout);
+    let summary: Value = serde_json::from_str(printed.lines().last().unwrap_or_default()).unwrap_or_default();
+    assert_eq!(summary["sites"], 3, "{done:?}");
+}

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use wire::proto::{hub_message, site_message};
+use wire::seal::OpeningKey;
 use wire::transport::{self, Identity, QuicThreads, TransportSettings};
 use wire::{frame, proto};
 
@@ -69,9 +70,11 @@ async fn serve(incoming: quinn::Incoming, answer: Answer) -> anyhow::Result<()> 
     let mut reader = frame::Reader::new(receive, frame::CONTROL_BYTES_MAX);
     while let Some(message) = reader.next::<proto::SiteMessage>().await? {
         let kind = match message.kind {
-            Some(site_message::Kind::Hello(_)) => {
-                hub_message::Kind::Welcome(proto::Welcome { vault: vec![0; 16].into(), ..Default::default() })
-            }
+            Some(site_message::Kind::Hello(_)) => hub_message::Kind::Welcome(proto::Welcome {
+                vault: vec![0; 16].into(),
+                sealing_key: OpeningKey::derive(&[0; 32]).sealing_key().to_bytes(),
+                ..Default::default()
+            }),
             _ => hub_message::Kind::Have(proto::Have { last: true, ..Default::default() }),
         };
         let last = matches!(kind, hub_message::Kind::Have(_));

@@ -95,7 +95,7 @@ impl Site {
             session.handle_message(message, &|_, _| None).context("the hub's message")?;
         }
         let (mut send, receive) = connection.open_bi().await.context("open stream for beats")?;
-        let key = SealingKey::from_bytes(&sealing_key).context("the hub stands by for nobody")?;
+        let key = SealingKey::from_bytes(&sealing_key).context("the hub's key for configurations")?;
         let sealed = key.seal(&self.id, &self.configuration().encode_to_vec())?;
         say(&mut send, site_message::Kind::Configuration(sealed)).await?;
         hub.counts.joined();
