@@ -234,7 +234,7 @@ impl FailureDetector {
         (view.is_fresh(now, timers) && view.answers.any_camera_answers()).then_some(&view.answers)
     }
 
-    /// Whether any report of this last stretch of time named a camera that answers.
+    /// Whether a successful camera probe was reported at most `time` ago.
     pub fn camera_answered_within(&self, now: BootInstant, time: Duration) -> bool {
         self.camera_answered_at.is_some_and(|at| now.since(at) <= time)
     }

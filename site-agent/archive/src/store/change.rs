@@ -145,7 +145,7 @@ pub enum ArchiveChange {
     Test(fn()),
 }
 
-/// What a site needs to know to recreate a ledger (the list of a stream's segments and gaps) from the hub's copy.
+/// Metadata for restoring a ledger from the hub. A ledger lists a stream's segments and gaps.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RestoredLedger {
     pub site: SiteId,
