@@ -17,7 +17,7 @@ pub fn ui_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../site-agent/serve/ui")
 }
 
-/// The `size=` setting of a camera. Only screenshots need the full size, which takes four times as long to encode.
+/// The `size=` setting of a camera. Only screenshots need the full size, which takes longer to encode.
 pub fn camera_size(width: u32, height: u32) -> String {
     let divisor = if std::env::var_os("HOLDFAST_BLESS").is_some() { 1 } else { 2 };
     format!("size={}x{}", width / divisor, height / divisor)
