@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use std::{fs, io};
 
 use archive::Archive;
-use sender::StoredPolicies;
+use sender::StoredReplicationPolicies;
 use service::state_file::StateFile;
 use wire::{ReplicationMode, SiteId, StreamId, StreamPolicies};
 
@@ -29,7 +29,7 @@ impl SitePolicies {
                 continue;
             };
             let lost = "a site's replication policies are unknown until it connects";
-            if let Some(stored) = StateFile::<StoredPolicies>::new(path).load_or_set_aside(lost) {
+            if let Some(stored) = StateFile::<StoredReplicationPolicies>::new(path).load_or_set_aside(lost) {
                 sites.insert(site, stored.into());
             }
         }
@@ -44,7 +44,7 @@ impl SitePolicies {
         }
         let file = StateFile::new(self.dir.join(site.as_str()));
         // Without the file the policies are only known until the next start.
-        if let Err(error) = file.save(&StoredPolicies::from(&policies)) {
+        if let Err(error) = file.save(&StoredReplicationPolicies::from(&policies)) {
             tracing::error!(%site, %error, "can't store a site's replication policies");
         }
         self.archive.set_withheld_streams(site, withheld(&policies));

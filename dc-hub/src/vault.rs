@@ -25,7 +25,7 @@ use wire::session::settled::{LedgerSetDigest, SettledLedgers};
 use wire::session::site::segment_name;
 use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
-use crate::journal::{Journal, JournalError, JournaledSegment, PartToJournal};
+use crate::journal::{JournalError, JournaledSegment, PartToJournal, SegmentJournal};
 use crate::quota::{self, IncomingDataKind, OverQuota, SpaceUsage};
 
 /// How often to check whether a full disk has room again.
@@ -57,7 +57,7 @@ impl VaultError {
 #[derive(Clone)]
 pub struct Vault {
     archive: Archive,
-    journal: Journal,
+    journal: SegmentJournal,
     /// The vault's own origin, for ledgers of salvaged segments.
     origin: OriginId,
     /// Sites that have sent all their entries since the index was lost.
@@ -95,7 +95,7 @@ impl Vault {
             Ok(Some(seq)) => archive.holds(ledger, seq) || done.was_freed(ledger, seq),
             _ => done.was_salvaged(ledger, number, part),
         };
-        let journal = Journal::open(&dir.join("tails"), journal_file_bytes, held)?;
+        let journal = SegmentJournal::open(&dir.join("tails"), journal_file_bytes, held)?;
         Ok(Self {
             archive,
             journal,
@@ -159,7 +159,7 @@ impl Vault {
         &self.archive
     }
 
-    pub fn journal(&self) -> &Journal {
+    pub fn journal(&self) -> &SegmentJournal {
         &self.journal
     }
 

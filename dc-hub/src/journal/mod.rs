@@ -98,7 +98,7 @@ pub struct JournaledFragment {
 
 /// The open journal. Clones share it.
 #[derive(Clone)]
-pub struct Journal {
+pub struct SegmentJournal {
     inner: Arc<Inner>,
     jobs: mpsc::Sender<writer::Job>,
 }
@@ -109,7 +109,7 @@ struct Inner {
     poison: OnceLock<String>,
 }
 
-impl Journal {
+impl SegmentJournal {
     /// Opens the journal in `dir` and starts its writer thread. A new file is begun after `file_bytes`.
     /// `is_held` tells which parts of earlier runs are not needed any more.
     pub fn open(

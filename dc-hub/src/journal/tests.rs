@@ -13,8 +13,8 @@ fn part(segment: u64, part: u32, data: &'static [u8]) -> PartToJournal {
     }
 }
 
-fn open(dir: &Path) -> Journal {
-    Journal::open(dir, 1 << 20, |_, _, _| false).unwrap()
+fn open(dir: &Path) -> SegmentJournal {
+    SegmentJournal::open(dir, 1 << 20, |_, _, _| false).unwrap()
 }
 
 #[tokio::test]
@@ -119,7 +119,7 @@ async fn a_journal_of_the_version_before_is_read() {
 #[tokio::test]
 async fn files_go_when_nothing_in_them_is_needed() {
     let dir = tempfile::tempdir().unwrap();
-    let journal = Journal::open(dir.path(), 1, |_, _, _| false).unwrap(); // a file per group
+    let journal = SegmentJournal::open(dir.path(), 1, |_, _, _| false).unwrap(); // a file per group
     let ledger = part(0, 0, b"").ledger;
     for segment in 0..4 {
         journal.append(part(segment, 0, b"x")).await.unwrap();
@@ -139,7 +139,7 @@ async fn segments_that_are_held_are_not_taken_back_in() {
     let journal = open(dir.path());
     journal.append(part(1, 0, b"x")).await.unwrap();
     drop(journal);
-    let journal = Journal::open(dir.path(), 1 << 20, |_, _, _| true).unwrap();
+    let journal = SegmentJournal::open(dir.path(), 1 << 20, |_, _, _| true).unwrap();
     assert!(journal.all().is_empty());
     assert_eq!(file::list(dir.path()).unwrap().len(), 1, "the old file is deleted");
 }
@@ -148,7 +148,7 @@ async fn segments_that_are_held_are_not_taken_back_in() {
 #[tokio::test]
 async fn an_unreadable_file_is_set_aside_and_the_others_are_read() {
     let dir = tempfile::tempdir().unwrap();
-    let journal = Journal::open(dir.path(), 1, |_, _, _| false).unwrap(); // a file per group
+    let journal = SegmentJournal::open(dir.path(), 1, |_, _, _| false).unwrap(); // a file per group
     for segment in 0..3 {
         journal.append(part(segment, 0, b"x")).await.unwrap();
     }

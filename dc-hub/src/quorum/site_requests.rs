@@ -9,7 +9,7 @@ use decide::control::{
     CommandRefusal, ControlCommand, ControlEvent, ControlState, PlannedOutage, RestoreApproval, SiteRecord,
     SiteSpec, TakeoverReason,
 };
-use decide::quorum::{HeardBy, VerdictInputs};
+use decide::quorum::{HeartbeatReceiver, VerdictInputs};
 use decide::{HostId, SiteId};
 use serde::Deserialize;
 use utoipa::ToSchema;
@@ -196,8 +196,9 @@ impl Quorum {
     /// Whether any node hears the site's own recorder.
     fn is_recorder_running(&self, name: &SiteId, site: &SiteRecord) -> bool {
         let verdict = self.history().verdict(name).map(|(_, report)| report.facts);
-        let at_home =
-            |facts: VerdictInputs| facts.holder == site.spec.home && facts.heard_by != HeardBy::Nobody;
+        let at_home = |facts: VerdictInputs| {
+            facts.holder == site.spec.home && facts.heard_by != HeartbeatReceiver::Nobody
+        };
         let is_back =
             matches!(site.authority, AuthorityState::Healing { .. } | AuthorityState::Failback { .. });
         is_back || verdict.is_some_and(at_home)

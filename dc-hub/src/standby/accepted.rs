@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use decide::SiteId;
-use decide::control::{ConfigNotNewer, ConfigVersion};
+use decide::control::{ConfigVersion, StaleSiteConfig};
 use prost::Message;
 use recorder::camera::{LoginBudget, LoginLimiter};
 use recorder::settings::StandbyConfig;
@@ -36,7 +36,7 @@ pub enum AcceptedConfigError {
     InvalidStandbyConfig(#[from] InvalidStandbyConfig),
     /// It is not newer than the stored one.
     #[error("configuration of site {site}: {why}")]
-    NotNewer { site: SiteId, why: ConfigNotNewer },
+    NotNewer { site: SiteId, why: StaleSiteConfig },
     #[error("configuration of site {site}: {source}")]
     Sealed { site: SiteId, source: SealError },
     /// A file could not be read or written.
@@ -147,7 +147,7 @@ impl AcceptedConfigs {
         let have = known.as_ref().map(|known| known.version).unwrap_or_default();
         if let Err(why) = have.check_next(new.version) {
             // Sites send the same configuration at every connection.
-            let same = known.filter(|_| matches!(why, ConfigNotNewer::OldRevision { .. }));
+            let same = known.filter(|_| matches!(why, StaleSiteConfig::OldRevision { .. }));
             let refused = || AcceptedConfigError::NotNewer { site: site.clone(), why };
             return same.map(|known| known.facts()).ok_or_else(refused);
         }

@@ -57,7 +57,7 @@ impl Route {
             self.prober.handle_answer(boot(), gone.id(), None);
         }
         let (results, answers) = mpsc::channel(ANSWER_QUEUE_SIZE);
-        (self.probes, self.answers) = (probe::probe_all(&targets, &results), answers);
+        (self.probes, self.answers) = (probe::spawn_camera_probes(&targets, &results), answers);
         self.targets = targets;
     }
 

@@ -8,7 +8,7 @@ use wire::gateway::RecorderPublicKey;
 use crate::config::DEFAULT_FILE;
 use crate::join::JoinArgs;
 
-/// Lets the hub's standby reach this site's cameras, and nothing else.
+/// Let the hub's standby reach this site's cameras, and nothing else.
 #[derive(Parser)]
 #[command(name = "holdfast-gateway", version)]
 pub struct Arguments {
@@ -21,27 +21,27 @@ pub struct Arguments {
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// Runs the gateway.
+    /// Run the gateway.
     Run,
-    /// Makes this machine a site's gateway and starts it, with the line that `holdfast gateway add` printed.
+    /// Make this machine a site's gateway and start it, with the line that `holdfast gateway add` printed.
     Join(JoinArgs),
-    /// Checks the configuration, the certificate and the state.
+    /// Check the configuration, the certificate and the state.
     Check,
-    /// Shows the pinned key, the listed cameras, and which hub nodes may reach them.
+    /// Show the pinned key, the listed cameras, and which hub nodes may reach them.
     Status {
-        /// Prints one JSON object.
+        /// Print one JSON object.
         #[arg(long)]
         json: bool,
     },
-    /// Ends all connections to cameras and refuses new ones, also after a restart.
+    /// End all connections to cameras and refuse new ones, also after a restart.
     Off,
-    /// Allows connections to cameras again.
+    /// Allow connections to cameras again.
     On,
-    /// Trusts another recorder. Stop the gateway first.
+    /// Trust another recorder. Stop the gateway first.
     Pin {
         /// As `site-agent gateway-key` prints it on the recorder.
         key: RecorderPublicKey,
     },
-    /// Forgets all that hub nodes have said, including revocations. Stop the gateway first.
+    /// Forget all that hub nodes have said, including revocations. Stop the gateway first.
     ForgetNodes,
 }

@@ -127,7 +127,7 @@ fn handle_list(link: &NodeLink, signed: &proto::SignedCameraList) {
     if is_new {
         let state = gateway.state.borrow();
         let (number, streams) = (state.list.number, state.list.streams.len());
-        tracing::info!(number, streams, key = %state.pinned_key, "accepted a camera list");
+        tracing::info!(number, streams, key = %state.pinned_key, "accepted the recorder's signed list of cameras");
         gateway.needs_saving.notify_one();
     }
 }

@@ -107,7 +107,7 @@ impl Forecaster {
         }
         let change = ArchiveChange::Append { ledger, at: now, kind: Kind::Event(event), file: None };
         if let Err(error) = self.archive.submit(change).await {
-            tracing::warn!(%stream, %error, "can't save the forecast of footage loss as a camera event");
+            tracing::warn!(%stream, %error, "can't record the warning that footage will be deleted before it reaches the hub");
         }
     }
 }

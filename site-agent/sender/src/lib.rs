@@ -50,4 +50,4 @@ pub use restorer::RestoreSettings;
 pub use session::ReplicationSession;
 pub use source::{RecorderKind, ReplicationSource};
 pub use state::{ForecastSummary, LinkState, UplinkStatus};
-pub use stored_policies::StoredPolicies;
+pub use stored_policies::StoredReplicationPolicies;

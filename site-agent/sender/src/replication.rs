@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use wire::{LedgerId, ReplicationMode, Seq, StreamId, StreamPolicies, StreamPolicy, UnixMicros};
 
 use crate::settings::{ClassLimit, DailyWindow};
-use crate::stored_policies::StoredPolicies;
+use crate::stored_policies::StoredReplicationPolicies;
 
 /// The file with the policies of all streams that were ever configured, except `live` ones.
 const FILE: &str = "replicate";
@@ -77,7 +77,7 @@ pub fn is_in_daily_window((from, to): (Time, Time), local: Time) -> bool {
 /// Holds the current rules and notifies about changes.
 #[derive(Debug)]
 pub struct ReplicationRulesWatch {
-    file: Option<StateFile<StoredPolicies>>,
+    file: Option<StateFile<StoredReplicationPolicies>>,
     rules: watch::Sender<Arc<ReplicationRules>>,
     send_order: watch::Sender<Arc<SendOrder>>,
 }
@@ -153,14 +153,14 @@ impl ReplicationRulesWatch {
         Ok(())
     }
 
-    fn load_policies(&self) -> io::Result<StoredPolicies> {
-        let Some(file) = &self.file else { return Ok(StoredPolicies::default()) };
+    fn load_policies(&self) -> io::Result<StoredReplicationPolicies> {
+        let Some(file) = &self.file else { return Ok(StoredReplicationPolicies::default()) };
         let named = |error| io::Error::other(format!("{}: {error}", file.path().display()));
         Ok(file.load().map_err(named)?.unwrap_or_default())
     }
 
-    fn save_policies(&self, stored: &StoredPolicies, policies: &StreamPolicies) -> io::Result<()> {
-        let new = StoredPolicies::from(policies);
+    fn save_policies(&self, stored: &StoredReplicationPolicies, policies: &StreamPolicies) -> io::Result<()> {
+        let new = StoredReplicationPolicies::from(policies);
         match &self.file {
             Some(file) if new != *stored => file.save(&new),
             _ => Ok(()),
@@ -236,7 +236,8 @@ mod tests {
             replication.rules().policies.replicate(&"a/main".parse().unwrap()),
             ReplicationMode::OnDemand
         );
-        let stored: StoredPolicies = StateFile::new(dir.path().join(FILE)).load().unwrap().unwrap();
+        let stored: StoredReplicationPolicies =
+            StateFile::new(dir.path().join(FILE)).load().unwrap().unwrap();
         assert_eq!(stored.streams, [("a/main".parse().unwrap(), ReplicationMode::OnDemand)].into());
     }
 

@@ -9,11 +9,11 @@ use wire::{ReplicationMode, StreamId, StreamPolicies, StreamPolicy};
 
 /// Streams that are missing are `live`.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct StoredPolicies {
+pub struct StoredReplicationPolicies {
     pub(crate) streams: BTreeMap<StreamId, ReplicationMode>,
 }
 
-impl VersionedState for StoredPolicies {
+impl VersionedState for StoredReplicationPolicies {
     /// Files without a format have a line for each stream, such as `till-1/main never`.
     fn upgrade(text: &[u8]) -> io::Result<Self> {
         let line = |line: &str| {
@@ -28,15 +28,15 @@ impl VersionedState for StoredPolicies {
     }
 }
 
-impl From<&StreamPolicies> for StoredPolicies {
+impl From<&StreamPolicies> for StoredReplicationPolicies {
     fn from(policies: &StreamPolicies) -> Self {
         let others = policies.iter().filter(|(_, policy)| policy.replicate != ReplicationMode::Live);
         Self { streams: others.map(|(stream, policy)| (stream.clone(), policy.replicate)).collect() }
     }
 }
 
-impl From<StoredPolicies> for StreamPolicies {
-    fn from(stored: StoredPolicies) -> Self {
+impl From<StoredReplicationPolicies> for StreamPolicies {
+    fn from(stored: StoredReplicationPolicies) -> Self {
         let policy = |replicate| StreamPolicy { replicate, ..StreamPolicy::default() };
         stored.streams.into_iter().map(|(stream, replicate)| (stream, policy(replicate))).collect()
     }

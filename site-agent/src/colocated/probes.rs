@@ -92,7 +92,7 @@ pub(super) async fn run(hosted: &HostedSite, heartbeats: &HeartbeatSender) {
         heartbeats.until_hosting(site, |order| order.ask).await;
         tracing::info!(%site, "this machine is now a standby for another site; probing its cameras");
         let (asked, mut answers) = mpsc::channel(ASKED);
-        let probes = probe::probe_all(&targets, &asked);
+        let probes = probe::spawn_camera_probes(&targets, &asked);
         let take = async {
             loop {
                 tokio::select! {

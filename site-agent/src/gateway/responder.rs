@@ -52,7 +52,7 @@ impl Responder {
             bound => bound?,
         };
         let address = socket.local_addr()?;
-        tracing::info!(%address, "answering the challenges that this site's gateways relay (UDP)");
+        tracing::info!(%address, "listening for the hub's liveness checks, which this site's gateways relay (UDP)");
         Ok(Self { address, _task: AbortOnDropHandle::new(tokio::spawn(prover.serve(socket))) })
     }
 }

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 use bytes::Bytes;
 use dc_hub::heartbeats::HeartbeatDecoder;
-use dc_hub::journal::Journal;
+use dc_hub::journal::SegmentJournal;
 use prost::Message;
 use recorder::settings::StandbyConfig;
 use sender::batch;
@@ -178,7 +178,7 @@ pub(crate) fn journal(input: &[u8]) -> bool {
 }
 
 fn read_journal(dir: &Path) -> bool {
-    let Ok(journal) = Journal::open(dir, 1 << 20, |_, _, _| false) else { return false };
+    let Ok(journal) = SegmentJournal::open(dir, 1 << 20, |_, _, _| false) else { return false };
     let tails = journal.all();
     for tail in &tails {
         for fragment in &tail.fragments {

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use dc_hub::journal::{Journal, PartToJournal};
+use dc_hub::journal::{PartToJournal, SegmentJournal};
 use media::export::{Exporter, proof_box};
 use media::preview::FragmentPreview;
 use media::proof::{ProofDocument, ProvenSegment};
@@ -169,7 +169,7 @@ fn exported() -> Vec<u8> {
 #[allow(clippy::unwrap_used, reason = "for tests")]
 fn journal() -> Vec<u8> {
     let dir = tempfile::tempdir().unwrap();
-    let journal = Journal::open(&dir.path().join("journal"), 1 << 20, |_, _, _| false).unwrap();
+    let journal = SegmentJournal::open(&dir.path().join("journal"), 1 << 20, |_, _, _| false).unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     for (part, data) in (0..).zip(recorded().0) {
         let (ledger, segment, at) = (ledger(), SegmentNumber(0), UnixMicros(i64::from(part)));

@@ -9,7 +9,7 @@ use archive::retention::plan::DeletionRules;
 use archive::retention::{self, Holds, RetentionSettings, TombstoneWriter};
 use archive::verify::verify;
 use archive::{Archive, ArchiveChange, ArchiveError, ArchiveEvent, ChangeOutcome, OpenSegment};
-use dc_hub::journal::{Journal, JournalError, PartToJournal};
+use dc_hub::journal::{JournalError, PartToJournal, SegmentJournal};
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, UnixMicros, proto};
@@ -155,7 +155,7 @@ async fn the_tail_journal_recovers_from_a_full_disk() {
     let dir = tempfile::tempdir().unwrap();
     let disk = Disk::mount(&dir.path().join("disk"), 1 << 30).unwrap();
     // Each group gets a new file, whose directory entry is synced before the write.
-    let journal = Journal::open(&disk.at().join("tails"), 1, |_, _, _| false).unwrap();
+    let journal = SegmentJournal::open(&disk.at().join("tails"), 1, |_, _, _| false).unwrap();
     let part = |part| PartToJournal {
         site: site(),
         ledger: ledger(),
@@ -178,6 +178,6 @@ async fn the_tail_journal_recovers_from_a_full_disk() {
     journal.append(part(1)).await.unwrap();
     assert_eq!(journal.poisoned(), None);
     drop(journal);
-    let journal = Journal::open(&disk.at().join("tails"), 1, |_, _, _| false).unwrap();
+    let journal = SegmentJournal::open(&disk.at().join("tails"), 1, |_, _, _| false).unwrap();
     assert_eq!(journal.parts(&ledger(), SegmentNumber(7)).len(), 2);
 }

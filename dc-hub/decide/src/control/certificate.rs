@@ -36,7 +36,7 @@ pub struct RestoreApproval {
 
 /// Why a configuration doesn't replace the current one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
-pub enum ConfigNotNewer {
+pub enum StaleSiteConfig {
     /// It came with an older certificate than the current one.
     #[error(
         "it came with an older certificate than the present one: install the site's newest certificate, or create another with `holdfast init`"
@@ -64,19 +64,19 @@ pub enum ConfigNotNewer {
 
 impl ConfigVersion {
     /// May `next` replace this one?
-    pub fn check_next(self, next: Self) -> Result<(), ConfigNotNewer> {
+    pub fn check_next(self, next: Self) -> Result<(), StaleSiteConfig> {
         let (current, offered) = (self.revision, next.revision);
         if next.certificate < self.certificate {
-            return Err(ConfigNotNewer::OlderCertificate);
+            return Err(StaleSiteConfig::OlderCertificate);
         }
         let same = next.certificate == self.certificate;
         if same && offered <= current {
-            return Err(ConfigNotNewer::OldRevision { current, offered });
+            return Err(StaleSiteConfig::OldRevision { current, offered });
         }
         let from = if same { current } else { 0 };
         match offered.saturating_sub(from) <= REVISION_STEP_MAX {
             true => Ok(()),
-            false => Err(ConfigNotNewer::RevisionTooHigh { current: from, offered }),
+            false => Err(StaleSiteConfig::RevisionTooHigh { current: from, offered }),
         }
     }
 }

@@ -34,7 +34,7 @@ pub mod spec;
 mod stamp;
 pub mod state;
 
-pub use certificate::{ConfigNotNewer, ConfigVersion, REVISION_STEP_MAX, RestoreApproval};
+pub use certificate::{ConfigVersion, REVISION_STEP_MAX, RestoreApproval, StaleSiteConfig};
 pub use command::{
     ControlCommand, FailbackCompletion, HandOverState, PlannedOutage, RoundFinding, RoundVerdict,
     TakeoverReason,

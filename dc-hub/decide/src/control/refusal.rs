@@ -3,7 +3,7 @@
 use access::AccountRefusal;
 use serde::{Deserialize, Serialize};
 
-use super::certificate::ConfigNotNewer;
+use super::certificate::StaleSiteConfig;
 use super::drill::DrillsAllowed;
 use super::hold::{HoldId, InvalidHold};
 use super::join::JoinRefusal;
@@ -63,7 +63,7 @@ pub enum CommandRefusal {
     CertificateChanged(SiteId),
     /// The configuration is not newer than the present one.
     #[error("rejected the configuration of site {site}: {why}")]
-    ConfigNotNewer { site: SiteId, why: ConfigNotNewer },
+    StaleSiteConfig { site: SiteId, why: StaleSiteConfig },
     #[error(transparent)]
     Cameras(#[from] catalog::Rejection),
     /// A round of this term is open already.

@@ -20,7 +20,7 @@ pub struct VerdictInputs {
     /// Why this node must abstain, if so.
     pub abstain_reason: Option<AbstainReason>,
     /// Who hears the recorder.
-    pub heard_by: HeardBy,
+    pub heard_by: HeartbeatReceiver,
     /// Cameras that answer, but are not being recorded.
     pub stalled: BTreeSet<CameraId>,
     pub round: Option<VoteRound>,
@@ -41,7 +41,7 @@ pub struct VerdictInputs {
 
 /// Who hears a recorder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum HeardBy {
+pub enum HeartbeatReceiver {
     ThisNode,
     OtherNode,
     /// This node gets no heartbeats, but proofs through a gateway.
@@ -84,17 +84,21 @@ pub fn site_verdict(facts: &VerdictInputs) -> SiteVerdict {
     match facts.heard_by {
         _ if facts.is_planned() => SiteVerdict::PlannedOutage,
         _ if facts.abstain_reason.is_some() => SiteVerdict::Abstain,
-        HeardBy::ThisNode | HeardBy::OtherNode if !facts.stalled.is_empty() => {
+        HeartbeatReceiver::ThisNode | HeartbeatReceiver::OtherNode if !facts.stalled.is_empty() => {
             SiteVerdict::SomeCamerasStalled
         }
-        HeardBy::ThisNode => SiteVerdict::Healthy,
-        HeardBy::OtherNode => SiteVerdict::PathFault,
-        HeardBy::Gateway => SiteVerdict::Isolated,
-        HeardBy::Nobody if facts.is_restarting() => SiteVerdict::Undecided,
-        HeardBy::Nobody if !facts.is_majority() || !facts.all_have_voted() => SiteVerdict::Undecided,
-        HeardBy::Nobody if facts.answers.is_some() && facts.answers_prove_loss() => SiteVerdict::RecorderLost,
-        HeardBy::Nobody if facts.answers.is_none() && facts.long_silence => SiteVerdict::SiteDark,
-        HeardBy::Nobody => SiteVerdict::Undecided,
+        HeartbeatReceiver::ThisNode => SiteVerdict::Healthy,
+        HeartbeatReceiver::OtherNode => SiteVerdict::PathFault,
+        HeartbeatReceiver::Gateway => SiteVerdict::Isolated,
+        HeartbeatReceiver::Nobody if facts.is_restarting() => SiteVerdict::Undecided,
+        HeartbeatReceiver::Nobody if !facts.is_majority() || !facts.all_have_voted() => {
+            SiteVerdict::Undecided
+        }
+        HeartbeatReceiver::Nobody if facts.answers.is_some() && facts.answers_prove_loss() => {
+            SiteVerdict::RecorderLost
+        }
+        HeartbeatReceiver::Nobody if facts.answers.is_none() && facts.long_silence => SiteVerdict::SiteDark,
+        HeartbeatReceiver::Nobody => SiteVerdict::Undecided,
     }
 }
 

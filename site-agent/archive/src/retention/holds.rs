@@ -128,12 +128,14 @@ impl Measure {
             match measured {
                 Ok(kept) => last.kept = Some(kept),
                 // Until it is known, nothing is deleted because of a camera's limit.
-                Err(error) => tracing::error!(%error, "can't measure how much footage is under holds"),
+                Err(error) => {
+                    tracing::error!(%error, "can't measure the footage that holds protect: size limits of cameras are not enforced yet")
+                }
             }
             last.next = Some(wire::clock::now() + AGAIN.max(began.elapsed() * SHARE));
         };
         if let Err(error) = std::thread::Builder::new().name("holds".into()).spawn(measure) {
-            tracing::error!(%error, "can't measure how much footage is under holds");
+            tracing::error!(%error, "can't measure the footage that holds protect: size limits of cameras are not enforced yet");
             lock(&self.last).running = false;
         }
     }

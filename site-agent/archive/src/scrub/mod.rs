@@ -184,7 +184,7 @@ impl Scrubber {
             CheckResult::Missing => count(|totals| totals.missing += 1),
             CheckResult::ReadError(_) => count(|totals| totals.failing += 1),
             CheckResult::Unknown(error) => {
-                tracing::warn!(%ledger, %seq, %error, "can't re-read a segment: the next pass tries again");
+                tracing::warn!(%ledger, %seq, %error, "can't read a segment to check it for damage: the next scrub tries again");
                 self.status.failed(format!("{ledger} entry {seq}: {error}"));
                 return Ok(());
             }

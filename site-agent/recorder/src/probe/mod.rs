@@ -73,7 +73,10 @@ impl<I> ProbeTarget<I> {
 pub type ProbeResult<I> = (I, Option<ProbeAnswer>);
 
 /// Probes all targets until the returned set is dropped. Requests are spread evenly over [`INTERVAL`].
-pub fn probe_all<I>(targets: &[Arc<ProbeTarget<I>>], results: &mpsc::Sender<ProbeResult<I>>) -> JoinSet<()>
+pub fn spawn_camera_probes<I>(
+    targets: &[Arc<ProbeTarget<I>>],
+    results: &mpsc::Sender<ProbeResult<I>>,
+) -> JoinSet<()>
 where
     I: Clone + Send + Sync + 'static,
 {

@@ -95,7 +95,7 @@ impl ControlState {
         if !site.trusts(version.certificate) {
             return Err(CommandRefusal::CertificateRevoked(name.clone()));
         }
-        let refused = |why| CommandRefusal::ConfigNotNewer { site: name.clone(), why };
+        let refused = |why| CommandRefusal::StaleSiteConfig { site: name.clone(), why };
         site.config_version().check_next(version).map_err(refused)?;
         let (home, replaced) = (site.spec.home.clone(), !site.trusts(site.certificate));
         if replaced && let Some(host) = Arc::make_mut(&mut self.hosts).get_mut(&home) {

@@ -8,7 +8,7 @@ use crate::control::{ControlCommand, RoundFinding, RoundVerdict, TakeoverReason}
 use crate::epoch::VoteRound;
 use crate::ids::{CameraId, SiteId};
 use crate::quorum::retry::ProposalKind;
-use crate::quorum::verdict::{HeardBy, SiteVerdict, VerdictInputs};
+use crate::quorum::verdict::{HeartbeatReceiver, SiteVerdict, VerdictInputs};
 use crate::time::BootInstant;
 
 impl Leader {
@@ -33,7 +33,7 @@ impl Leader {
             }
             SiteVerdict::Healthy | SiteVerdict::SomeCamerasStalled | SiteVerdict::PathFault => {}
         }
-        if facts.heard_by != HeardBy::Nobody {
+        if facts.heard_by != HeartbeatReceiver::Nobody {
             self.assist(look, &facts.stalled, says);
         }
     }

@@ -16,7 +16,7 @@ use rand::rngs::SmallRng;
 
 use super::output::{LeaderHint, QuorumAction, VerdictReport};
 use super::retry::{ProposalKind, Retry};
-use super::verdict::{HeardBy, SiteVerdict, VerdictInputs};
+use super::verdict::{HeartbeatReceiver, SiteVerdict, VerdictInputs};
 use super::watch::{HeardReport, SiteWatch, Watch};
 use crate::control::{ControlCommand, ControlState, HostKind, OpenRound, PlannedOutage, SiteRecord};
 use crate::detector::FailureDetector;
@@ -226,18 +226,18 @@ impl Leader {
     }
 
     /// Who hears the recorder that has authority.
-    fn hearing(&self, look: &SiteView<'_>) -> HeardBy {
+    fn hearing(&self, look: &SiteView<'_>) -> HeartbeatReceiver {
         let timers = &look.watch.settings.timers;
         if look.holder.is_fresh(look.now, timers) {
-            return HeardBy::ThisNode;
+            return HeartbeatReceiver::ThisNode;
         }
         if look.holder.has_fresh_proof(look.now, timers) {
-            return HeardBy::Gateway;
+            return HeartbeatReceiver::Gateway;
         }
         match &look.watched.last_heard {
-            _ if self.round(look.site).is_some() => HeardBy::Nobody,
-            Some(heard) if self.still_heard(look, heard) => HeardBy::OtherNode,
-            _ => HeardBy::Nobody,
+            _ if self.round(look.site).is_some() => HeartbeatReceiver::Nobody,
+            Some(heard) if self.still_heard(look, heard) => HeartbeatReceiver::OtherNode,
+            _ => HeartbeatReceiver::Nobody,
         }
     }
 

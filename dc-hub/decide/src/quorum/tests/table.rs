@@ -11,7 +11,7 @@ use crate::epoch::VoteRound;
 use crate::fixtures::{answers, camera, home, hub, origin, quiet, secs, site};
 use crate::heartbeat::ShutdownNotice;
 use crate::ids::NodeId;
-use crate::quorum::{HeardBy, SiteVerdict, VerdictInputs, site_verdict};
+use crate::quorum::{HeartbeatReceiver, SiteVerdict, VerdictInputs, site_verdict};
 
 /// Silent to two of three, cameras answering.
 fn lost() -> VerdictInputs {
@@ -19,7 +19,7 @@ fn lost() -> VerdictInputs {
         holder: home(1),
         planned_outage: None,
         abstain_reason: None,
-        heard_by: HeardBy::Nobody,
+        heard_by: HeartbeatReceiver::Nobody,
         stalled: BTreeSet::new(),
         round: Some(VoteRound(7)),
         votes: [1, 2].map(|n| (NodeId(n), quiet())).into(),
@@ -53,15 +53,18 @@ fn the_first_matching_rule_decides() {
         (
             VerdictInputs {
                 abstain_reason: Some(AbstainReason::Disk(Duration::MAX)),
-                heard_by: HeardBy::ThisNode,
+                heard_by: HeartbeatReceiver::ThisNode,
                 ..lost()
             },
             SiteVerdict::Abstain,
         ),
-        (VerdictInputs { heard_by: HeardBy::ThisNode, ..lost() }, SiteVerdict::Healthy),
-        (VerdictInputs { heard_by: HeardBy::OtherNode, ..lost() }, SiteVerdict::PathFault),
-        (VerdictInputs { heard_by: HeardBy::Gateway, ..lost() }, SiteVerdict::Isolated),
-        (VerdictInputs { heard_by: HeardBy::OtherNode, stalled, ..lost() }, SiteVerdict::SomeCamerasStalled),
+        (VerdictInputs { heard_by: HeartbeatReceiver::ThisNode, ..lost() }, SiteVerdict::Healthy),
+        (VerdictInputs { heard_by: HeartbeatReceiver::OtherNode, ..lost() }, SiteVerdict::PathFault),
+        (VerdictInputs { heard_by: HeartbeatReceiver::Gateway, ..lost() }, SiteVerdict::Isolated),
+        (
+            VerdictInputs { heard_by: HeartbeatReceiver::OtherNode, stalled, ..lost() },
+            SiteVerdict::SomeCamerasStalled,
+        ),
         (lost(), SiteVerdict::RecorderLost),
         (VerdictInputs { candidate_silent: false, ..lost() }, SiteVerdict::Undecided),
         (VerdictInputs { candidate_silent: false, long_silence: true, ..lost() }, SiteVerdict::RecorderLost),

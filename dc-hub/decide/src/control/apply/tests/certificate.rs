@@ -7,8 +7,8 @@ use wire::UnixMicros;
 use super::*;
 use crate::authority::AuthorityState;
 use crate::control::{
-    CommandRefusal, ConfigNotNewer, ExposedCameraPasswords, HostKind, IneligibleReason, REVISION_STEP_MAX,
-    RestoreApproval, StandbyRejected,
+    CommandRefusal, ExposedCameraPasswords, HostKind, IneligibleReason, REVISION_STEP_MAX, RestoreApproval,
+    StaleSiteConfig, StandbyRejected,
 };
 use crate::fixtures::camera;
 
@@ -134,20 +134,20 @@ fn revisions_cannot_be_exhausted_and_restart_with_a_new_certificate() {
     let mut log = Log::fleet(1);
     log.must(config(100, 7, None));
     let refused = |log: &mut Log, day, revision| match log.apply(config(day, revision, None)) {
-        Err(CommandRefusal::ConfigNotNewer { why, .. }) => why,
+        Err(CommandRefusal::StaleSiteConfig { why, .. }) => why,
         other => panic!("{other:?}"),
     };
-    let step = ConfigNotNewer::RevisionTooHigh { current: 7, offered: u64::MAX };
+    let step = StaleSiteConfig::RevisionTooHigh { current: 7, offered: u64::MAX };
     assert_eq!(refused(&mut log, 100, u64::MAX), step);
     log.must(config(100, 7 + REVISION_STEP_MAX, None));
     assert_eq!(
         refused(&mut log, 100, 8),
-        ConfigNotNewer::OldRevision { current: 7 + REVISION_STEP_MAX, offered: 8 }
+        StaleSiteConfig::OldRevision { current: 7 + REVISION_STEP_MAX, offered: 8 }
     );
     log.must(config(101, 8, None));
     assert_eq!(
         refused(&mut log, 100, 9),
-        ConfigNotNewer::OlderCertificate,
+        StaleSiteConfig::OlderCertificate,
         "the old certificate has no say any more"
     );
     // A certificate that was renewed, and nothing else.

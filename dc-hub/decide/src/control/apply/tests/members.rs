@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::control::{
-    BitsPerSecond, CameraSpec, CommandRefusal, ConfigNotNewer, ExposedCameraPasswords, HostKind,
-    IneligibleReason, Membership, NodeRole, SiteSpec, StandbyRejected, TakeoverReason,
+    BitsPerSecond, CameraSpec, CommandRefusal, ExposedCameraPasswords, HostKind, IneligibleReason,
+    Membership, NodeRole, SiteSpec, StaleSiteConfig, StandbyRejected, TakeoverReason,
 };
 use crate::fixtures::{Log, camera, camera_spec, host, host_spec, room_for, site_spec};
 
@@ -191,8 +191,8 @@ fn a_configuration_only_gets_newer_and_a_home_never_moves() {
     });
     assert!(matches!(
         old,
-        Err(CommandRefusal::ConfigNotNewer {
-            why: ConfigNotNewer::OldRevision { current: 1, offered: 1 },
+        Err(CommandRefusal::StaleSiteConfig {
+            why: StaleSiteConfig::OldRevision { current: 1, offered: 1 },
             ..
         })
     ));
