@@ -175,10 +175,11 @@ fn a_lost_index_is_made_anew_on_either_side_and_no_file_crosses_again() {
         let again = number(&scene.uplink(0)?["backlog_bytes"])? - before;
         // Only the footage recorded while the hub was down is sent, at 300 kbit/s.
         ensure!(again < 600_000, "{again} bytes were sent as backlog");
-        // These segments don't reach the hub before the index is lost.
+        // These segments don't reach the hub before the index is lost. After this long, the part of the first that the
+        // hub salvages is old enough to be restored, although the site has all of it.
         scene.rig.sites[0].cable.cut()?;
         let cut = wire::clock::wall();
-        scene.await_recorded(Side::Site, 0, cut, 6.0)?;
+        scene.await_recorded(Side::Site, 0, cut, 9.0)?;
         scene.rig.kill_agent(0)?;
         let archive = scene.rig.sites[0].archive.clone();
         std::fs::remove_dir_all(archive.join("index")).context("lose the site's index")?;

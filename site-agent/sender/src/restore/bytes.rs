@@ -28,11 +28,10 @@ pub(super) async fn fetch_all(restorer: &Restorer, news: &Notify, received_all: 
     let mut limiter = RateLimiter::new(restorer.settings.rate_max);
     loop {
         // The next round starts soon, even after an error, which is shown in the status.
-        let all = received_all.load(Ordering::Relaxed);
-        let mut done = restore_missing(restorer, &mut limiter).await;
-        if done.is_ok() && all && restorer.archive().is_index_lost() {
-            done = index_unknown_files(restorer).await;
-        }
+        let done = match restorer.archive().is_index_lost() {
+            true => rebuild_index(restorer, &mut limiter, received_all.load(Ordering::Relaxed)).await,
+            false => restore_missing(restorer, &mut limiter).await,
+        };
         if let Err(error) = done {
             tracing::warn!(
                 error = wire::text::with_causes(&*error),
@@ -42,6 +41,26 @@ pub(super) async fn fetch_all(restorer: &Restorer, news: &Notify, received_all: 
         }
         let _ = tokio::time::timeout(RETRY_INTERVAL, news.notified()).await;
     }
+}
+
+/// Rebuilds a lost index. Nothing is fetched before all local files are indexed: until then, footage that exists looks
+/// missing.
+async fn rebuild_index(
+    restorer: &Restorer,
+    limiter: &mut RateLimiter,
+    received_all: bool,
+) -> anyhow::Result<()> {
+    adopt_existing_files(restorer).await?;
+    if !received_all {
+        return count_missing(restorer).await;
+    }
+    let (archive, site) = (restorer.archive().clone(), restorer.shared.source.site.clone());
+    let indexing = spawn_blocking(move || archive.recover_unknown(&site, false));
+    let entered = indexing.await.context("index files")?.context("index files without an entry")?;
+    restore_missing(restorer, limiter).await?;
+    let archive = restorer.archive().clone();
+    let finishing = spawn_blocking(move || archive.finish_index_rebuild(entered));
+    finishing.await.context("finish the index")?.context("finish the index")
 }
 
 /// Processes all missing segments once.
@@ -61,9 +80,7 @@ async fn restore_missing(restorer: &Restorer, limiter: &mut RateLimiter) -> anyh
         let all = restorer.archive().is_index_lost();
         let mut from = Seq(0);
         while all || (configured && !(own && approval.is_some())) {
-            let (archive, id) = (restorer.archive().clone(), ledger.clone());
-            let batch = spawn_blocking(move || archive.missing_in(&id, from, BATCH_SEGMENTS));
-            let batch = batch.await.context("list missing segments")??;
+            let batch = missing_batch(restorer, &ledger, from).await?;
             let Some(last) = batch.last() else { break };
             from = Seq(last.seq.0 + 1);
             let mut unwanted = RangeSet::new();
@@ -107,6 +124,32 @@ async fn restore_missing(restorer: &Restorer, limiter: &mut RateLimiter) -> anyh
     count_missing(restorer).await
 }
 
+async fn missing_batch(
+    restorer: &Restorer,
+    ledger: &LedgerId,
+    from: Seq,
+) -> anyhow::Result<Vec<LedgerSegment>> {
+    let (archive, ledger) = (restorer.archive().clone(), ledger.clone());
+    let batch = spawn_blocking(move || archive.missing_in(&ledger, from, BATCH_SEGMENTS));
+    Ok(batch.await.context("list missing segments")??)
+}
+
+async fn adopt_existing_files(restorer: &Restorer) -> anyhow::Result<()> {
+    count_missing(restorer).await?;
+    for (ledger, _) in restorer.archive().missing() {
+        let mut from = Seq(0);
+        loop {
+            let batch = missing_batch(restorer, &ledger, from).await?;
+            let Some(last) = batch.last() else { break };
+            from = Seq(last.seq.0 + 1);
+            for placed in &batch {
+                adopt_existing_file(restorer, placed).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
 /// Uses the file if it still exists in the archive, because only the index was lost.
 async fn adopt_existing_file(restorer: &Restorer, placed: &LedgerSegment) -> anyhow::Result<bool> {
     let (archive, wanted) = (restorer.archive().clone(), placed.clone());
@@ -115,14 +158,6 @@ async fn adopt_existing_file(restorer: &Restorer, placed: &LedgerSegment) -> any
     let change = ArchiveChange::Bytes { ledger: placed.ledger.clone(), seq: placed.seq, file };
     restorer.archive().submit(change).await.context("add the file to the index")?;
     Ok(true)
-}
-
-/// Adds files to the index for which the hub has no entry. Must be called only after the hub has sent all entries.
-async fn index_unknown_files(restorer: &Restorer) -> anyhow::Result<()> {
-    let (archive, site) = (restorer.archive().clone(), restorer.shared.source.site.clone());
-    let entered =
-        spawn_blocking(move || archive.finish_index_rebuild(archive.recover_unknown(&site, false)?));
-    entered.await.context("index files")?.context("index files without an entry").map(drop)
 }
 
 pub(crate) async fn decide_restore(
