@@ -52,8 +52,9 @@ pub(crate) struct NodeLimits {
     pub(crate) challenges: RateLimit,
     /// By kind, so that harmless refusals can't hide others.
     reports: Mutex<BTreeMap<RefusalCode, RateLimit>>,
-    /// Protects flash memory from wear.
-    pub(crate) saves: RateLimit,
+    /// Protect flash memory from wear. They are separate, so that camera lists can't delay the saving of a revocation.
+    pub(crate) standing_saves: RateLimit,
+    pub(crate) list_saves: RateLimit,
     cameras: Mutex<BTreeMap<String, Arc<CameraLimits>>>,
 }
 
@@ -75,7 +76,8 @@ impl NodeLimits {
             tunnels: RateLimit::new(512, Duration::from_millis(4)),
             challenges: RateLimit::new(20, Duration::from_millis(100)),
             reports: Mutex::default(),
-            saves: RateLimit::new(20, Duration::from_secs(600)),
+            standing_saves: RateLimit::new(20, Duration::from_secs(600)),
+            list_saves: RateLimit::new(20, Duration::from_secs(600)),
             cameras: Mutex::default(),
         }
     }

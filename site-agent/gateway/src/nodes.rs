@@ -73,8 +73,11 @@ impl KnownNodes {
         if view.nodes.is_empty()
             && let Some(earlier) = self.views.get(from)
         {
-            // A node tells a revoked gateway nothing about the hub. That doesn't mean that the others have left.
+            // A node tells a revoked gateway nothing about the hub. That doesn't mean that the others have left,
+            // or that it withdraws its revocations.
             view.nodes.clone_from(&earlier.nodes);
+            let revoked = earlier.revoked_nodes.iter().chain(&view.revoked_nodes);
+            view.revoked_nodes = revoked.take(REVOKED_MAX).cloned().collect();
         }
         self.views.insert(from.to_owned(), view.clone());
         for node in view.revoked_nodes {
@@ -219,5 +222,17 @@ mod tests {
         known.handle_standing("d", &standing("abd", "c"));
         known.handle_standing("c", &standing("abc", ""));
         assert!(known.authorize("c").is_err());
+    }
+
+    #[test]
+    fn a_node_stays_revoked_when_the_gateway_is_revoked_and_joins_again() {
+        let mut known = three_nodes();
+        known.handle_standing("a", &standing("ab", "c"));
+        known.handle_standing(
+            "a",
+            &proto::GatewayStanding { revocation: "lost".into(), ..Default::default() },
+        );
+        known.forget_gateway_revocation();
+        assert_eq!(served(&known), "ab");
     }
 }

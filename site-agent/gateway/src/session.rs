@@ -105,7 +105,7 @@ fn handle_standing(link: &NodeLink, standing: &proto::GatewayStanding) -> Result
     lock(&gateway.known_time).compare_clocks(clock::now(), hub_time, clock::machine_wall());
     let has_changed =
         gateway.state.send_if_modified(|state| state.nodes.handle_standing(&link.node, standing));
-    if has_changed && link.limits.saves.try_acquire() {
+    if has_changed && link.limits.standing_saves.try_acquire() {
         let revoked_nodes = excerpt(&standing.revoked_nodes.join(", "));
         tracing::info!(
             node = link.node,
@@ -124,7 +124,7 @@ fn handle_list(link: &NodeLink, signed: &proto::SignedCameraList) {
     let is_new = gateway.state.send_if_modified(|state| {
         state.handle_list(&gateway.site, signed).inspect_err(|refusal| link.report("", refusal)) == Ok(true)
     });
-    if is_new {
+    if is_new && link.limits.list_saves.try_acquire() {
         let state = gateway.state.borrow();
         let (number, streams) = (state.list.number, state.list.streams.len());
         tracing::info!(number, streams, key = %state.pinned_key, "accepted the recorder's signed list of cameras");

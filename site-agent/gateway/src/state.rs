@@ -105,6 +105,13 @@ impl GatewayState {
 
     pub fn destination(&self, node: &str, open: &proto::OpenTunnel) -> Result<Destination, Refusal> {
         self.authorize(node)?;
+        // Unlike a stream that was just removed from the list, this is no accident.
+        if open.stream.parse::<StreamId>().is_err() && wire::id::check_slug(&open.stream).is_err() {
+            return Err(Refusal::new(
+                RefusalCode::ForbiddenRequest,
+                "only a camera or a stream can be asked for",
+            ));
+        }
         let is_meant = |id: &StreamId| {
             id.as_str() == open.stream || (open.kind() != TunnelKind::Rtsp && id.camera() == open.stream)
         };

@@ -47,6 +47,7 @@ fn only_what_recording_needs_reaches_the_camera() {
         ("DESCRIBE rtsp://cam/live", "Authorization: Digest realm=\"\n\nRECORD\"\r\n"),
         ("DESCRIBE rtsp://cam/live", "Authorization: Digest uri=\"rtsp://cam/other\"\r\n"),
         ("DESCRIBE rtsp://cam/live", &format!("Authorization: Basic {}\r\n", "A".repeat(1024))),
+        ("DESCRIBE rtsp://cam/live", "Authorization: Basic destination=3232235781\r\n"),
         ("DESCRIBE rtsp://cam/live", &format!("X: {}\r\n", "A".repeat(5000))),
         ("DESCRIBE rtsp://cam/live", "Transfer-Encoding: chunked\r\n"),
         ("SETUP rtsp://cam/live/other", TCP),

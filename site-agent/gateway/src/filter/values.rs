@@ -63,7 +63,10 @@ fn has_colons_only_after_numbers(text: &str) -> bool {
 
 pub(super) fn is_authorization(value: &str, target: &str) -> bool {
     match value.split_once(' ') {
-        Some(("Basic", login)) => is_word(login, "+/=", 172),
+        Some(("Basic", login)) => {
+            let unpadded = login.strip_suffix("==").or(login.strip_suffix('=')).unwrap_or(login);
+            is_word(unpadded, "+/", 172)
+        }
         Some(("Digest", parameters)) => check_digest(parameters, target).is_some(),
         _ => false,
     }

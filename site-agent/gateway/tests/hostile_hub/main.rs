@@ -117,9 +117,11 @@ fn nothing_but_cameras_is_reached_even_if_signed() {
             honest.expect_report(ForbiddenAddress, why).await;
         }
         hostile.deliver(2, signed(2, &[CAMERA])).await;
-        for (name, kind) in [("127.0.0.1:22", TunnelKind::Rtsp), ("cam-0", TunnelKind::Onvif)] {
-            assert_eq!(hostile.open(name, kind).await.err(), Some(NotListed));
-            honest.expect_report(NotListed, "").await;
+        for (name, kind, code) in
+            [("127.0.0.1:22", TunnelKind::Rtsp, ForbiddenRequest), ("cam-0", TunnelKind::Onvif, NotListed)]
+        {
+            assert_eq!(hostile.open(name, kind).await.err(), Some(code));
+            honest.expect_report(code, "").await;
         }
         for (kind, request) in [
             (TunnelKind::Rtsp, "GET /cgi-bin/reboot HTTP/1.1"),
