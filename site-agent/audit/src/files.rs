@@ -51,12 +51,18 @@ impl LogFiles {
         fs::create_dir_all(&dir)?;
         let mut log = Self { dir, end: ChainPosition::START, last: UnixMicros(0), current: None };
         let Some(newest) = paths(&log.dir)?.pop() else { return Ok(log) };
-        let text = fs::read_to_string(&newest)?;
-        let complete = text.rfind('\n').map_or(0, |end| end + 1);
-        let file = LogFile::parse(text.get(..complete).unwrap_or_default().to_owned());
-        let Some(file) = file else {
-            // Not even the header is complete. The file before it has the end.
-            fs::remove_file(&newest)?;
+        let mut bytes = fs::read(&newest)?;
+        let complete = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+        bytes.truncate(complete);
+        let Some(file) = LogFile::parse(&bytes) else {
+            if complete == 0 {
+                fs::remove_file(&newest)?; // a power cut left not even the header
+            } else {
+                let aside = newest.with_extension("damaged");
+                tracing::error!(file = %aside.display(), "the header of an audit log file is damaged: moved the file aside");
+                fs::rename(&newest, aside)?;
+            }
+            // The file before it has the end.
             return Self::open(log.dir);
         };
         (log.end, log.last) = (file.start, file.began);
@@ -180,11 +186,12 @@ impl LogFiles {
 impl LogFile {
     /// `None` if it has no header.
     pub(crate) fn read(path: &Path) -> io::Result<Option<Self>> {
-        // Damaged text is found by its hash.
-        Ok(Self::parse(String::from_utf8_lossy(&fs::read(path)?).into_owned()))
+        Ok(Self::parse(&fs::read(path)?))
     }
 
-    fn parse(mut text: String) -> Option<Self> {
+    fn parse(bytes: &[u8]) -> Option<Self> {
+        // Damaged text is found by its hash.
+        let mut text = String::from_utf8_lossy(bytes).into_owned();
         let end = text.find('\n')?;
         let header: Header = serde_json::from_str(text.get(..end)?).ok()?;
         text.drain(..=end);

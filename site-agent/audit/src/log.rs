@@ -316,6 +316,41 @@ mod tests {
         assert_eq!(page.broken.iter().map(|(_, number)| *number).collect::<Vec<_>>(), [1]);
     }
 
+    #[tokio::test]
+    async fn damaged_bytes_neither_prevent_a_start_nor_delete_records() {
+        for (damaged_at, records_left) in [(b'@', 2), (b'{', 1)] {
+            let dir = tempfile::tempdir().unwrap();
+            let open = || AuditLog::open(dir.path().to_owned(), "hub-1", YEAR).unwrap();
+            let log = open();
+            log.append(record("ada@example.com", "shop-1")).await;
+            let folder = dir.path().join(log.head().log.as_str());
+            drop(log);
+            let file = crate::files::paths(&folder).unwrap().pop().unwrap();
+            let mut bytes = fs::read(&file).unwrap();
+            *bytes.iter_mut().find(|byte| **byte == damaged_at).unwrap() |= 0x80;
+            fs::write(&file, &bytes).unwrap();
+            let log = open();
+            log.append(record("vic", "shop-2")).await;
+            assert_eq!(log.search(&Filter::default(), None, 10).unwrap().records.len(), records_left);
+            let files = fs::read_dir(&folder).unwrap().map(|file| fs::read(file.unwrap().path()).unwrap());
+            assert_eq!(files.filter(|kept| kept.starts_with(&bytes)).count(), 1);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_deleted_file_is_reported() {
+        let dir = tempfile::tempdir().unwrap();
+        let log = AuditLog::open(dir.path().to_owned(), "hub-1", YEAR).unwrap();
+        for _ in 0..3 {
+            log.append(Record { detail: "x".repeat(4 << 20), ..record("ada", "shop-1") }).await;
+        }
+        assert_eq!(found(&log, &Filter::default()).len(), 3);
+        let files = crate::files::paths(&dir.path().join(log.head().log.as_str())).unwrap();
+        fs::remove_file(&files[1]).unwrap();
+        let broken = log.search(&Filter::default(), None, 10).unwrap().broken;
+        assert_eq!(broken, [(log.head().log.0, 2)]);
+    }
+
     #[test]
     fn names_of_logs_are_no_paths() {
         for bad in ["../hub-1.01234567", "hub-1", "hub-1.0123456g", "a/b.01234567"] {

@@ -121,8 +121,10 @@ fn search_log(
     page: &mut Page,
 ) -> io::Result<Option<Cursor>> {
     let (mut bytes, mut count) = (0, 0);
+    let mut newer_start = None;
     for path in paths(dir)?.into_iter().rev() {
         let Some(file) = LogFile::read(&path)? else { continue };
+        let continued_at = newer_start.replace(file.start);
         let is_later =
             filter.to.is_some_and(|to| file.began >= to) || before.is_some_and(|at| file.began > at.at);
         if is_later {
@@ -130,7 +132,12 @@ fn search_log(
         }
         bytes += file.text.len();
         let mut last = None;
-        for (number, record) in records(name, &file, &mut page.broken).into_iter().rev() {
+        let (records, end) = records(name, &file, &mut page.broken);
+        // A file between them was deleted, or this one was cut short.
+        if let Some(start) = continued_at.filter(|start| *start != end) {
+            page.broken.push((name.to_owned(), start.lines));
+        }
+        for (number, record) in records.into_iter().rev() {
             let found = MatchedRecord { log: name.to_owned(), number, record };
             let at = Cursor::of(&found);
             if before.is_some_and(|before| at >= *before) {
@@ -155,8 +162,12 @@ fn search_log(
     Ok(None)
 }
 
-/// The records of a file with their numbers. Notes where the chain is broken.
-fn records(log: &str, file: &LogFile, broken: &mut Vec<(String, u64)>) -> Vec<(u64, Record)> {
+/// The records of a file with their numbers, and where it ends. Notes where the chain is broken.
+fn records(
+    log: &str,
+    file: &LogFile,
+    broken: &mut Vec<(String, u64)>,
+) -> (Vec<(u64, Record)>, ChainPosition) {
     let (mut position, mut records) = (file.start, Vec::new());
     for line in file.text.split_inclusive('\n') {
         let Some(line) = line.strip_suffix('\n') else { break }; // being written
@@ -175,5 +186,5 @@ fn records(log: &str, file: &LogFile, broken: &mut Vec<(String, u64)>) -> Vec<(u
             records.push((number, record));
         }
     }
-    records
+    (records, position)
 }
