@@ -228,7 +228,7 @@ async fn status_shows_the_state_of_a_hub() {
     assert!(ran.out.starts_with("hub     hub-1 at http://127.0.0.1:"), "{}", ran.out);
     assert!(
         ran.out.contains(
-            "not connected since the hub started\n\n! site shop-7 is away\n! site shop-8 is away\n"
+            "not connected since the hub started\n\n! site shop-7 is disconnected\n! site shop-8 is disconnected\n"
         ),
         "{}",
         ran.out

@@ -150,7 +150,7 @@ fn machine(name: &str, site: &SiteLink) -> Vec<Problem> {
 
 fn link(name: &str, site: &SiteLink, now: UnixMicros) -> Vec<Problem> {
     if !site.connected {
-        let away = Problem::about(Kind::SiteAway, name, format!("site {name} is away"), &site.detail);
+        let away = Problem::about(Kind::SiteAway, name, format!("site {name} is disconnected"), &site.detail);
         return vec![away.since(site.since_us)];
     }
     let mut problems = Vec::new();

@@ -65,7 +65,7 @@ impl GatewayState {
     pub fn description(self) -> &'static str {
         match self {
             Self::Connected => "connected",
-            Self::Away => "away",
+            Self::Away => "disconnected",
             Self::SwitchedOff => "switched off",
             Self::ListRejected => "rejecting the recorder's camera list",
         }

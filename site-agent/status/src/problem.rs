@@ -160,8 +160,8 @@ impl ProblemKind {
             ),
             Self::SiteAway => (
                 Warning,
-                "New footage exists only at the site until it connects again.",
-                "Check the site's network and its agent.",
+                "Whatever the site's own recorder records stays there until it connects again.",
+                "Check the site's recorder and its network.",
             ),
             Self::HubAway => (
                 Warning,

@@ -143,14 +143,14 @@ shop-3/till-1  unknown since 22:12:38 (42 s): no heartbeats from the site
 ! camera shop-1/door is NOT RECORDED
 ! camera shop-2/door is recorded by standby hub-2
 ! camera shop-3/till-1 may not be recorded: unknown
-! site shop-2 is away
+! site shop-2 is disconnected
 ";
     assert_eq!(text, expected, "\n{text}");
     let full = [
         "camera shop-1/door is NOT RECORDED: the camera refuses the site's recorder (401)",
         "camera shop-2/door is recorded by standby hub-2",
         "camera shop-3/till-1 may not be recorded: unknown: no heartbeats from the site",
-        "site shop-2 is away: timed out",
+        "site shop-2 is disconnected: timed out",
     ];
     assert_eq!(problems, full);
 }
@@ -200,7 +200,7 @@ fn many_cameras_with_the_same_problem_take_one_line() {
         text.contains("\nshop-1/cam-29  NOT RECORDED since 22:12:38 (42 s): the site's recorder is down\n")
     );
     assert!(
-        text.contains("\n! 30 cameras of site shop-1 are NOT RECORDED\n! site shop-2 is away\n"),
+        text.contains("\n! 30 cameras of site shop-1 are NOT RECORDED\n! site shop-2 is disconnected\n"),
         "{text}"
     );
     assert_eq!(problems.len(), 31);
@@ -212,7 +212,7 @@ fn a_site_whose_cameras_are_not_known_yet_is_not_said_to_be_well() {
     value["recording"] = json!({});
     let (_, problems) = describe(&value);
     let unknown = "recording state of site shop-1 is not known yet: it has just connected";
-    assert_eq!(problems, [unknown, "site shop-2 is away: timed out"]);
+    assert_eq!(problems, [unknown, "site shop-2 is disconnected: timed out"]);
 }
 
 #[test]
@@ -273,8 +273,9 @@ fn a_site_that_never_came_and_one_that_fell_silent_are_problems() {
     let (_, problems) = describe(&value);
     let silent = "site shop-2 is connected, but has sent no heartbeat for 42 s".to_owned();
     assert!(problems.contains(&silent), "{problems:?}");
-    let away =
-        |site: &str| problems.contains(&format!("site {site} is away: not connected since the hub started"));
+    let away = |site: &str| {
+        problems.contains(&format!("site {site} is disconnected: not connected since the hub started"))
+    };
     assert!(away("shop-5") && away("shop-6"), "{problems:?}");
     assert!(!away("shop-3"), "its vault is elsewhere");
     value["vault"]["stopped"] = "write: no space left".into();
