@@ -123,7 +123,9 @@ impl Scene {
     fn no_secret_is_logged(&self) -> anyhow::Result<()> {
         for log in std::fs::read_dir(self.rig.dir().join("logs"))? {
             let path = log?.path();
-            self.ensure_no_secret(&path.to_string_lossy(), &String::from_utf8_lossy(&std::fs::read(&path)?))?;
+            let text = String::from_utf8_lossy(&std::fs::read(&path)?).into_owned();
+            self.ensure_no_secret(&path.to_string_lossy(), &text)?;
+            ensure!(!has_token(&text), "there is an API token or a join token in {}", path.display());
         }
         Ok(())
     }
@@ -354,6 +356,15 @@ pub(crate) fn await_footage(
     let length = Duration::from_secs_f64(seconds);
     std::thread::sleep((from + length).since(wire::clock::wall()));
     wait_until(what, PATIENCE + length, enough).map(drop)
+}
+
+/// Recognizes tokens by their form, so that a test needn't report each one that it has created.
+fn has_token(text: &str) -> bool {
+    const RANDOM_CHARACTERS: usize = 43;
+    let words = text.split(|character: char| !character.is_ascii_alphanumeric() && !"-_".contains(character));
+    let mut rests = words.filter_map(|word| word.strip_prefix("holdfast_").or(word.strip_prefix("join_")));
+    // Names of metrics have no capitals.
+    rests.any(|rest| rest.len() >= RANDOM_CHARACTERS && rest.contains(char::is_uppercase))
 }
 
 pub fn spans(coverage: &Value) -> anyhow::Result<&Vec<Value>> {

@@ -355,6 +355,8 @@ impl From<AccountError> for ApiError {
         let kind = match &error {
             AccountError::WrongPassword => ErrorKind::WrongPassword,
             AccountError::TooManyAttempts(_) => ErrorKind::TooManyAttempts,
+            // Not `Busy`, which is audited: strangers could fill the audit log.
+            AccountError::NotChecked(_) => ErrorKind::TooManyRequests,
             AccountError::WeakPassword(_) => ErrorKind::WeakPassword,
             AccountError::Refused(_) => ErrorKind::Refused,
             AccountError::NotCommitted(_) | AccountError::Stopping => ErrorKind::NotDecided,

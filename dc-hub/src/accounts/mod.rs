@@ -9,7 +9,7 @@ pub mod openid;
 pub mod sessions;
 
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use access::{
@@ -18,8 +18,7 @@ use access::{
 };
 use control_log::{ControlLog, ProposeError};
 use decide::control::{CommandRefusal, ControlCommand};
-use serve::{Authenticator, Credentials, DryRun, Token};
-use tokio::sync::Semaphore;
+use serve::{Authenticator, Credentials, DryRun, Token, WorkError, WorkQueue};
 use utoipa_axum::router::OpenApiRouter;
 use wire::UnixMicros;
 
@@ -28,6 +27,7 @@ use openid::OpenId;
 
 /// Each takes 19 MiB of memory and tens of milliseconds of a processor.
 const PASSWORDS_CHECKED_AT_ONCE: usize = 2;
+const PASSWORDS_WAITING_MAX: usize = 100;
 const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 const ADMIN_LINK_VALIDITY: Duration = Duration::from_secs(24 * 3600);
 
@@ -38,8 +38,8 @@ pub struct AccountService {
     token: Token,
     /// `None`: people sign in with passwords only.
     openid: Option<Arc<OpenId>>,
-    attempts: Mutex<FailedAttempts>,
-    passwords: Semaphore,
+    attempts: Arc<Mutex<FailedAttempts>>,
+    passwords: WorkQueue,
 }
 
 /// Operations below `/api/v1`.
@@ -66,6 +66,8 @@ pub enum AccountError {
     Refused(#[from] CommandRefusal),
     #[error(transparent)]
     NotCommitted(#[from] ProposeError),
+    #[error(transparent)]
+    NotChecked(#[from] WorkError),
     #[error("the node is stopping")]
     Stopping,
 }
@@ -88,12 +90,12 @@ impl Authenticator for AccountService {
 
 impl AccountService {
     pub fn new(log: ControlLog, token: Token, openid: Option<OpenIdConfig>) -> Self {
-        let passwords = Semaphore::new(PASSWORDS_CHECKED_AT_ONCE);
+        let passwords = WorkQueue::new("password checks", PASSWORDS_CHECKED_AT_ONCE, PASSWORDS_WAITING_MAX);
         Self {
             log,
             token,
             openid: openid.map(|config| Arc::new(OpenId::new(config))),
-            attempts: Mutex::default(),
+            attempts: Arc::default(),
             passwords,
         }
     }
@@ -106,23 +108,14 @@ impl AccountService {
         address: IpAddr,
     ) -> Result<(Session, String), AccountError> {
         let keys = [format!("user {user}"), format!("address {address}")];
-        if let Some(wait) = self.attempts().wait(&keys, now()) {
-            return Err(AccountError::TooManyAttempts(wait));
-        }
+        refuse_if_locked_out(&self.attempts, &keys)?;
         let known = self.log.state().accounts().users().get(user).and_then(|user| user.password.clone());
-        let is_right = move || match known {
-            Some(hash) => hash.verify(&password),
-            None => {
-                PasswordHash::verify_nothing();
-                false
-            }
-        };
-        if !self.with_password(is_right).await? {
-            self.attempts().fail(&keys, now());
+        let attempts = self.attempts.clone();
+        let check = move || check_password(&attempts, &keys, known, &password);
+        if !self.passwords.run(check).await?? {
             tracing::warn!(%user, %address, "failed to sign in: wrong user name or password");
             return Err(AccountError::WrongPassword);
         }
-        self.attempts().succeed(&keys);
         tracing::info!(%user, %address, "signed in");
         self.begin_session(user.clone()).await
     }
@@ -149,15 +142,7 @@ impl AccountService {
     /// Hashes a new password, unless it is too weak.
     async fn hash(&self, user: &UserName, password: String) -> Result<PasswordHash, AccountError> {
         let user = user.clone();
-        Ok(self.with_password(move || PasswordHash::new(user.as_str(), &password)).await??)
-    }
-
-    async fn with_password<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, AccountError> {
-        let _permit = self.passwords.acquire().await.map_err(|_| AccountError::Stopping)?;
-        tokio::task::spawn_blocking(work).await.map_err(|_| AccountError::Stopping)
+        Ok(self.passwords.run(move || PasswordHash::new(user.as_str(), &password)).await??)
     }
 
     /// Creates a link with which somebody becomes administrator, once. Earlier ones don't work any more.
@@ -198,10 +183,36 @@ impl AccountService {
         let mut copy = Accounts::clone(self.log.state().accounts());
         Ok(copy.apply(wire::clock::wall(), &command).map_err(CommandRefusal::from)?)
     }
+}
 
-    fn attempts(&self) -> std::sync::MutexGuard<'_, FailedAttempts> {
-        self.attempts.lock().unwrap_or_else(PoisonError::into_inner)
+/// The limit is checked again here, since any number of guesses may have waited in the queue together.
+fn check_password(
+    attempts: &Mutex<FailedAttempts>,
+    keys: &[String; 2],
+    known: Option<PasswordHash>,
+    password: &str,
+) -> Result<bool, AccountError> {
+    refuse_if_locked_out(attempts, keys)?;
+    let is_right = match known {
+        Some(hash) => hash.verify(password),
+        None => {
+            PasswordHash::verify_nothing();
+            false
+        }
+    };
+    match is_right {
+        true => lock(attempts).succeed(keys),
+        false => lock(attempts).fail(keys, now()),
     }
+    Ok(is_right)
+}
+
+fn refuse_if_locked_out(attempts: &Mutex<FailedAttempts>, keys: &[String]) -> Result<(), AccountError> {
+    lock(attempts).wait(keys, now()).map_or(Ok(()), |wait| Err(AccountError::TooManyAttempts(wait)))
+}
+
+fn lock(attempts: &Mutex<FailedAttempts>) -> MutexGuard<'_, FailedAttempts> {
+    attempts.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn of_session(accounts: &Arc<Accounts>, token: &str, now: UnixMicros) -> Option<Caller> {

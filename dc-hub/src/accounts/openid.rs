@@ -19,7 +19,7 @@ use openidconnect::{
     PkceCodeChallenge, PkceCodeVerifier, RedirectUrl, Scope, TokenResponse,
 };
 use serde::{Deserialize, Serialize};
-use serve::{ApiError, AuditNote, ErrorKind, RemoteClient, cookie};
+use serve::{ApiError, AuditNote, ErrorKind, RemoteClient, WorkQueue, cookie};
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -34,12 +34,16 @@ const COOKIE: &str = "holdfast-openid";
 /// How long somebody may take to sign in at the provider.
 const PATIENCE: Duration = Duration::from_secs(600);
 const PROVIDER_TIMEOUT: Duration = Duration::from_secs(10);
+const PROVIDER_CALLS_MAX: usize = 8;
+const PROVIDER_CALLS_WAITING_MAX: usize = 100;
 const ANSWER_BYTES_MAX: u64 = 1 << 20;
 
 /// Speaks to the provider.
 pub(super) struct OpenId {
     config: OpenIdConfig,
     http: ureq::Agent,
+    /// Anybody can start a sign-in, and each call blocks a thread.
+    calls: WorkQueue,
 }
 
 /// State that the browser keeps until the provider responds.
@@ -66,7 +70,7 @@ async fn start_openid(
     Extension(client): Extension<RemoteClient>,
 ) -> Result<Response, ApiError> {
     let openid = service.openid()?;
-    let started = tokio::task::spawn_blocking(move || openid.start()).await.map_err(ApiError::internal)?;
+    let started = openid.calls.clone().run(move || openid.start()).await?;
     let (url, pending) = started.map_err(|error| unavailable(&error))?;
     let cookie = pending_cookie(client, &pending.encode(), PATIENCE);
     Ok(([(header::SET_COOKIE, cookie)], Redirect::to(&url)).into_response())
@@ -108,9 +112,7 @@ async fn finish_openid(
         let detail = "this browser has not begun to sign in, or took longer than 10 minutes: try again";
         return Err(ApiError::new(ErrorKind::InvalidRequest, detail));
     };
-    let identity = tokio::task::spawn_blocking(move || openid.finish(code, pending))
-        .await
-        .map_err(ApiError::internal)?;
+    let identity = openid.calls.clone().run(move || openid.finish(code, pending)).await?;
     let (name, grants) = identity.map_err(|error| unavailable(&error))?;
     let user = UserName::new(&name).ok();
     let roles: Vec<_> = grants.iter().flatten().map(|grant| format!("by group: {grant}")).collect();
@@ -190,7 +192,8 @@ impl OpenId {
             .max_redirects(0)
             .tls_config(tls.build())
             .build();
-        Self { config, http: agent.into() }
+        let calls = WorkQueue::new("sign-ins", PROVIDER_CALLS_MAX, PROVIDER_CALLS_WAITING_MAX);
+        Self { config, http: agent.into(), calls }
     }
 
     fn call(&self, request: HttpRequest) -> Result<HttpResponse, ProviderError> {

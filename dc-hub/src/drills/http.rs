@@ -56,7 +56,9 @@ async fn start_drill(
         }
     }
     let outcome = drills.ask(asked).await.map_err(|why| ApiError::new(ErrorKind::Refused, why))?;
-    Ok((Extension(AuditNote::new(format!("drill {}", outcome.id))), Json(outcome)))
+    let site = outcome.sites.keys().next().filter(|_| outcome.sites.len() == 1).cloned();
+    let note = AuditNote { site, ..AuditNote::new(format!("drill {}", outcome.id)) };
+    Ok((Extension(note), Json(outcome)))
 }
 
 #[derive(Deserialize, ToSchema)]

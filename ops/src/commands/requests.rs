@@ -13,7 +13,7 @@ use crate::length;
 /// Options of every such command.
 #[derive(clap::Args, Clone, Debug)]
 pub(super) struct RequestArgs {
-    /// Your name in the audit log [default: this login]
+    /// Your name, shown beside `root` if you use the daemon's own token [default: this login]
     #[arg(long, value_name = "NAME")]
     by: Option<String>,
     /// Only report what would happen

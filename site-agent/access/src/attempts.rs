@@ -43,9 +43,12 @@ impl FailedAttempts {
         }
     }
 
-    pub fn succeed(&mut self, keys: &[String]) {
-        for key in keys {
-            self.0.remove(key);
+    /// Forgives the account's failures, also to the address. Its guesses at other accounts still count, or anybody with
+    /// an account could guess for ever.
+    pub fn succeed(&mut self, [account, address]: &[String; 2]) {
+        let forgiven = self.0.remove(account).map_or(0, |failures| failures.count);
+        if let Some(failures) = self.0.get_mut(address) {
+            failures.count = failures.count.saturating_sub(forgiven);
         }
     }
 }
@@ -69,6 +72,17 @@ mod tests {
         assert_eq!(attempts.wait(&keys("ada", "10.0.0.1"), at(1 + WAIT.as_secs())), None);
         attempts.succeed(&keys("ada", "10.0.0.1"));
         assert_eq!(attempts.wait(&keys("ada", "10.0.0.1"), at(1)), None);
+    }
+
+    #[test]
+    fn signing_in_does_not_forgive_guesses_at_other_accounts() {
+        let (mut attempts, now) = (FailedAttempts::default(), Duration::ZERO);
+        let keys = |user: &str| [user.to_owned(), "10.0.0.1".to_owned()];
+        for victim in 0..FAILURES_MAX {
+            attempts.succeed(&keys("eve"));
+            attempts.fail(&keys(&format!("victim-{victim}")), now);
+        }
+        assert_eq!(attempts.wait(&keys("another"), now), Some(WAIT));
     }
 
     #[test]

@@ -33,11 +33,11 @@ impl Caller {
         self.name.as_deref().unwrap_or("root")
     }
 
-    /// The name under which something is done that a request claims to be done by `claimed`. Only who has the daemon's own
-    /// token is believed: the command line sends the name of its login.
+    /// The name under which something is done that a request claims to be done by `claimed`. The daemon's own token has
+    /// no name, so the command line sends that of its login, which is shown as a claim beside `root`.
     pub fn acting_as(&self, claimed: &str) -> String {
         match &self.name {
-            None if !claimed.is_empty() => claimed.to_owned(),
+            None if !claimed.is_empty() && claimed != self.name() => format!("{} ({claimed})", self.name()),
             _ => self.name().to_owned(),
         }
     }

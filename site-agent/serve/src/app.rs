@@ -10,7 +10,6 @@ use audit::AuditLog;
 use axum::extract::State;
 use daemon_status::Status;
 use service::metrics::Metrics;
-use tokio::sync::Semaphore;
 use wire::SiteId;
 
 use crate::bar_span::Strips;
@@ -20,6 +19,7 @@ use crate::error::ApiError;
 use crate::export_jobs::Exports;
 use crate::picture_cache::PictureCache;
 use crate::slots::Slots;
+use crate::work_queue::WorkQueue;
 
 /// Whose cameras are served.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,15 +56,15 @@ pub struct ApiState {
     pub(crate) served: ApiSources,
     pub(crate) audit: Option<AuditLog>,
     pub(crate) downloads: Slots,
-    pub(crate) queries: Semaphore,
+    pub(crate) queries: WorkQueue,
     /// Separate from `queries`, so that the status never waits for footage.
-    pub(crate) statuses: Arc<Semaphore>,
+    pub(crate) statuses: WorkQueue,
     pub(crate) strips: Strips,
     pub(crate) stills: PictureCache,
     pub(crate) exports: Arc<Exports>,
     pub(crate) changes: Arc<Changes>,
-    /// Permit for requests that read a lot.
-    pub(crate) backgrounds: Arc<Semaphore>,
+    /// Requests that read a lot.
+    pub(crate) backgrounds: WorkQueue,
 }
 
 pub(crate) type App = State<Arc<ApiState>>;
@@ -74,7 +74,6 @@ pub(super) async fn blocking<T: Send + 'static>(
     shared: &Arc<ApiState>,
     work: impl FnOnce(&ApiState) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
-    let _turn = shared.queries.acquire().await.map_err(ApiError::internal)?;
-    let shared = Arc::clone(shared);
-    tokio::task::spawn_blocking(move || work(&shared)).await.map_err(ApiError::internal)?
+    let state = Arc::clone(shared);
+    shared.queries.run(move || work(&state)).await?
 }

@@ -1,12 +1,15 @@
 //! How handlers add to the audit log.
 
-use wire::UnixMicros;
+use wire::{SiteId, UnixMicros};
 
 /// What a handler adds to the record of a request, as an extension of its response.
 #[derive(Clone, Debug, Default)]
 pub struct AuditNote {
     /// The sender of the request, if not signed in.
     pub who: Option<String>,
+    /// The site and the camera that it is about, if the path doesn't name them.
+    pub site: Option<SiteId>,
+    pub camera: Option<String>,
     /// A human-readable description.
     pub detail: String,
     /// The footage in the response. Live pictures begin and end at the same time.

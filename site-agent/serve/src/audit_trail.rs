@@ -29,11 +29,16 @@ pub(crate) struct Auditor {
     quotas: Mutex<AuditQuotas>,
 }
 
-pub(crate) async fn record(
-    State(auditor): State<Arc<Auditor>>,
-    mut request: Request,
-    next: Next,
-) -> Response {
+pub(crate) async fn record(State(auditor): State<Arc<Auditor>>, request: Request, next: Next) -> Response {
+    if !is_change(request.method()) {
+        return handle_and_record(auditor, request, next).await;
+    }
+    // The server drops this future when the client disconnects, which may be after the change and before its record.
+    let handling = tokio::spawn(handle_and_record(auditor, request, next));
+    handling.await.unwrap_or_else(|error| ApiError::internal(error).into_response())
+}
+
+async fn handle_and_record(auditor: Arc<Auditor>, mut request: Request, next: Next) -> Response {
     request.extensions_mut().insert(auditor.clone());
     let Some(log) = &auditor.log else { return next.run(request).await };
     let route = request.extract_parts::<(MatchedPath, RawPathParams)>().await;
@@ -64,6 +69,8 @@ pub(crate) async fn record(
         return response;
     }
     (record.who, record.detail, record.footage_us) = (who, note.detail, note.footage);
+    record.site = record.site.or(note.site.map(|site| site.to_string()));
+    record.camera = record.camera.or(note.camera);
     if record.outcome != Outcome::Done {
         record.detail = excerpt(&record.detail); // it may quote a request of any length
     }
@@ -111,7 +118,7 @@ impl Auditor {
         Ok(())
     }
 
-    /// Records that a camera is watched over a WebSocket, or that this was refused. After an error it must not be shown.
+    /// Records that a camera is watched live, or that this was refused. After an error it must not be shown.
     pub(crate) async fn record_live(&self, caller: &Caller, mut record: Record) -> Result<(), ApiError> {
         if let Some(log) = &self.log
             && self.admit_view(Some(caller), &mut record).await?

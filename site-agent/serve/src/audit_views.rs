@@ -1,6 +1,7 @@
 //! Recognizes requests that an earlier record of the audit log already stands for. Pure.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use audit::{Outcome, Record};
@@ -15,18 +16,27 @@ const MINUTE_US: i64 = 60_000_000;
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct ViewKey {
     who: String,
+    from: Option<IpAddr>,
     action: String,
     site: Option<String>,
     camera: Option<String>,
-    /// Names the camera of an export's file.
+    /// Tells exports apart.
     detail: String,
     is_refused: bool,
 }
 
 impl ViewKey {
     fn new(record: &Record, action: &str) -> Self {
-        let Record { who, site, camera, detail, outcome, .. } = record.clone();
-        Self { who, action: action.to_owned(), site, camera, detail, is_refused: outcome == Outcome::Refused }
+        let Record { who, from, site, camera, detail, outcome, .. } = record.clone();
+        Self {
+            who,
+            from,
+            action: action.to_owned(),
+            site,
+            camera,
+            detail,
+            is_refused: outcome == Outcome::Refused,
+        }
     }
 }
 
@@ -94,8 +104,8 @@ mod tests {
             ("getStill", "", 121, 121, true),
             ("export", "", 110, 120, true),
             ("export", "", 110, 900, true),
-            ("downloadExport", "shop-1/till", 110, 120, true),
-            ("downloadExport", "shop-1/door", 110, 120, true),
+            ("downloadExport", "export 1", 110, 120, true),
+            ("downloadExport", "export 2", 110, 120, true),
         ] {
             let footage_us = Some((UnixMicros(from_s * 1_000_000), UnixMicros(to_s * 1_000_000)));
             let mut record =
@@ -105,6 +115,7 @@ mod tests {
                 views.insert(&mut record, now);
             }
             assert!(!views.covers(&record, now + SAME_VIEW));
+            assert!(!views.covers(&Record { from: Some([192, 0, 2, 7].into()), ..record.clone() }, now));
             assert!(!views.covers(&Record { camera: Some("other".into()), ..record }, now));
         }
     }

@@ -1,10 +1,9 @@
 //! Runs requests that read a lot: one at a time, on a thread with low priority, so that they don't disturb recording.
 
-use std::sync::Arc;
-
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::oneshot;
 
 use crate::error::ApiError;
+use crate::work_queue::WorkQueue;
 
 /// Threads with the default priority get about ten times as much CPU time.
 const NICE: libc::c_int = 10;
@@ -21,10 +20,10 @@ impl<T> Asker<T> {
 /// Runs `work` when no other is running. It should check regularly whether the client has disconnected, since it may take
 /// seconds and others are waiting.
 pub(super) async fn run<T: Send + 'static>(
-    turns: &Arc<Semaphore>,
+    queue: &WorkQueue,
     work: impl FnOnce(&Asker<Result<T, ApiError>>) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
-    let turn = turns.clone().acquire_owned().await.map_err(ApiError::internal)?;
+    let turn = queue.turn().await?;
     let (reply, answer) = oneshot::channel();
     let thread = move || {
         give_way();

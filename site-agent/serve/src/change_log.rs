@@ -6,15 +6,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use access::{Caller, Right};
 use axum::response::sse::Event;
 use serde_json::{Value, json};
-use tokio::sync::{Semaphore, broadcast, watch};
+use tokio::sync::{broadcast, watch};
 use wire::SiteId;
 
 use crate::rights::may_have_export;
+use crate::slots::Slots;
 
 /// Changes that a client can catch up with.
 const RECENT_MAX: usize = 5000;
 /// Clients that listen at once.
-pub(crate) const CLIENTS_MAX: usize = 200;
+const CLIENTS_MAX: usize = 400;
+const CLIENTS_PER_CALLER_MAX: usize = 128;
 
 /// The present things of one kind, by id.
 pub type TopicSnapshot = Arc<dyn Fn() -> BTreeMap<String, Value> + Send + Sync>;
@@ -24,7 +26,7 @@ pub(crate) struct Changes {
     pub(crate) run: String,
     state: Mutex<Known>,
     pub(crate) sender: broadcast::Sender<Arc<Change>>,
-    pub(crate) clients: Arc<Semaphore>,
+    pub(crate) clients: Slots,
     /// Whether there is a state to compare with.
     pub(crate) is_loaded: watch::Sender<bool>,
 }
@@ -59,7 +61,7 @@ pub(crate) enum Audience {
 impl Default for Changes {
     fn default() -> Self {
         let run: String = wire::clock::random_id().iter().take(4).map(|byte| format!("{byte:02x}")).collect();
-        let clients = Arc::new(Semaphore::new(CLIENTS_MAX));
+        let clients = Slots::new("event streams", CLIENTS_MAX, CLIENTS_PER_CALLER_MAX);
         Self {
             run,
             state: Mutex::default(),

@@ -17,12 +17,13 @@ use axum::response::sse::{Event, KeepAlive, Sse};
 use daemon_status::{Problem, Status};
 use futures::{Stream, StreamExt, stream};
 use serde_json::{Value, json};
-use tokio::sync::{OwnedSemaphorePermit, broadcast};
+use tokio::sync::broadcast;
 use wire::SiteId;
 
 use crate::app::{ApiState, App};
-use crate::change_log::{CLIENTS_MAX, Change, Changes, TopicSnapshot};
-use crate::error::{ApiError, ErrorKind};
+use crate::change_log::{Change, Changes, TopicSnapshot};
+use crate::error::ApiError;
+use crate::slots::Slot;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 /// A large topic is compared less often, so that it takes a twentieth of a core at most and doesn't slow the others down.
@@ -129,14 +130,12 @@ pub(super) async fn follow_changes(
     Extension(caller): Extension<Caller>,
     headers: HeaderMap,
 ) -> Result<impl IntoResponse, ApiError> {
-    let permit = shared.changes.clients.clone().try_acquire_owned().map_err(|_| {
-        ApiError::new(ErrorKind::Busy, format!("{CLIENTS_MAX} clients are listening already"))
-    })?;
+    let slot = shared.changes.clients.take(&caller, Duration::ZERO).await?;
     // Listening first, so that nothing is missed after `ready`.
     let receiver = shared.changes.sender.subscribe();
     let _ = shared.changes.is_loaded.subscribe().wait_for(|is_loaded| *is_loaded).await; // the sender exists
     let last = headers.get("last-event-id").and_then(|id| id.to_str().ok());
-    let events = events(&shared.changes, caller, last, (permit, receiver));
+    let events = events(&shared.changes, caller, last, (slot, receiver));
     let until = tokio::time::sleep(LENGTH);
     Ok(Sse::new(events.take_until(until)).keep_alive(KeepAlive::default()))
 }
@@ -145,7 +144,7 @@ fn events(
     changes: &Arc<Changes>,
     caller: Caller,
     last: Option<&str>,
-    (permit, earlier): (OwnedSemaphorePermit, broadcast::Receiver<Arc<Change>>),
+    (slot, earlier): (Slot, broadcast::Receiver<Arc<Change>>),
 ) -> impl Stream<Item = Result<Event, Infallible>> + use<> {
     let (first, missed, receiver) = {
         let known = changes.lock();
@@ -168,7 +167,7 @@ fn events(
     let changes = changes.clone();
     let all = stream::iter(missed).chain(new).filter(move |change| std::future::ready(may(change)));
     stream::iter([first]).chain(all.map(move |change| changes.event(&change))).map(move |event| {
-        let _listening = &permit;
+        let _listening = &slot;
         Ok(event)
     })
 }

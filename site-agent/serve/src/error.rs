@@ -183,7 +183,7 @@ impl IntoResponse for ApiError {
             more: &self.more,
         };
         let body = json!(problem).to_string();
-        let note = AuditNote { who: self.by, detail: self.detail, footage: None };
+        let note = AuditNote { who: self.by, detail: self.detail, ..AuditNote::default() };
         let headers = [(header::CONTENT_TYPE, CONTENT_TYPE)];
         let mut response = (status, headers, Extension(note), body).into_response();
         if status == StatusCode::SERVICE_UNAVAILABLE || self.kind == ErrorKind::TooManyRequests {

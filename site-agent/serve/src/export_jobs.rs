@@ -4,14 +4,16 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use service::state_file::{self, StateFile};
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::Notify;
 use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
+
+use crate::work_queue::WorkQueue;
 
 /// Subfolder of the archive.
 const DIR: &str = "exports";
@@ -76,7 +78,7 @@ pub(crate) struct Exports {
     pub(crate) file: StateFile<Jobs>,
     pub(crate) jobs: Mutex<Jobs>,
     pub(crate) new: Notify,
-    pub(crate) turn: Arc<Semaphore>,
+    pub(crate) queue: WorkQueue,
 }
 
 impl Exports {
@@ -89,7 +91,7 @@ impl Exports {
             (job.state, job.progress) = (JobState::Waiting, 0.0);
             job.files.clear();
         }
-        Self { dir, file, jobs: Mutex::new(jobs), new: Notify::new(), turn: Arc::new(Semaphore::new(1)) }
+        Self { dir, file, jobs: Mutex::new(jobs), new: Notify::new(), queue: WorkQueue::new("exports", 1, 0) }
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Jobs> {

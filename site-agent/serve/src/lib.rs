@@ -53,6 +53,7 @@ mod strips;
 mod token;
 mod ui;
 mod verifier;
+mod work_queue;
 
 pub use crate::audit_note::AuditNote;
 pub use app::{ApiSources, ApiState, DaemonRole};
@@ -80,3 +81,4 @@ pub use status::archive_status;
 pub use still::decoder::decode as decode_still;
 pub use token::Token;
 pub use verifier::VERIFIER_PAGE;
+pub use work_queue::{WorkError, WorkQueue};

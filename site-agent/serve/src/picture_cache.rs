@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
-use tokio::sync::Semaphore;
 use wire::{SiteId, StreamId, UnixMicros};
+
+use crate::work_queue::WorkQueue;
 
 /// Pictures that are made at once. Others wait.
 const CONCURRENT_MAX: usize = 2;
+const WAITING_MAX: usize = 256;
 /// Pictures that are kept, and their size.
 const CACHED_MAX: usize = 500;
 const CACHED_BYTES_MAX: usize = 32 << 20;
@@ -18,8 +20,7 @@ pub(crate) type PictureKey = (SiteId, StreamId, UnixMicros, u32);
 
 /// Pictures that were made lately.
 pub(crate) struct PictureCache {
-    /// Limits how many pictures are made concurrently.
-    pub(crate) turns: Semaphore,
+    pub(crate) queue: WorkQueue,
     cache: Mutex<Cache>,
 }
 
@@ -32,7 +33,7 @@ struct Cache {
 
 impl Default for PictureCache {
     fn default() -> Self {
-        Self { turns: Semaphore::new(CONCURRENT_MAX), cache: Mutex::default() }
+        Self { queue: WorkQueue::new("still pictures", CONCURRENT_MAX, WAITING_MAX), cache: Mutex::default() }
     }
 }
 

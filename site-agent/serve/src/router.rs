@@ -11,7 +11,6 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use bytes::Bytes;
 use service::metrics::CONTENT_TYPE;
-use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -24,13 +23,14 @@ use crate::error::{ApiError, ErrorKind};
 use crate::export_jobs::Exports;
 use crate::openapi::{DESCRIPTION_PATH, openapi_document, operation_names};
 use crate::token::Token;
+use crate::work_queue::WorkQueue;
 use crate::{
     audit_query, audit_trail, auth, bars, cameras, changes, client, coverage, disks, dry_run, error, events,
     export, exports, gaps, hls, live, scrub, sites, status, still, strips,
 };
 
-/// Maximum number of concurrent queries; others wait.
-const QUERIES_MAX: usize = 4;
+const QUERIES_RUNNING_MAX: usize = 4;
+const QUERIES_WAITING_MAX: usize = 1000;
 
 /// What a daemon adds to the API of its archive.
 pub struct DaemonRoutes {
@@ -94,9 +94,9 @@ pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
         served,
         audit: extras.audit.clone(),
         downloads: crate::stream::download_slots(),
-        queries: Semaphore::new(QUERIES_MAX),
-        statuses: Arc::new(Semaphore::new(QUERIES_MAX)),
-        backgrounds: Arc::new(Semaphore::new(1)),
+        queries: WorkQueue::new("queries", QUERIES_RUNNING_MAX, QUERIES_WAITING_MAX),
+        statuses: WorkQueue::new("status requests", QUERIES_RUNNING_MAX, QUERIES_WAITING_MAX),
+        backgrounds: WorkQueue::new("searches for gaps", 1, QUERIES_WAITING_MAX),
         strips: Default::default(),
         stills: Default::default(),
         changes: Default::default(),

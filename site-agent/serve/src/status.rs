@@ -94,9 +94,8 @@ async fn with_status<T: Serialize>(
     caller: Caller,
     answer: impl FnOnce(Status) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<Response, ApiError> {
-    let permit = shared.statuses.clone().acquire_owned().await.map_err(ApiError::internal)?;
+    let queue = shared.statuses.clone();
     let work = move || {
-        let _permit = permit;
         let mut status = shared.status()?;
         if let (Status::Hub(hub), false) = (&mut status, caller.may_everywhere(Right::View)) {
             hub.restrict(&|site| SiteId::new(site).is_ok_and(|site| caller.may(Right::View, &site)));
@@ -105,7 +104,7 @@ async fn with_status<T: Serialize>(
         let body = serde_json::to_vec(&answer(status)?).map_err(ApiError::internal)?;
         Ok(([(header::CONTENT_TYPE, "application/json")], body).into_response())
     };
-    tokio::task::spawn_blocking(work).await.map_err(ApiError::internal)?
+    queue.run(work).await?
 }
 
 impl ApiState {

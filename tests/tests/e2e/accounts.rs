@@ -1,6 +1,7 @@
 //! People sign in with the command line and may do what their role allows, at the sites that it covers.
 
 use std::io::Write;
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, ensure};
@@ -28,6 +29,7 @@ fn people_do_what_their_role_allows_where_it_applies() {
         done(&ada.run(scene, &viewer, PASSWORD)?)?;
 
         vic.login(scene)?;
+        scene.secrets.extend([ada.session_token()?, vic.session_token()?]);
         let range = ["--from", "-1m"];
         done(&vic.run(scene, &[&["coverage", "shop-1/till-1"], &range[..]].concat(), "")?)?;
         refused(
@@ -52,8 +54,22 @@ fn people_do_what_their_role_allows_where_it_applies() {
         done(&ada.run(scene, &["user", "remove", "vic"], "")?)?;
         refused(&vic.run(scene, &["maintenance", "off", "shop-2"], "")?, "sign in again")?;
         refused(&ada.run(scene, &["user", "remove", "ada"], "")?, "last administrator")?;
+        guesses_sent_together_are_limited_too(scene)?;
         scene.rig.stop()
     });
+}
+
+fn guesses_sent_together_are_limited_too(scene: &Scene) -> anyhow::Result<()> {
+    let (hub, body) = (scene.rig.hub()?, json!({ "user": "ada", "password": "a guess" }));
+    let is_checked =
+        || hub.post("/sign-in", &body).is_err_and(|error| error.to_string().contains("password is wrong"));
+    let checked = std::thread::scope(|scope| {
+        let guesses: Vec<_> = (0..40).map(|_| scope.spawn(is_checked)).collect();
+        guesses.into_iter().filter_map(|guess| guess.join().ok()).filter(|is_checked| *is_checked).count()
+    });
+    // Two are checked at once, so one more than five may have begun.
+    ensure!((5..=6).contains(&checked), "{checked} guesses were checked");
+    Ok(())
 }
 
 /// Uses the welcome link that a hub logs at its first start.
@@ -74,6 +90,7 @@ fn signs_in_at_the_site(scene: &mut Scene, vic: &Person) -> anyhow::Result<()> {
     refused(&vic.run(scene, &["access-code", "shop-2"], "")?, "vic may not view site shop-2")?;
     let code = vic.run(scene, &["access-code", "shop-1"], "")?["code"].clone();
     let code = code.as_str().context("no code")?;
+    scene.secrets.push(code.to_owned());
     let (site, coverage) = (scene.rig.site_http(0), ["coverage", "shop-1/till-1", "--from", "-1m"]);
     let login = |code: &str| vic.start_at(scene, &site, &["login", "vic"], code);
     // The site learns it from the hub.
@@ -136,9 +153,17 @@ impl Person {
         child.wait_with_output().context("wait for holdfast")
     }
 
-    fn session(&self, scene: &Scene) -> anyhow::Result<ops::client::Client> {
+    fn session_file(&self) -> anyhow::Result<PathBuf> {
         let mut files = std::fs::read_dir(self.home.path().join("holdfast"))?;
-        let file = files.next().context("no session was kept")??.path();
+        Ok(files.next().context("no session was kept")??.path())
+    }
+
+    fn session_token(&self) -> anyhow::Result<String> {
+        Ok(std::fs::read_to_string(self.session_file()?)?)
+    }
+
+    fn session(&self, scene: &Scene) -> anyhow::Result<ops::client::Client> {
+        let file = self.session_file()?;
         ops::client::Client::open(
             &format!("http://{}", scene.rig.hub_http),
             &file,

@@ -50,7 +50,7 @@ fn pictures(scene: &Scene, at: UnixMicros) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn exports(scene: &Scene, (from, to): (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
+fn exports(scene: &mut Scene, (from, to): (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
     let hub = scene.rig.hub()?;
     let order =
         |dry_run| json!({ "cameras": ["till-1"], "from_us": from.0, "to_us": to.0, "dry_run": dry_run });
@@ -61,6 +61,11 @@ fn exports(scene: &Scene, (from, to): (UnixMicros, UnixMicros)) -> anyhow::Resul
     );
     let id = hub.post("/sites/shop-1/exports", &order(false))?["export"]["id"].clone();
     let path = format!("/exports/{}", id.as_str().context("no id")?);
+    // Whether it is waiting, running or done by now, it has to survive this.
+    scene.rig.kill_hub()?;
+    scene.rig.start_hub()?;
+    scene.await_recording(0)?;
+    let hub = scene.rig.hub()?;
     wait_until("the export is done", PATIENCE, || Ok(hub.get(&path)?["state"] == "done"))?;
     let export = hub.get(&path)?;
     let name = export["files"][0]["name"].as_str().context("no file")?;
@@ -71,5 +76,7 @@ fn exports(scene: &Scene, (from, to): (UnixMicros, UnixMicros)) -> anyhow::Resul
         .arg(&file)
         .output()?;
     ensure!(verified.status.success(), "{}", String::from_utf8_lossy(&verified.stdout));
+    let audited = hub.get("/audit?action=downloadExport&site=shop-1")?;
+    ensure!(audited["records"][0]["camera"] == "till-1", "{audited:#}");
     Ok(())
 }

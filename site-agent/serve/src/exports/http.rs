@@ -158,13 +158,16 @@ pub(crate) async fn delete_export(
     Extension(caller): Extension<Caller>,
     Path(id): Path<String>,
     Query(dry_run): Query<DryRun>,
-) -> Result<Outcome<Job>, ApiError> {
+) -> Result<Response, ApiError> {
     let job = find(&shared, &caller, &id)?;
     let message = format!("export {id} of {} is deleted; the recordings are kept", job.site);
     if !dry_run.is_set() {
         blocking(&shared, move |shared| shared.exports.delete(&id).map_err(ApiError::internal)).await?;
     }
-    Ok(dry_run.outcome(job, message))
+    let site = job.site.clone();
+    let mut response = dry_run.outcome(job, message).into_response();
+    response.extensions_mut().get_or_insert_default::<AuditNote>().site = Some(site);
+    Ok(response)
 }
 
 /// Download a file of an export
@@ -196,7 +199,9 @@ pub(crate) async fn download_export(
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\"")),
     ];
     let note = AuditNote {
-        detail: format!("{}/{}", job.site, file.camera),
+        site: Some(job.site.clone()),
+        camera: Some(file.camera.clone()),
+        detail: format!("export {id}"),
         ..AuditNote::of_footage(job.from_us, job.to_us)
     };
     let body = stream::from_reader(slot, opened.into_std().await);

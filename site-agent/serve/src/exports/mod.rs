@@ -46,7 +46,7 @@ pub(crate) async fn work(shared: Weak<ApiState>) {
             continue;
         };
         let (id, working) = (job.id.clone(), strong.clone());
-        let done = background::run(&strong.exports.turn, move |_| working.run_job(job)).await;
+        let done = background::run(&strong.exports.queue, move |_| working.run_job(job)).await;
         let failed = done.err().map(|error| error.to_string());
         let finished = strong.exports.change(|jobs| {
             let Some(job) = jobs.get_mut(&id) else { return };
@@ -108,8 +108,31 @@ impl ApiState {
         let began = rfc3339(plan.from).replace([':', '.'], "-");
         let name = format!("{}_{}_{began}.mp4", job.site, stream.as_str().replace('/', "_"));
         let (gaps, stopped) = (plan.gaps(), plan.stop.as_ref().map(|stop| stop.why.to_owned()));
+        let path = folder.join(&name);
+        let written = self.write_export(plan, &path, report);
+        if written.is_err() {
+            // It may have filled the disk, and nobody can download it.
+            let _ = fs::remove_file(&path);
+        }
+        Ok(written?.map(|bytes| ExportedFile {
+            name,
+            camera: stream.camera().to_owned(),
+            bytes,
+            gaps,
+            stopped,
+        }))
+    }
+
+    /// Returns the size of the file, or `None` if the job was deleted meanwhile.
+    fn write_export(
+        &self,
+        plan: ExportPlan,
+        path: &Path,
+        report: &dyn Fn(f64) -> bool,
+    ) -> Result<Option<u64>, ApiError> {
+        let (archive, tails) = (&self.served.archive, &*self.served.tails);
         let fragments = plan.fragments().max(1) as f64;
-        let mut file = File::create(folder.join(&name)).map_err(ApiError::internal)?;
+        let mut file = File::create(path).map_err(ApiError::internal)?;
         let (mut bytes, mut checked) = (0, 0);
         for (number, piece) in Export::begin(archive, tails, plan).enumerate() {
             let piece = piece.map_err(ApiError::internal)?;
@@ -119,12 +142,12 @@ impl ApiState {
                 checked = bytes.max(1);
                 self.check_space(bytes)?;
                 if !report((number as f64 / fragments).min(1.0)) {
-                    return Ok(None); // it was deleted
+                    return Ok(None);
                 }
             }
         }
         file.sync_all().map_err(ApiError::internal)?;
-        Ok(Some(ExportedFile { name, camera: stream.camera().to_owned(), bytes, gaps, stopped }))
+        Ok(Some(bytes))
     }
 
     fn check_space(&self, bytes: u64) -> Result<(), ApiError> {

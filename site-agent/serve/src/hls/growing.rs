@@ -21,6 +21,7 @@ const FORGOTTEN_AFTER: Duration = Duration::from_secs(120);
 /// Limits the ranges of all playlists together, each rounded up to whole hours. An hour takes about 200 kB of
 /// memory and 400 kB on disk.
 const HOURS_MAX: u64 = 500;
+const HOURS_PER_CALLER_MAX: u64 = 250;
 /// In the archive's folder.
 const FOLDER: &str = "playlists";
 /// How long footage from just before the end of the range is waited for.
@@ -34,6 +35,8 @@ type Slot = Arc<Mutex<Option<Playlist>>>;
 struct RememberedPlaylist {
     used: UnixMicros,
     hours: u64,
+    /// Who started it.
+    caller: String,
     slot: Slot,
 }
 
@@ -47,14 +50,16 @@ impl Growing {
         &self,
         shared: &ApiState,
         key: Key,
-        player: &Player,
+        (caller, player): (&str, &Player),
         now: UnixMicros,
     ) -> Result<Option<String>, ApiError> {
         let (site, stream, (from, to)) = key;
         let folder = shared.served.archive.dir().join(FOLDER);
         let path = folder.join(format!("{site}_{}_{}_{}_{}", stream.camera(), stream.stream(), from.0, to.0));
         let playlists = self.0.get_or_init(|| Mutex::new(of_previous_run(&folder, now)));
-        let Some(slot) = find_or_add(&mut lock(playlists), &path, (from, to), now)? else { return Ok(None) };
+        let Some(slot) = find_or_add(&mut lock(playlists), &path, (from, to), caller, now)? else {
+            return Ok(None);
+        };
         let mut slot = lock(&slot);
         *slot = slot.take().or_else(|| playlist_file::load(&path));
         let is_new = slot.is_none();
@@ -84,7 +89,12 @@ impl Growing {
 fn of_previous_run(folder: &Path, now: UnixMicros) -> BTreeMap<PathBuf, RememberedPlaylist> {
     let files = fs::read_dir(folder).into_iter().flatten().flatten();
     files
-        .map(|file| (file.path(), RememberedPlaylist { used: now, hours: 0, slot: Slot::default() }))
+        .map(|file| {
+            (
+                file.path(),
+                RememberedPlaylist { used: now, hours: 0, caller: String::new(), slot: Slot::default() },
+            )
+        })
         .collect()
 }
 
@@ -92,6 +102,7 @@ fn find_or_add(
     playlists: &mut BTreeMap<PathBuf, RememberedPlaylist>,
     path: &Path,
     (from, to): (UnixMicros, UnixMicros),
+    caller: &str,
     now: UnixMicros,
 ) -> Result<Option<Slot>, ApiError> {
     playlists.retain(|path, playlist| {
@@ -102,21 +113,40 @@ fn find_or_add(
         is_played
     });
     let hours = to.since(from).as_secs() / 3600 + 1;
+    let all_hours: u64 = playlists.values().map(|other| other.hours).sum();
+    let own_hours: u64 = playlists.values().filter(|other| other.caller == caller).map(|own| own.hours).sum();
     let slot = match playlists.get(path) {
         Some(known) if now < to + FORGOTTEN_AFTER => known.slot.clone(),
         // Later viewers get the backlog, too.
         _ if to <= now => return Ok(None),
-        _ if playlists.values().map(|other| other.hours).sum::<u64>() + hours > HOURS_MAX => {
+        _ if all_hours + hours > HOURS_MAX || own_hours + hours > HOURS_PER_CALLER_MAX => {
             let detail =
                 "too many growing playlists are being played; try again later, or with `to` in the past";
             return Err(ApiError::new(ErrorKind::Busy, detail));
         }
         _ => Slot::default(),
     };
-    playlists.insert(path.to_owned(), RememberedPlaylist { used: now, hours, slot: slot.clone() });
+    let caller = playlists.remove(path).map_or_else(|| caller.to_owned(), |known| known.caller);
+    playlists.insert(path.to_owned(), RememberedPlaylist { used: now, hours, caller, slot: slot.clone() });
     Ok(Some(slot))
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_caller_cannot_use_up_the_playlists_of_all() {
+        let (mut playlists, now) = (BTreeMap::new(), UnixMicros(0));
+        let mut play = |caller: &str, number: usize| {
+            let (path, day) = (format!("{caller}-{number}"), (now, now + Duration::from_secs(24 * 3600)));
+            find_or_add(&mut playlists, Path::new(&path), day, caller, now).is_ok()
+        };
+        assert_eq!((0..100).filter(|number| play("greedy", *number)).count(), 10);
+        assert!(play("greedy", 0) && play("other", 0));
+    }
 }

@@ -11,6 +11,7 @@ mod segments;
 use std::sync::Arc;
 use std::time::Duration;
 
+use access::Caller;
 use axum::Extension;
 use axum::extract::{Path, Query, RawQuery, State};
 use axum::http::{HeaderMap, header};
@@ -60,7 +61,7 @@ struct SoundQuery {
 )]
 async fn play(
     State(shared): App,
-    Extension(growing): Extension<Arc<Growing>>,
+    (Extension(growing), Extension(caller)): (Extension<Arc<Growing>>, Extension<Caller>),
     Path((site, camera)): Path<(String, String)>,
     Query(stream): Query<StreamQuery>,
     Query(range): Query<Range>,
@@ -78,7 +79,9 @@ async fn play(
     let player = Player { query, is_vlc: agent.is_some_and(|agent| agent.contains("LibVLC")) };
     let text = blocking(&shared, move |shared| {
         let (site, stream) = target(shared, &site, &camera, &stream)?;
-        if let Some(text) = growing.render(shared, (site.clone(), stream.clone(), range), &player, now)? {
+        if let Some(text) =
+            growing.render(shared, (site.clone(), stream.clone(), range), (caller.name(), &player), now)?
+        {
             return Ok(text);
         }
         let playlist = Playlist::finished(&footage::recordings(shared, (&site, &stream), range)?);

@@ -8,6 +8,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use access::Caller;
 use archive::live::{LivePart, RecvError};
 use axum::Extension;
 use axum::body::Body;
@@ -15,20 +16,28 @@ use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use futures::StreamExt;
 use serde::Deserialize;
 use tokio::sync::broadcast::Receiver;
 use tokio::time::Instant;
 use utoipa::IntoParams;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId};
 
+use super::admission::Admission;
 use super::messages::Recorder;
 use crate::app::{ApiState, App, blocking};
-use crate::audit_note::AuditNote;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::{StreamQuery, target};
+use crate::slots::Slots;
 
 /// How long to wait for a segment to start before responding with an error.
 const PATIENCE: Duration = Duration::from_secs(15);
+const STREAMS_MAX: usize = 512;
+const STREAMS_PER_CALLER_MAX: usize = 128;
+
+pub(super) fn slots() -> Slots {
+    Slots::new("live streams", STREAMS_MAX, STREAMS_PER_CALLER_MAX)
+}
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -51,24 +60,33 @@ pub(crate) struct LiveQuery {
 )]
 pub(super) async fn watch_live(
     State(shared): App,
+    Extension(slots): Extension<Arc<Slots>>,
+    Extension(caller): Extension<Caller>,
+    admission: Admission,
     Path((site, camera)): Path<(String, String)>,
     Query(stream): Query<StreamQuery>,
     Query(LiveQuery { recorder }): Query<LiveQuery>,
 ) -> Result<Response, ApiError> {
+    let slot = slots.take(&caller, Duration::ZERO).await?;
     let (site, stream) = blocking(&shared, move |shared| target(shared, &site, &camera, &stream)).await?;
-    let waiting = tokio::time::timeout(PATIENCE, Viewer::join(&shared, site, stream, recorder));
+    let waiting =
+        tokio::time::timeout(PATIENCE, Viewer::join(&shared, site.clone(), stream.clone(), recorder));
     let Ok(Some((viewer, first))) = waiting.await else {
         let detail = "the camera isn't being recorded at the moment; the timeline says why";
         return Err(ApiError::new(ErrorKind::NotLive, detail));
+    };
+    admission.check(&site, stream.camera()).await?;
+    let withdrawn = async move {
+        let _slot = slot;
+        admission.withdrawn(&site, stream.camera()).await;
     };
     let first = futures::stream::iter(first.into_iter().map(Ok::<_, Infallible>));
     let rest = futures::stream::unfold(viewer, |mut viewer| async move {
         viewer.next().await.map(|data| (Ok(data), viewer))
     });
-    let body = Body::from_stream(futures::StreamExt::chain(first, rest));
+    let body = Body::from_stream(first.chain(rest).take_until(withdrawn));
     let headers = [(header::CONTENT_TYPE, "video/mp4"), (header::CACHE_CONTROL, "no-store")];
-    let now = wire::clock::wall();
-    Ok((headers, Extension(AuditNote::of_footage(now, now)), body).into_response())
+    Ok((headers, body).into_response())
 }
 
 /// How long the current recorder must be silent before the stream ends because of another recorder.

@@ -1,5 +1,6 @@
 //! Live video: an endless MP4 for players, and a WebSocket with many cameras for browsers (`docs/design/video.md`).
 
+mod admission;
 mod endless;
 mod messages;
 mod outage;
@@ -22,4 +23,5 @@ pub(crate) fn operations() -> OpenApiRouter<Arc<ApiState>> {
         .routes(routes!(socket::watch_cameras))
         .route_layer(Extension(socket::Limits::default()))
         .routes(routes!(endless::watch_live))
+        .route_layer(Extension(Arc::new(endless::slots())))
 }

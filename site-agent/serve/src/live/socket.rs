@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{Caller, Right};
-use audit::{Outcome, Record};
+use access::Caller;
 use axum::Extension;
 use axum::extract::State;
 use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_code};
@@ -15,13 +14,11 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_stream::{StreamExt, StreamMap};
 use wire::SiteId;
 
+use super::admission::{Admission, CHECK_INTERVAL, SESSION_ENDED};
 use super::messages::{LiveEvent, Preferences, Request, TileId};
 use super::tile::{self, Subscription};
 use super::transcoder;
 use crate::app::{ApiState, App, blocking};
-use crate::audit_trail::Auditor;
-use crate::auth::{Identity, forbidden};
-use crate::client::RemoteClient;
 use crate::error::{ApiError, ErrorKind};
 use crate::slots::Slots;
 
@@ -31,11 +28,8 @@ const TILES_MAX: usize = 16;
 /// Of one camera.
 const STREAMS_MAX: usize = 8;
 const REQUEST_BYTES_MAX: usize = 1024;
-/// How often session and rights are checked again.
-const CHECKS: Duration = Duration::from_secs(3);
 /// A client that takes no message for this long is disconnected.
 const SEND_TIMEOUT: Duration = Duration::from_secs(30);
-const SESSION_ENDED: &str = "the session has ended: sign in again";
 
 #[derive(Clone)]
 pub(super) struct Limits {
@@ -66,15 +60,13 @@ impl Default for Limits {
 pub(super) async fn watch_cameras(
     State(shared): App,
     Extension(limits): Extension<Limits>,
-    Extension(identity): Extension<Identity>,
-    Extension(auditor): Extension<Arc<Auditor>>,
-    Extension(client): Extension<RemoteClient>,
+    admission: Admission,
     Extension(caller): Extension<Caller>,
     upgrade: WebSocketUpgrade,
 ) -> Result<Response, ApiError> {
     let slot = limits.connections.take(&caller, Duration::ZERO).await?;
     let (cameras, tiles) = (BTreeMap::new(), StreamMap::new());
-    let viewer = Viewer { shared, limits, identity, auditor, client, cameras, tiles };
+    let viewer = Viewer { shared, limits, admission, cameras, tiles };
     let upgrade = upgrade.max_message_size(REQUEST_BYTES_MAX).max_frame_size(REQUEST_BYTES_MAX);
     Ok(upgrade.read_buffer_size(REQUEST_BYTES_MAX).on_upgrade(|socket| async move {
         viewer.serve(socket).await;
@@ -85,16 +77,14 @@ pub(super) async fn watch_cameras(
 struct Viewer {
     shared: Arc<ApiState>,
     limits: Limits,
-    identity: Identity,
-    auditor: Arc<Auditor>,
-    client: RemoteClient,
+    admission: Admission,
     cameras: BTreeMap<TileId, (SiteId, String)>,
     tiles: StreamMap<TileId, ReceiverStream<Message>>,
 }
 
 impl Viewer {
     async fn serve(mut self, mut socket: WebSocket) {
-        let mut checks = tokio::time::interval(CHECKS);
+        let mut checks = tokio::time::interval(CHECK_INTERVAL);
         loop {
             let messages = tokio::select! {
                 received = socket.recv() => match received {
@@ -140,7 +130,7 @@ impl Viewer {
         }
         let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
         wire::id::check_slug(&camera).map_err(|error| ApiError::invalid("camera", error))?;
-        self.admit(&site, &camera).await?;
+        self.admission.check(&site, &camera).await?;
         let known = blocking(&self.shared, |shared| Ok(shared.known())).await?;
         let of_camera = known.into_iter().filter(|(at, stream)| *at == site && stream.camera() == camera);
         let streams: Vec<_> = of_camera.map(|(_, stream)| stream).take(STREAMS_MAX).collect();
@@ -160,35 +150,17 @@ impl Viewer {
     }
 
     async fn check_rights(&mut self) -> Vec<Message> {
-        if self.identity.caller().is_none() {
+        if !self.admission.is_signed_in() {
             return vec![close(close_code::POLICY, SESSION_ENDED)];
         }
         let mut messages = vec![LiveEvent::Alive.into()];
         for (tile, (site, camera)) in self.cameras.clone() {
-            if let Err(error) = self.admit(&site, &camera).await {
+            if let Err(error) = self.admission.check(&site, &camera).await {
                 self.stop(tile);
                 messages.push(refusal(tile, &error));
             }
         }
         messages
-    }
-
-    /// Checks the viewer's present rights, and records the result.
-    async fn admit(&self, site: &SiteId, camera: &str) -> Result<(), ApiError> {
-        let caller =
-            self.identity.caller().ok_or_else(|| ApiError::new(ErrorKind::NotSignedIn, SESSION_ENDED))?;
-        let may = caller.may(Right::View, site);
-        let record = Record {
-            who: caller.name().to_owned(),
-            from: self.client.address,
-            action: "watchLive".to_owned(),
-            outcome: if may { Outcome::Done } else { Outcome::Refused },
-            site: Some(site.to_string()),
-            camera: Some(camera.to_owned()),
-            ..Record::default()
-        };
-        self.auditor.record_live(&caller, record).await?;
-        may.then_some(()).ok_or_else(|| forbidden(&caller, &format!("{} site {site}", Right::View.verb())))
     }
 }
 

@@ -55,19 +55,20 @@ pub(super) async fn get_still(
     Query(query): Query<StillQuery>,
 ) -> Result<Response, ApiError> {
     let width = query.width.unwrap_or(WIDTH).clamp(16, WIDTH_MAX) / 2 * 2;
-    let at = query.at.map_or(wire::clock::wall() - LIVE_DELAY, |at| at.0);
+    let at = query.at.as_ref().map_or(wire::clock::wall() - LIVE_DELAY, |at| at.0);
     let (site, stream) = blocking(&shared, move |shared| target(shared, &site, &camera, &stream)).await?;
     let key = (site, stream, at, width);
     let picture = match shared.stills.cached(&key) {
         Some(picture) => picture,
         None => make(&shared, key).await?,
     };
-    let headers = [(header::CONTENT_TYPE, "image/jpeg"), (header::CACHE_CONTROL, "private, max-age=3600")];
+    let caching = if query.at.is_some() { "private, max-age=3600" } else { "no-store" };
+    let headers = [(header::CONTENT_TYPE, "image/jpeg"), (header::CACHE_CONTROL, caching)];
     Ok((headers, Extension(AuditNote::of_footage(at, at)), picture).into_response())
 }
 
 async fn make(shared: &std::sync::Arc<ApiState>, key: PictureKey) -> Result<Bytes, ApiError> {
-    let _turn = shared.stills.turns.acquire().await.map_err(ApiError::internal)?;
+    let _turn = shared.stills.queue.turn().await?;
     let (site, stream, at, width) = key.clone();
     let (footage, skip) = blocking(shared, move |shared| read(shared, (&site, &stream), at)).await?;
     let picture = decoder::decode(footage, skip, width).await?;

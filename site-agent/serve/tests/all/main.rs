@@ -9,6 +9,7 @@ mod forgery;
 mod gaps;
 mod hls;
 mod live;
+mod long_requests;
 mod scene;
 mod timeline;
 mod verifiers;
