@@ -3,7 +3,7 @@
 import type { Page } from '@playwright/test';
 import type { Schemas } from '../src/lib/api';
 import { percentiles } from './bench';
-import { expect, expectAccessible, review, rig, screenshot, signIn, test } from './harness';
+import { expect, expectAccessible, press, review, rig, screenshot, signIn, test } from './harness';
 import { expectMoving, pieceLengthsMs, readClocks } from './video';
 
 const SECOND = 1_000_000;
@@ -100,6 +100,13 @@ test('the timeline scrubs and plays through the failover, and names the cause of
   await expect.poll(() => playhead(page)).toBeGreaterThan(gap.to_us);
   await Promise.all([expectMoving(clock), expectMoving(picture(page, 'door'))]);
   await page.keyboard.press('Space');
+  await expectPictureOfPlayhead();
+
+  await moveTo((gap.from_us + gap.to_us) / 2);
+  await page.mouse.down();
+  await page.mouse.up();
+  await press(clock, 'Go to the nearest recording');
+  await expect(clock).not.toContainClass('empty');
   await expectPictureOfPlayhead();
 
   await page.keyboard.press('2');

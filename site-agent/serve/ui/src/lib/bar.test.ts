@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { overlay, simplify, stripOf, windowFor, type BarSpan } from './bar';
-import { DAY, MINUTE } from './time';
+import { nearestFootage, overlay, simplify, stripOf, windowFor, type BarSpan } from './bar';
+import { DAY, MINUTE, SECOND } from './time';
 
 const span = (state: BarSpan['state'], from_us: number, to_us: number) => ({ state, from_us, to_us });
 
@@ -31,4 +31,15 @@ test('a crowded bar has few elements, and loses no gap', () => {
   const { elements, paths } = simplify([...gaps, long], (us) => us / 1000);
   expect(elements).toEqual([long]);
   expect(paths.get('gap')?.match(/M/g)).toHaveLength(100);
+});
+
+test('the nearest footage is beyond all adjoining spans without a picture', () => {
+  const seconds = (state: BarSpan['state'], from: number, to: number) => span(state, from * SECOND, to * SECOND);
+  const spans = [seconds('expired', 0, 10), seconds('missing', 20, 30), seconds('at_site', 30, 40)];
+  const nearest = (at: number, toUs = 60 * SECOND, more: BarSpan[] = []) =>
+    nearestFootage([...spans, ...more], 0, toUs, at * SECOND);
+  expect([2, 29, 31].map((at) => nearest(at))).toEqual([10.5, 19.5, 40.5].map((at) => at * SECOND));
+  expect(nearest(39, 60 * SECOND, [seconds('standby', 40, 60)])).toBe(40.5 * SECOND);
+  expect(nearest(39, 40 * SECOND)).toBe(19.5 * SECOND);
+  expect(nearest(5, 10 * SECOND)).toBeUndefined();
 });

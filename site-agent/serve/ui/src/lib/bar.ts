@@ -1,5 +1,5 @@
 import type { Schemas } from './api';
-import { DAY, HOUR, MINUTE } from './time';
+import { DAY, HOUR, MINUTE, SECOND } from './time';
 
 export type BarSpan = Schemas['BarSpan'];
 
@@ -19,6 +19,18 @@ export function clip(spans: BarSpan[], fromUs: number, toUs: number): BarSpan[] 
   return spans
     .map((span) => ({ ...span, from_us: Math.max(span.from_us, fromUs), to_us: Math.min(span.to_us, toUs) }))
     .filter((span) => span.from_us < span.to_us);
+}
+
+/** The time nearest to `at`, within a range, at which footage can be played. `spans` must be in order. */
+export function nearestFootage(spans: BarSpan[], fromUs: number, toUs: number, at: number): number | undefined {
+  const absent = clip(spans, fromUs, toUs).filter(({ state }) => state !== 'standby');
+  const ends = [...absent.map((span) => span.from_us), toUs];
+  const candidates = [fromUs, ...absent.map((span) => span.to_us)].flatMap((start, index) => {
+    // A moment inside, since the very edge has no picture.
+    const margin = Math.min(SECOND / 2, (ends[index] - start) / 2);
+    return margin > 0 ? [Math.min(Math.max(at, start + margin), ends[index] - margin)] : [];
+  });
+  return candidates.sort((a, b) => Math.abs(a - at) - Math.abs(b - at)).at(0);
 }
 
 /** An element for each of a month's gaps would take several frames to draw. */

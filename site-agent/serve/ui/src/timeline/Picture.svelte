@@ -16,8 +16,9 @@
     big: boolean;
     sound: boolean;
     onpick: () => void;
+    onnearest: () => void;
   }
-  let { camera, at, moment, zone, big, sound, onpick }: Props = $props();
+  let { camera, at, moment, zone, big, sound, onpick, onnearest }: Props = $props();
 
   let player: RecordedPlayer | undefined;
   let shown = $state<PictureState>('loading');
@@ -70,6 +71,7 @@
     <div class="none">
       <b>{moment.state === 'missing' ? t.timeline.notRecorded : t.live.noPicture}</b>
       <span>{isRecorded ? t.timeline.notLoaded : describe(moment)}</span>
+      {#if big && !isRecorded}<button class="btn" onclick={onnearest}>{t.timeline.nearestRecording}</button>{/if}
     </div>
   {/if}
   <figcaption>

@@ -62,6 +62,12 @@
     else notice = { at: timeline.at, text: direction > 0 ? t.timeline.noLaterGap : t.timeline.noEarlierGap };
   }
 
+  async function goToFootage() {
+    const found = await coverage.findFootage(large.camera, timeline.at, clock.nowUs());
+    if (found) timeline.seek(found);
+    else notice = { at: timeline.at, text: t.timeline.noRecordingNearby };
+  }
+
   function step(by: number) {
     timeline.playing = false;
     timeline.seek(timeline.at + by);
@@ -105,6 +111,7 @@
       moment={coverage.at(camera.camera, timeline.at)}
       sound={sound && big}
       onpick={() => onpick(camera)}
+      onnearest={() => search.run(goToFootage)}
       bind:this={pictures[index]}
     />
   {/each}

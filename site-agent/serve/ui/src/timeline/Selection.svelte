@@ -1,8 +1,11 @@
 <!-- @component What can be done with the selected range, by button or key. -->
 <script lang="ts">
   import Icon from '../components/Icon.svelte';
+  import Refusal from '../components/Refusal.svelte';
+  import { api, ok } from '../lib/api';
   import { isShortcut } from '../lib/keys';
   import { href } from '../lib/links';
+  import { Task } from '../lib/resource.svelte';
   import { router } from '../lib/router.svelte';
   import { session } from '../lib/session.svelte';
   import { formatLength } from '../lib/time';
@@ -16,19 +19,28 @@
     $props();
 
   const { site, cameras } = $derived(coverage);
-  const mayHold = $derived(session.isHub && session.may('operate', site));
+  const mayOperate = $derived(session.isHub && session.may('operate', site));
   const mayExport = $derived(session.may('export', site));
   const exportPage = $derived(
     href('/exports/new', { site, cameras: cameras.map(({ camera }) => camera), from: range.from, to: range.to }),
   );
   const facts = $derived([formatLength(range.length), t.units.cameras(cameras.length), coverage.summarize(range)]);
   let holding = $state(false);
-  let held = $state.raw<{ range: TimeRange; result: string }>();
+  let done = $state.raw<{ range: TimeRange; result: string }>();
+  const keptAtSite = $derived(mayOperate ? coverage.keptAtSite(range) : []);
+  const fetching = new Task();
+
+  async function fetchFromSite() {
+    const body = { from_us: range.from, to_us: range.to };
+    for (const { camera } of keptAtSite)
+      await ok(api.POST('/sites/{site}/cameras/{camera}/fetch', { params: { path: { site, camera } }, body }));
+    done = { range, result: t.timeline.fetching };
+  }
 
   function onkeydown(event: KeyboardEvent) {
     if (!isShortcut(event)) return;
     if (event.key === 'Escape') onclear();
-    else if (event.key.toLowerCase() === 'h' && mayHold) holding = true;
+    else if (event.key.toLowerCase() === 'h' && mayOperate) holding = true;
     else if (event.key.toLowerCase() === 'e' && mayExport) router.go(exportPage);
     else return;
     event.preventDefault();
@@ -36,7 +48,7 @@
 
   function onclose(result?: string) {
     holding = false;
-    if (result) held = { range, result };
+    if (result) done = { range, result };
   }
 </script>
 
@@ -44,13 +56,19 @@
 
 <div class="chosen">
   <span><b>{formatRange(range, zone)}</b> <span class="soft">{facts.filter(Boolean).join(' · ')}</span></span>
-  <span class="small" role="status">{held?.range === range ? held.result : ''}</span>
+  <span class="small" role="status">{done?.range === range ? done.result : ''}</span>
   <span class="row far">
-    {#if mayHold}<button class="btn" onclick={() => (holding = true)}>
+    {#if keptAtSite.length}
+      <button class="btn" disabled={fetching.busy} onclick={() => fetching.run(fetchFromSite)}>
+        {t.timeline.fetch}
+      </button>
+    {/if}
+    {#if mayOperate}<button class="btn" onclick={() => (holding = true)}>
         <Icon name="hold" />{t.timeline.hold}
       </button>{/if}
     {#if mayExport}<a class="btn primary" href={exportPage}><Icon name="download" />{t.timeline.export}</a>{/if}
     <button class="btn quiet only" aria-label={t.timeline.clear} onclick={onclear}><Icon name="no" /></button>
   </span>
 </div>
+<Refusal error={fetching.error} />
 {#if holding}<HoldDialog {coverage} {range} {zone} {onclose} />{/if}

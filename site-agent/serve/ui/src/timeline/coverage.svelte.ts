@@ -1,6 +1,6 @@
 import { api, ok, type Schemas } from '../lib/api';
-import type { BarSpan } from '../lib/bar';
-import { DAY, formatLength } from '../lib/time';
+import { clip, nearestFootage, type BarSpan } from '../lib/bar';
+import { DAY, formatLength, HOUR, SECOND } from '../lib/time';
 import { t } from '../texts';
 import { incidents, missingIn, momentOf, type Gap } from './incidents';
 import { TimeRange } from './range';
@@ -62,6 +62,23 @@ export class Coverage {
       const nearest = others.at(direction > 0 ? 0 : -1);
       if (nearest) return momentOf(nearest);
     }
+  }
+
+  /** The nearest footage of a camera, up to 15 days away. */
+  async findFootage(camera: string, at: number, nowUs: number): Promise<number | undefined> {
+    for (const reach of [HOUR, DAY, 15 * DAY]) {
+      // The last seconds are always still on their way.
+      const range = new TimeRange(at - reach, Math.min(at + reach, nowUs - 3 * SECOND));
+      const spans = (await this.#loadBars(range, 5000)).get(camera) ?? [];
+      const nearest = nearestFootage(spans, range.from, range.to, at);
+      if (nearest) return nearest;
+    }
+  }
+
+  /** The cameras of which some footage in a range stays at the site until it is fetched. */
+  keptAtSite({ from, to }: TimeRange): Camera[] {
+    const spansOf = ({ camera }: Camera) => clip(this.bars.loaded?.value.get(camera) ?? [], from, to);
+    return this.cameras.filter((camera) => spansOf(camera).some(({ state }) => state === 'at_site'));
   }
 
   async #loadBars(range: TimeRange, points: number) {

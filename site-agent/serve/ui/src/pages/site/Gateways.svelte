@@ -12,6 +12,7 @@
   import { t } from '../../texts';
 
   let { site, why, onchange }: { site: string; why: Schemas['SiteExplanation']; onchange: () => unknown } = $props();
+  const REFUSALS_MAX = 3;
   let isAdding = $state(false);
   let name = $state('gateway-1');
   let invitation = $state.raw<Schemas['CreatedJoinToken']>();
@@ -49,6 +50,12 @@
                 {gateway.detail ? sentence(gateway.detail) : t.gateways.facts(gateway.line, gateway.version)}
                 {#if gateway.outdated}{t.gateways.outdated}{/if}
                 {#if gateway.uplink_full}{t.gateways.uplinkFull}{/if}
+                {#each gateway.refusals.slice(-REFUSALS_MAX) as { at_us, node, detail, needs_attention }}
+                  <p class={['small', { bad: needs_attention }]}>
+                    {t.gateways.refused(formatInstant(at_us, fleet.zone(site)), node)}
+                    {sentence(detail)}
+                  </p>
+                {/each}
               </td>
               {#if mayChange}
                 <td class="buttons">
