@@ -7,10 +7,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, bail, ensure};
+use nix::sched::{CloneFlags, unshare};
 use serde_json::{Value, json};
 use testbed::rig::{Site, programs};
 
 use crate::scene::Scene;
+
+/// As in `harness.ts`.
+const PASSWORD: &str = "correct horse battery";
 
 /// The folder of the web interface.
 pub fn ui_dir() -> PathBuf {
@@ -23,8 +27,27 @@ pub fn camera_size(width: u32, height: u32) -> String {
     format!("size={}x{}", width / divisor, height / divisor)
 }
 
+/// Moves this thread, and all that it starts, into a new network namespace. Chromium aborts its requests with
+/// `ERR_NETWORK_CHANGED` whenever an address appears or disappears, and other tests add and remove them all the time.
+pub fn isolate_network() {
+    if is_staying() {
+        return; // a person's browser has to reach it
+    }
+    let isolate = || {
+        unshare(CloneFlags::CLONE_NEWNET).context("make a network namespace: the browser tests need root")?;
+        ensure!(Command::new("ip").args(["link", "set", "lo", "up"]).status()?.success(), "start loopback");
+        Ok(())
+    };
+    isolate().unwrap_or_else(|error| panic!("{error:#}"));
+}
+
+fn is_staying() -> bool {
+    std::env::var_os("HOLDFAST_BROWSER_STAY").is_some()
+}
+
 /// Runs `browser/NAME.spec.ts`. With `HOLDFAST_BROWSER_STAY=1` it prints the command instead, and keeps the scene running.
 pub fn run(scene: &mut Scene, name: &str) -> anyhow::Result<()> {
+    scene.secrets.push(PASSWORD.to_owned());
     let (description, dir) = (describe(scene)?, scene.rig.dir().to_owned());
     run_described(name, &dir, description, None, |line| act(scene, line))
 }
@@ -42,7 +65,7 @@ pub fn run_described(
     let listener = UnixListener::bind(&socket).context("listen for the browser test")?;
     std::fs::write(&description, rig.to_string())?;
     let spec = format!("browser/{name}.spec.ts");
-    if std::env::var_os("HOLDFAST_BROWSER_STAY").is_some() {
+    if is_staying() {
         eprintln!("HOLDFAST_RIG={} npx playwright test {spec}", description.display());
         return serve(&listener, act);
     }

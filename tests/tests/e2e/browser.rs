@@ -4,7 +4,8 @@ use std::process::Command;
 
 use holdfast_tests::browser;
 use holdfast_tests::scene::{STANDBY, camera, play, site};
-use testbed::rig::CameraPlan;
+use testbed::rig::{CameraPlan, GatewayLine};
+use wire::ReplicationMode;
 
 #[test]
 fn unit_tests_of_the_interface_pass() {
@@ -14,6 +15,7 @@ fn unit_tests_of_the_interface_pass() {
 
 #[test]
 fn a_new_hub_gets_its_administrator_a_site_and_cameras() {
+    browser::isolate_network();
     // Only the site's network is used: the test joins a machine of its own there.
     play(&[site("spare", vec![camera("unused")])], &STANDBY, |scene| {
         scene.rig.start_hub()?;
@@ -23,6 +25,7 @@ fn a_new_hub_gets_its_administrator_a_site_and_cameras() {
 
 #[test]
 fn people_operate_sites_within_their_rights() {
+    browser::isolate_network();
     let size = browser::camera_size(384, 216);
     let showing = |scene| CameraPlan::new(scene, format!("{size},fps=10,gop=10,kbit=300,scene={scene}"));
     let sites = [
@@ -32,5 +35,15 @@ fn people_operate_sites_within_their_rights() {
     play(&sites, &STANDBY, |scene| {
         scene.rig.start_hub()?;
         browser::run(scene, "operations")
+    });
+}
+
+#[test]
+fn a_site_behind_a_gateway_is_managed_and_its_footage_fetched() {
+    browser::isolate_network();
+    let till = CameraPlan { replicate: ReplicationMode::OnDemand, ..camera("till") };
+    play(&[site("shop-1", vec![till]).with_gateway(GatewayLine::Wan)], &STANDBY, |scene| {
+        scene.start()?;
+        browser::run(scene, "remote-site")
     });
 }

@@ -16,6 +16,7 @@ fn camera(id: &str, spec: &str) -> CameraPlan {
 
 #[test]
 fn a_failover_is_watched_live_and_played_back() {
+    browser::isolate_network();
     let cameras = vec![
         camera("clock", "scene=forecourt,clock=1,audio=alaw"),
         camera("door", "scene=entrance,bframes=2,audio=aac"),

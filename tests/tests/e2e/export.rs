@@ -15,6 +15,7 @@ use wire::UnixMicros;
 
 #[test]
 fn an_export_across_a_cut_is_what_the_camera_sent_and_plays() {
+    holdfast_tests::browser::isolate_network();
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();

@@ -25,6 +25,7 @@ role = "administrator"
 
 #[test]
 fn people_sign_in_with_their_organizations_account() {
+    holdfast_tests::browser::isolate_network();
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         let base = format!("http://{}", scene.rig.hub_http);
         let provider = Provider::start(&format!("{base}/api/v1/openid/callback"))?;

@@ -9,7 +9,7 @@ export const PASSWORD = 'correct horse battery';
 
 /** Any test fails on an uncaught error, an `alert()` or a violation of the content security policy. */
 export const test = base.extend({
-  page: async ({ page }, use) => {
+  page: async ({ page }, use, info) => {
     const faults: string[] = [];
     page.on('pageerror', (error) => faults.push(error.stack ?? error.message));
     page.on('console', (message) => /Content.Security.Policy/.test(message.text()) && faults.push(message.text()));
@@ -17,7 +17,10 @@ export const test = base.extend({
       faults.push(`dialog: ${dialog.message()}`);
       void dialog.dismiss();
     });
+    const failedRequests: string[] = [];
+    page.on('requestfailed', (request) => failedRequests.push(`${request.failure()?.errorText} ${request.url()}`));
     await use(page);
+    if (info.status !== 'passed') console.error('The last requests that failed:', failedRequests.slice(-10), faults);
     expect(faults).toEqual([]);
   },
 });
