@@ -33,7 +33,7 @@ test('a gateway is shown, added and revoked', async ({ page }) => {
   await expect(page.getByRole('dialog')).toContainText('holdfast-gateway join');
   await press(page, 'Done');
 
-  await press(gateway, 'Revoke');
+  await press(gateway, 'Revoke nas-1');
   await press(page.getByRole('dialog'), 'Revoke');
   await expect(page.getByRole('main')).toContainText('The standby can’t reach every camera');
 });

@@ -204,6 +204,8 @@ export const t = {
     standby: 'Recorded by the standby',
     at_site: 'Kept at the site',
     arriving: 'Still to arrive',
+    /** Both of these, which look the same. */
+    onlyAtSite: 'Only at the site',
     unknown: 'Not known yet',
     expired: 'Expired',
     not_scheduled: 'Not scheduled',
