@@ -12,7 +12,7 @@ use tokio::task::spawn_blocking;
 use wire::proto::GapCause;
 use wire::{LedgerId, RangeSet, Seq, UnixMicros};
 
-use super::plan::{RestoreDecision, RestoreInputs, decide};
+use super::plan::{BACKLOG, RestoreDecision, RestoreInputs, decide};
 use crate::fetch::{self, FetchReason, FetchResponse, RateLimiter};
 use crate::restore_progress::RestoreProgress;
 use crate::restorer::Restorer;
@@ -30,7 +30,7 @@ pub(super) async fn fetch_all(restorer: &Restorer, news: &Notify, received_all: 
         // The next round starts soon, even after an error, which is shown in the status.
         let done = match restorer.archive().is_index_lost() {
             true => rebuild_index(restorer, &mut limiter, received_all.load(Ordering::Relaxed)).await,
-            false => restore_missing(restorer, &mut limiter).await,
+            false => restore_missing(restorer, &mut limiter).await.map(drop),
         };
         if let Err(error) = done {
             tracing::warn!(
@@ -57,14 +57,25 @@ async fn rebuild_index(
     let (archive, site) = (restorer.archive().clone(), restorer.shared.source.site.clone());
     let indexing = spawn_blocking(move || archive.recover_unknown(&site, false));
     let entered = indexing.await.context("index files")?.context("index files without an entry")?;
-    restore_missing(restorer, limiter).await?;
+    // The files just indexed are backlog. Only a rebuild asks the hub for the site's own segments, so it must outlast that.
+    if restore_missing(restorer, limiter).await? == Round::WaitsForBacklog {
+        return Ok(());
+    }
     let archive = restorer.archive().clone();
     let finishing = spawn_blocking(move || archive.finish_index_rebuild(entered));
     finishing.await.context("finish the index")?.context("finish the index")
 }
 
+#[derive(PartialEq, Eq)]
+enum Round {
+    Done,
+    /// Segments that the site itself has recorded were postponed until its backlog is sent.
+    WaitsForBacklog,
+}
+
 /// Processes all missing segments once.
-async fn restore_missing(restorer: &Restorer, limiter: &mut RateLimiter) -> anyhow::Result<()> {
+async fn restore_missing(restorer: &Restorer, limiter: &mut RateLimiter) -> anyhow::Result<Round> {
+    let mut round = Round::Done;
     let mut waits_for = String::new();
     // An approval is requested only once per round.
     let mut approval: Option<String> = None;
@@ -111,6 +122,9 @@ async fn restore_missing(restorer: &Restorer, limiter: &mut RateLimiter) -> anyh
             }
             if let Some(why) = later {
                 why.clone_into(&mut waits_for);
+                if own && why == BACKLOG {
+                    round = Round::WaitsForBacklog;
+                }
                 continue 'ledgers;
             }
         }
@@ -121,7 +135,7 @@ async fn restore_missing(restorer: &Restorer, limiter: &mut RateLimiter) -> anyh
         tracing::warn!("can't restore all footage from the hub yet: the hub requires {approval}");
     }
     update_status(restorer, |state| state.waits_for = approval.unwrap_or(waits_for));
-    count_missing(restorer).await
+    count_missing(restorer).await.map(|()| round)
 }
 
 async fn missing_batch(

@@ -40,6 +40,8 @@ pub(crate) enum RestoreDecision {
     Later(&'static str),
 }
 
+pub(super) const BACKLOG: &str = "local recordings to be sent to the hub";
+
 pub(super) fn decide(facts: &RestoreInputs) -> RestoreDecision {
     let old = |age: Duration| facts.end + age < facts.now;
     if facts.keep.age_max.is_some_and(old) {
@@ -54,7 +56,7 @@ pub(super) fn decide(facts: &RestoreInputs) -> RestoreDecision {
         return RestoreDecision::Unwanted;
     }
     if facts.backlog {
-        return RestoreDecision::Later("local recordings to be sent to the hub");
+        return RestoreDecision::Later(BACKLOG);
     }
     if facts.keep.bytes_max.is_some_and(|most| facts.camera_bytes + facts.bytes > most) {
         return RestoreDecision::Later("space: its camera has reached its limit of stored footage");
