@@ -18,10 +18,11 @@ use crate::error::{ApiError, ErrorKind};
 
 /// Players reload a playlist every few seconds.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(120);
-/// Limits the ranges of all playlists together, each rounded up to whole hours. An hour takes about 200 kB of
+/// Limits the ranges of all playlists together, each rounded up to ten minutes. An hour takes about 200 kB of
 /// memory and 400 kB on disk.
-const HOURS_MAX: u64 = 500;
-const HOURS_PER_CALLER_MAX: u64 = 250;
+const MINUTES_MAX: u64 = 500 * 60;
+const MINUTES_PER_CALLER_MAX: u64 = 250 * 60;
+const ADVICE: &str = "try again later, or with `to` in the past";
 /// In the archive's folder.
 const FOLDER: &str = "playlists";
 /// How long footage from just before the end of the range is waited for.
@@ -34,7 +35,7 @@ type Slot = Arc<Mutex<Option<Playlist>>>;
 
 struct RememberedPlaylist {
     used: UnixMicros,
-    hours: u64,
+    minutes: u64,
     /// Who started it.
     caller: String,
     slot: Slot,
@@ -92,7 +93,7 @@ fn of_previous_run(folder: &Path, now: UnixMicros) -> BTreeMap<PathBuf, Remember
         .map(|file| {
             (
                 file.path(),
-                RememberedPlaylist { used: now, hours: 0, caller: String::new(), slot: Slot::default() },
+                RememberedPlaylist { used: now, minutes: 0, caller: String::new(), slot: Slot::default() },
             )
         })
         .collect()
@@ -112,22 +113,26 @@ fn find_or_add(
         }
         is_played
     });
-    let hours = to.since(from).as_secs() / 3600 + 1;
-    let all_hours: u64 = playlists.values().map(|other| other.hours).sum();
-    let own_hours: u64 = playlists.values().filter(|other| other.caller == caller).map(|own| own.hours).sum();
+    let minutes = (to.since(from).as_secs() / 600 + 1) * 10;
+    let all_minutes: u64 = playlists.values().map(|other| other.minutes).sum();
+    let own_minutes: u64 =
+        playlists.values().filter(|other| other.caller == caller).map(|own| own.minutes).sum();
     let slot = match playlists.get(path) {
         Some(known) if now < to + FORGOTTEN_AFTER => known.slot.clone(),
         // Later viewers get the backlog, too.
         _ if to <= now => return Ok(None),
-        _ if all_hours + hours > HOURS_MAX || own_hours + hours > HOURS_PER_CALLER_MAX => {
-            let detail =
-                "too many growing playlists are being played; try again later, or with `to` in the past";
+        _ if own_minutes + minutes > MINUTES_PER_CALLER_MAX => {
+            let detail = format!("{caller} is playing too many growing playlists; {ADVICE}");
+            return Err(ApiError::new(ErrorKind::TooManyRequests, detail));
+        }
+        _ if all_minutes + minutes > MINUTES_MAX => {
+            let detail = format!("too many growing playlists are being played; {ADVICE}");
             return Err(ApiError::new(ErrorKind::Busy, detail));
         }
         _ => Slot::default(),
     };
     let caller = playlists.remove(path).map_or_else(|| caller.to_owned(), |known| known.caller);
-    playlists.insert(path.to_owned(), RememberedPlaylist { used: now, hours, caller, slot: slot.clone() });
+    playlists.insert(path.to_owned(), RememberedPlaylist { used: now, minutes, caller, slot: slot.clone() });
     Ok(Some(slot))
 }
 

@@ -84,6 +84,13 @@ test('the timeline scrubs and plays through the failover, and names the cause of
   const [from, to] = await axis.evaluate((axis) => [Number(axis.ariaValueMin), Number(axis.ariaValueMax)]);
   const moveTo = (at: number) =>
     page.mouse.move(box.x + (box.width * (at - from)) / (to - from), box.y + 10, { steps: 3 });
+  await moveTo((gap.from_us + gap.to_us) / 2);
+  await page.mouse.down();
+  await page.mouse.up();
+  await press(clock, 'Go to the nearest recording');
+  await expect(clock).not.toContainClass('empty');
+  await expectPictureOfPlayhead();
+
   await moveTo(before);
   await page.mouse.down();
   await moveTo((gap.from_us + gap.to_us) / 2);
@@ -100,13 +107,6 @@ test('the timeline scrubs and plays through the failover, and names the cause of
   await expect.poll(() => playhead(page)).toBeGreaterThan(gap.to_us);
   await Promise.all([expectMoving(clock), expectMoving(picture(page, 'door'))]);
   await page.keyboard.press('Space');
-  await expectPictureOfPlayhead();
-
-  await moveTo((gap.from_us + gap.to_us) / 2);
-  await page.mouse.down();
-  await page.mouse.up();
-  await press(clock, 'Go to the nearest recording');
-  await expect(clock).not.toContainClass('empty');
   await expectPictureOfPlayhead();
 
   await page.keyboard.press('2');

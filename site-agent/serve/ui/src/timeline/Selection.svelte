@@ -32,8 +32,12 @@
 
   async function fetchFromSite() {
     const body = { from_us: range.from, to_us: range.to };
-    for (const { camera } of keptAtSite)
-      await ok(api.POST('/sites/{site}/cameras/{camera}/fetch', { params: { path: { site, camera } }, body }));
+    // All at once, so that a camera whose footage must never leave the site doesn't hold up the others.
+    await Promise.all(
+      keptAtSite.map(({ camera }) =>
+        ok(api.POST('/sites/{site}/cameras/{camera}/fetch', { params: { path: { site, camera } }, body })),
+      ),
+    );
     done = { range, result: t.timeline.fetching };
   }
 
