@@ -15,7 +15,12 @@ esac
 [ $profile = dev ] || export HOLDFAST_ROCKSDB_OPT_LEVEL=2
 ops/setup.sh --packages
 . ops/env.sh
-cargo build --locked --profile $profile --workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway
+if [ $profile = dev ]; then
+    # Exactly the demo's build: for any other set of programs, cargo compiles most of the workspace again.
+    ops/setup.sh
+else
+    cargo build --locked --release --workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway
+fi
 
 made=target/package
 rm -rf "$made" $output/holdfast-{hub,site,gateway}_*.deb
