@@ -4,8 +4,16 @@
 
 use line::{Options, Outcome};
 
+/// Above this, the emulated line stalls for as long as its round trip, and the result describes the hypervisor.
+const STOLEN_CORES_MAX: f64 = 0.15;
+const MEASUREMENTS_MAX: usize = 12;
+
+/// Measures again if the hypervisor took the CPU away, whatever the result was. The last measurement always counts.
 fn run(words: &str) -> Outcome {
-    let outcome = line::run(&Options::parse(words.split_whitespace()).unwrap()).unwrap();
+    let measure = || line::run(&Options::parse(words.split_whitespace()).unwrap()).unwrap();
+    let mut measurements = std::iter::repeat_with(measure).take(MEASUREMENTS_MAX - 1);
+    let outcome =
+        measurements.find(|outcome| outcome.stolen_cores <= STOLEN_CORES_MAX).unwrap_or_else(measure);
     assert!(outcome.void.is_empty(), "{:?}", outcome.void);
     outcome
 }
