@@ -36,7 +36,7 @@ type Slot = Arc<Mutex<Option<Playlist>>>;
 struct RememberedPlaylist {
     used: UnixMicros,
     minutes: u64,
-    /// Who started it.
+    /// The account or token whose limit this playlist counts against.
     caller: String,
     slot: Slot,
 }
