@@ -21,20 +21,20 @@ pub enum Command {
     Run(ConfigFile),
     /// Create a new hub on this machine and start it
     Init {
-        /// The name or IP address under which sites and people reach this machine
+        /// Host name or IP address at which sites and users reach this machine
         #[arg(value_name = "HOST[:PORT]")]
         address: NodeAddress,
-        /// The folder for the root key of the hub's certificates, to be kept offline
+        /// Folder to write the root CA key to; move it offline afterwards
         #[arg(long, value_name = "DIR", default_value = "holdfast-authority")]
         authority: PathBuf,
         #[command(flatten)]
         config: ConfigFile,
     },
-    /// Make this machine a node of a hub and start it, with the line that `holdfast node invite` printed
+    /// Join a hub as a new node and start the daemon; `holdfast node invite` prints the full command
     Join {
         /// The hub's HTTPS address
         url: String,
-        /// The one-time token
+        /// The one-time join token
         token: String,
         #[command(flatten)]
         config: ConfigFile,
@@ -45,22 +45,23 @@ pub enum Command {
         config: ConfigFile,
         #[command(flatten)]
         user: UserArgs,
-        /// One JSON object instead of text
+        /// Print JSON instead of text
         #[arg(long)]
         json: bool,
     },
-    /// Restore the control log from a file of `holdfast node backup` into an empty `control.dir`
+    /// Restore the hub's cluster state (the control log) from a `holdfast node backup` file into an empty
+    /// `control.dir`
     Restore {
         #[command(flatten)]
         config: ConfigFile,
         /// The backup file
         #[arg(long, value_name = "FILE", required_unless_present = "without_backup")]
         from: Option<PathBuf>,
-        /// Start with an empty log if there is no backup. Holds and revoked sites are forgotten
+        /// Start with an empty control log if there is no backup. All holds and site revocations are lost
         #[arg(long, conflicts_with = "from")]
         without_backup: bool,
     },
-    /// Verify all hashes of a vault while no daemon uses it
+    /// Verify all checksums in the hub's archive (vault.dir). Stop the daemon first
     Verify(VerifyArgs),
 }
 

@@ -39,7 +39,10 @@ impl Vault {
                 Ok(completion) => return completion,
                 Err(error) if error.is_out_of_space() => self.room().await,
                 Err(error) => {
-                    tracing::error!(%ledger, segment = %number, %error, "can't assemble segment");
+                    tracing::error!(
+                        %ledger, segment = %number, %error,
+                        "can't assemble a segment file from the parts received"
+                    );
                     return AssemblyResult::Failed;
                 }
             }

@@ -60,7 +60,10 @@ impl CameraLists {
         for file in fs::read_dir(dir).into_iter().flatten().flatten() {
             let Ok(site) = SiteId::new(&*file.file_name().to_string_lossy()) else { continue };
             if let Err(error) = lists.load_file(&site, &file.path()) {
-                tracing::warn!(%site, error = with_causes(&*error), "skipped the site's stored camera list");
+                tracing::warn!(
+                    %site, error = with_causes(&*error),
+                    "can't load the site's stored camera list; ignoring it"
+                );
             }
         }
         lists.lock().unsaved.clear();

@@ -153,7 +153,7 @@ impl SiteAdmission {
                 Ok(false) => {}
                 Ok(true) => return,
                 Err(error) => {
-                    tracing::error!(%error, "not accepting any sites");
+                    tracing::error!(%error, "this node is refusing connections from all sites");
                     return self.site_authority.refuse_sites(error.to_string());
                 }
             }

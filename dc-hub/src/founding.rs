@@ -57,7 +57,9 @@ async fn found(control: &ControlLogConfig, log: &ControlLog) -> Result<(), Chang
         return Ok(());
     }
     match log.found(control.members.clone(), control.two_voters).await {
-        Ok(()) => tracing::info!(nodes = control.members.len(), "created the control log"),
+        Ok(()) => {
+            tracing::info!(nodes = control.members.len(), "created the hub cluster and its control log")
+        }
         Err(ChangeError::Founded) => return Ok(()), // at an earlier start
         Err(error) => return Err(error),
     }
@@ -72,7 +74,7 @@ async fn found(control: &ControlLogConfig, log: &ControlLog) -> Result<(), Chang
 
 async fn found_with_others(control: ControlLogConfig, log: ControlLog) {
     while let Err(error) = found(&control, &log).await {
-        tracing::error!(%error, "can't create the control log");
+        tracing::error!(%error, "can't create the hub cluster's control log; trying again");
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }

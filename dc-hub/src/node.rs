@@ -141,7 +141,7 @@ pub async fn run(
     let statuses = (node.retention.clone(), node.retention_rules(), node.scrub.clone());
     let audit = audit_log::start(config, &peers, workers)?;
     let mut http = api::start(config, &downlink, parts, statuses, certificates, audit, workers).await?;
-    tracing::info!(hub = config.hub.name, sites = %config.hub.listen, "listening");
+    tracing::info!(hub = config.hub.name, sites = %config.hub.listen, "listening for sites");
     service::systemd::ready();
 
     downlink.run(endpoint, tcp, Some(ProtocolHandlers { peers: peers.clone(), registrar }), stop).await;

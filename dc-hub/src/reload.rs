@@ -32,7 +32,7 @@ impl Reloader {
         let (config, needs_restart) = merge(&running, read);
         let identity = startup::node_identity(&config).map_err(|error| anyhow!(error))?;
         if self.identity.replace(&identity) {
-            tracing::info!("using a new certificate or authority");
+            tracing::info!("loaded a new certificate or CA certificate");
         }
         self.vault.set_site_quota(config.limits.vault_bytes_per_site_max);
         self.config.replace(config);

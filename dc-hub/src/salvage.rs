@@ -51,7 +51,7 @@ pub async fn salvage_unfinished_segments(
                     Err(error) => {
                         tracing::error!(
                             ledger = %tail.ledger, segment = %tail.segment, %error,
-                            "can't salvage an unfinished segment: trying again at the site's next connection",
+                            "can't recover an unfinished segment; trying again when the site next connects",
                         );
                     }
                 }
@@ -158,10 +158,16 @@ async fn enter(vault: &Vault, tail: &JournaledSegment, from: u32) -> Result<bool
     failpoint::reached("salvage/completed");
     match pieces {
         0 => {
-            tracing::warn!(ledger = %tail.ledger, segment = %tail.segment, "dropped an unfinished segment without any readable fragment");
+            tracing::warn!(
+                ledger = %tail.ledger, segment = %tail.segment,
+                "discarded an unfinished segment that contains no readable video"
+            );
         }
         _ => {
-            tracing::info!(ledger = %tail.ledger, segment = %tail.segment, pieces, "salvaged an unfinished segment of a lost recorder")
+            tracing::info!(
+                ledger = %tail.ledger, segment = %tail.segment, pieces,
+                "recovered the received part of a segment that its recorder never finished"
+            )
         }
     }
     Ok(pieces > 0)

@@ -256,8 +256,8 @@ impl Client {
         let kind = if let ureq::Error::Io(error) = error { Some(error.kind()) } else { None };
         let what = match (error, kind) {
             (_, Some(ConnectionRefused)) => {
-                "connection refused. Is the daemon running (`systemctl status dc-hub site-agent`), and is this its \
-             http.listen?"
+                "connection refused. Is the daemon running (`systemctl status dc-hub site-agent`), and does \
+                 this address match its http.listen setting?"
             }
             (ureq::Error::HostNotFound, _) => "no such host.",
             (ureq::Error::Timeout(ureq::Timeout::Connect), _) | (_, Some(TimedOut)) => {

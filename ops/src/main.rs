@@ -8,7 +8,7 @@ use ops::commands::{
     plan, reconcile, requests, restore, scrub, shell_help, site, status, verify, why,
 };
 
-/// Keep video evidence when something breaks: the operator's tools
+/// Manage Holdfast, which replicates surveillance video from sites to a datacenter hub
 #[derive(Parser)]
 #[command(name = "holdfast", version)]
 struct Arguments {
@@ -24,11 +24,11 @@ enum Command {
     Status(status::Args),
     /// Find, add, change and remove the cameras of a site
     Camera(cameras::Args),
-    /// Show when a camera was recorded, and why it was not
+    /// Show a camera's recording timeline, with the cause of each gap
     Coverage(coverage::Args),
-    /// List the gaps of all cameras, with their causes
+    /// List the recording gaps of all cameras, with their causes
     Gaps(gaps::Args),
-    /// Show a camera's events: motion, reconnections, expected losses
+    /// Show a camera's events: motion, reconnections, warnings that footage may be lost
     Events(events::Args),
     /// Export a camera's footage as one MP4 that can be verified
     Export(export::Args),
@@ -38,11 +38,11 @@ enum Command {
     Verify(verify::Args),
     /// Show what a site still has to send to its hub, and wait until it is done
     Reconcile(reconcile::Args),
-    /// Show who records a site's cameras, and why
+    /// Show whether a site or its standby is recording the site's cameras, and why
     Why(why::Args),
-    /// Switch a site to its standby, until `holdfast failback`
+    /// Move a site's recording to its standby, until `holdfast failback`
     Failover(requests::FailoverArgs),
-    /// Switch a site back to its own recorder
+    /// Move recording from the standby back to the site's own recorder
     Failback(requests::FailbackArgs),
     /// Move an active standby to another host
     Relocate(requests::RelocateArgs),
@@ -52,23 +52,24 @@ enum Command {
     Maintenance(requests::MaintenanceArgs),
     /// Run a failover drill at sites, and show the results
     Drill(drill::Args),
-    /// Keep footage from being deleted, at the hub and at the site, until a stated time
+    /// Place a hold: protect footage from deletion, at the hub and the site, until a given time
     Hold(hold::HoldArgs),
     /// List holds, and whether their sites have confirmed them
     Holds(hold::ListHoldsArgs),
-    /// Lift a hold
+    /// Release a hold, so that its footage can be deleted again
     Release(hold::ReleaseArgs),
-    /// Resume deletion after the hub's control log was restored, once its holds are checked
+    /// Resume deleting old footage after `dc-hub restore`. Check `holdfast holds` first
     ResumeDeletion(requests::ResumeDeletionArgs),
     /// Check all footage of a hub or a site for damage now, and wait for the repairs
     Scrub(scrub::Args),
     /// List the disks of an archive, or mark one as lost
     Disk(disk::Args),
-    /// Check whether every site has a standby, also if hub nodes are lost
+    /// Check that there is standby capacity for every site, even if hub nodes fail
     Plan(plan::Args),
-    /// Revoke a site's machine, for example a stolen one; the site keeps its name and history
+    /// Revoke the certificate of a site's machine, for example after a theft; the site keeps its name and
+    /// history
     Revoke(requests::RevokeArgs),
-    /// Allow a site's new machine to fetch footage of the earlier ones
+    /// Allow a site's replacement machine to download the site's old footage from the hub
     Restore(restore::Args),
     /// Invite, add, remove, revoke or back up hub nodes
     Node(node::Args),
@@ -76,15 +77,15 @@ enum Command {
     Site(site::Args),
     /// Add or revoke a camera gateway, through which a standby reaches a site's cameras without a VPN
     Gateway(gateway::Args),
-    /// Manage accounts of a hub
+    /// Manage user accounts
     User(account::UserArgs),
     /// Manage API tokens for programs
     Token(account::TokenArgs),
     /// Create an administrator, even if all accounts are locked out
     Admin(account::AdminArgs),
-    /// Create a code with which you sign in at a site while its connection is down
+    /// Create a code for signing in directly at a site while it can't reach the hub
     AccessCode(account::AccessCodeArgs),
-    /// Show who did what, and who saw which footage
+    /// Show the audit log: who did what, and who viewed which footage
     Audit(audit::Args),
     /// Sign in to a hub
     Login(login::LoginArgs),

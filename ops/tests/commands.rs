@@ -353,7 +353,7 @@ async fn an_export_is_saved_and_proves_itself() {
 
     let ran = run(&["verify", text(&file)]).await;
     assert!(ran.ok && ran.out.contains("1150 in 46 fragments of 12 segments"), "{}{}", ran.out, ran.err);
-    assert!(ran.out.ends_with("verified  every fragment matches its ledger entry\n"), "{}", ran.out);
+    assert!(ran.out.ends_with("verified  every fragment matches its recorded checksum\n"), "{}", ran.out);
     let response = run(&["verify", text(&file), "--json"]).await.json();
     assert_eq!(
         (&response["ok"], &response["fragments"], &response["problems"]),

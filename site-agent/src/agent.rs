@@ -80,7 +80,7 @@ pub async fn run(
     stop_threads(disks.into_iter().chain([scrub, retention])).await;
     server.stop().await;
     join_all(colocated.into_iter().map(Task::stop)).await;
-    tracing::info!("recorders are stopped");
+    tracing::info!("stopped recording all cameras");
     // After the recorders, so that their last segments still reach the hub.
     if let Some(uplink) = uplink {
         daemon::drain(&agent.archive, &agent.uplink, &agent.replication.rules()).await;
@@ -214,7 +214,7 @@ impl Agent {
         let config = self.config.now();
         let context = config.recorder(self.archive.clone(), self.live.clone());
         let server = VirtualServer::start(context, &config.cameras).await?;
-        tracing::info!(site = %config.site.id, origin = %server.origin(), "recording");
+        tracing::info!(site = %config.site.id, origin = %server.origin(), "recording started");
         Ok(server)
     }
 
@@ -331,7 +331,11 @@ impl Agent {
 /// An unreadable file must not prevent recording. Without it, only streams of configured cameras are sent unrequested.
 fn open_replication(config: &SiteConfig, archive: &Archive) -> ReplicationRulesWatch {
     ReplicationRulesWatch::open(&config.replication_config(), archive.dir()).unwrap_or_else(|error| {
-        tracing::error!(%error, "footage of cameras that are no longer configured is only replicated on request");
+        tracing::error!(
+            %error,
+            "can't load the saved replication policies: footage of removed cameras is sent to the hub only \
+             on request"
+        );
         ReplicationRulesWatch::without_stored_policies(
             &config.replication_config(),
             archive.streams().into_iter().map(|(_, stream)| stream),

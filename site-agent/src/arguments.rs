@@ -17,13 +17,13 @@ pub struct Arguments {
 pub enum Command {
     /// Record the site's cameras and send everything to the hub
     Run(ConfigFile),
-    /// Make this machine a site of a hub and start it, with the line that `holdfast site add` printed
+    /// Join a hub as a site and start the daemon; `holdfast site add` prints the full command
     Join {
         /// The hub's HTTPS address
         url: String,
-        /// The one-time token
+        /// The one-time join token
         token: String,
-        /// Refuse a token for another site [default: the site of an existing configuration]
+        /// Fail unless the token is for this site [default: the site of an existing configuration]
         #[arg(long, value_name = "ID")]
         site: Option<String>,
         #[command(flatten)]
@@ -38,7 +38,7 @@ pub enum Command {
         cameras: bool,
         #[command(flatten)]
         user: UserArgs,
-        /// One JSON object instead of text
+        /// Print JSON instead of text
         #[arg(long)]
         json: bool,
     },
@@ -50,24 +50,24 @@ pub enum Command {
         config: ConfigFile,
         /// The archive's folder on that disk
         dir: PathBuf,
-        /// The folder of a further disk of that archive
+        /// Folder of an additional disk of that archive; repeat for more
         #[arg(long = "disk")]
         disks: Vec<PathBuf>,
-        /// One JSON object instead of text
+        /// Print JSON instead of text
         #[arg(long)]
         json: bool,
     },
     /// Confirm that this machine's clock is right after it jumped; age-based deletion then resumes
     ConfirmClock(ConfigFile),
-    /// Print the recorder's public key, which the site's gateways pin
+    /// Print the recorder's public key, which the site's gateways need in order to trust it
     GatewayKey {
         #[command(flatten)]
         config: ConfigFile,
-        /// Have the agent replace the key; gateways learn the new one through the hub
+        /// Replace the key with a new one; gateways receive it through the hub
         #[arg(long)]
         rotate: bool,
     },
-    /// Verify all hashes of an archive while no daemon uses it
+    /// Verify all checksums in an archive. Stop the daemon first
     Verify(VerifyArgs),
 }
 

@@ -58,7 +58,7 @@ fn recover(file: &Path) -> anyhow::Result<()> {
     let archive = storage::open_without_deleting(&config)?;
     archive.take_disks(ArchiveOwner::Site(config.site.id.clone()))?;
     let count = virtual_server::recover(&archive, &config.site.id)?;
-    println!("{count} open segments were taken in");
+    println!("recovered {count} unfinished segments");
     Ok(())
 }
 
@@ -107,8 +107,9 @@ fn take_over(file: &Path, (dir, disks): (&Path, &[PathBuf]), json: bool) -> anyh
         adopted.bad.iter().for_each(|bad| println!("BAD   {bad}"));
         let ImportReport { ledgers, entries, segments, bytes, unacked, bad } = adopted;
         println!(
-            "{segments} segments ({bytes} bytes) and {entries} entries of {ledgers} ledgers were taken over; the hub has not \
-             acked {unacked} of them; {} can't be read or are damaged, and are asked for at the hub",
+            "{segments} segments ({bytes} bytes) and {entries} entries of {ledgers} ledgers were imported; \
+             the hub has not acknowledged {unacked} of the segments; {} are unreadable or damaged and will \
+             be requested from the hub",
             bad.len()
         );
     }
@@ -118,7 +119,7 @@ fn take_over(file: &Path, (dir, disks): (&Path, &[PathBuf]), json: bool) -> anyh
 fn confirm_clock(file: &Path) -> anyhow::Result<()> {
     let config = cli::valid_config(file, config::load_site(file))?;
     retention::confirm_clock(&config.archive.dir).context("tell the agent")?;
-    println!("the clock is confirmed; the agent looks within seconds");
+    println!("the clock is confirmed; a running agent resumes age-based deletion within seconds");
     Ok(())
 }
 

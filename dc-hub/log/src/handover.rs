@@ -22,14 +22,14 @@ impl ControlLog {
         let others = metrics.membership_config.voter_ids().filter(|id| *id != me);
         let Some(next) = others.max_by_key(has) else { return };
         if let Err(error) = self.raft().trigger().transfer_leader(next).await {
-            tracing::warn!(%error, "can't hand over leadership of the control log");
+            tracing::warn!(%error, "can't transfer Raft leadership to another hub node");
             return;
         }
         let waited = self.raft().wait(Some(HAND_OVER_MAX));
         let other = |now: &openraft::RaftMetrics<_>| now.current_leader.is_some_and(|leader| leader != me);
         if waited.metrics(other, "another node leads").await.is_err() {
             tracing::info!(
-                "handed over leadership of the control log, but no node has taken it yet: there will be an election"
+                "gave up Raft leadership, but no other hub node has taken it yet: an election will follow"
             );
         }
     }

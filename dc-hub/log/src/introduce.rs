@@ -39,7 +39,10 @@ pub(crate) async fn name_disks(raft: &Raft, calls: &Calls) {
         };
         let named = BTreeMap::from([(*id, Replica { disk: Some(disk), ..replica.clone() })]);
         if let Err(error) = raft.change_membership(ChangeMembers::SetNodes(named), false).await {
-            tracing::warn!(node = id, %error, "can't look up the disk id of a control log node yet");
+            tracing::warn!(
+                node = id, %error,
+                "can't save a hub node's disk id in the Raft membership; the next leader will try again"
+            );
         }
     }
 }

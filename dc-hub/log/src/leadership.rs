@@ -115,7 +115,7 @@ async fn finish_changes(raft: Raft, calls: Calls) {
         && let Err(error) =
             raft.change_membership(openraft::ChangeMembers::AddVoterIds(Default::default()), false).await
     {
-        tracing::warn!(%error, "a membership change of the control log is unfinished: the next leader completes it");
+        tracing::warn!(%error, "a Raft membership change is unfinished; the next leader will complete it");
     }
     name_disks(&raft, &calls).await;
 }

@@ -64,7 +64,10 @@ impl ControlLog {
                 Some((_, true)) => return Err(ChangeError::OtherLog(node)),
                 Some((disk, false)) => return Ok(disk),
                 None if !std::mem::replace(&mut waiting, true) => {
-                    tracing::info!(%node, "creating the control log: waiting for a node");
+                    tracing::info!(
+                        %node,
+                        "creating the hub cluster: waiting for one of its initial nodes to answer"
+                    );
                 }
                 None => {}
             }

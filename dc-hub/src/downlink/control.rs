@@ -283,7 +283,8 @@ impl Control {
         if !std::mem::replace(&mut self.has_too_many, true) {
             tracing::error!(
                 %site, why,
-                "refusing new recordings of this site. If its recorder keeps restarting, fix that; if it may have been stolen, revoke its certificate"
+                "refusing new recordings from this site. If its recorder keeps restarting, fix that; if it \
+                 may have been stolen, revoke its certificate"
             );
         }
         Some(why)
@@ -318,7 +319,8 @@ impl Control {
             Err(VaultError::Archive(error)) if error.affects_single_ledger() => {
                 tracing::error!(
                     site = %self.peer.sender, %error,
-                    "ledger quarantined: nothing more is accepted from it, its acknowledged footage is kept. If the site's recorder may have been stolen, revoke its certificate"
+                    "quarantined a recording from this site: no more of it is accepted, and footage already \
+                     stored is kept. If the site's recorder may have been stolen, revoke its certificate"
                 );
                 self.refuse_ledger(&ledger, proto::RefuseCode::Chain, &error.to_string()).await
             }

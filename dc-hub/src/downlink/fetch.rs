@@ -136,7 +136,10 @@ fn find(downlink: &Downlink, certificate: &SiteCertificate, request: &Fetch) -> 
         CheckResult::Unknown(error) => no(FetchedCode::Unspecified, &error.to_string()),
         CheckResult::Interrupted => no(FetchedCode::Unspecified, "the hub is stopping"),
         finding @ (CheckResult::Damaged | CheckResult::Missing | CheckResult::ReadError(_)) => {
-            tracing::error!(%ledger, %seq, ?finding, "can't send a segment back to its site, since it is damaged here as well: requesting it again");
+            tracing::error!(
+                %ledger, %seq, ?finding,
+                "can't restore a segment to its site: the hub's copy is damaged too, and is marked for repair"
+            );
             archive.submit_blocking(ArchiveChange::Damaged { ledger, seq })?;
             no(FetchedCode::NotHeld, "the hub's copy is damaged as well")
         }

@@ -56,7 +56,12 @@ pub(super) async fn serve(downlink: Downlink, connection: quinn::Connection) {
     let from = connection.remote_address();
     let (holder, issued) = match peer_subject(&connection) {
         Ok(shown) => shown,
-        Err(error) => return tracing::warn!(%from, %error, "rejected a connection of a forwarding host"),
+        Err(error) => {
+            return tracing::warn!(
+                %from, %error,
+                "rejected a connection from a standby host: invalid certificate"
+            );
+        }
     };
     let _place = match &holder {
         CertificateSubject::Hub(_) => None,
@@ -77,9 +82,14 @@ pub(super) async fn serve(downlink: Downlink, connection: quinn::Connection) {
     match whose {
         Some(by) => {
             hosts.leave(&by, &connection);
-            tracing::info!(host = %by, why, "a host has stopped forwarding footage");
+            tracing::info!(host = %by, why, "standby host disconnected and is no longer sending footage");
         }
-        None => tracing::warn!(%from, ?holder, why, "rejected footage of a standby on another host"),
+        None => {
+            tracing::warn!(
+                %from, ?holder, why,
+                "rejected a connection from a standby host that wanted to send footage"
+            )
+        }
     }
 }
 
@@ -99,7 +109,10 @@ async fn session(
     let by = LedgerSender { site: site.clone(), host: Some(name(holder)) };
     downlink.hosts.arrive(&by, connection);
     *whose = Some(by.clone());
-    tracing::info!(host = %by, from = %connection.remote_address(), software = hello.software, "a host is forwarding footage of its standby");
+    tracing::info!(
+        host = %by, from = %connection.remote_address(), software = hello.software,
+        "standby host connected to send the footage it recorded for a site"
+    );
     let welcome = proto::Welcome { sealing_key: Bytes::new(), ..welcome(&downlink, &site, None) };
     let origin = OriginId::from_bytes(&hello.origin).context("its run")?;
     let mut served = Session::begin(downlink, (by, origin), connection, (send, reader), welcome).await?;

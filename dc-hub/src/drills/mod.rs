@@ -194,7 +194,10 @@ impl DrillService {
         let drills = self.clone();
         tokio::spawn(async move {
             if let Err(error) = drills.finish(&site, running).await {
-                tracing::error!(%site, error = wire::text::with_causes(&*error), "can't create the report of a drill");
+                tracing::error!(
+                    %site, error = wire::text::with_causes(&*error),
+                    "can't create a failover drill's report"
+                );
             }
             drills.measured().remove(&site);
         });
@@ -211,7 +214,10 @@ impl DrillService {
             inner.report(&of, running, within).map(|report| (index, report))
         })
         .await??;
-        tracing::info!(%site, id = report.id, ok = report.ok, problems = ?report.problems, "drill finished");
+        tracing::info!(
+            %site, id = report.id, ok = report.ok, problems = ?report.problems,
+            "failover drill finished"
+        );
         self.record_result(site, index, report.ok).await;
         Ok(())
     }
@@ -230,7 +236,11 @@ impl DrillService {
             }
         };
         if tokio::time::timeout(FOOTAGE_TIMEOUT, settled).await.is_err() {
-            tracing::warn!(%site, "the drill's report is incomplete: not all footage of the site has arrived");
+            tracing::warn!(
+                %site,
+                "the failover drill's report is incomplete: some of the site's footage has not reached the \
+                 hub"
+            );
         }
     }
 

@@ -90,7 +90,10 @@ impl DrillService {
             length: Duration::from_secs(asked.length_s),
             by: asked.by.clone(),
         };
-        tracing::info!(id, by = asked.by, kind = ?asked.kind, shadow = asked.shadow, ?sites, "starting a drill");
+        tracing::info!(
+            id, by = asked.by, kind = ?asked.kind, shadow = asked.shadow, ?sites,
+            "starting a failover drill"
+        );
         let each = sites.iter().map(|site| self.ask_one(&state, site, order.clone(), asked.dry_run));
         let sites: BTreeMap<_, _> = sites.iter().cloned().zip(join_all(each).await).collect();
         Ok(DrillOutcome { id, ok: sites.values().all(|site| site.ok), sites })

@@ -114,7 +114,9 @@ impl DrillService {
                     tracing::warn!(%site, why = refused.message, "can't start a scheduled drill");
                 }
             }
-            Err(why) => tracing::error!(why, "invalid scheduled drill"),
+            Err(why) => {
+                tracing::error!(why, "a scheduled drill was rejected; check [[drill]] in the configuration")
+            }
         }
     }
 }

@@ -67,7 +67,10 @@ impl DrillService {
     }
 
     async fn give_up(&self, site: &SiteId, last: &LastDrill) {
-        tracing::error!(%site, "the node that keeps the site's vault has not reported its drill: it counts as failed");
+        tracing::error!(
+            %site,
+            "no drill report from the hub node that stores this site's footage: marking the drill as failed"
+        );
         let command = ControlCommand::RecordDrillResult {
             site: site.clone(),
             drill: last.index,
@@ -75,7 +78,7 @@ impl DrillService {
             node: None,
         };
         if let Err(error) = self.inner.log.propose(command).await {
-            tracing::warn!(%site, %error, "can't store the missing result of a drill in the control log");
+            tracing::warn!(%site, %error, "can't mark an unreported drill as failed in the control log");
         }
     }
 }

@@ -242,7 +242,7 @@ impl FetchRequests {
     fn save(&self, known: &StoredFetches) {
         if let Err(error) = self.file.save(known) {
             let file = self.file.path().display();
-            tracing::error!(%file, %error, "can't store the list of requested fetches");
+            tracing::error!(%file, %error, "can't save the list of `holdfast fetch` requests");
         }
     }
 

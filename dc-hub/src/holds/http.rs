@@ -159,7 +159,10 @@ async fn place_hold(
     known(&state, &site)?;
     let streams = streams(&shared.parts.archive, &state, &site, &asked.cameras)?;
     let order = order(&site, &asked)?;
-    tracing::info!(%site, by = asked.by, reason = asked.reason, dry_run = asked.dry_run, "placing a hold");
+    tracing::info!(
+        %site, by = asked.by, reason = asked.reason, dry_run = asked.dry_run,
+        "placing a hold to protect footage from deletion"
+    );
     let command = ControlCommand::PlaceHold { site: site.clone(), order };
     let hold = shared.commit(&state, command, asked.dry_run).await?;
     let range = (asked.from_us, asked.to_us);

@@ -58,8 +58,8 @@ pub async fn enforce(log: ControlLog, obeyed: Arc<retention::Holds>, worker: Wor
 
 fn log_suspension(before: bool, now: bool) {
     match (before, now) {
-        (false, true) => tracing::error!("deletion is suspended: {SUSPENDED}"),
-        (true, false) => tracing::info!("deletion resumes, confirmed by an operator"),
+        (false, true) => tracing::error!("deletion of old footage is suspended: {SUSPENDED}"),
+        (true, false) => tracing::info!("an operator has resumed the deletion of old footage"),
         _ => {}
     }
 }

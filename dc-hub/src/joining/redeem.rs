@@ -62,7 +62,10 @@ async fn join(
     {
         joined.cameras = Some(serde_json::to_string(&handover.sealed_to(key)).map_err(ApiError::internal)?);
     }
-    tracing::info!(name = joined.name, from = %client.address(), "a machine has joined");
+    tracing::info!(
+        name = joined.name, from = %client.address(),
+        "a new machine has joined with a join token"
+    );
     let note =
         AuditNote { who: Some(who), ..AuditNote::new(format!("the token was created by {}", token.by)) };
     Ok((Extension(note), Json(joined)))

@@ -42,7 +42,7 @@ pub(super) async fn promote(log: ControlLog, worker: Worker) {
         let Some((id, member)) = waiting.into_iter().next() else { continue };
         let node = member.name.clone();
         match log.add_node(id, member, TwoVoterPolicy::Accept).await {
-            Ok(()) => tracing::info!(node, "a new hub node has become a voter"),
+            Ok(()) => tracing::info!(node, "promoted a new hub node to voting member"),
             Err(error) => {
                 tracing::warn!(node, %error, "can't add a new hub node: start it, or remove it with `holdfast node remove`");
                 worker.record_error(error);

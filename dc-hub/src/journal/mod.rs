@@ -207,7 +207,10 @@ impl SegmentJournal {
     ) -> Result<Option<Bytes>, JournalError> {
         match self.read(ledger, segment, part) {
             Err(error @ JournalError::Damaged { .. }) => {
-                tracing::error!(%ledger, %segment, part, %error, "an unfinished segment has lost a part: check this disk");
+                tracing::error!(
+                    %ledger, %segment, part, %error,
+                    "part of an unfinished segment is damaged in the journal: check this disk"
+                );
                 let unused =
                     self.inner.write().remove_parts(&(ledger.clone(), segment), part..part.saturating_add(1));
                 self.delete(unused);

@@ -106,7 +106,11 @@ impl Writer {
         {
             // After a failed write it is unknown what was written, so the journal stops.
             if self.inner.poison.set(error.to_string()).is_ok() {
-                tracing::error!(%error, "the segment journal has stopped");
+                tracing::error!(
+                    %error,
+                    "the journal for incoming footage accepts no more writes after a write error: check the \
+                     disk. The daemon restarts once the disk works again"
+                );
             }
         }
         for job in group {

@@ -98,18 +98,19 @@ fn description(report: &VerdictReport) -> String {
         SiteVerdict::PlannedOutage => format!("recorder {holder} has a planned outage"),
         SiteVerdict::Abstain => {
             format!(
-                "can't judge recorder {holder}: this node was overloaded or suspended, or its control log's disk is slow"
+                "state of recorder {holder} is unknown: this node was overloaded or suspended, or its \
+                 control log's disk is slow"
             )
         }
         SiteVerdict::Healthy => format!("recorder {holder} is running"),
         SiteVerdict::PathFault => format!("recorder {holder} is running, but this node can't reach it"),
         SiteVerdict::Isolated => {
-            format!("recorder {holder} is running, but answers only through its gateway")
+            format!("recorder {holder} is running, but is reachable only through the site's gateway")
         }
         SiteVerdict::SomeCamerasStalled => {
-            format!("recorder {holder} doesn't record some cameras that answer")
+            format!("recorder {holder} is running, but is not recording some reachable cameras")
         }
-        SiteVerdict::RecorderLost => format!("recorder {holder} is down, and its cameras answer"),
+        SiteVerdict::RecorderLost => format!("recorder {holder} is down, but its cameras are reachable"),
         SiteVerdict::SiteDark => format!("recorder {holder} and its cameras are unreachable"),
         SiteVerdict::Undecided => format!("no heartbeats from recorder {holder}: asking the other nodes"),
     }

@@ -95,7 +95,10 @@ impl Quorum {
         body: NodeRequestBody,
     ) -> Result<NodeRequestOutcome, NodeRejection> {
         let two = if body.two_voters { TwoVoterPolicy::Accept } else { TwoVoterPolicy::Refuse };
-        tracing::info!(by = body.by, request = ?body.request, dry_run = body.dry_run, "operator request");
+        tracing::info!(
+            by = body.by, request = ?body.request, dry_run = body.dry_run,
+            "an operator requested a change to the hub's nodes"
+        );
         let says = match body.request {
             NodeRequest::Add { node, name, address, witness } => {
                 check_slug(&name).map_err(|error| NodeRejection::Impossible(format!("name: {error}")))?;

@@ -38,7 +38,8 @@ impl Proposals {
     pub(super) fn put(&self, command: ControlCommand) {
         if !self.queue().put(command) {
             tracing::warn!(
-                "{WAITING_MAX} proposals are waiting for the control log: dropped one, which will be repeated"
+                "the Raft proposal queue is full ({WAITING_MAX} waiting): dropped a proposal, which will be \
+                 retried"
             );
         }
         self.start();

@@ -180,7 +180,10 @@ impl Registration {
                 return Some(ControlCommand::SetHost { host: home, spec });
             }
             Some(HostKind::Node(node)) => {
-                tracing::error!(%site, %node, "a hub node has the same name as this site, which can't have a standby until one of them is renamed");
+                tracing::error!(
+                    %site, %node,
+                    "this site can't have a standby because a hub node has the same name: rename one of them"
+                );
                 return None;
             }
             Some(HostKind::Site(_)) => {}

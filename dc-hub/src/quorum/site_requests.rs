@@ -182,7 +182,10 @@ impl Quorum {
         }
         let present = self.sites.certificate(site).unwrap_or_default().max(known.certificate);
         let (command, says) = command(site, known, present, &body)?;
-        tracing::info!(%site, by = body.by, request = ?body.request, dry_run = body.dry_run, "operator request");
+        tracing::info!(
+            %site, by = body.by, request = ?body.request, dry_run = body.dry_run,
+            "an operator requested an action on a site"
+        );
         let mut came = self.commit(command, says, body.dry_run).await?;
         came.message += &new_passwords(&state, &came.events);
         match &body.request {

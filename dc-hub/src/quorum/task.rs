@@ -294,7 +294,10 @@ impl Task {
             PeerMessage::Verdict(_) => {} // of somebody who led until just now
             PeerMessage::Audit(_) => {}   // has a queue of its own
             PeerMessage::Answers(_) | PeerMessage::Heartbeat { .. } => {
-                tracing::warn!(%from, "ignored a standby report that a hub node sent in the name of another host")
+                tracing::warn!(
+                    %from,
+                    "ignored a standby report that a hub node sent on behalf of another host"
+                )
             }
         }
     }
@@ -404,7 +407,8 @@ impl Task {
             ),
             None if before.is_none() => tracing::error!(
                 ?slow,
-                "the control log's disk is slow: this node abstains from votes and hands over leadership and standbys"
+                "the control log's disk is slow: this node stops voting on failovers, and moves leadership \
+                 and its standbys to other nodes"
             ),
             _ => {}
         }
@@ -424,7 +428,10 @@ impl Task {
             let last_beats = drilled.iter().filter_map(last_beat).collect();
             let mark = DrillUpdate { at: wall, state: state.clone(), events: events.clone(), last_beats };
             if self.marks.try_send(mark).is_err() {
-                tracing::warn!("too many changes during a drill: its report will be incomplete");
+                tracing::warn!(
+                    "dropped events of a failover drill because its queue is full: the report will be \
+                     incomplete"
+                );
             }
         }
     }
@@ -493,7 +500,10 @@ impl Task {
 fn log_event(event: &ControlEvent) {
     match event {
         ControlEvent::NewPasswordsNeeded { site, needed: true } => {
-            tracing::error!(%site, "the site's cameras need new passwords: a revoked machine may know the present ones");
+            tracing::error!(
+                %site,
+                "change the passwords of this site's cameras: a revoked machine may know them"
+            );
         }
         ControlEvent::FootageReported { site, host, arrives: false } => {
             tracing::error!(%site, %host, "no footage arrives from a host that claims to record this site: ignoring its heartbeats. Check that machine");
@@ -510,7 +520,9 @@ fn log_event(event: &ControlEvent) {
                     ),
                     HandOverState::TakenBack => tracing::warn!(
                         %camera,
-                        "the site can't connect to this camera even after the standby released it: the standby records it again and keeps authority. Check the camera's connection at the site"
+                        "the site can't connect to this camera even after the standby released it: the \
+                         standby is recording it again and stays in charge. Check the camera's connection at \
+                         the site"
                     ),
                 }
             }

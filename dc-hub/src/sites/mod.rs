@@ -256,7 +256,11 @@ impl SiteRegistry {
         let (mut inner, now) = (self.lock(), wire::clock::wall());
         let Some(state) = inner.sites.get_mut(site) else { return };
         if needed && now.since(state.restore_refused_us) >= RESTORE_REQUEST_VALIDITY {
-            tracing::warn!(%site, "the site asks for footage that its earlier machines recorded. If its present machine is yours, allow it: `holdfast restore allow {site} --for 24h`");
+            tracing::warn!(
+                %site,
+                "the site wants to download footage recorded by its previous machine. If you trust its \
+                 current machine, run `holdfast restore allow {site} --for 24h`"
+            );
         }
         state.restore_refused_us = if needed { now } else { UnixMicros::default() };
     }
@@ -281,7 +285,8 @@ impl SiteState {
         match (std::mem::replace(&mut self.clock_is_wrong, is_wrong), is_wrong) {
             (false, true) => tracing::warn!(
                 %site,
-                "the site's clock is {offset}, by this hub's clock: its recordings get the hub's time"
+                "the site's clock is {offset} compared to the hub's, so its recordings use the hub's time. \
+                 Set the site's clock or enable NTP"
             ),
             (true, false) => {
                 tracing::info!(%site, "the site's clock agrees with this hub's again")

@@ -161,7 +161,12 @@ impl AcceptedConfigs {
         tracing::info!(%site, revision = new.version.revision, cameras = new.accepted.cameras.len(), "received the site's configuration");
         if !new.accepted.cameras.is_empty() && addresses.allowed(site).is_empty() {
             let add = address_map::lines_to_add(site);
-            tracing::info!(%site, "the site is not protected unless it has a gateway: this node may not connect to its cameras. For a direct route, run `holdfast site allow {site} RANGE`, or add their addresses to its configuration:\n{add}");
+            tracing::info!(
+                %site,
+                "no camera addresses are allowed for this site, so this node can be its standby only through \
+                 a gateway. To connect directly, run `holdfast site allow {site} RANGE`, or add this to the \
+                 node's configuration:\n{add}"
+            );
         }
         let facts = new.facts();
         self.lock().insert(site.clone(), new);

@@ -157,7 +157,11 @@ async fn supervise(
                 continue;
             }
             if sites.len() >= SITES_MAX {
-                tracing::error!(%site, "this node watches {SITES_MAX} sites already and can't be the standby of this one");
+                tracing::error!(
+                    %site,
+                    "this node can't be the site's standby: it already monitors the maximum of {SITES_MAX} \
+                     sites"
+                );
                 continue;
             }
             let (home_beat, beats) = watch::channel(None);

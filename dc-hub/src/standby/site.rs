@@ -128,10 +128,12 @@ impl Task {
     fn authority(&mut self, epoch: Option<Epoch>) {
         match epoch {
             Some(epoch) => {
-                tracing::info!(site = %self.site, %epoch, "standby has taken over");
+                tracing::info!(site = %self.site, %epoch, "standby has taken over from the site's recorder");
                 self.known_epoch = self.known_epoch.max(epoch);
             }
-            None => tracing::info!(site = %self.site, "standby has returned authority to the site"),
+            None => {
+                tracing::info!(site = %self.site, "standby on this node is no longer in charge of the site")
+            }
         }
         self.configure_recorders();
     }
@@ -181,7 +183,10 @@ impl Task {
         let (Some(adjustment), Some(accepted)) = (due, &self.accepted) else { return };
         let uses_uplink = |camera: &CameraId| self.routes.gateway_of(camera) == Some(gateway);
         for camera in self.recorders.cameras_to_adjust(accepted, adjustment, uses_uplink) {
-            tracing::info!(%camera, gateway, ?adjustment, "standby changes streams to fit the gateway's uplink");
+            tracing::info!(
+                %camera, gateway, ?adjustment,
+                "standby is switching the camera's streams to match the gateway's available bandwidth"
+            );
             if let Err(error) = self.recorders.adjust(accepted, &camera, adjustment).await {
                 tracing::error!(%camera, %error, "standby can't record");
                 self.failed.insert(camera, boot() + RETRY_INTERVAL);

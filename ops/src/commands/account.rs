@@ -16,7 +16,7 @@ use crate::client::Client;
 
 #[derive(clap::Args, Clone, Debug)]
 pub(super) struct Common {
-    /// The last line of the output is one JSON object
+    /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -26,16 +26,16 @@ pub(super) struct Common {
 /// What an account or a token may do. By default it applies to all sites.
 #[derive(clap::Args, Clone, Debug)]
 struct GrantArgs {
-    /// What it may do; each role includes the ones before it
+    /// Role to grant; each role includes the permissions of those listed before it
     #[arg(long, value_enum)]
     role: RoleName,
-    /// Only at these sites, separated by commas
+    /// Limit the role to these sites, separated by commas
     #[arg(long, value_name = "SITES", value_delimiter = ',', conflicts_with = "label")]
     sites: Vec<String>,
-    /// Only at sites with this label, such as region=north
+    /// Limit the role to sites with this label, such as region=north
     #[arg(long, value_name = "NAME=VALUE")]
     label: Option<String>,
-    /// May also export footage
+    /// Also allow exporting footage
     #[arg(long)]
     export: bool,
 }
@@ -59,13 +59,14 @@ pub struct UserArgs {
 
 #[derive(clap::Subcommand, Clone, Debug)]
 enum UserCommand {
-    /// List accounts and what they may do
+    /// List accounts and their permissions
     List(Common),
     /// Create an account; asks for its password, or reads it from standard input
     Add {
         /// User name
         name: String,
-        /// Without a password: the person signs in with OpenID Connect, and this is the name or address there
+        /// Sign in with OpenID Connect instead of a password; NAME is the user's name or email address at the
+        /// provider
         #[arg(long)]
         single_sign_on: bool,
         #[command(flatten)]
@@ -73,7 +74,7 @@ enum UserCommand {
         #[command(flatten)]
         common: Common,
     },
-    /// Change what an account may do
+    /// Replace an account's permissions
     Set {
         /// User name
         name: String,
@@ -111,7 +112,7 @@ enum TokenCommand {
     List(Common),
     /// Create an API token for a program, and print it once
     Add {
-        /// What it is for
+        /// Name for the token, such as the program that will use it
         name: String,
         /// Days until it expires
         #[arg(long, default_value_t = 90)]
@@ -123,7 +124,7 @@ enum TokenCommand {
     },
     /// Remove an API token
     Remove {
-        /// Its name
+        /// Name of the token
         name: String,
         #[command(flatten)]
         common: Common,
@@ -208,7 +209,7 @@ impl UserArgs {
             UserCommand::Set { name, grant, common } => common.run(|hub| {
                 let answer =
                     hub.put(&format!("/users/{}/grants", segment(name)?), &json!([grant.grant()?]))?;
-                Ok((answer, format!("Changed {name}; this also applies to sessions that exist.\n")))
+                Ok((answer, format!("Changed {name}; this also applies to active sessions.\n")))
             }),
             UserCommand::Password { name, common } => common.run(|hub| {
                 let body = json!({ "password": read_password(&format!("New password for {name}: "))? });
@@ -266,9 +267,9 @@ impl AdminArgs {
 #[command(after_help = "\
 Sign in at the site with `holdfast login NAME --at https://SITE:8081` and this code.")]
 pub struct AccessCodeArgs {
-    /// The site
+    /// Site ID
     site: String,
-    /// Remove the code instead
+    /// Remove your access code instead of creating one
     #[arg(long)]
     remove: bool,
     #[command(flatten)]
@@ -285,7 +286,8 @@ impl AccessCodeArgs {
             let answer = hub.post(&path, &json!({}))?;
             let code = answer["code"].as_str().with_context(|| hub.unexpected("no code"))?.to_owned();
             eprintln!(
-                "Your access code for {}, for when its connection is down. It is shown only once:",
+                "Your access code for {}, for signing in there while it can't reach the hub. It is shown \
+                 only once:",
                 self.site
             );
             Ok((answer, format!("{code}\n")))
@@ -310,7 +312,8 @@ fn describe(listed: &Value, key: &str, none: &str) -> anyhow::Result<String> {
         return Ok(none.to_owned());
     }
     let (clock, expires) = (Clock::system(), listed.iter().any(|one| one["expires_us"].is_i64()));
-    let heading: &[&str] = if expires { &["NAME", "MAY", "EXPIRES"] } else { &["NAME", "MAY"] };
+    let heading: &[&str] =
+        if expires { &["NAME", "PERMISSIONS", "EXPIRES"] } else { &["NAME", "PERMISSIONS"] };
     let mut table = Table::with_heading(heading);
     for one in listed {
         let grants: Vec<Grant> =

@@ -18,19 +18,19 @@ use crate::client::clean;
 pub struct Args {
     #[command(flatten)]
     range: RangeArgs,
-    /// Only what this account did, or this API token: "token NAME"
+    /// Show only actions by this user; for an API token, write "token NAME"
     #[arg(long)]
     who: Option<String>,
-    /// Only what concerns this site
+    /// Show only actions on this site
     #[arg(long)]
     site: Option<String>,
-    /// Only this operation: `export`, `play`, `watchLive`, `signIn` or another one of the API
+    /// Show only this API operation, such as `export`, `play`, `watchLive` or `signIn`
     #[arg(long)]
     action: Option<String>,
-    /// Only what was refused
+    /// Show only refused requests
     #[arg(long)]
     refused: bool,
-    /// One JSON object instead of text
+    /// Print JSON instead of text
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -74,7 +74,7 @@ fn show(args: &Args) -> anyhow::Result<bool> {
     let (from, to) = args.range.read(&clock)?;
     let target = args.target.open()?;
     let (mut records, mut broken, mut cursor) = (Vec::new(), Vec::new(), String::new());
-    let mut table = Table::with_heading(&["TIME", "WHO", "FROM", "ACTION", "AT", "DETAIL"]);
+    let mut table = Table::with_heading(&["TIME", "WHO", "FROM", "ACTION", "TARGET", "DETAIL"]);
     loop {
         let mut query = Serializer::new("/audit?".to_owned());
         query.append_pair("from", &from.0.to_string()).append_pair("to", &to.0.to_string());
@@ -102,7 +102,7 @@ fn show(args: &Args) -> anyhow::Result<bool> {
         return Ok(ok);
     }
     let mut text = if records.is_empty() {
-        "Nothing in this range.\n".to_owned()
+        "No audit records in this time range.\n".to_owned()
     } else {
         table.render(super::colours())
     };

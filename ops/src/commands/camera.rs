@@ -15,7 +15,7 @@ pub(super) struct CameraArgs {
     /// Site of the camera
     #[arg(long)]
     site: Option<String>,
-    /// Stream [default: main]
+    /// Name of the camera's stream [default: main]
     #[arg(long)]
     stream: Option<String>,
 }

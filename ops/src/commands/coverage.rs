@@ -25,7 +25,7 @@ pub struct Args {
     camera: CameraArgs,
     #[command(flatten)]
     range: RangeArgs,
-    /// The last line of the output is one JSON object
+    /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
     #[command(flatten)]

@@ -21,13 +21,13 @@ pub struct Args {
 enum DiskCommand {
     /// Show the disks of a hub's or a site's archive
     List(ListArgs),
-    /// Mark a disk as lost: footage that exists nowhere else is given up, and the disk is not accepted again
+    /// Mark a disk as permanently lost. Footage with no other copy is lost, and the disk can't be used again
     Lost(MarkLostArgs),
 }
 
 #[derive(clap::Args, Clone, Debug)]
 struct ListArgs {
-    /// One JSON object instead of text
+    /// Print JSON instead of text
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -44,7 +44,7 @@ struct MarkLostArgs {
     /// Confirm: this can't be undone
     #[arg(long, conflicts_with = "dry_run")]
     yes: bool,
-    /// One JSON object instead of text
+    /// Print JSON instead of text
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -119,8 +119,8 @@ fn mark_lost(args: &MarkLostArgs) -> anyhow::Result<bool> {
     );
     if dry_run && !args.dry_run {
         bail!(
-            "{what}; those without a copy elsewhere would be lost for good, and the disk not accepted again. Confirm \
-             with --yes"
+            "{what}; those without a copy elsewhere would be permanently lost, and the disk could not be \
+             used again. Confirm with --yes"
         );
     }
     if args.json {
@@ -128,9 +128,11 @@ fn mark_lost(args: &MarkLostArgs) -> anyhow::Result<bool> {
         answer["dry_run"] = dry_run.into();
         print_json(&answer)?;
     } else if dry_run {
-        print(&format!("{what}; those without a copy elsewhere would be lost for good\n"))?;
+        print(&format!("{what}; those without a copy elsewhere would be permanently lost\n"))?;
     } else {
-        print(&format!("{what}; they are requested from the other side, and lost if it has no copy\n"))?;
+        print(&format!(
+            "{what}; they will be restored from the site or hub, and are lost if it has no copy\n"
+        ))?;
     }
     Ok(true)
 }

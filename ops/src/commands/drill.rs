@@ -21,13 +21,13 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(480);
 /// Arguments of `holdfast drill`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct Args {
-    /// Sites, all at the same time
+    /// Sites to test, all at the same time
     #[arg(required_unless_present_any = ["all", "stop", "show"], conflicts_with = "all", value_name = "SITE")]
     sites: Vec<String>,
-    /// All sites of the hub, at the same time
+    /// Test all sites at the same time
     #[arg(long)]
     all: bool,
-    /// Which failure to rehearse
+    /// Which failure to test
     #[arg(long, value_enum, default_value_t = Kind::Recorder)]
     kind: Kind,
     /// Only simulate the failure; recording is not affected
@@ -53,9 +53,9 @@ pub struct Args {
 enum Kind {
     /// The recorder fails, its cameras keep working: a standby has to take over
     Recorder,
-    /// The network to the site fails, its recorder keeps working: no standby may take over
+    /// The network to the site fails, its recorder keeps working: the standby must not take over
     Wan,
-    /// Both fail: it has to be detected, but no standby can take over
+    /// The recorder and the network both fail: the hub must detect it, but no standby can take over
     Site,
 }
 
@@ -93,7 +93,7 @@ fn drill(args: &Args) -> anyhow::Result<bool> {
         return Ok(accepted["ok"] == true);
     }
     if begun.is_empty() {
-        bail!("the drill started at no site");
+        bail!("the drill could not be started at any site");
     }
     let mut answer = await_reports(&target, text(&accepted["id"]), &begun, args.length + REPORT_TIMEOUT)?;
     let ok = accepted["ok"] == true && answer["ok"] == true && begun.len() == reported_sites(&answer).count();
@@ -236,7 +236,8 @@ fn result(good: bool) -> super::table::Cell {
 
 fn remote_report(at: &Value, id: &str) -> String {
     let node = at["node"].as_str().unwrap_or("a removed node");
-    let interrupted = if at["interrupted"] == true { "the hub's leader changed meanwhile; " } else { "" };
+    let interrupted =
+        if at["interrupted"] == true { "the hub's leader changed during the drill; " } else { "" };
     match at["untold"] == true {
         true => format!("{interrupted}no report from {node}, which stores its footage"),
         false => format!("{interrupted}its report is at {node}: run `holdfast drill --show {id}` there"),
@@ -276,7 +277,7 @@ mod tests {
             "{shown}"
         );
         assert!(
-            shown.contains("shop-2: the hub's leader changed meanwhile; no report from hub-3"),
+            shown.contains("shop-2: the hub's leader changed during the drill; no report from hub-3"),
             "{shown}"
         );
         assert!(!shown.contains("shop-3"), "{shown}");

@@ -26,7 +26,7 @@ pub struct Args {
     /// Only events whose kind starts with this: `onvif`, `camera.`, `replication.forecast`
     #[arg(long, default_value = "", value_parser = kind)]
     kind: String,
-    /// One JSON object instead of text, with the complete events
+    /// Print JSON instead of text, with the full data of each event
     #[arg(long)]
     json: bool,
     #[command(flatten)]

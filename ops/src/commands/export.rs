@@ -24,10 +24,10 @@ const PIECE_BYTES: usize = 256 << 10;
 pub struct Args {
     #[command(flatten)]
     camera: CameraArgs,
-    /// Start; moved back to the nearest keyframe
+    /// Start time; the export begins at the preceding keyframe
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     from: String,
-    /// End, at most 24 hours later
+    /// End time, at most 24 hours after the start
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     to: String,
     /// The file to write
@@ -36,7 +36,7 @@ pub struct Args {
     /// Overwrite FILE if it exists
     #[arg(long)]
     force: bool,
-    /// The last line of the output is one JSON object
+    /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -83,7 +83,7 @@ fn export(args: &Args) -> anyhow::Result<bool> {
         }
         return Ok(true);
     }
-    eprintln!("holdfast: verification failed; the file is kept under another name");
+    eprintln!("holdfast: verification failed; the download is kept with the suffix .part");
     Ok(false)
 }
 

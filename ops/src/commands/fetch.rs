@@ -24,10 +24,10 @@ pub struct Args {
     camera: CameraArgs,
     #[command(flatten)]
     range: RangeArgs,
-    /// Stop waiting after this many seconds; the hub goes on fetching
+    /// Stop waiting after this many seconds; the transfer continues in the background
     #[arg(long, value_name = "SECONDS")]
     timeout: Option<u64>,
-    /// The last line of the output is one JSON object
+    /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -110,7 +110,8 @@ fn describe(camera: &Chosen, last: &Value, rest: &Coverage, clock: &Clock) -> St
             format!("{camera}: complete: {count} segments, {}\n", bytes(held))
         }
         (false, count) => format!(
-            "{camera}: incomplete: {count} segments fetched, {} ({}) to come; the hub goes on\n",
+            "{camera}: incomplete: {count} segments fetched, {} ({}) remaining; the transfer continues in \
+             the background\n",
             amount(&left["segments"]),
             bytes(left)
         ),
@@ -148,7 +149,10 @@ mod tests {
         let left = json!({"segments": 2, "bytes": 1_000_000});
         let partly =
             text_of(json!({"done": false, "held": {"segments": 6, "bytes": 3_000_000}, "left": left}));
-        assert!(partly.contains("6 segments fetched, 2 (") && partly.contains("the hub goes on"), "{partly}");
+        assert!(
+            partly.contains("6 segments fetched, 2 (") && partly.contains("transfer continues"),
+            "{partly}"
+        );
         let none =
             text_of(json!({"done": true, "held": {"segments": 0, "bytes": 0}, "left": {"segments": 0}}));
         assert!(none.contains("no footage of that time"), "{none}");

@@ -28,9 +28,9 @@ const NAMES_MAX: usize = 3;
 #[command(after_help = "\
 Ongoing gaps come first, then the longest. Cameras of a site that failed together take one line; --json lists each.
 Not counted as missing: footage still being sent, footage kept at its site by policy, footage deleted by retention.
-The exit status is 0 only if every gap has a known cause, also those below --min.")]
+The exit status is 0 only if every gap has a known cause, including gaps shorter than --min.")]
 pub struct Args {
-    /// How far back: 90s, 30m, 24h, 7d; at most 31d
+    /// How far back to look: 90s, 30m, 24h, 7d; at most 31d
     #[arg(long, value_name = "TIME", default_value = "24h", value_parser = length::parse)]
     since: Duration,
     /// Only this site
@@ -45,7 +45,7 @@ pub struct Args {
     /// Don't list gaps shorter than this, only count them
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = length::parse)]
     min: Duration,
-    /// The last line of the output is one JSON object
+    /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
     #[command(flatten)]

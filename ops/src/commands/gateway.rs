@@ -16,18 +16,18 @@ pub struct Args {
 
 #[derive(clap::Subcommand, Clone, Debug)]
 enum Action {
-    /// Print the command with which a second machine at a site becomes its camera gateway
+    /// Print a command to run on a second machine at the site, to make it a camera gateway
     Add {
-        /// Site
+        /// Site ID
         site: String,
         /// A name for the gateway, such as nas-1: lower-case letters, digits and hyphens
         name: String,
         #[command(flatten)]
         invite: InviteArgs,
     },
-    /// Revoke a gateway and cancel its unused token. What a standby records through it ends at once
+    /// Revoke a gateway and any unused join token for it. Standby recording through it stops immediately
     Revoke {
-        /// Site
+        /// Site ID
         site: String,
         /// The gateway's name
         name: String,

@@ -16,7 +16,7 @@ use super::{colours, finish, human, print, print_json};
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = FORMS)]
 pub struct HoldArgs {
-    /// Site
+    /// Site ID
     site: String,
     /// Camera; repeat for more [default: all cameras of the site]
     #[arg(long = "camera", value_name = "CAMERA")]
@@ -40,9 +40,9 @@ pub struct HoldArgs {
 /// Arguments of `holdfast holds`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct ListHoldsArgs {
-    /// Site [default: all]
+    /// Site ID [default: all sites]
     site: Option<String>,
-    /// The last line of the output is one JSON object
+    /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -52,7 +52,7 @@ pub struct ListHoldsArgs {
 /// Arguments of `holdfast release`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct ReleaseArgs {
-    /// Site
+    /// Site ID
     site: String,
     /// Number of the hold, see `holdfast holds`
     hold: u64,
@@ -208,7 +208,7 @@ fn state(hold: &Value) -> (&'static str, Tone) {
         Some("confirmed") => ("confirmed", Tone::Good),
         Some("pending") => ("PENDING", Tone::Bad),
         Some("releasing") => ("releasing", Tone::Dim),
-        None => ("kept here", Tone::Good),
+        None => ("active", Tone::Good),
         Some(_) => ("?", Tone::Bad),
     }
 }

@@ -10,10 +10,10 @@ use crate::length;
 
 #[derive(clap::Args, Clone, Debug)]
 pub(super) struct InviteArgs {
-    /// How long the token works, at most 30d
+    /// How long the join token is valid, at most 30d
     #[arg(long = "for", value_name = "DURATION", default_value = "24h", value_parser = length::parse)]
     valid: Duration,
-    /// Where the new machine reaches the hub's API, for example through a proxy [default: the hub's own address]
+    /// URL of the hub's API for the new machine, for example that of a proxy [default: the hub's own address]
     #[arg(long, value_name = "URL")]
     url: Option<String>,
     #[command(flatten)]

@@ -19,7 +19,7 @@ pub struct Args {
 
 #[derive(clap::Subcommand, Clone, Debug)]
 enum NodeCommand {
-    /// Print the command with which a new machine joins the hub as a node
+    /// Print a command to run on a new machine, to add it to the hub as a node
     Invite(Invite),
     /// Add a running node that was configured by hand
     Add(Add),
@@ -27,18 +27,19 @@ enum NodeCommand {
     Remove(Remove),
     /// Permanently revoke a node, and list the cameras whose passwords it may know
     Revoke(Revoke),
-    /// Back up the control log, for `dc-hub restore` if most nodes are lost
+    /// Back up the hub's cluster state (the control log; no footage), for `dc-hub restore` if a majority of
+    /// nodes is lost
     Backup(Backup),
 }
 
 #[derive(clap::Args, Clone, Debug)]
 struct Invite {
-    /// Its name, such as hub-2
+    /// Name of the new node, such as hub-2
     name: String,
-    /// Where sites and the other nodes reach it
+    /// Address at which sites and other nodes connect to the new node
     #[arg(value_name = "HOST[:PORT]")]
     address: String,
-    /// It only votes, and stores no footage
+    /// Add it as a witness: a node that votes but stores no footage
     #[arg(long)]
     witness: bool,
     #[command(flatten)]
@@ -55,16 +56,16 @@ struct Backup {
 
 #[derive(clap::Args, Clone, Debug)]
 struct Add {
-    /// Its name and address, such as hub-4=hub-4.example.com:7443
+    /// Name and address of the node, such as hub-4=hub-4.example.com:7443
     #[arg(value_name = "NAME=ADDRESS")]
     node: String,
-    /// The new node's id, as in its configuration: higher than that of any node ever added
+    /// The new node's id, as in its configuration; must be higher than any id used before
     #[arg(long)]
     id: u64,
-    /// It only votes, and stores no footage
+    /// Add it as a witness: a node that votes but stores no footage
     #[arg(long)]
     witness: bool,
-    /// Allow a hub of two voters, which stops if either fails
+    /// Allow a hub with only two voting nodes, which loses quorum if either fails
     #[arg(long)]
     two_voters: bool,
     #[command(flatten)]
@@ -73,12 +74,12 @@ struct Add {
 
 #[derive(clap::Args, Clone, Debug)]
 struct Remove {
-    /// Node
+    /// Name of the node
     name: String,
-    /// The node is lost for good, with its footage
+    /// Confirm that the node and the footage on it are permanently lost
     #[arg(long)]
     lost: bool,
-    /// Allow a hub of two voters, which stops if either fails
+    /// Allow a hub with only two voting nodes, which loses quorum if either fails
     #[arg(long)]
     two_voters: bool,
     #[command(flatten)]
@@ -87,7 +88,7 @@ struct Remove {
 
 #[derive(clap::Args, Clone, Debug)]
 struct Revoke {
-    /// Node
+    /// Name of the node
     name: String,
     /// Revoke it even if it stores footage or is an active standby
     #[arg(long)]
@@ -134,7 +135,7 @@ impl Backup {
         let text = serde_json::to_vec_pretty(&export)?;
         private_file::replace(&self.file, &text).with_context(|| format!("write {}", self.file.display()))?;
         super::print(&format!(
-            "{}: {sites} sites, entry {}\n",
+            "{}: saved the state of {sites} sites at Raft index {}\n",
             self.file.display(),
             export["state"]["at"]["index"]
         ))

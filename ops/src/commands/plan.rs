@@ -9,10 +9,10 @@ use super::{colours, finish, print, print_json};
 /// Arguments of `holdfast plan`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct Args {
-    /// Number of nodes lost at once; every combination is checked
+    /// Number of simultaneous node failures to plan for; every combination is checked
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(0..=3))]
     lose: u32,
-    /// The last line of the output is one JSON object
+    /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -35,7 +35,7 @@ fn show(args: &Args) -> anyhow::Result<bool> {
 }
 
 fn describe(plan: &Value, colours: bool) -> String {
-    let headings = ["NODE", ">STREAMS", ">RESERVED", ">RECORDING", ">MBIT/S", ">RESERVED"];
+    let headings = ["NODE", ">MAX STREAMS", ">RESERVED", ">RECORDING", ">MAX MBIT/S", ">RESERVED MBIT/S"];
     let mut hosts = Table::with_heading(&headings);
     for (name, host) in plan["hosts"].as_object().into_iter().flatten() {
         let streams = |of: &str| number(host[of]["streams"].as_u64().unwrap_or(0));
@@ -54,7 +54,7 @@ fn describe(plan: &Value, colours: bool) -> String {
         text += &format!("{}\n", self::case(case, colours));
     }
     if plan["cases"].as_array().is_none_or(Vec::is_empty) {
-        text += "the hub has fewer nodes than that\n";
+        text += "the hub has fewer nodes than --lose\n";
     }
     for (camera, says) in plan["not_protected"].as_object().into_iter().flatten() {
         let line = format!("camera {camera} is {}", says.as_str().unwrap_or("NOT protected"));

@@ -11,7 +11,7 @@ pub(super) fn describe(camera: &StandbyCamera, clock: &Clock) -> String {
     }
     if let Some(detail) = &camera.detail {
         text += &match camera.worked_us {
-            Some(worked) => format!(" (worked {}): {detail}", clock.minute(worked)),
+            Some(worked) => format!(" (last worked {}): {detail}", clock.minute(worked)),
             None => format!(": {detail}"),
         };
     }
@@ -24,8 +24,8 @@ pub(super) fn describe_gateway(gateway: &GatewayStatus, clock: &Clock) -> String
         return format!("{text}: {}", gateway.detail);
     }
     let since = clock.minute(gateway.since_us);
-    text += &format!(", on line {} since {since}, version {}", gateway.line, gateway.version);
-    for (applies, note) in [(gateway.outdated, " (OUTDATED)"), (gateway.uplink_full, ", uplink full")] {
+    text += &format!(", on uplink {} since {since}, version {}", gateway.line, gateway.version);
+    for (applies, note) in [(gateway.outdated, " (OUTDATED)"), (gateway.uplink_full, ", uplink saturated")] {
         if applies {
             text += note;
         }
@@ -34,7 +34,7 @@ pub(super) fn describe_gateway(gateway: &GatewayStatus, clock: &Clock) -> String
 }
 
 pub(super) fn gateway_advice(site: &str) -> String {
-    format!("`holdfast gateway add {site} gateway-1` prints the line that installs a gateway at the site")
+    format!("`holdfast gateway add {site} gateway-1` prints the command that installs a gateway at the site")
 }
 
 #[cfg(test)]

@@ -17,16 +17,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Arguments of `holdfast reconcile`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct Args {
-    /// The site
+    /// Site ID
     #[arg(value_name = "SITE", value_parser = |text: &str| SiteId::new(text))]
     site: SiteId,
-    /// Only show what would be sent, how long that takes and what would be lost. Ask the site if the hub can't be reached
+    /// Only show what would be sent, how long that takes and what would be lost. If the hub is unreachable,
+    /// point --at to the site
     #[arg(long)]
     dry_run: bool,
     /// Stop waiting after this many seconds
     #[arg(long, value_name = "SECONDS")]
     timeout: Option<u64>,
-    /// The last line of the output is one JSON object
+    /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -153,7 +154,7 @@ fn is_equal(plan: &Value) -> bool {
 fn duration(plan: &Value) -> String {
     match (plan["duration_s"].as_f64(), plan["rate_bps"].as_u64()) {
         (Some(seconds), Some(rate)) => format!("in {seconds:.0} s at {:.1} Mbit/s", rate as f64 / 1e6),
-        (_, Some(_)) => "never: recording uses the whole bandwidth".to_owned(),
+        (_, Some(_)) => "which will never finish: live video uses all the bandwidth".to_owned(),
         _ => "bandwidth unknown".to_owned(),
     }
 }

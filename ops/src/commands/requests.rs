@@ -13,13 +13,13 @@ use crate::length;
 /// Options of every such command.
 #[derive(clap::Args, Clone, Debug)]
 pub(super) struct RequestArgs {
-    /// Your name, shown beside `root` if you use the daemon's own token [default: this login]
+    /// Your name, recorded next to `root` when you use the daemon's own token [default: your login name]
     #[arg(long, value_name = "NAME")]
     by: Option<String>,
     /// Only report what would happen
     #[arg(long)]
     pub(super) dry_run: bool,
-    /// The last line of the output is one JSON object
+    /// Print the result as JSON, on the last line of output
     #[arg(long)]
     pub(super) json: bool,
     #[command(flatten)]
@@ -29,9 +29,9 @@ pub(super) struct RequestArgs {
 /// Arguments of `holdfast failover`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct FailoverArgs {
-    /// Site
+    /// Site ID
     site: String,
-    /// Host to switch to [default: the site's standby]
+    /// Hub node or other host that takes over recording [default: the site's standby]
     #[arg(long, value_name = "HOST")]
     to: Option<String>,
     /// Reason, for the audit log
@@ -44,7 +44,7 @@ pub struct FailoverArgs {
 /// Arguments of `holdfast failback`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct FailbackArgs {
-    /// Site
+    /// Site ID
     site: String,
     #[command(flatten)]
     common: RequestArgs,
@@ -53,9 +53,9 @@ pub struct FailbackArgs {
 /// Arguments of `holdfast relocate`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct RelocateArgs {
-    /// Site
+    /// Site ID
     site: String,
-    /// Host to move it to
+    /// Hub node or other host to move the standby to
     #[arg(long, value_name = "HOST")]
     to: String,
     /// Reason, for the audit log
@@ -68,9 +68,9 @@ pub struct RelocateArgs {
 /// Arguments of `holdfast prefer`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct PreferArgs {
-    /// Site
+    /// Site ID
     site: String,
-    /// Hosts, best first; none removes the preference
+    /// Standby hosts in order of preference; omit them to clear the preference
     hosts: Vec<String>,
     #[command(flatten)]
     common: RequestArgs,
@@ -79,9 +79,9 @@ pub struct PreferArgs {
 /// Arguments of `holdfast revoke`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct RevokeArgs {
-    /// Site
+    /// Site ID
     site: String,
-    /// Permanently: no machine of this name is accepted again, and the site has no standby
+    /// Revoke the site permanently: no machine can connect under its name again, and it gets no standby
     #[arg(long)]
     for_ever: bool,
     #[command(flatten)]
@@ -101,7 +101,7 @@ pub struct MaintenanceArgs {
     /// Begin or end the outage
     #[arg(value_enum)]
     switch: Switch,
-    /// Sites
+    /// Site IDs
     #[arg(required_unless_present = "all", conflicts_with = "all")]
     sites: Vec<String>,
     /// All sites of the hub
@@ -116,9 +116,9 @@ pub struct MaintenanceArgs {
 
 #[derive(clap::ValueEnum, Clone, Copy, Debug, PartialEq, Eq)]
 enum Switch {
-    /// Begin; the standby records meanwhile
+    /// Begin the outage; the standby records until it ends
     On,
-    /// End
+    /// End the outage
     Off,
 }
 

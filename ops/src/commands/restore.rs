@@ -22,9 +22,10 @@ pub struct Args {
 
 #[derive(clap::Subcommand, Clone, Debug)]
 enum RestoreCommand {
-    /// Allow the site's current machine to fetch footage of earlier machines. It needs a new certificate
+    /// Allow a site's replacement machine to download the site's old footage. Its certificate must have been
+    /// issued in the last 7 days
     Allow(Allow),
-    /// List sites that may fetch earlier footage, or have asked to
+    /// List sites that are allowed to download their old footage, or are waiting for approval
     List(List),
     /// Stop a site's replacement machine from downloading the site's old footage
     End(End),
@@ -32,9 +33,9 @@ enum RestoreCommand {
 
 #[derive(clap::Args, Clone, Debug)]
 struct Allow {
-    /// Site
+    /// Site ID
     site: String,
-    /// Duration, such as 24h or 7d; 30 days at most
+    /// How long to allow it, such as 24h or 7d; at most 30d
     #[arg(long = "for", value_name = "TIME", value_parser = length::parse)]
     length: Duration,
     #[command(flatten)]
@@ -43,7 +44,7 @@ struct Allow {
 
 #[derive(clap::Args, Clone, Debug)]
 struct End {
-    /// Site
+    /// Site ID
     site: String,
     #[command(flatten)]
     common: RequestArgs,
@@ -51,7 +52,7 @@ struct End {
 
 #[derive(clap::Args, Clone, Debug)]
 struct List {
-    /// The last line of the output is one JSON object
+    /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
     #[command(flatten)]

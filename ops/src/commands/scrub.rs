@@ -21,13 +21,13 @@ pub struct Args {
     /// Site whose archive to check, through its hub [default: the archive of the daemon at --at]
     #[arg(value_name = "SITE", value_parser = |text: &str| SiteId::new(text))]
     site: Option<SiteId>,
-    /// Start it, and don't wait
+    /// Start the check and return immediately
     #[arg(long)]
     no_wait: bool,
     /// How many seconds to wait for repairs after the check
     #[arg(long, default_value_t = 300, value_name = "SECONDS")]
     patience: u64,
-    /// One JSON object instead of text
+    /// Print JSON instead of text
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -118,7 +118,7 @@ fn wait(client: &Client, path: &str, patience: Duration) -> anyhow::Result<Scrub
                 (human::count(now.pass_segments, "segment"), human::bytes(now.pass_bytes));
             match now.asked {
                 true => eprintln!("{segments} ({bytes}) checked"),
-                false => eprintln!("waiting for {} from the other side", human::count(now.wanted, "segment")),
+                false => eprintln!("waiting for {} to be repaired", human::count(now.wanted, "segment")),
             }
         }
         std::thread::sleep(POLL_INTERVAL);

@@ -8,7 +8,7 @@ use clap_complete::Shell;
 
 /// Arguments of `holdfast completion`.
 #[derive(clap::Args, Clone, Debug)]
-#[command(after_help = "For example, to have it now: source <(holdfast completion bash)")]
+#[command(after_help = "To enable completion in the current shell: source <(holdfast completion bash)")]
 pub struct CompletionArgs {
     shell: Shell,
 }

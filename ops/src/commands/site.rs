@@ -16,11 +16,11 @@ pub struct Args {
 
 #[derive(clap::Subcommand, Clone, Debug)]
 enum Action {
-    /// Print the command with which a machine joins the hub as a new site
+    /// Print a command to run on a new machine, to add it to the hub as a site
     Add(NewMachine),
-    /// Print the command with which a new machine takes the place of a site's present one
+    /// Print a command to run on a new machine, to replace a site's current machine
     Replace {
-        /// Revoke the present machine now, instead of when the new one joins
+        /// Revoke the current machine now, instead of when the new one joins
         #[arg(long)]
         stolen: bool,
         /// Let the new machine fetch the site's footage from the hub
@@ -31,19 +31,19 @@ enum Action {
     },
     /// Cancel a join token that hasn't been used
     Cancel {
-        /// Site
+        /// Site ID
         site: String,
         #[command(flatten)]
         common: Common,
     },
-    /// Set the address ranges in which the hub may connect to a site's cameras, as its standby
+    /// Set the IP ranges of a site's cameras; the hub's standby connects directly only to allowed addresses
     Allow {
-        /// Site
+        /// Site ID
         site: String,
-        /// Ranges such as 10.7.1.0/24; they replace the earlier ones
+        /// IP ranges, such as 10.7.1.0/24; they replace the current ones
         #[arg(required_unless_present = "none")]
         ranges: Vec<String>,
-        /// Remove the earlier ranges
+        /// Remove all ranges set with this command or --cameras
         #[arg(long, conflicts_with = "ranges")]
         none: bool,
         #[command(flatten)]
@@ -55,9 +55,9 @@ enum Action {
 
 #[derive(clap::Args, Clone, Debug)]
 struct NewMachine {
-    /// Site: lower-case letters, digits and hyphens
+    /// Site ID: lower-case letters, digits and hyphens
     site: String,
-    /// Address range in which the hub may connect to the site's cameras, as its standby; repeat for more
+    /// IP range of the site's cameras, which the hub's standby may connect to; repeat for more
     #[arg(long, value_name = "RANGE")]
     cameras: Vec<String>,
     /// Name or IP address under which the site serves HTTPS, on port 8081; repeat for more
@@ -69,7 +69,7 @@ struct NewMachine {
 
 #[derive(clap::Args, Clone, Debug)]
 struct Remove {
-    /// Site
+    /// Site ID
     site: String,
     /// Reason, for the audit log
     #[arg(long, value_name = "TEXT", default_value = "requested")]

@@ -24,7 +24,7 @@ pub(super) struct TargetArgs {
     /// Address of the hub or site [env: HOLDFAST_AT] [default: the daemon on this machine]
     #[arg(long, value_name = "URL")]
     at: Option<String>,
-    /// Certificate of the authority that signed the server's [env: HOLDFAST_CA] [default: those this machine trusts]
+    /// CA certificate for verifying the server [env: HOLDFAST_CA] [default: the CAs this machine trusts]
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
     #[command(flatten)]

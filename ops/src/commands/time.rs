@@ -20,10 +20,10 @@ const HINT: &str = "write 14:05, \"yesterday 14:05\", \"2026-11-22 14:05\", 2026
 
 #[derive(clap::Args, Clone, Debug)]
 pub(super) struct RangeArgs {
-    /// Start [default: an hour before --to]
+    /// Start time [default: an hour before --to]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     from: Option<String>,
-    /// End [default: now]
+    /// End time [default: now]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     to: Option<String>,
 }

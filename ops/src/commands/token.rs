@@ -14,10 +14,10 @@ const TOKEN: &str = "HOLDFAST_TOKEN";
 #[derive(clap::Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Connection options")]
 pub(super) struct TokenArgs {
-    /// File with the API token [default: that of a daemon on this machine]
+    /// File with the API token [default: the token of the daemon on this machine]
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
-    /// The API token; visible to other users of this machine [env: HOLDFAST_TOKEN]
+    /// API token; other users of this machine can see it in the process list [env: HOLDFAST_TOKEN]
     #[arg(long, value_name = "TOKEN", conflicts_with = "token_file")]
     token: Option<String>,
 }

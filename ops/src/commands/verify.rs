@@ -22,12 +22,12 @@ use crate::client::clean;
 /// Arguments of `holdfast verify`.
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "\
-Checks that the file is unchanged since its export and matches the ledger entries in it.
-To check the entries themselves, compare a head with that of the ledger.")]
+Checks that the file is unchanged since its export and matches the checksums embedded in it.
+To rule out forgery, export the same range from both site and hub, and compare the `head` lines.")]
 pub struct Args {
     /// The exported file
     export: PathBuf,
-    /// The last line of the output is one JSON object
+    /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
 }
@@ -113,7 +113,7 @@ pub(super) fn describe(report: &Report, file: &Path, bytes: u64, clock: &Clock) 
     if !report.stream.is_empty() {
         fact("stream", report.stream.clone());
         let range = clock.show_range(UnixMicros(report.from_us), UnixMicros(report.to_us));
-        fact("holds", format!("{range} ({})", clock.zone()));
+        fact("covers", format!("{range} ({})", clock.zone()));
     }
     let fragments = human::count(report.fragments, "fragment");
     let segments = human::count(report.segments, "segment");
@@ -144,7 +144,7 @@ pub(super) fn describe(report: &Report, file: &Path, bytes: u64, clock: &Clock) 
         let _ = writeln!(text, "          and {} more", report.problems_more);
     }
     let verdict = match report.problems.len() + report.problems_more {
-        0 => "verified  every fragment matches its ledger entry".to_owned(),
+        0 => "verified  every fragment matches its recorded checksum".to_owned(),
         problems => {
             let hint =
                 if report.stream.is_empty() { "; was this file made by `holdfast export`?" } else { "" };

@@ -16,9 +16,9 @@ use super::{protection, recording};
 /// Arguments of `holdfast why`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct Args {
-    /// Site
+    /// Site ID
     site: String,
-    /// The last line of the output is one JSON object, with all details
+    /// Print the result with all details as JSON, on the last line of output
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -35,7 +35,7 @@ fn show(args: &Args) -> anyhow::Result<bool> {
     let response = target.ask(&format!("/sites/{}/why", args.site))?;
     let mut answer = response.value;
     let recording = SiteRecording::deserialize(&answer["recording"]);
-    let recording = recording.with_context(|| target.unexpected("nothing about who records"))?;
+    let recording = recording.with_context(|| target.unexpected("no recording state"))?;
     if args.json {
         answer["ok"] = json!(true);
         answer["cameras"] = json!(recording::for_scripts(recording));
@@ -60,7 +60,7 @@ fn describe(answer: &Value, recording: &SiteRecording, clock: &Clock) -> String 
     }
     let mut out = headline(site, recording, clock);
     // Writing to a string can't fail.
-    let _ = writeln!(out, "authority: {}, epoch {}", authority(&known["life"]), epoch(&known["epoch"]));
+    let _ = writeln!(out, "in charge: {}, epoch {}", authority(&known["life"]), epoch(&known["epoch"]));
     let _ = writeln!(out, "decided by: {}", text(&answer["quorum"]));
     // The site's last certificate was revoked, and it has not connected with a new one.
     if known["revoked_until"].as_i64().is_some_and(|until| known["certificate"].as_i64() <= Some(until)) {
@@ -148,11 +148,11 @@ fn headline(site: &str, recording: &SiteRecording, clock: &Clock) -> String {
 
 fn testimony(witness: &Value) -> String {
     let finding = match text(&witness["recorder"]) {
-        "signs" => "the recorder proves that it is running",
+        "signs" => "the recorder is running (signed reply)",
         "machine_only" => "the recorder's machine answers, but the recorder doesn't",
         _ => "no answer from the recorder; if it is running, let the gateway reach its UDP port 7445",
     };
-    format!("seen from gateway {} (line {}): {finding}", text(&witness["gateway"]), text(&witness["line"]))
+    format!("seen from gateway {} (uplink {}): {finding}", text(&witness["gateway"]), text(&witness["line"]))
 }
 
 /// The site's gateways and what they have refused, or how to install one if the standby needs it.
@@ -210,21 +210,21 @@ fn authority(life: &Value) -> String {
     if let Some(standby) = within("Standby") {
         let host = text(&standby["host"]);
         return match text(&standby["mode"]) {
-            "Armed" => format!("the site; {host} is armed, but no camera answers it"),
+            "Armed" => format!("the site; {host} is ready to take over, but can't reach any camera"),
             _ => host.to_string(),
         };
     }
     if let Some(healing) = within("Healing") {
         return format!(
-            "{}; the site's recorder is back, and gets it once it has been stable for a while",
+            "{}; the site's recorder is back, and takes over again once it has been stable for a while",
             text(&healing["host"])
         );
     }
     if let Some(failback) = within("Failback") {
-        return format!("{}, being returned to the site", text(&failback["host"]));
+        return format!("{}, failing back to the site", text(&failback["host"]));
     }
     match life.as_str() {
-        Some("Suspect") => "the site; its recorder may be down, the voters are being asked".to_owned(),
+        Some("Suspect") => "the site; its recorder may be down, the hub nodes are voting on it".to_owned(),
         _ => "the site".to_owned(),
     }
 }
@@ -237,11 +237,13 @@ fn heartbeats(line: &str, holder: &str) -> String {
             "unknown: this node was overloaded or suspended, or its control log's disk is slow".to_owned()
         }
         "Well" => format!("received from {holder}"),
-        "Isolated" => format!("none from {holder}, but it answers through its gateway: check its line"),
+        "Isolated" => {
+            format!("none from {holder}, but it is reachable through its gateway: check its uplink")
+        }
         "PathFault" => format!("from {holder} to some nodes only: a network path is down"),
-        "Gray" => format!("received from {holder}, but it doesn't record some cameras that answer"),
-        "RecorderLost" => format!("none from {holder} at a majority of nodes; its cameras answer"),
-        "Dark" => format!("none from {holder} at a majority of nodes; its cameras don't answer either"),
+        "Gray" => format!("received from {holder}, but it is not recording some reachable cameras"),
+        "RecorderLost" => format!("none from {holder} at a majority of nodes; its cameras are reachable"),
+        "Dark" => format!("none from {holder} at a majority of nodes; its cameras are unreachable too"),
         "Open" => format!("none from {holder} at this node; waiting for the other nodes"),
         other => other.to_owned(),
     }

@@ -50,8 +50,8 @@ pub struct Args {
     /// the address of each: NAME=HOST:PORT.
     #[arg(long, value_name = "NAME[=ADDRESS]")]
     pub hub: Vec<String>,
-    /// Address of the hub for sites: HOST:PORT, or the name of an SRV record. Default: that of the other
-    /// sites in DIR, or hub.holdfast.internal:7443, which you add to the sites' DNS.
+    /// Address of the hub for sites: HOST:PORT, or the name of an SRV record. Default: the address used by
+    /// other sites in DIR, or hub.holdfast.internal:7443, which you add to the sites' DNS.
     #[arg(long, value_name = "ADDRESS")]
     pub hub_address: Option<HubAddress>,
     /// Create new certificates for existing sites and hub nodes. Their configurations don't change

@@ -64,7 +64,7 @@ impl RestartAfterDiskRecovery {
         workers.spawn_until_shutdown("disk recovery", |_| async move {
             work_again(parts).await;
             tracing::error!(
-                "a failed disk works again: stopping, so that the service manager restarts this program"
+                "a failed disk works again: exiting so that the service manager restarts the daemon"
             );
             is_due.store(true, Ordering::Relaxed);
             shutdown.cancel();

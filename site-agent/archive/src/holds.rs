@@ -192,7 +192,8 @@ impl File {
         if left.len() > LEFT_MAX {
             tracing::error!(
                 given_up = left.len() - LEFT_MAX,
-                "dropped holds of earlier hubs, because there are too many"
+                "too many holds remain from a previous or restored hub: dropped those that expire first, so \
+                 their footage may be deleted"
             );
             left.truncate(LEFT_MAX);
         }

@@ -40,10 +40,10 @@ fn print_report(dir: &Path, report: &VerifyReport) {
         println!("BAD   {bad}");
     }
     if report.away > 0 {
-        println!("AWAY  {} segments are on a missing disk", report.away);
+        println!("UNAVAILABLE  {} segments are on a missing disk", report.away);
     }
     println!(
-        "{}: {} segments ({} bytes) in {} ledgers, {} entries; {} bad, {} orphans, {} open: {}",
+        "{}: {} segments ({} bytes) in {} ledgers, {} entries; {} bad, {} unindexed files, {} unfinished: {}",
         dir.display(),
         report.segments,
         report.bytes,

@@ -8,7 +8,7 @@ use wire::gateway::RecorderPublicKey;
 use crate::config::DEFAULT_FILE;
 use crate::join::JoinArgs;
 
-/// Let the hub's standby reach this site's cameras, and nothing else.
+/// Camera gateway: lets the hub's standby recorder connect to this site's cameras, and to nothing else.
 #[derive(Parser)]
 #[command(name = "holdfast-gateway", version)]
 pub struct Arguments {
@@ -23,25 +23,25 @@ pub struct Arguments {
 pub enum Command {
     /// Run the gateway.
     Run,
-    /// Make this machine a site's gateway and start it, with the line that `holdfast gateway add` printed.
+    /// Join a hub as a site's gateway and start the daemon; `holdfast gateway add` prints the full command.
     Join(JoinArgs),
-    /// Check the configuration, the certificate and the state.
+    /// Check the configuration, the certificate and the state file.
     Check,
-    /// Show the pinned key, the listed cameras, and which hub nodes may reach them.
+    /// Show the trusted recorder's key, its camera list, and which hub nodes may connect.
     Status {
         /// Print one JSON object.
         #[arg(long)]
         json: bool,
     },
-    /// End all connections to cameras and refuse new ones, also after a restart.
+    /// Close all camera connections and refuse new ones until `holdfast-gateway on`, even after a restart.
     Off,
     /// Allow connections to cameras again.
     On,
-    /// Trust another recorder. Stop the gateway first.
+    /// Trust a different recorder's key, after the recorder was replaced. Stop the gateway first.
     Pin {
-        /// As `site-agent gateway-key` prints it on the recorder.
+        /// The recorder's public key; run `site-agent gateway-key` on the recorder to get it.
         key: RecorderPublicKey,
     },
-    /// Forget all that hub nodes have said, including revocations. Stop the gateway first.
+    /// Clear the saved list of hub nodes and revocations. Stop the gateway first.
     ForgetNodes,
 }

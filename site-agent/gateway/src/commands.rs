@@ -88,7 +88,8 @@ pub fn pin(state_dir: &Path, key: RecorderPublicKey) -> Result<()> {
 pub fn forget_nodes(state_dir: &Path) -> Result<()> {
     edit(state_dir, |state| (state.nodes, state.known_time_us) = (KnownNodes::default(), UnixMicros(0)))?;
     println!(
-        "Forgot the hub's nodes, its revocations and the time. The configured nodes will be asked again."
+        "Cleared the saved hub nodes, revocations and hub time. The gateway will get them again from the \
+         nodes in its configuration."
     );
     Ok(())
 }

@@ -28,7 +28,9 @@ pub(crate) fn enter(config: &GatewayConfig) -> Result<(), RulesetError> {
         .add_rules(path_beneath_rules(writable, write))?
         .restrict_self()?;
     if status.ruleset == RulesetStatus::NotEnforced {
-        tracing::info!("this kernel has no Landlock, so only the service manager confines the gateway");
+        tracing::info!(
+            "this kernel doesn't support Landlock sandboxing; only the service manager's restrictions apply"
+        );
     }
     Ok(())
 }

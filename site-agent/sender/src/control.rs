@@ -176,7 +176,11 @@ async fn perform(
             shared.source.status.update(|state| state.live_lag_ms = summary);
         }
         SiteAction::Quarantined { ledger, detail } => {
-            tracing::error!(%ledger, detail, "ledger differs from the hub's copy and is no longer sent; check why before resuming");
+            tracing::error!(
+                %ledger, detail,
+                "quarantined a recording that differs from the hub's copy: it is no longer replicated. Keep \
+                 both copies; `site-agent verify` and `dc-hub verify` show whether one is damaged"
+            );
             let line = format!("{ledger}: {detail}");
             shared.source.status.update(|state| {
                 if !state.quarantined.contains(&line) {

@@ -70,11 +70,17 @@ impl Forecaster {
                 }
                 Ok(Ok(None)) => {}
                 Ok(Err(error)) => {
-                    tracing::warn!(%error, "can't forecast which footage will be lost");
+                    tracing::warn!(
+                        %error,
+                        "can't estimate whether footage will be deleted before it reaches the hub"
+                    );
                     worker.record_error(error);
                 }
                 Err(error) => {
-                    tracing::error!(%error, "can't forecast which footage will be lost");
+                    tracing::error!(
+                        %error,
+                        "can't estimate whether footage will be deleted before it reaches the hub"
+                    );
                     worker.record_error(error);
                 }
             }

@@ -32,7 +32,10 @@ pub(crate) async fn watch_archive(
             biased;
             part = parts.recv() => match part {
                 Ok(part) => handle_part(&shared, part, &new_queues).await?,
-                Err(RecvError::Lagged(missed)) => tracing::warn!(missed, "can't keep up with live video; the missed parts are sent later"),
+                Err(RecvError::Lagged(missed)) => tracing::warn!(
+                    missed,
+                    "replication can't keep up with live video; the skipped footage will be sent later"
+                ),
                 Err(RecvError::Closed) => anyhow::bail!("the live channel is closed"),
             },
             event = events.recv() => match event {

@@ -107,7 +107,7 @@ impl CameraService {
         let Catalog { mut cameras, history, last_from_hub, .. } = copy;
         for (id, settings) in cameras.clone() {
             if let Err(why) = trials::check_may_leave_site(&self.store, &id, &settings).await {
-                tracing::warn!(%why, "a camera is not restored from the hub");
+                tracing::warn!(%why, "skipped a camera while restoring the camera settings from the hub");
                 cameras.remove(&id);
             }
         }
@@ -155,8 +155,13 @@ impl CameraService {
 
 fn log(Revision { number, change, rejection }: &Revision) {
     match rejection {
-        None => tracing::info!(revision = number, by = change.by, "applied a change of cameras"),
-        Some(why) => tracing::warn!(revision = number, by = change.by, %why, "rejected a change of cameras"),
+        None => tracing::info!(revision = number, by = change.by, "applied a change to the camera settings"),
+        Some(why) => {
+            tracing::warn!(
+                revision = number, by = change.by, %why,
+                "rejected a change to the camera settings"
+            )
+        }
     }
 }
 

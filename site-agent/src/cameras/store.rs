@@ -147,7 +147,10 @@ impl CameraStore {
             match self.camera(id, settings) {
                 Ok(camera) => config.cameras.push(camera),
                 Err(why) => {
-                    tracing::error!(%why, "a camera is not recorded; correct it with `holdfast camera set`")
+                    tracing::error!(
+                        %why,
+                        "a camera is not being recorded; correct its settings with `holdfast camera set`"
+                    )
                 }
             }
         }

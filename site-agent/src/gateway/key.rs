@@ -75,7 +75,7 @@ pub(super) fn rotate_if_requested(dir: &Path, site: &SiteId) -> anyhow::Result<O
     successions.push(key.sign_succession(site, &next));
     let kept = successions.iter().skip(successions.len().saturating_sub(SUCCESSIONS_MAX));
     let rotated = save(dir, &SavedKey { seed, successions: kept.map(Message::encode_to_vec).collect() })?;
-    tracing::info!(key = %next, "rotated the key that gateways pin");
+    tracing::info!(key = %next, "rotated the recorder's signing key, which the site's gateways trust");
     Ok(Some(rotated))
 }
 

@@ -72,7 +72,11 @@ impl GatewayService {
                 self.update_key().await.and(self.update_responder().await).and(self.update_list().await);
             let error = updated.err().map(|error| with_causes(&*error));
             if let Some(error) = error.as_ref().filter(|_| error != last_error) {
-                tracing::warn!(error, "can't keep this site's gateways up to date; trying again");
+                tracing::warn!(
+                    error,
+                    "can't update the key, camera list or liveness listener for this site's gateways; trying \
+                     again"
+                );
                 worker.record_error(error);
             }
             last_error = error;

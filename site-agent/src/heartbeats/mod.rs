@@ -274,7 +274,10 @@ impl HeartbeatSender {
             self.lost.send_if_modified(|known| {
                 let before = std::mem::replace(known, lost);
                 if before != lost {
-                    tracing::warn!(?lost, "simulated failures of a drill have changed");
+                    tracing::warn!(
+                        ?lost,
+                        "a failover drill started or stopped simulating a failure at this site"
+                    );
                 }
                 before != lost
             });
@@ -377,7 +380,7 @@ impl HeartbeatSender {
         let facts = &self.configured().facts;
         let taken_over = roster.wait_for(|roster| roster.has_taken_over(&facts.shared_cameras()));
         if tokio::time::timeout(HAND_OVER_MAX, taken_over).await.is_err() {
-            tracing::warn!("no standby has taken over all cameras in time; shutting down anyway");
+            tracing::warn!("timed out waiting for a standby to take over all cameras; shutting down anyway");
         }
     }
 
@@ -436,7 +439,7 @@ impl HeartbeatSender {
                 changed
             }
             Err(why) => {
-                tracing::warn!(why, "ignoring an invalid list of voters from the hub");
+                tracing::warn!(why, "ignoring an invalid list of voting hub nodes");
                 false
             }
         });
@@ -444,7 +447,7 @@ impl HeartbeatSender {
             && let Err(error) = roster::save(&self.file, &self.hub, &roster)
         {
             // The file is needed only after a restart.
-            tracing::warn!(path = %self.file.display(), %error, "can't save the list of voters");
+            tracing::warn!(path = %self.file.display(), %error, "can't save the list of voting hub nodes");
         }
     }
 
@@ -549,16 +552,16 @@ async fn keep(kept: Arc<SiteHolds>, announced: proto::Holds) -> bool {
     match tokio::task::spawn_blocking(move || kept.take(&announced)).await {
         Ok(Ok(new)) => {
             if new {
-                tracing::info!(revision, "saved the hub's holds");
+                tracing::info!(revision, "saved the hub's list of holds (footage that must not be deleted)");
             }
             false
         }
         Ok(Err(error)) => {
-            tracing::error!(%error, revision, "can't save the hub's holds; trying again later");
+            tracing::error!(%error, revision, "can't save the hub's list of holds; trying again later");
             true
         }
         Err(error) => {
-            tracing::error!(%error, "can't save the hub's holds");
+            tracing::error!(%error, "can't save the hub's list of holds");
             true
         }
     }

@@ -156,7 +156,7 @@ impl HeartbeatSender {
                     voter = target.name(),
                     heartbeat_path = self.name_of(heartbeat_path),
                     why = wire::text::with_causes(&*error),
-                    "connection for heartbeats was lost"
+                    "lost the heartbeat connection to a hub node"
                 );
             }
             if stood >= HEALTHY_AFTER {

@@ -40,7 +40,10 @@ where
         Ok(None) => {}
         // Heartbeats are sent nevertheless.
         Err(error) => {
-            tracing::error!(%error, "can't send the camera configuration to a hub node; it can't be a standby for this site")
+            tracing::error!(
+                %error,
+                "can't send the camera configuration to a hub node, so that node can't be this site's standby"
+            )
         }
     }
     let (mut last, mut said_bye) = (0, false);

@@ -51,7 +51,7 @@ impl Reloader {
         if let Some((current, new)) = identity
             && current.replace(&new)
         {
-            tracing::info!("using a new certificate or authority");
+            tracing::info!("loaded a new certificate or CA certificate");
         }
         let changes = CameraChanges::between(&running.cameras, &self.config.now().cameras);
         if changes != CameraChanges::default() {

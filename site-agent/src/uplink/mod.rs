@@ -128,10 +128,15 @@ impl Uplink {
         let (config, dir) = (config.clone(), self.archive.dir().to_owned());
         let numbered = move || with_revision(&config, &dir, wire::clock::wall());
         let message = tokio::task::spawn_blocking(numbered).await.map_err(io::Error::other).flatten();
-        message.inspect_err(|error| {
-            tracing::error!(%error, "can't save the revision of the configuration; standbys don't receive changes");
-        })
-        .ok()
+        message
+            .inspect_err(|error| {
+                tracing::error!(
+                    %error,
+                    "can't save the configuration's revision number, so standbys won't receive configuration \
+                     changes"
+                );
+            })
+            .ok()
     }
 
     /// Keeps all connections to the hub, except while a drill simulates their loss.

@@ -61,7 +61,7 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
         }
     }
     for ledger in &agent.uplink.quarantined {
-        let what = format!("ledger {ledger} doesn't match the hub's copy");
+        let what = format!("recording {ledger} doesn't match the hub's copy");
         problems.push(Problem::new(Kind::Quarantined, ledger, what, ""));
     }
     problems.extend(expected_loss(&agent.site, agent.forecast.as_deref().unwrap_or_default(), now));
@@ -73,7 +73,7 @@ fn recording(name: &str, site: &SiteRecording) -> Vec<Problem> {
     let mut problems: Vec<_> = site.cameras.iter().filter_map(|one| camera(name, one)).collect();
     let is_reported = problems.iter().any(|problem| problem.kind == Kind::StandbyRecords);
     if let Some(host) = site.authority_at_standby.as_ref().filter(|_| !is_reported) {
-        let what = format!("standby {host} still has authority over site {name}");
+        let what = format!("standby {host} is still in charge of site {name}");
         let why = format!("see `holdfast why {name}`; `holdfast failback {name}` returns it");
         problems.push(Problem::about(Kind::StandbyHasAuthority, name, what, &why));
     }
@@ -140,7 +140,7 @@ fn machine(name: &str, site: &SiteLink) -> Vec<Problem> {
         problems.push(Problem::about(Kind::Twins, name, format!("two agents run as site {name}"), &why));
     }
     if site.needs_restore_approval {
-        let what = format!("the new machine of site {name} requests the footage of earlier ones");
+        let what = format!("the new machine of site {name} wants to download the site's old footage");
         let why = format!("to allow it: `holdfast restore allow {name} --for 24h`");
         problems.push(Problem::about(Kind::RestoreApproval, name, what, &why));
     }
@@ -212,9 +212,9 @@ fn archive(noun: &str, archive: &ArchiveStatus) -> Vec<Problem> {
     }
     if archive.scrub.wanted > 0 {
         let what = format!("{} damaged, and not repaired yet", human::count(archive.scrub.wanted, "segment"));
-        problems.push(Problem::new(Kind::Damaged, "", what, "see the daemon's log; and look after its disk"));
+        problems.push(Problem::new(Kind::Damaged, "", what, "check the daemon's log and its disks"));
     } else if archive.scrub.late {
-        let what = "not everything is re-read in time: raise scrub_days";
+        let what = "the scrub can't verify all footage within scrub_days: increase that setting";
         problems.push(Problem::new(Kind::ScrubLate, "", what, ""));
     }
     if archive.retention.stuck {
@@ -226,12 +226,12 @@ fn archive(noun: &str, archive: &ArchiveStatus) -> Vec<Problem> {
 
 fn disk(disk: &Disk) -> Option<Problem> {
     let (state, why) = match disk {
-        Disk { given_up: true, away: 1.., .. } => ("was given up", ""),
+        Disk { given_up: true, away: 1.., .. } => ("was marked as lost", ""),
         Disk { given_up: false, in_use: false, .. } => ("is not used", disk.detail.as_str()),
         _ => return None,
     };
     let away = human::count(disk.away, "segment");
-    let what = format!("disk {} {state}, {away} of it wanted from elsewhere", disk.dir);
+    let what = format!("disk {} {state}, {away} to be restored from another copy", disk.dir);
     Some(Problem::new(Kind::Disk, &disk.dir, what, why))
 }
 

@@ -44,7 +44,7 @@ impl Daemon {
 
     /// The log message that shows that it has started.
     fn at_work(self) -> &'static str {
-        if self == Site { "recording site=" } else { "listening hub=" }
+        if self == Site { "recording started site=" } else { "listening for sites hub=" }
     }
 }
 

@@ -28,7 +28,7 @@ pub(super) fn grow(socket: &Socket, bytes: usize) {
                 asked = bytes,
                 received,
                 sent,
-                "the UDP buffers are small, so fast lines may lose packets: raise net.core.rmem_max and \
+                "the UDP buffers are small, so fast links may drop packets: raise net.core.rmem_max and \
                 net.core.wmem_max, or give the daemon CAP_NET_ADMIN"
             );
         });

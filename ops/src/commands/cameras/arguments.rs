@@ -6,7 +6,7 @@ use crate::commands::target::TargetArgs;
 pub(super) enum Action {
     /// Find ONVIF cameras in a site's networks
     Find(Find),
-    /// Record all cameras that are found, or one by its URL
+    /// Add cameras to record: all that ONVIF discovery finds, or one by its address or URL
     Add(Add),
     /// Change a camera. A new URL or login is only used if it works
     Set(Set),
@@ -16,7 +16,7 @@ pub(super) enum Action {
     List(Site),
     /// List the latest changes to a site's cameras, including pending ones
     History(Site),
-    /// Restore the cameras of an earlier revision
+    /// Roll a site's camera settings back to an earlier revision
     Rollback(Rollback),
 }
 
@@ -36,7 +36,7 @@ impl Action {
 
 #[derive(clap::Args, Clone, Debug)]
 pub(super) struct Site {
-    /// Site
+    /// Site ID
     #[arg(index = 1, value_parser = slug)]
     pub(super) site: String,
     /// Print JSON
@@ -48,10 +48,10 @@ pub(super) struct Site {
 
 #[derive(clap::Args, Clone, Debug)]
 pub(super) struct Find {
-    /// User at the cameras; the password is asked for, or read from standard input
+    /// User name for the cameras; the password is prompted for, or read from standard input
     #[arg(long, value_name = "NAME")]
     pub(super) user: Option<String>,
-    /// Only this device, which may be in another network
+    /// Query only this device, which may be in another network
     #[arg(long, value_name = "HOST[:PORT]")]
     pub(super) address: Option<String>,
     #[command(flatten)]
@@ -108,7 +108,7 @@ pub(super) struct Remove {
 
 #[derive(clap::Args, Clone, Debug)]
 pub(super) struct Rollback {
-    /// Number from `holdfast camera history`
+    /// Revision number, from `holdfast camera history`
     #[arg(index = 2)]
     pub(super) revision: u64,
     #[command(flatten)]
@@ -122,35 +122,35 @@ pub(super) struct Settings {
     /// RTSP URL of the main stream
     #[arg(long)]
     pub(super) url: Option<String>,
-    /// RTSP URL of a smaller stream; "" for none
+    /// RTSP URL of the low-resolution substream; "" for none
     #[arg(long, value_name = "URL")]
     pub(super) sub_url: Option<String>,
     /// URL of the ONVIF device service; "" for none
     #[arg(long, value_name = "URL")]
     pub(super) onvif: Option<String>,
-    /// User at the camera; the password is asked for, or read from standard input
+    /// User name for the camera; the password is prompted for, or read from standard input
     #[arg(long, value_name = "NAME")]
     pub(super) user: Option<String>,
-    /// Name for display
+    /// Display name
     #[arg(long)]
     pub(super) name: Option<String>,
-    /// Record sound
+    /// Record audio
     #[arg(long, value_name = "BOOL")]
     pub(super) audio: Option<bool>,
     /// 0 to 255; after an outage, footage with a higher priority is sent first
     #[arg(long, value_name = "NUMBER")]
     pub(super) priority: Option<u8>,
-    /// The camera serves only one client at a time
+    /// Set to true if the camera allows only one RTSP session at a time
     #[arg(long, value_name = "BOOL")]
     pub(super) single_session: Option<bool>,
 }
 
 #[derive(clap::Args, Clone, Copy, Debug)]
 pub(super) struct Mode {
-    /// Only try the settings and show what would happen
+    /// Test the settings and show what would change, without applying them
     #[arg(long)]
     pub(super) dry_run: bool,
-    /// Use the settings without trying them, for example for a camera that isn't plugged in yet
+    /// Apply the settings without testing them, for example for a camera that isn't plugged in yet
     #[arg(long)]
     pub(super) force: bool,
 }

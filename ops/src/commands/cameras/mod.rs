@@ -129,7 +129,7 @@ impl Session<'_> {
     }
 
     fn parse<T: DeserializeOwned>(&self, answer: &Value) -> anyhow::Result<T> {
-        T::deserialize(answer).with_context(|| self.client.unexpected("nothing about cameras"))
+        T::deserialize(answer).with_context(|| self.client.unexpected("no camera data"))
     }
 
     fn path(&self, rest: &str) -> String {

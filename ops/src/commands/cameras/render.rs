@@ -13,8 +13,8 @@ use crate::commands::time::Clock;
 
 pub(super) fn devices(found: &FoundDevices) -> String {
     if found.devices.is_empty() {
-        return "No device answered. Switch on ONVIF at the cameras, name one in another network with --address, or \
-                add it with --url.\n"
+        return "No device answered. Enable ONVIF on the cameras, use --address for a camera in another \
+                network, or add a camera by its RTSP URL with --url.\n"
             .to_owned();
     }
     let mut table = Table::with_heading(&["ADDRESS", "NAME", "MODEL", "STREAMS", "STATE"]);
@@ -45,8 +45,8 @@ pub(super) fn cameras(list: &ConfiguredCameras) -> String {
     for camera in &list.cameras {
         let settings = camera.settings.as_ref().filter(|_| camera.source == CameraSource::Api);
         let notes = [
-            (camera.overridden, "overrides the settings made here"),
-            (camera.waiting, "a change waits for the site"),
+            (camera.overridden, "site.toml overrides the settings made with `holdfast camera`"),
+            (camera.waiting, "a change has not reached the site yet"),
             (camera.needs_password, "enter its password again"),
         ];
         let notes: Vec<_> = notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)).collect();

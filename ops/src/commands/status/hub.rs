@@ -33,7 +33,8 @@ pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
     }
     for (name, add) in &hub.unprotected {
         text += &format!(
-            "\nTo protect {name} with this node, add the address range of its cameras to its configuration:\n\n{add}\n"
+            "\nTo let this node be the standby for {name}, add the cameras' address range to the node's \
+             configuration:\n\n{add}\n"
         );
         text += &format!("\nIf there is no route to them, {}.\n", protection::gateway_advice(name));
     }
@@ -44,7 +45,7 @@ fn sites(hub: &HubStatus, view: &View<'_>) -> Table {
     let headings = ["SITE", "HUB LINK", ">FOR", ">HEARTBEAT", ">UNACKED", ">LAG p50/p99", "DETAIL"];
     let mut table = Table::with_heading(&headings);
     for (name, site) in &hub.sites {
-        let link = if site.connected { "connected" } else { "AWAY" };
+        let link = if site.connected { "connected" } else { "OFFLINE" };
         let lag = format!("{}/{} ms", site.live_lag_ms_p50, site.live_lag_ms_p99);
         let never = site.last_beat_us.0 <= 0;
         let detail =

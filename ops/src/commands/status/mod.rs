@@ -24,16 +24,16 @@ const CAMERAS_LISTED_MAX: usize = 40;
 /// Arguments of `holdfast status`.
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "\
-The exit status is 0 only if all is well: every camera recorded by its site, sites
-connected, clocks right, archives writing.")]
+The exit status is 0 only if there are no problems: every camera is recorded by its site, all
+sites are connected, their clocks are correct, and all archives are writable.")]
 pub struct Args {
-    /// The last line of the output is one JSON object
+    /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
     /// Show the background workers of the daemon instead, with their last errors
     #[arg(long)]
     workers: bool,
-    /// List the sites without problems even if the hub has more than 40 sites
+    /// List all sites; by default, a hub with more than 40 lists only those with problems
     #[arg(long)]
     all: bool,
     #[command(flatten)]

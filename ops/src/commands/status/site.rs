@@ -51,7 +51,7 @@ fn link(site: &AgentStatus, hub: &str, view: &View<'_>, head: &mut Table) {
     );
     head.row([cell("sent"), cell(sent)]);
     if let Some(line) = &link.line {
-        head.row([cell("line"), cell(line_text(line))]);
+        head.row([cell("link"), cell(line_text(line))]);
     }
     let lag = format!("p50 {} ms, p99 {} ms", link.live_lag_ms.p50, link.live_lag_ms.p99);
     head.row([cell("lag"), cell(lag)]);
@@ -79,7 +79,7 @@ fn streams(site: &AgentStatus, view: &View<'_>) -> Table {
 fn line_text(line: &LinkMetrics) -> String {
     let mbit = |bps: u64| format!("{:.1} Mbit/s", bps as f64 / 1e6);
     let mut text = format!(
-        "{}, round trip {} ms with {} ms of queue, {:.1} % lost",
+        "{}, round trip {} ms with {} ms of queueing, {:.1} % packet loss",
         mbit(line.rate_bps),
         line.rtt_us / 1000,
         line.queue_us / 1000,
@@ -97,7 +97,7 @@ fn line_text(line: &LinkMetrics) -> String {
 fn notes(stream: &RecordedStream, replicate: Option<&String>) -> String {
     let counts = [
         (stream.connects.saturating_sub(1), "reconnect"),
-        (stream.holes, "hole"),
+        (stream.holes, "frame loss event"),
         (stream.write_errors, "write error"),
     ];
     let counts = counts.iter().filter(|(number, _)| *number > 0);

@@ -132,7 +132,7 @@ vault   1.3 MB in 1 ledger, 2 open segments
 
 SITE    HUB LINK         FOR  HEARTBEAT  UNACKED  LAG p50/p99  DETAIL
 shop-1  connected  2 h 3 min        0 s        3     12/80 ms  from 10.0.0.7:40001
-shop-2  AWAY            42 s       43 s        0       0/0 ms  timed out
+shop-2  OFFLINE         42 s       43 s        0       0/0 ms  timed out
 
 CAMERA         RECORDED NOW?
 shop-1/till-1  recorded by the site
@@ -221,7 +221,7 @@ fn a_standby_that_keeps_authority_needs_attention_though_the_site_records() {
     let well = camera("till-1", Some(true), Some("site"), None);
     value["recording"] = json!({ "shop-1": { "authority_at_standby": "hub-2", "cameras": [well] } });
     let (_, problems) = describe(&value);
-    assert!(problems[0].starts_with("standby hub-2 still has authority over site shop-1: "), "{problems:?}");
+    assert!(problems[0].starts_with("standby hub-2 is still in charge of site shop-1: "), "{problems:?}");
 }
 
 #[test]
@@ -295,7 +295,7 @@ site     shop-1 (Shop 1) at http://127.0.0.1:8080, holdfast site-agent 0.1.0
 archive  999 B in 2 ledgers
 hub      connected for 1 min to hub.example:7443 (10.0.0.1:7443)
 sent     0 B live and 0 B of backlog, 0 entries unacked
-line     5.2 Mbit/s, round trip 43 ms with 4 ms of queue, 0.1 % lost, backlog limited to 2.0 Mbit/s
+link     5.2 Mbit/s, round trip 43 ms with 4 ms of queueing, 0.1 % packet loss, backlog limited to 2.0 Mbit/s
 lag      p50 0 ms, p99 0 ms
 
 CAMERA         RECORDED NOW?

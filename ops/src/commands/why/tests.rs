@@ -32,7 +32,7 @@ fn a_standby_with_authority_that_records_nothing_is_not_said_to_record() {
     let text = described(life.clone(), "None", cameras);
     let expected = "\
 shop-1: NOT RECORDED since 22:11:50 (1 min 30 s): the site's recorder is down; the site's configuration wants no standby
-authority: hub-1, epoch 1.2
+in charge: hub-1, epoch 1.2
 decided by: a single node
 next standby: none: configured without a standby (standby.tier)
 heartbeats: received from hub-1 (for 0 s)
@@ -53,6 +53,6 @@ fn cameras_that_differ_are_listed_separately() {
     let text = described(json!("Home"), "Warm", cameras);
     let expected = "shop-1: 1 of 2 cameras are recorded\n  \
                     door: NOT RECORDED since 22:11:50 (1 min 30 s): the camera does not answer\n  \
-                    till-1: recorded by the site\nauthority: the site, epoch 1.2\n";
+                    till-1: recorded by the site\nin charge: the site, epoch 1.2\n";
     assert!(text.starts_with(expected), "{text}");
 }

@@ -129,13 +129,20 @@ impl Measure {
                 Ok(kept) => last.kept = Some(kept),
                 // Until it is known, nothing is deleted because of a camera's limit.
                 Err(error) => {
-                    tracing::error!(%error, "can't measure the footage that holds protect: size limits of cameras are not enforced yet")
+                    tracing::error!(
+                        %error,
+                        "can't measure the size of footage on hold: per-camera size limits are not enforced \
+                         for now"
+                    )
                 }
             }
             last.next = Some(wire::clock::now() + AGAIN.max(began.elapsed() * SHARE));
         };
         if let Err(error) = std::thread::Builder::new().name("holds".into()).spawn(measure) {
-            tracing::error!(%error, "can't measure the footage that holds protect: size limits of cameras are not enforced yet");
+            tracing::error!(
+                %error,
+                "can't measure the size of footage on hold: per-camera size limits are not enforced for now"
+            );
             lock(&self.last).running = false;
         }
     }

@@ -243,7 +243,10 @@ impl RetentionWorker {
         }
         for disk in archive.disks().in_use() {
             if let Err(error) = disk.room().keep_ballast(self.settings.ballast_bytes) {
-                tracing::warn!(disk = %disk.dir().display(), %error, "can't create the reserve file for a full disk");
+                tracing::warn!(
+                    disk = %disk.dir().display(), %error,
+                    "can't create the file that reserves emergency space on this disk"
+                );
             }
         }
     }
@@ -354,7 +357,7 @@ impl RetentionWorker {
         let before = self.clock.trust();
         let confirmed = self.archive.dir().join(CONFIRMED);
         if confirmed.exists() && fs::remove_file(&confirmed).is_ok() {
-            tracing::info!("the clock was confirmed manually");
+            tracing::info!("an operator confirmed that the system clock is correct");
             self.clock.confirm(now);
             self.noted_boot_us = 0;
         }
@@ -362,7 +365,8 @@ impl RetentionWorker {
         if trust != ClockTrust::Trusted && before == ClockTrust::Trusted {
             tracing::error!(
                 ?trust,
-                "the clock isn't trusted: nothing is deleted because of its age until the clock is confirmed (`site-agent confirm-clock`)"
+                "the system clock may be wrong, so age-based deletion is paused. Check the clock; at a site, \
+                 then run `site-agent confirm-clock`"
             );
         }
         let due = now.boot_us.saturating_sub(self.noted_boot_us) >= NOTE_EVERY.as_micros() as u64;
@@ -376,7 +380,10 @@ impl RetentionWorker {
         self.noted_boot_us = now.boot_us;
         // Without it, the next start is more careful than necessary.
         if let Err(error) = clock_file(&self.archive).save(self.clock.known()) {
-            tracing::warn!(archive = %self.archive.dir().display(), %error, "can't store the clock readings for the next start");
+            tracing::warn!(
+                archive = %self.archive.dir().display(), %error,
+                "can't save the current time, which is used to detect clock jumps after a restart"
+            );
         }
     }
 }

@@ -110,7 +110,7 @@ impl RetentionStatus {
             tracing::error!(
                 free_bytes,
                 holds,
-                "the disk is getting full, and nothing may be deleted: free some space"
+                "the disk is almost full, and retention is not allowed to delete any footage: free some space"
             );
         }
         (shown.free_bytes, shown.ballast_bytes, shown.stuck) = (free_bytes, ballast_bytes, stuck);

@@ -8,7 +8,9 @@ impl ScrubStatus {
     /// Starts a pass if requested, and returns the status.
     pub fn answer(&self, request: &ScrubRequest) -> ScrubReport {
         if request.begin {
-            tracing::info!("re-reading the whole archive now, as requested at the hub");
+            tracing::info!(
+                "starting a scrub (checksum verification) of the whole archive, as requested at the hub"
+            );
             self.ask();
         }
         let shown = self.snapshot();

@@ -118,7 +118,7 @@ impl Scrubber {
             if !wait.is_zero() {
                 self.status.wait(wait.min(TICK));
             } else if let Err(error) = self.step() {
-                self.failed("can't re-read the archive", &error);
+                self.failed("can't scrub the archive", &error);
                 self.status.wait(TICK);
             }
         }
@@ -135,7 +135,10 @@ impl Scrubber {
         };
         self.worker.set_running();
         if self.status.is_late(pace.late) && pace.late {
-            tracing::warn!(held, "the archive is too large to be re-read in time: raise scrub_days");
+            tracing::warn!(
+                held,
+                "the scrub can't verify the whole archive within scrub_days: increase that setting"
+            );
         }
         let Some((at, bytes)) = self.last.filter(|_| !self.progress.asked) else { return Duration::ZERO };
         (at + plan::pause_between_segments(pace, bytes)).saturating_duration_since(wire::clock::now())
@@ -260,7 +263,7 @@ impl Scrubber {
         let note = self.progress.encode_to_vec();
         // Without it, the next start only reads some files again.
         if let Err(error) = self.archive.submit_blocking(ArchiveChange::Scrubbed { note }) {
-            self.failed("can't store the progress of re-reading the archive", &error);
+            self.failed("can't save the progress of the scrub", &error);
         }
     }
 

@@ -113,7 +113,10 @@ impl DiskSpace {
     pub(super) fn give_up_ballast(&self) -> bool {
         let given = fs::remove_file(self.ballast()).is_ok();
         if given {
-            tracing::warn!(archive = %self.dir.display(), "the disk is full: deleted the reserve file");
+            tracing::warn!(
+                archive = %self.dir.display(),
+                "the disk is full: released the space reserved for emergencies"
+            );
         }
         given
     }

@@ -35,7 +35,11 @@ impl ExtentBackfill {
         let batch = match add_extents(inner, &ledger, &mut record, until) {
             Ok(batch) => batch,
             Err(error) => {
-                tracing::warn!(%ledger, %error, "can't summarize a ledger: its coverage will be slow; verify the archive");
+                tracing::warn!(
+                    %ledger, %error,
+                    "can't build the timeline summary of a recording, so its timeline will load slowly; \
+                     check the archive with the daemon's `verify` command"
+                );
                 return true;
             }
         };

@@ -83,7 +83,10 @@ pub fn incoming(dir: &Path, ledger: &LedgerId, number: SegmentNumber) -> PathBuf
 pub fn clear_incoming(dir: &Path) -> Result<()> {
     for path in list_files(&dir.join("incoming"))? {
         if let Err(error) = retry_transient(|| fs::remove_file(&path)) {
-            tracing::error!(path = %path.display(), %error, "can't delete an incomplete file of the last run");
+            tracing::error!(
+                path = %path.display(), %error,
+                "can't delete an incomplete file left by the previous run"
+            );
         }
     }
     Ok(())

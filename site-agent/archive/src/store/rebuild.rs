@@ -66,7 +66,8 @@ fn begin_anew(dir: &Path, why: &str) -> Result<()> {
     let aside = aside.unwrap_or_else(|| unreachable!("some number is free"));
     tracing::error!(
         archive = %dir.display(), why, aside = %aside.display(),
-        "can't read the index: moved it aside, and rebuilding it from the files and from the other side's entries"
+        "can't read the index: moved it aside, and rebuilding it from the segment files and the copy at the \
+         hub or site"
     );
     match fs::rename(&index, &aside) {
         Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
@@ -140,7 +141,7 @@ impl Archive {
                 Err(ArchiveError::Io { what: "delete", path: mark, source })
             }
             _ => {
-                tracing::info!(archive = %self.dir().display(), entered, "the index is complete again");
+                tracing::info!(archive = %self.dir().display(), entered, "finished rebuilding the index");
                 layout::sync_folder(self.dir())
             }
         }

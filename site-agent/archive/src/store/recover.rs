@@ -127,7 +127,10 @@ pub(super) fn salvage_or_discard(disk: &Disk, file: &Path) -> Option<RecoveredFi
     match salvage(file) {
         Ok(Some(found)) => return Some(found),
         Ok(None) => {
-            tracing::warn!(file = %file.display(), "an unfinished segment has no complete fragment: moving it to `discarded/`");
+            tracing::warn!(
+                file = %file.display(),
+                "an unfinished segment contains no playable video: moving it to `discarded/`"
+            );
         }
         Err(ArchiveError::Io { source, .. }) if is_transient(&source) => {
             tracing::error!(file = %file.display(), error = %source, "can't read an unfinished segment now: the next start tries again");

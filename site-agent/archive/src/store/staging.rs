@@ -68,7 +68,10 @@ impl ChangeGroup<'_> {
 pub(super) fn isolate<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
         let error = ArchiveError::Panicked(message(&*panic));
-        tracing::error!(%error, "rejected a change of the archive because of an internal error; please report this");
+        tracing::error!(
+            %error,
+            "rejected a write to the archive because of an internal error; please report this"
+        );
         Err(error)
     })
 }

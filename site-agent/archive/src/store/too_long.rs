@@ -100,7 +100,8 @@ impl ChangeGroup<'_> {
         layout::sync_folder(&folder)?;
         tracing::warn!(
             %ledger, %seq, bytes, file = %path.display(),
-            "an entry was too long to be sent: replaced it by a note, and saved its content to the file"
+            "an index entry is too large to replicate: replaced it with a placeholder and saved the original \
+             to a file"
         );
         Ok(note)
     }

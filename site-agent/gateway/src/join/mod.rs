@@ -18,15 +18,15 @@ use crate::state::{self, GatewayState, STATE_FILE};
 pub struct JoinArgs {
     /// The hub's HTTPS address.
     url: HubUrl,
-    /// The one-time token.
+    /// The one-time join token.
     token: String,
-    /// The key to pin, as `site-agent gateway-key` prints it on the recorder.
+    /// Public key of the recorder to trust; run `site-agent gateway-key` on the recorder to get it.
     #[arg(long, value_name = "KEY")]
     recorder_key: RecorderPublicKey,
-    /// The site's line over which this machine reaches the hub, such as lte [default: wan]
+    /// Name of the uplink that this machine uses to reach the hub, such as lte [default: wan]
     #[arg(long, value_name = "NAME")]
     line: Option<String>,
-    /// A folder of its own that survives a reboot [default: /var/lib/holdfast-gateway]
+    /// Folder for the gateway's state; it must survive a reboot [default: /var/lib/holdfast-gateway]
     #[arg(long, value_name = "DIR")]
     state_dir: Option<PathBuf>,
 }

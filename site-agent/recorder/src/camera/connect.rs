@@ -175,7 +175,10 @@ impl Limit<'_> {
         };
         // A refused login concerns the whole session.
         if error.status_code().is_some_and(|code| code >= 400 && !matches!(code, 401 | 403)) {
-            tracing::warn!(stream = %self.task.stream.id, encoding = %name, "camera refuses to send one of its streams; recording without it");
+            tracing::warn!(
+                stream = %self.task.stream.id, encoding = %name,
+                "camera rejected RTSP SETUP for one track; recording without that track"
+            );
             return Ok(false);
         }
         Err(self.context.failed_with(self.log_in, Step::Setup, &error))

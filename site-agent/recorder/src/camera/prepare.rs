@@ -62,7 +62,10 @@ pub async fn prepare(task: CameraTask) -> Option<DescribedSession> {
             Some(DescribedSession { group, session, since: wire::clock::now() })
         }
         Err(failure) => {
-            tracing::info!(stream = %task.stream.id, why = failure.detail, "can't prepare a connection to the camera: a takeover may take longer");
+            tracing::info!(
+                stream = %task.stream.id, why = failure.detail,
+                "standby can't connect to the camera in advance: a failover may take longer"
+            );
             None
         }
     }

@@ -201,7 +201,10 @@ impl VirtualServer {
                 && standby
                 && let Err(error) = self.context.archive.submit(ArchiveChange::End { ledger }).await
             {
-                tracing::error!(site = %self.context.site, %error, "can't end a standby's ledger");
+                tracing::error!(
+                    site = %self.context.site, %error,
+                    "can't mark a standby's recording as finished in the index"
+                );
             }
         }
     }

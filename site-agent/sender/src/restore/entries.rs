@@ -107,7 +107,10 @@ async fn handle_recalled(
     match restorer.archive().submit(ArchiveChange::Restored { ledger, about, first, entries, acked }).await {
         Ok(_) => Ok(()),
         Err(error) if error.affects_single_ledger() || matches!(error, ArchiveError::NotYours { .. }) => {
-            tracing::error!(%error, "hub has a different version of a ledger; not restoring it");
+            tracing::error!(
+                %error,
+                "the hub's copy of a recording differs from this site's; not restoring it"
+            );
             Ok(())
         }
         // The current run's ledger. The hub assumed that the run has ended.

@@ -282,7 +282,10 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
     }
 
     fn damaged(&mut self, piece: &Piece, fragment: u32, what: &str) {
-        tracing::warn!(ledger = %piece.ledger, segment = %piece.number, fragment, reason = what, "skipped a fragment of an export");
+        tracing::warn!(
+            ledger = %piece.ledger, segment = %piece.number, fragment, reason = what,
+            "left a missing or unreadable video fragment out of an export"
+        );
         let detail =
             format!("segment {} of {}, fragment {fragment}: {what}", piece.number, piece.ledger.origin);
         self.summary.not_exported.push(NotExported {

@@ -50,7 +50,7 @@ pub async fn decode(footage: Vec<u8>, skip: Duration, width: u32) -> Result<Byte
         if let Some(errors) = child.stderr.take() {
             let _ = tokio::time::timeout(PATIENCE, errors.take(500).read_to_string(&mut why)).await;
         }
-        tracing::warn!(why = why.trim(), "can't make a still picture");
+        tracing::warn!(why = why.trim(), "can't decode a still image from the video");
         return Err(ApiError::new(ErrorKind::NothingRecorded, "there is no picture at this time"));
     }
     Ok(picture.into())

@@ -14,7 +14,7 @@ const UNIT_FOLDERS: [&str; 4] =
 
 #[derive(clap::Args, Clone, Debug)]
 pub struct UserArgs {
-    /// Check as this user: root may read and write what the daemon may not [default: with root, the user of the systemd unit
+    /// Check file permissions as this user [default: when run as root, the user of the systemd unit
     /// that runs this configuration, or else the owner of the file]
     #[arg(long, value_name = "NAME")]
     user: Option<String>,

@@ -118,7 +118,7 @@ fn the_file_wins(scene: &mut Scene, with_cameras: &str) -> anyhow::Result<()> {
     wait_until("the hub shows the file's camera", PATIENCE, || {
         Ok(listed(rig, Hub, "yard")?["source"] == "file")
     })?;
-    says(holdfast(rig, Hub, "list shop-1", ""), "overrides the settings made here")?;
+    says(holdfast(rig, Hub, "list shop-1", ""), "site.toml overrides the settings")?;
     fails(holdfast(rig, Hub, "set shop-1 yard --name Yard", ""), "site.toml, which takes precedence")?;
     says(holdfast(rig, Hub, "rollback shop-1 1", ""), "(change name of till, remove yard) was applied")?;
 

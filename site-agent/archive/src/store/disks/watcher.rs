@@ -112,7 +112,10 @@ impl DiskChecks {
         for disk in tried {
             let dir = disk.dir().to_owned();
             if let Err(error) = self.came_back(disk) {
-                tracing::error!(disk = %dir.display(), %error, "can't restore the contents of a disk: trying again later");
+                tracing::error!(
+                    disk = %dir.display(), %error,
+                    "can't put a reconnected disk back into service; trying again later"
+                );
                 self.had_trouble(dir);
             }
         }

@@ -92,7 +92,8 @@ impl Archive {
             tracing::warn!(
                 disk = report.dir,
                 segments = report.segments,
-                "a disk of the archive was written off: segments without another copy will be recorded as lost"
+                "a disk of the archive was marked as permanently lost: segments without another copy will be \
+                 recorded as lost"
             );
             let _ = self.inner.events.send(ArchiveEvent::DiskChanged { back: false }); // there may be no receivers
         }

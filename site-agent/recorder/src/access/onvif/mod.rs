@@ -198,7 +198,7 @@ fn spawn(service: Option<Service<'_>>, request: RequestFn, what: &'static str) {
         let endpoint = match found {
             Ok(Ok(found)) => found[0].clone(),
             Ok(Err(why)) => {
-                return tracing::info!(%stream, %why, "can't use the camera's ONVIF service {what}");
+                return tracing::info!(%stream, %why, "can't send the camera an ONVIF request {what}");
             }
             Err(_) => {
                 return tracing::info!(%stream, "resolving the host name of the camera's ONVIF service timed out");
@@ -206,7 +206,7 @@ fn spawn(service: Option<Service<'_>>, request: RequestFn, what: &'static str) {
         };
         let turn = tokio::time::timeout_at(deadline.into(), PERMITS.acquire());
         let Ok(Ok(turn)) = turn.await else {
-            tracing::warn!(%stream, "too many ONVIF requests at once; none was sent {what}");
+            tracing::warn!(%stream, "too many ONVIF requests at once; skipped the request {what}");
             return;
         };
         let outcome = tokio::task::spawn_blocking(move || {
