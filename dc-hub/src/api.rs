@@ -53,7 +53,7 @@ pub async fn start(
     audit: AuditLog,
     workers: &Workers,
 ) -> anyhow::Result<Task> {
-    let token = Token::load_or_make(&config.vault.dir)?;
+    let token = Token::load_or_generate(&config.vault.dir)?;
     let listener = serve::bind(config.http.listen).await?;
     let tls = config
         .http
@@ -218,7 +218,7 @@ impl HubTails {
     }
 
     fn standby(&self, ledger: &LedgerId) -> Option<SiteId> {
-        self.vault.archive().ledger(ledger).filter(|record| record.is_standby_here())?.site().ok()
+        self.vault.archive().ledger(ledger).filter(|record| record.is_from_local_standby())?.site().ok()
     }
 }
 

@@ -14,7 +14,7 @@ use service::private_file;
 use service::workers::Worker;
 use tokio::sync::Notify;
 use wire::gateway::{CameraListError, RecorderPublicKey};
-use wire::text::with_causes;
+use wire::text::format_error_chain;
 use wire::{SiteId, UnixMicros, proto};
 
 use crate::gateways::Gateways;
@@ -61,7 +61,7 @@ impl CameraLists {
             let Ok(site) = SiteId::new(&*file.file_name().to_string_lossy()) else { continue };
             if let Err(error) = lists.load_file(&site, &file.path()) {
                 tracing::warn!(
-                    %site, error = with_causes(&*error),
+                    %site, error = format_error_chain(&*error),
                     "can't load the site's stored camera list; ignoring it"
                 );
             }
@@ -101,7 +101,7 @@ impl CameraLists {
     }
 
     /// Writes new lists to `dir`. Never returns.
-    pub async fn keep_saving(self: Arc<Self>, dir: PathBuf, worker: Worker) {
+    pub async fn run_save_loop(self: Arc<Self>, dir: PathBuf, worker: Worker) {
         loop {
             self.changed.notified().await;
             let (lists, folder) = (self.clone(), dir.clone());

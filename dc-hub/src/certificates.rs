@@ -23,7 +23,12 @@ pub struct Certificates {
 impl Certificates {
     /// Of the node that shows this identity.
     pub fn new(identity: &Identity, sites: &Arc<SiteRegistry>, log: &ControlLog, node: NodeId) -> Self {
-        Self { own: certificates::of_this_daemon(identity), sites: sites.clone(), log: log.clone(), node }
+        Self {
+            own: certificates::daemon_certificates(identity),
+            sites: sites.clone(),
+            log: log.clone(),
+            node,
+        }
     }
 
     /// Logs warnings before they expire.

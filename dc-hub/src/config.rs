@@ -138,7 +138,7 @@ pub fn load_hub_with(
     file: &Path,
     env: impl Iterator<Item = (String, String)>,
 ) -> ValidationResult<HubConfig> {
-    let (found, file) = loader::load::<HubFile>(file, env, removed::KEYS).into_check();
+    let (found, file) = loader::load::<HubFile>(file, env, removed::KEYS).into_validator();
     match file {
         Some(file) => check(file, found),
         None => found.finish(None),

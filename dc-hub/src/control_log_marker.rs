@@ -108,7 +108,7 @@ impl SiteAdmission {
     }
 
     /// Whether this node may create a control log if it has none.
-    pub fn may_found(&self) -> bool {
+    pub fn may_create_log(&self) -> bool {
         self.marker.is_none()
     }
 
@@ -167,7 +167,7 @@ mod tests {
 
     use control_log::{Member, TwoVoterPolicy};
     use decide::Term;
-    use decide::control::{ControlCommand, LogStamp, Membership, NodeRole};
+    use decide::control::{ControlCommand, LogPosition, Membership, NodeRole};
     use wire::UnixMicros;
 
     use super::*;
@@ -218,9 +218,9 @@ mod tests {
     }
 
     fn known(log: u64) -> ControlState {
-        let mut state = ControlState::founded_by([(NodeId(1), NodeRole::Full)]);
+        let mut state = ControlState::with_initial_nodes([(NodeId(1), NodeRole::Full)]);
         state.set_lineage(ControlLogId(log));
-        let at = LogStamp { index: 1, term: Term(1), time: UnixMicros(0) };
+        let at = LogPosition { index: 1, term: Term(1), time: UnixMicros(0) };
         state.apply(at, &ControlCommand::Membership(Membership::of([NodeId(1)]))).unwrap();
         state
     }
@@ -229,7 +229,7 @@ mod tests {
     fn sites_are_accepted_once_the_log_is_known_and_the_vault_names_it() {
         let place = Place::new();
         let (mut admission, site_authority) = place.start(1, &[]).unwrap();
-        assert!(admission.may_found());
+        assert!(admission.may_create_log());
         assert!(!admission.update(&ControlState::default()).unwrap());
         assert!(site_authority.not_ready().is_some_and(|why| why.contains("control log")));
         assert!(admission.update(&known(7)).unwrap());
@@ -251,7 +251,7 @@ mod tests {
         assert!(refused(1, &[]).contains("dc-hub restore --from"));
         assert!(refused(4, &[]).contains("is missing"), "nobody could add it");
         let (mut anew, site_authority) = place.start(4, &[2, 3]).unwrap();
-        assert!(!anew.may_found() && site_authority.not_ready().is_some());
+        assert!(!anew.may_create_log() && site_authority.not_ready().is_some());
         assert!(anew.update(&known(7)).unwrap() && site_authority.not_ready().is_none());
     }
 

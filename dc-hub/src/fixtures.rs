@@ -24,6 +24,6 @@ pub(crate) async fn log_of_one_node(dir: &Path) -> ControlLog {
     let options = LogOptions { me: NodeId(1), dir: dir.to_owned(), timing: RaftTimeouts::default() };
     let log = ControlLog::open(options, Arc::new(Nobody)).await.unwrap();
     let member = Member { role: NodeRole::Full, name: "hub-1".to_owned(), address: "hub-1:7443".to_owned() };
-    log.found([(NodeId(1), member)].into(), TwoVoterPolicy::Refuse).await.unwrap();
+    log.bootstrap([(NodeId(1), member)].into(), TwoVoterPolicy::Refuse).await.unwrap();
     log
 }

@@ -23,7 +23,7 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use wire::dial::ReconnectBackoff;
-use wire::transport::{Identity, TlsError, TransportSettings, connect_node, host_config};
+use wire::transport::{Identity, TlsError, TransportSettings, connect_node, forwarder_quic_config};
 use wire::{OriginId, SiteId};
 
 use crate::peers::PeerAddress;
@@ -78,7 +78,7 @@ impl FootageForwarder {
         settings: &TransportSettings,
         workers: &Workers,
     ) -> Result<Self, TlsError> {
-        host_config(identity, settings)?; // fails early if the identity is invalid
+        forwarder_quic_config(identity, settings)?; // fails early if the identity is invalid
         let (identity, settings) = (identity.clone(), settings.clone());
         let shared = Arc::new(Shared { options, identity, settings, shown: Mutex::default() });
         let task = workers.spawn_graceful("forwarding to other nodes", |worker| {
@@ -135,7 +135,7 @@ impl Shared {
     /// Sites with footage from standbys here whose vault may be elsewhere.
     fn sites(&self, wanted: impl Fn(&LedgerRecord) -> bool) -> BTreeSet<SiteId> {
         let ledgers = self.options.archive.ledgers().into_iter();
-        let ours = ledgers.filter(|(_, record)| record.is_standby_here() && wanted(record));
+        let ours = ledgers.filter(|(_, record)| record.is_from_local_standby() && wanted(record));
         ours.filter_map(|(_, record)| record.site().ok()).collect()
     }
 
@@ -180,11 +180,11 @@ async fn supervise(shared: Arc<Shared>, cancel: CancellationToken) {
         tokio::select! {
             event = events.recv() => match event {
                 Ok(ArchiveEvent::Opened(ledger)) => {
-                    let record = archive.ledger(&ledger).filter(LedgerRecord::is_standby_here);
+                    let record = archive.ledger(&ledger).filter(LedgerRecord::is_from_local_standby);
                     left.extend(record.and_then(|record| record.site().ok()));
                 }
                 Ok(_) => {}
-                Err(RecvError::Lagged(_)) => left.extend(shared.sites(LedgerRecord::is_left)),
+                Err(RecvError::Lagged(_)) => left.extend(shared.sites(LedgerRecord::has_pending_entries)),
                 Err(RecvError::Closed) => break,
             },
             // Offering everything shows what the receiver lacks because of damage.
@@ -196,7 +196,7 @@ async fn supervise(shared: Arc<Shared>, cancel: CancellationToken) {
                 if running.get(&site).is_some_and(|(current, _)| *current == keeper) {
                     running.remove(&site);
                     // Newly begun recordings are forwarded in a new session.
-                    if !shared.sites(LedgerRecord::is_left).contains(&site) {
+                    if !shared.sites(LedgerRecord::has_pending_entries).contains(&site) {
                         left.remove(&site);
                         shared.shown().remove(&site);
                     }
@@ -233,7 +233,7 @@ async fn forward(shared: &Shared, site: &SiteId, keeper: &PeerAddress, cancel: &
         }
         let served = session(shared, &source, keeper, cancel).await;
         let Err(error) = served else { return };
-        let why = wire::text::with_causes(&*error);
+        let why = wire::text::format_error_chain(&*error);
         if source.status.set_down(&why) {
             tracing::warn!(%site, to = keeper.name, why, "can't send standby footage to the hub node that stores this site; keeping it and trying again");
         }
@@ -266,7 +266,7 @@ async fn dial(shared: &Shared, keeper: &PeerAddress) -> anyhow::Result<quinn::Co
     for address in found.with_context(|| format!("look up `{address}`"))? {
         let options = &shared.options;
         let to = (name.as_str(), address);
-        let config = host_config(&shared.identity, &shared.settings)?;
+        let config = forwarder_quic_config(&shared.identity, &shared.settings)?;
         match connect_node(&options.endpoint, config, to, HANDSHAKE_TIMEOUT).await {
             Ok(connection) => return Ok(connection),
             Err(error) => failed = error.into(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use control_log::{ChangeError, ControlLog, LogOptions, RaftTimeouts};
+use control_log::{ControlLog, LogOptions, MembershipChangeError, RaftTimeouts};
 use decide::NodeId;
 use service::workers::Workers;
 use tokio_util::task::AbortOnDropHandle;
@@ -41,7 +41,7 @@ pub(crate) async fn found_if_new(
     log: &ControlLog,
     admission: &SiteAdmission,
 ) -> anyhow::Result<Option<AbortOnDropHandle<()>>> {
-    if !admission.may_found() {
+    if !admission.may_create_log() {
         return Ok(None);
     }
     if control.members.len() == 1 {
@@ -52,15 +52,15 @@ pub(crate) async fn found_if_new(
 }
 
 /// Creates the control log if this node has to; returns once the voters are known.
-async fn found(control: &ControlLogConfig, log: &ControlLog) -> Result<(), ChangeError> {
+async fn found(control: &ControlLogConfig, log: &ControlLog) -> Result<(), MembershipChangeError> {
     if control.members.keys().next() != Some(&control.node) {
         return Ok(());
     }
-    match log.found(control.members.clone(), control.two_voters).await {
+    match log.bootstrap(control.members.clone(), control.two_voters).await {
         Ok(()) => {
             tracing::info!(nodes = control.members.len(), "created the hub cluster and its control log")
         }
-        Err(ChangeError::Founded) => return Ok(()), // at an earlier start
+        Err(MembershipChangeError::Founded) => return Ok(()), // at an earlier start
         Err(error) => return Err(error),
     }
     let mut entries = log.follow();

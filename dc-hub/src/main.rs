@@ -24,7 +24,7 @@ fn main() -> ExitCode {
         Command::Join { url, token, config } => setup::join(&config.config, &url, &token).map(report),
         Command::Check { config, user, json } => {
             let file = &config.config;
-            let check = || startup::for_check(file, config::load_hub(file), dc_hub::startup::check);
+            let check = || startup::run_all_checks(file, config::load_hub(file), dc_hub::startup::check);
             Ok(startup::report((file, "dc-hub.service"), (&user, json), check))
         }
         Command::Restore { config, from, .. } => restore(&config.config, from.as_deref()).map(|()| true),
@@ -39,7 +39,7 @@ fn report(done: String) -> bool {
 }
 
 fn restore(file: &Path, from: Option<&Path>) -> anyhow::Result<()> {
-    let config = cli::valid_config(file, config::load_hub(file))?;
+    let config = cli::require_valid_config(file, config::load_hub(file))?;
     let done = dc_hub::restore::restore(&config, from)?;
     println!("{done}");
     Ok(())
@@ -48,8 +48,10 @@ fn restore(file: &Path, from: Option<&Path>) -> anyhow::Result<()> {
 #[tokio::main]
 async fn run(file: &Path) -> anyhow::Result<()> {
     cli::init_logging();
-    let config =
-        cli::valid_config(file, startup::for_run(file, config::load_hub(file), dc_hub::startup::check))?;
+    let config = cli::require_valid_config(
+        file,
+        startup::run_startup_checks(file, config::load_hub(file), dc_hub::startup::check),
+    )?;
     let stop = cli::stop_signal()?;
     let reloads = service::reload::listen()?;
     let identity = dc_hub::startup::node_identity(&config).map_err(anyhow::Error::msg)?;

@@ -35,7 +35,7 @@ use crate::drills::{self, DrillService, DrillUpdate};
 use crate::fetch_requests::FetchRequests;
 use crate::forwarding::{self, FootageForwarder};
 use crate::gateways::Gateways;
-use crate::heartbeats::{self, HeartbeatIntake, SiteMessageSender};
+use crate::heartbeats::{self, HeartbeatService, SiteMessageSender};
 use crate::joining::networks::AllowedNetworks;
 use crate::joining::{self, JoinService};
 use crate::node_status::RetentionRules;
@@ -44,7 +44,7 @@ use crate::policies::SitePolicies;
 use crate::quorum::{self, Quorum, SiteAuthorityView};
 use crate::reload::Reloader;
 use crate::sites::SiteRegistry;
-use crate::standby::{self, AcceptedConfigs, SiteStandbySpec, StandbyHost, VoterChannels};
+use crate::standby::{self, SiteStandbySpec, StandbyConfigStore, StandbyHost, StandbyReportReceivers};
 use crate::vault::Vault;
 use crate::{audit_log, founding, holds};
 
@@ -185,7 +185,7 @@ impl Node {
         let (gateways, lists_dir) = (Arc::<Gateways>::default(), config.vault.dir.join(CAMERA_LISTS_DIR));
         let camera_lists = Arc::new(CameraLists::load(&lists_dir, gateways.clone()));
         workers.spawn_until_shutdown("camera lists", |worker| {
-            camera_lists.clone().keep_saving(lists_dir, worker)
+            camera_lists.clone().run_save_loop(lists_dir, worker)
         });
         // Holds are in the control log, so it has to be read before anything is deleted.
         let unknown = "it is not known what is held: the control log has not been read yet";
@@ -240,7 +240,7 @@ impl Node {
     fn downlink(
         &self,
         site_messages: SiteMessageSender,
-        accepted: Option<Arc<AcceptedConfigs>>,
+        accepted: Option<Arc<StandbyConfigStore>>,
         quic: &QuicHandle,
     ) -> anyhow::Result<Downlink> {
         let (config, archive) = (self.config.now(), self.vault.archive());
@@ -255,7 +255,7 @@ impl Node {
             live: self.live.clone(),
             sites: sites.clone(),
             gateways: self.gateways.clone(),
-            intake: HeartbeatIntake::new(site_messages, self.site_authority.clone(), sites, accepted)
+            intake: HeartbeatService::new(site_messages, self.site_authority.clone(), sites, accepted)
                 .with_camera_lists(self.camera_lists.clone()),
             node: config.hub.name.clone(),
             limits: config.limits.clone(),
@@ -301,7 +301,10 @@ impl Node {
         Ok(FootageForwarder::start(options, &self.identity, &TransportSettings::default(), &self.workers)?)
     }
 
-    fn start_standbys(&self, accepted: Arc<AcceptedConfigs>) -> anyhow::Result<(StandbyHost, VoterChannels)> {
+    fn start_standbys(
+        &self,
+        accepted: Arc<StandbyConfigStore>,
+    ) -> anyhow::Result<(StandbyHost, StandbyReportReceivers)> {
         let options = standby::StandbyHostOptions {
             host: HostId::new(&self.config.now().hub.name).context("hub.name")?,
             path: PathId::new(CAMERA_PATH).context("invalid path id")?,
@@ -345,11 +348,11 @@ fn retention_rules(config: &HubConfig) -> DeletionRules {
 fn open_accepted(
     config: &HubConfig,
     identity: &Identity,
-) -> anyhow::Result<(Option<Arc<AcceptedConfigs>>, mpsc::Receiver<SiteStandbySpec>)> {
+) -> anyhow::Result<(Option<Arc<StandbyConfigStore>>, mpsc::Receiver<SiteStandbySpec>)> {
     if config.control.role == NodeRole::Witness {
         return Ok((None, mpsc::channel(1).1));
     }
     let dir = config.vault.dir.join(SITE_CONFIGS_DIR);
-    let (accepted, facts) = AcceptedConfigs::open(&dir, config.standby.clone(), identity.opening_key())?;
+    let (accepted, facts) = StandbyConfigStore::open(&dir, config.standby.clone(), identity.opening_key())?;
     Ok((Some(Arc::new(accepted)), facts))
 }

@@ -58,15 +58,17 @@ impl NodeStatus {
             state.sites().iter().filter_map(|(name, site)| Some((name.to_string(), site.removed.as_ref()?)));
         let removed: BTreeMap<_, _> = removed.collect();
         let protections = protections.iter().filter(|(camera, _)| !removed.contains_key(camera.site()));
-        let unprotected =
-            intake.without_addresses().into_iter().map(|(site, lines)| (site.to_string(), lines));
+        let unprotected = intake
+            .sites_without_allowed_addresses()
+            .into_iter()
+            .map(|(site, lines)| (site.to_string(), lines));
         let gateways = state.sites().keys().map(|site| (site, self.downlink.gateways.statuses(&state, site)));
         let gateways: BTreeMap<_, _> =
             gateways.filter(|(_, all)| !all.is_empty()).map(|(site, all)| (site.to_string(), all)).collect();
         Ok(HubStatus {
             name: node.clone(),
             software: concat!("holdfast dc-hub ", env!("CARGO_PKG_VERSION")).to_owned(),
-            quorum: self.quorum.in_words(),
+            quorum: self.quorum.describe_voters(),
             problems: Vec::new(),
             omitted: None,
             vault: Some(self.vault(&state)?),
@@ -129,7 +131,7 @@ impl NodeStatus {
         archive.stopped = vault.poisoned().map(str::to_owned);
         let kept_bytes = archive.retention.kept_bytes.unwrap_or(0);
         let usage = StorageUsage::measure(vault.archive(), &(self.rules)(), kept_bytes, wire::clock::wall());
-        archive.storage = convert(usage.map(|usage| usage.until_full()))?;
+        archive.storage = convert(usage.map(|usage| usage.days_until_full()))?;
         // Damaged footage of removed sites can't be repaired, since nobody would send it again.
         let of_removed = vault.archive().map_ledgers(|_, record| {
             (!record.damaged_ranges.is_empty() && is_removed(state, &record.site))

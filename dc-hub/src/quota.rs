@@ -63,9 +63,9 @@ pub fn exceeded(quota: Option<u64>, space: &SpaceUsage, incoming: IncomingDataKi
 
 /// Sites that are over their quota.
 #[derive(Debug, Default)]
-pub struct OverQuota(Mutex<BTreeMap<SiteId, String>>);
+pub struct SitesOverQuota(Mutex<BTreeMap<SiteId, String>>);
 
-impl OverQuota {
+impl SitesOverQuota {
     /// Updates the state of a site and logs changes.
     pub fn note(&self, site: &SiteId, why: Option<String>) {
         let mut refused = self.lock();

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
-use service::reload::{self, NeedsRestart};
-use service::startup::for_run;
+use service::reload::{self, KeysRequiringRestart};
+use service::startup::run_startup_checks;
 use service::workers::Worker;
 use tokio::signal::unix::Signal;
 use wire::transport::Identity;
@@ -23,11 +23,11 @@ pub struct Reloader {
 impl Reloader {
     /// Reloads `file` at each signal. Never returns.
     pub async fn run(self, signal: Signal, file: PathBuf, worker: Worker) {
-        let load = |file: &Path| for_run(file, config::load_hub(file), startup::check);
+        let load = |file: &Path| run_startup_checks(file, config::load_hub(file), startup::check);
         reload::run(signal, file, load, move |config| self.apply(config), worker).await;
     }
 
-    fn apply(&self, read: HubConfig) -> anyhow::Result<NeedsRestart> {
+    fn apply(&self, read: HubConfig) -> anyhow::Result<KeysRequiringRestart> {
         let running = self.config.now();
         let (config, needs_restart) = merge(&running, read);
         let identity = startup::node_identity(&config).map_err(|error| anyhow!(error))?;
@@ -41,29 +41,29 @@ impl Reloader {
 }
 
 /// Returns the configuration to use from now on: `new`, but with the running values of keys that need a restart.
-fn merge(running: &HubConfig, mut new: HubConfig) -> (HubConfig, NeedsRestart) {
-    let mut restart = NeedsRestart::default();
+fn merge(running: &HubConfig, mut new: HubConfig) -> (HubConfig, KeysRequiringRestart) {
+    let mut restart = KeysRequiringRestart::default();
     if new.policy.domain == new.hub.name {
         new.policy.domain.clone_from(&running.policy.domain); // follows from hub.name
     }
-    restart.keep("hub.name", &running.hub.name, &mut new.hub.name);
-    restart.keep("hub.listen", &running.hub.listen, &mut new.hub.listen);
-    restart.keep("control", &running.control, &mut new.control);
+    restart.keep_running_value("hub.name", &running.hub.name, &mut new.hub.name);
+    restart.keep_running_value("hub.listen", &running.hub.listen, &mut new.hub.listen);
+    restart.keep_running_value("control", &running.control, &mut new.control);
     let (before, vault) = (&running.vault, &mut new.vault);
-    restart.keep("vault.dir", &before.dir, &mut vault.dir);
-    restart.keep("vault.disk", &before.disks, &mut vault.disks);
-    restart.keep("vault.scrub_days", &before.scrub, &mut vault.scrub);
-    restart.keep("http.listen", &running.http.listen, &mut new.http.listen);
-    restart.keep("http.certificate", &running.http.tls, &mut new.http.tls);
-    restart.keep("limits.sites_max", &running.limits.sites_max, &mut new.limits.sites_max);
+    restart.keep_running_value("vault.dir", &before.dir, &mut vault.dir);
+    restart.keep_running_value("vault.disk", &before.disks, &mut vault.disks);
+    restart.keep_running_value("vault.scrub_days", &before.scrub, &mut vault.scrub);
+    restart.keep_running_value("http.listen", &running.http.listen, &mut new.http.listen);
+    restart.keep_running_value("http.certificate", &running.http.tls, &mut new.http.tls);
+    restart.keep_running_value("limits.sites_max", &running.limits.sites_max, &mut new.limits.sites_max);
     new.limits.memory_bytes = running.limits.memory_bytes; // follows from sites_max
     let (before, policy) = (&running.policy, &mut new.policy);
-    restart.keep("standby.streams_max", &before.streams_max, &mut policy.streams_max);
+    restart.keep_running_value("standby.streams_max", &before.streams_max, &mut policy.streams_max);
     policy.streams_per_site_max = before.streams_per_site_max; // follows from streams_max
-    restart.keep("standby.rate_mbit_max", &before.rate_bps_max, &mut policy.rate_bps_max);
-    restart.keep("standby.domain", &before.domain, &mut policy.domain);
-    restart.keep("standby.uplink_mbit", &before.uplink_bps, &mut policy.uplink_bps);
-    restart.keep("failback", &before.failback, &mut policy.failback);
+    restart.keep_running_value("standby.rate_mbit_max", &before.rate_bps_max, &mut policy.rate_bps_max);
+    restart.keep_running_value("standby.domain", &before.domain, &mut policy.domain);
+    restart.keep_running_value("standby.uplink_mbit", &before.uplink_bps, &mut policy.uplink_bps);
+    restart.keep_running_value("failback", &before.failback, &mut policy.failback);
     (new, restart)
 }
 
@@ -102,6 +102,6 @@ mod tests {
             (config.vault.keep, config.limits.vault_bytes_per_site_max, config.standby.clone())
         };
         assert_eq!(applied(&config), applied(&new));
-        assert_eq!(merge(&config, config.clone()).1, NeedsRestart::default());
+        assert_eq!(merge(&config, config.clone()).1, KeysRequiringRestart::default());
     }
 }

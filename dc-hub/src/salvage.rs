@@ -33,7 +33,7 @@ pub async fn salvage_unfinished_segments(
         Some(_) => vault.archive().ledger(&tail.ledger).is_some_and(|record| record.ended),
     };
     let mut entered = 0;
-    for tail in vault.tails_of(by).collect::<Vec<_>>() {
+    for tail in vault.unfinished_segments_of(by).collect::<Vec<_>>() {
         let fate = match is_gone(vault, &tail) {
             true => TailFate::Enter { from: 0 },
             false if is_over(&tail) => fate(vault, by, &tail),

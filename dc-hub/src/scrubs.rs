@@ -42,9 +42,9 @@ enum ScrubError {
 
 /// Sessions of sites that accept requests.
 #[derive(Debug, Default)]
-pub struct SiteScrubs(Mutex<BTreeMap<SiteId, mpsc::Sender<ScrubQuestion>>>);
+pub struct ScrubRequestSenders(Mutex<BTreeMap<SiteId, mpsc::Sender<ScrubQuestion>>>);
 
-impl SiteScrubs {
+impl ScrubRequestSenders {
     /// Registers a site's session, replacing the previous one.
     pub(crate) fn listen(&self, site: &SiteId) -> mpsc::Receiver<ScrubQuestion> {
         let (questions, heard) = mpsc::channel(WAITING_MAX);
@@ -98,7 +98,7 @@ impl PendingQuestions {
 /// State shared by the request handlers.
 #[derive(Clone)]
 pub struct ScrubApiState {
-    pub scrubs: Arc<SiteScrubs>,
+    pub scrubs: Arc<ScrubRequestSenders>,
     pub sites: Arc<SiteRegistry>,
     pub archive: Archive,
 }
@@ -222,7 +222,7 @@ mod tests {
 
     #[tokio::test]
     async fn responses_reach_the_requester() {
-        let (scrubs, mut unanswered) = (SiteScrubs::default(), PendingQuestions::default());
+        let (scrubs, mut unanswered) = (ScrubRequestSenders::default(), PendingQuestions::default());
         let mut heard = scrubs.listen(&site());
         let answering = async {
             let request = unanswered.put(heard.recv().await.unwrap());
@@ -237,7 +237,7 @@ mod tests {
 
     #[tokio::test]
     async fn disconnected_and_overloaded_sites_are_distinguished() {
-        let scrubs = SiteScrubs::default();
+        let scrubs = ScrubRequestSenders::default();
         assert_eq!(scrubs.ask(&site(), true).await.unwrap_err(), ScrubError::NotConnected);
         let heard = scrubs.listen(&site());
         let questions = scrubs.lock().get(&site()).cloned().unwrap();

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use control_log::ControlLog;
 use decide::control::ControlState;
 use serde_json::{Value, json};
-use serve::TopicSnapshot;
+use serve::TopicSnapshotFn;
 
 use crate::fetch_requests::{self, FetchRequests};
 use crate::holds;
 
 type ById = BTreeMap<String, Value>;
 
-pub(crate) fn all(log: &ControlLog, fetches: Arc<FetchRequests>) -> Vec<(&'static str, TopicSnapshot)> {
-    let from_log = |read: fn(&ControlLog) -> ById| -> TopicSnapshot {
+pub(crate) fn all(log: &ControlLog, fetches: Arc<FetchRequests>) -> Vec<(&'static str, TopicSnapshotFn)> {
+    let from_log = |read: fn(&ControlLog) -> ById| -> TopicSnapshotFn {
         let log = log.clone();
         Arc::new(move || read(&log))
     };

@@ -20,13 +20,13 @@ use wire::chain::ChainHead;
 use wire::entry::{Entry, EntryError, part_count};
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::session::hub::{KnownSegment, SiteView, VaultView};
+use wire::session::hub::{KnownSegment, SiteVaultView, VaultView};
 use wire::session::settled::{LedgerSetDigest, SettledLedgers};
 use wire::session::site::segment_name;
 use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
-use crate::journal::{JournalError, JournaledSegment, PartToJournal, SegmentJournal};
-use crate::quota::{self, IncomingDataKind, OverQuota, SpaceUsage};
+use crate::journal::{JournalError, JournaledSegment, NewJournalPart, SegmentJournal};
+use crate::quota::{self, IncomingDataKind, SitesOverQuota, SpaceUsage};
 
 /// How often to check whether a full disk has room again.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -70,7 +70,7 @@ pub struct Vault {
     pub(crate) unlike_recovered: Arc<Mutex<BTreeSet<(LedgerId, SegmentNumber)>>>,
     /// Bytes that each site may use.
     quota: Arc<Mutex<Option<u64>>>,
-    over_quota: Arc<OverQuota>,
+    over_quota: Arc<SitesOverQuota>,
 }
 
 impl Vault {
@@ -99,7 +99,7 @@ impl Vault {
         Ok(Self {
             archive,
             journal,
-            origin: archive::new_origin(),
+            origin: archive::random_origin_id(),
             rebuilt_sites: Arc::default(),
             looks: Arc::default(),
             assembling: Arc::new(Semaphore::new(ASSEMBLED_AT_ONCE)),
@@ -145,7 +145,7 @@ impl Vault {
         let (all, sites) = self.archive.used_by_sites();
         let disks = self.archive.disks().in_use();
         // Errors of disks are handled elsewhere.
-        let free = disks.iter().filter_map(|disk| disk.room().free_bytes().ok()).sum();
+        let free = disks.iter().filter_map(|disk| disk.disk_space().free_bytes().ok()).sum();
         let used = self.archive.usage(site).bytes.saturating_add(self.journal.site_bytes(site));
         SpaceUsage { site: used, all, sites, free }
     }
@@ -200,13 +200,13 @@ impl Vault {
     }
 
     /// The vault's content from one sender.
-    pub fn sender_view<'a>(&'a self, by: &'a LedgerSender) -> SenderView<'a> {
-        SenderView { vault: self, by }
+    pub fn sender_view<'a>(&'a self, by: &'a LedgerSender) -> SenderVaultView<'a> {
+        SenderVaultView { vault: self, by }
     }
 
     /// Ledgers of a sender with unfinished segments, except quarantined ones.
     pub fn unfinished(&self, by: &LedgerSender) -> BTreeSet<LedgerId> {
-        let ledgers: BTreeSet<_> = self.tails_of(by).map(|tail| tail.ledger).collect();
+        let ledgers: BTreeSet<_> = self.unfinished_segments_of(by).map(|tail| tail.ledger).collect();
         ledgers.into_iter().filter(|ledger| !self.is_quarantined(ledger)).collect()
     }
 
@@ -216,7 +216,7 @@ impl Vault {
     }
 
     /// Unfinished segments of a sender. Those of unknown ledgers count as the site's own.
-    pub fn tails_of(&self, by: &LedgerSender) -> impl Iterator<Item = JournaledSegment> {
+    pub fn unfinished_segments_of(&self, by: &LedgerSender) -> impl Iterator<Item = JournaledSegment> {
         let tails = self.journal.all().into_iter().filter(|tail| tail.site == by.site);
         let brings = |tail: &JournaledSegment| {
             let record = self.archive.ledger(&tail.ledger);
@@ -250,13 +250,13 @@ impl Vault {
     }
 
     /// Marks the ledgers of earlier runs of a sender as ended, except those that it still offers.
-    pub async fn end_others(
+    pub async fn end_earlier_ledgers(
         &self,
         by: &LedgerSender,
         current: OriginId,
         offered: &BTreeSet<LedgerId>,
     ) -> Result<(), VaultError> {
-        for ledger in self.archive.running(by) {
+        for ledger in self.archive.active_ledgers_of(by) {
             if ledger.origin == current || offered.contains(&ledger) {
                 continue;
             }
@@ -275,7 +275,7 @@ impl Vault {
     }
 
     /// Stores entries in their original encoding.
-    pub async fn take_entries(
+    pub async fn store_entries(
         &self,
         site: &SiteId,
         ledger: &LedgerId,
@@ -312,14 +312,14 @@ impl Vault {
     /// After the index was lost and a site has sent all its entries: enters the remaining files of the site
     /// as footage of its standbys. Once this was done for all sites, the index is complete. Returns the
     /// number of entered segments.
-    pub async fn adopt_unknown(&self, site: &SiteId) -> Result<u64, VaultError> {
+    pub async fn adopt_unindexed_files(&self, site: &SiteId) -> Result<u64, VaultError> {
         let was_asked = || self.rebuilt_sites.lock().unwrap_or_else(PoisonError::into_inner).contains(site);
         if !self.archive.is_index_lost() || was_asked() {
             return Ok(0);
         }
         let (archive, asked, site) = (self.archive.clone(), self.rebuilt_sites.clone(), site.clone());
         let entering = tokio::task::spawn_blocking(move || {
-            let entered = archive.recover_unknown(&site, true)?;
+            let entered = archive.recover_unindexed_files(&site, true)?;
             let mut asked = asked.lock().unwrap_or_else(PoisonError::into_inner);
             asked.insert(site);
             if archive.sites_on_disk()?.is_subset(&asked) {
@@ -331,7 +331,7 @@ impl Vault {
     }
 
     /// Stores a part durably in the journal.
-    pub async fn take_part(&self, part: &PartToJournal) -> Result<(), VaultError> {
+    pub async fn store_part(&self, part: &NewJournalPart) -> Result<(), VaultError> {
         self.admit(&part.site, IncomingDataKind::Media).await;
         loop {
             match self.journal.append(part.clone()).await {
@@ -347,7 +347,7 @@ impl Vault {
             tokio::time::sleep(POLL_INTERVAL).await;
             let _look = self.looks.lock().await;
             let archive = self.archive.clone();
-            let is_there = move || archive.room().admits(0, SpaceReservation::Media);
+            let is_there = move || archive.disk_space().admits(0, SpaceReservation::Media);
             if tokio::task::spawn_blocking(is_there).await.unwrap_or(true) {
                 return;
             }
@@ -425,12 +425,12 @@ impl FinishedTails {
 }
 
 /// The vault as seen by the session of one sender.
-pub struct SenderView<'a> {
+pub struct SenderVaultView<'a> {
     vault: &'a Vault,
     by: &'a LedgerSender,
 }
 
-impl SiteView for SenderView<'_> {
+impl SiteVaultView for SenderVaultView<'_> {
     fn digest(&self, except: &BTreeSet<LedgerId>) -> LedgerSetDigest {
         self.vault.archive.settled_digest(self.by, except)
     }

@@ -119,12 +119,7 @@ impl Client {
     }
 
     /// The same over HTTPS with a certificate of the authority in this file.
-    pub fn open_trusting(
-        base: &str,
-        token_file: &Path,
-        silence: Duration,
-        ca: &Path,
-    ) -> anyhow::Result<Self> {
+    pub fn open_with_ca(base: &str, token_file: &Path, silence: Duration, ca: &Path) -> anyhow::Result<Self> {
         Self::with_authority(base.to_owned(), Ok(Token::read(token_file)?), silence, Some(ca))
     }
 

@@ -143,7 +143,7 @@ fn main() -> ExitCode {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
-            eprintln!("holdfast: {}", wire::text::with_causes(&*error));
+            eprintln!("holdfast: {}", wire::text::format_error_chain(&*error));
             ExitCode::FAILURE
         }
     }

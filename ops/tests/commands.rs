@@ -99,12 +99,12 @@ impl CameraInfoSource for TwoSites {
 impl Hub {
     async fn new() -> Self {
         let scene = Scene::new().await;
-        let token = Token::load_or_make(scene.dir.path()).unwrap();
+        let token = Token::load_or_generate(scene.dir.path()).unwrap();
         let only_footage = vec!["shop-7".to_owned(), "shop-8".to_owned()];
         let status = HubStatus { name: "hub-1".to_owned(), only_footage, ..HubStatus::default() };
         let status_of_scrub = Arc::<scrub::ScrubStatus>::default();
         let rules = scrub::plan::ScrubRules { period: None, rate_max: 1e9 };
-        let nobody = scrub::RepairSource::Nobody(TombstoneWriter::Vault(archive::new_origin()));
+        let nobody = scrub::RepairSource::Nobody(TombstoneWriter::Vault(archive::random_origin_id()));
         let settings = scrub::ScrubSettings { rules, repair_source: nobody };
         let workers = Workers::default();
         let scrub = scrub::start(&scene.archive, settings, status_of_scrub.clone(), &workers).unwrap();

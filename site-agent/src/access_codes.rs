@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use access::{
-    ACCESS_CODES_MAX, AccessCode, Caller, FailedAttempts, Grant, Role, Scope, SecretHash, Session,
-    SessionKey, SiteAccess, UserName,
+    ACCESS_CODES_MAX, AccessCode, AccessCodeRecord, Caller, FailedAttempts, Grant, Role, Scope, SecretHash,
+    Session, SessionKey, UserName,
 };
 use axum::extract::State;
 use axum::http::{StatusCode, header};
@@ -18,7 +18,7 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
 use serve::{
-    ApiError, AuditNote, Authenticator, Credentials, ErrorKind, RemoteClient, SignIn, SignInOptions,
+    ApiError, AuditDetails, Authenticator, Credentials, ErrorKind, RemoteClient, SignIn, SignInOptions,
     SignedIn, Token,
 };
 use service::state_file::{self, StateFile};
@@ -31,7 +31,7 @@ const FILE: &str = "access-codes.json";
 /// The content of the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Codes {
-    people: Vec<SiteAccess>,
+    people: Vec<AccessCodeRecord>,
 }
 
 impl state_file::VersionedState for Codes {}
@@ -68,7 +68,7 @@ impl AccessCodes {
         self.file.save(codes)
     }
 
-    fn of(&self, user: &UserName) -> Option<SiteAccess> {
+    fn of(&self, user: &UserName) -> Option<AccessCodeRecord> {
         self.lock().people.iter().find(|access| access.user == *user).cloned()
     }
 
@@ -77,8 +77,8 @@ impl AccessCodes {
     }
 }
 
-fn from_proto(sent: &proto::SiteAccess) -> Option<SiteAccess> {
-    Some(SiteAccess {
+fn from_proto(sent: &proto::SiteAccess) -> Option<AccessCodeRecord> {
+    Some(AccessCodeRecord {
         user: UserName::new(&sent.user).ok()?,
         hash: SecretHash::from_bytes(&sent.code_hash)?,
         role: Role::from_name(&sent.role)?,
@@ -142,7 +142,7 @@ impl Authenticator for SiteAuthenticator {
         if self.signed_out().get(session.user.as_str()).is_some_and(|at| session.began <= *at) {
             return None;
         }
-        let SiteAccess { role, export, .. } = self.codes.of(&session.user)?;
+        let AccessCodeRecord { role, export, .. } = self.codes.of(&session.user)?;
         // This daemon has nothing but the site.
         let grant = Grant { role, scope: Scope::All, export };
         Some(Caller::new(session.user.as_str(), &[grant], Arc::default()))
@@ -189,8 +189,8 @@ async fn sign_in(
     Json(body): Json<SignIn>,
 ) -> Result<Response, ApiError> {
     let session = authenticator.sign_in(&body.user, &body.password, &client);
-    let session = session.map_err(|error| error.by(body.user.as_str()))?;
-    let note = AuditNote { who: Some(body.user.to_string()), ..AuditNote::default() };
+    let session = session.map_err(|error| error.with_user(body.user.as_str()))?;
+    let note = AuditDetails { who: Some(body.user.to_string()), ..AuditDetails::default() };
     Ok((Extension(note), client.start_session(&session, &authenticator.key.seal(&session))).into_response())
 }
 

@@ -94,7 +94,7 @@ async fn say_goodbye(heartbeats: &HeartbeatSender, restart: bool) {
     if restart {
         heartbeats.goodbye(ByeReason::Restart, RESTART_MAX).await;
     } else if heartbeats.goodbye(ByeReason::Shutdown, Duration::ZERO).await {
-        heartbeats.until_taken_over().await;
+        heartbeats.wait_for_takeover().await;
     }
 }
 
@@ -116,7 +116,7 @@ impl HubAccess {
         // Before anything is recorded, so that the first frame already has the right time.
         let clock = Arc::new(HubClock::load(&config.archive.dir));
         let own = identity.clone();
-        certificates::warn_before_expiry(move || certificates::of_this_daemon(&own).into(), workers);
+        certificates::warn_before_expiry(move || certificates::daemon_certificates(&own).into(), workers);
         Ok(Some(Self { identity, threads, clock }))
     }
 }
@@ -249,7 +249,7 @@ impl Agent {
         let colocated =
             self.hosted.iter().map(|hosted| Arc::new(hosted.clone()) as Arc<dyn ColocatedRecorder>);
         let facts = HeartbeatBuilder::new(&config, server.origin(), server.statuses(), self.uplink.clone())
-            .with_hosted(colocated.collect());
+            .with_colocated_recorders(colocated.collect());
         let file = self.archive.dir().join("hub-voters");
         let heartbeats = HeartbeatSender::new(facts, config.uplink.paths.clone(), address, file)
             .with_holds(self.hub_holds.clone())

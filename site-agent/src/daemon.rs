@@ -100,7 +100,7 @@ impl AgentApiSources {
                 match self.clone().serve(stop.clone()).await {
                     Ok(()) => return,
                     Err(error) => {
-                        let error = wire::text::with_causes(&*error);
+                        let error = wire::text::format_error_chain(&*error);
                         tracing::error!(error, "HTTP server failed; trying again");
                         worker.record_error(error);
                     }
@@ -114,7 +114,7 @@ impl AgentApiSources {
     }
 
     async fn serve(self, stop: CancellationToken) -> anyhow::Result<()> {
-        let token = Token::load_or_make(self.archive.dir())?;
+        let token = Token::load_or_generate(self.archive.dir())?;
         let http = self.config.now().http.clone();
         let listener = serve::bind(http.listen).await?;
         let audit = AuditLog::open(
@@ -199,7 +199,7 @@ impl AgentApiSources {
     }
 
     fn certificates(&self) -> Vec<Certificate> {
-        self.identity.iter().flat_map(certificates::of_this_daemon).collect()
+        self.identity.iter().flat_map(certificates::daemon_certificates).collect()
     }
 
     fn status(&self, forecast: &ForecastCache) -> serde_json::Result<AgentStatus> {
@@ -259,7 +259,7 @@ fn link_of(uplink: &UplinkStatus, rules: &replication::ReplicationRules) -> Link
     let line = state.line.or(state.last_line);
     LinkConditions {
         connected: state.connected,
-        carried: line.as_ref().map(|line| LinkMetrics::parts_rate(line.rate_bps)),
+        carried: line.as_ref().map(|line| LinkMetrics::payload_rate(line.rate_bps)),
         periods: periods::periods(
             rules,
             wire::clock::wall(),
@@ -352,18 +352,18 @@ pub async fn record_until(
 ) {
     let mut changes = config.changes();
     changes.mark_changed(); // the configuration may have been reloaded since the server was started
-    let (mut lost, mut at_standby) = (heartbeats.map(HeartbeatSender::lost), BTreeSet::new());
+    let (mut lost, mut at_standby) = (heartbeats.map(HeartbeatSender::simulated_failures), BTreeSet::new());
     loop {
         let let_go = async {
             match heartbeats {
-                Some(heartbeats) => heartbeats.let_go(&mut at_standby).await,
+                Some(heartbeats) => heartbeats.wait_for_released_cameras(&mut at_standby).await,
                 None => std::future::pending().await,
             }
         };
         tokio::select! {
             () = stop.cancelled() => return,
             _ = changes.changed() => server.set_cameras(&config.now().cameras).await,
-            () = tokio::time::sleep(START_RETRY), if server.lacks_any_of(&config.now().cameras) => {
+            () = tokio::time::sleep(START_RETRY), if server.has_unstarted_stream(&config.now().cameras) => {
                 server.set_cameras(&config.now().cameras).await;
             }
             cameras = let_go => server.connect_now(&cameras),

@@ -13,7 +13,7 @@ use clap::Parser;
 use recorder::virtual_server;
 use service::cli;
 use service::config::{ConfigProblem, ValidationResult};
-use service::startup::{for_check, for_run, report};
+use service::startup::{report, run_all_checks, run_startup_checks};
 use site_agent::arguments::{Arguments, Command};
 use site_agent::config::{self, SiteConfig};
 use site_agent::{agent, gateway, join, startup, storage};
@@ -45,7 +45,7 @@ fn check(file: &Path, cameras: bool) -> ValidationResult<SiteConfig> {
         let runtime = runtime.map_err(|error| vec![ConfigProblem::with_key(file, "", error.to_string())])?;
         unavailable = runtime.block_on(startup::check_cameras(file, config));
     }
-    match for_check(file, loaded, startup::check_machine) {
+    match run_all_checks(file, loaded, startup::check_machine) {
         Ok(_) if !unavailable.is_empty() => Err(unavailable),
         Err(problems) => Err([problems, unavailable].concat()),
         usable => usable,
@@ -54,9 +54,9 @@ fn check(file: &Path, cameras: bool) -> ValidationResult<SiteConfig> {
 
 fn recover(file: &Path) -> anyhow::Result<()> {
     cli::init_logging();
-    let config = cli::valid_config(file, config::load_site(file))?;
+    let config = cli::require_valid_config(file, config::load_site(file))?;
     let archive = storage::open_without_deleting(&config)?;
-    archive.take_disks(ArchiveOwner::Site(config.site.id.clone()))?;
+    archive.attach_available_disks(ArchiveOwner::Site(config.site.id.clone()))?;
     let count = virtual_server::recover(&archive, &config.site.id)?;
     println!("recovered {count} unfinished segments");
     Ok(())
@@ -64,7 +64,7 @@ fn recover(file: &Path) -> anyhow::Result<()> {
 
 fn take_over(file: &Path, (dir, disks): (&Path, &[PathBuf]), json: bool) -> anyhow::Result<bool> {
     cli::init_logging();
-    let config = cli::valid_config(file, config::load_site(file))?;
+    let config = cli::require_valid_config(file, config::load_site(file))?;
     let site = &config.site.id;
     // Opening makes one where there is none.
     anyhow::ensure!(dir.join("index/CURRENT").is_file(), "there is no archive in {}", dir.display());
@@ -78,14 +78,14 @@ fn take_over(file: &Path, (dir, disks): (&Path, &[PathBuf]), json: bool) -> anyh
     let places = disks.iter().map(|dir| DiskConfig { dir: dir.clone(), same_file_system: false });
     let from = Archive::open_with(dir, &places.collect::<Vec<_>>())
         .with_context(|| format!("open the old archive {}", dir.display()))?;
-    if let Some(other) = from.other_than(site) {
+    if let Some(other) = from.find_other_site(site) {
         anyhow::bail!(
             "{} holds recordings of site {other}, and site.id is `{site}`; nothing was touched",
             dir.display()
         );
     }
-    from.take_disks(ArchiveOwner::Site(site.clone()))?;
-    archive.take_disks(ArchiveOwner::Site(site.clone()))?;
+    from.attach_available_disks(ArchiveOwner::Site(site.clone()))?;
+    archive.attach_available_disks(ArchiveOwner::Site(site.clone()))?;
     let out = from.disk_status().into_iter().find(|disk| !disk.in_use);
     if let Some(out) = out {
         anyhow::bail!("{}, a disk of the old archive: {}; name it with --disk", out.dir, out.detail);
@@ -117,14 +117,14 @@ fn take_over(file: &Path, (dir, disks): (&Path, &[PathBuf]), json: bool) -> anyh
 }
 
 fn confirm_clock(file: &Path) -> anyhow::Result<()> {
-    let config = cli::valid_config(file, config::load_site(file))?;
+    let config = cli::require_valid_config(file, config::load_site(file))?;
     retention::confirm_clock(&config.archive.dir).context("tell the agent")?;
     println!("the clock is confirmed; a running agent resumes age-based deletion within seconds");
     Ok(())
 }
 
 fn gateway_key(file: &Path, rotate: bool) -> anyhow::Result<()> {
-    let config = cli::valid_config(file, config::load_site(file))?;
+    let config = cli::require_valid_config(file, config::load_site(file))?;
     let key = gateway::key::public_key(&config.archive.dir)?;
     if rotate {
         gateway::key::request_rotation(&config.archive.dir)?;
@@ -138,7 +138,10 @@ fn gateway_key(file: &Path, rotate: bool) -> anyhow::Result<()> {
 #[tokio::main]
 async fn run(file: &Path) -> anyhow::Result<()> {
     cli::init_logging();
-    let config = cli::valid_config(file, for_run(file, config::load_site(file), startup::check_machine))?;
+    let config = cli::require_valid_config(
+        file,
+        run_startup_checks(file, config::load_site(file), startup::check_machine),
+    )?;
     let stop = cli::stop_or_restart_signal()?;
     let reloads = service::reload::listen()?;
     agent::run(config, (reloads, file.to_owned()), stop).await

@@ -18,9 +18,9 @@ pub fn open(config: &SiteConfig, holds: &Holds) -> anyhow::Result<Archive> {
     let may_delete = |file: &SegmentFile, acked| {
         file.site == *site && retention::allows_emergency_deletion(&rules, holds, file, acked)
     };
-    let archive = Archive::open_freeing(dir, &config.archive.disks, &may_delete)?;
-    if let Some(other) = archive.other_than(site) {
-        anyhow::bail!(startup::of_other_site(dir, &other, site));
+    let archive = Archive::open_with_emergency_deletion(dir, &config.archive.disks, &may_delete)?;
+    if let Some(other) = archive.find_other_site(site) {
+        anyhow::bail!(startup::wrong_site_message(dir, &other, site));
     }
     Ok(archive)
 }
@@ -39,6 +39,6 @@ pub fn load_hub_holds(config: &SiteConfig, holds: &Arc<Holds>) -> Arc<SiteHolds>
 /// Restores a lost index from the files alone, because there is no hub that knows more about them.
 pub async fn rebuild_index(archive: &Archive, site: &SiteId) -> anyhow::Result<()> {
     let (archive, site) = (archive.clone(), site.clone());
-    let rebuild = move || archive.finish_index_rebuild(archive.recover_unknown(&site, false)?);
+    let rebuild = move || archive.finish_index_rebuild(archive.recover_unindexed_files(&site, false)?);
     tokio::task::spawn_blocking(rebuild).await.context("rebuild the index")?.context("rebuild the index")
 }

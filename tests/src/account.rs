@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use archive::coverage::{GapCause, Span, SpanKind, totals};
-use archive::timeline::{RuntimeContext, timeline};
+use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::NoUnfinishedSegments;
 use archive::{Archive, ArchiveError};
 use serde_json::Value;
@@ -278,7 +278,7 @@ fn timeline_of(archive: &Archive, site: &SiteId, stream: &StreamId) -> anyhow::R
     let own = || ledgers.iter().filter(|(ledger, _)| ledger.stream == *stream).map(|(_, record)| record);
     let from = own().map(|record| record.opened()).min().context("the stream has a ledger")?;
     let to = own().map(|record| UnixMicros(record.last_us)).max().context("the stream has a ledger")?;
-    let present = RuntimeContext { now: wire::clock::wall(), ..RuntimeContext::default() };
+    let present = TimelineContext { now: wire::clock::wall(), ..TimelineContext::default() };
     let mut spans = timeline(archive, &NoUnfinishedSegments, (site, stream), (from, to), present)?.spans;
     for span in &mut spans {
         if let SpanKind::Recorded { acked, .. } = &mut span.what {

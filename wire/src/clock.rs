@@ -38,15 +38,15 @@ pub fn set_machine_clock(known: MachineClock) {
 /// The current time, by this machine's clock, or by the hub's if this machine's clock is wrong. It can
 /// jump: don't measure durations with it.
 pub fn wall() -> UnixMicros {
-    wall_and_boot().0
+    wall_and_boot_time().0
 }
 
 /// [`wall`] and [`boot_us`] at the same moment.
-pub fn wall_and_boot() -> (UnixMicros, u64) {
+pub fn wall_and_boot_time() -> (UnixMicros, u64) {
     let boot_us = boot_us();
     match machine_clock() {
         MachineClock::Wrong { booted } => (booted + Duration::from_micros(boot_us), boot_us),
-        MachineClock::Unchecked | MachineClock::Correct => (machine_wall(), boot_us),
+        MachineClock::Unchecked | MachineClock::Correct => (uncorrected_wall_time(), boot_us),
     }
 }
 
@@ -55,12 +55,12 @@ pub fn clock_offset_us() -> Option<i64> {
     match machine_clock() {
         MachineClock::Unchecked => None,
         MachineClock::Correct => Some(0),
-        MachineClock::Wrong { .. } => Some(machine_wall().0.saturating_sub(wall().0)),
+        MachineClock::Wrong { .. } => Some(uncorrected_wall_time().0.saturating_sub(wall().0)),
     }
 }
 
 /// This machine's own wall clock, even if it is wrong.
-pub fn machine_wall() -> UnixMicros {
+pub fn uncorrected_wall_time() -> UnixMicros {
     match SystemTime::now().duration_since(SystemTime::UNIX_EPOCH) {
         Ok(since) => UnixMicros(i64::try_from(since.as_micros()).unwrap_or(i64::MAX)),
         Err(before) => UnixMicros(-i64::try_from(before.duration().as_micros()).unwrap_or(i64::MAX)),

@@ -28,12 +28,12 @@ impl RangeSet {
 
     /// Adds `range`. An empty or reversed range adds nothing.
     pub fn insert(&mut self, range: Range<u64>) {
-        self.insert_bridging(range, 0);
+        self.insert_merging_gaps(range, 0);
     }
 
     /// Adds `range` and adjacent gaps of at most `hole`. Only the simulator uses gaps other than 0: it
     /// checks that a vault which claims to hold more than it does is detected.
-    pub fn insert_bridging(&mut self, range: Range<u64>, hole: u64) {
+    pub fn insert_merging_gaps(&mut self, range: Range<u64>, hole: u64) {
         if range.start >= range.end {
             return;
         }

@@ -11,7 +11,7 @@ use crate::{LedgerId, OriginId, SegmentNumber, StreamId};
 
 /// The plan for the start of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RunPlan<F> {
+pub struct RecoveryPlan<F> {
     pub origin: OriginId,
     /// To be executed in this order.
     pub steps: Vec<RecoveryStep<F>>,
@@ -34,7 +34,7 @@ pub enum RecoveryStep<F> {
     EndLedger(LedgerId),
 }
 
-impl<F> RunPlan<F> {
+impl<F> RecoveryPlan<F> {
     /// Plans the start of a run that records `streams`. `files` were left open by earlier runs, `ledgers`
     /// were not ended by them. `draw` makes a random id.
     pub fn plan(
@@ -70,7 +70,7 @@ mod tests {
         let stream = |camera: &str| StreamId::new(camera, "main").unwrap();
         let ledger = |n, camera| LedgerId { origin: OriginId([n; 16]), stream: stream(camera) };
         let files = vec![(stream("b"), "b-1"), (stream("b"), "b-2")];
-        let begun = RunPlan::plan(|| [9; 16], [stream("a")], files, vec![ledger(1, "b")]);
+        let begun = RecoveryPlan::plan(|| [9; 16], [stream("a")], files, vec![ledger(1, "b")]);
         let expected = [
             RecoveryStep::OpenLedger(ledger(9, "a")),
             RecoveryStep::OpenLedger(ledger(9, "b")),

@@ -21,7 +21,7 @@ pub fn excerpt(text: &str) -> String {
 }
 
 /// An error and its causes, in one line. Causes that are already part of the error's text aren't repeated.
-pub fn with_causes(error: &(dyn Error + 'static)) -> String {
+pub fn format_error_chain(error: &(dyn Error + 'static)) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {
@@ -68,9 +68,9 @@ mod tests {
     #[test]
     fn an_error_cause_is_not_repeated() {
         let source = std::io::Error::from(std::io::ErrorKind::PermissionDenied);
-        assert_eq!(with_causes(&NamesItsCause { source }), "make folder /a: permission denied");
+        assert_eq!(format_error_chain(&NamesItsCause { source }), "make folder /a: permission denied");
         let hidden = std::io::Error::other(NamesItsCause { source: std::io::Error::other("disk on fire") });
-        assert_eq!(with_causes(&hidden), "make folder /a: disk on fire");
+        assert_eq!(format_error_chain(&hidden), "make folder /a: disk on fire");
     }
 
     proptest! {

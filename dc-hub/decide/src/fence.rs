@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::epoch::Epoch;
 use crate::ids::HostId;
-use crate::mutant::{Mutant, MutantSwitch};
+use crate::mutant::{BugInjection, Mutant};
 
 /// The fence of one site's recorder.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EpochFence {
     highest: Option<(Epoch, HostId)>,
     #[serde(skip)]
-    rules: MutantSwitch,
+    rules: BugInjection,
 }
 
 /// Why an action was rejected.
@@ -29,7 +29,7 @@ pub enum FenceError {
 
 impl EpochFence {
     /// With one rule switched off, for the simulator.
-    pub fn with_rules(rules: MutantSwitch) -> Self {
+    pub fn with_injected_bug(rules: BugInjection) -> Self {
         Self { highest: None, rules }
     }
 

@@ -8,7 +8,7 @@ use wire::{OriginId, SegmentNumber, UnixMicros};
 
 use crate::control::{
     BitsPerSecond, CameraSpec, CommandRefusal, ControlCommand, ControlEvent, ControlState, FailbackPolicy,
-    HostKind, HostSpec, LogStamp, Membership, NodeRole, RecordingLoad, SiteSpec, StandbyTier,
+    HostKind, HostSpec, LogPosition, Membership, NodeRole, RecordingLoad, SiteSpec, StandbyTier,
 };
 use crate::detector::{ObservedSilence, SilenceEvidence};
 use crate::epoch::{Epoch, Term};
@@ -123,7 +123,7 @@ impl Log {
 
     pub(crate) fn apply(&mut self, command: ControlCommand) -> Result<Vec<ControlEvent>, CommandRefusal> {
         self.index += 1;
-        self.state.apply(LogStamp { index: self.index, term: Term(self.term), time: self.time }, &command)
+        self.state.apply(LogPosition { index: self.index, term: Term(self.term), time: self.time }, &command)
     }
 
     pub(crate) fn must(&mut self, command: ControlCommand) -> Vec<ControlEvent> {

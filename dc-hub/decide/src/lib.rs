@@ -28,7 +28,7 @@ pub mod witness;
 
 pub use epoch::{Epoch, Term, VoteRound};
 pub use ids::{CameraId, HostId, NodeId, PathId, SiteId};
-pub use mutant::{Mutant, MutantSwitch};
+pub use mutant::{BugInjection, Mutant};
 pub use time::BootInstant;
 
 #[cfg(test)]

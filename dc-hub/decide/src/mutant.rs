@@ -19,12 +19,12 @@ pub enum Mutant {
 
 /// Which rule is switched off, if any. Must be the same on all replicas.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct MutantSwitch {
+pub struct BugInjection {
     #[cfg(feature = "mutants")]
     off: Option<Mutant>,
 }
 
-impl MutantSwitch {
+impl BugInjection {
     /// Switches one rule off.
     #[cfg(feature = "mutants")]
     pub fn without(rule: Mutant) -> Self {

@@ -22,19 +22,19 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The challenges of one voter through one gateway.
 #[derive(Clone, Debug)]
-pub struct Challenger<Nonce> {
+pub struct LivenessChallenger<Nonce> {
     last_sent: Option<BootInstant>,
     /// Unanswered nonces and when they were sent, oldest first.
     open: VecDeque<(Nonce, BootInstant)>,
 }
 
-impl<Nonce> Default for Challenger<Nonce> {
+impl<Nonce> Default for LivenessChallenger<Nonce> {
     fn default() -> Self {
         Self { last_sent: None, open: VecDeque::new() }
     }
 }
 
-impl<Nonce: Copy + Eq> Challenger<Nonce> {
+impl<Nonce: Copy + Eq> LivenessChallenger<Nonce> {
     /// When the next challenge is due, given the arrival of the recorder's last heartbeat at this voter.
     pub fn poll_timeout(&self, last_heartbeat: Option<BootInstant>) -> BootInstant {
         let Some(sent) = self.last_sent else { return BootInstant(0) };
@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     fn challenges_are_rare_until_a_heartbeat_is_overdue() {
-        let mut challenger = Challenger::default();
+        let mut challenger = LivenessChallenger::default();
         let mut is_sent = |ms: &u64| {
             let last_heartbeat = at((ms - ms % 500).min(6_000));
             challenger.poll_challenge(at(*ms), Some(last_heartbeat), || *ms).is_some()
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn an_answer_counts_once_and_dates_from_its_challenge() {
-        let mut challenger = Challenger::default();
+        let mut challenger = LivenessChallenger::default();
         challenger.poll_challenge(at(1_000), None, || 1);
         challenger.poll_challenge(at(2_000), None, || 2);
         assert_eq!(challenger.handle_answer(at(4_500), 3), None, "never sent");

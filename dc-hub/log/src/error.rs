@@ -69,7 +69,7 @@ impl ProposeError {
 
 /// Why the nodes of the log were not changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
-pub enum ChangeError {
+pub enum MembershipChangeError {
     /// This node already has a log.
     #[error("this node already has a control log: add nodes to it instead")]
     Founded,
@@ -116,7 +116,7 @@ pub enum ChangeError {
     Unknown(String),
 }
 
-impl From<ProposeError> for ChangeError {
+impl From<ProposeError> for MembershipChangeError {
     fn from(error: ProposeError) -> Self {
         match error {
             ProposeError::Unknown(why) => Self::Unknown(why),

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use decide::control::{
-    CommandRefusal, ControlCommand, ControlLogId, ControlState, LogStamp, Membership, NodeRole,
+    CommandRefusal, ControlCommand, ControlLogId, ControlState, LogPosition, Membership, NodeRole,
 };
 use decide::epoch::Generation;
 use decide::{NodeId, Term};
@@ -114,7 +114,7 @@ pub fn restore(
     let mut index = before.0;
     for command in &first {
         index += 1;
-        state.apply(LogStamp { index, term: Term(term), time: now }, command)?;
+        state.apply(LogPosition { index, term: Term(term), time: now }, command)?;
     }
     let disk = Disk::open(dir, me)?;
     let id = disk.id()?;

@@ -8,19 +8,22 @@ use openraft::async_runtime::watch::WatchReceiver;
 
 use crate::calls::{CallError, Calls};
 use crate::disk_id::DiskId;
-use crate::error::ChangeError;
+use crate::error::MembershipChangeError;
 use crate::machine::Raft;
 use crate::member::Replica;
 use crate::message::{Request, Response};
 
 /// Asks a node for its disk id, and whether it has log entries. `None` if it can't be reached now.
-pub(crate) async fn introduce(calls: &Calls, node: NodeId) -> Result<Option<(DiskId, bool)>, ChangeError> {
+pub(crate) async fn introduce(
+    calls: &Calls,
+    node: NodeId,
+) -> Result<Option<(DiskId, bool)>, MembershipChangeError> {
     match calls.ask(node, None, &Request::Introduce).await {
         Ok((_, Response::Introduced { disk, begun })) => Ok(Some((disk, begun))),
-        Ok((_, Response::NotDone(why))) => Err(ChangeError::NotDone(why)),
-        Ok(_) => Err(ChangeError::NotDone(format!("{node} runs a different version"))),
+        Ok((_, Response::NotDone(why))) => Err(MembershipChangeError::NotDone(why)),
+        Ok(_) => Err(MembershipChangeError::NotDone(format!("{node} runs a different version"))),
         Err(CallError::Peer(_)) => Ok(None),
-        Err(error) => Err(ChangeError::NotDone(error.to_string())),
+        Err(error) => Err(MembershipChangeError::NotDone(error.to_string())),
     }
 }
 

@@ -44,7 +44,7 @@ mod write_times;
 mod tests;
 
 pub use crate::message::CommittedProposal;
-pub use error::{ChangeError, OpenError, ProposeError};
+pub use error::{MembershipChangeError, OpenError, ProposeError};
 pub use export::{ExportError, LogBackup, restore};
 pub use feed::{AppliedEntry, LogSubscription};
 pub use leadership::{Leadership, wait_for_reason};

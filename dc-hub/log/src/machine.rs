@@ -7,7 +7,7 @@
 use std::io;
 use std::sync::Arc;
 
-use decide::control::{self, ControlCommand, ControlLogId, ControlState, LogStamp, NodeRole};
+use decide::control::{self, ControlCommand, ControlLogId, ControlState, LogPosition, NodeRole};
 use decide::{NodeId, Term};
 use futures::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
@@ -92,13 +92,13 @@ impl Machine {
 
 impl AppliedState {
     fn apply(&mut self, at: LogId, time: UnixMicros, command: &ControlCommand) -> Outcome {
-        let stamp = LogStamp { index: at.index, term: Term(at.leader_id.term), time };
+        let stamp = LogPosition { index: at.index, term: Term(at.leader_id.term), time };
         Arc::make_mut(&mut self.state).apply(stamp, command)
     }
 
     /// The first entry of a log names its members without an `AddNode` before it.
     fn found(&mut self, nodes: impl Iterator<Item = (NodeId, NodeRole)>) {
-        self.state = Arc::new(ControlState::founded_by(nodes));
+        self.state = Arc::new(ControlState::with_initial_nodes(nodes));
     }
 
     /// The lineage of a log is the disk id of its first node. Logs of earlier versions get it later.

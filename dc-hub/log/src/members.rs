@@ -14,14 +14,14 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, InitializeError, RaftError};
 
 use crate::disk_id::DiskId;
-use crate::error::ChangeError;
+use crate::error::MembershipChangeError;
 use crate::introduce::introduce;
 use crate::log::ControlLog;
 use crate::member::{Member, Replica, TwoVoterPolicy};
 use crate::message::{MembershipChange, Request, Response};
 use crate::raft::{StoredMembership, Types};
 
-type Done = Result<(), ChangeError>;
+type Done = Result<(), MembershipChangeError>;
 
 /// Wait between two attempts to reach a node.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
@@ -30,19 +30,19 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 impl ControlLog {
     /// Creates a log with one or more nodes. Call it once, on one of them. Waits until all of them were
     /// reached, since the membership needs their disk ids.
-    pub async fn found(&self, members: BTreeMap<NodeId, Member>, two: TwoVoterPolicy) -> Done {
+    pub async fn bootstrap(&self, members: BTreeMap<NodeId, Member>, two: TwoVoterPolicy) -> Done {
         if !members.contains_key(&self.me()) {
-            return Err(ChangeError::FounderMissing(self.me()));
+            return Err(MembershipChangeError::FounderMissing(self.me()));
         }
         if two.refuses(members.len()) {
-            return Err(ChangeError::TwoVoters);
+            return Err(MembershipChangeError::TwoVoters);
         }
         let mut names = BTreeSet::new();
         if let Some(twice) = members.values().find(|member| !names.insert(&member.name)) {
-            return Err(ChangeError::NameTaken(twice.name.clone()));
+            return Err(MembershipChangeError::NameTaken(twice.name.clone()));
         }
         if self.has_entries() {
-            return Err(ChangeError::Founded);
+            return Err(MembershipChangeError::Founded);
         }
         let mut replicas = BTreeMap::new();
         for (id, member) in members {
@@ -51,17 +51,17 @@ impl ControlLog {
         }
         match self.raft().initialize(replicas).await {
             Ok(()) => Ok(()),
-            Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Err(ChangeError::Founded),
-            Err(error) => Err(ChangeError::Unknown(error.to_string())),
+            Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Err(MembershipChangeError::Founded),
+            Err(error) => Err(MembershipChangeError::Unknown(error.to_string())),
         }
     }
 
     /// Waits until a node answers that belongs to the initial nodes.
-    async fn await_founder(&self, node: NodeId) -> Result<DiskId, ChangeError> {
+    async fn await_founder(&self, node: NodeId) -> Result<DiskId, MembershipChangeError> {
         let mut waiting = false;
         loop {
             match introduce(self.calls(), node).await? {
-                Some((_, true)) => return Err(ChangeError::OtherLog(node)),
+                Some((_, true)) => return Err(MembershipChangeError::OtherLog(node)),
                 Some((disk, false)) => return Ok(disk),
                 None if !std::mem::replace(&mut waiting, true) => {
                     tracing::info!(
@@ -86,22 +86,27 @@ impl ControlLog {
     }
 
     async fn change(&self, change: MembershipChange) -> Done {
-        let leader = self.leader().ok_or_else(|| ChangeError::NotDone("nobody leads".to_owned()))?;
+        let leader =
+            self.leader().ok_or_else(|| MembershipChangeError::NotDone("nobody leads".to_owned()))?;
         let answer = match leader == self.me() {
             true => self.change_here(change).await,
             false => self.ask(leader, &Request::Change(change)).await?,
         };
         match answer {
             Response::Changed(done) => done,
-            Response::NotLeader(_) => Err(ChangeError::NotDone("the leader has just changed".to_owned())),
-            Response::NotDone(why) => Err(ChangeError::NotDone(why)),
-            _ => Err(ChangeError::Unknown("the leader answered something else".to_owned())),
+            Response::NotLeader(_) => {
+                Err(MembershipChangeError::NotDone("the leader has just changed".to_owned()))
+            }
+            Response::NotDone(why) => Err(MembershipChangeError::NotDone(why)),
+            _ => Err(MembershipChangeError::Unknown("the leader answered something else".to_owned())),
         }
     }
 
     /// Changes the nodes if this node is the leader.
     pub(crate) async fn change_here(&self, change: MembershipChange) -> Response {
-        let Ok(_alone) = self.changing().try_lock() else { return Response::Changed(Err(ChangeError::Busy)) };
+        let Ok(_alone) = self.changing().try_lock() else {
+            return Response::Changed(Err(MembershipChangeError::Busy));
+        };
         Response::Changed(match change {
             MembershipChange::Add { node, member, two } => self.add(node, member, two).await,
             MembershipChange::Remove { node, two } => self.remove(node, two).await,
@@ -111,14 +116,14 @@ impl ControlLog {
     async fn add(&self, node: NodeId, member: Member, two: TwoVoterPolicy) -> Done {
         let members = self.current();
         if members.nodes().any(|(id, known)| *id != node.0 && known.member.name == member.name) {
-            return Err(ChangeError::NameTaken(member.name));
+            return Err(MembershipChangeError::NameTaken(member.name));
         }
         let mut voters: BTreeSet<u64> = members.voter_ids().collect();
         if !voters.insert(node.0) {
             return Ok(());
         }
         if two.refuses(voters.len()) {
-            return Err(ChangeError::TwoVoters);
+            return Err(MembershipChangeError::TwoVoters);
         }
         self.add_to_state(node, &member).await?;
         let known = members.get_node(&node.0);
@@ -132,7 +137,7 @@ impl ControlLog {
         let disk = self.disk_of(node).await?;
         if replica.disk != Some(disk) {
             if replica.disk.replace(disk).is_some() {
-                return Err(ChangeError::DiskReplaced(node));
+                return Err(MembershipChangeError::DiskReplaced(node));
             }
             self.set_node(node, &replica).await?;
         }
@@ -145,7 +150,7 @@ impl ControlLog {
     }
 
     /// The disk id of a node that was just added. It may take a moment until the node can be reached.
-    async fn disk_of(&self, node: NodeId) -> Result<DiskId, ChangeError> {
+    async fn disk_of(&self, node: NodeId) -> Result<DiskId, MembershipChangeError> {
         let answered = async {
             loop {
                 if let Some((disk, _)) = introduce(self.calls(), node).await? {
@@ -155,14 +160,14 @@ impl ControlLog {
             }
         };
         let answered = tokio::time::timeout(self.timing().catch_up, answered).await;
-        answered.unwrap_or(Err(ChangeError::NotCaughtUp(node)))
+        answered.unwrap_or(Err(MembershipChangeError::NotCaughtUp(node)))
     }
 
     async fn add_to_state(&self, node: NodeId, member: &Member) -> Done {
         match self.state().nodes().get(&node) {
             // An earlier attempt was interrupted after this step.
             Some(known) if !known.removed && known.role == member.role => return Ok(()),
-            Some(_) => return Err(ChangeError::Refused(CommandRefusal::NodeIdUsed(node))),
+            Some(_) => return Err(MembershipChangeError::Refused(CommandRefusal::NodeIdUsed(node))),
             None => {}
         }
         let proposed = self.propose(ControlCommand::AddNode { node, role: member.role }).await?;
@@ -178,23 +183,23 @@ impl ControlLog {
         };
         let waited =
             self.raft().wait(Some(self.timing().catch_up)).metrics(has, "a node has caught up").await;
-        waited.map(drop).map_err(|_| ChangeError::NotCaughtUp(node))
+        waited.map(drop).map_err(|_| MembershipChangeError::NotCaughtUp(node))
     }
 
     async fn remove(&self, node: NodeId, two: TwoVoterPolicy) -> Done {
         let members = self.current();
         if members.get_node(&node.0).is_none() {
-            return Err(ChangeError::NoNode(node));
+            return Err(MembershipChangeError::NoNode(node));
         }
         let mut voters: BTreeSet<u64> = members.voter_ids().collect();
         if !voters.remove(&node.0) {
             return self.write(ChangeMembers::RemoveNodes([node.0].into())).await;
         }
         if voters.is_empty() {
-            return Err(ChangeError::LastVoter(node));
+            return Err(MembershipChangeError::LastVoter(node));
         }
         if two.refuses(voters.len()) {
-            return Err(ChangeError::TwoVoters);
+            return Err(MembershipChangeError::TwoVoters);
         }
         self.write(ChangeMembers::RemoveVoters([node.0].into())).await
     }
@@ -208,14 +213,14 @@ impl ControlLog {
             Ok(_) => Ok(()),
             Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(
                 ChangeMembershipError::InProgress(_),
-            ))) => Err(ChangeError::Busy),
+            ))) => Err(MembershipChangeError::Busy),
             Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(error))) => {
-                Err(ChangeError::NotDone(error.to_string()))
+                Err(MembershipChangeError::NotDone(error.to_string()))
             }
             Err(RaftError::APIError(error @ ClientWriteError::ForwardToLeader(_))) => {
-                Err(ChangeError::NotDone(error.to_string()))
+                Err(MembershipChangeError::NotDone(error.to_string()))
             }
-            Err(error) => Err(ChangeError::Unknown(error.to_string())),
+            Err(error) => Err(MembershipChangeError::Unknown(error.to_string())),
         }
     }
 }

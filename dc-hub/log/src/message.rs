@@ -9,7 +9,7 @@ use openraft::raft::{
 use serde::{Deserialize, Serialize};
 
 use crate::disk_id::DiskId;
-use crate::error::ChangeError;
+use crate::error::MembershipChangeError;
 use crate::member::{Member, TwoVoterPolicy};
 use crate::raft::{Shared, SnapshotMeta, Types, Vote};
 
@@ -54,7 +54,7 @@ pub(crate) enum Response {
     Snapshot(SnapshotResponse<Types>),
     Transfer(TransferLeaderResponse<Types>),
     Proposed(CommittedProposal),
-    Changed(Result<(), ChangeError>),
+    Changed(Result<(), MembershipChangeError>),
     Introduced {
         disk: DiskId,
         /// Whether it has log entries.

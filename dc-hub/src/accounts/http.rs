@@ -8,7 +8,7 @@ use access::{AccountCommand, ApiToken, Caller, Grant, LabelName, Secret, UserNam
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
-use serve::{ApiError, AuditNote, DryRun, ErrorKind, Outcome};
+use serve::{ApiError, AuditDetails, DryRun, ErrorKind, Outcome};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -21,7 +21,7 @@ const TOKEN_DAYS_MAX: u32 = 731;
 
 pub(super) type App = State<Arc<AccountService>>;
 /// An answer, and what the audit log says about it.
-pub(super) type Done<T> = Result<(Extension<AuditNote>, Json<T>), ApiError>;
+pub(super) type Done<T> = Result<(Extension<AuditDetails>, Json<T>), ApiError>;
 
 pub fn routes() -> OpenApiRouter<Arc<AccountService>> {
     OpenApiRouter::default()

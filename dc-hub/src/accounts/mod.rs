@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use access::{
-    AccountCommand, AccountRefusal, Accounts, AdminLink, Caller, FailedAttempts, PasswordHash, Secret,
+    AccountCommand, AccountRefusal, Accounts, AdminSetupLink, Caller, FailedAttempts, PasswordHash, Secret,
     SecretHash, Session, SessionKey, UserName, WeakPassword,
 };
 use control_log::{ControlLog, ProposeError};
@@ -149,7 +149,7 @@ impl AccountService {
     pub async fn offer_admin_link(&self) -> Result<Secret, AccountError> {
         let link = Secret::new("admin");
         let expires = wire::clock::wall() + ADMIN_LINK_VALIDITY;
-        self.change(AccountCommand::OfferAdminLink(AdminLink { hash: link.hash(), expires })).await?;
+        self.change(AccountCommand::OfferAdminLink(AdminSetupLink { hash: link.hash(), expires })).await?;
         Ok(link)
     }
 
@@ -196,7 +196,7 @@ fn check_password(
     let is_right = match known {
         Some(hash) => hash.verify(password),
         None => {
-            PasswordHash::verify_nothing();
+            PasswordHash::dummy_verify();
             false
         }
     };

@@ -19,7 +19,7 @@ use openidconnect::{
     PkceCodeChallenge, PkceCodeVerifier, RedirectUrl, Scope, TokenResponse,
 };
 use serde::{Deserialize, Serialize};
-use serve::{ApiError, AuditNote, ErrorKind, RemoteClient, WorkQueue, cookie};
+use serve::{ApiError, AuditDetails, ErrorKind, RemoteClient, WorkQueue, cookie};
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -118,20 +118,20 @@ async fn finish_openid(
     let roles: Vec<_> = grants.iter().flatten().map(|grant| format!("by group: {grant}")).collect();
     if let (Some(user), Some(grants)) = (user.clone(), grants) {
         let has_role = service.apply_group_roles(user, grants).await;
-        if !has_role.map_err(|error| ApiError::from(error).by(&name))? {
+        if !has_role.map_err(|error| ApiError::from(error).with_user(&name))? {
             let detail = format!("{name} is in no group that has a role here: ask an administrator");
-            return Err(ApiError::new(ErrorKind::Forbidden, detail).by(&name));
+            return Err(ApiError::new(ErrorKind::Forbidden, detail).with_user(&name));
         }
     }
     let user =
         user.filter(|user| service.log.state().accounts().users().contains_key(user)).ok_or_else(|| {
             let detail =
                 format!("{name} has no account here: an administrator creates one with `holdfast user add`");
-            ApiError::new(ErrorKind::Forbidden, detail).by(&name)
+            ApiError::new(ErrorKind::Forbidden, detail).with_user(&name)
         })?;
     let (session, token) = service.begin_session(user.clone()).await?;
     tracing::info!(%user, address = %client.address(), "signed in with OpenID Connect");
-    let note = AuditNote { who: Some(user.to_string()), ..AuditNote::new(roles.join("; ")) };
+    let note = AuditDetails { who: Some(user.to_string()), ..AuditDetails::new(roles.join("; ")) };
     let cookies = [
         (header::SET_COOKIE, client.session_cookie(&token, session.ends().since(session.began))),
         (header::SET_COOKIE, pending_cookie(client, "", Duration::ZERO)),
@@ -150,7 +150,7 @@ fn pending_cookie(client: RemoteClient, value: &str, length: Duration) -> String
 }
 
 fn unavailable(error: &anyhow::Error) -> ApiError {
-    let why = wire::text::with_causes(&**error);
+    let why = wire::text::format_error_chain(&**error);
     tracing::warn!(error = why, "OpenID Connect sign-in failed");
     ApiError::new(ErrorKind::Busy, format!("can't sign in with the OpenID provider: {why}"))
 }

@@ -10,8 +10,8 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
 use serve::{
-    ApiError, AuditNote, DryRun, ErrorKind, Outcome, RemoteClient, SignIn, SignInOptions, SignedIn, bearer,
-    session_cookie,
+    ApiError, AuditDetails, DryRun, ErrorKind, Outcome, RemoteClient, SignIn, SignInOptions, SignedIn,
+    bearer, session_cookie,
 };
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
@@ -52,8 +52,8 @@ async fn sign_in(
     Json(body): Json<SignIn>,
 ) -> Result<Response, ApiError> {
     let signed_in = service.sign_in(&body.user, body.password, client.address()).await;
-    let (session, token) = signed_in.map_err(|error| ApiError::from(error).by(body.user.as_str()))?;
-    let note = AuditNote { who: Some(body.user.to_string()), ..AuditNote::default() };
+    let (session, token) = signed_in.map_err(|error| ApiError::from(error).with_user(body.user.as_str()))?;
+    let note = AuditDetails { who: Some(body.user.to_string()), ..AuditDetails::default() };
     Ok((Extension(note), client.start_session(&session, &token)).into_response())
 }
 
@@ -77,7 +77,7 @@ pub(super) struct UseAdminLink {
 async fn use_admin_link(State(service): App, Json(body): Json<UseAdminLink>) -> Done<Changed> {
     service.use_admin_link(&body.link, body.user.clone(), body.password).await?;
     tracing::info!(user = %body.user, "a one-time link was used to create an administrator");
-    let note = AuditNote { who: Some(body.user.to_string()), ..AuditNote::default() };
+    let note = AuditDetails { who: Some(body.user.to_string()), ..AuditDetails::default() };
     Ok((Extension(note), Json(Changed { user: body.user })))
 }
 

@@ -79,7 +79,7 @@ pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, 
     let why = match (&ended, connection.close_reason()) {
         (_, Some(reason)) if !matches!(reason, quinn::ConnectionError::LocallyClosed) => explain(&reason),
         (Ok(()), _) => "the site closed the connection".to_owned(),
-        (Err(error), _) => wire::text::with_causes(&**error),
+        (Err(error), _) => wire::text::format_error_chain(&**error),
     };
     tracing::info!(%site, why, "site disconnected");
     connection.close(0u32.into(), why.as_bytes());

@@ -152,7 +152,7 @@ impl Control {
             .offered((vault, &vault.sender_view(by)), claimed, besides, offer)
             .with_context(|| format!("offer of {site}"))?;
         if offer.settled.is_some() {
-            vault.end_others(by, peer.origin, &offered).await.context("end ledgers")?;
+            vault.end_earlier_ledgers(by, peer.origin, &offered).await.context("end ledgers")?;
         }
         let first = !self.offered && self.session.is_offer_complete();
         self.offered |= self.session.is_offer_complete();
@@ -228,7 +228,7 @@ impl Control {
         }
         // Unreadable files are tried again at the site's next connection.
         if self.peer.sender.host.is_none()
-            && let Err(error) = vault.adopt_unknown(&self.peer.site).await
+            && let Err(error) = vault.adopt_unindexed_files(&self.peer.site).await
         {
             tracing::error!(site = %self.peer.site, %error, "can't add unindexed segment files to the index");
         }
@@ -301,7 +301,7 @@ impl Control {
         let entries = unpack(message).with_context(|| format!("entries of {ledger}"))?;
         let first = Seq(message.first_seq);
         let vault = self.peer.downlink.vault.clone();
-        match vault.take_entries(&self.peer.site, &ledger, first, entries.clone()).await {
+        match vault.store_entries(&self.peer.site, &ledger, first, entries.clone()).await {
             Ok(()) => {
                 self.session.entries_stored(&vault, &ledger, first, &entries);
                 let asked = self.peer.downlink.fetch_requests.select_requested(
@@ -333,7 +333,7 @@ impl Control {
         let vault = &self.peer.downlink.vault;
         if vault.archive().ledger(ledger).is_some_and(|record| self.peer.sender.owns(&record)) {
             self.may_send(ledger);
-            self.session.lost(vault, ledger, number, seq);
+            self.session.on_segment_damaged(vault, ledger, number, seq);
         }
     }
 

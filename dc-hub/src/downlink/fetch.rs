@@ -71,7 +71,7 @@ pub(super) async fn answer(
 ) -> Option<Asked> {
     let answered = try_answer(peer, certificate, stream).await;
     if let Err(error) = &answered {
-        tracing::debug!(site = %peer.site, error = wire::text::with_causes(&**error), "answer a fetch");
+        tracing::debug!(site = %peer.site, error = wire::text::format_error_chain(&**error), "answer a fetch");
     }
     answered.ok().flatten()
 }
@@ -121,7 +121,7 @@ fn find(downlink: &Downlink, certificate: &SiteCertificate, request: &Fetch) -> 
     let Some(segment) = entry.as_ref().and_then(|entry| entry.segment()).cloned() else {
         return no(FetchedCode::NotHeld, "the hub doesn't have this segment");
     };
-    if record.is_by_site()
+    if record.is_recorded_by_site()
         && let Err(why) = check_approval(downlink, certificate, request.repair, segment.bytes)
     {
         return no(FetchedCode::NeedsApproval, &why);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use tokio::time::{MissedTickBehavior, timeout};
 use wire::proto::{gateway_message, hub_to_gateway};
-use wire::text::{excerpt, with_causes};
+use wire::text::{excerpt, format_error_chain};
 use wire::transport::{GatewayCertificate, explain, peer_gateway};
 use wire::{frame, proto};
 
@@ -36,7 +36,7 @@ pub(super) async fn serve(downlink: Downlink, connection: quinn::Connection) {
     let mut session = match greeted.context("no hello message received").flatten() {
         Ok(session) => session,
         Err(error) => {
-            let why = excerpt(&with_causes(&*error));
+            let why = excerpt(&format_error_chain(&*error));
             tracing::info!(gateway, why, "rejected a gateway");
             return connection.close(1u32.into(), why.as_bytes());
         }
@@ -51,7 +51,7 @@ pub(super) async fn serve(downlink: Downlink, connection: quinn::Connection) {
         }
         (_, Some(reason)) => explain(&reason),
         (Ok(()), None) => "the gateway closed the connection".to_owned(),
-        (Err(error), None) => with_causes(&*error),
+        (Err(error), None) => format_error_chain(&*error),
     });
     let why = downlink.intake.site_authority.gateway_revocation(&certificate).unwrap_or(why);
     tracing::info!(gateway, why, "gateway disconnected");

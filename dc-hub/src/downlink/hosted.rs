@@ -76,7 +76,7 @@ pub(super) async fn serve(downlink: Downlink, connection: quinn::Connection) {
     let why = match (ended, connection.close_reason()) {
         (_, Some(reason)) if !matches!(reason, quinn::ConnectionError::LocallyClosed) => explain(&reason),
         (Ok(()), _) => "the site closed the connection".to_owned(),
-        (Err(error), _) => wire::text::with_causes(&*error),
+        (Err(error), _) => wire::text::format_error_chain(&*error),
     };
     connection.close(0u32.into(), why.as_bytes());
     match whose {
@@ -145,7 +145,7 @@ fn refusal(
         return Some(refusal);
     }
     if let Err(why) = downlink.intake.site_authority.check_may_forward(site, holder, issued) {
-        return refuse(proto::RefuseCode::NotYours, wire::text::with_causes(&*why));
+        return refuse(proto::RefuseCode::NotYours, wire::text::format_error_chain(&*why));
     }
     let why = downlink.vault.poisoned()?;
     refuse(proto::RefuseCode::Vault, why.to_owned())
@@ -160,7 +160,7 @@ async fn watch_permission(
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         if let Err(why) = peer.downlink.intake.site_authority.check_may_forward(&peer.site, holder, issued) {
-            bail!("not allowed to forward footage any more: {}", wire::text::with_causes(&*why));
+            bail!("not allowed to forward footage any more: {}", wire::text::format_error_chain(&*why));
         }
     }
 }

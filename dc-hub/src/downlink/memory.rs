@@ -57,11 +57,11 @@ pub struct MemoryUsage {
 impl MemoryPools {
     /// Distributes `bytes` among `senders`.
     pub fn new(bytes: u64, senders: usize) -> Self {
-        Self::with_arrival_max(bytes, senders, ARRIVAL_MAX)
+        Self::with_arrival_timeout(bytes, senders, ARRIVAL_MAX)
     }
 
     /// Like [`Self::new`], with another limit for the arrival of a part.
-    pub fn with_arrival_max(bytes: u64, senders: usize, arrival_max: Duration) -> Self {
+    pub fn with_arrival_timeout(bytes: u64, senders: usize, arrival_max: Duration) -> Self {
         let largest = kib(PART_BYTES_MAX);
         let half = u32::try_from(bytes / 4 / 1024).unwrap_or(u32::MAX / 2);
         let common = half.max(largest);

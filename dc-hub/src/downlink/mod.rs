@@ -30,15 +30,15 @@ use archive::live::LiveSegments;
 use service::workers::Workers;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use wire::transport::{self, Identity, QuicHandle, TcpHub, TransportSettings};
+use wire::transport::{self, HubTcpListener, Identity, QuicHandle, TransportSettings};
 
 use crate::config::{HubConfig, PerSiteLimits};
 use crate::fetch_requests::FetchRequests;
 use crate::gateways::Gateways;
-use crate::heartbeats::HeartbeatIntake;
+use crate::heartbeats::HeartbeatService;
 use crate::policies::SitePolicies;
 use crate::provisioning::Provisioning;
-use crate::scrubs::SiteScrubs;
+use crate::scrubs::ScrubRequestSenders;
 use crate::vault::Vault;
 
 pub use connection::ProtocolHandlers;
@@ -60,7 +60,7 @@ pub struct Downlink {
     pub live: Arc<LiveSegments>,
     pub sites: Arc<SiteRegistry>,
     pub gateways: Arc<Gateways>,
-    pub intake: HeartbeatIntake,
+    pub intake: HeartbeatService,
     /// This node's name, as in its certificate.
     pub node: String,
     /// Limits for each site.
@@ -79,7 +79,7 @@ pub struct Downlink {
     pub fetch_requests: Arc<FetchRequests>,
     pub provisioning: Arc<Provisioning>,
     /// Requested scrubs of sites.
-    pub scrubs: Arc<SiteScrubs>,
+    pub scrubs: Arc<ScrubRequestSenders>,
     /// The threads that handle heartbeats: thousands arrive per second.
     pub quic: QuicHandle,
     pub workers: Workers,
@@ -103,9 +103,9 @@ impl Downlink {
     }
 
     /// Listens for heartbeats over TLS, on the same port as [`Self::bind`].
-    pub fn bind_tcp(config: &HubConfig, identity: &Identity) -> anyhow::Result<TcpHub> {
+    pub fn bind_tcp(config: &HubConfig, identity: &Identity) -> anyhow::Result<HubTcpListener> {
         let listen = config.hub.listen;
-        TcpHub::bind(listen, identity)
+        HubTcpListener::bind(listen, identity)
             .with_context(|| format!("listen for heartbeats on {listen} (hub.listen)"))
     }
 
@@ -113,7 +113,7 @@ impl Downlink {
     pub async fn run(
         self,
         endpoint: quinn::Endpoint,
-        tcp: TcpHub,
+        tcp: HubTcpListener,
         others: Option<ProtocolHandlers>,
         cancel: CancellationToken,
     ) {

@@ -17,7 +17,7 @@ use wire::{LedgerId, SegmentNumber, UnixMicros, frame, proto};
 use super::memory::Reservation;
 use super::previews;
 use super::site_connection::{SiteConnection, StoredPart};
-use crate::journal::PartToJournal;
+use crate::journal::NewJournalPart;
 
 /// How long a part may arrive before the message that offers its ledger.
 const LEDGER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -95,7 +95,7 @@ async fn reserve(peer: &SiteConnection, bytes: usize) -> anyhow::Result<Reservat
 
 /// A verified part.
 struct Checked {
-    tail: PartToJournal,
+    tail: NewJournalPart,
     live: bool,
     running_hash: [u8; 32],
     _memory: Reservation,
@@ -125,7 +125,7 @@ async fn check(
         _memory: memory,
         live: message.live,
         running_hash: message.running_hash.as_ref().try_into().unwrap_or_default(),
-        tail: PartToJournal {
+        tail: NewJournalPart {
             site: peer.site.clone(),
             ledger,
             segment: SegmentNumber(message.segment),
@@ -153,10 +153,10 @@ fn times(part: &proto::Part) -> (UnixMicros, UnixMicros, bool) {
 }
 
 async fn keep(peer: &SiteConnection, part: Checked) -> anyhow::Result<()> {
-    let PartToJournal { ledger, segment, part: number, .. } = &part.tail;
+    let NewJournalPart { ledger, segment, part: number, .. } = &part.tail;
     let stored = StoredPart { ledger: ledger.clone(), segment: *segment, part: *number };
     let bytes = part.tail.data.len() as u64;
-    peer.downlink.vault.take_part(&part.tail).await.context("keep part")?;
+    peer.downlink.vault.store_part(&part.tail).await.context("keep part")?;
     peer.downlink.sites.took(&peer.site, bytes);
     if part.tail.start < part.tail.end {
         peer.downlink.sites.note_footage(&peer.sender, BootInstant(wire::clock::boot_us()));

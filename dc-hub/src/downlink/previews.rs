@@ -15,13 +15,13 @@ const REQUEST_INTERVAL: Duration = Duration::from_millis(100);
 /// Runs for as long as the connection works. Sends nothing before somebody watches.
 pub(super) async fn request(peer: Arc<SiteConnection>) -> anyhow::Result<()> {
     let previews = peer.downlink.live.previews(&peer.site);
-    let mut watched = previews.watched_after(&[]).await;
+    let mut watched = previews.wait_for_watched_change(&[]).await;
     let mut stream = peer.connection.open_uni().await.context("open stream to request previews")?;
     loop {
         let request = proto::Watched { ledgers: watched.iter().map(LedgerId::to_proto).collect() };
         frame::write(&mut stream, &request).await.context("request previews")?;
         tokio::time::sleep(REQUEST_INTERVAL).await;
-        watched = previews.watched_after(&watched).await;
+        watched = previews.wait_for_watched_change(&watched).await;
     }
 }
 

@@ -24,7 +24,7 @@ const LIST: Duration = Duration::from_secs(60);
 /// Answers until the stream ends. An error only affects this stream.
 pub(super) async fn answer(peer: Arc<SiteConnection>, asked: Asked) {
     if let Err(error) = try_answer(&peer, asked).await {
-        tracing::debug!(site = %peer.site, error = wire::text::with_causes(&*error), "can't tell a site what the hub has");
+        tracing::debug!(site = %peer.site, error = wire::text::format_error_chain(&*error), "can't tell a site what the hub has");
     }
 }
 
@@ -144,8 +144,8 @@ impl RecallView<'_> {
         record.site == self.site.as_str()
             && match self.scope {
                 RecallScope::Unspecified => false,
-                RecallScope::Standby => !record.is_by_site(),
-                RecallScope::All => !record.is_by_site() || ledger.origin != self.run,
+                RecallScope::Standby => !record.is_recorded_by_site(),
+                RecallScope::All => !record.is_recorded_by_site() || ledger.origin != self.run,
             }
     }
 }

@@ -8,7 +8,7 @@ use axum::{Extension, Json};
 use daemon_status::human;
 use decide::SiteId;
 use serde::{Deserialize, Serialize};
-use serve::{ApiError, AuditNote, DryRun, ErrorKind, Outcome};
+use serve::{ApiError, AuditDetails, DryRun, ErrorKind, Outcome};
 use service::metrics::Encoder;
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
@@ -41,13 +41,13 @@ async fn start_drill(
     State(drills): State<DrillService>,
     Extension(caller): Extension<Caller>,
     Json(mut asked): Json<DrillRequest>,
-) -> Result<(Extension<AuditNote>, Json<DrillOutcome>), ApiError> {
+) -> Result<(Extension<AuditDetails>, Json<DrillOutcome>), ApiError> {
     asked.by = caller.acting_as(&asked.by);
     let may = |site: &SiteId| caller.may(Right::Operate, site);
     if let Some(site) = asked.sites.iter().find(|site| !may(site)) {
         return Err(serve::forbidden(&caller, &format!("operate site {site}")));
     }
-    if asked.sites.is_empty() && !caller.may_everywhere(Right::Operate) {
+    if asked.sites.is_empty() && !caller.has_right_globally(Right::Operate) {
         let state = drills.log().state();
         let own = state.sites().iter().filter(|(name, site)| may(name) && !site.revoked);
         asked.sites = own.map(|(name, _)| name.clone()).collect();
@@ -55,9 +55,9 @@ async fn start_drill(
             return Err(ApiError::new(ErrorKind::Refused, "no site that you may operate is in service"));
         }
     }
-    let outcome = drills.ask(asked).await.map_err(|why| ApiError::new(ErrorKind::Refused, why))?;
+    let outcome = drills.request_drill(asked).await.map_err(|why| ApiError::new(ErrorKind::Refused, why))?;
     let site = outcome.sites.keys().next().filter(|_| outcome.sites.len() == 1).cloned();
-    let note = AuditNote { site, ..AuditNote::new(format!("drill {}", outcome.id)) };
+    let note = AuditDetails { site, ..AuditDetails::new(format!("drill {}", outcome.id)) };
     Ok((Extension(note), Json(outcome)))
 }
 

@@ -195,7 +195,7 @@ impl DrillService {
         tokio::spawn(async move {
             if let Err(error) = drills.finish(&site, running).await {
                 tracing::error!(
-                    %site, error = wire::text::with_causes(&*error),
+                    %site, error = wire::text::format_error_chain(&*error),
                     "can't create a failover drill's report"
                 );
             }
@@ -309,7 +309,7 @@ impl Inner {
             let count = |gap| measure::site_frames(&self.archive, site, &camera.stream, gap);
             camera.frames_missing = camera.gap.map(count).transpose()?;
         }
-        self.store.keep(&report)?;
+        self.store.save(&report)?;
         Ok(report)
     }
 }

@@ -65,7 +65,7 @@ pub struct SiteOutcome {
 
 impl DrillService {
     /// Starts a drill at every site that allows it.
-    pub async fn ask(&self, asked: DrillRequest) -> Result<DrillOutcome, String> {
+    pub async fn request_drill(&self, asked: DrillRequest) -> Result<DrillOutcome, String> {
         if asked.kind == DrillKind::Site && !asked.shadow && !asked.accept_loss {
             return Err(
                 "nobody would record the site while this drill lasts: use --shadow, or accept the loss with --accept-loss"
@@ -167,7 +167,7 @@ impl DrillService {
 fn check(state: &ControlState, site: &SiteId, order: DrillSpec) -> Result<(), String> {
     let mut copy = state.clone();
     let at = copy.at().ok_or("the control log is empty")?;
-    let stamp = decide::control::LogStamp { index: at.index + 1, ..at };
+    let stamp = decide::control::LogPosition { index: at.index + 1, ..at };
     let command = ControlCommand::BeginDrill { site: site.clone(), order };
     copy.apply(stamp, &command).map(drop).map_err(|refusal| refusal.to_string())
 }

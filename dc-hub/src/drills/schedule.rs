@@ -54,7 +54,7 @@ impl ScheduledDrill {
         let sites = state
             .sites()
             .iter()
-            .filter(|(name, _)| wanted(name) && state.check_drillable(name, self.shadow).is_ok());
+            .filter(|(name, _)| wanted(name) && state.check_drill_can_start(name, self.shadow).is_ok());
         sites
             .filter(|(_, site)| site.last_drills.get(&self.kind).is_none_or(|last| old(last.begun)))
             .map(|(name, _)| name.clone())
@@ -108,7 +108,7 @@ impl DrillService {
             accept_loss: false,
             dry_run: false,
         };
-        match self.ask(asked).await {
+        match self.request_drill(asked).await {
             Ok(accepted) => {
                 for (site, refused) in accepted.sites.iter().filter(|(_, site)| !site.ok) {
                     tracing::warn!(%site, why = refused.message, "can't start a scheduled drill");
@@ -124,7 +124,7 @@ impl DrillService {
 #[cfg(test)]
 pub(super) mod tests {
     use decide::control::{
-        BitsPerSecond, ControlCommand, DrillSpec, FailbackPolicy, HostKind, HostSpec, LogStamp,
+        BitsPerSecond, ControlCommand, DrillSpec, FailbackPolicy, HostKind, HostSpec, LogPosition,
         RecordingLoad, SiteSpec, StandbyTier,
     };
     use decide::{HostId, NodeId, Term};
@@ -141,7 +141,7 @@ pub(super) mod tests {
         let mut index = 0;
         let mut apply = |command: ControlCommand| {
             index += 1;
-            state.apply(LogStamp { index, term: Term(1), time: at }, &command).unwrap();
+            state.apply(LogPosition { index, term: Term(1), time: at }, &command).unwrap();
         };
         let host = |name: &str| HostId::new(name).unwrap();
         let room = RecordingLoad { streams: 9, rate: BitsPerSecond(1 << 30) };
@@ -174,7 +174,7 @@ pub(super) mod tests {
         let drill = state.site(&site(1)).unwrap().drill.as_ref().unwrap().index;
         let mut apply = |command: ControlCommand| {
             index += 1;
-            state.apply(LogStamp { index, term: Term(1), time: at }, &command).unwrap();
+            state.apply(LogPosition { index, term: Term(1), time: at }, &command).unwrap();
         };
         apply(ControlCommand::EndSimulatedFailure { site: site(1), drill, by: None });
         apply(ControlCommand::FinishDrill { site: site(1), drill });

@@ -26,7 +26,7 @@ impl ReportStore {
     }
 
     /// Stores a report atomically.
-    pub fn keep(&self, report: &Report) -> io::Result<()> {
+    pub fn save(&self, report: &Report) -> io::Result<()> {
         let folder = self.dir.join(&report.id);
         fs::create_dir_all(&folder)?;
         StateFile::new(folder.join(format!("{}.json", report.site))).save(report)
@@ -86,8 +86,8 @@ mod tests {
         assert!(store.ids().is_empty() && store.reports("drill-1").is_empty());
         let report = good();
         let report_site = report.site.clone();
-        store.keep(&report).unwrap();
-        store.keep(&report).unwrap();
+        store.save(&report).unwrap();
+        store.save(&report).unwrap();
         assert_eq!((store.ids(), store.reports("drill-1")), (vec!["drill-1".to_owned()], vec![report]));
         assert_eq!(store.report("drill-1", &report_site), store.reports("drill-1").pop());
         assert_eq!(store.report("drill-2", &report_site), None);

@@ -174,7 +174,7 @@ mod tests {
         assert_eq!(passed(&[None, Some(false)]), Some(false));
         assert_eq!(known(&state).orders().count(), 0, "nor is it listed");
         let drill = state.site(&site(1)).unwrap().last_drills.values().next().unwrap().index;
-        let at = control::LogStamp { index: index + 1, ..state.at().unwrap() };
+        let at = control::LogPosition { index: index + 1, ..state.at().unwrap() };
         let good = control::ControlCommand::RecordDrillResult {
             site: site(1),
             drill,

@@ -2,7 +2,7 @@
 
 use decide::HostId;
 use decide::authority::AuthorityStage;
-use decide::control::{ControlEvent, ControlState, Drill, OperatorAlert, RoundOutcome};
+use decide::control::{ControlEvent, ControlState, Drill, OperatorAlert, RoundEndReason};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
@@ -82,7 +82,7 @@ impl DrillTimeline {
             ControlEvent::RoundOpened { .. } if self.suspect_us.is_none() => {
                 (self.suspect_us, self.last_beat_us) = (Some(at), last_beat);
             }
-            ControlEvent::RoundClosed { outcome: RoundOutcome::Heard { .. }, .. } => self.heard_again(at),
+            ControlEvent::RoundClosed { outcome: RoundEndReason::Heard { .. }, .. } => self.heard_again(at),
             ControlEvent::StageChanged { to: AuthorityStage::Recording, from, .. }
                 if *from != AuthorityStage::Healing =>
             {
@@ -133,7 +133,7 @@ impl DrillTimeline {
 mod tests {
     use std::time::Duration;
 
-    use decide::control::{DrillKind, DrillSpec, LogStamp};
+    use decide::control::{DrillKind, DrillSpec, LogPosition};
     use decide::{SiteId, Term};
 
     use super::*;
@@ -193,7 +193,7 @@ mod tests {
             length: Duration::from_secs(30),
             by: "ada".into(),
         };
-        let at = |term| LogStamp { index: 7 + term, term: Term(term), time: UnixMicros(0) };
+        let at = |term| LogPosition { index: 7 + term, term: Term(term), time: UnixMicros(0) };
         let drill = Drill { index: 7, order, begun: Some(at(1)), failure_over: false };
         let mut state = ControlState::default();
         let mut course = DrillTimeline::new(UnixMicros(1));

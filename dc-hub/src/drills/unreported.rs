@@ -113,7 +113,7 @@ mod tests {
         assert_eq!(unreported(&state).iter().map(|(site, _)| *site).collect::<Vec<_>>(), [&name]);
         let mut apply = |state: &mut ControlState, command: &ControlCommand| {
             index += 1;
-            let at = decide::control::LogStamp { index, ..state.at().unwrap() };
+            let at = decide::control::LogPosition { index, ..state.at().unwrap() };
             state.apply(at, command).unwrap();
         };
         let result =

@@ -9,7 +9,7 @@ use axum::{Extension, Json};
 use daemon_status::human;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use serve::{ApiError, AuditNote, DryRun, ErrorKind, Outcome};
+use serve::{ApiError, AuditDetails, DryRun, ErrorKind, Outcome};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -105,8 +105,8 @@ async fn fetch_footage(
     Path((site, camera)): Path<(String, String)>,
     Query(dry_run): Query<DryRun>,
     Json(new): Json<NewFetch>,
-) -> Result<(Extension<AuditNote>, Outcome<FetchProgress>), ApiError> {
-    let note = AuditNote::of_footage(UnixMicros(new.from_us), UnixMicros(new.to_us));
+) -> Result<(Extension<AuditDetails>, Outcome<FetchProgress>), ApiError> {
+    let note = AuditDetails::of_footage(UnixMicros(new.from_us), UnixMicros(new.to_us));
     let Json(progress) = blocking(move || {
         let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
         let stream =
@@ -126,8 +126,8 @@ async fn fetch_footage(
         let request = if dry_run.is_set() { FetchRequests::preview } else { FetchRequests::request };
         let fetch = request(&shared.requests, &site, &stream, (from, to)).map_err(|refused| {
             let kind = match refused {
-                super::FetchRefused::NeverReplicated { .. } => ErrorKind::Refused,
-                super::FetchRefused::TooMany => ErrorKind::Busy,
+                super::FetchRefusal::NeverReplicated { .. } => ErrorKind::Refused,
+                super::FetchRefusal::TooMany => ErrorKind::Busy,
             };
             ApiError::new(kind, refused.to_string())
         })?;

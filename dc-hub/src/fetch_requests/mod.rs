@@ -48,7 +48,7 @@ pub struct RequestedRange {
 
 /// Why a request was refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum FetchRefused {
+pub enum FetchRefusal {
     /// The stream's policy is `never`.
     #[error(
         "{stream} of {site} is never replicated (replicate = \"never\"): export it at the site, or change the site's configuration"
@@ -100,7 +100,7 @@ impl FetchRequests {
         site: &SiteId,
         stream: &StreamId,
         (from, to): (UnixMicros, UnixMicros),
-    ) -> std::result::Result<RequestedRange, FetchRefused> {
+    ) -> std::result::Result<RequestedRange, FetchRefusal> {
         self.check_policy(site, stream)?;
         let at = wire::clock::wall();
         let mut known = self.lock();
@@ -115,7 +115,7 @@ impl FetchRequests {
         }
         if known.fetches.len() >= FETCHES_MAX {
             let over = known.fetches.values().find(|fetch| fetch.done).map(|fetch| fetch.id);
-            known.fetches.remove(&over.ok_or(FetchRefused::TooMany)?);
+            known.fetches.remove(&over.ok_or(FetchRefusal::TooMany)?);
         }
         known.last += 1;
         let (id, site, stream) = (known.last, site.clone(), stream.clone());
@@ -127,9 +127,9 @@ impl FetchRequests {
         Ok(fetch)
     }
 
-    fn check_policy(&self, site: &SiteId, stream: &StreamId) -> std::result::Result<(), FetchRefused> {
+    fn check_policy(&self, site: &SiteId, stream: &StreamId) -> std::result::Result<(), FetchRefusal> {
         if self.policies.replicate(site, stream) == ReplicationMode::Never {
-            return Err(FetchRefused::NeverReplicated { site: site.clone(), stream: stream.clone() });
+            return Err(FetchRefusal::NeverReplicated { site: site.clone(), stream: stream.clone() });
         }
         Ok(())
     }
@@ -140,10 +140,10 @@ impl FetchRequests {
         site: &SiteId,
         stream: &StreamId,
         (from, to): (UnixMicros, UnixMicros),
-    ) -> std::result::Result<RequestedRange, FetchRefused> {
+    ) -> std::result::Result<RequestedRange, FetchRefusal> {
         self.check_policy(site, stream)?;
         if self.lock().fetches.values().filter(|fetch| !fetch.done).count() >= FETCHES_MAX {
-            return Err(FetchRefused::TooMany);
+            return Err(FetchRefusal::TooMany);
         }
         let (site, stream, at) = (site.clone(), stream.clone(), wire::clock::wall());
         Ok(RequestedRange { id: 0, site, stream, from, to, at, done: false })
@@ -225,7 +225,8 @@ impl FetchRequests {
     fn damaged(&self, site: &SiteId) -> Result<SegmentsToFetch> {
         let mut wanted = SegmentsToFetch::new();
         for placed in self.archive.damaged(None, DAMAGED_MAX)? {
-            let theirs = |record: &archive::LedgerRecord| record.site == site.as_str() && record.is_by_site();
+            let theirs =
+                |record: &archive::LedgerRecord| record.site == site.as_str() && record.is_recorded_by_site();
             let on_demand = self.policies.replicate(site, &placed.ledger.stream) == ReplicationMode::OnDemand;
             if on_demand && self.archive.ledger(&placed.ledger).is_some_and(|record| theirs(&record)) {
                 wanted.entry(placed.ledger).or_default().insert_one(placed.seq.0);

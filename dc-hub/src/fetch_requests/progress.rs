@@ -1,7 +1,7 @@
 //! The progress of a fetch request, from the index and the timeline.
 
 use archive::coverage::{ArchiveSide, CoverageState, CoverageTotals, totals};
-use archive::timeline::{RuntimeContext, timeline};
+use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::UnfinishedSegments;
 use archive::{Archive, Result};
 use wire::{LedgerId, ReplicationMode, Seq, UnixMicros};
@@ -63,16 +63,16 @@ pub(super) fn measure(
             left.add(segment.bytes);
             // The site may have changed its replication policy. Forwarding hosts send everything without
             // being asked.
-            if replicate != ReplicationMode::Never && record.is_by_site() {
+            if replicate != ReplicationMode::Never && record.is_recorded_by_site() {
                 missing.push((located.ledger, located.seq));
             }
         }
     }
-    let present = RuntimeContext {
+    let present = TimelineContext {
         viewpoint: ArchiveSide::Vault { late },
         replicate,
         now: wire::clock::wall(),
-        ..RuntimeContext::default()
+        ..TimelineContext::default()
     };
     let spans = timeline(archive, tails, (site, stream), (from, to), present)?.spans;
     let open = |state| matches!(state, CoverageState::Pending | CoverageState::Tail | CoverageState::Future);

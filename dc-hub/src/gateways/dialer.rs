@@ -12,7 +12,7 @@ use recorder::camera::{ByteStream, TunnelDialer};
 use tokio::io::{AsyncRead, ReadBuf};
 use wire::gateway::TUNNEL_MESSAGE_BYTES_MAX;
 use wire::proto::TunnelKind;
-use wire::text::{excerpt, with_causes};
+use wire::text::{excerpt, format_error_chain};
 use wire::{SiteId, StreamId, frame, proto};
 
 use super::link::{GatewayLink, ListState};
@@ -80,7 +80,7 @@ impl TunnelDialer for GatewayDialer {
         Box::pin(async move {
             let opened = async { open_tunnel(link?, &request).await }.await;
             opened.map_err(|error| {
-                io::Error::other(format!("gateway {gateway}: {}", excerpt(&with_causes(&*error))))
+                io::Error::other(format!("gateway {gateway}: {}", excerpt(&format_error_chain(&*error))))
             })
         })
     }

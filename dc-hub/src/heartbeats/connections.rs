@@ -13,11 +13,12 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use wire::proto::{hub_message, site_message};
-use wire::transport::{SiteCertificate, TcpHub, TcpIncoming};
+use wire::transport::{HubTcpListener, SiteCertificate, TcpIncoming};
 use wire::{OriginId, SiteId, frame, proto};
 
 use super::{
-    HeartbeatDecoder, HeartbeatIntake, ReadError, SiteMessage, heartbeat_reader, shorten_texts, write_message,
+    HeartbeatDecoder, HeartbeatService, ReadError, SiteMessage, heartbeat_reader, shorten_texts,
+    write_message,
 };
 
 /// Timeout of a handshake, and then of the hello message.
@@ -76,9 +77,9 @@ impl HeartbeatConnections {
     }
 }
 
-impl HeartbeatIntake {
+impl HeartbeatService {
     /// Accepts and serves TLS connections.
-    pub(crate) async fn listen(self, tcp: TcpHub) {
+    pub(crate) async fn listen(self, tcp: HubTcpListener) {
         let handshakes = Arc::new(Semaphore::new(HANDSHAKES));
         let mut connections = JoinSet::new();
         loop {
@@ -124,7 +125,7 @@ impl HeartbeatIntake {
         let _ = timeout(HANDSHAKE_MAX, send.shutdown()).await;
         if let Err(why) = ended {
             self.note_closed(&shown.site, origin, &why);
-            tracing::debug!(site = %shown.site, %from, why = wire::text::with_causes(&*why), "heartbeat connection over TCP ended");
+            tracing::debug!(site = %shown.site, %from, why = wire::text::format_error_chain(&*why), "heartbeat connection over TCP ended");
         }
     }
 

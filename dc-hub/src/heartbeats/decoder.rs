@@ -12,7 +12,7 @@ use decide::evidence::CameraProbeResult;
 use decide::heartbeat::{CameraReport, CameraState, FragmentPosition, Heartbeat, ShutdownNotice};
 use decide::{CameraId, PathId};
 use recorder::camera::{CameraFailureKind, CameraUnavailable};
-use recorder::probe::TrialResult;
+use recorder::probe::StreamTestRecord;
 use recorder::settings::defaults::HOSTS_MAX;
 use wire::text::excerpt;
 use wire::transport::SiteCertificate;
@@ -187,7 +187,7 @@ pub struct ColocatedReport {
     /// The age of the last answer.
     pub age: Duration,
     /// The last trial connections.
-    pub trials: BTreeMap<CameraId, TrialResult>,
+    pub trials: BTreeMap<CameraId, StreamTestRecord>,
 }
 
 fn beside(report: &proto::ColocatedReport, number: u64, now: UnixMicros) -> Option<ColocatedReport> {
@@ -227,7 +227,7 @@ fn beside(report: &proto::ColocatedReport, number: u64, now: UnixMicros) -> Opti
 }
 
 /// Decodes a trial connection, with times by this machine's clock.
-fn tried(report: &proto::CameraTrial, now: UnixMicros) -> TrialResult {
+fn tried(report: &proto::CameraTrial, now: UnixMicros) -> StreamTestRecord {
     use proto::CameraProblem as Said;
     let ago = |age_s: u64| (now - Duration::from_secs(age_s)).clamp_to_plausible();
     let problem = match report.problem() {
@@ -239,7 +239,7 @@ fn tried(report: &proto::CameraTrial, now: UnixMicros) -> TrialResult {
         Said::Unsupported => Some(CameraFailureKind::Unsupported),
         Said::AddressNotAllowed => Some(CameraFailureKind::AddressNotAllowed),
     };
-    TrialResult {
+    StreamTestRecord {
         at: ago(report.age_s),
         last_success: (report.worked_age_s > 0).then(|| ago(report.worked_age_s)),
         failure: problem.map(|problem| CameraUnavailable { problem, detail: excerpt(&report.detail) }),

@@ -39,7 +39,7 @@ use wire::{OriginId, SiteId, UnixMicros, frame, proto};
 
 use crate::camera_lists::CameraLists;
 use crate::sites::SiteRegistry;
-use crate::standby::AcceptedConfigs;
+use crate::standby::StandbyConfigStore;
 
 pub(crate) use connections::HeartbeatTransport;
 pub(crate) use decoder::shorten_texts;
@@ -133,12 +133,12 @@ pub trait SiteAuthoritySource: Send + Sync {
 
 /// A hub with a single node, which is the only voter and keeps all vaults.
 #[derive(Debug)]
-pub struct SingleNode {
+pub struct SingleNodeAuthority {
     standing: proto::Standing,
     changes: watch::Sender<u64>,
 }
 
-impl SingleNode {
+impl SingleNodeAuthority {
     /// Sites know the node's address from their configuration.
     pub fn new(node: &str) -> Self {
         let voter = proto::Voter { node: node.to_owned(), id: 1, addresses: Vec::new() };
@@ -147,7 +147,7 @@ impl SingleNode {
     }
 }
 
-impl SiteAuthoritySource for SingleNode {
+impl SiteAuthoritySource for SingleNodeAuthority {
     fn standing(&self, _: &SiteId) -> proto::Standing {
         self.standing.clone()
     }
@@ -163,13 +163,13 @@ impl SiteAuthoritySource for SingleNode {
 
 /// Shared by all connections that receive heartbeats.
 #[derive(Clone)]
-pub struct HeartbeatIntake {
+pub struct HeartbeatService {
     /// Where what they hear goes.
     heard: SiteMessageSender,
     pub(crate) site_authority: Arc<dyn SiteAuthoritySource>,
     sites: Arc<SiteRegistry>,
     /// Stores configurations of sites, if this node can run standbys.
-    accepted: Option<Arc<AcceptedConfigs>>,
+    accepted: Option<Arc<StandbyConfigStore>>,
     lines: Arc<HeartbeatConnections>,
     camera_lists: Arc<CameraLists>,
     witnessed: Arc<WitnessedRecorders>,
@@ -177,7 +177,7 @@ pub struct HeartbeatIntake {
     work: Handle,
 }
 
-impl HeartbeatIntake {
+impl HeartbeatService {
     /// Must be called within a runtime, which is used for disk access.
     ///
     /// # Panics
@@ -186,7 +186,7 @@ impl HeartbeatIntake {
         heard: SiteMessageSender,
         site_authority: Arc<dyn SiteAuthoritySource>,
         sites: Arc<SiteRegistry>,
-        accepted: Option<Arc<AcceptedConfigs>>,
+        accepted: Option<Arc<StandbyConfigStore>>,
     ) -> Self {
         Self {
             heard,
@@ -217,8 +217,8 @@ impl HeartbeatIntake {
     }
 
     /// Sites whose cameras this node may not connect to, with the missing configuration.
-    pub(crate) fn without_addresses(&self) -> BTreeMap<SiteId, String> {
-        self.accepted.as_ref().map(|accepted| accepted.without_addresses()).unwrap_or_default()
+    pub(crate) fn sites_without_allowed_addresses(&self) -> BTreeMap<SiteId, String> {
+        self.accepted.as_ref().map(|accepted| accepted.sites_without_allowed_addresses()).unwrap_or_default()
     }
 
     /// The key with which sites encrypt their configurations for this node, if it can run standbys.

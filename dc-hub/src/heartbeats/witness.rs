@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use decide::witness::Challenger;
+use decide::witness::LivenessChallenger;
 use decide::{BootInstant, PathId};
 use tokio::sync::watch;
 use wire::gateway::Nonce;
@@ -66,7 +66,7 @@ pub(crate) struct GatewayWitness {
     line: PathId,
     queue: SiteMessageSender,
     camera_lists: Arc<CameraLists>,
-    challenger: Challenger<Nonce>,
+    challenger: LivenessChallenger<Nonce>,
     recorder_heard: watch::Receiver<Option<BootInstant>>,
     gateway_heard: BootInstant,
     /// Whether the gateway may still report that the machine has answered the last challenge.
@@ -88,7 +88,7 @@ impl GatewayWitness {
             line: line.clone(),
             queue,
             camera_lists,
-            challenger: Challenger::default(),
+            challenger: LivenessChallenger::default(),
             recorder_heard: recorders.subscribe(site),
             gateway_heard: BootInstant(0),
             machine_asked: false,

@@ -7,7 +7,7 @@ use access::{Caller, Right};
 use archive::Archive;
 use archive::coverage::{ArchiveSide, SpanKind};
 use archive::retention::{Availability, availability};
-use archive::timeline::{RuntimeContext, timeline};
+use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::UnfinishedSegments;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
@@ -16,7 +16,7 @@ use decide::control::{CommandRefusal, ControlCommand, ControlState, HoldId, Hold
 use decide::{CameraId, SiteId};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use serve::{ApiError, AuditNote, ErrorKind, PageQuery, cause_name};
+use serve::{ApiError, AuditDetails, ErrorKind, PageQuery, cause_name};
 use tokio::sync::Semaphore;
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
@@ -153,7 +153,7 @@ async fn place_hold(
     Extension(caller): Extension<Caller>,
     Path(site): Path<String>,
     Json(mut asked): Json<NewHold>,
-) -> Result<(Extension<AuditNote>, Json<PlacedHold>), ApiError> {
+) -> Result<(Extension<AuditDetails>, Json<PlacedHold>), ApiError> {
     asked.by = caller.acting_as(&asked.by);
     let (site, state) = (named(&site)?, shared.parts.quorum.log().state());
     known(&state, &site)?;
@@ -168,7 +168,7 @@ async fn place_hold(
     let range = (asked.from_us, asked.to_us);
     let found = survey(&shared, site.clone(), streams, range).await?;
     let message = message(&site, hold, &asked);
-    Ok((Extension(AuditNote::new(&message)), Json(PlacedHold { hold, site, message, found })))
+    Ok((Extension(AuditDetails::new(&message)), Json(PlacedHold { hold, site, message, found })))
 }
 
 impl HoldApiState {
@@ -238,7 +238,7 @@ async fn release_hold(
     Extension(caller): Extension<Caller>,
     Path((site, hold)): Path<(String, u64)>,
     Json(mut asked): Json<ReleaseHold>,
-) -> Result<(Extension<AuditNote>, Json<ReleasedHold>), ApiError> {
+) -> Result<(Extension<AuditDetails>, Json<ReleasedHold>), ApiError> {
     asked.by = caller.acting_as(&asked.by);
     let (site, state) = (named(&site)?, shared.parts.quorum.log().state());
     known(&state, &site)?;
@@ -249,7 +249,7 @@ async fn release_hold(
     let message = format!(
         "{would}released hold {hold} of {site}: its footage may be deleted, at the site once it has been notified"
     );
-    Ok((Extension(AuditNote::new(&message)), Json(ReleasedHold { hold, site, index, message })))
+    Ok((Extension(AuditDetails::new(&message)), Json(ReleasedHold { hold, site, index, message })))
 }
 
 /// Converts and checks a request.
@@ -325,10 +325,10 @@ fn covered(
     if to.since(from) > TIMELINE_MAX {
         return Ok(covered);
     }
-    let present = RuntimeContext {
+    let present = TimelineContext {
         now: wire::clock::wall(),
         viewpoint: ArchiveSide::Vault { late: None },
-        ..RuntimeContext::default()
+        ..TimelineContext::default()
     };
     let mut seconds: BTreeMap<String, f64> = BTreeMap::new();
     for span in timeline(&parts.archive, &*parts.tails, (site, stream), (from, to), present)?.spans {
@@ -345,7 +345,7 @@ fn covered(
 fn check(state: &ControlState, command: &ControlCommand) -> Result<(), CommandRefusal> {
     let mut copy = state.clone();
     let Some(at) = copy.at() else { return Ok(()) };
-    copy.apply(decide::control::LogStamp { index: at.index + 1, ..at }, command).map(drop)
+    copy.apply(decide::control::LogPosition { index: at.index + 1, ..at }, command).map(drop)
 }
 
 fn named(text: &str) -> Result<SiteId, ApiError> {

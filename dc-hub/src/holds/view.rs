@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use daemon_status::HoldCounts;
 use decide::SiteId;
-use decide::control::{ControlState, Hold, HoldId, HoldStage, SiteRecord};
+use decide::control::{ControlState, Hold, HoldId, HoldState, SiteRecord};
 use serde::Serialize;
 use serde_json::{Value, json};
 use service::metrics::Encoder;
@@ -35,7 +35,7 @@ pub(crate) struct HoldView {
     /// `pending`: the hub keeps the footage, the site has not confirmed. `confirmed`. `releasing`: released, and the site has not
     /// confirmed that.
     #[schema(value_type = String)]
-    state: HoldStage,
+    state: HoldState,
     #[schema(value_type = Option<i64>)]
     confirmed_us: Option<UnixMicros>,
     #[schema(value_type = Option<i64>)]
@@ -75,8 +75,8 @@ impl HoldView {
 }
 
 /// The state of a hold. Sites that are out of service need not confirm it.
-fn stage(site: &SiteRecord, hold: &Hold) -> HoldStage {
-    if site.revoked { HoldStage::Confirmed } else { hold.stage() }
+fn stage(site: &SiteRecord, hold: &Hold) -> HoldState {
+    if site.revoked { HoldState::Confirmed } else { hold.stage() }
 }
 
 /// Details about its state.
@@ -86,11 +86,11 @@ fn detail(site: &SiteRecord, hold: &Hold, now: UnixMicros) -> &'static str {
             "expired: its footage is not protected any more"
         }
         _ if site.revoked => "the hub keeps the footage; the site is out of service",
-        HoldStage::Pending => {
+        HoldState::Pending => {
             "the hub keeps the footage; the site has not confirmed yet and may still delete its copy"
         }
-        HoldStage::Confirmed => "",
-        HoldStage::Releasing => {
+        HoldState::Confirmed => "",
+        HoldState::Releasing => {
             "released at the hub; the site has not confirmed yet and still keeps the footage"
         }
     }
@@ -129,9 +129,9 @@ impl Counts {
         let holds = state.sites().values().flat_map(|site| site.holds.values().map(move |hold| (site, hold)));
         for (site, hold) in holds {
             match stage(site, hold) {
-                HoldStage::Pending => counts.pending += 1,
-                HoldStage::Releasing => counts.releasing += 1,
-                HoldStage::Confirmed => {}
+                HoldState::Pending => counts.pending += 1,
+                HoldState::Releasing => counts.releasing += 1,
+                HoldState::Confirmed => {}
             }
             counts.in_force += u64::from(hold.is_in_force());
         }

@@ -16,7 +16,7 @@ use wire::SiteId;
 
 use super::registrar::{App, JoinService};
 use crate::config::RunningConfig;
-use crate::standby::{AcceptedConfigs, CameraAddresses};
+use crate::standby::{CameraAddresses, StandbyConfigStore};
 
 const NETWORKS_MAX: usize = 32;
 
@@ -79,12 +79,12 @@ pub(super) fn set_command(site: SiteId, networks: &[String]) -> Result<JoinComma
 pub struct AllowedNetworks {
     config: RunningConfig,
     log: ControlLog,
-    accepted: Arc<AcceptedConfigs>,
+    accepted: Arc<StandbyConfigStore>,
 }
 
 impl AllowedNetworks {
     /// Applies the present ranges, so call it before standbys start.
-    pub async fn load(config: RunningConfig, log: ControlLog, accepted: Arc<AcceptedConfigs>) -> Self {
+    pub async fn load(config: RunningConfig, log: ControlLog, accepted: Arc<StandbyConfigStore>) -> Self {
         let networks = Self { config, log, accepted };
         networks.apply().await;
         networks

@@ -9,10 +9,10 @@ use axum::{Extension, Json};
 use decide::control::join::{Invitation, JoinCommand, JoinRefusal, JoinToken};
 use decide::control::{self, NodeRole};
 use enroll::authority::CertificateAuthority;
-use enroll::certificate::{SubjectPublicKeyInfo, requested_key};
+use enroll::certificate::{SubjectPublicKeyInfo, public_key_from_csr};
 use enroll::messages::{HubNodeInfo, JoinRequest, JoinResponse, MachineKind, RootCertificate};
 use enroll::token::Token;
-use serve::{ApiError, AuditNote, ErrorKind, RemoteClient};
+use serve::{ApiError, AuditDetails, ErrorKind, RemoteClient};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::transport::{CertificateSubject, GatewayId};
@@ -41,16 +41,16 @@ async fn join(
     State(registrar): App,
     Extension(client): Extension<RemoteClient>,
     Json(request): Json<JoinRequest>,
-) -> Result<(Extension<AuditNote>, Json<JoinResponse>), ApiError> {
+) -> Result<(Extension<AuditDetails>, Json<JoinResponse>), ApiError> {
     let hash = request.token.parse::<Token>().map_err(|error| ApiError::invalid("token", error))?.hash();
     let Some(token) = registrar.log().state().joins().token(hash).cloned() else {
         return Err(registrar.reject(client, JoinRefusal::UnknownToken.to_string()));
     };
     let who = format!("join token for {}", token.invitation.name());
-    let reject = |why: String| registrar.reject(client, why).by(&who);
+    let reject = |why: String| registrar.reject(client, why).with_user(&who);
     // Before the token is spent, and so that useless requests don't reach the control log.
     check(&token, &request).map_err(reject)?;
-    let key = requested_key(&request.signing_request)
+    let key = public_key_from_csr(&request.signing_request)
         .map_err(|error| ApiError::invalid("signing_request", error))?;
     let (issuer, _) = registrar.issuer().map_err(refused)?;
     let state =
@@ -66,8 +66,10 @@ async fn join(
         name = joined.name, from = %client.address(),
         "a new machine has joined with a join token"
     );
-    let note =
-        AuditNote { who: Some(who), ..AuditNote::new(format!("the token was created by {}", token.by)) };
+    let note = AuditDetails {
+        who: Some(who),
+        ..AuditDetails::new(format!("the token was created by {}", token.by))
+    };
     Ok((Extension(note), Json(joined)))
 }
 

@@ -10,10 +10,10 @@ use anyhow::ensure;
 use control_log::{ControlLog, Member};
 use decide::NodeId;
 use decide::control::join::JoinCommand;
-use decide::control::{CommandRefusal, ControlCommand, ControlState, LogStamp};
+use decide::control::{CommandRefusal, ControlCommand, ControlState, LogPosition};
 use enroll::authority::{CertificateAuthority, ISSUER_FILES};
 use serve::{ApiError, DryRun, ErrorKind};
-use wire::text::with_causes;
+use wire::text::format_error_chain;
 
 use super::address::NodeAddress;
 use super::voters;
@@ -21,7 +21,7 @@ use crate::camera_lists::CameraLists;
 use crate::config::RunningConfig;
 use crate::gateways::Gateways;
 use crate::quorum::{Quorum, SiteAuthorityView};
-use crate::standby::AcceptedConfigs;
+use crate::standby::StandbyConfigStore;
 
 /// Time for a committed entry to reach this node.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -31,7 +31,7 @@ pub struct JoinService {
     pub(super) quorum: Quorum,
     pub(super) site_authority: Arc<SiteAuthorityView>,
     /// `None` on a witness.
-    pub(super) accepted: Option<Arc<AcceptedConfigs>>,
+    pub(super) accepted: Option<Arc<StandbyConfigStore>>,
     pub(super) gateways: Arc<Gateways>,
     pub(super) camera_lists: Arc<CameraLists>,
     /// Refused tokens, by address.
@@ -45,7 +45,7 @@ impl JoinService {
         config: RunningConfig,
         quorum: Quorum,
         site_authority: Arc<SiteAuthorityView>,
-        accepted: Option<Arc<AcceptedConfigs>>,
+        accepted: Option<Arc<StandbyConfigStore>>,
         gateways: Arc<Gateways>,
         camera_lists: Arc<CameraLists>,
     ) -> Self {
@@ -68,7 +68,7 @@ impl JoinService {
             config.hub.name
         );
         let issuer = CertificateAuthority::open(folder, ISSUER_FILES)?;
-        let root = issuer.root_in(&config.identity.ca)?;
+        let root = issuer.find_root_certificate(&config.identity.ca)?;
         Ok((issuer, root))
     }
 
@@ -120,12 +120,12 @@ impl JoinService {
         let mut copy = ControlState::clone(&self.log().state());
         let last =
             copy.at().ok_or_else(|| ApiError::new(ErrorKind::NotDecided, "the control log is empty"))?;
-        let stamp = LogStamp { index: last.index + 1, time: wire::clock::wall(), ..last };
+        let stamp = LogPosition { index: last.index + 1, time: wire::clock::wall(), ..last };
         copy.apply(stamp, &ControlCommand::Join(command)).map_err(refused)?;
         Ok(Arc::new(copy))
     }
 }
 
 pub(super) fn refused(error: impl Into<anyhow::Error>) -> ApiError {
-    ApiError::new(ErrorKind::Refused, with_causes(&*error.into()))
+    ApiError::new(ErrorKind::Refused, format_error_chain(&*error.into()))
 }

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use anyhow::{Context, Result, bail, ensure};
 use enroll::certificate::MachineCertificate;
 use enroll::messages::{Certificates, RenewalResponse};
-use enroll::renewal::{ANSWER_TIMEOUT, ask_nodes, keep_renewed};
+use enroll::renewal::{ANSWER_TIMEOUT, keep_renewed, request_renewal_from_nodes};
 use service::workers::Worker;
-use wire::text::with_causes;
+use wire::text::format_error_chain;
 use wire::transport::{
     CertificateSubject, Egress, GatewayCertificate, Identity, QuicHandle, SiteCertificate,
 };
@@ -32,7 +32,7 @@ impl JoinService {
                 RenewalResponse::Renewed(certificates)
             }
             Err(error) => {
-                let why = with_causes(&*error);
+                let why = format_error_chain(&*error);
                 tracing::info!(?holder, %from, why, "refused to renew a certificate");
                 RenewalResponse::Refused(why)
             }
@@ -118,8 +118,10 @@ impl JoinService {
             let found = tokio::net::lookup_host(node.address).await;
             routes.extend(found.into_iter().flatten().map(|address| (Egress::default(), address)));
         }
-        ask_nodes(routes, (identity, &config.identity, quic), |node| self.is_revoked_node(node))
-            .await
-            .context(with_causes(&*here))
+        request_renewal_from_nodes(routes, (identity, &config.identity, quic), |node| {
+            self.is_revoked_node(node)
+        })
+        .await
+        .context(format_error_chain(&*here))
     }
 }

@@ -16,7 +16,7 @@ use decide::control::join::{
 use enroll::authority::check_https_name;
 use enroll::client::HubUrl;
 use enroll::token::Token;
-use serve::{ApiError, AuditNote, DryRun, Outcome, RemoteClient};
+use serve::{ApiError, AuditDetails, DryRun, Outcome, RemoteClient};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::id::check_slug;
@@ -35,7 +35,7 @@ const VALID_S: u64 = 24 * 3600;
 const VALID_S_MAX: u64 = 30 * VALID_S;
 const HTTPS_NAMES_MAX: usize = 8;
 
-pub(super) type Done<T> = Result<(Extension<AuditNote>, Json<T>), ApiError>;
+pub(super) type Done<T> = Result<(Extension<AuditDetails>, Json<T>), ApiError>;
 
 pub(super) fn operations() -> OpenApiRouter<Arc<JoinService>> {
     OpenApiRouter::default()
@@ -249,7 +249,7 @@ impl Draft {
         }
         let token = if dry_run.is_set() { String::new() } else { token.reveal() };
         let message = notes.join(" ");
-        let note = AuditNote::new(format!("For {name}. {message}"));
+        let note = AuditDetails::new(format!("For {name}. {message}"));
         let command = format!("{program} join {url} {token}");
         let created =
             CreatedJoinToken { name, token, url: url.to_string(), command, expires_us: expires.0, message };

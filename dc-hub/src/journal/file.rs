@@ -14,7 +14,7 @@ use libc::EIO;
 use prost::Message;
 use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros, frame, proto};
 
-use super::{JournalError, PartToJournal, io};
+use super::{JournalError, NewJournalPart, io};
 
 /// The beginning of every file, before its marker.
 const MAGIC: &[u8] = b"HFTAILS2";
@@ -63,7 +63,7 @@ pub(super) fn begin(marker: Marker) -> Vec<u8> {
 }
 
 /// Encodes the record of a part. Returns it with its position if it is written at `at`.
-pub(super) fn encode(part: &PartToJournal, marker: Marker, at: u64) -> (Vec<u8>, Place) {
+pub(super) fn encode(part: &NewJournalPart, marker: Marker, at: u64) -> (Vec<u8>, Place) {
     let record = Record {
         site: part.site.as_str().to_owned(),
         ledger: Some(part.ledger.to_proto()),
@@ -102,7 +102,7 @@ pub(super) fn list(dir: &Path) -> Result<Vec<(u64, PathBuf)>, JournalError> {
 
 /// Reads all intact records of a file. Returns the number of damaged bytes, not counting an incomplete record
 /// at the end.
-pub(super) fn replay(path: &Path, mut visit: impl FnMut(PartToJournal, Place)) -> Result<u64, JournalError> {
+pub(super) fn replay(path: &Path, mut visit: impl FnMut(NewJournalPart, Place)) -> Result<u64, JournalError> {
     let file = retry_transient(|| File::open(path)).map_err(|error| io("open journal file", path, error))?;
     let Some(marker) = marker(&file) else { return replay_unmarked(path, &file, visit) };
     let (mut at, mut holes) = (FILE_HEAD_BYTES, 0);
@@ -219,7 +219,7 @@ fn find_marker(file: &File, mut at: u64, marker: &Marker) -> Option<u64> {
 fn replay_unmarked(
     path: &Path,
     file: &File,
-    mut visit: impl FnMut(PartToJournal, Place),
+    mut visit: impl FnMut(NewJournalPart, Place),
 ) -> Result<u64, JournalError> {
     const HEAD: u64 = 8;
     let (mut at, mut head) = (0, [0; HEAD as usize]);
@@ -237,9 +237,9 @@ fn replay_unmarked(
     Ok(0)
 }
 
-fn decode(payload: Bytes) -> Option<PartToJournal> {
+fn decode(payload: Bytes) -> Option<NewJournalPart> {
     let record = Record::decode(payload).ok()?;
-    Some(PartToJournal {
+    Some(NewJournalPart {
         site: SiteId::new(record.site).ok()?,
         ledger: LedgerId::from_proto(record.ledger.as_ref()).ok()?,
         segment: SegmentNumber(record.segment),

@@ -6,7 +6,7 @@ use std::ops::Range;
 use wire::{LedgerId, RangeSet, SegmentNumber, SiteId, UnixMicros};
 
 use super::file::Place;
-use super::{JournaledFragment, JournaledSegment, PartToJournal};
+use super::{JournaledFragment, JournaledSegment, NewJournalPart};
 
 /// The least size to count for a part, since small parts use memory in this index.
 const PART_COST_MIN: u64 = 4096;
@@ -42,7 +42,7 @@ pub(super) struct Index {
 }
 
 impl Index {
-    pub(super) fn insert(&mut self, part: &PartToJournal, file: u64, place: Place) {
+    pub(super) fn insert(&mut self, part: &NewJournalPart, file: u64, place: Place) {
         let key = (part.ledger.clone(), part.segment);
         let entry = self.tails.entry(key).or_insert_with(|| Entry {
             site: part.site.clone(),

@@ -55,7 +55,7 @@ impl JournalError {
 
 /// A part to store.
 #[derive(Clone, Debug)]
-pub struct PartToJournal {
+pub struct NewJournalPart {
     pub site: SiteId,
     pub ledger: LedgerId,
     pub segment: SegmentNumber,
@@ -154,7 +154,7 @@ impl SegmentJournal {
     }
 
     /// Stores a part durably. Parts that arrive together are synced together.
-    pub async fn append(&self, part: PartToJournal) -> Result<(), JournalError> {
+    pub async fn append(&self, part: NewJournalPart) -> Result<(), JournalError> {
         let (reply, done) = oneshot::channel();
         self.jobs.send(writer::Job { part, reply }).await.map_err(|_| JournalError::Closed)?;
         done.await.map_err(|_| JournalError::Closed)?

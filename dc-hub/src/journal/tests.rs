@@ -1,7 +1,7 @@
 use super::*;
 
-fn part(segment: u64, part: u32, data: &'static [u8]) -> PartToJournal {
-    PartToJournal {
+fn part(segment: u64, part: u32, data: &'static [u8]) -> NewJournalPart {
+    NewJournalPart {
         site: SiteId::new("shop-1").unwrap(),
         ledger: LedgerId { origin: wire::OriginId([1; 16]), stream: "till-1/main".parse().unwrap() },
         segment: SegmentNumber(segment),

@@ -9,7 +9,7 @@ use service::failpoint;
 use tokio::sync::{mpsc, oneshot};
 
 use super::file::{FILE_HEAD_BYTES, Marker};
-use super::{Inner, JournalError, PartToJournal, file, io};
+use super::{Inner, JournalError, NewJournalPart, file, io};
 
 /// Number of waiting parts. Further senders have to wait, which slows down the site's QUIC stream.
 const QUEUE_SIZE: usize = 256;
@@ -17,7 +17,7 @@ const QUEUE_SIZE: usize = 256;
 const GROUP_BYTES: usize = 16 << 20;
 
 pub(super) struct Job {
-    pub(super) part: PartToJournal,
+    pub(super) part: NewJournalPart,
     pub(super) reply: oneshot::Sender<Result<(), JournalError>>,
 }
 

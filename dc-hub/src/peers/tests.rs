@@ -122,7 +122,7 @@ impl Site {
         for id in 1..=3 {
             nodes.insert(id, self.start(id).await);
         }
-        nodes[&1].log.found(self.members(), TwoVoterPolicy::Refuse).await.unwrap();
+        nodes[&1].log.bootstrap(self.members(), TwoVoterPolicy::Refuse).await.unwrap();
         let leader = leads(nodes.values()).await;
         (nodes, leader)
     }

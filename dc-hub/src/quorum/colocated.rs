@@ -61,7 +61,7 @@ impl ColocatedHosts {
         (path, since): &(PathId, BootInstant),
         report: &ColocatedReport,
     ) -> CameraProbeResults {
-        if site.hides_cameras() {
+        if site.simulates_unreachable_cameras() {
             self.cameras_hidden_at.insert(name.clone(), now);
         }
         let hidden = self.cameras_hidden_at.get(name).copied();
@@ -127,7 +127,7 @@ pub(super) mod tests {
 
     pub(in crate::quorum) fn site() -> SiteRecord {
         use decide::control::{
-            ControlCommand, FailbackPolicy, HostKind, HostSpec, LogStamp, RecordingLoad, SiteSpec,
+            ControlCommand, FailbackPolicy, HostKind, HostSpec, LogPosition, RecordingLoad, SiteSpec,
             StandbyTier,
         };
         let (name, home) = (SiteId::new("shop-1").unwrap(), HostId::new("shop-1").unwrap());
@@ -149,7 +149,7 @@ pub(super) mod tests {
             ControlCommand::SetSite { site: name.clone(), spec },
         ];
         for (index, command) in (1..).zip(set) {
-            let at = LogStamp { index, term: decide::Term(1), time: wire::UnixMicros(0) };
+            let at = LogPosition { index, term: decide::Term(1), time: wire::UnixMicros(0) };
             state.apply(at, &command).unwrap();
         }
         state.site(&name).unwrap().clone()

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use decide::authority::AuthorityStage;
 use decide::control::{
-    AuthorityDecision, AuthorityReason, ControlEvent, PlannedOutage, RoundResult, SiteRecord,
+    AuthorityDecision, AuthorityReason, ControlEvent, PlannedOutage, SiteRecord, VoteRoundRecord,
 };
 use decide::recording::{CameraStatus, RecordedBy};
 use decide::{CameraId, SiteId};
@@ -94,7 +94,7 @@ fn of_decision(site: &SiteRecord, decision: &AuthorityDecision) -> Vec<EvidenceS
     }
 }
 
-fn of_silence(at: UnixMicros, round: &RoundResult, outcome: &str) -> Vec<EvidenceStep> {
+fn of_silence(at: UnixMicros, round: &VoteRoundRecord, outcome: &str) -> Vec<EvidenceStep> {
     let longest = round.votes.values().map(|silence| silence.silent_for).max().unwrap_or_default();
     let holder = &round.holder;
     let answering = round.answers.as_ref().map_or(0, |answers| answers.cameras.len());
@@ -170,7 +170,7 @@ mod tests {
         let silent_for = Duration::from_millis(1_800);
         let evidence = SilenceEvidence::PathUnbroken { gap_p999: Duration::from_millis(510) };
         let silence = ObservedSilence { silent_for, required: silent_for, evidence };
-        let round = RoundResult {
+        let round = VoteRoundRecord {
             round: VoteRound(1),
             holder: HostId::new("shop-1").unwrap(),
             votes: BTreeMap::from([(NodeId(1), silence), (NodeId(2), silence)]),

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use access::{Caller, Right};
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
-use control_log::ChangeError;
+use control_log::MembershipChangeError;
 use daemon_status::ExposedCameraPasswords;
 use serde::Deserialize;
-use serve::{ApiError, AuditNote, ErrorKind};
+use serve::{ApiError, AuditDetails, ErrorKind};
 use service::metrics::Encoder;
 use tokio::sync::Semaphore;
 use utoipa::IntoParams;
@@ -24,7 +24,7 @@ use super::site_requests::{DeletionBody, Rejection, RequestOutcome, SiteRequestB
 use super::views::{ControlState, SiteExplanation, exposed_passwords};
 
 /// An answer, and what the audit log says about it.
-type Done<T> = Result<(Extension<AuditNote>, Json<T>), ApiError>;
+type Done<T> = Result<(Extension<AuditDetails>, Json<T>), ApiError>;
 
 pub fn routes() -> OpenApiRouter<Quorum> {
     OpenApiRouter::default()
@@ -102,7 +102,7 @@ async fn change_site(
 
 fn answer(outcome: Result<RequestOutcome, Rejection>) -> Done<RequestOutcome> {
     match outcome {
-        Ok(outcome) => Ok((Extension(AuditNote::new(outcome.message.clone())), Json(outcome))),
+        Ok(outcome) => Ok((Extension(AuditDetails::new(outcome.message.clone())), Json(outcome))),
         Err(rejection) => {
             let kind = match &rejection {
                 Rejection::UnknownSite(_) => ErrorKind::UnknownSite,
@@ -166,11 +166,13 @@ async fn change_nodes(
 ) -> Done<NodeRequestOutcome> {
     asked.by = caller.acting_as(&asked.by);
     match quorum.handle_node_request(asked).await {
-        Ok(done) => Ok((Extension(AuditNote::new(done.message.clone())), Json(done))),
+        Ok(done) => Ok((Extension(AuditDetails::new(done.message.clone())), Json(done))),
         Err(rejection) => {
             let kind = match &rejection {
                 NodeRejection::Change(
-                    ChangeError::NotDone(_) | ChangeError::Unknown(_) | ChangeError::Busy,
+                    MembershipChangeError::NotDone(_)
+                    | MembershipChangeError::Unknown(_)
+                    | MembershipChangeError::Busy,
                 ) => ErrorKind::NotDecided,
                 _ => ErrorKind::Refused,
             };
@@ -212,7 +214,7 @@ fn unknown(site: &SiteId) -> ApiError {
 
 impl Quorum {
     /// The number of voters, for display.
-    pub fn in_words(&self) -> String {
+    pub fn describe_voters(&self) -> String {
         let state = self.log().state();
         match state.membership().voters().len() {
             0 => "no voters yet: the control log has not been created".to_owned(),

@@ -56,7 +56,7 @@ use crate::gateways::Gateways;
 use crate::heartbeats::SiteMessageReceiver;
 use crate::peers::{HubPeers, PeerMessage};
 use crate::sites::{ColocatedRecording, SiteRegistry};
-use crate::standby::{CameraProtection, SiteStandbySpec, StandbyHost, VoterChannels};
+use crate::standby::{CameraProtection, SiteStandbySpec, StandbyHost, StandbyReportReceivers};
 
 pub use history::{Decision, DecisionHistory};
 pub use node_requests::{NodeRequest, NodeRequestBody};
@@ -75,7 +75,7 @@ pub struct QuorumDependencies {
     pub peer_messages: mpsc::Receiver<(NodeId, PeerMessage)>,
     pub heard: SiteMessageReceiver,
     /// The standbys on this node; `None` on a witness.
-    pub standby: Option<(StandbyHost, VoterChannels)>,
+    pub standby: Option<(StandbyHost, StandbyReportReceivers)>,
     /// Configurations of sites that connect to this node.
     pub facts: mpsc::Receiver<SiteStandbySpec>,
     /// Capacity for standbys, and the failback policy.

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use control_log::{ChangeError, Member, ProposeError, TwoVoterPolicy};
+use control_log::{Member, MembershipChangeError, ProposeError, TwoVoterPolicy};
 use decide::control::{
-    CommandRefusal, ControlCommand, ControlEvent, ControlState, HostKind, HostSpec, LogStamp, NodeRole,
+    CommandRefusal, ControlCommand, ControlEvent, ControlState, HostKind, HostSpec, LogPosition, NodeRole,
     RecordingLoad,
 };
 use decide::{HostId, NodeId, SiteId};
@@ -80,7 +80,7 @@ pub enum NodeRejection {
     #[error("{0}")]
     Impossible(String),
     #[error(transparent)]
-    Change(#[from] ChangeError),
+    Change(#[from] MembershipChangeError),
     #[error("{0}")]
     Refused(#[from] CommandRefusal),
     /// The command was not committed, or that is unknown.
@@ -209,10 +209,12 @@ impl Quorum {
         loop {
             match self.log().remove_node(node, TwoVoterPolicy::Accept).await {
                 // An earlier attempt with an unknown outcome has succeeded.
-                Ok(()) | Err(ChangeError::NoNode(_)) => return Ok(()),
-                Err(ChangeError::NotDone(_) | ChangeError::Unknown(_) | ChangeError::Busy)
-                    if wire::clock::now() < until =>
-                {
+                Ok(()) | Err(MembershipChangeError::NoNode(_)) => return Ok(()),
+                Err(
+                    MembershipChangeError::NotDone(_)
+                    | MembershipChangeError::Unknown(_)
+                    | MembershipChangeError::Busy,
+                ) if wire::clock::now() < until => {
                     tokio::time::sleep(RETRY_INTERVAL).await;
                 }
                 Err(error) => return Err(error.into()),
@@ -230,7 +232,7 @@ fn simulate(
     let mut sites = Vec::new();
     for command in commands {
         let at = copy.at().ok_or_else(|| NodeRejection::Impossible("the control log is empty".to_owned()))?;
-        for event in copy.apply(LogStamp { index: at.index + 1, ..at }, &command)? {
+        for event in copy.apply(LogPosition { index: at.index + 1, ..at }, &command)? {
             if let ControlEvent::NewPasswordsNeeded { site, needed: true } = event {
                 sites.push(site);
             }

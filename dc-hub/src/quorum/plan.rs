@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use decide::control::{ControlState, RecordingLoad};
-use decide::standby::admission::{combinations, place_without, reserved_by_host, shared_hosts};
+use decide::standby::admission::{combinations, placement_without_hosts, reserved_by_host, shared_hosts};
 use decide::{CameraId, HostId, SiteId};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -93,7 +93,7 @@ fn loss_case(
     lost: &BTreeSet<HostId>,
     is_visible: &dyn Fn(&SiteId) -> bool,
 ) -> LossCase {
-    let mut placement = place_without(state, lost);
+    let mut placement = placement_without_hosts(state, lost);
     placement.placed.retain(|site, _| is_visible(site));
     placement.unplaced.retain(|site, _| is_visible(site));
     let unplaced: BTreeMap<_, _> = placement

@@ -78,7 +78,7 @@ impl SiteAuthorityView {
     pub(super) fn applied(&self, state: Arc<ControlState>) {
         let mut known = self.lock();
         let earlier = std::mem::replace(&mut known.state, state.clone());
-        known.recorded.retain(|site, _| state.site(site).is_some_and(SiteRecord::is_away));
+        known.recorded.retain(|site, _| state.site(site).is_some_and(SiteRecord::is_taken_over));
         if !is_same_for_all_sites(&earlier, &state) {
             known.hosting = hosting(&state);
             return known.notify_all();
@@ -145,7 +145,7 @@ impl SiteAuthoritySource for SiteAuthorityView {
             owner: owner.unwrap_or_default(),
             epoch: known.map(|known| epoch(known.epoch)),
             covered: known.is_some_and(is_covered),
-            away: known.is_some_and(SiteRecord::is_away),
+            away: known.is_some_and(SiteRecord::is_taken_over),
             recorded,
             holds: known.map(|known| state.holds_for_site(known)),
             drill: known
@@ -247,7 +247,7 @@ fn hosting(state: &ControlState) -> BTreeMap<HostId, Vec<proto::Hosting>> {
     let mut hosting: BTreeMap<HostId, Vec<proto::Hosting>> = BTreeMap::new();
     for (name, site) in state.sites() {
         for host in &site.colocated_hosts {
-            let (record, ask) = (site.wants_recorded_by(host), state.probes_cameras_of(name, host));
+            let (record, ask) = (site.wants_recording_by(host), state.probes_cameras_of(name, host));
             if !record && !ask {
                 continue;
             }
@@ -260,7 +260,7 @@ fn hosting(state: &ControlState) -> BTreeMap<HostId, Vec<proto::Hosting>> {
     hosting
 }
 
-fn access(access: &access::SiteAccess) -> proto::SiteAccess {
+fn access(access: &access::AccessCodeRecord) -> proto::SiteAccess {
     proto::SiteAccess {
         user: access.user.to_string(),
         code_hash: access.hash.to_bytes().into(),
@@ -325,7 +325,7 @@ fn epoch(epoch: decide::Epoch) -> proto::Epoch {
 mod tests {
     use super::*;
     use decide::control::{
-        BitsPerSecond, ControlCommand, FailbackPolicy, HostSpec, LogStamp, Membership, NodeRole,
+        BitsPerSecond, ControlCommand, FailbackPolicy, HostSpec, LogPosition, Membership, NodeRole,
         RecordingLoad, SiteSpec, StandbyTier,
     };
     use decide::epoch::Term;
@@ -333,7 +333,7 @@ mod tests {
     fn applied(commands: Vec<ControlCommand>) -> Arc<ControlState> {
         let mut state = ControlState::default();
         for (index, command) in (1..).zip(commands) {
-            let at = LogStamp { index, term: Term(1), time: UnixMicros(0) };
+            let at = LogPosition { index, term: Term(1), time: UnixMicros(0) };
             state.apply(at, &command).unwrap_or_else(|refusal| panic!("{command:?}: {refusal}"));
         }
         Arc::new(state)
@@ -359,7 +359,7 @@ mod tests {
         let (mut state, mut index) = (ControlState::default(), 0);
         let mut woken_by = |command| {
             index += 1;
-            state.apply(LogStamp { index, term: Term(1), time: UnixMicros(0) }, &command).unwrap();
+            state.apply(LogPosition { index, term: Term(1), time: UnixMicros(0) }, &command).unwrap();
             view.applied(Arc::new(state.clone()));
             changes.each_mut().map(|changes| changes.borrow_and_update().has_changed())
         };

@@ -9,7 +9,7 @@ use decide::control::{
     CommandRefusal, ControlCommand, ControlEvent, ControlState, PlannedOutage, RestoreApproval, SiteRecord,
     SiteSpec, TakeoverReason,
 };
-use decide::quorum::{HeartbeatReceiver, VerdictInputs};
+use decide::quorum::{HeartbeatHeardBy, VerdictInputs};
 use decide::{HostId, SiteId};
 use serde::Deserialize;
 use utoipa::ToSchema;
@@ -189,7 +189,7 @@ impl Quorum {
         let mut came = self.commit(command, says, body.dry_run).await?;
         came.message += &new_passwords(&state, &came.events);
         match &body.request {
-            SiteRequest::Prefer { hosts } if !known.is_away() => {
+            SiteRequest::Prefer { hosts } if !known.is_taken_over() => {
                 Ok(self.assign_preferred(site, hosts, came, body.dry_run).await)
             }
             _ => Ok(came),
@@ -200,7 +200,7 @@ impl Quorum {
     fn is_recorder_running(&self, name: &SiteId, site: &SiteRecord) -> bool {
         let verdict = self.history().verdict(name).map(|(_, report)| report.facts);
         let at_home = |facts: VerdictInputs| {
-            facts.holder == site.spec.home && facts.heard_by != HeartbeatReceiver::Nobody
+            facts.holder == site.spec.home && facts.heard_by != HeartbeatHeardBy::Nobody
         };
         let is_back =
             matches!(site.authority, AuthorityState::Healing { .. } | AuthorityState::Failback { .. });
@@ -242,7 +242,7 @@ impl Quorum {
         if dry_run {
             // Applied to a copy of the present state.
             let mut copy = (*self.log().state()).clone();
-            let stamp = copy.at().map(|at| decide::control::LogStamp { index: at.index + 1, ..at });
+            let stamp = copy.at().map(|at| decide::control::LogPosition { index: at.index + 1, ..at });
             let stamp = stamp.ok_or_else(|| Rejection::Impossible("the control log is empty".to_owned()))?;
             let events = copy.apply(stamp, &command)?;
             return Ok(RequestOutcome { index: None, events, message: format!("would: {message}") });
@@ -285,7 +285,7 @@ fn command(
     let (site, expected, by) = (site.clone(), known.epoch, body.by.clone());
     Ok(match &body.request {
         SiteRequest::Failover { to, reason } => {
-            if known.is_away() {
+            if known.is_taken_over() {
                 return no(format!(
                     "{} has authority over {site} already: use `holdfast relocate`",
                     known.holder()
@@ -299,7 +299,7 @@ fn command(
             (ControlCommand::TakeOver { site, expected, host, reason }, says)
         }
         SiteRequest::Relocate { to, reason } => {
-            if !known.is_away() {
+            if !known.is_taken_over() {
                 return no(format!(
                     "the recorder of {site} has authority itself: nothing to relocate; `holdfast prefer` sets its next standby"
                 ));
@@ -309,7 +309,7 @@ fn command(
             (ControlCommand::TakeOver { site, expected, host: to.clone(), reason }, says)
         }
         SiteRequest::Failback => {
-            if !known.is_away() {
+            if !known.is_taken_over() {
                 return no(format!("the recorder of {site} already has authority"));
             }
             let says =

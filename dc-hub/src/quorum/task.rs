@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use archive::retention;
 use control_log::{AppliedEntry, ControlLog, LogSubscription};
-use decide::control::{ControlEvent, ControlState, HandOverState, HostKind, SiteRecord};
+use decide::control::{CameraHandoverState, ControlEvent, ControlState, HostKind, SiteRecord};
 use decide::detector::{AbstainReason, NodeHealth};
 use decide::evidence::CameraProbeResults;
 use decide::heartbeat::{CameraReport, Heartbeat};
@@ -33,7 +33,7 @@ use crate::standby::{SiteStandbySpec, StandbyHost};
 
 /// A daemon in which a rule could be switched off is not built.
 const _: () =
-    assert!(size_of::<decide::MutantSwitch>() == 0, "holdfast-decide was built with its feature `mutants`");
+    assert!(size_of::<decide::BugInjection>() == 0, "holdfast-decide was built with its feature `mutants`");
 
 /// The path name of heartbeats between hub nodes.
 const HUB_PATH: &str = "hub";
@@ -212,7 +212,7 @@ impl Task {
                 let Some(home) = self.home_of(site) else { return };
                 self.node.handle_heartbeat(now, site, &home, path, heartbeat);
                 if let Some(standby) = &self.standby {
-                    standby.handle_home_heartbeat(site);
+                    standby.handle_site_recorder_heartbeat(site);
                 }
             }
             SiteMessage::DrillHeartbeat { site, path, heartbeat } => {
@@ -231,7 +231,7 @@ impl Task {
                     // A revoked machine still has its key, and must not keep the standby away with it.
                     GatewayEvidence::Proof { issued, .. } if !known.trusts(issued) => return,
                     GatewayEvidence::Proof { challenged, .. } => {
-                        self.node.handle_proof(now, site, line, challenged)
+                        self.node.handle_liveness_proof(now, site, line, challenged)
                     }
                     GatewayEvidence::MachineAnswers => {}
                 }
@@ -261,7 +261,7 @@ impl Task {
         for (one, site) in reported {
             if state.probes_cameras_of(&one.site, &host) {
                 let answers = self.besides.answers(now, (&one.site, site), &host, &way, one);
-                self.node.handle_answers(now, &answers);
+                self.node.handle_probe_results(now, &answers);
                 self.publish_protection(now);
             }
             let records =
@@ -284,7 +284,7 @@ impl Task {
         match cast {
             PeerMessage::Hint(hint) => self.node.handle_hint(boot(), from, &hint),
             PeerMessage::Answers(answers) if self.is_host_of(&answers.host, from) => {
-                self.node.handle_answers(boot(), &answers);
+                self.node.handle_probe_results(boot(), &answers);
             }
             PeerMessage::Heartbeat { site, host, heartbeat } if self.is_host_of(&host, from) => {
                 self.handle_standby_heartbeat(&site, &host, &heartbeat);
@@ -309,7 +309,7 @@ impl Task {
     /// A standby on this node has probed a site's cameras.
     fn handle_own_answers(&mut self, answers: CameraProbeResults) {
         let now = boot();
-        self.node.handle_answers(now, &answers);
+        self.node.handle_probe_results(now, &answers);
         self.publish_protection(now);
         // A host that wouldn't learn of its authority must not be a candidate.
         if self.node.abstain_reason(now).is_none() {
@@ -449,7 +449,7 @@ impl Task {
     }
 
     fn carry_out(&mut self) {
-        for command in self.register.poll(boot(), self.clock.trusted_wall(), &self.state) {
+        for command in self.register.poll(boot(), self.clock.trusted_wall_time(), &self.state) {
             self.proposals.put(command);
         }
         while let Some(output) = self.node.poll_output() {
@@ -514,11 +514,11 @@ fn log_event(event: &ControlEvent) {
         ControlEvent::CamerasHandedOver { cameras, .. } => {
             for (camera, how) in cameras {
                 match how {
-                    HandOverState::ReleasedToSite => tracing::warn!(
+                    CameraHandoverState::ReleasedToSite => tracing::warn!(
                         %camera,
                         "the camera may allow only one RTSP session: disconnecting the standby so that the site can connect. If that works, set camera.single_session in the site's configuration"
                     ),
-                    HandOverState::TakenBack => tracing::warn!(
+                    CameraHandoverState::TakenBack => tracing::warn!(
                         %camera,
                         "the site can't connect to this camera even after the standby released it: the \
                          standby is recording it again and stays in charge. Check the camera's connection at \

@@ -142,7 +142,7 @@ impl Quorum {
                 && self.map_protection(site, CameraProtection::is_unreachable).into_values().any(|is| is),
             gateways,
             decided,
-            quorum: self.in_words(),
+            quorum: self.describe_voters(),
         })
     }
 
@@ -150,7 +150,7 @@ impl Quorum {
         let state = self.log().state();
         let sites = state.sites().iter().map(|(name, site)| (name.clone(), self.controlled_site(name, site)));
         ControlState {
-            quorum: self.in_words(),
+            quorum: self.describe_voters(),
             log: self.log().status(),
             hosts: state.hosts().clone(),
             sites: sites.collect(),

@@ -12,7 +12,7 @@ use wire::session::site::recovered_from;
 use wire::{SiteId, UnixMicros};
 
 use super::*;
-use crate::journal::PartToJournal;
+use crate::journal::NewJournalPart;
 
 const OLD: OriginId = OriginId([1; 16]);
 const NEW: OriginId = OriginId([2; 16]);
@@ -30,11 +30,11 @@ fn ledger(origin: OriginId) -> LedgerId {
 }
 
 /// Parts of a real segment, its run's first; what is inside the frames does not matter here.
-fn parts(ledger: &LedgerId) -> Vec<PartToJournal> {
+fn parts(ledger: &LedgerId) -> Vec<NewJournalPart> {
     parts_of(ledger, SegmentNumber(0))
 }
 
-fn parts_of(ledger: &LedgerId, number: SegmentNumber) -> Vec<PartToJournal> {
+fn parts_of(ledger: &LedgerId, number: SegmentNumber) -> Vec<NewJournalPart> {
     let second = Duration::from_secs(1);
     let config = SegmenterConfig { segment: 10 * second, fragment: second, first_segment: 10 * second };
     let mut segmenter = Segmenter::new(ledger.clone(), config, 0).of_site(&site()).starting_at(number);
@@ -54,7 +54,7 @@ fn parts_of(ledger: &LedgerId, number: SegmentNumber) -> Vec<PartToJournal> {
         }));
     }
     let part = |output| match output {
-        SegmenterOutput::Part(part) => Some(PartToJournal {
+        SegmenterOutput::Part(part) => Some(NewJournalPart {
             site: site(),
             ledger: ledger.clone(),
             segment: part.segment,
@@ -74,7 +74,7 @@ async fn a_tail_of_a_lost_run_becomes_an_entry_of_the_vault() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     for part in parts(&ledger(OLD)) {
-        vault.take_part(&part).await.unwrap();
+        vault.store_part(&part).await.unwrap();
     }
     assert_eq!(
         salvage_unfinished_segments(&vault, &agent(), OLD).await.unwrap(),
@@ -99,7 +99,7 @@ async fn what_was_salvaged_is_exported_and_proven() {
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     // The vault gives it another number than the run that recorded it.
     for part in parts_of(&ledger(OLD), SegmentNumber(7)) {
-        vault.take_part(&part).await.unwrap();
+        vault.store_part(&part).await.unwrap();
     }
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
     let (mut file, stream, range) = (Vec::new(), ledger(OLD).stream, (UnixMicros(0), UnixMicros(3_000_000)));
@@ -116,7 +116,7 @@ async fn a_tail_is_salvaged_once_however_often_the_hub_restarts() {
         let vault = Vault::open(dir.path(), 1 << 20).unwrap();
         if salvaged > 0 {
             for part in parts(&ledger(OLD)) {
-                vault.take_part(&part).await.unwrap();
+                vault.store_part(&part).await.unwrap();
             }
         }
         assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), salvaged);
@@ -130,7 +130,7 @@ async fn a_tail_that_a_later_run_recovered_is_left_to_it() {
     let parts = parts(&ledger(OLD));
     let bytes: Vec<u8> = parts.iter().flat_map(|part| part.data.to_vec()).collect();
     for part in parts {
-        vault.take_part(&part).await.unwrap();
+        vault.store_part(&part).await.unwrap();
     }
     let mut segment = rebuild(SegmentNumber(0), &bytes).unwrap().segment;
     segment.recovered_from = Some(proto::SegmentName {
@@ -141,13 +141,13 @@ async fn a_tail_that_a_later_run_recovered_is_left_to_it() {
     let state = proto::LedgerState::default();
     vault.claim(&agent(), &ledger(NEW), &state).await.unwrap();
     let entry = wire::entry::Entry::new(UnixMicros(9), Kind::Segment(segment));
-    vault.take_entries(&site(), &ledger(NEW), wire::Seq(0), vec![entry]).await.unwrap();
+    vault.store_entries(&site(), &ledger(NEW), wire::Seq(0), vec![entry]).await.unwrap();
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 0);
     assert_eq!(vault.journal().all().len(), 1);
 }
 
 /// An entry and the parts of a segment that is said to have been recovered from segment 0 of [`OLD`].
-async fn recovered_by(vault: &Vault, by: &LedgerSender, parts: Vec<PartToJournal>) -> LedgerId {
+async fn recovered_by(vault: &Vault, by: &LedgerSender, parts: Vec<NewJournalPart>) -> LedgerId {
     let ledger = parts[0].ledger.clone();
     let bytes: Vec<u8> = parts.iter().flat_map(|part| part.data.to_vec()).collect();
     let mut segment = rebuild(SegmentNumber(0), &bytes).unwrap().segment;
@@ -158,9 +158,9 @@ async fn recovered_by(vault: &Vault, by: &LedgerSender, parts: Vec<PartToJournal
     });
     vault.claim(by, &ledger, &proto::LedgerState::default()).await.unwrap();
     let entry = wire::entry::Entry::new(UnixMicros(9), Kind::Segment(segment));
-    vault.take_entries(&by.site, &ledger, Seq(0), vec![entry]).await.unwrap();
+    vault.store_entries(&by.site, &ledger, Seq(0), vec![entry]).await.unwrap();
     for part in parts {
-        vault.take_part(&PartToJournal { site: by.site.clone(), ..part }).await.unwrap();
+        vault.store_part(&NewJournalPart { site: by.site.clone(), ..part }).await.unwrap();
     }
     ledger
 }
@@ -171,7 +171,7 @@ async fn a_segment_that_names_another_sites_tail_takes_nothing_of_it() {
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     vault.claim(&agent(), &ledger(OLD), &proto::LedgerState::default()).await.unwrap();
     for part in parts(&ledger(OLD)) {
-        vault.take_part(&part).await.unwrap();
+        vault.store_part(&part).await.unwrap();
     }
     let thief = LedgerSender::agent(&SiteId::new("shop-2").unwrap());
     let forged = recovered_by(&vault, &thief, parts(&ledger(NEW))).await;
@@ -188,7 +188,7 @@ async fn a_tail_outlives_a_segment_that_was_not_made_of_it() {
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     vault.claim(&agent(), &ledger(OLD), &proto::LedgerState::default()).await.unwrap();
     for part in parts(&ledger(OLD)) {
-        vault.take_part(&part).await.unwrap();
+        vault.store_part(&part).await.unwrap();
     }
     // Of the same site, but what it has is something else.
     let forged = recovered_by(&vault, &agent(), parts(&ledger(NEW))).await;
@@ -199,7 +199,7 @@ async fn a_tail_outlives_a_segment_that_was_not_made_of_it() {
 }
 
 /// Damages the last byte of a part in the journal, while nobody has it open.
-fn damage(vault_dir: &std::path::Path, part: &PartToJournal) {
+fn damage(vault_dir: &std::path::Path, part: &NewJournalPart) {
     let damaged = std::fs::read_dir(vault_dir.join("tails")).unwrap().any(|file| {
         let path = file.unwrap().path();
         let mut bytes = std::fs::read(&path).unwrap();
@@ -220,7 +220,7 @@ async fn what_is_left_on_both_sides_of_a_damaged_record_is_salvaged() {
         let mut vault = Vault::open(dir.path(), 1 << 20).unwrap();
         let parts = parts(&ledger(OLD));
         for part in &parts {
-            vault.take_part(part).await.unwrap();
+            vault.store_part(part).await.unwrap();
         }
         damage(dir.path(), &parts[2]);
         if restarted {
@@ -257,7 +257,7 @@ async fn a_tail_without_its_header_gets_that_of_another_segment_of_the_run() {
     let whole = recovered_by(&vault, &agent(), parts.clone()).await;
     assert_eq!(vault.complete(&whole, SegmentNumber(0), Seq(0)).await, AssemblyResult::Held);
     for part in &parts[1..] {
-        vault.take_part(&PartToJournal { segment: SegmentNumber(1), ..part.clone() }).await.unwrap();
+        vault.store_part(&NewJournalPart { segment: SegmentNumber(1), ..part.clone() }).await.unwrap();
     }
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
 }
@@ -271,9 +271,9 @@ async fn a_damaged_part_is_asked_for_and_the_segment_becomes_whole() {
     let segment = rebuild(SegmentNumber(0), &bytes).unwrap().segment;
     vault.claim(&agent(), &ledger(NEW), &proto::LedgerState::default()).await.unwrap();
     let entry = wire::entry::Entry::new(UnixMicros(9), Kind::Segment(segment));
-    vault.take_entries(&site(), &ledger(NEW), Seq(0), vec![entry]).await.unwrap();
+    vault.store_entries(&site(), &ledger(NEW), Seq(0), vec![entry]).await.unwrap();
     for part in &parts {
-        vault.take_part(part).await.unwrap();
+        vault.store_part(part).await.unwrap();
     }
     damage(dir.path(), &parts[3]);
     let of = ledger(NEW);
@@ -281,7 +281,7 @@ async fn a_damaged_part_is_asked_for_and_the_segment_becomes_whole() {
     assert_eq!(complete().await, AssemblyResult::Mismatch, "the site is asked");
     let kept = vault.journal().parts(&ledger(NEW), SegmentNumber(0));
     assert_eq!(kept.len(), parts.len() as u64 - 1, "the others stay, should it not have them any more");
-    vault.take_part(&parts[3]).await.unwrap();
+    vault.store_part(&parts[3]).await.unwrap();
     assert_eq!(complete().await, AssemblyResult::Held);
 }
 
@@ -293,14 +293,14 @@ async fn a_tail_whose_segment_the_site_had_to_free_is_salvaged() {
     let bytes: Vec<u8> = parts.iter().flat_map(|part| part.data.to_vec()).collect();
     let last = parts.len() - 1;
     for part in parts.into_iter().take(last) {
-        vault.take_part(&part).await.unwrap();
+        vault.store_part(&part).await.unwrap();
     }
     let segment = rebuild(SegmentNumber(0), &bytes).unwrap().segment;
     let (start_us, end_us) = (segment.start_us, segment.end_us);
     vault.claim(&agent(), &ledger(NEW), &proto::LedgerState::default()).await.unwrap();
     let (site_id, new) = (site(), ledger(NEW));
     let write = |kind| wire::entry::Entry::new(UnixMicros(9), kind);
-    let take = |seq, entry| vault.take_entries(&site_id, &new, wire::Seq(seq), vec![entry]);
+    let take = |seq, entry| vault.store_entries(&site_id, &new, wire::Seq(seq), vec![entry]);
     take(0, write(Kind::Segment(segment))).await.unwrap();
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 0, "the rest may come");
     let gone = proto::Tombstone {
@@ -328,12 +328,12 @@ async fn only_the_recording_host_closes_its_tail() {
     let host = LedgerSender { site: site(), host: Some("hub-2".to_owned()) };
     vault.claim(&host, &ledger(OLD), &proto::LedgerState::default()).await.unwrap();
     for part in parts(&ledger(OLD)) {
-        vault.take_part(&part).await.unwrap();
+        vault.store_part(&part).await.unwrap();
     }
     // The site comes back under another run, while the standby goes on.
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 0);
     assert!(vault.unfinished(&agent()).is_empty(), "the site is not told of parts that are not its own");
-    vault.end_others(&agent(), NEW, &Default::default()).await.unwrap();
+    vault.end_earlier_ledgers(&agent(), NEW, &Default::default()).await.unwrap();
     assert!(!vault.archive().ledger(&ledger(OLD)).unwrap().ended, "nor does it end the run");
     assert_eq!(salvage_unfinished_segments(&vault, &host, NEW).await.unwrap(), 0, "it goes on");
     assert_eq!(vault.unfinished(&host).len(), 1);
@@ -344,7 +344,7 @@ async fn only_the_recording_host_closes_its_tail() {
         assert!(matches!(refused, Err(VaultError::Archive(ArchiveError::NotTheirs(_)))), "{refused:?}");
     }
     // The host comes back with an empty disk, and offers nothing.
-    vault.end_others(&host, NEW, &Default::default()).await.unwrap();
+    vault.end_earlier_ledgers(&host, NEW, &Default::default()).await.unwrap();
     assert_eq!(salvage_unfinished_segments(&vault, &host, NEW).await.unwrap(), 1);
     assert!(vault.journal().all().is_empty());
 }
@@ -359,7 +359,7 @@ async fn footage_lost_by_its_host_before_forwarding_is_gone_with_a_cause() {
     let bytes: Vec<u8> = parts(&ledger(OLD)).iter().flat_map(|part| part.data.to_vec()).collect();
     let segment = rebuild(SegmentNumber(0), &bytes).unwrap().segment;
     let entry = wire::entry::Entry::new(UnixMicros(9), Kind::Segment(segment));
-    vault.take_entries(&site(), &ledger(OLD), wire::Seq(0), vec![entry]).await.unwrap();
+    vault.store_entries(&site(), &ledger(OLD), wire::Seq(0), vec![entry]).await.unwrap();
     let only = std::collections::BTreeSet::new();
     assert_eq!(vault.archive().settled_digest(&host, &only).count, 0, "its bytes are wanted");
     assert_eq!(vault.archive().settled_digest(&agent(), &only).count, 0);
@@ -385,12 +385,12 @@ async fn what_the_vault_freed_itself_does_not_come_back_from_the_journal() {
     let (of, parts) = (ledger(NEW), parts(&ledger(NEW)));
     let bytes: Vec<u8> = parts.iter().flat_map(|part| part.data.to_vec()).collect();
     for part in parts {
-        vault.take_part(&part).await.unwrap();
+        vault.store_part(&part).await.unwrap();
     }
     let segment = rebuild(SegmentNumber(0), &bytes).unwrap().segment;
     vault.claim(&agent(), &of, &proto::LedgerState::default()).await.unwrap();
     let entry = wire::entry::Entry::new(UnixMicros(9), Kind::Segment(segment));
-    vault.take_entries(&site(), &of, wire::Seq(0), vec![entry]).await.unwrap();
+    vault.store_entries(&site(), &of, wire::Seq(0), vec![entry]).await.unwrap();
     let completed = vault.complete(&of, SegmentNumber(0), wire::Seq(0)).await;
     assert_eq!(completed, wire::session::hub::AssemblyResult::Held);
     let own = LedgerId { origin: vault.origin(), stream: of.stream.clone() };
@@ -399,7 +399,7 @@ async fn what_the_vault_freed_itself_does_not_come_back_from_the_journal() {
     archive.submit(open).await.unwrap();
     let (seqs, cause) = (wire::RangeSet::from(0..1), proto::GapCause::Expired);
     archive.submit(ArchiveChange::Free { ledger: own, at, of, seqs, cause }).await.unwrap();
-    let deleted = tokio::task::spawn_blocking(move || archive.delete_freed(9).unwrap()).await.unwrap();
+    let deleted = tokio::task::spawn_blocking(move || archive.delete_freed_files(9).unwrap()).await.unwrap();
     assert_eq!(deleted, 1);
     drop(vault);
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
@@ -428,7 +428,7 @@ async fn what_standbys_recorded_is_entered_again_after_the_index_was_lost() {
     let other = SiteId::new("shop-2").unwrap();
     recorded_by_a_standby(&vault, &site(), &ledger(OLD)).await;
     recorded_by_a_standby(&vault, &other, &ledger(NEW)).await;
-    assert_eq!(vault.adopt_unknown(&site()).await.unwrap(), 0, "nothing is lost");
+    assert_eq!(vault.adopt_unindexed_files(&site()).await.unwrap(), 0, "nothing is lost");
     drop(vault);
     std::fs::remove_dir_all(dir.path().join("index")).unwrap();
 
@@ -437,16 +437,16 @@ async fn what_standbys_recorded_is_entered_again_after_the_index_was_lost() {
     // A ledger that goes on is left to whoever writes it: its entry may be on its way.
     let running = LedgerId { origin: OriginId([7; 16]), ..ledger(OLD) };
     recorded_by_a_standby(&vault, &site(), &running).await;
-    assert_eq!(vault.adopt_unknown(&site()).await.unwrap(), 1);
+    assert_eq!(vault.adopt_unindexed_files(&site()).await.unwrap(), 1);
     assert!(vault.archive().is_index_lost(), "the other site has not been heard");
     let (entered, record) =
         vault.archive().ledgers().into_iter().find(|(id, _)| *id != running).expect("a ledger for it");
-    assert!(record.is_standby_here() && record.ended && record.site == "shop-1");
+    assert!(record.is_from_local_standby() && record.ended && record.site == "shop-1");
     let entry = vault.archive().entry(&entered, wire::Seq(0)).unwrap().unwrap();
     let name = entry.segment().and_then(recovered_from).expect("it names what it was");
     assert_eq!(name, (ledger(OLD), SegmentNumber(0)));
-    assert_eq!(vault.adopt_unknown(&site()).await.unwrap(), 0, "once is enough");
-    assert_eq!(vault.adopt_unknown(&other).await.unwrap(), 1);
+    assert_eq!(vault.adopt_unindexed_files(&site()).await.unwrap(), 0, "once is enough");
+    assert_eq!(vault.adopt_unindexed_files(&other).await.unwrap(), 1);
     assert!(!vault.archive().is_index_lost());
     drop(vault);
     let report = verify(dir.path(), |_| {}).unwrap();
@@ -461,7 +461,7 @@ async fn sites_with_cameras_of_one_name_keep_their_footage_apart() {
     let sites = ["shop-1", "shop-2"].map(|name| SiteId::new(name).unwrap());
     for (site, run) in sites.iter().zip([3, 4]) {
         for part in parts(&ledger(OriginId([run; 16]))) {
-            vault.take_part(&PartToJournal { site: site.clone(), ..part }).await.unwrap();
+            vault.store_part(&NewJournalPart { site: site.clone(), ..part }).await.unwrap();
         }
         assert_eq!(salvage_unfinished_segments(&vault, &LedgerSender::agent(site), NEW).await.unwrap(), 1);
     }

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use decide::SiteId;
 use decide::control::{ConfigVersion, StaleSiteConfig};
 use prost::Message;
-use recorder::camera::{LoginBudget, LoginLimiter};
+use recorder::camera::{FailedLoginLimit, LoginLimiter};
 use recorder::settings::StandbyConfig;
 use recorder::settings::standby_config::InvalidStandbyConfig;
 use service::private_file;
@@ -31,7 +31,7 @@ const PASSWORD_HASH_CONTEXT: &str = "holdfast 2026-12 hashes of cameras' passwor
 
 /// Why a configuration was not stored.
 #[derive(Debug, thiserror::Error)]
-pub enum AcceptedConfigError {
+pub enum StandbyConfigStoreError {
     #[error(transparent)]
     InvalidStandbyConfig(#[from] InvalidStandbyConfig),
     /// It is not newer than the stored one.
@@ -52,7 +52,7 @@ struct Kept {
     unmapped: Arc<StandbyConfig>,
 }
 
-pub struct AcceptedConfigs {
+pub struct StandbyConfigStore {
     dir: PathBuf,
     key: OpeningKey,
     /// Addresses of cameras as seen from this node.
@@ -66,20 +66,20 @@ pub struct AcceptedConfigs {
     facts: mpsc::Sender<SiteStandbySpec>,
 }
 
-impl AcceptedConfigs {
+impl StandbyConfigStore {
     /// Loads the configurations in `dir` and creates the folder if necessary. Their facts are queued for the
     /// control log, which ignores those that it knows.
     pub fn open(
         dir: &Path,
         addresses: CameraAddresses,
         key: OpeningKey,
-    ) -> Result<(Self, mpsc::Receiver<SiteStandbySpec>), AcceptedConfigError> {
-        let io = |what| move |source| AcceptedConfigError::Io { what, path: dir.to_owned(), source };
+    ) -> Result<(Self, mpsc::Receiver<SiteStandbySpec>), StandbyConfigStoreError> {
+        let io = |what| move |source| StandbyConfigStoreError::Io { what, path: dir.to_owned(), source };
         fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(io("make folder"))?;
         let log_ins = LoginLimiter::open(
             dir.join(PASSWORDS_FILE),
             key.derive_secret(PASSWORD_HASH_CONTEXT),
-            LoginBudget::Standby,
+            FailedLoginLimit::Standby,
         );
         let log_ins = Arc::new(log_ins);
         let mut kept = BTreeMap::new();
@@ -123,7 +123,7 @@ impl AcceptedConfigs {
         &self,
         shown: &SiteCertificate,
         encrypted: &proto::Sealed,
-    ) -> Result<(), AcceptedConfigError> {
+    ) -> Result<(), StandbyConfigStoreError> {
         let facts = self.keep(shown, encrypted).await?;
         if self.facts.try_send(facts).is_err() {
             tracing::error!(site = %shown.site, "can't register the site's cameras in the control log");
@@ -137,7 +137,7 @@ impl AcceptedConfigs {
         &self,
         shown: &SiteCertificate,
         encrypted: &proto::Sealed,
-    ) -> Result<SiteStandbySpec, AcceptedConfigError> {
+    ) -> Result<SiteStandbySpec, StandbyConfigStoreError> {
         let site = &shown.site;
         let encrypted = proto::Sealed { issued_us: shown.issued.0, ..encrypted.clone() };
         let _turn = self.writing.lock().await;
@@ -148,12 +148,12 @@ impl AcceptedConfigs {
         if let Err(why) = have.check_next(new.version) {
             // Sites send the same configuration at every connection.
             let same = known.filter(|_| matches!(why, StaleSiteConfig::OldRevision { .. }));
-            let refused = || AcceptedConfigError::NotNewer { site: site.clone(), why };
+            let refused = || StandbyConfigStoreError::NotNewer { site: site.clone(), why };
             return same.map(|known| known.facts()).ok_or_else(refused);
         }
         let (file, bytes) = (self.dir.join(site.as_str()), encrypted.encode_to_vec());
         let written = tokio::task::spawn_blocking(move || write(&file, &bytes)).await;
-        written.map_err(|error| AcceptedConfigError::Io {
+        written.map_err(|error| StandbyConfigStoreError::Io {
             what: "write",
             path: self.dir.join(site.as_str()),
             source: std::io::Error::other(error),
@@ -208,7 +208,7 @@ impl AcceptedConfigs {
     }
 
     /// Sites whose cameras this node may not connect to, with the missing configuration.
-    pub fn without_addresses(&self) -> BTreeMap<SiteId, String> {
+    pub fn sites_without_allowed_addresses(&self) -> BTreeMap<SiteId, String> {
         let (kept, addresses) = (self.lock(), self.addresses());
         let without = kept
             .iter()
@@ -250,8 +250,8 @@ fn opened(
     key: &OpeningKey,
     site: &SiteId,
     encrypted: &proto::Sealed,
-) -> Result<(UnixMicros, StandbyConfig), AcceptedConfigError> {
-    let sealed = |source| AcceptedConfigError::Sealed { site: site.clone(), source };
+) -> Result<(UnixMicros, StandbyConfig), StandbyConfigStoreError> {
+    let sealed = |source| StandbyConfigStoreError::Sealed { site: site.clone(), source };
     let bytes = key.open(site, encrypted).map_err(sealed)?;
     let certificate = UnixMicros(encrypted.issued_us);
     let configuration =
@@ -263,16 +263,18 @@ fn read(
     key: &OpeningKey,
     site: &SiteId,
     path: &Path,
-) -> Result<(UnixMicros, StandbyConfig), AcceptedConfigError> {
-    let io = |source| AcceptedConfigError::Io { what: "read configuration", path: path.to_owned(), source };
+) -> Result<(UnixMicros, StandbyConfig), StandbyConfigStoreError> {
+    let io =
+        |source| StandbyConfigStoreError::Io { what: "read configuration", path: path.to_owned(), source };
     let bytes = fs::read(path).map_err(io)?;
     let encrypted =
         proto::Sealed::decode(bytes.as_slice()).map_err(|error| io(std::io::Error::other(error)))?;
     opened(key, site, &encrypted)
 }
 
-fn write(file: &Path, bytes: &[u8]) -> Result<(), AcceptedConfigError> {
-    let io = |source| AcceptedConfigError::Io { what: "write configuration", path: file.to_owned(), source };
+fn write(file: &Path, bytes: &[u8]) -> Result<(), StandbyConfigStoreError> {
+    let io =
+        |source| StandbyConfigStoreError::Io { what: "write configuration", path: file.to_owned(), source };
     private_file::replace(file, bytes).map_err(io)
 }
 
@@ -326,7 +328,7 @@ mod tests {
         key(1).sealing_key().seal(&site(), &configuration(revision, password).encode_to_vec()).unwrap()
     }
 
-    fn password(configs: &AcceptedConfigs) -> String {
+    fn password(configs: &StandbyConfigStore) -> String {
         let accepted = configs.of(&site()).unwrap();
         accepted.cameras[0].streams[0].credentials.as_ref().unwrap().password.reveal().to_owned()
     }
@@ -336,7 +338,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let folder = dir.path().join("standby");
         let (configs, mut facts) =
-            AcceptedConfigs::open(&folder, CameraAddresses::default(), key(1)).unwrap();
+            StandbyConfigStore::open(&folder, CameraAddresses::default(), key(1)).unwrap();
         configs.take(&shown(1), &sealed(2, "new")).await.unwrap();
         configs.take(&shown(1), &sealed(1, "old")).await.unwrap();
         assert_eq!(password(&configs), "new");
@@ -351,7 +353,7 @@ mod tests {
         drop(configs);
 
         let (configs, mut facts) =
-            AcceptedConfigs::open(&folder, CameraAddresses::default(), key(1)).unwrap();
+            StandbyConfigStore::open(&folder, CameraAddresses::default(), key(1)).unwrap();
         assert_eq!(password(&configs), "new");
         let facts = facts.try_recv().unwrap();
         let spec = facts.cameras[&CameraId::new("shop-1/till-1").unwrap()];
@@ -365,7 +367,7 @@ mod tests {
     async fn a_new_certificate_resets_revisions_and_supersedes_the_old_one() {
         let dir = tempfile::tempdir().unwrap();
         let (configs, _facts) =
-            AcceptedConfigs::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
+            StandbyConfigStore::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
         configs.take(&shown(5), &sealed(9, "stolen")).await.unwrap();
         let refused = configs.take(&shown(5), &sealed(u64::MAX, "stolen")).await.unwrap_err();
         assert!(refused.to_string().contains("too far above"), "{refused}");
@@ -375,7 +377,7 @@ mod tests {
         assert_eq!(password(&configs), "new");
         drop(configs);
         let (configs, mut facts) =
-            AcceptedConfigs::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
+            StandbyConfigStore::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
         assert_eq!(password(&configs), "new");
         assert_eq!(
             facts.try_recv().unwrap().version,
@@ -387,7 +389,8 @@ mod tests {
     async fn only_this_user_can_read_it() {
         let dir = tempfile::tempdir().unwrap();
         let (configs, _facts) =
-            AcceptedConfigs::open(&dir.path().join("standby"), CameraAddresses::default(), key(1)).unwrap();
+            StandbyConfigStore::open(&dir.path().join("standby"), CameraAddresses::default(), key(1))
+                .unwrap();
         configs.take(&shown(1), &sealed(1, "secret")).await.unwrap();
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!(mode(&dir.path().join("standby")), 0o700);
@@ -399,7 +402,7 @@ mod tests {
     async fn stored_configurations_are_unreadable_without_the_private_key() {
         let dir = tempfile::tempdir().unwrap();
         let (configs, _facts) =
-            AcceptedConfigs::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
+            StandbyConfigStore::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
         configs.take(&shown(1), &sealed(1, "secret")).await.unwrap();
         let kept = fs::read(dir.path().join("shop-1")).unwrap();
         for name in ["secret", "viewer", "10.0.0.5"] {
@@ -409,11 +412,11 @@ mod tests {
         // Another key, or another site's file: its site sends it again.
         fs::rename(dir.path().join("shop-1"), dir.path().join("shop-2")).unwrap();
         let (configs, _facts) =
-            AcceptedConfigs::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
+            StandbyConfigStore::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
         assert!(configs.of(&SiteId::new("shop-2").unwrap()).is_none());
         fs::rename(dir.path().join("shop-2"), dir.path().join("shop-1")).unwrap();
         let (configs, _facts) =
-            AcceptedConfigs::open(dir.path(), CameraAddresses::default(), key(2)).unwrap();
+            StandbyConfigStore::open(dir.path(), CameraAddresses::default(), key(2)).unwrap();
         assert!(configs.of(&site()).is_none());
         let refused = configs.take(&shown(1), &sealed(2, "new")).await.unwrap_err();
         assert!(refused.to_string().contains("another key"), "{refused}");
@@ -425,7 +428,7 @@ mod tests {
         fs::write(dir.path().join("shop-1.new"), b"half").unwrap();
         fs::write(dir.path().join("shop-2"), [0xff; 9]).unwrap();
         let (configs, _facts) =
-            AcceptedConfigs::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
+            StandbyConfigStore::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
         assert!(configs.of(&site()).is_none() && configs.of(&SiteId::new("shop-2").unwrap()).is_none());
         configs.take(&shown(1), &sealed(1, "secret")).await.unwrap();
         assert_eq!(password(&configs), "secret");

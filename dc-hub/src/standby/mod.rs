@@ -46,7 +46,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::gateways::Gateways;
 
-pub use accepted::{AcceptedConfigError, AcceptedConfigs};
+pub use accepted::{StandbyConfigStore, StandbyConfigStoreError};
 pub use address_map::{AddressRule, CameraAddresses};
 pub use protection::CameraProtection;
 pub use site_spec::SiteStandbySpec;
@@ -67,13 +67,13 @@ pub struct StandbyHostOptions {
     /// For live viewers.
     pub live: Arc<LiveSegments>,
     /// The configurations of sites.
-    pub accepted: Arc<AcceptedConfigs>,
+    pub accepted: Arc<StandbyConfigStore>,
     pub gateways: Arc<Gateways>,
     pub runner: StandbyRunnerSettings,
 }
 
 /// Messages for all voters.
-pub struct VoterChannels {
+pub struct StandbyReportReceivers {
     /// Reports about cameras, after every round of probes.
     pub answers: mpsc::Receiver<CameraProbeResults>,
     /// Heartbeats of standbys on this node.
@@ -103,14 +103,17 @@ struct SiteHandle {
 
 impl StandbyHost {
     /// Starts without any standbys.
-    pub fn start(options: StandbyHostOptions, workers: &Workers) -> (Self, VoterChannels) {
+    pub fn start(options: StandbyHostOptions, workers: &Workers) -> (Self, StandbyReportReceivers) {
         let (answers, answers_out) = mpsc::channel(OUTPUT_QUEUE_SIZE);
         let (beats, beats_out) = mpsc::channel(OUTPUT_QUEUE_SIZE);
         let (states, followed) = watch::channel(Arc::<ControlState>::default());
         let shared = Arc::new(Shared { options, answers, beats, sites: Mutex::default() });
         let task = workers
             .spawn_graceful("standbys", |worker| supervise(shared.clone(), followed, worker.stop_token()));
-        (Self { states, shared, task }, VoterChannels { answers: answers_out, heartbeats: beats_out })
+        (
+            Self { states, shared, task },
+            StandbyReportReceivers { answers: answers_out, heartbeats: beats_out },
+        )
     }
 
     /// Takes in the control log's state, as applied by this node.
@@ -119,7 +122,7 @@ impl StandbyHost {
     }
 
     /// This node has received a heartbeat of the site's own recorder.
-    pub fn handle_home_heartbeat(&self, site: &SiteId) {
+    pub fn handle_site_recorder_heartbeat(&self, site: &SiteId) {
         if let Some(desk) = self.shared.sites().get(site) {
             desk.home_beat.send_replace(Some(boot()));
         }

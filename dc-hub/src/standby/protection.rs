@@ -1,16 +1,16 @@
 //! Whether the standby could record each camera of a site if the site's own recorder failed now.
 
 use daemon_status::StandbyCamera;
-use decide::standby::{StandbyReadiness, StreamTrial, UnprotectedReason};
+use decide::standby::{StandbyReadiness, StreamTestOutcome, UnprotectedReason};
 use recorder::camera::CameraFailureKind;
-use recorder::probe::TrialResult;
+use recorder::probe::StreamTestRecord;
 
 /// Whether a camera is protected by a standby.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CameraProtection {
     pub protection: StandbyReadiness,
     /// The standby's last trial connection to the camera.
-    pub tried: Option<TrialResult>,
+    pub tried: Option<StreamTestRecord>,
     /// `None` for a direct route.
     pub gateway: Option<String>,
 }
@@ -96,16 +96,16 @@ fn describe(protection: StandbyReadiness) -> &'static str {
 }
 
 /// The result of a trial connection.
-pub(crate) fn trial(tried: &TrialResult) -> StreamTrial {
+pub(crate) fn trial(tried: &StreamTestRecord) -> StreamTestOutcome {
     match tried.failure.as_ref().map(|failure| failure.problem) {
-        None => StreamTrial::Succeeded,
-        Some(CameraFailureKind::NoSession) => StreamTrial::NoSession,
-        Some(CameraFailureKind::LogInRefused) => StreamTrial::Failed(UnprotectedReason::LogInRefused),
-        Some(CameraFailureKind::NoSuchStream) => StreamTrial::Failed(UnprotectedReason::NoSuchStream),
+        None => StreamTestOutcome::Succeeded,
+        Some(CameraFailureKind::NoSession) => StreamTestOutcome::NoSession,
+        Some(CameraFailureKind::LogInRefused) => StreamTestOutcome::Failed(UnprotectedReason::LogInRefused),
+        Some(CameraFailureKind::NoSuchStream) => StreamTestOutcome::Failed(UnprotectedReason::NoSuchStream),
         Some(CameraFailureKind::AddressNotAllowed) => {
-            StreamTrial::Failed(UnprotectedReason::AddressNotAllowed)
+            StreamTestOutcome::Failed(UnprotectedReason::AddressNotAllowed)
         }
-        Some(CameraFailureKind::Unsupported) => StreamTrial::Failed(UnprotectedReason::Unsupported),
-        Some(CameraFailureKind::Down) => StreamTrial::Failed(UnprotectedReason::NoStream),
+        Some(CameraFailureKind::Unsupported) => StreamTestOutcome::Failed(UnprotectedReason::Unsupported),
+        Some(CameraFailureKind::Down) => StreamTestOutcome::Failed(UnprotectedReason::NoStream),
     }
 }

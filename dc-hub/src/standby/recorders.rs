@@ -10,9 +10,9 @@ use archive::ArchiveError;
 use decide::heartbeat::{CameraReport, CameraState, FragmentPosition, Heartbeat};
 use decide::standby::StreamRole;
 use decide::{CameraId, Epoch, SiteId};
-use recorder::camera::{self, AllowedAddresses, CameraTask, DescribedSession, LoginBudget};
+use recorder::camera::{self, AllowedAddresses, CameraSessionOptions, DescribedSession, FailedLoginLimit};
 use recorder::settings::{Camera, StandbyConfig, Stream};
-use recorder::virtual_server::{ServerContext, StopReason, StreamStatus, VirtualServer};
+use recorder::virtual_server::{StopReason, StreamStatus, VirtualServer, VirtualServerContext};
 use tokio::task::JoinSet;
 use tokio_util::task::AbortOnDropHandle;
 use wire::StreamId;
@@ -81,7 +81,8 @@ impl Recorders {
     /// Connects to a camera's main stream without starting it.
     pub(super) fn prepare(&mut self, accepted: &StandbyConfig, id: &CameraId) {
         let Some((camera, stream)) = find(accepted, id, StreamRole::Main) else { return };
-        let task = AbortOnDropHandle::new(tokio::spawn(camera::prepare(CameraTask::of(camera, stream))));
+        let task =
+            AbortOnDropHandle::new(tokio::spawn(camera::prepare(CameraSessionOptions::of(camera, stream))));
         self.prepared.insert(
             id.clone(),
             Preparing { stream: stream.id.clone(), addresses: camera.addresses.clone(), task },
@@ -201,7 +202,8 @@ impl Recorders {
     /// for this one.
     fn with_budget(&self, accepted: &StandbyConfig, camera: &Camera) -> Camera {
         let is_alone = accepted.hosts.is_empty();
-        let budget = if self.took_over && is_alone { LoginBudget::Takeover } else { LoginBudget::Standby };
+        let budget =
+            if self.took_over && is_alone { FailedLoginLimit::Takeover } else { FailedLoginLimit::Standby };
         Camera { login_limiter: Arc::new(camera.login_limiter.with_budget(budget)), ..camera.clone() }
     }
 
@@ -216,7 +218,7 @@ impl Recorders {
 
     /// The present run, started if necessary.
     pub(super) fn server(&mut self, accepted: &StandbyConfig) -> &mut VirtualServer {
-        let base = || ServerContext {
+        let base = || VirtualServerContext {
             site: self.site.clone(),
             archive: self.options.archive.clone(),
             live: self.options.live.clone(),

@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 
 use decide::CameraId;
 use decide::evidence::CameraProbeResult;
-use decide::standby::{Prober, StreamRole, StreamTrial};
+use decide::standby::{CameraReachability, StreamRole, StreamTestOutcome};
 use futures::FutureExt;
 use recorder::camera::{AllowedAddresses, OnvifClient, TunnelDialer};
 use recorder::probe::{self, CameraTester, ProbeAnswer, ProbeResult, ProbeTarget};
@@ -20,7 +20,7 @@ use super::{boot, site_spec};
 const ANSWER_QUEUE_SIZE: usize = 256;
 
 pub(super) struct Route {
-    pub(super) prober: Prober,
+    pub(super) prober: CameraReachability,
     pub(super) trials: CameraTester,
     /// The cameras as they are reached on this route, without those that this node may not connect to.
     cameras: BTreeMap<CameraId, Camera>,
@@ -30,7 +30,7 @@ pub(super) struct Route {
 }
 
 impl Route {
-    pub(super) fn new(prober: Prober) -> Self {
+    pub(super) fn new(prober: CameraReachability) -> Self {
         Self {
             prober,
             trials: CameraTester::new(),
@@ -73,7 +73,7 @@ impl Route {
         let results = camera.streams.iter().filter_map(|stream| self.trials.last_result(stream));
         results
             .max_by_key(|result| result.at)
-            .is_some_and(|result| matches!(trial(result), StreamTrial::Failed(_)))
+            .is_some_and(|result| matches!(trial(result), StreamTestOutcome::Failed(_)))
     }
 
     /// Takes in the results of probes. Ready with a camera whose answer has changed.
@@ -93,7 +93,7 @@ impl Route {
         if let (Some(_), Some(camera)) = (self.answer(id), self.cameras.get(id))
             && let Some(stream) = site_spec::stream(camera, role)
         {
-            self.trials.start_due(camera, stream);
+            self.trials.start_test_if_due(camera, stream);
         }
     }
 

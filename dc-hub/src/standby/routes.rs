@@ -9,9 +9,9 @@ use std::task::Poll;
 use decide::control::SiteRecord;
 use decide::evidence::{CameraProbeResult, CameraProbeResults};
 use decide::standby::streams::{protection, select_streams};
-use decide::standby::{Prober, StandbyReadiness, StreamRole, UnprotectedReason};
+use decide::standby::{CameraReachability, StandbyReadiness, StreamRole, UnprotectedReason};
 use decide::{CameraId, PathId, SiteId};
-use recorder::probe::{self, TrialResult};
+use recorder::probe::{self, StreamTestRecord};
 use recorder::settings::{Camera, StandbyConfig};
 use wire::StreamId;
 
@@ -83,7 +83,7 @@ impl SiteRoutes {
         self.routes.retain(|id, _| *id == RouteId::Direct || lines.contains_key(id));
         for (id, line) in &lines {
             let mut prober = prober(&self.options, &self.site, line).through_gateway();
-            prober.simulate_cut(self.is_cut_simulated);
+            prober.simulate_path_failure(self.is_cut_simulated);
             // Trials keep their schedule, or a gateway could cause logins at will by renaming its line.
             let route = self.routes.entry(id.clone()).or_insert_with(|| Route::new(prober.clone()));
             if self.lines.get(id) != Some(line) {
@@ -96,9 +96,9 @@ impl SiteRoutes {
         (self.lines, self.listed, self.is_changed) = (lines, listed, true);
     }
 
-    pub(super) fn simulate_cut(&mut self, is_cut: bool) {
+    pub(super) fn simulate_path_failure(&mut self, is_cut: bool) {
         if std::mem::replace(&mut self.is_cut_simulated, is_cut) != is_cut {
-            self.routes.values_mut().for_each(|route| route.prober.simulate_cut(is_cut));
+            self.routes.values_mut().for_each(|route| route.prober.simulate_path_failure(is_cut));
             self.choose_all();
         }
     }
@@ -205,7 +205,7 @@ impl SiteRoutes {
         selected.into_iter().take(budget.streams.try_into().unwrap_or(usize::MAX)).collect()
     }
 
-    fn last_trial(&self, camera: &CameraId, role: StreamRole) -> Option<&TrialResult> {
+    fn last_trial(&self, camera: &CameraId, role: StreamRole) -> Option<&StreamTestRecord> {
         let route = self.route_of(camera)?;
         route.trials.last_result(site_spec::stream(route.camera(camera)?, role)?)
     }
@@ -241,8 +241,13 @@ impl SiteRoutes {
     }
 }
 
-fn prober(options: &StandbyHostOptions, site: &SiteId, line: &PathId) -> Prober {
-    Prober::new(site.clone(), options.host.clone(), line.clone(), probe::INTERVAL + probe::TIMEOUT)
+fn prober(options: &StandbyHostOptions, site: &SiteId, line: &PathId) -> CameraReachability {
+    CameraReachability::new(
+        site.clone(),
+        options.host.clone(),
+        line.clone(),
+        probe::INTERVAL + probe::TIMEOUT,
+    )
 }
 
 fn configure_route(options: &StandbyHostOptions, accepted: &StandbyConfig, id: &RouteId, route: &mut Route) {

@@ -73,7 +73,7 @@ pub(super) async fn run(
             }
             Ok(()) = home_beats.changed() => {
                 if let Some(at) = *home_beats.borrow_and_update() {
-                    task.runner.handle_home_heartbeat(at);
+                    task.runner.handle_site_recorder_heartbeat(at);
                 }
             }
             Ok(()) = configs.changed() => task.routes.configure(),
@@ -109,7 +109,9 @@ struct Task {
 impl Task {
     /// Applies the control log's present state.
     fn applied(&mut self, state: &ControlState) {
-        self.routes.simulate_cut(state.site(&self.site).is_some_and(SiteRecord::hides_cameras));
+        self.routes.simulate_path_failure(
+            state.site(&self.site).is_some_and(SiteRecord::simulates_unreachable_cameras),
+        );
         for act in self.runner.handle_state(state) {
             match act {
                 StandbyAction::Authority(epoch) => self.authority(epoch),

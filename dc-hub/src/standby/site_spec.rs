@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use decide::control::{BitsPerSecond, CameraSpec, ConfigVersion, DrillsAllowed, StandbyTier};
+use decide::control::{BitsPerSecond, CameraSpec, ConfigVersion, DrillPolicy, StandbyTier};
 use decide::standby::StreamRole;
 use decide::{CameraId, HostId, SiteId};
 use recorder::settings::{self, Camera, StandbyConfig, Stream};
@@ -26,7 +26,7 @@ pub struct SiteStandbySpec {
     /// Hosts at the same location that may record for it.
     pub colocated_hosts: BTreeSet<HostId>,
     /// The drills that the site allows.
-    pub drills: DrillsAllowed,
+    pub drills: DrillPolicy,
 }
 
 impl SiteStandbySpec {
@@ -53,9 +53,9 @@ impl SiteStandbySpec {
                 .filter_map(|host| HostId::new(host.as_str()).ok())
                 .collect(),
             drills: match accepted.drills {
-                settings::Drills::All => DrillsAllowed::All,
-                settings::Drills::Shadow => DrillsAllowed::ShadowOnly,
-                settings::Drills::None => DrillsAllowed::None,
+                settings::Drills::All => DrillPolicy::All,
+                settings::Drills::Shadow => DrillPolicy::ShadowOnly,
+                settings::Drills::None => DrillPolicy::None,
             },
         }
     }

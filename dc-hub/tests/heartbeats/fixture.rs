@@ -13,11 +13,11 @@ use dc_hub::config::PerSiteLimits;
 use dc_hub::downlink::{self, ConnectionLimits, Downlink, FetchLimiter, MemoryPools, SessionLocks};
 use dc_hub::fetch_requests::FetchRequests;
 use dc_hub::heartbeats::{
-    HeartbeatIntake, SingleNode, SiteAuthoritySource, SiteMessage, SiteMessageReceiver, queue,
+    HeartbeatService, SingleNodeAuthority, SiteAuthoritySource, SiteMessage, SiteMessageReceiver, queue,
 };
 use dc_hub::policies::SitePolicies;
 use dc_hub::sites::SiteRegistry;
-use dc_hub::standby::{AcceptedConfigs, CameraAddresses, SiteStandbySpec};
+use dc_hub::standby::{CameraAddresses, SiteStandbySpec, StandbyConfigStore};
 use dc_hub::vault::Vault;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use recorder::virtual_server::VirtualServer;
@@ -31,7 +31,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use wire::transport::{
-    Identity, QuicHandle, SiteCertificate, TcpHub, hub_dns_names, hub_endpoint, site_dns_name,
+    HubTcpListener, Identity, QuicHandle, SiteCertificate, hub_dns_names, hub_endpoint, site_dns_name,
 };
 use wire::{OriginId, SiteId, proto};
 
@@ -85,7 +85,7 @@ pub(crate) struct Hub {
     pub(crate) sites: Arc<SiteRegistry>,
     pub(crate) vault: Vault,
     /// Camera configurations received from sites.
-    pub(crate) accepted: Arc<AcceptedConfigs>,
+    pub(crate) accepted: Arc<StandbyConfigStore>,
     /// The camera facts that this node would register in the control log.
     pub(crate) facts: mpsc::Receiver<SiteStandbySpec>,
     stop: CancellationToken,
@@ -104,7 +104,7 @@ impl Hub {
 
     /// Starts a single node with a vault quota of `quota` bytes per site.
     pub(crate) fn start_with_quota(authority: &Authority, quota: u64) -> Self {
-        let alone = Arc::new(SingleNode::new("hub-1"));
+        let alone = Arc::new(SingleNodeAuthority::new("hub-1"));
         Self::start_with(authority, "hub-1", anywhere(), alone, (MemoryPools::new(MEMORY, 10), Some(quota)))
     }
 
@@ -121,14 +121,14 @@ impl Hub {
         // A port that is free for UDP may be in use for TCP.
         let both = || {
             let endpoint = hub_endpoint(listen, &identity, &downlink::transport_settings(), &quic).unwrap();
-            let tcp = TcpHub::bind(endpoint.local_addr().unwrap(), &identity).ok()?;
+            let tcp = HubTcpListener::bind(endpoint.local_addr().unwrap(), &identity).ok()?;
             Some((endpoint, tcp))
         };
         let (endpoint, tcp) = (0..20).find_map(|_| both()).expect("a port that is free for both");
         let address = endpoint.local_addr().unwrap();
         let (sender, heard) = queue(1000);
         let sites = Arc::new(SiteRegistry::default());
-        let (accepted, facts) = AcceptedConfigs::open(
+        let (accepted, facts) = StandbyConfigStore::open(
             &authority.path(&format!("{node}-cameras")),
             CameraAddresses::default(),
             identity.opening_key(),
@@ -151,7 +151,7 @@ impl Hub {
             vault: vault.clone(),
             live: Arc::default(),
             sites: sites.clone(),
-            intake: HeartbeatIntake::new(sender, stands, sites.clone(), Some(accepted.clone())),
+            intake: HeartbeatService::new(sender, stands, sites.clone(), Some(accepted.clone())),
             node: node.to_owned(),
             limits: PerSiteLimits {
                 sites_max: 10,

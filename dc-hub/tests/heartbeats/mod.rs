@@ -10,7 +10,7 @@ mod stolen;
 use std::sync::Arc;
 use std::time::Duration;
 
-use dc_hub::heartbeats::{SingleNode, SiteMessage};
+use dc_hub::heartbeats::{SingleNodeAuthority, SiteMessage};
 use dc_hub::quorum::SiteAuthorityView;
 use decide::heartbeat::{CameraState, Heartbeat, ShutdownNotice};
 use decide::{CameraId, PathId};
@@ -31,7 +31,7 @@ fn beat(heard: SiteMessage) -> Option<(PathId, Heartbeat)> {
 #[tokio::test(flavor = "multi_thread")]
 async fn beats_arrive_typed_and_numbered() {
     let authority = Authority::new();
-    let mut hub = Hub::start(&authority, "hub-1", anywhere(), Arc::new(SingleNode::new("hub-1")));
+    let mut hub = Hub::start(&authority, "hub-1", anywhere(), Arc::new(SingleNodeAuthority::new("hub-1")));
     let agent = Agent::start(&authority, "shop-1", hub.address).await;
     let (path, first) = hub.hear(beat).await;
     assert_eq!(path, PathId::new("wan").unwrap());
@@ -59,7 +59,7 @@ async fn beats_arrive_typed_and_numbered() {
 #[tokio::test(flavor = "multi_thread")]
 async fn beats_go_on_where_they_were_after_a_restart_of_the_hub() {
     let authority = Authority::new();
-    let alone = || Arc::new(SingleNode::new("hub-1"));
+    let alone = || Arc::new(SingleNodeAuthority::new("hub-1"));
     let mut hub = Hub::start(&authority, "hub-1", anywhere(), alone());
     let address = hub.address;
     let agent = Agent::start(&authority, "shop-1", address).await;
@@ -142,7 +142,7 @@ async fn a_goodbye_reaches_every_voter_and_recording_goes_on_until_a_standby_doe
     let beats = agent.beats.clone();
     let stopping = tokio::spawn(async move {
         assert!(beats.goodbye(proto::ByeReason::Shutdown, Duration::ZERO).await, "somebody has it");
-        beats.until_taken_over().await;
+        beats.wait_for_takeover().await;
     });
     for hub in [&mut first, &mut second] {
         let bye = |heard| match heard {

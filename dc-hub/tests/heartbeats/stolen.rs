@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use dc_hub::downlink::MemoryPools;
-use dc_hub::heartbeats::SingleNode;
+use dc_hub::heartbeats::SingleNodeAuthority;
 use quinn::VarInt;
 use tokio::task::JoinSet;
 use wire::proto::{hub_message, site_message};
@@ -93,7 +93,7 @@ impl Client {
 #[tokio::test(flavor = "multi_thread")]
 async fn unfinished_parts_of_one_site_leave_the_others_their_memory() {
     let authority = Authority::new();
-    let hub = Hub::start(&authority, "hub-1", anywhere(), Arc::new(SingleNode::new("hub-1")));
+    let hub = Hub::start(&authority, "hub-1", anywhere(), Arc::new(SingleNodeAuthority::new("hub-1")));
     let stolen = Client::connect(&authority, "shop-1", &hub).await;
     let mut streams = Vec::new();
     for _ in 0..100 {
@@ -123,7 +123,7 @@ async fn unfinished_parts_of_one_site_leave_the_others_their_memory() {
 #[tokio::test(flavor = "multi_thread")]
 async fn parts_that_wait_for_memory_do_not_keep_the_others_from_arriving() {
     let authority = Authority::new();
-    let hub = Hub::start(&authority, "hub-1", anywhere(), Arc::new(SingleNode::new("hub-1")));
+    let hub = Hub::start(&authority, "hub-1", anywhere(), Arc::new(SingleNodeAuthority::new("hub-1")));
     let mut site = Client::connect(&authority, "shop-1", &hub).await;
     // More streams than the connection's window has room for, each with more than a stream's window.
     let mut sending = JoinSet::new();
@@ -142,8 +142,8 @@ async fn parts_that_wait_for_memory_do_not_keep_the_others_from_arriving() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_part_that_does_not_arrive_is_dropped_once_another_needs_its_memory() {
     let authority = Authority::new();
-    let memory = MemoryPools::with_arrival_max(256 << 20, 10, Duration::ZERO);
-    let alone = Arc::new(SingleNode::new("hub-1"));
+    let memory = MemoryPools::with_arrival_timeout(256 << 20, 10, Duration::ZERO);
+    let alone = Arc::new(SingleNodeAuthority::new("hub-1"));
     let hub = Hub::start_with(&authority, "hub-1", anywhere(), alone, (memory, None));
     let mut site = Client::connect(&authority, "shop-1", &hub).await;
     let mut stalled = site.connection.open_uni().await.unwrap();

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use decide::control::{
     BitsPerSecond, CameraSpec, ControlCommand, ControlState, FailbackCompletion, FailbackPolicy, HostKind,
-    HostSpec, LogStamp, Membership, NodeRole, RecordingLoad, SiteSpec, StandbyTier, TakeoverReason,
+    HostSpec, LogPosition, Membership, NodeRole, RecordingLoad, SiteSpec, StandbyTier, TakeoverReason,
 };
 use decide::{CameraId, Epoch, HostId, NodeId, SiteId, Term};
 use wire::UnixMicros;
@@ -134,7 +134,7 @@ impl Fleet {
 
     fn must(&mut self, command: ControlCommand) {
         self.index += 1;
-        let stamp = LogStamp { index: self.index, term: Term(1), time: UnixMicros(0) };
+        let stamp = LogPosition { index: self.index, term: Term(1), time: UnixMicros(0) };
         if let Err(refusal) = self.state.apply(stamp, &command) {
             panic!("{command:?} was refused: {refusal}");
         }

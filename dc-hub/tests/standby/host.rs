@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use archive::coverage::{ArchiveSide, Span};
 use archive::live::LiveSegments;
-use archive::timeline::{RuntimeContext, timeline};
+use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::NoUnfinishedSegments;
 use archive::verify::{VerifyReport, verify};
 use dc_hub::standby::{
-    AcceptedConfigs, CameraAddresses, CameraProtection, StandbyHost, StandbyHostOptions, VoterChannels,
+    CameraAddresses, CameraProtection, StandbyConfigStore, StandbyHost, StandbyHostOptions,
+    StandbyReportReceivers,
 };
 use dc_hub::vault::Vault;
 use decide::evidence::CameraProbeResults;
@@ -47,9 +48,9 @@ pub(crate) struct Host {
     dir: Dir,
     pub(crate) vault: Vault,
     pub(crate) live: Arc<LiveSegments>,
-    accepted: Arc<AcceptedConfigs>,
+    accepted: Arc<StandbyConfigStore>,
     pub(crate) standby: StandbyHost,
-    outputs: VoterChannels,
+    outputs: StandbyReportReceivers,
     revision: u64,
 }
 
@@ -69,7 +70,7 @@ impl Host {
         let addresses = CameraAddresses { allow, ..CameraAddresses::default() };
         let vault = Vault::open(&dir.path().join("vault"), 64 << 20).unwrap();
         let (accepted, _facts) =
-            AcceptedConfigs::open(&dir.path().join("standby"), addresses, OpeningKey::derive(&[1; 32]))
+            StandbyConfigStore::open(&dir.path().join("standby"), addresses, OpeningKey::derive(&[1; 32]))
                 .unwrap();
         let (accepted, live) = (Arc::new(accepted), Arc::<LiveSegments>::default());
         let options = StandbyHostOptions {
@@ -214,11 +215,11 @@ impl Host {
     pub(crate) fn timeline(&self, camera: &str, from: UnixMicros) -> Vec<Span> {
         let now = wire::clock::wall();
         let stream = wire::StreamId::new(camera, "main").unwrap();
-        let present = RuntimeContext {
+        let present = TimelineContext {
             current: None,
             viewpoint: ArchiveSide::Vault { late: None },
             now,
-            ..RuntimeContext::default()
+            ..TimelineContext::default()
         };
         let archive = self.vault.archive();
         timeline(archive, &NoUnfinishedSegments, (&site(), &stream), (from, now), present).unwrap().spans

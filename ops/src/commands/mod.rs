@@ -63,7 +63,7 @@ fn print_json(value: &serde_json::Value) -> anyhow::Result<()> {
 /// Prints an error as JSON too if `json` was requested.
 fn finish(json: bool, done: anyhow::Result<bool>) -> anyhow::Result<bool> {
     if let (true, Err(error)) = (json, &done) {
-        print_json(&json!({ "ok": false, "error": wire::text::with_causes(&**error) }))?;
+        print_json(&json!({ "ok": false, "error": wire::text::format_error_chain(&**error) }))?;
     }
     done
 }

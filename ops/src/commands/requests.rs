@@ -178,7 +178,7 @@ impl MaintenanceArgs {
                         }
                         Err(error) => {
                             ok = false;
-                            let error = wire::text::with_causes(&*error);
+                            let error = wire::text::format_error_chain(&*error);
                             eprintln!("{site}: {error}");
                             answers.push(json!({ "site": site, "ok": false, "error": error }));
                         }

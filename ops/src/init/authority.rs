@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use enroll::authority::{self, ISSUER_FILES, KeyPair, ROOT_FILES, valid_for};
+use enroll::authority::{self, ISSUER_FILES, KeyPair, ROOT_FILES, validity_period};
 use wire::transport::CertificateSubject;
 use wire::{SiteId, UnixMicros};
 
@@ -27,13 +27,13 @@ pub(super) struct Authority {
 impl Authority {
     pub(super) fn new(now: UnixMicros) -> Result<Self> {
         let (root, issuer) = authority::CertificateAuthority::create(now)?;
-        Ok(Self { root, issuer: Some(issuer), validity: valid_for(LIFETIME, now) })
+        Ok(Self { root, issuer: Some(issuer), validity: validity_period(LIFETIME, now) })
     }
 
     /// Reads the authority in `folder`.
     pub(super) fn open(folder: &Path, now: UnixMicros) -> Result<Self> {
         let root = authority::CertificateAuthority::open(folder, ROOT_FILES)?;
-        Ok(Self { root, issuer: None, validity: valid_for(LIFETIME, now) })
+        Ok(Self { root, issuer: None, validity: validity_period(LIFETIME, now) })
     }
 
     pub(super) fn files(&self) -> Vec<File> {

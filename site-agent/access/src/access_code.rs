@@ -22,7 +22,7 @@ pub struct AccessCode(String);
 
 /// A site's record of a user's code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SiteAccess {
+pub struct AccessCodeRecord {
     pub user: UserName,
     pub hash: SecretHash,
     pub role: Role,

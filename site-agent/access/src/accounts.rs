@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use wire::{SiteId, UnixMicros};
 
-use crate::access_code::SiteAccess;
+use crate::access_code::AccessCodeRecord;
 use crate::caller::Caller;
 use crate::command::{AccountCommand, AccountRefusal};
 use crate::grant::{Grant, Labels, Right, Scope};
@@ -29,7 +29,7 @@ pub struct Accounts {
     users: BTreeMap<UserName, User>,
     tokens: BTreeMap<UserName, ApiToken>,
     labels: BTreeMap<SiteId, Labels>,
-    admin_link: Option<AdminLink>,
+    admin_link: Option<AdminSetupLink>,
     session_key: Option<SessionKey>,
     access_codes: BTreeMap<SiteId, BTreeMap<UserName, SecretHash>>,
     /// Sessions that were ended early, and when they would have ended by themselves.
@@ -56,7 +56,7 @@ pub struct ApiToken {
 
 /// A link with which an administrator's account is created, once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AdminLink {
+pub struct AdminSetupLink {
     pub hash: SecretHash,
     pub expires: UnixMicros,
 }
@@ -108,7 +108,7 @@ impl Accounts {
     }
 
     /// The users who may sign in at a disconnected site, and their rights there.
-    pub fn access_to(&self, site: &SiteId) -> Vec<SiteAccess> {
+    pub fn access_to(&self, site: &SiteId) -> Vec<AccessCodeRecord> {
         let labels = self.labels.get(site);
         let codes = self.access_codes.get(site).into_iter().flatten();
         let access = |(name, hash): (&UserName, &SecretHash)| {
@@ -116,13 +116,13 @@ impl Accounts {
             let here: Vec<_> = grants.iter().filter(|grant| grant.covers(site, labels)).collect();
             let role = here.iter().map(|grant| grant.role).max()?;
             let export = here.iter().any(|grant| grant.export);
-            Some(SiteAccess { user: name.clone(), hash: *hash, role, export })
+            Some(AccessCodeRecord { user: name.clone(), hash: *hash, role, export })
         };
         codes.filter_map(access).collect()
     }
 
     /// The same for all sites for which anybody has a code.
-    pub fn access_to_sites(&self) -> BTreeMap<&SiteId, Vec<SiteAccess>> {
+    pub fn access_to_sites(&self) -> BTreeMap<&SiteId, Vec<AccessCodeRecord>> {
         self.access_codes.keys().map(|site| (site, self.access_to(site))).collect()
     }
 

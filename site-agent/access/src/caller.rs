@@ -52,12 +52,12 @@ impl Caller {
     }
 
     /// Whether the caller has this right at all sites and for the hub itself.
-    pub fn may_everywhere(&self, right: Right) -> bool {
+    pub fn has_right_globally(&self, right: Right) -> bool {
         self.grants.iter().any(|grant| grant.includes(right) && grant.scope == Scope::All)
     }
 
     /// Whether the caller has this right at one site or more.
-    pub fn may_somewhere(&self, right: Right) -> bool {
+    pub fn has_right_at_any_site(&self, right: Right) -> bool {
         self.grants.iter().any(|grant| grant.includes(right))
     }
 }

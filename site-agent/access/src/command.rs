@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use wire::{SiteId, UnixMicros};
 
-use crate::accounts::{AdminLink, ApiToken};
+use crate::accounts::{AdminSetupLink, ApiToken};
 use crate::grant::Grant;
 use crate::name::{LabelName, UserName};
 use crate::password::PasswordHash;
@@ -18,7 +18,7 @@ pub enum AccountCommand {
     /// Sets the key for sessions, unless there is one.
     SetSessionKey(SessionKey),
     /// Allows whoever has the link to become administrator. Replaces an earlier link.
-    OfferAdminLink(AdminLink),
+    OfferAdminLink(AdminSetupLink),
     /// Creates an administrator, or gives an existing account a new password and all rights. Uses up the link.
     UseAdminLink {
         link: SecretHash,

@@ -17,8 +17,8 @@ mod password;
 mod secret;
 mod session;
 
-pub use access_code::{AccessCode, SiteAccess};
-pub use accounts::{ACCESS_CODES_MAX, Accounts, AdminLink, ApiToken, User};
+pub use access_code::{AccessCode, AccessCodeRecord};
+pub use accounts::{ACCESS_CODES_MAX, Accounts, AdminSetupLink, ApiToken, User};
 pub use attempts::FailedAttempts;
 pub use caller::Caller;
 pub use command::{AccountCommand, AccountRefusal};

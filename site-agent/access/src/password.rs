@@ -57,7 +57,7 @@ impl PasswordHash {
     }
 
     /// Works as long as checking a password, so that the answer's delay doesn't tell which accounts exist.
-    pub fn verify_nothing() {
+    pub fn dummy_verify() {
         let _ = Self::of("an account that doesn't exist");
     }
 }

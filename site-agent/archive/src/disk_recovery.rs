@@ -34,7 +34,8 @@ impl WatchedComponent {
     /// An archive. `failed` reports other failures on its disk.
     pub fn archive(archive: Archive, failed: impl Fn() -> bool + Send + 'static) -> Self {
         let works = move || {
-            archive.room().admits(PIECE.len() as u64, SpaceReservation::Media) && probe(archive.dir()).is_ok()
+            archive.disk_space().admits(PIECE.len() as u64, SpaceReservation::Media)
+                && probe(archive.dir()).is_ok()
         };
         Self { failed: Box::new(failed), works: Arc::new(works) }
     }

@@ -32,10 +32,10 @@ pub mod verify_command;
 pub use store::{
     Archive, ArchiveChange, ArchiveError, ArchiveEvent, ChangeOutcome, ClockStep, DamageCounts, Disk,
     DiskNumber, DiskSpace, Disks, EmergencyDeletion, EmergencyDeletionFilter, LedgerRecord, LedgerSegment,
-    LedgerSender, OpenSegment, PreviousRuns, RecoveredFile, RestoredLedger, Result, SpaceReservation,
+    LedgerSender, OpenSegment, PreviousRunLeftovers, RecoveredFile, RestoredLedger, Result, SpaceReservation,
     StoredEntry, StoredSegment, TOMBSTONE_SPAN_MAX, Usage, WriteOffError, WrittenOffDisk, disk_space, disks,
-    import, layout, new_origin, other_site_in, read_at, recover, recover_standby_runs, segment_files,
-    transient, verify,
+    find_other_site_in, import, layout, random_origin_id, read_at, recover, recover_standby_runs,
+    segment_files, transient, verify,
 };
 #[doc(hidden)]
 pub use store::{fixtures, read_counts};

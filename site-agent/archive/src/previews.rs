@@ -8,7 +8,7 @@ use tokio::sync::{broadcast, watch};
 use wire::LedgerId;
 
 /// How many ledgers a hub may ask one site for. Viewers of further ones get whole fragments.
-pub const WATCHED_MAX: usize = 64;
+pub const PREVIEWED_LEDGERS_MAX: usize = 64;
 /// The queue of a viewer: about a second. The oldest previews are dropped.
 const QUEUED_MAX: usize = 8;
 
@@ -45,10 +45,12 @@ impl SitePreviews {
     }
 
     /// The watched ledgers, as soon as they differ from `known`.
-    pub async fn watched_after(&self, known: &[LedgerId]) -> Vec<LedgerId> {
+    pub async fn wait_for_watched_change(&self, known: &[LedgerId]) -> Vec<LedgerId> {
         let mut changes = self.0.subscribe();
-        let watched = changes.wait_for(|watched| watched.keys().take(WATCHED_MAX).ne(known)).await;
-        watched.map(|watched| watched.keys().take(WATCHED_MAX).cloned().collect()).unwrap_or_default()
+        let watched = changes.wait_for(|watched| watched.keys().take(PREVIEWED_LEDGERS_MAX).ne(known)).await;
+        watched
+            .map(|watched| watched.keys().take(PREVIEWED_LEDGERS_MAX).cloned().collect())
+            .unwrap_or_default()
     }
 }
 

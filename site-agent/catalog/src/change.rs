@@ -39,7 +39,7 @@ pub struct CameraEdit {
 
 impl CameraEdit {
     /// The new settings, if they reach the camera in a way that hasn't been tried yet.
-    pub fn new_access(&self) -> Option<&CameraSettings> {
+    pub fn untested_settings(&self) -> Option<&CameraSettings> {
         let after = self.after.as_ref()?;
         let is_same = |before: &CameraSettings| {
             (&before.url, &before.sub_url, &before.login) == (&after.url, &after.sub_url, &after.login)

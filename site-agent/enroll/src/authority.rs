@@ -22,7 +22,7 @@ use wire::transport::{
 };
 use x509_parser::extensions::GeneralName;
 
-use crate::certificate::{self, ISSUER_NAME, LIFETIME, each_of, first_in_pem, read_text};
+use crate::certificate::{self, ISSUER_NAME, LIFETIME, each_of, first_certificate_in_pem, read_text};
 use crate::messages::Certificates;
 
 pub use rcgen::KeyPair;
@@ -50,7 +50,7 @@ impl CertificateAuthority {
 
     fn new(name: &str, parent: Option<&Self>, now: UnixMicros) -> Result<Self> {
         let key = KeyPair::generate()?;
-        let mut params = params(name, Vec::new(), valid_for(AUTHORITY_LIFETIME, now))?;
+        let mut params = params(name, Vec::new(), validity_period(AUTHORITY_LIFETIME, now))?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(parent.is_none().into()));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let certificate = match parent {
@@ -64,7 +64,8 @@ impl CertificateAuthority {
         let [certificate, key] = files.map(|name| read_text(&folder.join(name)));
         let (certificate, key) = (certificate?, key?);
         let key = KeyPair::from_pem(&key).with_context(|| format!("understand {}", files[1]))?;
-        let der = first_in_pem(&certificate).with_context(|| format!("understand {}", files[0]))?;
+        let der =
+            first_certificate_in_pem(&certificate).with_context(|| format!("understand {}", files[0]))?;
         let fits = certificate::parse(&der)?.public_key().raw == key.subject_public_key_info();
         ensure!(fits, "{} and {} in {} don't belong together", files[0], files[1], folder.display());
         Ok(Self { signer: Issuer::from_ca_cert_der(&der, key)?, certificate })
@@ -80,15 +81,16 @@ impl CertificateAuthority {
 
     /// The start of its own validity.
     pub fn issued(&self) -> Result<UnixMicros> {
-        Ok(certificate::issued(&certificate::parse(&first_in_pem(&self.certificate)?)?))
+        Ok(certificate::issued(&certificate::parse(&first_certificate_in_pem(&self.certificate)?)?))
     }
 
     /// The root that signed this authority. While a root is being replaced, the file has several.
-    pub fn root_in(&self, file: &Path) -> Result<String> {
-        let own = first_in_pem(&self.certificate)?;
+    pub fn find_root_certificate(&self, file: &Path) -> Result<String> {
+        let own = first_certificate_in_pem(&self.certificate)?;
         let own = certificate::parse(&own)?;
         let verify = |root: &str| -> Result<()> {
-            Ok(own.verify_signature(Some(certificate::parse(&first_in_pem(root)?)?.public_key()))?)
+            Ok(own
+                .verify_signature(Some(certificate::parse(&first_certificate_in_pem(root)?)?.public_key()))?)
         };
         let root = each_of(&read_text(file)?).find(|root| verify(root).is_ok());
         root.with_context(|| {
@@ -108,7 +110,7 @@ impl CertificateAuthority {
         let names = LOCAL_NAMES.map(String::from).into_iter().chain(https_names.iter().cloned());
         Ok(Certificates {
             identity: self.sign_identity(holder, key, issued..now + LIFETIME)? + &self.certificate,
-            https: self.sign_https(names.collect(), key, valid_for(LIFETIME, now))? + &self.certificate,
+            https: self.sign_https(names.collect(), key, validity_period(LIFETIME, now))? + &self.certificate,
         })
     }
 
@@ -155,7 +157,7 @@ impl CertificateAuthority {
 }
 
 /// Begins a little before `now`, since other clocks may be behind.
-pub fn valid_for(lifetime: Duration, now: UnixMicros) -> Range<UnixMicros> {
+pub fn validity_period(lifetime: Duration, now: UnixMicros) -> Range<UnixMicros> {
     now - CERTIFICATE_BACKDATE..now + lifetime
 }
 
@@ -169,7 +171,7 @@ pub fn check_https_name(name: &str) -> Result<()> {
 
 /// The host names and IP addresses in a certificate file.
 pub fn https_names_in(file: &Path) -> Result<Vec<String>> {
-    let der = first_in_pem(&read_text(file)?)?;
+    let der = first_certificate_in_pem(&read_text(file)?)?;
     let parsed = certificate::parse(&der)?;
     let text = |name: &GeneralName<'_>| match *name {
         GeneralName::DNSName(name) => Some(name.to_owned()),

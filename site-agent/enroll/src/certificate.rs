@@ -48,7 +48,7 @@ impl MachineCertificate {
     }
 
     pub fn read(file: &Path) -> Result<Self> {
-        Self::parse(&first_in_pem(&read_text(file)?)?)
+        Self::parse(&first_certificate_in_pem(&read_text(file)?)?)
     }
 
     pub fn is_due(&self, now: UnixMicros) -> bool {
@@ -57,14 +57,14 @@ impl MachineCertificate {
 }
 
 /// The key of a signing request, after checking that its sender has the private key. Requested names are ignored.
-pub fn requested_key(request: &str) -> Result<SubjectPublicKeyInfo> {
+pub fn public_key_from_csr(request: &str) -> Result<SubjectPublicKeyInfo> {
     ensure!(request.len() <= REQUEST_BYTES_MAX, "it is longer than {REQUEST_BYTES_MAX} bytes");
     let key = CertificateSigningRequestParams::from_pem(request)?.public_key;
     Ok(SubjectPublicKeyInfo::from_der(&key.subject_public_key_info())?)
 }
 
 /// The first certificate in PEM text.
-pub fn first_in_pem(pem: &str) -> Result<CertificateDer<'static>> {
+pub fn first_certificate_in_pem(pem: &str) -> Result<CertificateDer<'static>> {
     CertificateDer::from_pem_slice(pem.as_bytes()).context("not a certificate in PEM format")
 }
 

@@ -15,7 +15,7 @@ use ureq::{Agent, Body};
 use url::Url;
 
 use crate::install::Credentials;
-use crate::messages::{JOINED_BYTES_MAX, JoinRequest, JoinResponse, MachineKind, RootCertificate};
+use crate::messages::{JOIN_RESPONSE_BYTES_MAX, JoinRequest, JoinResponse, MachineKind, RootCertificate};
 use crate::token::Token;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -64,7 +64,7 @@ pub fn join(
     sealing_key: Option<String>,
 ) -> Result<(Credentials, JoinResponse)> {
     let offered = get_root(&agent(None), hub).with_context(|| format!("can't join the hub at {hub}"))?;
-    let root = token.root_in(&offered).with_context(|| {
+    let root = token.find_root_certificate(&offered).with_context(|| {
         format!("the server at {hub} is not the hub that created this token, so the token wasn't sent: check the address")
     })?;
     let agent = authenticate(hub, &root)?;
@@ -106,7 +106,7 @@ fn agent(roots: Option<RootCerts>) -> Agent {
 
 fn read<T: DeserializeOwned>(response: Response<Body>) -> Result<T> {
     let status = response.status();
-    let body = response.into_body().into_with_config().limit(JOINED_BYTES_MAX as u64).read_to_vec()?;
+    let body = response.into_body().into_with_config().limit(JOIN_RESPONSE_BYTES_MAX as u64).read_to_vec()?;
     if status.is_success() {
         return serde_json::from_slice(&body).context("the answer is not that of a Holdfast hub");
     }

@@ -43,7 +43,7 @@ pub struct Installer {
 }
 
 /// The HTTPS certificate that is renewed together with this certificate.
-pub fn https_file(certificate: &Path) -> PathBuf {
+pub fn https_certificate_path(certificate: &Path) -> PathBuf {
     certificate.with_file_name(format!("{}-https.pem", certificate.file_stem().unwrap_or_default().display()))
 }
 
@@ -77,7 +77,7 @@ impl Installer {
     pub fn add_identity(&mut self, credentials: &Credentials, certificates: &Certificates) -> Result<()> {
         let stem = self.file_stem();
         let certificate = Path::new(CERTIFICATES).join(format!("{stem}.pem"));
-        self.add(https_file(&certificate), &certificates.https)?;
+        self.add(https_certificate_path(&certificate), &certificates.https)?;
         let identity = Identity::load(
             &self.add(CA, &credentials.root)?,
             &self.add(certificate, &certificates.identity)?,

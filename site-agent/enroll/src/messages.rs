@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 /// The size of any of these messages, except [`JoinResponse`].
 pub const MESSAGE_BYTES_MAX: usize = 64 << 10;
 /// Leaves room for a camera catalog.
-pub const JOINED_BYTES_MAX: usize = 4 << 20;
+pub const JOIN_RESPONSE_BYTES_MAX: usize = 4 << 20;
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct RootCertificate {

@@ -12,11 +12,11 @@ use service::config::IdentityFiles;
 use service::private_file;
 use service::workers::Worker;
 use wire::dial::ATTEMPT_TIMEOUT;
-use wire::text::with_causes;
+use wire::text::format_error_chain;
 use wire::transport::{self, Egress, Identity, QuicHandle, TransportSettings};
 
-use crate::certificate::{MachineCertificate, first_in_pem};
-use crate::install::https_file;
+use crate::certificate::{MachineCertificate, first_certificate_in_pem};
+use crate::install::https_certificate_path;
 use crate::messages::{Certificates, MESSAGE_BYTES_MAX, RenewalResponse};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(6 * 3600);
@@ -56,7 +56,7 @@ pub async fn keep_renewed<Answer: Future<Output = Result<Option<Certificates>>>>
                 CHECK_INTERVAL
             }
             Err(error) => {
-                let why = with_causes(&*error);
+                let why = format_error_chain(&*error);
                 if is_due && why != logged {
                     tracing::warn!(why, "can't renew this machine's certificates; trying again");
                     worker.record_error(&why);
@@ -72,7 +72,7 @@ pub async fn keep_renewed<Answer: Future<Output = Result<Option<Certificates>>>>
 
 /// Asks hub nodes in turn until one sends a valid renewal: not all of them can sign, and a stolen one must not be able to
 /// keep this machine from the others. Nodes for which `is_revoked` holds are ignored.
-pub async fn ask_nodes(
+pub async fn request_renewal_from_nodes(
     routes: Vec<(Egress, SocketAddr)>,
     (identity, files, quic): (&Identity, &IdentityFiles, &QuicHandle),
     is_revoked: impl Fn(&str) -> bool,
@@ -93,7 +93,7 @@ pub async fn ask_nodes(
             }
             Ok((_, RenewalResponse::NotDue)) => not_due_at.push(address),
             Ok((node, RenewalResponse::Refused(why))) => failures.push(format!("{node} refused: {why}")),
-            Err(error) => failures.push(with_causes(&*error)),
+            Err(error) => failures.push(format_error_chain(&*error)),
         }
     }
     if !not_due_at.is_empty() {
@@ -139,7 +139,7 @@ fn check(certificates: &Certificates, files: &IdentityFiles) -> Result<()> {
         renewed.issued()? == present.issued && renewed.expires() > present.expires,
         "the hub sent a certificate that doesn't extend the present one"
     );
-    first_in_pem(&certificates.https).map(drop)
+    first_certificate_in_pem(&certificates.https).map(drop)
 }
 
 fn write(file: &Path, text: &str) -> Result<()> {
@@ -149,7 +149,7 @@ fn write(file: &Path, text: &str) -> Result<()> {
 /// The identity is written last, so that an interrupted renewal is repeated.
 fn store(certificates: &Certificates, files: &IdentityFiles, identity: &Identity) -> Result<()> {
     check(certificates, files)?;
-    write(&https_file(&files.certificate), &certificates.https)?;
+    write(&https_certificate_path(&files.certificate), &certificates.https)?;
     write(&files.certificate, &certificates.identity)?;
     identity.replace(&service::startup::load_identity(files)?);
     Ok(())

@@ -8,7 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sha2::{Digest, Sha256};
 
-use crate::certificate::{each_of, first_in_pem};
+use crate::certificate::{each_of, first_certificate_in_pem};
 
 /// The secret authenticates the machine to the hub, and the fingerprint the hub to the machine.
 pub struct Token {
@@ -31,13 +31,13 @@ impl Token {
     }
 
     /// The certificate with this token's fingerprint, and nothing else of the untrusted text.
-    pub fn root_in(&self, pem: &str) -> Option<String> {
+    pub fn find_root_certificate(&self, pem: &str) -> Option<String> {
         each_of(pem).find(|root| fingerprint(root).is_ok_and(|found| found == self.fingerprint))
     }
 }
 
 fn fingerprint(pem: &str) -> Result<[u8; 32]> {
-    Ok(Sha256::digest(first_in_pem(pem)?).into())
+    Ok(Sha256::digest(first_certificate_in_pem(pem)?).into())
 }
 
 impl FromStr for Token {
@@ -65,8 +65,8 @@ mod tests {
         let (own, other) = (root(), root());
         let text = Token::new(&own).unwrap().reveal();
         let token: Token = text.parse().unwrap();
-        assert_eq!(token.root_in(&other), None);
-        assert_eq!(token.root_in(&format!("{other}{own}{other}")), Some(own));
+        assert_eq!(token.find_root_certificate(&other), None);
+        assert_eq!(token.find_root_certificate(&format!("{other}{own}{other}")), Some(own));
         assert!(text[..text.len() - 1].parse::<Token>().is_err());
     }
 }

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use enroll::renewal::{ask_nodes, keep_renewed};
+use enroll::renewal::{keep_renewed, request_renewal_from_nodes};
 use service::workers::{Worker, Workers};
 use tokio::runtime::{Builder, Handle};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use wire::clock;
-use wire::text::with_causes;
+use wire::text::format_error_chain;
 
 use crate::access_log::VIEWING_PAUSE_MAX;
 use crate::config::GatewayConfig;
@@ -93,7 +93,7 @@ async fn keep_saved(gateway: &Arc<Gateway>) -> Result<()> {
         let shared = gateway.clone();
         due = clock::now() + SAVE_INTERVAL;
         if let Err(error) = spawn_blocking(move || shared.save()).await? {
-            let why = format!("the gateway can't save its state: {}", with_causes(&*error));
+            let why = format!("the gateway can't save its state: {}", format_error_chain(&*error));
             tracing::error!("{why}");
             // Fails if no node is connected.
             let _ = gateway.refusals.send(Refusal::new(RefusalCode::Storage, why).to_proto("", ""));
@@ -118,7 +118,7 @@ async fn renew_certificate(gateway: &Gateway, dialer: &Dialer, worker: &Worker) 
     let (Gateway { config, identity, state, .. }, quic) = (gateway, Handle::current().into());
     let ask = |_| async {
         let routes = dialer.all_addresses().await.into_iter().map(|address| (config.egress.clone(), address));
-        ask_nodes(routes.collect(), (identity, &config.identity, &quic), |node| {
+        request_renewal_from_nodes(routes.collect(), (identity, &config.identity, &quic), |node| {
             state.borrow().nodes.is_revoked(node)
         })
         .await

@@ -23,7 +23,7 @@ use wire::dial::{
 };
 use wire::discover::{ADDRESSES_MAX, Discovery, DnsConfig, HubAddress};
 use wire::gateway::NODES_MAX;
-use wire::text::{excerpt, with_causes};
+use wire::text::{excerpt, format_error_chain};
 use wire::transport::{self, HUB_NAME, explain, hub_dns_names};
 
 use crate::known_time::KnownTime;
@@ -242,7 +242,7 @@ impl Dialer {
         match connection.close_reason() {
             Some(ConnectionError::LocallyClosed) => None,
             Some(reason) => Some(explain(&reason)),
-            None => Some(with_causes(&*error)),
+            None => Some(format_error_chain(&*error)),
         }
     }
 

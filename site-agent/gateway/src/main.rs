@@ -13,7 +13,8 @@ fn main() -> ExitCode {
 }
 
 fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let config = || service::cli::valid_config(&arguments.config, GatewayConfig::load(&arguments.config));
+    let config =
+        || service::cli::require_valid_config(&arguments.config, GatewayConfig::load(&arguments.config));
     match arguments.command {
         Command::Run => daemon::run(config()?),
         Command::Join(args) => join::join(&arguments.config, &args),

@@ -12,7 +12,7 @@ use wire::gateway::{HEARTBEAT_INTERVAL, MESSAGE_BYTES_MAX, Nonce, PROTOCOL};
 use wire::proto::gateway_message::Kind as ToHub;
 use wire::proto::hub_to_gateway::Kind as FromHub;
 use wire::text::excerpt;
-use wire::transport::{TransportSettings, probe_silence};
+use wire::transport::{TransportSettings, probe_when_silent};
 use wire::{UnixMicros, clock, frame, proto};
 
 use crate::known_time::KnownTime;
@@ -42,7 +42,7 @@ pub(crate) async fn run(link: &Arc<NodeLink>) -> Result<Infallible> {
         ended = send_messages(link, send, queued_answers, refusals) => ended,
         ended = accept_tunnels(link) => ended,
         () = link.gateway.until(|state| !state.nodes.has_view_of(&link.node)) => bail!("it is no longer a node of the hub"),
-        () = probe_silence(&link.uplink.connection, &settings) => bail!("the connection was closed"),
+        () = probe_when_silent(&link.uplink.connection, &settings) => bail!("the connection was closed"),
     }
 }
 
@@ -102,7 +102,7 @@ async fn receive_messages(
 fn handle_standing(link: &NodeLink, standing: &proto::GatewayStanding) -> Result<()> {
     let (gateway, hub_time) = (&link.gateway, UnixMicros(standing.hub_us));
     *lock(&link.hub_time) = KnownTime::new(hub_time, clock::now());
-    lock(&gateway.known_time).compare_clocks(clock::now(), hub_time, clock::machine_wall());
+    lock(&gateway.known_time).compare_clocks(clock::now(), hub_time, clock::uncorrected_wall_time());
     let has_changed =
         gateway.state.send_if_modified(|state| state.nodes.handle_standing(&link.node, standing));
     if has_changed && link.limits.standing_saves.try_acquire() {

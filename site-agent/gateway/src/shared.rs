@@ -55,7 +55,7 @@ impl Gateway {
     }
 
     pub(crate) fn now(&self) -> UnixMicros {
-        lock(&self.known_time).get(clock::now()).max(clock::machine_wall())
+        lock(&self.known_time).get(clock::now()).max(clock::uncorrected_wall_time())
     }
 
     /// Blocks until the state is on disk.

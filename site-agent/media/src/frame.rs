@@ -73,7 +73,7 @@ impl ArrivalTime {
 
     /// The same moment by the wall clock as it was set at `other`.
     #[must_use]
-    pub fn by_clock_of(self, other: Self) -> Self {
+    pub fn rebase_on_clock_of(self, other: Self) -> Self {
         let since_boot = i64::try_from(self.boot_us).unwrap_or(i64::MAX);
         Self { wall: UnixMicros(other.booted().saturating_add(since_boot)), ..self }
     }

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 use crate::bodies::CameraDefinition;
 
 /// How every [`CameraTrial::picture`] begins.
-pub const PICTURE_PREFIX: &str = "data:image/jpeg;base64,";
+pub const JPEG_DATA_URL_PREFIX: &str = "data:image/jpeg;base64,";
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct FoundDevices {

@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use axum::{Extension, Json};
 use catalog::{CameraEdit, CatalogChange, ChangeId, Rejection, Revision};
 use recorder::camera::Device;
-use serve::{ApiError, AuditNote, ErrorKind};
+use serve::{ApiError, AuditDetails, ErrorKind};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::text::excerpt;
@@ -22,7 +22,7 @@ use crate::provisioner::{Provisioner, SiteCameras, SubmittedChange, rejection_er
 use crate::views::{CameraRevision, CameraRevisions, ConfiguredCameras, RevisionState};
 
 type Daemon = State<Arc<dyn Provisioner>>;
-type Audited<T> = Result<(StatusCode, Extension<AuditNote>, Json<T>), ApiError>;
+type Audited<T> = Result<(StatusCode, Extension<AuditDetails>, Json<T>), ApiError>;
 
 /// Operations below `/api/v1`.
 pub fn routes() -> OpenApiRouter<Arc<dyn Provisioner>> {
@@ -239,7 +239,7 @@ impl Site {
 }
 
 fn audited<T>(status: StatusCode, note: String, body: T) -> Audited<T> {
-    Ok((status, Extension(AuditNote::new(note)), Json(body)))
+    Ok((status, Extension(AuditDetails::new(note)), Json(body)))
 }
 
 fn failure(response: Response) -> ApiError {

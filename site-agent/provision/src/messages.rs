@@ -6,7 +6,7 @@ use catalog::{CameraSettings, Catalog, CatalogChange, Rejection};
 use serde::{Deserialize, Serialize};
 
 use crate::bodies::CameraSearch;
-use crate::findings::{CameraTrial, FoundDevices, PICTURE_PREFIX};
+use crate::findings::{CameraTrial, FoundDevices, JPEG_DATA_URL_PREFIX};
 
 /// The largest valid catalog fits.
 pub const BYTES_MAX: usize = 1 << 20;
@@ -49,7 +49,9 @@ impl Response {
         let response = serde_json::from_slice(bytes)?;
         let is_valid = match &response {
             Self::Catalog(catalog) => catalog.is_within_limits(),
-            Self::Tried(trial) => trial.picture.as_ref().is_none_or(|url| url.starts_with(PICTURE_PREFIX)),
+            Self::Tried(trial) => {
+                trial.picture.as_ref().is_none_or(|url| url.starts_with(JPEG_DATA_URL_PREFIX))
+            }
             _ => true,
         };
         is_valid.then_some(response).ok_or_else(|| io::Error::other("the answer violates the protocol"))

@@ -129,10 +129,10 @@ mod tests {
 
     #[test]
     fn the_login_is_kept_unless_it_is_changed() {
-        assert!(patched(json!({ "name": "A", "username": "u" })).unwrap().new_access().is_none());
+        assert!(patched(json!({ "name": "A", "username": "u" })).unwrap().untested_settings().is_none());
         let moved = patched(json!({ "url": "rtsp://10.0.0.5/2" })).unwrap();
         assert_eq!(moved.before.unwrap().login, moved.after.unwrap().login);
-        assert!(patched(json!({ "password": "other" })).unwrap().new_access().is_some());
+        assert!(patched(json!({ "password": "other" })).unwrap().untested_settings().is_some());
         assert_eq!(patched(json!({ "username": "" })).unwrap().after.unwrap().login, None);
     }
 

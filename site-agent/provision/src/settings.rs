@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use catalog::{CameraSettings, Rejection};
-use recorder::camera::{AllowedAddresses, LoginBudget, LoginLimiter, OnvifClient};
-use recorder::settings::sections::{holds_password, onvif_url, rtsp_url};
+use recorder::camera::{AllowedAddresses, FailedLoginLimit, LoginLimiter, OnvifClient};
+use recorder::settings::sections::{onvif_url, rtsp_url, url_contains_password};
 use recorder::settings::{Camera, Quirks, Stream, defaults};
 use url::Url;
 use wire::text::excerpt;
@@ -53,7 +53,7 @@ fn convert(id: &str, settings: &CameraSettings) -> Result<Camera, String> {
         single_session: settings.single_session,
         onvif: onvif.map(|service| Arc::new(OnvifClient::new(service))),
         addresses: AllowedAddresses::Any,
-        login_limiter: Arc::new(LoginLimiter::in_memory(LoginBudget::Site)),
+        login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
         keep: None,
         streams,
     })
@@ -77,7 +77,7 @@ fn streams(id: &str, settings: &CameraSettings) -> Result<Vec<Stream>, String> {
 fn stream(camera: &str, name: &str, url: &str, rate_mbit: f64) -> Result<Stream, String> {
     check_url(url)?;
     let url = rtsp_url(url)?;
-    if holds_password(&url) {
+    if url_contains_password(&url) {
         return Err(
             "seems to contain a password, but URLs are stored unencrypted; use username and password, \
                     or define this camera in site.toml"

@@ -170,7 +170,7 @@ fn outlook(site: &SiteCameras, change: &CatalogChange) -> String {
         (Some(why), true) => why,
         (None, true) => "the site has not answered yet",
     };
-    let is_tried = !change.force && change.edits.iter().any(|edit| edit.new_access().is_some());
+    let is_tried = !change.force && change.edits.iter().any(|edit| edit.untested_settings().is_some());
     let trial = if is_tried { " or doesn't work with the new settings" } else { "" };
     format!(
         "{why}. The site applies it as soon as it can, unless an affected camera was changed there{trial}"

@@ -15,7 +15,7 @@ const COMPRESS_LEVEL: i32 = 3;
 const BATCH_BYTES_MAX: usize = 8 * ENTRY_BYTES_MAX;
 
 /// Packs entries into messages well below the frame limit. Blocks on disk access, and changes the archive if it contains
-/// an old entry that is too long to send ([`Archive::replace_too_long`]).
+/// an old entry that is too long to send ([`Archive::replace_oversized_entries`]).
 pub fn pack(
     archive: &Archive,
     ledger: &LedgerId,
@@ -23,7 +23,7 @@ pub fn pack(
 ) -> anyhow::Result<Vec<proto::Entries>> {
     let mut stored = archive.entries(ledger, seqs.clone())?;
     if let Some((seq, _)) = (seqs.start..).zip(&stored).find(|(_, entry)| entry.check_length().is_err()) {
-        archive.replace_too_long(ledger, Seq(seq)).context("replace an entry that is too long")?;
+        archive.replace_oversized_entries(ledger, Seq(seq)).context("replace an entry that is too long")?;
         stored = archive.entries(ledger, seqs.clone())?;
     }
     let mut messages = Vec::new();

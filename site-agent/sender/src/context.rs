@@ -34,7 +34,7 @@ pub mod priority {
 const ANSWERS_MAX: usize = 16;
 
 /// What differs between the connections of a site's own agent and those of a standby.
-pub trait SessionOwner: Send + Sync + 'static {
+pub trait SessionHooks: Send + Sync + 'static {
     /// Called when the hub accepts the connection, which was started at this time since boot. An error ends the connection.
     fn welcomed(&self, connection: (&quinn::Connection, u64), welcome: &proto::Welcome)
     -> anyhow::Result<()>;
@@ -48,7 +48,7 @@ pub trait SessionOwner: Send + Sync + 'static {
 }
 
 pub struct SenderContext {
-    pub(crate) side: Arc<dyn SessionOwner>,
+    pub(crate) side: Arc<dyn SessionHooks>,
     pub(crate) source: ReplicationSource,
     pub connection: quinn::Connection,
     /// Microseconds since boot.
@@ -76,7 +76,7 @@ const PART_DROPPED: &[u8] =
 
 impl SenderContext {
     pub(crate) fn new(
-        (side, source): (Arc<dyn SessionOwner>, ReplicationSource),
+        (side, source): (Arc<dyn SessionHooks>, ReplicationSource),
         (path, connection): (PathIndex, quinn::Connection),
         session: SiteSession,
     ) -> Self {

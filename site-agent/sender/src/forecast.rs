@@ -126,7 +126,11 @@ fn forecast(
     let storage = view.rules.as_ref().and_then(|rules| {
         let (rules, kept_bytes) = rules();
         let usage = StorageUsage::measure(&view.archive, &rules, kept_bytes, wire::clock::wall())?;
-        Some(if rules.acked_by_hub { usage.until_loss(plan.bytes, plan.lag) } else { usage.until_full() })
+        Some(if rules.acked_by_hub {
+            usage.days_until_loss(plan.bytes, plan.lag)
+        } else {
+            usage.days_until_full()
+        })
     });
     Ok(Some((plan, storage)))
 }
@@ -192,12 +196,12 @@ impl ReportedLosses {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::reconcile::plan::{FootagePeriod, LossReason};
+    use crate::reconcile::plan::{ConsecutiveSegments, LossReason};
 
     const NOW: UnixMicros = UnixMicros(1_750_000_000_000_000);
 
     fn lost(stream: &str) -> ExpectedLoss {
-        let piece = FootagePeriod {
+        let piece = ConsecutiveSegments {
             stream: stream.parse().unwrap(),
             from: NOW,
             to: NOW + INTERVAL,

@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 use wire::dial::PathIndex;
 use wire::{OriginId, proto};
 
-use super::context::SessionOwner;
+use super::context::SessionHooks;
 use super::control::check_welcome;
 use super::session::ReplicationSession;
 use super::source::ReplicationSource;
@@ -18,7 +18,7 @@ struct Host {
     source: ReplicationSource,
 }
 
-impl SessionOwner for Host {
+impl SessionHooks for Host {
     fn welcomed(&self, _: (&quinn::Connection, u64), welcome: &proto::Welcome) -> anyhow::Result<()> {
         check_welcome(&self.source.site, welcome)
     }
@@ -45,7 +45,7 @@ pub async fn serve(
         hosted: source.site.as_str().to_owned(),
         ..Default::default()
     };
-    let owner = (Arc::new(Host { source: source.clone() }) as Arc<dyn SessionOwner>, source.clone());
+    let owner = (Arc::new(Host { source: source.clone() }) as Arc<dyn SessionHooks>, source.clone());
     let connection = (PathIndex::default(), connection.clone());
     let mut session = ReplicationSession::start(owner, connection, hello, cancel).await?;
     let ended = session.wait().await;

@@ -41,7 +41,7 @@ mod state;
 pub mod storage;
 mod stored_policies;
 
-pub use context::{SenderContext, SessionOwner, priority};
+pub use context::{SenderContext, SessionHooks, priority};
 pub use control::check_welcome;
 pub use lag::LagSummary;
 pub use link_metrics::LinkMetrics;

@@ -9,7 +9,7 @@ use jiff::civil::Time;
 use wire::transport::TransportSettings;
 
 use crate::replication::is_in_daily_window;
-use crate::settings::{ClassLimit, RateAllowance, TrafficClass};
+use crate::settings::{RateAllowance, TrafficClass, TrafficClassLimit};
 
 /// Maximum burst after a pause.
 const BURST_MAX: Duration = Duration::from_millis(250);
@@ -21,7 +21,7 @@ const WAIT_MAX: Duration = Duration::from_millis(500);
 /// The limit for `class` in payload bytes per second, at the site's `local` time, on a link that carries `capacity` bytes of
 /// UDP payload per second. `None` if there is no limit, or if it depends on a capacity that isn't known yet.
 pub(crate) fn rate_limit(
-    limits: &[ClassLimit],
+    limits: &[TrafficClassLimit],
     class: TrafficClass,
     local: Time,
     capacity: Option<f64>,
@@ -116,8 +116,8 @@ mod tests {
         Time::constant(hour, minute, 0, 0)
     }
 
-    fn limit(class: TrafficClass, hours: Option<(Time, Time)>, mbit: f64) -> ClassLimit {
-        ClassLimit { class, hours, most: RateAllowance::Rate(mbit * 1e6) }
+    fn limit(class: TrafficClass, hours: Option<(Time, Time)>, mbit: f64) -> TrafficClassLimit {
+        TrafficClassLimit { class, hours, most: RateAllowance::Rate(mbit * 1e6) }
     }
 
     #[test]
@@ -141,7 +141,8 @@ mod tests {
 
     #[test]
     fn a_relative_limit_applies_only_once_the_rate_is_measured() {
-        let half = ClassLimit { class: TrafficClass::Backlog, hours: None, most: RateAllowance::Share(0.5) };
+        let half =
+            TrafficClassLimit { class: TrafficClass::Backlog, hours: None, most: RateAllowance::Share(0.5) };
         assert_eq!(rate_limit(std::slice::from_ref(&half), TrafficClass::Backlog, at(1, 0), None), None);
         let rate = rate_limit(&[half], TrafficClass::Backlog, at(1, 0), Some(1e6)).unwrap();
         assert!((rate - 0.5e6 * 1416.0 / 1452.0).abs() < 1.0, "{rate}");

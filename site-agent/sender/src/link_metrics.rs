@@ -42,11 +42,11 @@ impl LinkMetrics {
         backlog: Option<f64>,
     ) -> Self {
         let settings = TransportSettings::default();
-        let limit = |parts: f64| settings.line_bits(parts / settings.stream_rate(1.0)).round() as u64;
+        let limit = |parts: f64| settings.line_rate_bits(parts / settings.stream_rate(1.0)).round() as u64;
         let lost = path.lost_packets as f64 / path.sent_packets.max(1) as f64;
         Self {
             congestion: if estimate.is_some() { "holdfast" } else { "cubic" },
-            rate_bps: settings.line_bits(measured) as u64,
+            rate_bps: settings.line_rate_bits(measured) as u64,
             rtt_us: micros(path.rtt),
             min_rtt_us: micros(estimate.map_or(path.min_rtt, |estimate| estimate.min_rtt)),
             queue_us: micros(
@@ -68,7 +68,7 @@ impl LinkMetrics {
     }
 
     /// Converts a link rate to payload bytes of streams per second.
-    pub fn parts_rate(bits: u64) -> f64 {
+    pub fn payload_rate(bits: u64) -> f64 {
         let settings = TransportSettings::default();
         settings.stream_rate(settings.udp_rate(bits as f64))
     }

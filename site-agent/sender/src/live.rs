@@ -120,7 +120,7 @@ async fn send(shared: Arc<SenderContext>, ledger: LedgerId) -> anyhow::Result<()
             continue;
         };
         let Some(part) = queue.take((next.segment, next.part)) else {
-            shared.session().live_unsent(&ledger, &next);
+            shared.session().on_live_send_failed(&ledger, &next);
             continue;
         };
         if shared.running_since.get().is_some_and(|running| part.since >= *running) {

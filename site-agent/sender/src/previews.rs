@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use archive::previews::WATCHED_MAX;
+use archive::previews::PREVIEWED_LEDGERS_MAX;
 use media::preview::{FragmentPreview, FrameCursor};
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
@@ -21,7 +21,7 @@ const REQUEST_BYTES_MAX: usize = 16 << 10;
 /// Requests are read no faster, since they take locks that recorders need.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(50);
 /// For all ledgers together. Further previews are dropped.
-const QUEUED_MAX: usize = 2 * WATCHED_MAX;
+const QUEUED_MAX: usize = 2 * PREVIEWED_LEDGERS_MAX;
 /// By this time a preview's fragment has overtaken it.
 const STALE_AFTER: Duration = Duration::from_secs(1);
 /// How long a link that had no room for previews is left alone.
@@ -54,8 +54,11 @@ async fn follow_requests(
     while let Some(watched) =
         requests.next::<proto::Watched>().await.context("read a request for previews")?
     {
-        let ledgers =
-            watched.ledgers.iter().take(WATCHED_MAX).flat_map(|ledger| LedgerId::from_proto(Some(ledger)));
+        let ledgers = watched
+            .ledgers
+            .iter()
+            .take(PREVIEWED_LEDGERS_MAX)
+            .flat_map(|ledger| LedgerId::from_proto(Some(ledger)));
         let mut running = std::mem::take(&mut collectors);
         for ledger in ledgers.filter(|ledger| may_send(source, ledger)) {
             let start = || {
@@ -176,8 +179,8 @@ mod tests {
 
         let all = proto::Watched { ledgers: ledgers.iter().map(LedgerId::to_proto).collect() };
         frame::write(&mut hub, &all).await.unwrap();
-        assert_eq!(previews.watched_after(&[]).await, ledgers[4..]);
+        assert_eq!(previews.wait_for_watched_change(&[]).await, ledgers[4..]);
         frame::write(&mut hub, &proto::Watched::default()).await.unwrap();
-        assert_eq!(previews.watched_after(&ledgers[4..]).await, []);
+        assert_eq!(previews.wait_for_watched_change(&ledgers[4..]).await, []);
     }
 }

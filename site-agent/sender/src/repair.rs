@@ -33,7 +33,7 @@ pub(crate) async fn run(restorer: Restorer) -> anyhow::Result<()> {
         }
         let mut after = None;
         while let Some(placed) = next_damaged(&restorer, after).await? {
-            if !with_away && restorer.archive().is_away(&placed) {
+            if !with_away && restorer.archive().is_on_missing_disk(&placed) {
                 after = Some((placed.ledger, placed.seq));
                 continue;
             }
@@ -48,7 +48,7 @@ pub(crate) async fn run(restorer: Restorer) -> anyhow::Result<()> {
                 }
                 Err(error) => {
                     let (ledger, seq) = (&placed.ledger, placed.seq);
-                    tracing::warn!(%ledger, %seq, error = wire::text::with_causes(&*error), "can't repair a damaged segment; trying again later");
+                    tracing::warn!(%ledger, %seq, error = wire::text::format_error_chain(&*error), "can't repair a damaged segment; trying again later");
                 }
             }
             after = Some((placed.ledger, placed.seq));
@@ -82,10 +82,10 @@ enum RepairOutcome {
 async fn repair(restorer: &Restorer, placed: &LedgerSegment) -> anyhow::Result<RepairOutcome> {
     let archive = restorer.archive();
     let LedgerSegment { ledger, seq, segment } = placed;
-    let (away, waits) = (archive.is_away(placed), archive.may_come_back(placed));
+    let (away, waits) = (archive.is_on_missing_disk(placed), archive.is_temporarily_unavailable(placed));
     // The hub only provides footage of the site's own recorder. What this machine has recorded as a standby for another site is in
     // the hub's archive, or nowhere.
-    if archive.ledger(ledger).is_some_and(|record| record.is_standby_here()) {
+    if archive.ledger(ledger).is_some_and(|record| record.is_from_local_standby()) {
         if !waits {
             mark_lost(restorer, placed).await?;
         }

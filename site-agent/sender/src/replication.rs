@@ -16,7 +16,7 @@ use service::state_file::StateFile;
 use tokio::sync::watch;
 use wire::{LedgerId, ReplicationMode, Seq, StreamId, StreamPolicies, StreamPolicy, UnixMicros};
 
-use crate::settings::{ClassLimit, DailyWindow};
+use crate::settings::{DailyWindow, TrafficClassLimit};
 use crate::stored_policies::StoredReplicationPolicies;
 
 /// The file with the policies of all streams that were ever configured, except `live` ones.
@@ -27,7 +27,7 @@ const FILE: &str = "replicate";
 pub struct ReplicationConfig {
     pub streams: BTreeMap<StreamId, StreamPolicy>,
     /// See [`ReplicationRules::limits`].
-    pub limits: Vec<ClassLimit>,
+    pub limits: Vec<TrafficClassLimit>,
     /// See [`ReplicationRules::windows`].
     pub windows: Vec<DailyWindow>,
     /// See [`ReplicationRules::zone`].
@@ -45,7 +45,7 @@ impl ReplicationConfig {
 pub struct ReplicationRules {
     pub policies: StreamPolicies,
     /// The first limit that matches class and time of day applies.
-    pub limits: Vec<ClassLimit>,
+    pub limits: Vec<TrafficClassLimit>,
     /// When scheduled streams are sent.
     pub windows: Vec<DailyWindow>,
     /// The time zone of limits and windows.

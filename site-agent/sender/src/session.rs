@@ -12,12 +12,12 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use wire::dial::PathIndex;
-use wire::session::site::{SiteLimits, SiteSession};
+use wire::session::site::{SiteSession, SiteSessionLimits};
 use wire::transport::explain;
 use wire::{frame, proto};
 
 use super::backlog::{self, Job};
-use super::context::{SenderContext, SessionOwner, priority};
+use super::context::{SenderContext, SessionHooks, priority};
 use super::source::ReplicationSource;
 use super::{control, live, previews, repair, restore};
 use crate::restorer::{RestoreSettings, Restorer};
@@ -36,7 +36,7 @@ pub struct ReplicationSession {
 impl ReplicationSession {
     /// Sends the hello message and starts the tasks. After `cancel` the session says goodbye and ends.
     pub async fn start(
-        (side, source): (Arc<dyn SessionOwner>, ReplicationSource),
+        (side, source): (Arc<dyn SessionHooks>, ReplicationSource),
         (path, connection): (PathIndex, quinn::Connection),
         hello: proto::Hello,
         cancel: &CancellationToken,
@@ -46,11 +46,11 @@ impl ReplicationSession {
         // Subscribe before listing the ledgers: a commit in between is reported twice, which is harmless.
         let events = source.archive.events();
         let (open, parts) = source.live.tap();
-        let session = SiteSession::new(hello, source.facts(), SiteLimits::default());
+        let session = SiteSession::new(hello, source.ledger_summaries(), SiteSessionLimits::default());
         let shared = Arc::new(SenderContext::new((side, source), (path, connection), session));
         // Each connection checks the ledgers again, since the hub's archive may have been replaced.
         shared.source.status.update(|state| state.quarantined.clear());
-        let (jobs, waiting) = mpsc::channel::<Job>(2 * SiteLimits::default().backlog_jobs);
+        let (jobs, waiting) = mpsc::channel::<Job>(2 * SiteSessionLimits::default().backlog_jobs);
         let (new_queues, ledgers) = mpsc::channel(64);
         let mut tasks = JoinSet::new();
         tasks.spawn(control::read(shared.clone(), frame::Reader::new(receive, frame::CONTROL_BYTES_MAX)));

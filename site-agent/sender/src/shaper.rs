@@ -151,7 +151,7 @@ mod tests {
     use super::super::context::priority;
     use super::*;
     use crate::replication::ReplicationConfig;
-    use crate::settings::{ClassLimit, RateAllowance};
+    use crate::settings::{RateAllowance, TrafficClassLimit};
 
     /// The limit on the backlog in this test.
     const MBIT: f64 = 2.0;
@@ -175,8 +175,11 @@ mod tests {
     }
 
     fn limited() -> ReplicationRulesWatch {
-        let limit =
-            ClassLimit { class: TrafficClass::Backlog, hours: None, most: RateAllowance::Rate(MBIT * 1e6) };
+        let limit = TrafficClassLimit {
+            class: TrafficClass::Backlog,
+            hours: None,
+            most: RateAllowance::Rate(MBIT * 1e6),
+        };
         let (streams, windows, zone) = (BTreeMap::new(), Vec::new(), TimeZone::UTC);
         ReplicationRulesWatch::from_config(&ReplicationConfig { streams, limits: vec![limit], windows, zone })
     }
@@ -236,7 +239,7 @@ mod tests {
             _ = count(live_in, &live_bytes) => unreachable!("the stream ended"),
         }
         let bytes = backlog_bytes.load(SeqCst) as f64 / began.elapsed().as_secs_f64();
-        let mbit = settings.line_bits(bytes / settings.stream_rate(1.0)) / 1e6;
+        let mbit = settings.line_rate_bits(bytes / settings.stream_rate(1.0)) / 1e6;
         assert!((mbit / MBIT - 1.0).abs() < 0.1, "{mbit} Mbit/s");
         // With a shared bucket, each would wait for two chunks of the backlog, half a second.
         lags.sort_unstable();

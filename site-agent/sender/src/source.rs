@@ -43,24 +43,24 @@ impl ReplicationSource {
     /// Whether the ledger is sent. Ledgers of other sites' recorders and those restored from the hub are not.
     pub fn sends(&self, record: &LedgerRecord) -> bool {
         let by = match self.recorder {
-            RecorderKind::Own => record.is_by_site(),
-            RecorderKind::Standby => record.is_standby_here(),
+            RecorderKind::Own => record.is_recorded_by_site(),
+            RecorderKind::Standby => record.is_from_local_standby(),
         };
         by && record.site == self.site.as_str()
     }
 
     /// The state of all ledgers to send.
-    pub fn facts(&self) -> Vec<LedgerSummary> {
+    pub fn ledger_summaries(&self) -> Vec<LedgerSummary> {
         let ledgers = self.archive.ledgers().into_iter();
         ledgers
             .filter(|(_, record)| self.sends(record))
-            .map(|(ledger, record)| record.facts(ledger))
+            .map(|(ledger, record)| record.summary(ledger))
             .collect()
     }
 
     /// Whether some entries are not acknowledged, or a ledger is still being written.
     pub fn has_pending(&self) -> bool {
-        self.archive.any_ledger(|record| self.sends(record) && record.is_left())
+        self.archive.any_ledger(|record| self.sends(record) && record.has_pending_entries())
     }
 
     /// Waits until [`Self::has_pending`].
@@ -88,7 +88,7 @@ impl ReplicationSource {
 
     pub(crate) fn ledger_facts(&self, ledger: &LedgerId) -> Option<LedgerSummary> {
         let record = self.archive.ledger(ledger).filter(|record| self.sends(record))?;
-        Some(record.facts(ledger.clone()))
+        Some(record.summary(ledger.clone()))
     }
 
     pub(crate) fn sends_part(&self, part: &LivePart) -> bool {

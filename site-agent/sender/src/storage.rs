@@ -17,7 +17,7 @@ pub struct StorageEstimate {
     pub recording_bps: u64,
     /// Days of footage that fit on the disks.
     pub capacity_days: f64,
-    /// See [`StorageUsage::until_full`] and [`StorageUsage::until_loss`].
+    /// See [`StorageUsage::days_until_full`] and [`StorageUsage::days_until_loss`].
     pub days_left: Option<f64>,
 }
 
@@ -51,20 +51,20 @@ impl StorageUsage {
         let disks = archive.disk_status().into_iter().filter(|disk| disk.in_use);
         (!cameras.is_empty()).then(|| Self {
             free_bytes: disks.filter_map(|disk| Some(disk.free_bytes?.saturating_sub(reserve))).sum(),
-            stored_bytes: archive.held_bytes(),
+            stored_bytes: archive.stored_bytes(),
             kept_bytes,
             cameras: cameras.iter().map(|(camera, rate)| (*rate, rules.of(camera))).collect(),
         })
     }
 
     /// The days until the disks are full; `None` if retention keeps the archive smaller than they are.
-    pub fn until_full(&self) -> StorageEstimate {
+    pub fn days_until_full(&self) -> StorageEstimate {
         let needed: f64 = self.cameras.iter().map(|camera| camera.0 * retained_s(camera)).sum();
         self.estimate((needed > self.capacity_bytes()).then(|| self.free_bytes as f64 / self.rate()))
     }
 
     /// The days that a site can record without its hub before footage is lost. Acknowledged footage counts as free space.
-    pub fn until_loss(&self, backlog_bytes: u64, backlog_age: Duration) -> StorageEstimate {
+    pub fn days_until_loss(&self, backlog_bytes: u64, backlog_age: Duration) -> StorageEstimate {
         let by_space = (self.capacity_bytes() - backlog_bytes as f64) / self.rate();
         let by_policy = self.cameras.iter().map(|camera| retained_s(camera) - backlog_age.as_secs_f64());
         self.estimate(Some(by_policy.fold(by_space, f64::min).max(0.0)))
@@ -125,15 +125,15 @@ mod tests {
     #[test]
     fn disks_fill_up_unless_retention_frees_space_in_time() {
         let expected = StorageEstimate { recording_bps: 8000, capacity_days: 10.0, days_left: Some(4.0) };
-        assert_eq!(usage(None, None).until_full(), expected);
-        assert_eq!(usage(Some(11 * DAY), None).until_full(), expected);
-        assert_eq!(usage(Some(9 * DAY), None).until_full().days_left, None);
-        assert_eq!(usage(None, Some(BYTES_PER_DAY)).until_full().days_left, None);
+        assert_eq!(usage(None, None).days_until_full(), expected);
+        assert_eq!(usage(Some(11 * DAY), None).days_until_full(), expected);
+        assert_eq!(usage(Some(9 * DAY), None).days_until_full().days_left, None);
+        assert_eq!(usage(None, Some(BYTES_PER_DAY)).days_until_full().days_left, None);
     }
 
     #[test]
     fn backlog_holds_and_retention_shorten_the_time_without_a_hub() {
-        let left = |usage: StorageUsage| usage.until_loss(2 * BYTES_PER_DAY, 2 * DAY).days_left;
+        let left = |usage: StorageUsage| usage.days_until_loss(2 * BYTES_PER_DAY, 2 * DAY).days_left;
         assert_eq!(left(usage(None, None)), Some(8.0));
         assert_eq!(left(StorageUsage { kept_bytes: BYTES_PER_DAY, ..usage(None, None) }), Some(7.0));
         assert_eq!(left(usage(Some(3 * DAY), None)), Some(1.0));

@@ -13,7 +13,7 @@ use archive::retention::plan::{
     CameraKey, DeletionOrder, DeletionReason, DeletionRules, DiskFreeSpace, Hold, RetentionInputs, Segment,
     UnackedPolicy, Watermarks, plan as retain, tombstone_cause,
 };
-use sender::reconcile::link_schedule::LinkPeriod;
+use sender::reconcile::link_schedule::LinkScheduleInterval;
 use sender::reconcile::plan::{BacklogInputs, PendingSegments, plan as forecast};
 use wire::proto::GapCause;
 use wire::{LedgerId, OriginId, Seq, SiteId, UnixMicros};
@@ -177,7 +177,7 @@ impl Site {
             now: end_of(now),
             waiting,
             carried: Some(LINE_BYTES_PER_S),
-            periods: LinkPeriod::always(None, true),
+            periods: LinkScheduleInterval::always(None, true),
             room: Some(unkept),
         };
         for lost in forecast(facts).lost {

@@ -4,7 +4,7 @@ use wire::{SiteId, UnixMicros};
 
 /// What a handler adds to the record of a request, as an extension of its response.
 #[derive(Clone, Debug, Default)]
-pub struct AuditNote {
+pub struct AuditDetails {
     /// The sender of the request, if not signed in.
     pub who: Option<String>,
     /// The site and the camera that it is about, if the path doesn't name them.
@@ -16,7 +16,7 @@ pub struct AuditNote {
     pub footage: Option<(UnixMicros, UnixMicros)>,
 }
 
-impl AuditNote {
+impl AuditDetails {
     pub fn of_footage(from: UnixMicros, to: UnixMicros) -> Self {
         Self { footage: Some((from, to)), ..Self::default() }
     }

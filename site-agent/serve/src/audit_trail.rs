@@ -14,7 +14,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use wire::text::excerpt;
 
-use crate::audit_note::AuditNote;
+use crate::audit_note::AuditDetails;
 use crate::audit_quota::{Activity, AuditQuotas};
 use crate::audit_views::RecentViews;
 use crate::client::RemoteClient;
@@ -55,7 +55,7 @@ async fn handle_and_record(auditor: Arc<Auditor>, mut request: Request, next: Ne
         ..Record::default()
     };
     let response = next.run(request).await;
-    let note = response.extensions().get::<AuditNote>().cloned().unwrap_or_default();
+    let note = response.extensions().get::<AuditDetails>().cloned().unwrap_or_default();
     let caller = response.extensions().get::<Caller>().cloned();
     // Otherwise, a rate-limited client could flood the log until its oldest records are deleted.
     if response.status() == StatusCode::TOO_MANY_REQUESTS {
@@ -94,7 +94,7 @@ fn is_change(method: &Method) -> bool {
 
 /// Administrators of the whole installation could create further accounts anyway.
 fn has_quota(caller: &Caller) -> bool {
-    !caller.may_everywhere(Right::Administer)
+    !caller.has_right_globally(Right::Administer)
 }
 
 fn outcome(status: StatusCode) -> Outcome {

@@ -105,12 +105,12 @@ fn check(caller: &Caller, method: &Method, path: &str, parameters: &RawPathParam
     let (may, place) = match reach {
         Reach::Site => {
             let site = site.unwrap_or_default();
-            let may =
-                SiteId::new(site).map_or_else(|_| caller.may_somewhere(right), |id| caller.may(right, &id));
+            let may = SiteId::new(site)
+                .map_or_else(|_| caller.has_right_at_any_site(right), |id| caller.may(right, &id));
             (may, format!("site {site}"))
         }
-        Reach::Somewhere => (caller.may_somewhere(right), "any site".to_owned()),
-        Reach::Everywhere => (caller.may_everywhere(right), "all sites".to_owned()),
+        Reach::Somewhere => (caller.has_right_at_any_site(right), "any site".to_owned()),
+        Reach::Everywhere => (caller.has_right_globally(right), "all sites".to_owned()),
     };
     match may {
         true => Ok(()),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use access::{Caller, Right};
 use archive::coverage::CoverageState;
 use archive::timeline::Overview;
-use archive::timeline::runs::SiteRuns;
+use archive::timeline::runs::SiteRunIndex;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
@@ -78,7 +78,7 @@ pub(super) async fn get_bars(
         let (mut cameras, mut sites) = (Vec::new(), BTreeMap::new());
         for (site, stream) in select(shared, &caller, &query.cameras)? {
             let runs =
-                sites.entry(site.clone()).or_insert_with(|| SiteRuns::of(&shared.served.archive, &site));
+                sites.entry(site.clone()).or_insert_with(|| SiteRunIndex::of(&shared.served.archive, &site));
             let spans = spans(shared, runs, (&site, &stream), (from, to), points)?;
             let (camera, name) = (stream.camera().to_owned(), stream.stream().to_owned());
             cameras.push(Bar { site, camera, stream: name, spans });
@@ -114,7 +114,7 @@ fn select(shared: &ApiState, caller: &Caller, cameras: &str) -> Result<Vec<(Site
 /// The spans to draw for a range, in order and without overlaps.
 pub(crate) fn spans(
     shared: &ApiState,
-    runs: &SiteRuns<'_>,
+    runs: &SiteRunIndex<'_>,
     (site, stream): (&SiteId, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
     points: u32,

@@ -19,7 +19,7 @@ const CLIENTS_MAX: usize = 400;
 const CLIENTS_PER_CALLER_MAX: usize = 128;
 
 /// The present things of one kind, by id.
-pub type TopicSnapshot = Arc<dyn Fn() -> BTreeMap<String, Value> + Send + Sync>;
+pub type TopicSnapshotFn = Arc<dyn Fn() -> BTreeMap<String, Value> + Send + Sync>;
 
 pub(crate) struct Changes {
     /// A restarted daemon counts from 0 again.
@@ -140,9 +140,9 @@ impl Audience {
             Self::Everybody => true,
             Self::SiteAdministrators(site) => caller.may(Right::Administer, site),
             Self::Viewers(site) => caller.may(Right::View, site),
-            Self::ViewersOfAllSites => caller.may_everywhere(Right::View),
+            Self::ViewersOfAllSites => caller.has_right_globally(Right::View),
             Self::Exporter { site, by } => may_have_export(caller, site, by),
-            Self::Administrators => caller.may_everywhere(Right::Administer),
+            Self::Administrators => caller.has_right_globally(Right::Administer),
         }
     }
 }

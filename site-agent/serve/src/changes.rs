@@ -21,7 +21,7 @@ use tokio::sync::broadcast;
 use wire::SiteId;
 
 use crate::app::{ApiState, App};
-use crate::change_log::{Change, Changes, TopicSnapshot};
+use crate::change_log::{Change, Changes, TopicSnapshotFn};
 use crate::error::ApiError;
 use crate::slots::Slot;
 
@@ -42,7 +42,7 @@ struct WatchedTopic {
 }
 
 /// Runs until the API has ended.
-pub(crate) async fn watch(shared: Weak<ApiState>, of_daemon: Vec<(&'static str, TopicSnapshot)>) {
+pub(crate) async fn watch(shared: Weak<ApiState>, of_daemon: Vec<(&'static str, TopicSnapshotFn)>) {
     let topic = |name, read: ReadTopic| WatchedTopic { name, read, due: wire::clock::now() };
     let mut topics = vec![
         topic("site", Box::new(sites)),

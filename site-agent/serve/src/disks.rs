@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::app::App;
-use crate::audit_note::AuditNote;
+use crate::audit_note::AuditDetails;
 use crate::error::{ApiError, ErrorKind};
 
 /// A disk that is lost for good.
@@ -56,8 +56,8 @@ pub(super) async fn list_disks(State(shared): App) -> Result<Json<DiskList>, Api
 pub(super) async fn write_off_disk(
     State(shared): App,
     Json(lost): Json<LostDisk>,
-) -> Result<(Extension<AuditNote>, Json<WrittenOffDisk>), ApiError> {
-    let (archive, note) = (shared.served.archive.clone(), AuditNote::new(format!("disk {}", lost.disk)));
+) -> Result<(Extension<AuditDetails>, Json<WrittenOffDisk>), ApiError> {
+    let (archive, note) = (shared.served.archive.clone(), AuditDetails::new(format!("disk {}", lost.disk)));
     let done = tokio::task::spawn_blocking(move || archive.write_off_disk(&lost.disk, lost.dry_run)).await;
     let disk = done.map_err(ApiError::internal)?.map_err(|refused| {
         let kind = match refused {

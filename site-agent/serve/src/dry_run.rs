@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
-use crate::audit_note::AuditNote;
+use crate::audit_note::AuditDetails;
 use crate::error::{ApiError, ErrorKind};
 use crate::openapi::operations;
 use crate::params::Flag;
@@ -49,7 +49,7 @@ impl DryRun {
 
 impl<T: Serialize> IntoResponse for Outcome<T> {
     fn into_response(self) -> Response {
-        (Extension(AuditNote::new(&self.message)), Json(self)).into_response()
+        (Extension(AuditDetails::new(&self.message)), Json(self)).into_response()
     }
 }
 
@@ -111,7 +111,7 @@ pub(crate) async fn guard(
     }
     let mut response = next.run(Request::from_parts(parts, Body::from(body))).await;
     if is_dry_run {
-        let note = response.extensions_mut().get_or_insert_default::<AuditNote>();
+        let note = response.extensions_mut().get_or_insert_default::<AuditDetails>();
         if !note.detail.starts_with("would") {
             note.detail.insert_str(0, "dry run: ");
         }

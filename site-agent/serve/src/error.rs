@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 use utoipa::ToSchema;
 
-use crate::audit_note::AuditNote;
+use crate::audit_note::AuditDetails;
 
 const CONTENT_TYPE: &str = "application/problem+json";
 /// Clients may try again after this many seconds.
@@ -159,7 +159,7 @@ impl ApiError {
 
     /// Names the sender of an unauthenticated request for the audit log.
     #[must_use]
-    pub fn by(mut self, who: &str) -> Self {
+    pub fn with_user(mut self, who: &str) -> Self {
         self.by = Some(who.to_owned());
         self
     }
@@ -183,7 +183,7 @@ impl IntoResponse for ApiError {
             more: &self.more,
         };
         let body = json!(problem).to_string();
-        let note = AuditNote { who: self.by, detail: self.detail, ..AuditNote::default() };
+        let note = AuditDetails { who: self.by, detail: self.detail, ..AuditDetails::default() };
         let headers = [(header::CONTENT_TYPE, CONTENT_TYPE)];
         let mut response = (status, headers, Extension(note), body).into_response();
         if status == StatusCode::SERVICE_UNAVAILABLE || self.kind == ErrorKind::TooManyRequests {

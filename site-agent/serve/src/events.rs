@@ -90,7 +90,7 @@ pub(super) async fn list_events(
     blocking(&shared, move |shared| {
         let (site, stream) = target(shared, &site, &camera, &stream)?;
         let mut events = Vec::new();
-        shared.served.archive.query_in_pieces((&site, &stream), range, |piece| {
+        shared.served.archive.query_in_chunks((&site, &stream), range, |piece| {
             let found = piece.iter().filter_map(|located| Event::new(located, &kind));
             let room = (EVENTS_MAX + 1).saturating_sub(events.len());
             events.extend(found.take(room));

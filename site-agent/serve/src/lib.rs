@@ -55,7 +55,7 @@ mod ui;
 mod verifier;
 mod work_queue;
 
-pub use crate::audit_note::AuditNote;
+pub use crate::audit_note::AuditDetails;
 pub use app::{ApiSources, ApiState, DaemonRole};
 pub use auth::{
     Authenticator, Credentials, LOCAL_SESSION_COOKIE, SESSION_COOKIE, bearer, cookie, forbidden,
@@ -65,7 +65,7 @@ pub use camera_info::{
     CameraCounts, CameraInfo, CameraInfoSource, SiteFigures, SiteState, SiteStatus, StandbySummary,
     StreamInfo,
 };
-pub use change_log::TopicSnapshot;
+pub use change_log::TopicSnapshotFn;
 pub use client::{ListenerInfo, RemoteClient};
 pub use coverage::{Period, cause_name};
 pub use dry_run::{DryRun, Outcome};

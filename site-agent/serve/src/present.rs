@@ -2,8 +2,8 @@
 
 use archive::Result;
 use archive::coverage::ArchiveSide;
-use archive::timeline::runs::SiteRuns;
-use archive::timeline::{Overview, RuntimeContext, Timeline, overview, timeline};
+use archive::timeline::runs::SiteRunIndex;
+use archive::timeline::{Overview, Timeline, TimelineContext, overview, timeline};
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{ApiState, DaemonRole};
@@ -25,7 +25,7 @@ impl ApiState {
     /// Like [`Self::timeline`], without single segments, and fast for any range.
     pub(super) fn overview(
         &self,
-        runs: &SiteRuns<'_>,
+        runs: &SiteRunIndex<'_>,
         (site, stream): (&SiteId, &StreamId),
         range: (UnixMicros, UnixMicros),
     ) -> Result<Overview> {
@@ -41,12 +41,12 @@ impl ApiState {
         stream: &StreamId,
         reported: Option<&StreamInfo>,
         now: UnixMicros,
-    ) -> RuntimeContext {
+    ) -> TimelineContext {
         let viewpoint = match self.served.role {
             DaemonRole::Site(_) => ArchiveSide::Recorder,
             DaemonRole::Hub => ArchiveSide::Vault { late: self.served.cameras.late(site) },
         };
-        RuntimeContext {
+        TimelineContext {
             current: reported.and_then(|info| info.not_recording.clone()),
             unrecorded: self.served.cameras.unrecorded(site, stream),
             viewpoint,

@@ -54,7 +54,7 @@ fn of_site(method: &str, path: &str) -> Right {
 
 /// `by` started the export. Losing the right to export also ends access to earlier exports.
 pub(crate) fn may_have_export(caller: &Caller, site: &SiteId, by: &str) -> bool {
-    caller.may(Right::Export, site) && (by == caller.name() || caller.may_everywhere(Right::Administer))
+    caller.may(Right::Export, site) && (by == caller.name() || caller.has_right_globally(Right::Administer))
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use utoipa_axum::routes;
 use crate::app::{ApiSources, ApiState, App};
 use crate::audit_trail::Auditor;
 use crate::auth::Authenticator;
-use crate::change_log::TopicSnapshot;
+use crate::change_log::TopicSnapshotFn;
 use crate::client::ListenerInfo;
 use crate::error::{ApiError, ErrorKind};
 use crate::export_jobs::Exports;
@@ -43,7 +43,7 @@ pub struct DaemonRoutes {
     pub audit: Option<AuditLog>,
     pub listener: ListenerInfo,
     /// What `/changes` follows besides the sites.
-    pub topics: Vec<(&'static str, TopicSnapshot)>,
+    pub topics: Vec<(&'static str, TopicSnapshotFn)>,
 }
 
 impl DaemonRoutes {

@@ -22,7 +22,7 @@ pub(crate) async fn start_scrub(
     State(shared): App,
     Query(dry_run): Query<DryRun>,
 ) -> Result<Outcome<Scrub>, ApiError> {
-    let size = human::bytes(shared.served.archive.held_bytes());
+    let size = human::bytes(shared.served.archive.stored_bytes());
     if !dry_run.is_set() {
         tracing::info!("verification of the whole archive was requested");
         shared.served.scrub.ask();

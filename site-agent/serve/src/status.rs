@@ -97,7 +97,7 @@ async fn with_status<T: Serialize>(
     let queue = shared.statuses.clone();
     let work = move || {
         let mut status = shared.status()?;
-        if let (Status::Hub(hub), false) = (&mut status, caller.may_everywhere(Right::View)) {
+        if let (Status::Hub(hub), false) = (&mut status, caller.has_right_globally(Right::View)) {
             hub.restrict(&|site| SiteId::new(site).is_ok_and(|site| caller.may(Right::View, &site)));
         }
         // Serialized here, since a thousand sites would block the async runtime.

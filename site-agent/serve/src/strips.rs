@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{PoisonError, Weak};
 use std::time::Duration;
 
-use archive::timeline::runs::SiteRuns;
+use archive::timeline::runs::SiteRunIndex;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::ApiState;
@@ -55,7 +55,7 @@ pub(crate) async fn keep_up_to_date(shared: Weak<ApiState>) {
 /// The worst of all cameras of a site.
 fn strip(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> archive::Result<Vec<BarSpan>> {
     let now: UnixMicros = wire::clock::wall();
-    let runs = SiteRuns::of(&shared.served.archive, site);
+    let runs = SiteRunIndex::of(&shared.served.archive, site);
     let bar = |stream| spans(shared, &runs, (site, stream), (now - LENGTH, now), POINTS);
     Ok(overlay(&streams.iter().map(bar).collect::<archive::Result<Vec<_>>>()?))
 }

@@ -26,7 +26,7 @@ impl Token {
     }
 
     /// Reads `http-token` in `dir`, or generates it if it doesn't exist.
-    pub fn load_or_make(dir: &Path) -> anyhow::Result<Self> {
+    pub fn load_or_generate(dir: &Path) -> anyhow::Result<Self> {
         let path = dir.join("http-token");
         let made = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path);
         match made {
@@ -75,8 +75,8 @@ mod tests {
     #[test]
     fn the_token_is_created_once_and_readable_only_by_its_owner() {
         let dir = tempfile::tempdir().unwrap();
-        let made = Token::load_or_make(dir.path()).unwrap();
-        let read = Token::load_or_make(dir.path()).unwrap();
+        let made = Token::load_or_generate(dir.path()).unwrap();
+        let read = Token::load_or_generate(dir.path()).unwrap();
         assert_eq!(made.reveal(), read.reveal());
         assert_eq!(made.reveal().len(), 64);
         let mode = fs::metadata(dir.path().join("http-token")).unwrap().permissions().mode();
@@ -88,6 +88,6 @@ mod tests {
     fn an_empty_file_is_no_token() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join("http-token"), "\n").unwrap();
-        assert!(Token::load_or_make(dir.path()).is_err());
+        assert!(Token::load_or_generate(dir.path()).is_err());
     }
 }

@@ -49,7 +49,7 @@ pub struct Certificate {
 }
 
 /// A daemon's own certificate and that of its authority.
-pub fn of_this_daemon(identity: &Identity) -> [Certificate; 2] {
+pub fn daemon_certificates(identity: &Identity) -> [Certificate; 2] {
     let own = Certificate { holder: Some(identity.holder().clone()), expires: identity.expires() };
     [own, Certificate { holder: None, expires: identity.authority_expires() }]
 }

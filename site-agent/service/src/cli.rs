@@ -10,7 +10,7 @@ use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
-use wire::text::with_causes;
+use wire::text::format_error_chain;
 
 use crate::log_lines::Lines;
 
@@ -104,14 +104,17 @@ pub fn exit_code(program: &str, done: anyhow::Result<bool>) -> std::process::Exi
         Ok(true) => std::process::ExitCode::SUCCESS,
         Ok(false) => std::process::ExitCode::FAILURE,
         Err(error) => {
-            eprintln!("{program}: {}", with_causes(&*error));
+            eprintln!("{program}: {}", format_error_chain(&*error));
             std::process::ExitCode::FAILURE
         }
     }
 }
 
 /// Returns a valid configuration and logs its warnings. Problems are printed and returned as an error.
-pub fn valid_config<T>(file: &Path, outcome: crate::config::ValidationResult<T>) -> anyhow::Result<T> {
+pub fn require_valid_config<T>(
+    file: &Path,
+    outcome: crate::config::ValidationResult<T>,
+) -> anyhow::Result<T> {
     match outcome {
         Ok((config, warnings)) => {
             warnings.iter().for_each(|warning| tracing::warn!("{warning}"));

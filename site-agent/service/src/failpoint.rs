@@ -38,7 +38,7 @@ pub const HUB_STEPS: [&str; 8] = [
 ];
 
 /// Steps of deleting footage, at sites and hubs.
-pub const FREE_STEPS: [&str; 4] =
+pub const DELETION_STEPS: [&str; 4] =
     ["free/recorded", "free/file-deleted", "free/files-deleted", "free/completed"];
 
 /// Steps of repairing a damaged segment, at sites and hubs.

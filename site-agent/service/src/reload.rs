@@ -8,7 +8,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
-use wire::text::with_causes;
+use wire::text::format_error_chain;
 
 use crate::config::ValidationResult;
 use crate::workers::Worker;
@@ -44,11 +44,11 @@ impl<T> ReloadableConfig<T> {
 
 /// Changed keys that take effect only after a restart.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct NeedsRestart(Vec<&'static str>);
+pub struct KeysRequiringRestart(Vec<&'static str>);
 
-impl NeedsRestart {
+impl KeysRequiringRestart {
     /// Keeps the running value of a key that needs a restart.
-    pub fn keep<T: Clone + PartialEq>(&mut self, key: &'static str, running: &T, new: &mut T) {
+    pub fn keep_running_value<T: Clone + PartialEq>(&mut self, key: &'static str, running: &T, new: &mut T) {
         if new != running {
             self.0.push(key);
             new.clone_from(running);
@@ -70,7 +70,7 @@ pub async fn run<T: 'static>(
     mut signal: Signal,
     file: PathBuf,
     load: fn(&Path) -> ValidationResult<T>,
-    apply: impl Fn(T) -> anyhow::Result<NeedsRestart> + Send + Sync + 'static,
+    apply: impl Fn(T) -> anyhow::Result<KeysRequiringRestart> + Send + Sync + 'static,
     worker: Worker,
 ) {
     let apply = Arc::new(apply);
@@ -88,7 +88,7 @@ pub async fn run<T: 'static>(
 pub fn reload<T>(
     file: &Path,
     loaded: ValidationResult<T>,
-    apply: &dyn Fn(T) -> anyhow::Result<NeedsRestart>,
+    apply: &dyn Fn(T) -> anyhow::Result<KeysRequiringRestart>,
     worker: &Worker,
 ) {
     let file = file.display();
@@ -109,7 +109,7 @@ pub fn reload<T>(
             });
         }
         Err(error) => {
-            let error = with_causes(&*error);
+            let error = format_error_chain(&*error);
             tracing::error!(%file, error, "can't apply the configuration; keeping the old one");
             worker.record_error(error);
         }

@@ -8,11 +8,11 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use catalog::{CameraEdit, CameraSettings, CatalogChange, Rejection};
 use futures::future::join_all;
-use provision::findings::{CameraTrial, PICTURE_PREFIX};
+use provision::findings::{CameraTrial, JPEG_DATA_URL_PREFIX};
 use provision::settings::{host, invalid};
 use recorder::camera::{
-    AllowedAddresses, CameraFailureKind, CameraTask, CameraUnavailable, LoginBudget, StreamSample, sample,
-    test_stream,
+    AllowedAddresses, CameraFailureKind, CameraSessionOptions, CameraUnavailable, FailedLoginLimit,
+    StreamSample, sample, test_stream,
 };
 use recorder::settings::Camera;
 use wire::ReplicationMode;
@@ -28,7 +28,7 @@ pub(super) async fn check(store: &CameraStore, change: &CatalogChange) -> Result
 }
 
 async fn check_edit(store: &CameraStore, edit: &CameraEdit, force: bool) -> Result<(), Rejection> {
-    let Some(settings) = edit.new_access() else {
+    let Some(settings) = edit.untested_settings() else {
         return edit.after.iter().try_for_each(|settings| store.camera(&edit.camera, settings).map(drop));
     };
     let camera = candidate(store, &edit.camera, settings).await?;
@@ -42,7 +42,7 @@ async fn check_edit(store: &CameraStore, edit: &CameraEdit, force: bool) -> Resu
         return Ok(());
     }
     for stream in &camera.streams {
-        match test_stream(CameraTask::of(&camera, stream)).await {
+        match test_stream(CameraSessionOptions::of(&camera, stream)).await {
             Ok(()) => {}
             // The recorder itself may hold the camera's only session.
             Err(CameraUnavailable { problem: CameraFailureKind::NoSession, .. }) if edit.before.is_some() => {
@@ -61,12 +61,13 @@ pub(super) async fn picture(
     settings: &CameraSettings,
 ) -> Result<CameraTrial, Rejection> {
     let camera = candidate(store, id, settings).await?;
-    let StreamSample { video, mp4 } = match sample(CameraTask::of(&camera, &camera.streams[0])).await {
-        Ok(sample) => sample,
-        Err(CameraUnavailable { problem, detail }) => {
-            return Ok(CameraTrial { problem: Some(problem.into()), detail, ..CameraTrial::default() });
-        }
-    };
+    let StreamSample { video, mp4 } =
+        match sample(CameraSessionOptions::of(&camera, &camera.streams[0])).await {
+            Ok(sample) => sample,
+            Err(CameraUnavailable { problem, detail }) => {
+                return Ok(CameraTrial { problem: Some(problem.into()), detail, ..CameraTrial::default() });
+            }
+        };
     let jpeg = serve::decode_still(mp4, Duration::ZERO, PICTURE_WIDTH).await;
     Ok(CameraTrial {
         ok: true,
@@ -75,7 +76,7 @@ pub(super) async fn picture(
         codec: Some(video.rfc6381),
         width: Some(video.width.into()),
         height: Some(video.height.into()),
-        picture: jpeg.ok().map(|jpeg| format!("{PICTURE_PREFIX}{}", BASE64.encode(jpeg))),
+        picture: jpeg.ok().map(|jpeg| format!("{JPEG_DATA_URL_PREFIX}{}", BASE64.encode(jpeg))),
     })
 }
 
@@ -88,7 +89,7 @@ async fn candidate(store: &CameraStore, id: &str, settings: &CameraSettings) -> 
         ));
     }
     check_may_leave_site(store, id, settings).await?;
-    Ok(Camera { login_limiter: Arc::new(store.login_limiter.with_budget(LoginBudget::Trial)), ..camera })
+    Ok(Camera { login_limiter: Arc::new(store.login_limiter.with_budget(FailedLoginLimit::Trial)), ..camera })
 }
 
 /// Refuses a device whose pictures must stay at the site: under a second id they would reach the hub.

@@ -14,9 +14,9 @@ use std::time::Duration;
 use archive::Archive;
 use archive::live::LiveSegments;
 use bytes::Bytes;
-use recorder::camera::LoginBudget;
+use recorder::camera::FailedLoginLimit;
 use recorder::settings::Camera;
-use recorder::virtual_server::{ServerContext, StreamStatuses, VirtualServer};
+use recorder::virtual_server::{StreamStatuses, VirtualServer, VirtualServerContext};
 use sender::replication::ReplicationRulesWatch;
 use sender::{RecorderKind, ReplicationSource, UplinkStatus};
 use serde_json::{Value, json};
@@ -122,12 +122,12 @@ impl Run {
 /// Probes and records the cameras as needed. Everything recorded is committed when the worker has stopped.
 pub fn start(
     hosted: &HostedSite,
-    context: ServerContext,
+    context: VirtualServerContext,
     heartbeats: &Arc<HeartbeatSender>,
     workers: &Workers,
 ) -> Task {
     let (hosted, heartbeats) = (hosted.clone(), heartbeats.clone());
-    let context = ServerContext { site: hosted.host.site.clone(), ..context };
+    let context = VirtualServerContext { site: hosted.host.site.clone(), ..context };
     workers.spawn_graceful(format!("recorder for {}", hosted.host.site), |worker| async move {
         let stop = worker.stop_token();
         let probing = stop.run_until_cancelled(probes::run(&hosted, &heartbeats));
@@ -135,7 +135,12 @@ pub fn start(
     })
 }
 
-async fn record(hosted: &HostedSite, base: ServerContext, heartbeats: &HeartbeatSender, worker: &Worker) {
+async fn record(
+    hosted: &HostedSite,
+    base: VirtualServerContext,
+    heartbeats: &HeartbeatSender,
+    worker: &Worker,
+) {
     let (host, stop) = (&hosted.host, worker.stop_token());
     loop {
         worker.set_waiting("the hub to request it");
@@ -147,8 +152,11 @@ async fn record(hosted: &HostedSite, base: ServerContext, heartbeats: &Heartbeat
         let mut server = VirtualServer::standby(base.clone());
         *hosted.recording() = Some(Run { origin: server.origin(), statuses: server.statuses() });
         // A standby has already tested the cameras, which may have used up its login budget.
-        let budget =
-            if heartbeats.hosting(&host.site).ask { LoginBudget::Takeover } else { LoginBudget::Standby };
+        let budget = if heartbeats.hosting(&host.site).ask {
+            FailedLoginLimit::Takeover
+        } else {
+            FailedLoginLimit::Standby
+        };
         for camera in &host.cameras {
             let Some(stream) = camera.streams.first() else { continue };
             let login_limiter = Arc::new(camera.login_limiter.with_budget(budget));
@@ -166,7 +174,7 @@ async fn record(hosted: &HostedSite, base: ServerContext, heartbeats: &Heartbeat
 
 async fn until_wanted(host: &HostedSiteConfig, heartbeats: &HeartbeatSender) {
     if host.when == When::Lost {
-        heartbeats.until_hosting(&host.site, |order| order.record).await;
+        heartbeats.wait_for_hosting_instructions(&host.site, |order| order.record).await;
     }
 }
 
@@ -175,9 +183,12 @@ async fn until_unwanted(host: &HostedSiteConfig, heartbeats: &HeartbeatSender) {
     loop {
         match host.when {
             When::Always => std::future::pending().await,
-            When::Lost => heartbeats.until_hosting(&host.site, |order| !order.record).await,
+            When::Lost => heartbeats.wait_for_hosting_instructions(&host.site, |order| !order.record).await,
         }
-        let again = tokio::time::timeout(OVERLAP, heartbeats.until_hosting(&host.site, |order| order.record));
+        let again = tokio::time::timeout(
+            OVERLAP,
+            heartbeats.wait_for_hosting_instructions(&host.site, |order| order.record),
+        );
         if again.await.is_err() {
             return;
         }

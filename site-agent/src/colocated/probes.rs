@@ -12,7 +12,7 @@ use wire::proto::{CameraAnswer, CameraProblem, CameraTrial};
 use super::HostedSite;
 use crate::heartbeats::HeartbeatSender;
 use recorder::camera::CameraFailureKind;
-use recorder::probe::{self, CameraTester, ProbeAnswer, ProbeResult, ProbeTarget, TrialResult};
+use recorder::probe::{self, CameraTester, ProbeAnswer, ProbeResult, ProbeTarget, StreamTestRecord};
 
 /// Maximum number of queued probe results.
 const ASKED: usize = 256;
@@ -25,7 +25,7 @@ pub(super) struct ProbeResults {
     answers: BTreeMap<String, ProbeAnswer>,
     /// Start of the current period in which some camera has always responded, and time of the last response.
     held: Option<(Instant, Instant)>,
-    tried: BTreeMap<String, TrialResult>,
+    tried: BTreeMap<String, StreamTestRecord>,
 }
 
 impl ProbeResults {
@@ -55,7 +55,7 @@ impl ProbeResults {
 
     /// The result of the last connection test of a camera.
     pub(super) fn trial(&self, camera: &str, now: UnixMicros) -> Option<CameraTrial> {
-        let TrialResult { at, last_success, failure } = self.tried.get(camera)?;
+        let StreamTestRecord { at, last_success, failure } = self.tried.get(camera)?;
         let problem = failure.as_ref().map_or(CameraProblem::None, |failure| match failure.problem {
             CameraFailureKind::Down => CameraProblem::Down,
             CameraFailureKind::LogInRefused => CameraProblem::LogInRefused,
@@ -89,7 +89,7 @@ pub(super) async fn run(hosted: &HostedSite, heartbeats: &HeartbeatSender) {
         cameras.filter_map(|camera| ProbeTarget::of(camera.id.clone(), camera)).map(Arc::new).collect();
     let mut trials = CameraTester::new();
     loop {
-        heartbeats.until_hosting(site, |order| order.ask).await;
+        heartbeats.wait_for_hosting_instructions(site, |order| order.ask).await;
         tracing::info!(%site, "this machine is now a standby for another site; probing its cameras");
         let (asked, mut answers) = mpsc::channel(ASKED);
         let probes = probe::spawn_camera_probes(&targets, &asked);
@@ -104,7 +104,7 @@ pub(super) async fn run(hosted: &HostedSite, heartbeats: &HeartbeatSender) {
         };
         tokio::select! {
             () = take => {}
-            () = heartbeats.until_hosting(site, |order| !order.ask) => {}
+            () = heartbeats.wait_for_hosting_instructions(site, |order| !order.ask) => {}
         }
         drop(probes);
         *hosted.probe_results() = ProbeResults::default();
@@ -118,7 +118,7 @@ fn handle(hosted: &HostedSite, answer: ProbeResult<String>, trials: &mut CameraT
     let stream = camera.and_then(|camera| Some((camera, camera.streams.first()?)));
     let mut probe_results = hosted.probe_results();
     if let Some((camera, stream)) = stream.filter(|_| answer.1.is_some()) {
-        trials.start_due(camera, stream);
+        trials.start_test_if_due(camera, stream);
         probe_results
             .tried
             .extend(trials.last_result(stream).map(|tried| (camera.id.clone(), tried.clone())));

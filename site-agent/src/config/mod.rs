@@ -32,7 +32,7 @@ use service::config::{ValidationResult, keys, loader};
 use service::reload::ReloadableConfig;
 
 pub use schema::SITE_SECTIONS;
-pub use sender::settings::{ClassLimit, DailyWindow, RateAllowance, Restore, TrafficClass};
+pub use sender::settings::{DailyWindow, RateAllowance, Restore, TrafficClass, TrafficClassLimit};
 pub use service::config::HttpConfig;
 pub use site::{
     ArchiveConfig, HostedSiteConfig, HubConnectionConfig, LoginHistory, Site, SiteConfig, UplinkConfig,
@@ -52,7 +52,7 @@ pub fn load_site_with(
     file: &Path,
     env: impl Iterator<Item = (String, String)>,
 ) -> ValidationResult<SiteConfig> {
-    let (check, schema) = loader::load::<schema::SiteFile>(file, env, removed::KEYS).into_check();
+    let (check, schema) = loader::load::<schema::SiteFile>(file, env, removed::KEYS).into_validator();
     match schema {
         Some(schema) => site_check::check(schema, check),
         None => check.finish(None),

@@ -42,7 +42,7 @@ pub(super) fn paths(sections: Vec<PathSection>, check: &mut Validator) -> Vec<Up
                 "is already used by another path; two paths over one interface fail together",
             );
         }
-        paths.push(UplinkPath { name, egress: Egress::by(interface) });
+        paths.push(UplinkPath { name, egress: Egress::from_interface(interface) });
     }
     if several && paths.iter().all(|path| path.name != CAMERA_PATH) {
         check.warn(
@@ -99,7 +99,7 @@ mod tests {
     fn several_come_in_the_order_of_preference() {
         let path = |name: &str, interface: &str| UplinkPath {
             name: name.to_owned(),
-            egress: Egress::by(Some(interface.to_owned())),
+            egress: Egress::from_interface(Some(interface.to_owned())),
         };
         let written = section("wan", "eth0") + &section("lte", "wwan0");
         assert_eq!(load(&written), Ok((vec![path("wan", "eth0"), path("lte", "wwan0")], Vec::new())));

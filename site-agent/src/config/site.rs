@@ -9,11 +9,11 @@ use archive::live::LiveSegments;
 use archive::retention::plan::{self, DeletionRules, RetentionPolicy, UnackedPolicy, Watermarks};
 use archive::scrub::plan::ScrubRules;
 use jiff::tz::TimeZone;
-use recorder::camera::{LoginBudget, LoginLimiter};
+use recorder::camera::{FailedLoginLimit, LoginLimiter};
 use recorder::settings::{Camera, StandbySettings, Stream, standby_config};
-use recorder::virtual_server::ServerContext;
+use recorder::virtual_server::VirtualServerContext;
 use sender::replication::ReplicationConfig;
-use sender::settings::{ClassLimit, DailyWindow, Restore};
+use sender::settings::{DailyWindow, Restore, TrafficClassLimit};
 use service::config::{HttpConfig, IdentityFiles};
 use service::setting_enum;
 use wire::discover::HubAddress;
@@ -75,7 +75,7 @@ pub struct UplinkConfig {
     /// At least one, in order of preference.
     pub paths: Vec<UplinkPath>,
     /// The first limit that matches traffic class and time of day applies.
-    pub limits: Vec<ClassLimit>,
+    pub limits: Vec<TrafficClassLimit>,
     /// When scheduled streams are sent.
     pub windows: Vec<DailyWindow>,
 }
@@ -135,8 +135,8 @@ impl LoginHistory {
         // Whoever can read this directory can also read the configuration, which contains the passwords.
         let open = |name, share| Arc::new(LoginLimiter::open(archive.join(name), [0; 32], share));
         Self {
-            own: open("camera-log-ins", LoginBudget::Site),
-            hosted: open("host-log-ins", LoginBudget::Standby),
+            own: open("camera-log-ins", FailedLoginLimit::Site),
+            hosted: open("host-log-ins", FailedLoginLimit::Standby),
         }
     }
 }
@@ -154,9 +154,9 @@ impl SiteConfig {
     }
 
     /// The context for the site's own recorder.
-    pub fn recorder(&self, archive: archive::Archive, live: Arc<LiveSegments>) -> ServerContext {
+    pub fn recorder(&self, archive: archive::Archive, live: Arc<LiveSegments>) -> VirtualServerContext {
         let ArchiveConfig { segment, fragment, .. } = self.archive;
-        ServerContext { site: self.site.id.clone(), archive, live, segment, fragment }
+        VirtualServerContext { site: self.site.id.clone(), archive, live, segment, fragment }
     }
 
     /// Uses this login history for all cameras.

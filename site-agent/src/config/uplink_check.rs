@@ -1,6 +1,6 @@
 //! Validates the section `[uplink]`: how the connection to the hub is used.
 
-use sender::settings::{ClassLimit, congestion, limit};
+use sender::settings::{TrafficClassLimit, congestion, limit};
 use service::config::check::Validator;
 use wire::SiteId;
 
@@ -13,7 +13,7 @@ pub(super) fn uplink(section: UplinkSection, site: Option<&SiteId>, check: &mut 
     let congestion = congestion::check(check, controller, ("uplink.rate_mbit_max", section.rate_mbit_max));
     let paths = paths_check::paths(section.path.unwrap_or_default(), check);
     let sections = section.limit.unwrap_or_default().into_iter().enumerate();
-    let mut limits: Vec<ClassLimit> = Vec::new();
+    let mut limits: Vec<TrafficClassLimit> = Vec::new();
     for (at, section) in sections {
         let path = format!("uplink.limit[{at}]");
         let Some(limit) = limit(section, &path, check) else { continue };
@@ -76,8 +76,8 @@ mod tests {
         assert_eq!(
             limits,
             [
-                ClassLimit { class: TrafficClass::Backlog, hours, most: RateAllowance::Rate(0.0) },
-                ClassLimit { class: TrafficClass::Live, hours: None, most: RateAllowance::Share(0.5) },
+                TrafficClassLimit { class: TrafficClass::Backlog, hours, most: RateAllowance::Rate(0.0) },
+                TrafficClassLimit { class: TrafficClass::Live, hours: None, most: RateAllowance::Share(0.5) },
             ]
         );
     }

@@ -9,7 +9,7 @@ use anyhow::Context;
 use prost::Message;
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
-use wire::gateway::{RecorderKey, RecorderPublicKey, SUCCESSIONS_MAX};
+use wire::gateway::{KEY_ROTATIONS_MAX, RecorderKey, RecorderPublicKey};
 use wire::{SiteId, proto};
 
 const KEY_FILE: &str = "gateway-key";
@@ -73,7 +73,7 @@ pub(super) fn rotate_if_requested(dir: &Path, site: &SiteId) -> anyhow::Result<O
     let seed = RecorderKey::random_seed();
     let next = RecorderKey::from_seed(&seed).public();
     successions.push(key.sign_succession(site, &next));
-    let kept = successions.iter().skip(successions.len().saturating_sub(SUCCESSIONS_MAX));
+    let kept = successions.iter().skip(successions.len().saturating_sub(KEY_ROTATIONS_MAX));
     let rotated = save(dir, &SavedKey { seed, successions: kept.map(Message::encode_to_vec).collect() })?;
     tracing::info!(key = %next, "rotated the recorder's signing key, which the site's gateways trust");
     Ok(Some(rotated))

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use recorder::camera::StreamEndpoint;
 use recorder::settings::{Camera, Stream, Tier, standby_config};
 use url::{Position, Url};
-use wire::gateway::{CameraList, ListedOnvif, ListedStream, PathDigest, STREAMS_MAX};
+use wire::gateway::{CameraList, ListedOnvifService, ListedStream, PathDigest, STREAMS_MAX};
 use wire::{ReplicationMode, StreamId, UnixMicros};
 
 use crate::config::SiteConfig;
@@ -65,12 +65,17 @@ pub(super) fn successor(
     (!is_same).then_some(CameraList { number, streams, challenge_address })
 }
 
-fn onvif(camera: &Camera, pictures: SocketAddr, before: Option<&ListedOnvif>) -> Option<ListedOnvif> {
+fn onvif(
+    camera: &Camera,
+    pictures: SocketAddr,
+    before: Option<&ListedOnvifService>,
+) -> Option<ListedOnvifService> {
     let onvif = camera.onvif.as_ref()?;
     let Some((address, media)) = onvif.answered_at() else { return before.cloned() };
     let paths = [onvif.service(), &media].map(|url| path_and_query(url).to_owned());
     let fits = paths.iter().all(|path| path.len() <= ONVIF_PATH_BYTES_MAX);
-    (fits && address.ip() == pictures.ip()).then(|| ListedOnvif { port: address.port(), paths: paths.into() })
+    (fits && address.ip() == pictures.ip())
+        .then(|| ListedOnvifService { port: address.port(), paths: paths.into() })
 }
 
 /// A host name may stand for any address.

@@ -24,7 +24,7 @@ use service::workers::Worker;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use wire::gateway::CameraList;
-use wire::text::with_causes;
+use wire::text::format_error_chain;
 
 use crate::config::RunningConfig;
 use crate::heartbeats::HeartbeatSender;
@@ -70,7 +70,7 @@ impl GatewayService {
         loop {
             let updated =
                 self.update_key().await.and(self.update_responder().await).and(self.update_list().await);
-            let error = updated.err().map(|error| with_causes(&*error));
+            let error = updated.err().map(|error| format_error_chain(&*error));
             if let Some(error) = error.as_ref().filter(|_| error != last_error) {
                 tracing::warn!(
                     error,
@@ -114,7 +114,7 @@ impl GatewayService {
             site: self.config.now().site.id.clone(),
             key: self.key.subscribe(),
             statuses: self.statuses.clone(),
-            drill: self.heartbeats.lost(),
+            drill: self.heartbeats.simulated_failures(),
         };
         let responder = Responder::start(SocketAddr::new(ip, port), prover).await;
         self.responder = Some(responder.with_context(|| format!("open a UDP port at {ip} for challenges"))?);

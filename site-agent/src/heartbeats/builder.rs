@@ -85,7 +85,7 @@ impl HeartbeatBuilder {
 
     /// Also reports the recorders for other sites.
     #[must_use]
-    pub fn with_hosted(self, hosted: Vec<Arc<dyn ColocatedRecorder>>) -> Self {
+    pub fn with_colocated_recorders(self, hosted: Vec<Arc<dyn ColocatedRecorder>>) -> Self {
         Self { hosted, ..self }
     }
 
@@ -109,7 +109,7 @@ impl HeartbeatBuilder {
         let (unacked, lag) = self.uplink.unacked_and_lag();
         proto::Beat {
             number,
-            sent_us: wire::clock::machine_wall().0,
+            sent_us: wire::clock::uncorrected_wall_time().0,
             streams: self.streams.iter().map(stream).collect(),
             unacked_segments: unacked,
             unacked_bytes: 0,

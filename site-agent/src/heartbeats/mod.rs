@@ -58,7 +58,7 @@ use wire::dial::{AddressBook, PathIndex};
 
 use crate::access_codes::AccessCodes;
 use crate::config::{SiteConfig, UplinkPath};
-use crate::hub_clock::{HubClock, TimeExchange};
+use crate::hub_clock::{ClockSyncSample, HubClock};
 
 use builder::HubState;
 use drill::AnnouncedDrill;
@@ -258,7 +258,7 @@ impl HeartbeatSender {
             let answered_boot_us = wire::clock::boot_us();
             clock.handle_response(
                 node,
-                &TimeExchange { asked_boot_us, answered_boot_us, hub: UnixMicros(hub_us) },
+                &ClockSyncSample { asked_boot_us, answered_boot_us, hub: UnixMicros(hub_us) },
             );
         }
     }
@@ -312,7 +312,7 @@ impl HeartbeatSender {
     }
 
     /// Waits until the hub's instructions for another site fulfil the condition.
-    pub async fn until_hosting(&self, site: &SiteId, so: impl Fn(&proto::Hosting) -> bool) {
+    pub async fn wait_for_hosting_instructions(&self, site: &SiteId, so: impl Fn(&proto::Hosting) -> bool) {
         let of = |roster: &Roster| so(&hosting_for(roster, site));
         let _ = self.roster.subscribe().wait_for(of).await; // never fails: the sender exists
     }
@@ -335,7 +335,7 @@ impl HeartbeatSender {
 
     /// Waits until the site's standby stops recording some cameras, and returns them. `known` contains the cameras that it recorded
     /// at the last call.
-    pub async fn let_go(&self, known: &mut BTreeSet<String>) -> BTreeSet<String> {
+    pub async fn wait_for_released_cameras(&self, known: &mut BTreeSet<String>) -> BTreeSet<String> {
         let mut roster = self.roster.subscribe();
         loop {
             let now = roster.borrow_and_update().recorded.clone();
@@ -349,7 +349,7 @@ impl HeartbeatSender {
     }
 
     /// The failures that are simulated in a drill.
-    pub fn lost(&self) -> watch::Receiver<SimulatedFailures> {
+    pub fn simulated_failures(&self) -> watch::Receiver<SimulatedFailures> {
         self.lost.subscribe()
     }
 
@@ -374,7 +374,7 @@ impl HeartbeatSender {
 
     /// Waits until a standby records all cameras that are recorded here. Returns immediately if there is no standby, and after a
     /// timeout.
-    pub async fn until_taken_over(&self) {
+    pub async fn wait_for_takeover(&self) {
         let mut roster = self.roster.subscribe();
         // Cameras that fail here in the meantime are not waited for.
         let facts = &self.configured().facts;

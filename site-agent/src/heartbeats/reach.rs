@@ -18,7 +18,7 @@ use tokio_util::task::AbortOnDropHandle;
 use wire::dial::PathIndex;
 use wire::dial::{self, ATTEMPT_TIMEOUT, AddressBook, DialFailure, DialIdentity, DialledConnection};
 use wire::discover::{Discovery, DnsConfig};
-use wire::transport::{TcpError, peer_node, probe_silence};
+use wire::transport::{TcpError, peer_node, probe_when_silent};
 use wire::{frame, proto};
 
 use super::dialling::{Dialling, RetryDelays, resolve};
@@ -155,7 +155,7 @@ impl HeartbeatSender {
                 tracing::info!(
                     voter = target.name(),
                     heartbeat_path = self.name_of(heartbeat_path),
-                    why = wire::text::with_causes(&*error),
+                    why = wire::text::format_error_chain(&*error),
                     "lost the heartbeat connection to a hub node"
                 );
             }
@@ -175,7 +175,7 @@ impl HeartbeatSender {
         target: &Target,
         dialling: &Dialling,
     ) -> (Duration, anyhow::Result<()>) {
-        let dialler = dialling.tcp.by(&self.path(heartbeat_path.path).egress);
+        let dialler = dialling.tcp.with_egress(&self.path(heartbeat_path.path).egress);
         let dial = |address| dialler.connect(address, ATTEMPT_TIMEOUT);
         let attempt = |addresses| dial::connect_to_any(addresses, dial, TcpError::is_refusal);
         let (node, stream) = retry_delays.connect_with_backoff(&target.books, attempt).await;
@@ -201,7 +201,7 @@ impl HeartbeatSender {
         let began = wire::clock::now();
         let ended = tokio::select! {
             ended = self.serve_quic(heartbeat_path, target, &connection, dialling) => ended,
-            () = probe_silence(&connection, &dialling.settings) => Ok(()),
+            () = probe_when_silent(&connection, &dialling.settings) => Ok(()),
         };
         let stood = began.elapsed();
         connection.close(0u32.into(), b"");

@@ -11,7 +11,7 @@ const DRIFT_PPM: u64 = 1000;
 
 /// A request and its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TimeExchange {
+pub struct ClockSyncSample {
     /// When the request was sent, in microseconds since boot.
     pub asked_boot_us: u64,
     /// When the response arrived.
@@ -31,7 +31,7 @@ pub(super) struct Estimate {
 
 impl Estimate {
     /// Combines a measurement with the previous estimate.
-    pub(super) fn new(exchange: &TimeExchange, before: Option<Self>) -> Self {
+    pub(super) fn new(exchange: &ClockSyncSample, before: Option<Self>) -> Self {
         let booted = |boot_us| exchange.hub.0.saturating_sub(i64::try_from(boot_us).unwrap_or(i64::MAX));
         let answered_boot_us = exchange.answered_boot_us;
         let measured = Self {
@@ -71,9 +71,9 @@ mod tests {
     /// The time to estimate.
     const BOOTED: i64 = 1_750_000_000_000_000;
 
-    fn exchange(asked: u64, there: u64, back: u64, booted: i64) -> TimeExchange {
+    fn exchange(asked: u64, there: u64, back: u64, booted: i64) -> ClockSyncSample {
         let hub = UnixMicros(booted + i64::try_from(asked + there).unwrap());
-        TimeExchange { asked_boot_us: asked, answered_boot_us: asked + there + back, hub }
+        ClockSyncSample { asked_boot_us: asked, answered_boot_us: asked + there + back, hub }
     }
 
     #[test]

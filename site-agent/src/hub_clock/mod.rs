@@ -21,7 +21,7 @@ use wire::time::ClockOffset;
 use discipline::{Discipline, Reading};
 use estimate::Estimate;
 
-pub use estimate::TimeExchange;
+pub use estimate::ClockSyncSample;
 
 /// File with the correct time for later runs since the same boot.
 const FILE: &str = "hub-clock";
@@ -72,7 +72,7 @@ impl HubClock {
     }
 
     /// Uses the timestamp in a hub node's response. Ignores responses of old versions without one.
-    pub(crate) fn handle_response(&self, node: &str, exchange: &TimeExchange) {
+    pub(crate) fn handle_response(&self, node: &str, exchange: &ClockSyncSample) {
         if exchange.hub.0 == 0 {
             return;
         }
@@ -178,7 +178,7 @@ impl State {
 
 fn read() -> Reading {
     let boot_us = clock::boot_us();
-    Reading { machine: clock::machine_wall(), boot_us }
+    Reading { machine: clock::uncorrected_wall_time(), boot_us }
 }
 
 #[cfg(test)]

@@ -1,25 +1,25 @@
 //! Compares a new configuration with the running one (pure).
 
 use recorder::settings::Camera;
-use service::reload::NeedsRestart;
+use service::reload::KeysRequiringRestart;
 
 use crate::config::SiteConfig;
 
 /// Returns the configuration to use from now on: `new`, but with the running values of keys that need a restart.
-pub fn merge(running: &SiteConfig, mut new: SiteConfig) -> (SiteConfig, NeedsRestart) {
-    let mut restart = NeedsRestart::default();
-    restart.keep("site.id", &running.site.id, &mut new.site.id);
-    restart.keep("hub.address", &running.hub, &mut new.hub);
-    restart.keep("uplink.path", &running.uplink.paths, &mut new.uplink.paths);
+pub fn merge(running: &SiteConfig, mut new: SiteConfig) -> (SiteConfig, KeysRequiringRestart) {
+    let mut restart = KeysRequiringRestart::default();
+    restart.keep_running_value("site.id", &running.site.id, &mut new.site.id);
+    restart.keep_running_value("hub.address", &running.hub, &mut new.hub);
+    restart.keep_running_value("uplink.path", &running.uplink.paths, &mut new.uplink.paths);
     let (before, archive) = (&running.archive, &mut new.archive);
-    restart.keep("archive.dir", &before.dir, &mut archive.dir);
-    restart.keep("archive.disk", &before.disks, &mut archive.disks);
-    restart.keep("archive.segment_s", &before.segment, &mut archive.segment);
-    restart.keep("archive.fragment_ms", &before.fragment, &mut archive.fragment);
-    restart.keep("archive.scrub_days", &before.scrub, &mut archive.scrub);
-    restart.keep("http.listen", &running.http.listen, &mut new.http.listen);
-    restart.keep("http.certificate", &running.http.tls, &mut new.http.tls);
-    restart.keep("host", &running.hosts, &mut new.hosts);
+    restart.keep_running_value("archive.dir", &before.dir, &mut archive.dir);
+    restart.keep_running_value("archive.disk", &before.disks, &mut archive.disks);
+    restart.keep_running_value("archive.segment_s", &before.segment, &mut archive.segment);
+    restart.keep_running_value("archive.fragment_ms", &before.fragment, &mut archive.fragment);
+    restart.keep_running_value("archive.scrub_days", &before.scrub, &mut archive.scrub);
+    restart.keep_running_value("http.listen", &running.http.listen, &mut new.http.listen);
+    restart.keep_running_value("http.certificate", &running.http.tls, &mut new.http.tls);
+    restart.keep_running_value("host", &running.hosts, &mut new.hosts);
     (new, restart)
 }
 
@@ -91,6 +91,6 @@ mod tests {
         assert_eq!(restart.keys(), ["archive.dir", "archive.segment_s", "http.listen"]);
         assert_eq!((&config.archive.dir, config.http.listen), (&running.archive.dir, running.http.listen));
         assert_eq!((config.archive.keep, config.cameras.len()), (new.archive.keep, 1));
-        assert_eq!(merge(&config, config.clone()).1, NeedsRestart::default());
+        assert_eq!(merge(&config, config.clone()).1, KeysRequiringRestart::default());
     }
 }

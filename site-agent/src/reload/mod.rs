@@ -9,8 +9,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Context, anyhow};
-use service::reload::{self, NeedsRestart};
-use service::startup::for_run;
+use service::reload::{self, KeysRequiringRestart};
+use service::startup::run_startup_checks;
 use service::workers::Worker;
 use tokio::signal::unix::Signal;
 use wire::transport::Identity;
@@ -33,11 +33,13 @@ pub struct Reloader {
 impl Reloader {
     /// Reloads `file` at each signal. Never returns.
     pub async fn run(self, signal: Signal, file: PathBuf, worker: Worker) {
-        let load = |file: &std::path::Path| for_run(file, config::load_site(file), startup::check_machine);
+        let load = |file: &std::path::Path| {
+            run_startup_checks(file, config::load_site(file), startup::check_machine)
+        };
         reload::run(signal, file, load, move |config| self.apply(config), worker).await;
     }
 
-    fn apply(&self, mut read: SiteConfig) -> anyhow::Result<NeedsRestart> {
+    fn apply(&self, mut read: SiteConfig) -> anyhow::Result<KeysRequiringRestart> {
         read.use_login_history(&self.login_history);
         let running = self.config.now();
         let (config, needs_restart) = merge(&running, read);

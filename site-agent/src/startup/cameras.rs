@@ -7,7 +7,7 @@ use futures::future::join_all;
 use service::config::ConfigProblem;
 
 use crate::config::SiteConfig;
-use recorder::camera::{CameraTask, LoginBudget, LoginLimiter, test_stream};
+use recorder::camera::{CameraSessionOptions, FailedLoginLimit, LoginLimiter, test_stream};
 use recorder::settings::Camera;
 
 /// Sends DESCRIBE with the configured login for all streams concurrently. Occupies no session at the cameras.
@@ -22,8 +22,8 @@ pub async fn check_cameras(file: &Path, config: &SiteConfig) -> Vec<ConfigProble
             LoginLimiter::in_memory(share)
         })
     };
-    let own = (String::new(), &config.cameras, log_ins("camera-log-ins", LoginBudget::Site));
-    let others = log_ins("host-log-ins", LoginBudget::Standby);
+    let own = (String::new(), &config.cameras, log_ins("camera-log-ins", FailedLoginLimit::Site));
+    let others = log_ins("host-log-ins", FailedLoginLimit::Standby);
     let hosted = config.hosts.iter().enumerate();
     let hosted = hosted.map(|(at, host)| (format!("host[{at}]."), &host.cameras, others.clone()));
     let mut asked = Vec::new();
@@ -32,7 +32,7 @@ pub async fn check_cameras(file: &Path, config: &SiteConfig) -> Vec<ConfigProble
             asked.extend(streams(camera, &format!("{prefix}camera[{at}]"), &log_ins));
         }
     }
-    let answers = join_all(asked.into_iter().map(async |(key, task): (String, CameraTask)| {
+    let answers = join_all(asked.into_iter().map(async |(key, task): (String, CameraSessionOptions)| {
         let stream = task.stream.id.clone();
         let unavailable = test_stream(task).await.err()?;
         Some(ConfigProblem::with_key(file, &key, format!("{stream}: {}", unavailable.detail)))
@@ -40,8 +40,11 @@ pub async fn check_cameras(file: &Path, config: &SiteConfig) -> Vec<ConfigProble
     answers.await.into_iter().flatten().collect()
 }
 
-fn streams(camera: &Camera, key: &str, log_ins: &Arc<LoginLimiter>) -> Vec<(String, CameraTask)> {
-    let task = |stream| CameraTask { login_limiter: log_ins.clone(), ..CameraTask::of(camera, stream) };
+fn streams(camera: &Camera, key: &str, log_ins: &Arc<LoginLimiter>) -> Vec<(String, CameraSessionOptions)> {
+    let task = |stream| CameraSessionOptions {
+        login_limiter: log_ins.clone(),
+        ..CameraSessionOptions::of(camera, stream)
+    };
     let streams = camera.streams.iter().enumerate();
     streams.map(|(at, stream)| (format!("{key}.stream[{at}]"), task(stream))).collect()
 }

@@ -20,8 +20,8 @@ pub fn check_machine(config: &SiteConfig) -> StartupProblems {
     }
     let dir = &config.archive.dir;
     found.fatal.extend(why_not_writable(dir, FOLDERS).map(|why| ("archive.dir", why)));
-    let other = archive::other_site_in(dir, &config.site.id);
-    found.fatal.extend(other.map(|other| ("archive.dir", of_other_site(dir, &other, &config.site.id))));
+    let other = archive::find_other_site_in(dir, &config.site.id);
+    found.fatal.extend(other.map(|other| ("archive.dir", wrong_site_message(dir, &other, &config.site.id))));
     // Recording doesn't depend on the HTTP server.
     if !is_in_use(dir) {
         found.impaired.extend(http_listen_error(config.http.listen).map(|why| ("http.listen", why)));
@@ -48,7 +48,7 @@ fn is_of_site(config: &SiteConfig, identity: &Identity) -> Result<(), String> {
 }
 
 /// The message for an archive of another site.
-pub fn of_other_site(dir: &Path, other: &SiteId, own: &SiteId) -> String {
+pub fn wrong_site_message(dir: &Path, other: &SiteId, own: &SiteId) -> String {
     format!(
         "{} contains recordings of site {other}, but site.id is `{own}`: use another directory for this agent; nothing of \
          {other}'s was touched",

@@ -6,10 +6,10 @@ use std::time::Duration;
 use anyhow::Context;
 use quinn::ConnectionError;
 use sender::replication::ReplicationRulesWatch;
-use sender::{ReplicationSession, SenderContext, SessionOwner, priority};
+use sender::{ReplicationSession, SenderContext, SessionHooks, priority};
 use tokio_util::sync::CancellationToken;
 use wire::dial::DialledConnection;
-use wire::transport::{explain, peer_node, probe_silence};
+use wire::transport::{explain, peer_node, probe_when_silent};
 use wire::{StreamPolicies, frame, proto};
 
 use super::{Dialler, Uplink};
@@ -49,8 +49,10 @@ pub(super) async fn serve(
     cancel: &CancellationToken,
 ) -> Result<SessionEnd, ConnectionLost> {
     let DialledConnection { path, connection, .. } = dialled;
-    let lost =
-        |error: anyhow::Error| ConnectionLost { why: wire::text::with_causes(&*error), refused: false };
+    let lost = |error: anyhow::Error| ConnectionLost {
+        why: wire::text::format_error_chain(&*error),
+        refused: false,
+    };
     let node = peer_node(connection).map_err(|error| lost(error.into()))?;
     if uplink.heartbeats.is_revoked(&node) {
         return Err(ConnectionLost { why: format!("the hub node {node} was revoked"), refused: true });
@@ -58,7 +60,7 @@ pub(super) async fn serve(
     let policies = uplink.replication.rules().policies.clone();
     let mut hello = uplink.heartbeats.hello(proto::Purpose::Session, *path);
     hello.policies = policies.to_proto();
-    let whose = (Arc::new(uplink.clone()) as Arc<dyn SessionOwner>, uplink.source());
+    let whose = (Arc::new(uplink.clone()) as Arc<dyn SessionHooks>, uplink.source());
     let begun = ReplicationSession::start(whose, (*path, connection.clone()), hello, cancel).await;
     let mut session = begun.map_err(|error| match connection.close_reason() {
         Some(reason) => ConnectionLost { why: explain(&reason), refused: true },
@@ -72,7 +74,7 @@ pub(super) async fn serve(
     let ended = tokio::select! {
         ended = session.wait() => ended,
         never = serve_hub(uplink.cameras.as_ref(), connection) => match never {},
-        () = probe_silence(connection, dialler.settings) => Err(anyhow::anyhow!("the connection was closed")),
+        () = probe_when_silent(connection, dialler.settings) => Err(anyhow::anyhow!("the connection was closed")),
         left = wait_for_better_path(uplink, dialled, dialler) => left.map(|over| better = Some(over)),
         () = until_policies_change(&uplink.replication, &policies) => {
             rules_changed = true;
@@ -88,7 +90,7 @@ pub(super) async fn serve(
     }
     closed.map(|()| SessionEnd::Goodbye).map_err(|(error, reason)| {
         let refused = shared.running_since.get().is_none() || reason.as_ref().is_some_and(is_replaced);
-        ConnectionLost { why: wire::text::with_causes(&*error), refused }
+        ConnectionLost { why: wire::text::format_error_chain(&*error), refused }
     })
 }
 

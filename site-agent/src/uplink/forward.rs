@@ -10,7 +10,7 @@ use anyhow::Context;
 use sender::{ReplicationSource, hosted};
 use tokio_util::sync::CancellationToken;
 use wire::dial::{ATTEMPT_TIMEOUT, AddressBook, ReconnectBackoff};
-use wire::transport::{self, TransportSettings, connect, host_config};
+use wire::transport::{self, TransportSettings, connect, forwarder_quic_config};
 
 use super::Uplink;
 
@@ -43,7 +43,7 @@ impl Uplink {
                     () = self.heartbeats.until_link(false) => Err(anyhow::anyhow!("a drill simulates a lost connection")),
                 };
                 let Err(error) = served else { break };
-                why = wire::text::with_causes(&*error);
+                why = wire::text::format_error_chain(&*error);
                 if source.status.snapshot().connects > connected {
                     backoff = ReconnectBackoff::new(wire::clock::now());
                 }
@@ -67,7 +67,7 @@ impl Uplink {
     ) -> anyhow::Result<()> {
         let (_, path) = self.heartbeats.paths().next().context("there is no path")?;
         let mut endpoint = transport::site_endpoint(&path.egress, &self.identity, settings, &self.quic)?;
-        endpoint.set_default_client_config(host_config(&self.identity, settings)?);
+        endpoint.set_default_client_config(forwarder_quic_config(&self.identity, settings)?);
         let connection = connect(&endpoint, address, ATTEMPT_TIMEOUT).await?;
         let rest = CancellationToken::new();
         let who = (self.writer.origin(), SOFTWARE);

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 
-use enroll::renewal::{ask_nodes, keep_renewed};
+use enroll::renewal::{keep_renewed, request_renewal_from_nodes};
 use wire::dial::AddressBook;
 
 use super::Uplink;
@@ -16,8 +16,10 @@ impl Uplink {
                 routes.extend(addresses.iter().map(|address| (path.egress.clone(), *address)));
             }
             let files = self.config.now().identity.clone();
-            ask_nodes(routes, (&self.identity, &files, &self.quic), |node| self.heartbeats.is_revoked(node))
-                .await
+            request_renewal_from_nodes(routes, (&self.identity, &files, &self.quic), |node| {
+                self.heartbeats.is_revoked(node)
+            })
+            .await
         };
         keep_renewed(&self.identity, || self.config.now().identity.clone(), ask, &self.worker).await
     }

@@ -1,14 +1,14 @@
 //! Handles the hub's requests to the site's own session.
 
 use anyhow::bail;
-use sender::{SessionOwner, check_welcome};
+use sender::{SessionHooks, check_welcome};
 use wire::dial::PathIndex;
 use wire::proto;
 use wire::transport::peer_node;
 
 use super::Uplink;
 
-impl SessionOwner for Uplink {
+impl SessionHooks for Uplink {
     fn welcomed(
         &self,
         (connection, begun_boot_us): (&quinn::Connection, u64),

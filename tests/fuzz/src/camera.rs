@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use recorder::camera::{AllowedAddresses, CameraEvent, CameraTask, onvif_answer, run};
+use recorder::camera::{AllowedAddresses, CameraEvent, CameraSessionOptions, onvif_answer, run};
 use recorder::probe::is_rtsp_response;
 use recorder::settings::StandbyConfig;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -69,7 +69,7 @@ async fn record(input: &[u8]) -> bool {
 }
 
 /// Builds a camera task from a site configuration, as a hub would.
-fn task(url: &str) -> Option<CameraTask> {
+fn task(url: &str) -> Option<CameraSessionOptions> {
     let stream = proto::StreamConfiguration {
         name: "main".to_owned(),
         url: url.to_owned(),
@@ -91,8 +91,8 @@ fn task(url: &str) -> Option<CameraTask> {
     };
     let accepted = StandbyConfig::from_proto(&SiteId::new("shop-1").ok()?, &configuration).ok()?;
     let camera = accepted.cameras.first()?;
-    let task = CameraTask::of(camera, camera.streams.first()?);
-    Some(CameraTask { seed: 1, addresses: AllowedAddresses::Any, ..task })
+    let task = CameraSessionOptions::of(camera, camera.streams.first()?);
+    Some(CameraSessionOptions { seed: 1, addresses: AllowedAddresses::Any, ..task })
 }
 
 async fn answer(listener: TcpListener, input: Vec<u8>) {

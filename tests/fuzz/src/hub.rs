@@ -14,7 +14,7 @@ use wire::chain::ChainHead;
 use wire::entry::{Entry, part_count};
 use wire::proto::{self, SiteMessage, site_message};
 use wire::session::hub::{
-    AssemblyResult, HubAction, HubSession, KnownSegment, SiteView, VaultView, offered_ledgers,
+    AssemblyResult, HubAction, HubSession, KnownSegment, SiteVaultView, VaultView, offered_ledgers,
 };
 use wire::session::settled::{LedgerSetDigest, SettledLedgers};
 use wire::session::site::recovered_from;
@@ -73,7 +73,7 @@ impl VaultView for Vault {
     }
 }
 
-impl SiteView for Vault {
+impl SiteVaultView for Vault {
     fn digest(&self, except: &BTreeSet<LedgerId>) -> LedgerSetDigest {
         self.settled(except).digest()
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use dc_hub::journal::{PartToJournal, SegmentJournal};
+use dc_hub::journal::{NewJournalPart, SegmentJournal};
 use media::export::{Exporter, proof_box};
 use media::preview::FragmentPreview;
 use media::proof::{ProofDocument, ProvenSegment};
@@ -174,7 +174,7 @@ fn journal() -> Vec<u8> {
     for (part, data) in (0..).zip(recorded().0) {
         let (ledger, segment, at) = (ledger(), SegmentNumber(0), UnixMicros(i64::from(part)));
         let part =
-            PartToJournal { site: site(), ledger, segment, part, start: at, end: at, key: part > 0, data };
+            NewJournalPart { site: site(), ledger, segment, part, start: at, end: at, key: part > 0, data };
         runtime.block_on(journal.append(part)).unwrap();
     }
     let mut files = std::fs::read_dir(dir.path().join("journal")).unwrap();

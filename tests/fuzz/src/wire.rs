@@ -8,7 +8,7 @@ use wire::entry::{Entry, part_span};
 use wire::frame::{CONTROL_BYTES_MAX, Decoder};
 use wire::proto::{self, HubMessage, Part, SiteMessage, hub_message};
 use wire::session::recall::RecallSender;
-use wire::session::site::{LedgerSummary, SiteLimits, SiteSession, recovered_from};
+use wire::session::site::{LedgerSummary, SiteSession, SiteSessionLimits, recovered_from};
 use wire::{LedgerId, OriginId, RangeSet, Seq, UnixMicros};
 
 /// Decodes frames as every message type, and checks that chunking doesn't affect the result.
@@ -84,7 +84,7 @@ pub(crate) fn hub_messages(input: &[u8]) -> bool {
     let mut mine = facts(0, false);
     mine.ledger.origin = OriginId(std::array::from_fn(|at| at as u8));
     let mut session =
-        SiteSession::new(proto::Hello::default(), vec![mine, facts(2, true)], SiteLimits::default());
+        SiteSession::new(proto::Hello::default(), vec![mine, facts(2, true)], SiteSessionLimits::default());
     let welcome = hub_message::Kind::Welcome(proto::Welcome {
         protocol: wire::PROTOCOL,
         vault: Bytes::from_static(&[3; 16]),

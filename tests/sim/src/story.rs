@@ -1,6 +1,6 @@
 //! Formats control log events for a scenario's story.
 
-use decide::control::{AuthorityReason, ControlEvent, OperatorAlert, RoundOutcome};
+use decide::control::{AuthorityReason, ControlEvent, OperatorAlert, RoundEndReason};
 
 /// Describes `event` if it belongs in the story.
 pub fn describe(event: &ControlEvent) -> Option<String> {
@@ -11,7 +11,7 @@ pub fn describe(event: &ControlEvent) -> Option<String> {
         }
         ControlEvent::StandbyArmed { site, host: Some(host), .. } => format!("{site}: {host} is armed"),
         ControlEvent::StandbyArmed { site, host: None, .. } => format!("{site}: nobody could be armed"),
-        ControlEvent::RoundClosed { site, outcome: RoundOutcome::Heard { by, .. }, .. } => {
+        ControlEvent::RoundClosed { site, outcome: RoundEndReason::Heard { by, .. }, .. } => {
             format!("{site}: heard by {by}")
         }
         ControlEvent::AssistedCamerasChanged { site, cameras } if cameras.is_empty() => {

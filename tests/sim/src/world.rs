@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use decide::fence::EpochFence;
-use decide::{MutantSwitch, NodeId};
+use decide::{BugInjection, NodeId};
 use wire::VaultId;
 
 use crate::chance::Chance;
@@ -127,9 +127,9 @@ impl World {
         }
         let params = &stage.params;
         let names = Rc::new(Names::new(params.sites, params.hubs, params.cameras));
-        let rules = mutant.and_then(Mutant::rule).map_or_else(MutantSwitch::default, MutantSwitch::without);
+        let rules = mutant.and_then(Mutant::rule).map_or_else(BugInjection::default, BugInjection::without);
         let hub = |_| HubNode {
-            state: decide::control::ControlState::default().with_rules(rules),
+            state: decide::control::ControlState::default().with_injected_bug(rules),
             applied: 0,
             delivered: 0,
             leader_term: None,
@@ -141,7 +141,7 @@ impl World {
             challengers: Vec::new(),
         };
         let hubs = (0..params.hubs).map(hub).collect();
-        let fences = (0..params.sites).map(|_| EpochFence::with_rules(rules)).collect();
+        let fences = (0..params.sites).map(|_| EpochFence::with_injected_bug(rules)).collect();
         let watched = Watched {
             accepted: vec![None; params.sites],
             wrong: vec![vec![vec![None; params.cameras]; params.sites]; params.hubs],

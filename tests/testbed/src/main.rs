@@ -11,7 +11,7 @@ fn main() -> ExitCode {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
-            eprintln!("holdfast-demo: {}", wire::text::with_causes(&*error));
+            eprintln!("holdfast-demo: {}", wire::text::format_error_chain(&*error));
             ExitCode::FAILURE
         }
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use archive::retention::TombstoneWriter;
-use archive::{Archive, new_origin};
+use archive::{Archive, random_origin_id};
 use ops::init::{HubPlan, InstallationPlan, SitePlan, init};
 use serde_json::Value;
 use testbed::rig::{CameraPlan, Process, programs};
@@ -284,7 +284,7 @@ const CASES: &[Broken] = &[
         break_it: |own| {
             let archive = Archive::open(&own.folder(Site).join("data/archive"))?;
             let (site, stream) = (SiteId::new("shop-2")?, "till-1/main".parse()?);
-            TombstoneWriter::Run(new_origin()).ledger(&archive, &site, &stream, wire::clock::wall())?;
+            TombstoneWriter::Run(random_origin_id()).ledger(&archive, &site, &stream, wire::clock::wall())?;
             Ok(None)
         },
     },

@@ -9,7 +9,7 @@ use archive::retention::plan::DeletionRules;
 use archive::retention::{self, Holds, RetentionSettings, TombstoneWriter};
 use archive::verify::verify;
 use archive::{Archive, ArchiveChange, ArchiveError, ArchiveEvent, ChangeOutcome, OpenSegment};
-use dc_hub::journal::{JournalError, PartToJournal, SegmentJournal};
+use dc_hub::journal::{JournalError, NewJournalPart, SegmentJournal};
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, UnixMicros, proto};
@@ -58,7 +58,7 @@ fn filled_during_a_commit(
     then: impl FnOnce(&Archive, std::thread::ScopedJoinHandle<'_, Result<ChangeOutcome, ArchiveError>>),
 ) {
     let archive = Archive::open(disk.at()).unwrap();
-    archive.room().keep_ballast(ballast_bytes).unwrap();
+    archive.disk_space().ensure_ballast_file(ballast_bytes).unwrap();
     open_ledger(&archive);
     archive.submit_blocking(recorded(disk.at(), 0, 6000)).unwrap();
     let change = recorded(disk.at(), 1, 6000);
@@ -87,7 +87,7 @@ fn a_full_disk_during_an_index_write_releases_the_ballast() {
     let disk = Disk::mount(&dir.path().join("disk"), 1 << 30).unwrap();
     filled_during_a_commit(&disk, 16 * MIB, |archive, submitted| {
         assert!(matches!(submitted.join().unwrap(), Ok(ChangeOutcome::Appended { .. })));
-        assert_eq!(archive.room().ballast_bytes(), 0);
+        assert_eq!(archive.disk_space().ballast_bytes(), 0);
     });
 }
 
@@ -122,7 +122,7 @@ fn a_full_disk_without_a_ballast_does_not_keep_an_archive_from_opening() {
     let opened = Archive::open(disk.at());
     assert!(opened.is_err_and(|error| error.is_out_of_space()), "there is no room to open it");
 
-    let archive = Archive::open_freeing(disk.at(), &[], &|_, _| true).unwrap();
+    let archive = Archive::open_with_emergency_deletion(disk.at(), &[], &|_, _| true).unwrap();
     let mut events = archive.events();
     let settings = RetentionSettings {
         rules: Arc::new(|| DeletionRules { acked_by_hub: true, ..DeletionRules::default() }),
@@ -156,7 +156,7 @@ async fn the_tail_journal_recovers_from_a_full_disk() {
     let disk = Disk::mount(&dir.path().join("disk"), 1 << 30).unwrap();
     // Each group gets a new file, whose directory entry is synced before the write.
     let journal = SegmentJournal::open(&disk.at().join("tails"), 1, |_, _, _| false).unwrap();
-    let part = |part| PartToJournal {
+    let part = |part| NewJournalPart {
         site: site(),
         ledger: ledger(),
         segment: SegmentNumber(7),

@@ -60,7 +60,7 @@ pub fn once(dir: &Path) -> anyhow::Result<u64> {
 
 async fn fill(dir: &Path, segments: u64) -> anyhow::Result<()> {
     let archive = Archive::open(dir)?;
-    let ledger = LedgerId { origin: archive::new_origin(), stream: "till-1/main".parse()? };
+    let ledger = LedgerId { origin: archive::random_origin_id(), stream: "till-1/main".parse()? };
     let (site, opened) = (SiteId::new(SITE)?, wire::clock::wall());
     archive.submit(ArchiveChange::Open { ledger: ledger.clone(), site, opened }).await?;
     let folder = layout::open_segment(dir, &ledger, SegmentNumber(0));

@@ -16,7 +16,7 @@ use holdfast_tests::scene::{EntryName, PATIENCE, QUICK, Scene, Side, try_play};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use serde_json::json;
-use service::failpoint::{FREE_STEPS, REPAIR_STEPS, SALVAGE_STEPS, VARIABLE};
+use service::failpoint::{DELETION_STEPS, REPAIR_STEPS, SALVAGE_STEPS, VARIABLE};
 use testbed::rig::wait_until;
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
@@ -50,7 +50,7 @@ pub struct WearOutcome {
 
 /// All combinations of victim and failpoint.
 fn deaths() -> Vec<(Victim, &'static str)> {
-    let both = || FREE_STEPS.iter().chain(&REPAIR_STEPS);
+    let both = || DELETION_STEPS.iter().chain(&REPAIR_STEPS);
     let agent = both().map(|step| (Victim::Agent, *step));
     let hub = both().chain(&SALVAGE_STEPS).map(|step| (Victim::Hub, *step));
     agent.chain(hub).collect()

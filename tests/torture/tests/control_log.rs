@@ -51,7 +51,7 @@ async fn acknowledged_entries_survive_power_cuts() {
     let dir = disk.at().join("control");
     let mut log = open(&dir).await;
     let member = Member { role: NodeRole::Full, name: "hub-1".to_owned(), address: String::new() };
-    log.found([(NodeId(1), member)].into(), TwoVoterPolicy::Refuse).await.expect("begin the log");
+    log.bootstrap([(NodeId(1), member)].into(), TwoVoterPolicy::Refuse).await.expect("begin the log");
     for cut in 1..=3u8 {
         log.leadership().wait_for(|now| now.own_term.is_some()).await.expect("become leader");
         log.propose(host(cut)).await.expect("commit the proposal");

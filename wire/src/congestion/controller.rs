@@ -16,14 +16,14 @@ use crate::clock;
 /// Creates the controller for each connection and path, for
 /// `TransportConfig::congestion_controller_factory`.
 #[derive(Clone, Debug, Default)]
-pub struct HoldfastConfig {
+pub struct HoldfastControllerFactory {
     /// A contracted rate that is never exceeded over a round trip, in bytes of UDP payload per second.
     pub ceiling: Option<u64>,
     /// Where the controller stores the pace at which packets should leave.
     pub pace: Arc<PacingRate>,
 }
 
-impl ControllerFactory for HoldfastConfig {
+impl ControllerFactory for HoldfastControllerFactory {
     fn build(self: Arc<Self>, now: Instant, current_mtu: u16) -> Box<dyn Controller> {
         Box::new(HoldfastController {
             model: PathModel::new(u64::from(current_mtu), self.ceiling),
@@ -89,7 +89,7 @@ impl Controller for HoldfastController {
 
     fn on_congestion_event(&mut self, now: Instant, sent: Instant, persistent: bool, lost_bytes: u64) {
         if lost_bytes == 0 {
-            self.model.on_mark(self.since(now));
+            self.model.on_ecn_mark(self.since(now));
         } else {
             self.model.on_loss(self.since(now), self.since(sent), lost_bytes, persistent);
         }
@@ -97,7 +97,7 @@ impl Controller for HoldfastController {
     }
 
     fn on_mtu_update(&mut self, new_mtu: u16) {
-        self.model.set_packet(u64::from(new_mtu));
+        self.model.set_packet_size(u64::from(new_mtu));
     }
 
     /// quinn doesn't pass the time here, but silence must be detected here: no other method is called while
@@ -175,7 +175,10 @@ mod tests {
     #[test]
     fn quinn_can_drive_it_and_status_can_read_it() {
         let now = clock::now();
-        let factory = Arc::new(HoldfastConfig { ceiling: Some(1_000_000), ..HoldfastConfig::default() });
+        let factory = Arc::new(HoldfastControllerFactory {
+            ceiling: Some(1_000_000),
+            ..HoldfastControllerFactory::default()
+        });
         let mut controller = factory.build(now, 1200);
         assert_eq!(controller.window(), controller.initial_window());
         let handle = controller.clone_box().into_any().downcast::<HoldfastController>().unwrap().metrics();

@@ -1,6 +1,6 @@
 //! Congestion control: a model of the delivery rate behind quinn's interface.
 //!
-//! [`PathModel`] makes all decisions. It is pure: no clock, no socket, no quinn. [`HoldfastConfig`] connects it
+//! [`PathModel`] makes all decisions. It is pure: no clock, no socket, no quinn. [`HoldfastControllerFactory`] connects it
 //! to quinn, [`metrics`] returns its estimates for status pages. The tests run the model over a simulated
 //! path; `docs/design/congestion.md` has goals, formulas and results.
 //!
@@ -19,6 +19,6 @@ mod round;
 #[cfg(test)]
 mod tests;
 
-pub use controller::{HoldfastConfig, HoldfastController, PathMetrics, metrics};
+pub use controller::{HoldfastController, HoldfastControllerFactory, PathMetrics, metrics};
 pub use model::{PathEstimate, PathModel, Phase};
 pub use pace::PacingRate;

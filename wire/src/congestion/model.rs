@@ -129,7 +129,7 @@ impl PathModel {
     }
 
     /// Sets the size of packets.
-    pub fn set_packet(&mut self, packet: u64) {
+    pub fn set_packet_size(&mut self, packet: u64) {
         self.packet = packet as f64;
     }
 
@@ -212,7 +212,7 @@ impl PathModel {
 
     /// A router has marked packets (ECN) instead of dropping them, because of a queue that round trips
     /// don't show. Drain it.
-    pub fn on_mark(&mut self, now: Duration) {
+    pub fn on_ecn_mark(&mut self, now: Duration) {
         if matches!(self.state, State::Startup { .. } | State::Cruise { .. } | State::Probe { .. }) {
             self.losses.forget(now.as_secs_f64());
             self.drain(None);

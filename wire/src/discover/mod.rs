@@ -3,7 +3,7 @@
 //! `address` parses the configured address, `srv` orders SRV records, `last_good` stores the last answer
 //! for when DNS doesn't work.
 //!
-//! Guarantees: an answer or an error within [`RESOLVE_LIMIT`]; at most [`ADDRESSES_MAX`] addresses; callers
+//! Guarantees: an answer or an error within [`RESOLVE_TIMEOUT`]; at most [`ADDRESSES_MAX`] addresses; callers
 //! can see whether an answer is up to date. A wrong answer costs time but is no security risk: a site only
 //! talks to a hub with a certificate of its own authority.
 
@@ -38,7 +38,7 @@ use srv::{SrvTarget, dial_order};
 
 /// The longest time that [`Discovery::resolve`] takes. It has two steps: SRV records, then the addresses of
 /// their targets in parallel.
-pub const RESOLVE_LIMIT: Duration = Duration::from_secs(2 * STEP_LIMIT_S);
+pub const RESOLVE_TIMEOUT: Duration = Duration::from_secs(2 * STEP_LIMIT_S);
 
 /// The longest time for one step: two attempts of [`QUERY_TIMEOUT`], and some time for a third name server.
 const STEP_LIMIT_S: u64 = 5;

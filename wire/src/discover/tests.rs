@@ -131,7 +131,7 @@ async fn without_dns_the_last_good_answer_serves_and_a_new_one_replaces_it() {
     let port = dns.stop();
     let began = clock::now();
     let kept = discovery.resolve(asked_at + Duration::from_secs(60)).await.unwrap();
-    assert!(began.elapsed() < RESOLVE_LIMIT, "{:?}", began.elapsed());
+    assert!(began.elapsed() < RESOLVE_TIMEOUT, "{:?}", began.elapsed());
     assert_eq!(kept.addresses, addresses(&["127.0.0.1:7443"]));
     let AddressSource::LastGood { age, why } = &kept.from else { panic!("{kept:?}") };
     assert_eq!(*age, Duration::from_secs(60));
@@ -167,5 +167,5 @@ async fn a_name_server_that_is_silent_costs_no_more_than_the_limit() {
     let began = clock::now();
     let nothing = Discovery::new(SRV.parse().unwrap(), dns, 1).resolve(clock::wall()).await;
     assert!(nothing.is_err());
-    assert!(began.elapsed() < RESOLVE_LIMIT, "{:?}", began.elapsed());
+    assert!(began.elapsed() < RESOLVE_TIMEOUT, "{:?}", began.elapsed());
 }

@@ -15,7 +15,7 @@ use crate::{SiteId, StreamId, proto};
 /// Streams in a camera list.
 pub const STREAMS_MAX: usize = 256;
 /// Successions in a camera list. A gateway that has missed more rotations needs a person.
-pub const SUCCESSIONS_MAX: usize = 16;
+pub const KEY_ROTATIONS_MAX: usize = 16;
 pub(super) const LIST_BYTES_MAX: usize = 127 << 10;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -24,7 +24,7 @@ pub enum CameraListError {
     Signature(#[from] SignatureError),
     #[error("the camera list is signed by a key that is neither the pinned one nor its successor")]
     NotPinned,
-    #[error("the camera list has more than {STREAMS_MAX} streams or {SUCCESSIONS_MAX} earlier keys")]
+    #[error("the camera list has more than {STREAMS_MAX} streams or {KEY_ROTATIONS_MAX} earlier keys")]
     TooLong,
     #[error("the camera list is malformed: {0}")]
     Malformed(String),
@@ -46,7 +46,7 @@ pub struct ListedStream {
     /// `None` if a router is between recorder and camera.
     pub mac: Option<MacAddress>,
     pub path: PathDigest,
-    pub onvif: Option<ListedOnvif>,
+    pub onvif: Option<ListedOnvifService>,
     /// The camera asks the recorder for Basic authentication. Otherwise a hub never sends the password in plain
     /// text through a gateway, which could ask for it in the camera's name.
     pub plaintext_login: bool,
@@ -54,7 +54,7 @@ pub struct ListedStream {
 
 /// An ONVIF service at the stream's IP address that has answered the recorder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ListedOnvif {
+pub struct ListedOnvifService {
     pub port: u16,
     /// Path and query of the device and media services.
     pub paths: Vec<String>,
@@ -80,7 +80,7 @@ pub struct VerifiedCameraList {
 }
 
 impl CameraList {
-    /// `successions` lead to `key`, oldest first. Only the last [`SUCCESSIONS_MAX`] are included.
+    /// `successions` lead to `key`, oldest first. Only the last [`KEY_ROTATIONS_MAX`] are included.
     pub fn sign(
         &self,
         site: &SiteId,
@@ -97,7 +97,7 @@ impl CameraList {
             signature: key.sign(Purpose::CameraList, site, &list),
             list: list.into(),
             key: key.public().to_bytes(),
-            successions: successions[successions.len().saturating_sub(SUCCESSIONS_MAX)..].to_vec(),
+            successions: successions[successions.len().saturating_sub(KEY_ROTATIONS_MAX)..].to_vec(),
         }
     }
 
@@ -137,7 +137,7 @@ impl ListedStream {
             mac => Some(MacAddress(mac.try_into().ok()?)),
         };
         let port = u16::try_from(stream.onvif_port).ok()?;
-        let onvif = (port != 0).then(|| ListedOnvif { port, paths: stream.onvif_paths.clone() });
+        let onvif = (port != 0).then(|| ListedOnvifService { port, paths: stream.onvif_paths.clone() });
         let path = PathDigest(stream.path_digest[..].try_into().ok()?);
         Some((
             stream.stream.parse().ok()?,
@@ -175,7 +175,7 @@ impl proto::SignedCameraList {
     }
 
     fn check_length(&self) -> Result<(), CameraListError> {
-        let fits = self.successions.len() <= SUCCESSIONS_MAX && self.encoded_len() <= LIST_BYTES_MAX;
+        let fits = self.successions.len() <= KEY_ROTATIONS_MAX && self.encoded_len() <= LIST_BYTES_MAX;
         if fits { Ok(()) } else { Err(CameraListError::TooLong) }
     }
 }

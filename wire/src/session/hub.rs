@@ -8,7 +8,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use prost::Message;
 
 use super::hub_messages::WANT_RANGES_MAX;
-use super::settled::{FAN_OUT, LedgerBucket, LedgerSetDigest, Names, OFFERED_WHOLE, SettledLedgers};
+use super::settled::{
+    FAN_OUT, LedgerBucket, LedgerSetDigest, Names, SettledLedgers, UNSPLIT_BUCKET_LEDGERS_MAX,
+};
 use crate::chain::ChainHead;
 use crate::entry::Entry;
 use crate::id::{LedgerId, NameError, SegmentNumber, Seq, VaultId};
@@ -29,7 +31,7 @@ const SPLITS_MAX: u64 = 1 << 18;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the site requests more digests than any difference could need")]
-pub struct TooManySplits;
+pub struct TooManyBucketSplits;
 
 /// A segment whose entry the hub has.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +63,7 @@ pub trait VaultView {
 }
 
 /// What the vault has from one site.
-pub trait SiteView {
+pub trait SiteVaultView {
     /// A digest of the site's ledgers from which nothing is missing, without those in `except`.
     fn digest(&self, except: &BTreeSet<LedgerId>) -> LedgerSetDigest;
     /// The same ledgers, to split them into smaller digests.
@@ -150,11 +152,11 @@ impl HubSession {
     /// site with incomplete segments; they are reported with the answer to the first offer.
     pub fn offered(
         &mut self,
-        (view, site): (&dyn VaultView, &dyn SiteView),
+        (view, site): (&dyn VaultView, &dyn SiteVaultView),
         mut ledgers: Vec<LedgerId>,
         besides: Vec<LedgerId>,
         offer: &proto::Offer,
-    ) -> Result<(), TooManySplits> {
+    ) -> Result<(), TooManyBucketSplits> {
         self.offered.extend(ledgers.iter().cloned());
         if offer.settled.is_some() {
             ledgers.extend(besides.into_iter().filter(|ledger| !self.offered.contains(ledger)));
@@ -176,16 +178,16 @@ impl HubSession {
     /// The digests that the site needs to find differences.
     fn splits(
         &mut self,
-        site: &dyn SiteView,
+        site: &dyn SiteVaultView,
         offer: &proto::Offer,
-    ) -> Result<Vec<proto::Split>, TooManySplits> {
+    ) -> Result<Vec<proto::Split>, TooManyBucketSplits> {
         let mut splits = Vec::new();
         if let Some(theirs) = &offer.settled
             && LedgerSetDigest::from_proto(theirs) != Some(site.digest(&self.offered))
             && theirs.count > 0
         {
             let ours = site.settled(&self.offered);
-            let whole = ours.digest().count == 0 || theirs.count <= OFFERED_WHOLE;
+            let whole = ours.digest().count == 0 || theirs.count <= UNSPLIT_BUCKET_LEDGERS_MAX;
             splits.push(ours.split(LedgerBucket::ALL, whole));
             // Each level of the tree has at most as many buckets as the site has ledgers.
             self.splits_left = theirs.count.min(SPLITS_MAX);
@@ -194,7 +196,7 @@ impl HubSession {
         for bucket in &offer.split {
             let Some(ours) = &self.settled else { break };
             let Some(bucket) = LedgerBucket::from_proto(bucket) else { continue };
-            self.splits_left = self.splits_left.checked_sub(1).ok_or(TooManySplits)?;
+            self.splits_left = self.splits_left.checked_sub(1).ok_or(TooManyBucketSplits)?;
             splits.push(ours.split(bucket, false));
         }
         Ok(splits)
@@ -298,7 +300,13 @@ impl HubSession {
     }
 
     /// The vault's copy of a segment is damaged. The site may still have it.
-    pub fn lost(&mut self, view: &dyn VaultView, ledger: &LedgerId, number: SegmentNumber, seq: Seq) {
+    pub fn on_segment_damaged(
+        &mut self,
+        view: &dyn VaultView,
+        ledger: &LedgerId,
+        number: SegmentNumber,
+        seq: Seq,
+    ) {
         if self.ledgers.insert(ledger.clone()) {
             // The ledger was part of a digest until now: send the site what is left of it.
             self.have([(ledger, held_of(view, ledger))].into_iter(), Vec::new(), false);

@@ -25,7 +25,7 @@ pub const FAN_OUT: usize = 1 << SPLIT_BITS;
 const BITS_MAX: u32 = 60;
 /// A bucket with at most this many ledgers is not split, but offered ledger by ledger, since that takes as
 /// little data.
-pub const OFFERED_WHOLE: u64 = 32;
+pub const UNSPLIT_BUCKET_LEDGERS_MAX: u64 = 32;
 
 /// Is nothing left to exchange? `done` are the entries that are held, acknowledged or deleted.
 pub fn is_settled(next: Seq, done: &RangeSet) -> bool {
@@ -181,7 +181,9 @@ impl SettledLedgers {
             match theirs {
                 Some(theirs) if theirs == ours => {}
                 _ if ours.count == 0 => {} // we never had these ledgers, or lost them
-                Some(theirs) if theirs.count > 0 && ours.count > OFFERED_WHOLE => differs.split.push(bucket),
+                Some(theirs) if theirs.count > 0 && ours.count > UNSPLIT_BUCKET_LEDGERS_MAX => {
+                    differs.split.push(bucket)
+                }
                 _ => differs.offer.push(bucket),
             }
         }

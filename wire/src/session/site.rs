@@ -25,7 +25,7 @@ use crate::range::RangeSet;
 pub use super::ledger_summary::{LedgerSummary, LivePart};
 
 #[derive(Clone, Debug)]
-pub struct SiteLimits {
+pub struct SiteSessionLimits {
     /// If the oldest queued live part is older than this, the queue is dropped, and its parts are sent as
     /// backlog.
     pub live_age_max: Duration,
@@ -35,7 +35,7 @@ pub struct SiteLimits {
     pub entries_per_message: u64,
 }
 
-impl Default for SiteLimits {
+impl Default for SiteSessionLimits {
     fn default() -> Self {
         Self { live_age_max: Duration::from_secs(10), backlog_jobs: 8, entries_per_message: 512 }
     }
@@ -82,7 +82,7 @@ pub(super) enum Phase {
 /// The site's side of one connection. Every connection has a new session.
 #[derive(Debug)]
 pub struct SiteSession {
-    pub(super) limits: SiteLimits,
+    pub(super) limits: SiteSessionLimits,
     pub(super) policies: StreamPolicies,
     /// Is a transfer window for scheduled streams open?
     pub(super) window: bool,
@@ -98,7 +98,7 @@ pub struct SiteSession {
 
 impl SiteSession {
     /// Begins a session and queues the Hello. Its policies also apply here.
-    pub fn new(hello: proto::Hello, ledgers: Vec<LedgerSummary>, limits: SiteLimits) -> Self {
+    pub fn new(hello: proto::Hello, ledgers: Vec<LedgerSummary>, limits: SiteSessionLimits) -> Self {
         // The site creates its own Hello, so the policies in it are valid.
         let policies = StreamPolicies::from_proto(&hello.policies).unwrap_or_default();
         let (others, settled) = SettledOffers::new(ledgers, &policies);
@@ -260,7 +260,7 @@ impl SiteSession {
     }
 
     /// A part from [`Self::next_live`] could not be sent. It will be sent as backlog.
-    pub fn live_unsent(&mut self, ledger: &LedgerId, part: &LivePart) {
+    pub fn on_live_send_failed(&mut self, ledger: &LedgerId, part: &LivePart) {
         let Some(view) = self.ledgers.get_mut(ledger) else { return };
         view.live.push_front(*part);
         view.drop_live_queue();

@@ -19,7 +19,7 @@ pub struct Egress {
 }
 
 impl Egress {
-    pub fn by(interface: Option<String>) -> Self {
+    pub fn from_interface(interface: Option<String>) -> Self {
         Self { address: None, interface }
     }
 

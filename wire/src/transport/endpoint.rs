@@ -144,7 +144,10 @@ pub fn hub_node_config(identity: &Identity, settings: &TransportSettings) -> Res
 }
 
 /// The configuration for connections on which a standby host forwards what it recorded.
-pub fn host_config(identity: &Identity, settings: &TransportSettings) -> Result<ClientConfig, TlsError> {
+pub fn forwarder_quic_config(
+    identity: &Identity,
+    settings: &TransportSettings,
+) -> Result<ClientConfig, TlsError> {
     let mut config = ClientConfig::new(Arc::new(tls::forwarder_client_config(identity)?));
     config.transport_config(without_pacing(settings));
     Ok(config)

@@ -39,7 +39,7 @@ pub use crate::transport::crypto::{ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RENE
 pub use crate::transport::error::EndpointError;
 pub use egress::Egress;
 pub use endpoint::{
-    ConnectError, can_listen, connect, connect_node, gateway_endpoint, host_config, hub_endpoint,
+    ConnectError, can_listen, connect, connect_node, forwarder_quic_config, gateway_endpoint, hub_endpoint,
     hub_node_config, is_gateway_connection, is_host_connection, is_renewal_connection, renewal_config,
     site_endpoint,
 };
@@ -52,5 +52,5 @@ pub use names::{
 pub use refusal::explain;
 pub use runtime::{QuicHandle, QuicThreads};
 pub use settings::{CongestionAlgorithm, TransportSettings};
-pub use silence::probe_silence;
-pub use tcp::{TcpConnection, TcpDialer, TcpError, TcpHub, TcpIncoming};
+pub use silence::probe_when_silent;
+pub use tcp::{HubTcpListener, TcpConnection, TcpDialer, TcpError, TcpIncoming};

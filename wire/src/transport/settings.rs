@@ -6,7 +6,7 @@ use std::time::Duration;
 use quinn::congestion::CubicConfig;
 use quinn::{IdleTimeout, MtuDiscoveryConfig, TransportConfig, VarInt};
 
-use crate::congestion::{HoldfastConfig, PacingRate};
+use crate::congestion::{HoldfastControllerFactory, PacingRate};
 
 /// The congestion controller of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,7 +154,7 @@ impl TransportSettings {
     }
 
     /// The bits per second on the line, including headers, for a rate of UDP payload in bytes per second.
-    pub fn line_bits(&self, udp: f64) -> f64 {
+    pub fn line_rate_bits(&self, udp: f64) -> f64 {
         let payload = f64::from(self.udp_payload_max);
         udp * 8.0 * (payload + PACKET_HEADERS) / payload
     }
@@ -188,8 +188,12 @@ impl TransportSettings {
             CongestionAlgorithm::Cubic => {
                 config.congestion_controller_factory(Arc::new(CubicConfig::default()))
             }
-            CongestionAlgorithm::Holdfast { ceiling } => config
-                .congestion_controller_factory(Arc::new(HoldfastConfig { ceiling, pace: Arc::clone(pace) })),
+            CongestionAlgorithm::Holdfast { ceiling } => {
+                config.congestion_controller_factory(Arc::new(HoldfastControllerFactory {
+                    ceiling,
+                    pace: Arc::clone(pace),
+                }))
+            }
         };
         config
     }
@@ -235,7 +239,7 @@ mod tests {
         let settings = TransportSettings::default();
         // 1,500 bytes of each packet are on the line, 1,452 of them UDP's payload, and 1,416 ours.
         assert!((settings.udp_rate(12e6) - 1.452e6).abs() < 1.0);
-        assert!((settings.line_bits(1.452e6) - 12e6).abs() < 10.0);
+        assert!((settings.line_rate_bits(1.452e6) - 12e6).abs() < 10.0);
         assert!((settings.stream_rate(1.452e6) - 1.416e6).abs() < 1.0);
     }
 

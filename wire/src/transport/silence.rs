@@ -27,7 +27,7 @@ const EVERY: Duration = Duration::from_millis(250);
 const PATIENCE: Duration = Duration::from_millis(500);
 
 /// Watches a connection until it ends. `settings` are those that it was opened with.
-pub async fn probe_silence(connection: &Connection, settings: &TransportSettings) {
+pub async fn probe_when_silent(connection: &Connection, settings: &TransportSettings) {
     let mut silence = Silence::new(clock::now());
     let mut looks = tokio::time::interval(EVERY);
     looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

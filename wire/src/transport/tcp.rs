@@ -52,7 +52,7 @@ impl TcpError {
 
 /// The hub's TCP listener for sites.
 #[derive(Debug)]
-pub struct TcpHub {
+pub struct HubTcpListener {
     pub(super) listener: TcpListener,
     identity: Identity,
 }
@@ -65,7 +65,7 @@ pub struct TcpIncoming {
     identity: Identity,
 }
 
-impl TcpHub {
+impl HubTcpListener {
     /// Listens on the same address as [`super::hub_endpoint`]. `[::]` also listens on IPv4.
     pub fn bind(listen: SocketAddr, identity: &Identity) -> Result<Self, EndpointError> {
         incoming::sites_only(identity)?; // fails early if the identity is invalid
@@ -134,7 +134,7 @@ impl TcpDialer {
     }
 
     /// The same, over another network interface. The address in `egress` is ignored.
-    pub fn by(&self, egress: &Egress) -> Self {
+    pub fn with_egress(&self, egress: &Egress) -> Self {
         Self { egress: egress.clone(), ..self.clone() }
     }
 

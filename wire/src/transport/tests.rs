@@ -493,7 +493,7 @@ async fn a_host_is_a_node_or_a_sites_machine_and_says_so() {
         (for_site("shop-7"), CertificateSubject::Site(SiteId::new("shop-7").unwrap())),
     ] {
         let identity = authority.identity(wanted);
-        let calling = host_config(&identity, &TransportSettings::default()).unwrap();
+        let calling = forwarder_quic_config(&identity, &TransportSettings::default()).unwrap();
         let endpoint = site(&identity);
         let accept = async { node_1.accept().await.unwrap().await.unwrap() };
         let dial = connect_node(&endpoint, calling, ("node-1", address), SOON);

@@ -77,7 +77,7 @@ struct CallerTime {
 
 impl TimeProvider for CallerTime {
     fn current_time(&self) -> Option<UnixTime> {
-        let now = clock::machine_wall().max(self.earliest);
+        let now = clock::uncorrected_wall_time().max(self.earliest);
         Some(UnixTime::since_unix_epoch(now.since(UnixMicros(0))))
     }
 }

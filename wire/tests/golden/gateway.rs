@@ -1,7 +1,9 @@
 //! Gateways are rarely updated, so a newer recorder must sign the same bytes, and a newer hub send the same frames.
 
 use prost::Message;
-use wire::gateway::{CameraList, ListedOnvif, ListedStream, MacAddress, Nonce, PathDigest, RecorderKey};
+use wire::gateway::{
+    CameraList, ListedOnvifService, ListedStream, MacAddress, Nonce, PathDigest, RecorderKey,
+};
 use wire::proto::{self, challenge_answer, gateway_message, hub_message, hub_to_gateway, site_message};
 use wire::{SiteId, StreamId};
 
@@ -14,7 +16,7 @@ fn camera_list(site: &SiteId, key: &RecorderKey) -> proto::SignedCameraList {
         address: "192.168.1.20:554".parse().unwrap(),
         mac: Some(MacAddress([2, 0, 0, 0, 0, 20])),
         path: PathDigest::new(site, "/main"),
-        onvif: Some(ListedOnvif { port: 80, paths: vec!["/onvif/device_service".into()] }),
+        onvif: Some(ListedOnvifService { port: 80, paths: vec!["/onvif/device_service".into()] }),
         plaintext_login: true,
     };
     let list = CameraList {

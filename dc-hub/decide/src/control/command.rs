@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use wire::{OriginId, UnixMicros};
 
 use super::certificate::RestoreApproval;
-use super::drill::{DrillSpec, DrillsAllowed};
+use super::drill::{DrillPolicy, DrillSpec};
 use super::hold::{HoldId, HoldSpec};
 use super::join::JoinCommand;
 use super::membership::{Membership, NodeRole};
@@ -111,7 +111,7 @@ pub enum ControlCommand {
     /// Which drills the site allows.
     AllowDrills {
         site: SiteId,
-        allowed: DrillsAllowed,
+        allowed: DrillPolicy,
     },
     /// Sets the node that keeps the site's vault.
     SetVault {
@@ -215,7 +215,7 @@ pub enum ControlCommand {
     HandOverCameras {
         site: SiteId,
         expected: Epoch,
-        cameras: BTreeMap<CameraId, HandOverState>,
+        cameras: BTreeMap<CameraId, CameraHandoverState>,
     },
 
     /// Begins a drill: a simulated failure of the site.
@@ -386,7 +386,7 @@ pub enum TakeoverReason {
 
 /// A camera that the site can't get while the standby records it, probably because it serves one client only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum HandOverState {
+pub enum CameraHandoverState {
     /// The standby has released it, so that the site can record it.
     #[serde(rename = "ToSite")]
     ReleasedToSite,

@@ -35,7 +35,7 @@ pub struct AuthorityDecision {
 pub enum AuthorityReason {
     /// A majority of the voters heard nothing of the recorder.
     #[serde(rename = "Silence")]
-    RecorderSilent(RoundResult),
+    RecorderSilent(VoteRoundRecord),
     #[serde(rename = "Planned")]
     PlannedOutage(PlannedOutage),
     Person {
@@ -52,7 +52,7 @@ pub enum AuthorityReason {
 
 /// The result of a vote on whether a recorder is silent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RoundResult {
+pub struct VoteRoundRecord {
     pub round: VoteRound,
     pub holder: HostId,
     /// The voters that reported silence, with their evidence.

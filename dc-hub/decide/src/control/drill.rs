@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
 use crate::control::person::OperatorName;
-use crate::control::stamp::LogStamp;
+use crate::control::stamp::LogPosition;
 use crate::ids::NodeId;
 
 /// The shortest drill. A failed recorder is taken over within 5 s.
@@ -35,7 +35,7 @@ impl DrillKind {
     }
 
     /// Whether the hub must act as if it couldn't reach the site's cameras.
-    pub fn hides_cameras(self) -> bool {
+    pub fn simulates_unreachable_cameras(self) -> bool {
         matches!(self, Self::Wan | Self::Site)
     }
 }
@@ -43,7 +43,7 @@ impl DrillKind {
 /// Which drills a site allows. Decided in the site's own configuration, not at the hub.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum DrillsAllowed {
+pub enum DrillPolicy {
     #[default]
     All,
     /// Only shadow drills, which don't affect recording.
@@ -52,7 +52,7 @@ pub enum DrillsAllowed {
     None,
 }
 
-impl DrillsAllowed {
+impl DrillPolicy {
     /// Whether a drill is allowed; `shadow` drills don't affect recording.
     pub fn allows(self, shadow: bool) -> bool {
         match self {
@@ -83,7 +83,7 @@ pub struct Drill {
     pub order: DrillSpec,
     /// When it began. A different term now means that another node leads.
     #[serde(default)]
-    pub begun: Option<LogStamp>,
+    pub begun: Option<LogPosition>,
     /// The simulated failure has ended: the site comes back and gets its authority back.
     #[serde(rename = "over")]
     pub failure_over: bool,
@@ -113,18 +113,18 @@ pub struct LastDrill {
 
 impl Drill {
     /// Whether the leader has changed between its begin and `at`.
-    pub fn is_interrupted_at(&self, at: LogStamp) -> bool {
+    pub fn is_interrupted_at(&self, at: LogPosition) -> bool {
         self.begun.is_some_and(|begun| begun.term != at.term)
     }
 
     /// Whether the site is really disconnected from the network while the drill lasts.
-    pub fn is_cut_off(&self) -> bool {
-        self.order.kind.hides_cameras() && !self.order.shadow
+    pub fn is_site_disconnected(&self) -> bool {
+        self.order.kind.simulates_unreachable_cameras() && !self.order.shadow
     }
 }
 
 impl LastDrill {
-    pub(super) fn begun(at: LogStamp, order: &DrillSpec) -> Self {
+    pub(super) fn begun(at: LogPosition, order: &DrillSpec) -> Self {
         let order = Some(order.clone());
         Self { index: at.index, begun: at.time, passed: None, order, interrupted: false, measured_by: None }
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::certificate::RestoreApproval;
-use super::command::{HandOverState, PlannedOutage};
+use super::command::{CameraHandoverState, PlannedOutage};
 use super::decision::AuthorityDecision;
 use super::drill::Drill;
 use super::hold::HoldId;
@@ -31,7 +31,7 @@ pub enum ControlEvent {
         site: SiteId,
         round: VoteRound,
         #[serde(rename = "closed")]
-        outcome: RoundOutcome,
+        outcome: RoundEndReason,
     },
     /// A site's authority state has changed.
     #[serde(rename = "Stage")]
@@ -61,7 +61,7 @@ pub enum ControlEvent {
     AssistedCamerasChanged { site: SiteId, cameras: BTreeSet<CameraId> },
     /// The standby released cameras to the site, or took them back.
     #[serde(rename = "HandedOver")]
-    CamerasHandedOver { site: SiteId, cameras: BTreeMap<CameraId, HandOverState> },
+    CamerasHandedOver { site: SiteId, cameras: BTreeMap<CameraId, CameraHandoverState> },
     /// A planned outage was announced, or has ended.
     #[serde(rename = "Planned")]
     PlannedOutageChanged {
@@ -173,7 +173,7 @@ pub enum HoldChange {
 
 /// Why a round ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RoundOutcome {
+pub enum RoundEndReason {
     Heard {
         by: NodeId,
         path: PathId,

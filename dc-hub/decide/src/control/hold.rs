@@ -63,7 +63,7 @@ pub struct HoldRelease {
 /// The state of a hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum HoldStage {
+pub enum HoldState {
     /// The hub protects the footage; the site has not confirmed yet.
     Pending,
     Confirmed,
@@ -72,11 +72,11 @@ pub enum HoldStage {
 }
 
 impl Hold {
-    pub fn stage(&self) -> HoldStage {
+    pub fn stage(&self) -> HoldState {
         match (&self.released, self.confirmed) {
-            (Some(_), _) => HoldStage::Releasing,
-            (None, Some(_)) => HoldStage::Confirmed,
-            (None, None) => HoldStage::Pending,
+            (Some(_), _) => HoldState::Releasing,
+            (None, Some(_)) => HoldState::Confirmed,
+            (None, None) => HoldState::Pending,
         }
     }
 

@@ -36,13 +36,13 @@ pub mod state;
 
 pub use certificate::{ConfigVersion, REVISION_STEP_MAX, RestoreApproval, StaleSiteConfig};
 pub use command::{
-    ControlCommand, FailbackCompletion, HandOverState, PlannedOutage, RoundFinding, RoundVerdict,
+    CameraHandoverState, ControlCommand, FailbackCompletion, PlannedOutage, RoundFinding, RoundVerdict,
     TakeoverReason,
 };
-pub use decision::{AuthorityDecision, AuthorityReason, RoundResult};
-pub use drill::{DRILL_MAX, DRILL_MIN, Drill, DrillKind, DrillSpec, DrillsAllowed, LastDrill};
-pub use event::{ControlEvent, HoldChange, OperatorAlert, RoundOutcome};
-pub use hold::{HOLD_MAX, HOLD_SPAN_MAX, Hold, HoldId, HoldRelease, HoldSpec, HoldStage, InvalidHold};
+pub use decision::{AuthorityDecision, AuthorityReason, VoteRoundRecord};
+pub use drill::{DRILL_MAX, DRILL_MIN, Drill, DrillKind, DrillPolicy, DrillSpec, LastDrill};
+pub use event::{ControlEvent, HoldChange, OperatorAlert, RoundEndReason};
+pub use hold::{HOLD_MAX, HOLD_SPAN_MAX, Hold, HoldId, HoldRelease, HoldSpec, HoldState, InvalidHold};
 pub use hosts::HostRecord;
 pub use membership::{Membership, NodeRole, VoteTally};
 pub use person::OperatorName;
@@ -50,8 +50,8 @@ pub use refusal::{CommandRefusal, IneligibleReason};
 pub use spec::{
     BitsPerSecond, CameraSpec, FailbackPolicy, HostKind, HostSpec, RecordingLoad, SiteSpec, StandbyTier,
 };
-pub use stamp::LogStamp;
+pub use stamp::LogPosition;
 pub use state::{
-    ControlLogId, ControlState, ExposedCameraPasswords, Failback, NodeRecord, OpenRound, RemovedSite,
-    SiteRecord, StandbyRejected,
+    ControlLogId, ControlState, Failback, NodeRecord, OpenRound, RemovedSite, RevokedHostsWithPasswords,
+    SiteRecord, StandbyFootageRejection,
 };

@@ -4,7 +4,7 @@ use access::AccountRefusal;
 use serde::{Deserialize, Serialize};
 
 use super::certificate::StaleSiteConfig;
-use super::drill::DrillsAllowed;
+use super::drill::DrillPolicy;
 use super::hold::{HoldId, InvalidHold};
 use super::join::JoinRefusal;
 use super::membership::VoteTally;
@@ -128,11 +128,11 @@ pub enum CommandRefusal {
     #[error(
         "{site} allows {} (standby.drills in its site.toml)",
         match allowed {
-            DrillsAllowed::ShadowOnly => "only shadow drills",
+            DrillPolicy::ShadowOnly => "only shadow drills",
             _ => "drills",
         }
     )]
-    DrillNotAllowed { site: SiteId, allowed: DrillsAllowed },
+    DrillNotAllowed { site: SiteId, allowed: DrillPolicy },
     /// Too short or too long.
     #[error("a drill lasts 5 s to 15 min, not {0:?}")]
     InvalidDrillLength(std::time::Duration),

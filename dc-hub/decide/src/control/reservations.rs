@@ -25,7 +25,7 @@ impl SiteRecord {
 
     /// The load that is reserved for the site on this host.
     pub fn reserved_on(&self, host: &HostId) -> RecordingLoad {
-        match self.has_place_on(host) {
+        match self.is_current_or_next_standby(host) {
             // A log of an earlier version noted nothing.
             true => self.reserved.get(host).copied().unwrap_or_else(|| self.load()),
             false => RecordingLoad::default(),

@@ -7,7 +7,7 @@ use crate::epoch::Term;
 
 /// The position of a command in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogStamp {
+pub struct LogPosition {
     /// Increases with every command.
     pub index: u64,
     /// The term of the leader that proposed it.

@@ -6,7 +6,7 @@ use crate::time::BootInstant;
 
 /// When silence of several sites counts as one event.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CorrelatedSilence {
+pub struct CorrelatedSilenceThresholds {
     /// At least so many sites…
     pub sites_min: usize,
     /// …and so many percent of all…
@@ -14,16 +14,16 @@ pub struct CorrelatedSilence {
     pub window: Duration,
 }
 
-impl Default for CorrelatedSilence {
+impl Default for CorrelatedSilenceThresholds {
     fn default() -> Self {
         Self { sites_min: 3, percent_min: 20, window: Duration::from_secs(30) }
     }
 }
 
-impl CorrelatedSilence {
+impl CorrelatedSilenceThresholds {
     /// Whether the recorder that fell silent at `pivot` did so together with so many others that it is one
     /// event. `fell` has the times of the last heartbeats of all silent recorders, sorted.
-    pub fn is_one_event(&self, pivot: BootInstant, fell: &[BootInstant], of: usize) -> bool {
+    pub fn is_correlated(&self, pivot: BootInstant, fell: &[BootInstant], of: usize) -> bool {
         debug_assert!(fell.is_sorted());
         // The window with the most recorders begins with one of the last heartbeats.
         let mut end = 0;
@@ -51,7 +51,7 @@ mod tests {
 
     fn together(at_s: &[u64], pivot_s: u64, of: usize) -> bool {
         let fell: Vec<BootInstant> = at_s.iter().map(|s| BootInstant(s * 1_000_000)).collect();
-        CorrelatedSilence::default().is_one_event(BootInstant(pivot_s * 1_000_000), &fell, of)
+        CorrelatedSilenceThresholds::default().is_correlated(BootInstant(pivot_s * 1_000_000), &fell, of)
     }
 
     #[test]

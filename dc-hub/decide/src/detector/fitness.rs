@@ -26,7 +26,7 @@ pub enum AbstainReason {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FitnessLimits {
+pub struct VoterHealthLimits {
     /// A longer delay of the event loop counts as a hang.
     pub loop_lag_max: Duration,
     /// A synced write that takes longer means that the disk is failing or overloaded.
@@ -37,7 +37,7 @@ pub struct FitnessLimits {
     pub drain_time: Duration,
 }
 
-impl Default for FitnessLimits {
+impl Default for VoterHealthLimits {
     fn default() -> Self {
         Self {
             loop_lag_max: Duration::from_millis(500),
@@ -50,14 +50,14 @@ impl Default for FitnessLimits {
 
 /// Tracks whether this voter must abstain.
 #[derive(Clone, Debug, Default)]
-pub struct VoterFitness {
-    limits: FitnessLimits,
+pub struct VoterHealthTracker {
+    limits: VoterHealthLimits,
     last_problem: Option<(BootInstant, AbstainReason)>,
     hung_at: Option<BootInstant>,
 }
 
-impl VoterFitness {
-    pub fn new(limits: FitnessLimits) -> Self {
+impl VoterHealthTracker {
+    pub fn new(limits: VoterHealthLimits) -> Self {
         Self { limits, last_problem: None, hung_at: None }
     }
 
@@ -81,7 +81,7 @@ impl VoterFitness {
     }
 
     /// The event loop was called later than requested. Returns whether that counts as a hang.
-    pub fn handle_lateness(&mut self, now: BootInstant, loop_lag: Duration) -> bool {
+    pub fn handle_loop_lag(&mut self, now: BootInstant, loop_lag: Duration) -> bool {
         self.handle(now, NodeHealth { loop_lag, sync_time: Duration::ZERO })
     }
 

@@ -15,20 +15,20 @@ const SAMPLES_MIN: u32 = 4_096;
 
 /// Gaps, counted by size.
 #[derive(Clone, Debug)]
-pub struct GapHistogram {
+pub struct HeartbeatIntervalHistogram {
     counts: [u16; BUCKETS],
     total: u32,
     /// Cached: it is read more often than it changes.
     p999: Duration,
 }
 
-impl Default for GapHistogram {
+impl Default for HeartbeatIntervalHistogram {
     fn default() -> Self {
         Self { counts: [0; BUCKETS], total: 0, p999: Duration::ZERO }
     }
 }
 
-impl GapHistogram {
+impl HeartbeatIntervalHistogram {
     pub fn add(&mut self, gap: Duration) {
         let bucket = bucket_of(gap);
         self.counts[bucket] += 1;
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn one_outlier_in_four_thousand_is_above_the_percentile_and_ten_are_not() {
-        let mut gaps = GapHistogram::default();
+        let mut gaps = HeartbeatIntervalHistogram::default();
         (0..2_000).for_each(|_| gaps.add(ms(500)));
         gaps.add(ms(4_000));
         assert!(gaps.p999() < ms(700), "{:?}", gaps.p999());
@@ -114,7 +114,7 @@ mod tests {
 
     #[test]
     fn a_bad_hour_is_forgotten_and_memory_stays_fixed() {
-        let mut gaps = GapHistogram::default();
+        let mut gaps = HeartbeatIntervalHistogram::default();
         (0..100).for_each(|_| gaps.add(ms(8_000)));
         (0..100_000).for_each(|_| gaps.add(ms(500)));
         assert!(gaps.p999() < ms(700), "{:?}", gaps.p999());
@@ -123,7 +123,7 @@ mod tests {
 
     #[test]
     fn with_few_samples_the_longest_gap_is_used() {
-        let mut gaps = GapHistogram::default();
+        let mut gaps = HeartbeatIntervalHistogram::default();
         [500, 510, 900].into_iter().for_each(|gap| gaps.add(ms(gap)));
         assert!(gaps.p999() >= ms(900));
     }

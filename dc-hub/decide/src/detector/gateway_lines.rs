@@ -31,7 +31,7 @@ impl GatewayLines {
         line.last_heard = now;
     }
 
-    pub(super) fn handle_proof(&mut self, line: &PathId, challenged: BootInstant) {
+    pub(super) fn handle_liveness_proof(&mut self, line: &PathId, challenged: BootInstant) {
         let line = self.line(challenged, line);
         line.last_proof = line.last_proof.max(Some(challenged));
     }

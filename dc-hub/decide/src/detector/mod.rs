@@ -18,7 +18,7 @@ mod progress;
 mod silence;
 pub mod timers;
 
-pub use fitness::{AbstainReason, NodeHealth, VoterFitness};
+pub use fitness::{AbstainReason, NodeHealth, VoterHealthTracker};
 pub(crate) use path::PathView;
 pub use silence::{ObservedSilence, SilenceEvidence};
 pub use timers::DetectorTimers;
@@ -32,7 +32,7 @@ use crate::evidence::CameraProbeResults;
 use crate::heartbeat::Heartbeat;
 use crate::ids::{CameraId, PathId};
 use crate::time::BootInstant;
-use gaps::GapHistogram;
+use gaps::HeartbeatIntervalHistogram;
 use gateway_lines::GatewayLines;
 use progress::CameraProgress;
 
@@ -48,7 +48,7 @@ pub struct FailureDetector {
     last_heartbeat: Option<LastHeartbeat>,
     /// Runs heard before the present one, with the number of the last heartbeat of each.
     ended: VecDeque<(OriginId, u64)>,
-    gaps: GapHistogram,
+    gaps: HeartbeatIntervalHistogram,
     /// A long gap between heartbeats, until it is known whether the path was up meanwhile.
     pending: Option<(BootInstant, BootInstant)>,
     path: Option<PathView>,
@@ -82,7 +82,7 @@ impl LastHeartbeat {
 
 /// Whether a heartbeat is newer than all before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HeartbeatAge {
+pub enum HeartbeatFreshness {
     /// A newer heartbeat was heard before.
     Old,
     New {
@@ -97,7 +97,7 @@ impl FailureDetector {
             watching_since: now,
             last_heartbeat: None,
             ended: VecDeque::new(),
-            gaps: GapHistogram::default(),
+            gaps: HeartbeatIntervalHistogram::default(),
             pending: None,
             path: None,
             camera_answered_at: None,
@@ -112,17 +112,17 @@ impl FailureDetector {
         path: &PathId,
         beat: &Heartbeat,
         timers: &DetectorTimers,
-    ) -> HeartbeatAge {
+    ) -> HeartbeatFreshness {
         let first = match &mut self.last_heartbeat {
             Some(last) if last.origin == beat.origin && beat.number <= last.number => {
                 last.add_path(path, beat.number);
-                return HeartbeatAge::Old;
+                return HeartbeatFreshness::Old;
             }
             Some(last) => last.origin != beat.origin,
             None => true,
         };
         if first && !self.is_new_run(now, beat, timers) {
-            return HeartbeatAge::Old;
+            return HeartbeatFreshness::Old;
         }
         self.record_gap(now, first, timers);
         if first {
@@ -130,11 +130,11 @@ impl FailureDetector {
         }
         self.set_last(now, path, beat);
         progress::update(&mut self.cameras, now, beat);
-        HeartbeatAge::New { first }
+        HeartbeatFreshness::New { first }
     }
 
     /// A standby's host reported which cameras answer.
-    pub fn handle_answers(&mut self, now: BootInstant, answers: &CameraProbeResults) {
+    pub fn handle_probe_results(&mut self, now: BootInstant, answers: &CameraProbeResults) {
         let view = PathView::of(now, answers);
         if let Some((from, to)) = self.pending
             && view.observed_until() >= to
@@ -156,12 +156,12 @@ impl FailureDetector {
     }
 
     /// The recorder has signed the nonce that this voter sent through a gateway at `challenged`.
-    pub fn handle_proof(&mut self, line: &PathId, challenged: BootInstant) {
-        self.gateways.handle_proof(line, challenged);
+    pub fn handle_liveness_proof(&mut self, line: &PathId, challenged: BootInstant) {
+        self.gateways.handle_liveness_proof(line, challenged);
     }
 
     /// Whether a recent proof shows that the recorder is running.
-    pub fn has_fresh_proof(&self, now: BootInstant, timers: &DetectorTimers) -> bool {
+    pub fn has_fresh_liveness_proof(&self, now: BootInstant, timers: &DetectorTimers) -> bool {
         self.gateways.last_proof().is_some_and(|at| now.since(at) <= timers.heartbeat_fresh)
     }
 
@@ -219,7 +219,7 @@ impl FailureDetector {
 
     /// When to call [`FailureDetector::observed_silence`] again, if nothing happens before.
     pub fn next_check(&self, now: BootInstant, timers: &DetectorTimers) -> BootInstant {
-        let first = self.silent_since() + timers.short_silence(self.gaps.p999());
+        let first = self.silent_since() + timers.short_silence_timeout(self.gaps.p999());
         let last = self.silent_since() + timers.long_silence;
         match now {
             _ if now < first => first,
@@ -246,11 +246,11 @@ impl FailureDetector {
             return BTreeSet::new();
         };
         let answering = |camera: &&CameraId| answers.cameras.contains_key(*camera);
-        self.without_progress(now, timers.stalled_after).filter(answering).cloned().collect()
+        self.cameras_without_progress(now, timers.stalled_after).filter(answering).cloned().collect()
     }
 
     /// Cameras of which nothing new has become durable for longer than this, whatever the cause.
-    pub fn without_progress(
+    pub fn cameras_without_progress(
         &self,
         now: BootInstant,
         longer_than: Duration,

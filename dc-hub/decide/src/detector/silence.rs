@@ -50,7 +50,7 @@ pub(super) fn observe(
 ) -> ObservedSilence {
     let silent_for = detector.silent_for(now);
     let gap_p999 = detector.gaps.p999();
-    let short = timers.short_silence(gap_p999);
+    let short = timers.short_silence_timeout(gap_p999);
     let quiet = |required, evidence| ObservedSilence { silent_for, required, evidence };
     let alone = quiet(timers.long_silence.max(short), SilenceEvidence::SilenceOnly);
 
@@ -60,7 +60,7 @@ pub(super) fn observe(
     let Some(begun) = view.up_since() else { return alone };
     let since = detector.silent_since();
     let (path, through_gateway) = (&view.answers.path, view.answers.through_gateway);
-    let until = since + timers.path_proof(short);
+    let until = since + timers.required_path_uptime(short);
     // Answers through a gateway say nothing about a line on which this voter doesn't hear the gateway itself.
     let was_up_from = |from| {
         view.was_up(from, until) && (!through_gateway || detector.gateways.was_heard(path, from, until))

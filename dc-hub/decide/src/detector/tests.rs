@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::fitness::FitnessLimits;
+use super::fitness::VoterHealthLimits;
 use super::*;
 use crate::evidence::CameraProbeResults;
 use crate::fixtures::{answers, beat, camera, hub, ms, no_answers, secs, site, wan};
@@ -61,7 +61,7 @@ impl Scene {
                 self.beat();
             }
             let report = self.report();
-            self.detector.handle_answers(self.now, &report);
+            self.detector.handle_probe_results(self.now, &report);
         }
         self.now = until;
     }
@@ -79,7 +79,7 @@ impl Scene {
             // `pass` counts in steps; keep reports coming every half second of silence.
             if (self.now.0 / 100_000).is_multiple_of(5) {
                 let report = self.report();
-                self.detector.handle_answers(self.now, &report);
+                self.detector.handle_probe_results(self.now, &report);
             }
             assert!(self.now.since(from) < secs(120), "never quiet");
         }
@@ -121,7 +121,10 @@ fn a_beat_that_came_over_two_paths_came_over_both() {
     let arrival_paths = [&beside, &wan(), &beside];
     let worth =
         arrival_paths.map(|path| scene.detector.handle_heartbeat(scene.now, path, &beat, &scene.timers));
-    assert_eq!(worth, [HeartbeatAge::New { first: false }, HeartbeatAge::Old, HeartbeatAge::Old]);
+    assert_eq!(
+        worth,
+        [HeartbeatFreshness::New { first: false }, HeartbeatFreshness::Old, HeartbeatFreshness::Old]
+    );
     let silence = scene.silence_until_quiet();
     assert!((secs(2)..=ms(2_100)).contains(&silence), "{silence:?}");
 }
@@ -161,7 +164,7 @@ fn a_path_that_broke_with_the_last_beat_proves_nothing_however_late_that_is_noti
     let mut scene = Scene::running();
     let last = CameraProbeResults { age: ms(400), ..scene.report() };
     let beat_at = scene.now;
-    scene.detector.handle_answers(beat_at + ms(900), &last);
+    scene.detector.handle_probe_results(beat_at + ms(900), &last);
     let now = beat_at + ms(2_100);
     assert!(scene.detector.answers(now, &scene.timers).is_some(), "the report counts as fresh");
     assert!(
@@ -214,10 +217,10 @@ fn stale_and_duplicate_heartbeats_do_not_prove_liveness() {
     let path = wan();
     let mut novelty =
         |beat: &Heartbeat| scene.detector.handle_heartbeat(scene.now, &path, beat, &scene.timers);
-    assert_eq!(novelty(&beat(1, 2, 1)), HeartbeatAge::Old, "the same again");
-    assert_eq!(novelty(&old), HeartbeatAge::Old, "from the run before");
-    assert_eq!(novelty(&beat(1, 2, 2)), HeartbeatAge::New { first: false });
-    assert_eq!(novelty(&beat(1, 3, 1)), HeartbeatAge::New { first: true });
+    assert_eq!(novelty(&beat(1, 2, 1)), HeartbeatFreshness::Old, "the same again");
+    assert_eq!(novelty(&old), HeartbeatFreshness::Old, "from the run before");
+    assert_eq!(novelty(&beat(1, 2, 2)), HeartbeatFreshness::New { first: false });
+    assert_eq!(novelty(&beat(1, 3, 1)), HeartbeatFreshness::New { first: true });
 }
 
 #[test]
@@ -231,7 +234,7 @@ fn a_late_beat_of_an_earlier_run_does_not_silence_the_living_one() {
     hear(&mut detector, now, 2, 10);
     assert_eq!(
         hear(&mut detector, now, 1, 900),
-        HeartbeatAge::New { first: true },
+        HeartbeatFreshness::New { first: true },
         "as a restart would look"
     );
     for number in 11..20 {
@@ -240,15 +243,15 @@ fn a_late_beat_of_an_earlier_run_does_not_silence_the_living_one() {
         assert!(detector.silent_for(now) <= secs(2), "{number}");
     }
     assert_eq!(detector.origin(), Some(crate::fixtures::origin(2)));
-    assert_eq!(hear(&mut detector, now, 1, 901), HeartbeatAge::Old);
+    assert_eq!(hear(&mut detector, now, 1, 901), HeartbeatFreshness::Old);
 }
 
 #[test]
 fn however_bad_the_gaps_a_recorder_is_given_up_in_four_seconds() {
     let timers = DetectorTimers::default();
-    assert_eq!(timers.short_silence(ms(500)), secs(2));
-    assert_eq!(timers.short_silence(ms(1_200)), ms(3_600));
-    assert_eq!(timers.short_silence(secs(14)), secs(4));
+    assert_eq!(timers.short_silence_timeout(ms(500)), secs(2));
+    assert_eq!(timers.short_silence_timeout(ms(1_200)), ms(3_600));
+    assert_eq!(timers.short_silence_timeout(secs(14)), secs(4));
 }
 
 #[test]
@@ -268,7 +271,7 @@ fn an_unhealthy_voter_counts_silence_from_its_recovery() {
 fn a_voter_that_never_heard_it_waits_the_long_timer() {
     let timers = DetectorTimers::default();
     let mut detector = FailureDetector::new(BootInstant(0));
-    detector.handle_answers(BootInstant(0) + secs(14), &answers(1, hub(1)));
+    detector.handle_probe_results(BootInstant(0) + secs(14), &answers(1, hub(1)));
     assert!(detector.observed_silence(BootInstant(0) + secs(14), &timers).is_none());
     assert!(detector.observed_silence(BootInstant(0) + secs(15), &timers).is_some());
 }
@@ -285,14 +288,14 @@ fn a_camera_that_answers_and_gives_nothing_new_has_stalled() {
         beat.cameras[0] = stuck.clone();
         scene.detector.handle_heartbeat(scene.now, &wan(), &beat, &scene.timers);
         let report = scene.report();
-        scene.detector.handle_answers(scene.now, &report);
+        scene.detector.handle_probe_results(scene.now, &report);
     }
     let stalled = scene.detector.stalled(scene.now, &scene.timers);
     assert_eq!(stalled.into_iter().collect::<Vec<_>>(), [camera(&site(1), 1)]);
     // One that nobody can see either is dark, not gray.
     scene.path = None;
     let report = scene.report();
-    scene.detector.handle_answers(scene.now, &report);
+    scene.detector.handle_probe_results(scene.now, &report);
     assert!(scene.detector.stalled(scene.now, &scene.timers).is_empty());
 }
 
@@ -306,21 +309,21 @@ fn a_camera_that_is_not_to_record_never_stalls() {
         (beat.cameras[0].state, beat.cameras[0].durable) = (CameraState::Idle, None);
         scene.detector.handle_heartbeat(scene.now, &wan(), &beat, &scene.timers);
         let report = scene.report();
-        scene.detector.handle_answers(scene.now, &report);
+        scene.detector.handle_probe_results(scene.now, &report);
     }
     assert!(scene.detector.stalled(scene.now, &scene.timers).is_empty());
 }
 
 #[test]
 fn a_node_abstains_while_it_is_sick_and_for_a_while_after() {
-    let bounds = FitnessLimits::default();
+    let bounds = VoterHealthLimits::default();
     let well = NodeHealth { loop_lag: Duration::ZERO, sync_time: ms(1) };
     for (vitals, why) in [
         (NodeHealth { loop_lag: secs(1), ..well }, AbstainReason::Lag(secs(1))),
         (NodeHealth { sync_time: secs(3), ..well }, AbstainReason::Disk(secs(3))),
         (NodeHealth { sync_time: Duration::MAX, ..well }, AbstainReason::Disk(Duration::MAX)),
     ] {
-        let mut fitness = VoterFitness::new(bounds.clone());
+        let mut fitness = VoterHealthTracker::new(bounds.clone());
         assert_eq!(fitness.abstain_reason(BootInstant(0)), None);
         assert_eq!(fitness.handle(BootInstant(0), vitals), matches!(why, AbstainReason::Lag(_)));
         assert_eq!(fitness.abstain_reason(BootInstant(0) + secs(1)), Some(why));
@@ -342,10 +345,10 @@ fn silence_behind_gateway(line: &str, heard: fn(i64) -> bool, proves: fn(i64) ->
             scene.detector.handle_gateway_heartbeat(scene.now, &scene.via);
         }
         if proves(*time) {
-            scene.detector.handle_proof(&scene.via, scene.now);
+            scene.detector.handle_liveness_proof(&scene.via, scene.now);
         }
         let report = CameraProbeResults { through_gateway: true, ..scene.report() };
-        scene.detector.handle_answers(scene.now, &report);
+        scene.detector.handle_probe_results(scene.now, &report);
         scene.quiet().is_some()
     })
 }

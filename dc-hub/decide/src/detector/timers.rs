@@ -51,13 +51,13 @@ impl Default for DetectorTimers {
 
 impl DetectorTimers {
     /// The short timeout for a recorder with this 99.9th percentile of gaps between heartbeats.
-    pub fn short_silence(&self, gap_p999: Duration) -> Duration {
+    pub fn short_silence_timeout(&self, gap_p999: Duration) -> Duration {
         (3 * gap_p999).min(self.short_silence_max).max(self.short_silence_min)
     }
 
     /// How long into the silence the path must be known to have been up. Otherwise a path that broke together
     /// with the last heartbeat, but was noticed later, would count as up.
-    pub fn path_proof(&self, short: Duration) -> Duration {
+    pub fn required_path_uptime(&self, short: Duration) -> Duration {
         short / 2
     }
 }

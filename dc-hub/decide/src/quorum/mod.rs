@@ -25,4 +25,4 @@ mod tests;
 pub use node::QuorumNode;
 pub use output::{HeartbeatGossip, LeaderHint, QuorumAction, VerdictReport};
 pub use settings::QuorumSettings;
-pub use verdict::{HeartbeatReceiver, SiteVerdict, VerdictInputs, site_verdict};
+pub use verdict::{HeartbeatHeardBy, SiteVerdict, VerdictInputs, site_verdict};

@@ -95,11 +95,17 @@ impl QuorumNode {
     }
 
     /// The site's own recorder has signed the nonce that this node sent through a gateway at `challenged`, see
-    /// [`Challenger`](crate::witness::Challenger). The caller has verified the signature.
-    pub fn handle_proof(&mut self, now: BootInstant, site: &SiteId, line: &PathId, challenged: BootInstant) {
+    /// [`LivenessChallenger`](crate::witness::LivenessChallenger). The caller has verified the signature.
+    pub fn handle_liveness_proof(
+        &mut self,
+        now: BootInstant,
+        site: &SiteId,
+        line: &PathId,
+        challenged: BootInstant,
+    ) {
         self.notice_lateness(now);
-        self.recording.handle_proof(site, challenged);
-        if self.watch.handle_proof(site, line, challenged) {
+        self.recording.handle_liveness_proof(site, challenged);
+        if self.watch.handle_liveness_proof(site, line, challenged) {
             self.vote_heard(now, site);
         }
     }
@@ -129,10 +135,10 @@ impl QuorumNode {
     }
 
     /// A host reported which of a site's cameras answer.
-    pub fn handle_answers(&mut self, now: BootInstant, answers: &CameraProbeResults) {
+    pub fn handle_probe_results(&mut self, now: BootInstant, answers: &CameraProbeResults) {
         self.notice_lateness(now);
-        self.recording.handle_answers(now, answers);
-        if self.watch.handle_answers(now, answers) {
+        self.recording.handle_probe_results(now, answers);
+        if self.watch.handle_probe_results(now, answers) {
             self.wake = self.wake.min(now);
         }
     }
@@ -213,9 +219,11 @@ impl QuorumNode {
     ) {
         match hearsay {
             HeartbeatGossip::Unheard(sites) => {
-                self.recording.handle_unheard(now, from, sites);
+                self.recording.handle_silence_report(now, from, sites);
                 for site in sites {
-                    let Some(beat) = self.recording.heard_here(now, state, site) else { continue };
+                    let Some(beat) = self.recording.recently_heard_directly(now, state, site) else {
+                        continue;
+                    };
                     let gossip = HeartbeatGossip::Heard { site: site.clone(), beat };
                     self.out.push_back(QuorumAction::Gossip { to: Some(from), gossip });
                 }
@@ -304,7 +312,7 @@ impl QuorumNode {
     /// Detects that this process or machine was stalled: messages waiting in buffers are outdated then.
     fn notice_lateness(&mut self, now: BootInstant) {
         let lag = now.since(self.wake);
-        if lag > Duration::ZERO && self.watch.fitness.handle_lateness(now, lag) {
+        if lag > Duration::ZERO && self.watch.fitness.handle_loop_lag(now, lag) {
             self.watch.ignore_past_silence(now);
             self.recording.ignore_past_silence(now);
             self.wake = now;

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use crate::detector::DetectorTimers;
-use crate::detector::correlated::CorrelatedSilence;
-use crate::detector::fitness::FitnessLimits;
+use crate::detector::correlated::CorrelatedSilenceThresholds;
+use crate::detector::fitness::VoterHealthLimits;
 
 /// Must be the same on all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumSettings {
     pub timers: DetectorTimers,
     /// When the silence of several sites counts as one event.
-    pub correlation: CorrelatedSilence,
-    pub fitness: FitnessLimits,
+    pub correlation: CorrelatedSilenceThresholds,
+    pub fitness: VoterHealthLimits,
     /// A proposal that doesn't show in the state is repeated after this time.
     pub retry_interval: Duration,
     /// Every site is checked at least this often.
@@ -49,8 +49,8 @@ impl Default for QuorumSettings {
     fn default() -> Self {
         Self {
             timers: DetectorTimers::default(),
-            correlation: CorrelatedSilence::default(),
-            fitness: FitnessLimits::default(),
+            correlation: CorrelatedSilenceThresholds::default(),
+            fitness: VoterHealthLimits::default(),
             retry_interval: Duration::from_millis(500),
             check_interval: Duration::from_secs(1),
             ask_again_after_heard: Duration::from_secs(30),

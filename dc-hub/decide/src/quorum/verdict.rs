@@ -20,7 +20,7 @@ pub struct VerdictInputs {
     /// Why this node must abstain, if so.
     pub abstain_reason: Option<AbstainReason>,
     /// Who hears the recorder.
-    pub heard_by: HeartbeatReceiver,
+    pub heard_by: HeartbeatHeardBy,
     /// Cameras that answer, but are not being recorded.
     pub stalled: BTreeSet<CameraId>,
     pub round: Option<VoteRound>,
@@ -41,7 +41,7 @@ pub struct VerdictInputs {
 
 /// Who hears a recorder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum HeartbeatReceiver {
+pub enum HeartbeatHeardBy {
     ThisNode,
     OtherNode,
     /// This node gets no heartbeats, but proofs through a gateway.
@@ -84,21 +84,19 @@ pub fn site_verdict(facts: &VerdictInputs) -> SiteVerdict {
     match facts.heard_by {
         _ if facts.is_planned() => SiteVerdict::PlannedOutage,
         _ if facts.abstain_reason.is_some() => SiteVerdict::Abstain,
-        HeartbeatReceiver::ThisNode | HeartbeatReceiver::OtherNode if !facts.stalled.is_empty() => {
+        HeartbeatHeardBy::ThisNode | HeartbeatHeardBy::OtherNode if !facts.stalled.is_empty() => {
             SiteVerdict::SomeCamerasStalled
         }
-        HeartbeatReceiver::ThisNode => SiteVerdict::Healthy,
-        HeartbeatReceiver::OtherNode => SiteVerdict::PathFault,
-        HeartbeatReceiver::Gateway => SiteVerdict::Isolated,
-        HeartbeatReceiver::Nobody if facts.is_restarting() => SiteVerdict::Undecided,
-        HeartbeatReceiver::Nobody if !facts.is_majority() || !facts.all_have_voted() => {
-            SiteVerdict::Undecided
-        }
-        HeartbeatReceiver::Nobody if facts.answers.is_some() && facts.answers_prove_loss() => {
+        HeartbeatHeardBy::ThisNode => SiteVerdict::Healthy,
+        HeartbeatHeardBy::OtherNode => SiteVerdict::PathFault,
+        HeartbeatHeardBy::Gateway => SiteVerdict::Isolated,
+        HeartbeatHeardBy::Nobody if facts.is_restarting() => SiteVerdict::Undecided,
+        HeartbeatHeardBy::Nobody if !facts.is_majority() || !facts.all_have_voted() => SiteVerdict::Undecided,
+        HeartbeatHeardBy::Nobody if facts.answers.is_some() && facts.answers_prove_loss() => {
             SiteVerdict::RecorderLost
         }
-        HeartbeatReceiver::Nobody if facts.answers.is_none() && facts.long_silence => SiteVerdict::SiteDark,
-        HeartbeatReceiver::Nobody => SiteVerdict::Undecided,
+        HeartbeatHeardBy::Nobody if facts.answers.is_none() && facts.long_silence => SiteVerdict::SiteDark,
+        HeartbeatHeardBy::Nobody => SiteVerdict::Undecided,
     }
 }
 

@@ -7,8 +7,10 @@ use std::time::Duration;
 use wire::{OriginId, UnixMicros};
 
 use super::settings::QuorumSettings;
-use crate::control::{ControlEvent, ControlState, HandOverState, LogStamp, RoundOutcome, SiteRecord};
-use crate::detector::{FailureDetector, HeartbeatAge, NodeHealth, VoterFitness};
+use crate::control::{
+    CameraHandoverState, ControlEvent, ControlState, LogPosition, RoundEndReason, SiteRecord,
+};
+use crate::detector::{FailureDetector, HeartbeatFreshness, NodeHealth, VoterHealthTracker};
 use crate::epoch::VoteRound;
 use crate::evidence::CameraProbeResults;
 use crate::heartbeat::{Heartbeat, ShutdownNotice};
@@ -18,11 +20,11 @@ use crate::time::BootInstant;
 #[derive(Clone, Debug)]
 pub(super) struct Watch {
     pub(super) settings: QuorumSettings,
-    pub(super) fitness: VoterFitness,
+    pub(super) fitness: VoterHealthTracker,
     pub(super) sites: BTreeMap<SiteId, SiteWatch>,
     /// When each host last sent a report about any site.
     pub(super) reports: BTreeMap<HostId, BootInstant>,
-    last_stamp: Option<(BootInstant, LogStamp)>,
+    last_stamp: Option<(BootInstant, LogPosition)>,
 }
 
 /// Observations of one site.
@@ -45,7 +47,7 @@ pub(super) struct SiteWatch {
     /// The running drill.
     pub(super) drill: Option<ObservedDrill>,
     /// Released cameras, as last seen by this node.
-    handed_over: BTreeMap<CameraId, HandOverState>,
+    handed_over: BTreeMap<CameraId, CameraHandoverState>,
     pub(super) handed_over_since: BootInstant,
     /// When the authority state last changed, as seen by this node.
     pub(super) stage_since: BootInstant,
@@ -164,7 +166,7 @@ impl SiteWatch {
 
 impl Watch {
     pub(super) fn new(settings: QuorumSettings) -> Self {
-        let fitness = VoterFitness::new(settings.fitness.clone());
+        let fitness = VoterHealthTracker::new(settings.fitness.clone());
         Self { settings, fitness, sites: BTreeMap::new(), reports: BTreeMap::new(), last_stamp: None }
     }
 
@@ -186,11 +188,13 @@ impl Watch {
         let stale = self.fitness.draining(now);
         let is_home = watch.home_host == *host;
         let Some(detector) = watch.detector_mut(host) else { return false };
-        if stale || detector.handle_heartbeat(now, path, beat, &self.settings.timers) == HeartbeatAge::Old {
+        if stale
+            || detector.handle_heartbeat(now, path, beat, &self.settings.timers) == HeartbeatFreshness::Old
+        {
             return false;
         }
         if is_home {
-            watch.handle_home_heartbeat(beat);
+            watch.handle_site_recorder_heartbeat(beat);
         }
         let Some(asked) = watch.open_round.as_mut().filter(|asked| asked.holder == *host) else {
             return false;
@@ -201,9 +205,14 @@ impl Watch {
     }
 
     /// Returns whether it is the first sign of life since the open round began, so that this node has to vote.
-    pub(super) fn handle_proof(&mut self, site: &SiteId, line: &PathId, challenged: BootInstant) -> bool {
+    pub(super) fn handle_liveness_proof(
+        &mut self,
+        site: &SiteId,
+        line: &PathId,
+        challenged: BootInstant,
+    ) -> bool {
         let Some(watch) = self.sites.get_mut(site) else { return false };
-        watch.home.handle_proof(line, challenged);
+        watch.home.handle_liveness_proof(line, challenged);
         let round = watch
             .open_round
             .as_mut()
@@ -212,7 +221,7 @@ impl Watch {
     }
 
     /// Returns whether the report may change the verdict.
-    pub(super) fn handle_answers(&mut self, now: BootInstant, answers: &CameraProbeResults) -> bool {
+    pub(super) fn handle_probe_results(&mut self, now: BootInstant, answers: &CameraProbeResults) -> bool {
         let timers = &self.settings.timers;
         let Some(watch) = self.sites.get_mut(&answers.site) else { return false };
         if let Some(at) = self.reports.get_mut(&answers.host) {
@@ -223,9 +232,9 @@ impl Watch {
         if watch.candidate.as_ref() != Some(&answers.host) {
             return false;
         }
-        watch.home.handle_answers(now, answers);
+        watch.home.handle_probe_results(now, answers);
         if let Some((_, away)) = &mut watch.standby {
-            away.handle_answers(now, answers);
+            away.handle_probe_results(now, answers);
         }
         let holder = watch.standby.as_ref().map_or(&watch.home, |(_, away)| away);
         holder.silent_for(now) >= timers.short_silence_min || watch.open_round.is_some()
@@ -296,7 +305,7 @@ impl Watch {
 
     fn handle_event(&mut self, now: BootInstant, event: &ControlEvent) {
         match event {
-            ControlEvent::RoundClosed { site, outcome: RoundOutcome::Heard { by, .. }, .. } => {
+            ControlEvent::RoundClosed { site, outcome: RoundEndReason::Heard { by, .. }, .. } => {
                 if let Some(watch) = self.sites.get_mut(site) {
                     watch.last_heard = Some(HeardReport { by: *by, at: now, retracted: false });
                 }
@@ -307,7 +316,7 @@ impl Watch {
                     // Use the report in the log if this node has none of its own.
                     let known = watch.home.answers(now, timers).is_some();
                     if !known && watch.candidate.as_ref() == Some(&answers.host) {
-                        watch.home.handle_answers(now, answers);
+                        watch.home.handle_probe_results(now, answers);
                     }
                 }
             }
@@ -317,7 +326,7 @@ impl Watch {
 }
 
 impl SiteWatch {
-    fn handle_home_heartbeat(&mut self, beat: &Heartbeat) {
+    fn handle_site_recorder_heartbeat(&mut self, beat: &Heartbeat) {
         if self.goodbye.is_some_and(|(origin, _)| origin != beat.origin) {
             self.goodbye = None;
         }

@@ -178,13 +178,13 @@ impl RecordingTracker {
     }
 
     /// The site's own recorder has proven through a gateway that it ran at `at` or later.
-    pub fn handle_proof(&mut self, site: &SiteId, at: BootInstant) {
-        self.site(site).handle_proof(at);
+    pub fn handle_liveness_proof(&mut self, site: &SiteId, at: BootInstant) {
+        self.site(site).handle_liveness_proof(at);
     }
 
     /// A host reported which of a site's cameras answer.
-    pub fn handle_answers(&mut self, now: BootInstant, answers: &CameraProbeResults) {
-        self.site(&answers.site).handle_answers(now, answers);
+    pub fn handle_probe_results(&mut self, now: BootInstant, answers: &CameraProbeResults) {
+        self.site(&answers.site).handle_probe_results(now, answers);
     }
 
     /// A run of the site's own recorder has ended: announced, or because its machine closed the connection. A
@@ -200,7 +200,7 @@ impl RecordingTracker {
     }
 
     /// Sites whose own recorder this node doesn't hear. Sent to the other nodes about once a second; they
-    /// answer with [`RecordingTracker::heard_here`].
+    /// answer with [`RecordingTracker::recently_heard_directly`].
     pub fn unheard(&self, now: BootInstant, state: &ControlState) -> Vec<SiteId> {
         let sites = state.sites().iter().filter(|(_, site)| !site.revoked);
         let silent = sites.filter(|(name, site)| self.home(now, name, &site.spec.home).is_none());
@@ -209,18 +209,23 @@ impl RecordingTracker {
 
     /// The last heartbeat of a site's own recorder, if this node has just heard it, for nodes that don't hear
     /// it. They handle it without a path.
-    pub fn heard_here(&self, now: BootInstant, state: &ControlState, name: &SiteId) -> Option<Heartbeat> {
+    pub fn recently_heard_directly(
+        &self,
+        now: BootInstant,
+        state: &ControlState,
+        name: &SiteId,
+    ) -> Option<Heartbeat> {
         self.home(now, name, &state.site(name)?.spec.home).map(Recorder::last_heartbeat)
     }
 
     /// Another node doesn't hear the own recorders of these sites. A recorder only counts as down if a
     /// majority doesn't hear it.
-    pub fn handle_unheard(&mut self, now: BootInstant, by: NodeId, sites: &[SiteId]) {
-        sites.iter().for_each(|site| self.site(site).handle_unheard(now, by));
+    pub fn handle_silence_report(&mut self, now: BootInstant, by: NodeId, sites: &[SiteId]) {
+        sites.iter().for_each(|site| self.site(site).handle_silence_report(now, by));
     }
 
     fn home(&self, now: BootInstant, name: &SiteId, host: &HostId) -> Option<&Recorder> {
-        self.sites.get(name)?.heard_here(now, host)
+        self.sites.get(name)?.recently_heard_directly(now, host)
     }
 
     /// Silence before `now` doesn't count: this node itself had a problem.

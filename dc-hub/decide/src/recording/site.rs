@@ -89,11 +89,11 @@ impl SiteRecorders {
         }
     }
 
-    pub(super) fn handle_proof(&mut self, at: BootInstant) {
+    pub(super) fn handle_liveness_proof(&mut self, at: BootInstant) {
         self.last_proof = self.last_proof.max(at);
     }
 
-    pub(super) fn handle_answers(&mut self, now: BootInstant, answers: &CameraProbeResults) {
+    pub(super) fn handle_probe_results(&mut self, now: BootInstant, answers: &CameraProbeResults) {
         let view = PathView::of(now, answers);
         if answers.any_camera_answers() {
             self.answered = Some(now);
@@ -116,7 +116,7 @@ impl SiteRecorders {
     }
 
     /// The recorder on this host, if this node has just heard it directly.
-    pub(super) fn heard_here(&self, now: BootInstant, host: &HostId) -> Option<&Recorder> {
+    pub(super) fn recently_heard_directly(&self, now: BootInstant, host: &HostId) -> Option<&Recorder> {
         self.by_host.get(host).filter(|recorder| recorder.is_direct(now, LATE_HEARTBEATS))
     }
 
@@ -124,7 +124,7 @@ impl SiteRecorders {
         self.reported_cameras = cameras;
     }
 
-    pub(super) fn handle_unheard(&mut self, now: BootInstant, by: NodeId) {
+    pub(super) fn handle_silence_report(&mut self, now: BootInstant, by: NodeId) {
         self.unheard_by.insert(by, now);
     }
 
@@ -299,7 +299,7 @@ fn answers_prove_loss(
     if same_path && begun <= silent_since {
         let wait = silence_needed(recorder, timers.short_silence_max);
         return now.since(silent_since) >= wait
-            && view.observed_until() >= silent_since + timers.path_proof(timers.short_silence_max);
+            && view.observed_until() >= silent_since + timers.required_path_uptime(timers.short_silence_max);
     }
     now.since(begun.max(silent_since)) >= silence_needed(recorder, timers.reopen_wait)
 }

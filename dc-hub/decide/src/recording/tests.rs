@@ -104,9 +104,9 @@ fn cameras_that_answer_accuse_a_recorder_that_is_silent_to_a_majority() {
         scene.beats(secs(60), |_| {});
         for _ in 0..10 {
             let now = scene.silence(ms(500)).now;
-            scene.recording.handle_answers(now, &answers(1, hub(1)));
+            scene.recording.handle_probe_results(now, &answers(1, hub(1)));
             if others {
-                scene.recording.handle_unheard(now, NodeId(2), &[site(1)]);
+                scene.recording.handle_silence_report(now, NodeId(2), &[site(1)]);
             }
         }
         let expected = if others { OutageCause::HostDown } else { OutageCause::NoContact };

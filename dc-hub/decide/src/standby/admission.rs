@@ -11,7 +11,7 @@ use crate::ids::{HostId, SiteId};
 
 /// Whether the site needs a standby. A site whose cameras aren't known yet gets none: the load is unknown,
 /// and the host might not have the capacity.
-pub fn wants_standby(site: &SiteRecord) -> bool {
+pub fn needs_standby(site: &SiteRecord) -> bool {
     !site.revoked && site.spec.tier != StandbyTier::None && site.revision > 0
 }
 
@@ -73,7 +73,7 @@ pub fn placement_request(
 /// The hosts that can run standbys for any site: hub nodes except witnesses.
 pub fn shared_hosts(state: &ControlState) -> BTreeSet<HostId> {
     let node = |host: &HostRecord| match host.spec.kind {
-        HostKind::Node(node) => state.nodes().get(&node).is_some_and(|node| node.keeps_vaults()),
+        HostKind::Node(node) => state.nodes().get(&node).is_some_and(|node| node.can_store_footage()),
         HostKind::Site(_) => false,
     };
     state.hosts().iter().filter(|(_, host)| !host.revoked && node(host)).map(|(id, _)| id.clone()).collect()
@@ -81,9 +81,9 @@ pub fn shared_hosts(state: &ControlState) -> BTreeSet<HostId> {
 
 /// Where every site's standby would run if all sites' own recorders failed at once and the hosts in `lost`
 /// were gone.
-pub fn place_without(state: &ControlState, lost: &BTreeSet<HostId>) -> Placement {
+pub fn placement_without_hosts(state: &ControlState, lost: &BTreeSet<HostId>) -> Placement {
     let hosts = free_capacity(state, |host| lost.contains(host));
-    let wanting = state.sites().iter().filter(|(_, site)| wants_standby(site));
+    let wanting = state.sites().iter().filter(|(_, site)| needs_standby(site));
     // An active standby on a remaining host already has its capacity.
     let open =
         wanting.filter(|(_, site)| site.authority.delegated_to().is_none_or(|host| lost.contains(host)));
@@ -125,7 +125,7 @@ mod tests {
         let log = Log::fleet(9);
         assert_eq!(shared_hosts(&log.state), set(&[1, 2, 3]));
         for lost in combinations(&shared_hosts(&log.state), 1) {
-            let plan = place_without(&log.state, &lost);
+            let plan = placement_without_hosts(&log.state, &lost);
             assert!(plan.unplaced.is_empty(), "{lost:?}: {plan:?}");
             assert!(plan.placed.values().all(|host| !lost.contains(host)));
         }
@@ -138,8 +138,8 @@ mod tests {
             let spec = host_spec(HostKind::Node(NodeId(n)), &format!("dc-{n}"), 2);
             log.must(ControlCommand::SetHost { host: hub(n), spec });
         }
-        assert!(place_without(&log.state, &set(&[])).unplaced.is_empty(), "one each");
-        let plan = place_without(&log.state, &set(&[2]));
+        assert!(placement_without_hosts(&log.state, &set(&[])).unplaced.is_empty(), "one each");
+        let plan = placement_without_hosts(&log.state, &set(&[2]));
         assert_eq!(plan.unplaced.keys().collect::<Vec<_>>(), [&site(3)]);
         let reasons = &plan.unplaced[&site(3)].reasons;
         assert_eq!((reasons[&hub(1)], reasons.get(&hub(2))), (IneligibleReason::NoCapacity, None));

@@ -15,8 +15,8 @@ pub mod streams;
 mod tests;
 
 pub use placement::{HostCapacity, Placement, PlacementFailure, PlacementRequest, place};
-pub use prober::Prober;
+pub use prober::CameraReachability;
 pub use runner::{StandbyAction, StandbyRunner, StandbyRunnerSettings};
 pub use streams::{
-    StandbyReadiness, StreamRole, StreamSelection, StreamTrial, UnprotectedReason, select_streams,
+    StandbyReadiness, StreamRole, StreamSelection, StreamTestOutcome, UnprotectedReason, select_streams,
 };

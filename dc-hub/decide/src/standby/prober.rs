@@ -13,7 +13,7 @@ use crate::time::BootInstant;
 
 /// The reachability of one site's cameras from one host.
 #[derive(Clone, Debug)]
-pub struct Prober {
+pub struct CameraReachability {
     site: SiteId,
     host: HostId,
     path: PathId,
@@ -28,7 +28,7 @@ pub struct Prober {
     cameras: Arc<BTreeMap<CameraId, CameraProbeResult>>,
 }
 
-impl Prober {
+impl CameraReachability {
     /// `break_after` is the probe interval plus the probe timeout: any longer interruption is noticed. It
     /// must be at most half of [`Timers::short_silence_min`](crate::detector::DetectorTimers).
     pub fn new(site: SiteId, host: HostId, path: PathId, break_after: Duration) -> Self {
@@ -72,7 +72,7 @@ impl Prober {
     }
 
     /// Simulates that the path is cut, or ends the simulation. The path then counts as newly opened.
-    pub fn simulate_cut(&mut self, hidden: bool) {
+    pub fn simulate_path_failure(&mut self, hidden: bool) {
         if self.cut_simulated != hidden {
             (self.cut_simulated, self.path_up, self.cameras) = (hidden, None, Arc::default());
         }

@@ -11,7 +11,7 @@ use super::streams::{StreamRole, select_streams, stream_rate};
 use crate::authority::{AuthorityState, StandbyMode};
 use crate::control::spec::standby_uplink_budget;
 use crate::control::{
-    BitsPerSecond, CameraSpec, ConfigVersion, ControlState, HandOverState, RecordingLoad, SiteRecord,
+    BitsPerSecond, CameraHandoverState, CameraSpec, ConfigVersion, ControlState, RecordingLoad, SiteRecord,
     StandbyTier,
 };
 use crate::epoch::Epoch;
@@ -67,7 +67,7 @@ pub struct StandbyRunner {
     /// The load that is reserved for the site on this host. The standby never exceeds it.
     reserved: RecordingLoad,
     /// Cameras that were released to the site or taken back while this host has authority.
-    handed_over: BTreeMap<CameraId, HandOverState>,
+    handed_over: BTreeMap<CameraId, CameraHandoverState>,
     authority: Option<Epoch>,
     last_home_heartbeat: Option<BootInstant>,
     cameras_in_use: BTreeMap<CameraId, CameraUse>,
@@ -144,7 +144,7 @@ impl StandbyRunner {
     }
 
     /// The site's own recorder was heard.
-    pub fn handle_home_heartbeat(&mut self, now: BootInstant) {
+    pub fn handle_site_recorder_heartbeat(&mut self, now: BootInstant) {
         self.last_home_heartbeat = Some(now);
     }
 
@@ -216,7 +216,8 @@ impl StandbyRunner {
                 self.choose_among(answering, None)
             }
             StandbyTask::RecordUnlessHomeIsBack | StandbyTask::KeepRecording => {
-                let taken_back = self.handed_over.iter().filter(|(_, how)| **how == HandOverState::TakenBack);
+                let taken_back =
+                    self.handed_over.iter().filter(|(_, how)| **how == CameraHandoverState::TakenBack);
                 self.choose_among(answering, Some(&taken_back.map(|(camera, _)| camera.clone()).collect()))
             }
         }
@@ -285,7 +286,7 @@ fn task_for(site: &SiteRecord, host: &HostId) -> StandbyTask {
             StandbyTask::RecordUnlessHomeIsBack
         }
         AuthorityState::Failback { .. } if here => StandbyTask::KeepRecording,
-        _ if site.placement.as_ref() != Some(host) || site.is_away() => StandbyTask::Nothing,
+        _ if site.placement.as_ref() != Some(host) || site.is_taken_over() => StandbyTask::Nothing,
         _ if site.spec.tier == StandbyTier::Hot => StandbyTask::RecordAlongside,
         _ if !site.assisted.is_empty() => StandbyTask::Assist(site.assisted.clone()),
         AuthorityState::Suspect | AuthorityState::Standby { mode: StandbyMode::Armed, .. } => {
@@ -296,8 +297,8 @@ fn task_for(site: &SiteRecord, host: &HostId) -> StandbyTask {
 }
 
 /// Whether the camera is released to the site although the standby has authority.
-fn is_released_to_site(handed_over: &BTreeMap<CameraId, HandOverState>, camera: &CameraId) -> bool {
-    handed_over.get(camera) == Some(&HandOverState::ReleasedToSite)
+fn is_released_to_site(handed_over: &BTreeMap<CameraId, CameraHandoverState>, camera: &CameraId) -> bool {
+    handed_over.get(camera) == Some(&CameraHandoverState::ReleasedToSite)
 }
 
 fn is_still_needed(

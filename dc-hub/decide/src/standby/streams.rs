@@ -51,7 +51,7 @@ pub enum UnprotectedReason {
 
 /// The result of a trial connection: the host logged in and requested the stream that it would record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StreamTrial {
+pub enum StreamTestOutcome {
     Succeeded,
     /// The camera has no free session.
     NoSession,
@@ -113,7 +113,7 @@ pub fn protection(
     cameras: &BTreeMap<CameraId, CameraSpec>,
     answering: &BTreeMap<CameraId, CameraProbeResult>,
     budget: RecordingLoad,
-    trial: impl Fn(&CameraId, StreamRole) -> Option<StreamTrial>,
+    trial: impl Fn(&CameraId, StreamRole) -> Option<StreamTestOutcome>,
 ) -> BTreeMap<CameraId, StandbyReadiness> {
     let mut selection = select_streams(cameras, answering, budget.rate);
     let recorded = usize::try_from(budget.streams).unwrap_or(usize::MAX).min(selection.selected.len());
@@ -123,13 +123,15 @@ pub fn protection(
         .extend(others.into_iter().map(|(camera, _)| (camera, UnprotectedReason::TooManyCameras)));
     let chosen = selection.selected.into_iter().map(|(camera, stream)| {
         let protection = match (answering.get(&camera), trial(&camera, stream)) {
-            (Some(CameraProbeResult::Busy), _) | (_, Some(StreamTrial::NoSession)) => {
+            (Some(CameraProbeResult::Busy), _) | (_, Some(StreamTestOutcome::NoSession)) => {
                 StandbyReadiness::NoSpareSession
             }
             (_, None) => StandbyReadiness::NotTried,
-            (_, Some(StreamTrial::Failed(why))) => StandbyReadiness::Unprotected(why),
-            (_, Some(StreamTrial::Succeeded)) if stream == StreamRole::Sub => StandbyReadiness::SubStreamOnly,
-            (_, Some(StreamTrial::Succeeded)) => StandbyReadiness::Protected,
+            (_, Some(StreamTestOutcome::Failed(why))) => StandbyReadiness::Unprotected(why),
+            (_, Some(StreamTestOutcome::Succeeded)) if stream == StreamRole::Sub => {
+                StandbyReadiness::SubStreamOnly
+            }
+            (_, Some(StreamTestOutcome::Succeeded)) => StandbyReadiness::Protected,
         };
         (camera, protection)
     });

@@ -7,8 +7,8 @@ use super::streams::protection;
 use super::*;
 use crate::authority::{TRANSITIONS, checked_transition};
 use crate::control::{
-    BitsPerSecond, CameraSpec, ControlCommand, HandOverState, HostKind, IneligibleReason, RecordingLoad,
-    RoundFinding, RoundVerdict, SiteSpec, StandbyTier, TakeoverReason,
+    BitsPerSecond, CameraHandoverState, CameraSpec, ControlCommand, HostKind, IneligibleReason,
+    RecordingLoad, RoundFinding, RoundVerdict, SiteSpec, StandbyTier, TakeoverReason,
 };
 use crate::epoch::Epoch;
 use crate::evidence::CameraProbeResult;
@@ -194,7 +194,7 @@ fn protection_is_reported_before_any_failure() {
     let mut seen = answering(3);
     seen.insert(camera(&site(1), 2), CameraProbeResult::Busy);
     let budget = RecordingLoad { streams: 4, rate: BitsPerSecond(5 * MEGABIT) };
-    let worked = |_: &CameraId, _| Some(StreamTrial::Succeeded);
+    let worked = |_: &CameraId, _| Some(StreamTestOutcome::Succeeded);
     let protection_of = protection(&cameras(5), &seen, budget, worked);
     let of = |c| protection_of[&camera(&site(1), c)];
     assert_eq!(
@@ -215,15 +215,15 @@ fn protection_requires_a_successful_probe() {
     let unlimited = RecordingLoad { streams: u32::MAX, rate: BitsPerSecond(u64::MAX) };
     for (trial, expected) in [
         (None, StandbyReadiness::NotTried),
-        (Some(StreamTrial::Succeeded), StandbyReadiness::Protected),
-        (Some(StreamTrial::NoSession), StandbyReadiness::NoSpareSession),
-        (Some(StreamTrial::Failed(UnprotectedReason::LogInRefused)), refused),
+        (Some(StreamTestOutcome::Succeeded), StandbyReadiness::Protected),
+        (Some(StreamTestOutcome::NoSession), StandbyReadiness::NoSpareSession),
+        (Some(StreamTestOutcome::Failed(UnprotectedReason::LogInRefused)), refused),
     ] {
         let protection_of = protection(&cameras(1), &answering(1), unlimited, |_, _| trial);
         assert_eq!(protection_of[&camera(&site(1), 1)], expected, "{trial:?}");
     }
     let protection_of =
-        protection(&cameras(1), &answering(0), unlimited, |_, _| Some(StreamTrial::Succeeded));
+        protection(&cameras(1), &answering(0), unlimited, |_, _| Some(StreamTestOutcome::Succeeded));
     assert_eq!(
         protection_of[&camera(&site(1), 1)],
         StandbyReadiness::Unprotected(UnprotectedReason::NoAnswer),
@@ -233,7 +233,7 @@ fn protection_requires_a_successful_probe() {
 
 #[test]
 fn a_broken_path_is_detected_within_one_probe_interval_and_timeout() {
-    let mut prober = Prober::new(site(1), hub(1), wan(), secs(1));
+    let mut prober = CameraReachability::new(site(1), hub(1), wan(), secs(1));
     let at = |tenths: u64| BootInstant(tenths * 100_000);
     assert_eq!(prober.report(at(0)).path_up_for, None);
     for tenths in [0, 5, 10, 15, 20] {
@@ -352,7 +352,7 @@ fn a_ramp_gives_way_to_a_fresh_beat_and_goes_on_when_it_was_the_last() {
     let mut hub = Hub::new(Log::fleet(1));
     hub.activate();
     assert_eq!(hub.runner.next(hub.now, &hub.seen), Some(record(1)));
-    hub.runner.handle_home_heartbeat(hub.now);
+    hub.runner.handle_site_recorder_heartbeat(hub.now);
     assert_eq!(hub.begin(), [], "a second with a beat");
     assert_eq!(hub.begin(), [record(2)]);
 }
@@ -426,10 +426,10 @@ fn a_camera_that_is_handed_over_is_let_go_and_taken_back_beside_a_site_that_beat
         let cameras = BTreeMap::from([(camera(&site(1), 2), how)]);
         ControlCommand::HandOverCameras { site: site(1), expected, cameras }
     };
-    assert_eq!(hub.must(hand_over(HandOverState::ReleasedToSite)), [stop(2, true)]);
+    assert_eq!(hub.must(hand_over(CameraHandoverState::ReleasedToSite)), [stop(2, true)]);
     assert_eq!(hub.begin(), [], "it is the site's now");
-    hub.must(hand_over(HandOverState::TakenBack));
-    hub.runner.handle_home_heartbeat(hub.now);
+    hub.must(hand_over(CameraHandoverState::TakenBack));
+    hub.runner.handle_site_recorder_heartbeat(hub.now);
     assert_eq!(hub.begin(), [record(2)]);
 }
 
@@ -490,17 +490,17 @@ fn a_replaced_standby_stops_and_acts_no_more() {
 
 #[test]
 fn a_drill_hides_the_cameras_and_the_path_then_opens_anew() {
-    let mut prober = Prober::new(site(1), hub(1), wan(), secs(1));
+    let mut prober = CameraReachability::new(site(1), hub(1), wan(), secs(1));
     let at = |tenths: u64| BootInstant(tenths * 100_000);
-    let answer = |prober: &mut Prober, tenths| {
+    let answer = |prober: &mut CameraReachability, tenths| {
         prober.handle_answer(at(tenths), &camera(&site(1), 1), Some(CameraProbeResult::Free));
     };
     [0, 5, 10].into_iter().for_each(|tenths| answer(&mut prober, tenths));
-    prober.simulate_cut(true);
+    prober.simulate_path_failure(true);
     answer(&mut prober, 15);
     let report = prober.report(at(15));
     assert!(!report.any_camera_answers() && report.path_up_for.is_none() && prober.answering().is_empty());
-    prober.simulate_cut(false);
+    prober.simulate_path_failure(false);
     answer(&mut prober, 20);
     assert_eq!(prober.report(at(20)).path_up_for, Some(ms(0)), "as after a cut");
 }

@@ -1,6 +1,6 @@
 //! The model's steps and invariants.
 
-use decide::MutantSwitch;
+use decide::BugInjection;
 use stateright::{Model, Property};
 
 use crate::world::{Age, World};
@@ -23,7 +23,7 @@ pub(crate) struct Fleet {
     pub(crate) dark: bool,
     pub(crate) home: bool,
     pub(crate) terms: u64,
-    pub(crate) rules: MutantSwitch,
+    pub(crate) rules: BugInjection,
 }
 
 /// A step. The names of sites, voters and hosts are their numbers.
@@ -62,7 +62,7 @@ impl Fleet {
             dark: true,
             home: true,
             terms: 2,
-            rules: MutantSwitch::default(),
+            rules: BugInjection::default(),
         }
     }
 

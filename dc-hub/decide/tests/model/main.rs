@@ -15,7 +15,7 @@ mod world;
 use std::time::Duration;
 
 #[cfg(feature = "mutants")]
-use decide::{Mutant, MutantSwitch};
+use decide::{BugInjection, Mutant};
 use fleet::Fleet;
 use stateright::{Checker, Model};
 use tail::{Salvage, Tails};
@@ -79,7 +79,7 @@ fn each_rule_is_missed_when_it_is_off() {
         Mutant::ProposerCounts,
     ] {
         let (found, states) =
-            explore(Fleet { rules: MutantSwitch::without(mutant), ..Fleet::one_site() }, 11);
+            explore(Fleet { rules: BugInjection::without(mutant), ..Fleet::one_site() }, 11);
         println!("{mutant:?}: {states} states");
         assert!(found.contains(&fleet::SAFE), "{mutant:?} was not noticed");
     }

@@ -9,14 +9,14 @@ use std::time::Duration;
 use decide::authority::AuthorityStage;
 use decide::control::{
     AuthorityReason, BitsPerSecond, CameraSpec, CommandRefusal, ControlCommand, ControlEvent, ControlState,
-    FailbackCompletion, FailbackPolicy, HostKind, HostSpec, LogStamp, Membership, NodeRole, RecordingLoad,
-    RoundFinding, RoundResult, RoundVerdict, SiteSpec, StandbyTier,
+    FailbackCompletion, FailbackPolicy, HostKind, HostSpec, LogPosition, Membership, NodeRole, RecordingLoad,
+    RoundFinding, RoundVerdict, SiteSpec, StandbyTier, VoteRoundRecord,
 };
 use decide::detector::{ObservedSilence, SilenceEvidence};
 use decide::epoch::Generation;
 use decide::evidence::{CameraProbeResult, CameraProbeResults};
 use decide::fence::EpochFence;
-use decide::{CameraId, Epoch, HostId, MutantSwitch, NodeId, PathId, SiteId, Term, VoteRound};
+use decide::{BugInjection, CameraId, Epoch, HostId, NodeId, PathId, SiteId, Term, VoteRound};
 use wire::UnixMicros;
 
 use crate::fleet::Step;
@@ -133,9 +133,9 @@ fn founding(sites: u64, voters: u64) -> Vec<ControlCommand> {
 }
 
 impl World {
-    pub(crate) fn new(sites: u64, rules: MutantSwitch, memberships: bool) -> Self {
+    pub(crate) fn new(sites: u64, rules: BugInjection, memberships: bool) -> Self {
         let mut world = Self {
-            state: ControlState::default().with_rules(rules),
+            state: ControlState::default().with_injected_bug(rules),
             backup: None,
             restores: 0,
             term: 1,
@@ -159,7 +159,7 @@ impl World {
                 votes_cast: BTreeMap::new(),
                 heard: BTreeSet::new(),
                 announced: [(home(n), epoch)].into(),
-                gate: EpochFence::with_rules(rules),
+                gate: EpochFence::with_injected_bug(rules),
                 effect: None,
                 was_armed: false,
             });
@@ -210,7 +210,7 @@ impl World {
     }
 
     pub(crate) fn activated(&self, n: u64) -> bool {
-        self.state.site(&site(n)).is_some_and(|known| known.is_away())
+        self.state.site(&site(n)).is_some_and(|known| known.is_taken_over())
     }
 
     /// Takes the step. Says whether anything changed.
@@ -252,7 +252,7 @@ impl World {
 
     fn commit(&mut self, term: u64, command: &ControlCommand) -> Result<Vec<ControlEvent>, CommandRefusal> {
         self.index += 1;
-        let at = LogStamp { index: self.index, term: Term(term), time: UnixMicros(0) };
+        let at = LogPosition { index: self.index, term: Term(term), time: UnixMicros(0) };
         let events = self.state.apply(at, command)?;
         // Refused commands leave no trace, so they don't create distinct states.
         self.last_term = term;
@@ -371,7 +371,7 @@ impl World {
     }
 
     /// Counted from what was said, not from what the log has recorded.
-    fn look_at_silence(&mut self, at: usize, silence: &RoundResult) {
+    fn look_at_silence(&mut self, at: usize, silence: &VoteRoundRecord) {
         let past = &self.sites[at];
         let votes_cast = past.votes_cast.get(&silence.round).cloned().unwrap_or_default();
         if !self.state.membership().is_majority(&votes_cast) {

@@ -144,7 +144,7 @@ impl Cluster {
         for id in 1..=3 {
             logs.insert(id, cluster.start(id).await);
         }
-        logs[&1].found(members(1..=3), TwoVoterPolicy::Refuse).await.unwrap();
+        logs[&1].bootstrap(members(1..=3), TwoVoterPolicy::Refuse).await.unwrap();
         let leader = leads(logs.values()).await;
         (cluster, logs, leader)
     }

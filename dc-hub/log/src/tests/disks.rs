@@ -11,7 +11,7 @@ use super::cluster::{
 use crate::disk_id::DiskId;
 use crate::member::Replica;
 use crate::message::{Request, Response};
-use crate::{ChangeError, TwoVoterPolicy};
+use crate::{MembershipChangeError, TwoVoterPolicy};
 
 fn wipe(cluster: &Cluster, id: u64) {
     std::fs::remove_dir_all(cluster.folder(id)).unwrap();
@@ -66,7 +66,7 @@ async fn a_wiped_node_is_refused_and_comes_back_under_a_new_id() {
     assert!(matches!(&asked, Response::NotDone(why) if why.contains("lost its control log")));
     excluded(&empty).await;
     // It was the founder, for all it knows.
-    let again = empty.found(members(1..=3), TwoVoterPolicy::Refuse).await.unwrap_err();
+    let again = empty.bootstrap(members(1..=3), TwoVoterPolicy::Refuse).await.unwrap_err();
     assert!(again.to_string().contains("lost its control log"), "{again}");
     agree(&logs[&leader], "without-it").await;
 
@@ -84,7 +84,7 @@ async fn a_log_begins_once_all_its_nodes_are_there_and_only_once() {
     let first = cluster.start(1).await;
     let founding = tokio::spawn({
         let first = first.clone();
-        async move { first.found(members(1..=3), TwoVoterPolicy::Refuse).await }
+        async move { first.bootstrap(members(1..=3), TwoVoterPolicy::Refuse).await }
     });
     let second = cluster.start(2).await;
     assert!(!founding.is_finished() && !first.has_entries() && !second.has_entries());
@@ -97,7 +97,10 @@ async fn a_log_begins_once_all_its_nodes_are_there_and_only_once() {
     let fourth = cluster.start(4).await;
     let mut others = members(2..=3);
     others.insert(NodeId(4), member(4));
-    assert_eq!(fourth.found(others, TwoVoterPolicy::Refuse).await, Err(ChangeError::OtherLog(NodeId(2))));
+    assert_eq!(
+        fourth.bootstrap(others, TwoVoterPolicy::Refuse).await,
+        Err(MembershipChangeError::OtherLog(NodeId(2)))
+    );
     cluster.end().await;
 }
 

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use decide::control::{
-    BitsPerSecond, CameraSpec, ControlCommand, ControlState, FailbackPolicy, HostKind, HostSpec, LogStamp,
+    BitsPerSecond, CameraSpec, ControlCommand, ControlState, FailbackPolicy, HostKind, HostSpec, LogPosition,
     RecordingLoad, SiteSpec, StandbyTier,
 };
 use decide::ids::{CameraId, HostId};
@@ -34,7 +34,7 @@ async fn proposals(what: &str, log: &crate::ControlLog) {
 async fn figures_of_proposals_and_of_dead_leaders() {
     let cluster = Cluster::new();
     let log = cluster.start(1).await;
-    log.found(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
+    log.bootstrap(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
     leadership(&log, |now| now.own_term.is_some()).await;
     proposals("proposal to committed, one node", &log).await;
     cluster.end().await;
@@ -59,11 +59,11 @@ async fn figures_of_proposals_and_of_dead_leaders() {
 #[test]
 #[ignore = "a measurement"]
 fn figures_of_a_large_state() {
-    let mut state = ControlState::founded_by([]);
+    let mut state = ControlState::with_initial_nodes([]);
     let mut index = 0;
     let mut apply = |state: &mut ControlState, command: ControlCommand| {
         index += 1;
-        state.apply(LogStamp { index, term: Term(1), time: UnixMicros(0) }, &command).unwrap();
+        state.apply(LogPosition { index, term: Term(1), time: UnixMicros(0) }, &command).unwrap();
     };
     for site in 0..1000 {
         let (name, home) =

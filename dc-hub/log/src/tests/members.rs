@@ -4,7 +4,7 @@ use decide::NodeId;
 use decide::control::{CommandRefusal, Membership, NodeRole};
 
 use super::cluster::{Cluster, agree, has_host, host_arrives, leadership, leads, member, members};
-use crate::{ChangeError, Member, TwoVoterPolicy};
+use crate::{Member, MembershipChangeError, TwoVoterPolicy};
 
 fn nodes(ids: impl IntoIterator<Item = u64>) -> Membership {
     Membership::of(ids.into_iter().map(NodeId))
@@ -14,14 +14,14 @@ fn nodes(ids: impl IntoIterator<Item = u64>) -> Membership {
 async fn a_log_grows_from_one_to_three_and_its_first_node_may_leave() {
     let cluster = Cluster::new();
     let first = cluster.start(1).await;
-    first.found(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
+    first.bootstrap(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
     leadership(&first, |now| now.own_term.is_some()).await;
     agree(&first, "before").await;
 
     let second = cluster.start(2).await;
     assert_eq!(
         first.add_node(NodeId(2), member(2), TwoVoterPolicy::Refuse).await,
-        Err(ChangeError::TwoVoters)
+        Err(MembershipChangeError::TwoVoters)
     );
     first.add_node(NodeId(2), member(2), TwoVoterPolicy::Accept).await.unwrap();
     assert!(has_host(&second, "before"), "it votes once it has caught up");
@@ -36,9 +36,12 @@ async fn a_log_grows_from_one_to_three_and_its_first_node_may_leave() {
 
     assert_eq!(
         first.remove_node(NodeId(9), TwoVoterPolicy::Refuse).await,
-        Err(ChangeError::NoNode(NodeId(9)))
+        Err(MembershipChangeError::NoNode(NodeId(9)))
     );
-    assert_eq!(first.remove_node(NodeId(1), TwoVoterPolicy::Refuse).await, Err(ChangeError::TwoVoters));
+    assert_eq!(
+        first.remove_node(NodeId(1), TwoVoterPolicy::Refuse).await,
+        Err(MembershipChangeError::TwoVoters)
+    );
     first.remove_node(NodeId(1), TwoVoterPolicy::Accept).await.unwrap();
     let leader = leads([&second, &third]).await;
     let log = if leader == 2 { &second } else { &third };
@@ -46,7 +49,7 @@ async fn a_log_grows_from_one_to_three_and_its_first_node_may_leave() {
     assert_eq!(log.state().membership(), &nodes([2, 3]));
     assert!(log.state().nodes()[&NodeId(1)].removed);
     let again = log.add_node(NodeId(1), member(1), TwoVoterPolicy::Refuse).await;
-    assert_eq!(again, Err(ChangeError::Refused(CommandRefusal::NodeIdUsed(NodeId(1)))));
+    assert_eq!(again, Err(MembershipChangeError::Refused(CommandRefusal::NodeIdUsed(NodeId(1)))));
     cluster.end().await;
 }
 
@@ -59,7 +62,7 @@ async fn founders_keep_their_roles() {
     }
     let mut founders = members(1..=3);
     founders.insert(NodeId(3), Member { role: NodeRole::Witness, ..member(3) });
-    logs[0].found(founders.clone(), TwoVoterPolicy::Refuse).await.unwrap();
+    logs[0].bootstrap(founders.clone(), TwoVoterPolicy::Refuse).await.unwrap();
     let leader = leads(&logs).await;
     agree(&logs[usize::try_from(leader).unwrap() - 1], "x").await;
     for log in &logs {
@@ -75,7 +78,7 @@ async fn founders_keep_their_roles() {
 async fn a_new_node_gets_a_snapshot_when_the_log_is_gone() {
     let cluster = Cluster::new();
     let first = cluster.start(1).await;
-    first.found(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
+    first.bootstrap(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
     leadership(&first, |now| now.own_term.is_some()).await;
     let last = agree(&first, "old").await.index;
     let raft = first.raft();

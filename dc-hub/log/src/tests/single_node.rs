@@ -1,7 +1,7 @@
 //! A quorum of one.
 
 use decide::control::{
-    BitsPerSecond, ControlCommand, ControlState, FailbackPolicy, HoldSpec, HostKind, HostSpec, LogStamp,
+    BitsPerSecond, ControlCommand, ControlState, FailbackPolicy, HoldSpec, HostKind, HostSpec, LogPosition,
     Membership, NodeRole, RecordingLoad, SiteSpec, StandbyTier,
 };
 use decide::ids::HostId;
@@ -10,14 +10,14 @@ use wire::UnixMicros;
 
 use super::cluster::{Cluster, agree, has_host, host, host_arrives, leadership, member, members};
 use crate::disk::Disk;
-use crate::{ChangeError, ControlLog, LogOptions, OpenError, ProposeError, TwoVoterPolicy};
+use crate::{ControlLog, LogOptions, MembershipChangeError, OpenError, ProposeError, TwoVoterPolicy};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_node_alone_agrees_with_itself_and_survives_a_restart() {
     let cluster = Cluster::new();
     let log = cluster.start(1).await;
     assert!(matches!(log.propose(host("early")).await, Err(ProposeError::NoLeader)), "not founded yet");
-    log.found(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
+    log.bootstrap(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
     let reign = leadership(&log, |now| now.own_term.is_some()).await.own_term.unwrap();
     assert_eq!(log.state().membership(), &Membership::of([NodeId(1)]));
     assert_eq!(log.state().nodes()[&NodeId(1)].role, NodeRole::Full);
@@ -41,7 +41,10 @@ async fn one_node_alone_agrees_with_itself_and_survives_a_restart() {
     assert_eq!(again.state(), before);
     agree(&again, "hub-2").await;
     assert!(has_host(&again, "hub-2"));
-    assert_eq!(again.found(members([1]), TwoVoterPolicy::Refuse).await, Err(ChangeError::Founded));
+    assert_eq!(
+        again.bootstrap(members([1]), TwoVoterPolicy::Refuse).await,
+        Err(MembershipChangeError::Founded)
+    );
     cluster.end().await;
 }
 
@@ -49,7 +52,7 @@ async fn one_node_alone_agrees_with_itself_and_survives_a_restart() {
 async fn a_snapshot_replaces_what_it_holds() {
     let cluster = Cluster::new();
     let log = cluster.start(1).await;
-    log.found(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
+    log.bootstrap(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
     leadership(&log, |now| now.own_term.is_some()).await;
     for name in ["a", "b"] {
         agree(&log, name).await;
@@ -95,14 +98,20 @@ async fn bootstrap_errors_are_explained() {
     let cluster = Cluster::new();
     let log = cluster.start(1).await;
     assert_eq!(
-        log.found(members([2, 3, 4]), TwoVoterPolicy::Refuse).await,
-        Err(ChangeError::FounderMissing(NodeId(1)))
+        log.bootstrap(members([2, 3, 4]), TwoVoterPolicy::Refuse).await,
+        Err(MembershipChangeError::FounderMissing(NodeId(1)))
     );
-    assert_eq!(log.found(members([1, 2]), TwoVoterPolicy::Refuse).await, Err(ChangeError::TwoVoters));
+    assert_eq!(
+        log.bootstrap(members([1, 2]), TwoVoterPolicy::Refuse).await,
+        Err(MembershipChangeError::TwoVoters)
+    );
     let same = [(NodeId(1), member(1)), (NodeId(2), member(2)), (NodeId(3), member(2))].into();
-    assert_eq!(log.found(same, TwoVoterPolicy::Refuse).await, Err(ChangeError::NameTaken("hub-2".into())));
+    assert_eq!(
+        log.bootstrap(same, TwoVoterPolicy::Refuse).await,
+        Err(MembershipChangeError::NameTaken("hub-2".into()))
+    );
     cluster.start(2).await;
-    log.found(members([1, 2]), TwoVoterPolicy::Accept).await.unwrap();
+    log.bootstrap(members([1, 2]), TwoVoterPolicy::Accept).await.unwrap();
     cluster.end().await;
 }
 
@@ -110,7 +119,7 @@ async fn bootstrap_errors_are_explained() {
 async fn a_node_alone_knows_all_that_is_on_its_disk_before_it_leads() {
     let cluster = Cluster::new();
     let log = cluster.start(1).await;
-    log.found(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
+    log.bootstrap(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
     leadership(&log, |now| now.own_term.is_some()).await;
     agree(&log, "a").await;
     let before = log.state();
@@ -129,7 +138,7 @@ async fn a_node_alone_knows_all_that_is_on_its_disk_before_it_leads() {
 /// The state is sent and stored as JSON, so it must round-trip, including maps keyed by names.
 #[test]
 fn the_state_survives_json() {
-    let mut state = ControlState::founded_by([(NodeId(1), NodeRole::Witness)]);
+    let mut state = ControlState::with_initial_nodes([(NodeId(1), NodeRole::Witness)]);
     let (site, home) = (SiteId::new("shop").unwrap(), HostId::new("shop").unwrap());
     let kind = HostKind::Site(site.clone());
     let spec = HostSpec { kind, capacity: RecordingLoad::default(), domain: "shop".into(), draining: false };
@@ -140,7 +149,7 @@ fn the_state_survives_json() {
         ControlCommand::PlaceHold { site, order: a_hold() },
     ];
     for (index, command) in (0..).zip(&commands) {
-        let stamp = LogStamp { index, term: Term(u64::MAX), time: UnixMicros(-1) };
+        let stamp = LogPosition { index, term: Term(u64::MAX), time: UnixMicros(-1) };
         state.apply(stamp, command).unwrap();
     }
     let text = serde_json::to_string(&state).unwrap();

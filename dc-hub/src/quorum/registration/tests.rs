@@ -1,6 +1,6 @@
 use super::*;
 use decide::control::{
-    CameraSpec, ConfigVersion, DrillsAllowed, FailbackPolicy, HoldId, HoldSpec, LogStamp, Membership,
+    CameraSpec, ConfigVersion, DrillPolicy, FailbackPolicy, HoldId, HoldSpec, LogPosition, Membership,
     NodeRole, StandbyTier,
 };
 use decide::{CameraId, Term};
@@ -56,7 +56,7 @@ fn settle(register: &mut Registration, state: &mut ControlState) -> usize {
         for command in commands {
             index += 1;
             count += 1;
-            let stamp = LogStamp { index, term: Term(1), time: UnixMicros(0) };
+            let stamp = LogPosition { index, term: Term(1), time: UnixMicros(0) };
             state.apply(stamp, &command).unwrap_or_else(|refusal| panic!("{command:?}: {refusal}"));
         }
     }
@@ -70,7 +70,7 @@ fn founded() -> ControlState {
         ControlCommand::Membership(Membership::of([NODE])),
     ];
     for (index, command) in (1..).zip(&begin) {
-        state.apply(LogStamp { index, term: Term(1), time: UnixMicros(0) }, command).unwrap();
+        state.apply(LogPosition { index, term: Term(1), time: UnixMicros(0) }, command).unwrap();
     }
     state
 }
@@ -93,15 +93,15 @@ fn registration_finishes_in_a_few_proposals() {
 #[test]
 fn the_latest_drill_permissions_of_a_site_apply() {
     let (mut register, mut state) = (register(), founded());
-    register.handle_site(SiteStandbySpec { drills: DrillsAllowed::ShadowOnly, ..facts("shop-1", 3) });
+    register.handle_site(SiteStandbySpec { drills: DrillPolicy::ShadowOnly, ..facts("shop-1", 3) });
     assert_eq!(settle(&mut register, &mut state), 6, "and what of drills it allows");
     let allowed = |state: &ControlState| state.site(&SiteId::new("shop-1").unwrap()).unwrap().drills_allowed;
-    assert_eq!(allowed(&state), DrillsAllowed::ShadowOnly);
-    register.handle_site(SiteStandbySpec { drills: DrillsAllowed::None, ..facts("shop-1", 2) });
+    assert_eq!(allowed(&state), DrillPolicy::ShadowOnly);
+    register.handle_site(SiteStandbySpec { drills: DrillPolicy::None, ..facts("shop-1", 2) });
     assert_eq!(settle(&mut register, &mut state), 0, "an older word");
     register.handle_site(facts("shop-1", 4));
     settle(&mut register, &mut state);
-    assert_eq!(allowed(&state), DrillsAllowed::All);
+    assert_eq!(allowed(&state), DrillPolicy::All);
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn one_step_follows_the_other_at_once_and_none_is_proposed_twice_meanwhile() {
         count += commands.len();
         for command in commands {
             index += 1;
-            state.apply(LogStamp { index, term: Term(1), time: UnixMicros(0) }, &command).unwrap();
+            state.apply(LogPosition { index, term: Term(1), time: UnixMicros(0) }, &command).unwrap();
         }
         now = now + 2 * STEP_INTERVAL;
         assert!(register.poll_timeout() <= now, "it waits for something else");
@@ -132,7 +132,7 @@ fn host_preferences_are_preserved() {
     let site = SiteId::new("shop-1").unwrap();
     let prefer = vec![HostId::new("hub-2").unwrap(), HostId::new("hub-1").unwrap()];
     let spec = SiteSpec { prefer: prefer.clone(), ..state.site(&site).unwrap().spec.clone() };
-    let at = LogStamp { index: 100, term: Term(1), time: UnixMicros(0) };
+    let at = LogPosition { index: 100, term: Term(1), time: UnixMicros(0) };
     state.apply(at, &ControlCommand::SetSite { site: site.clone(), spec }).unwrap();
     assert_eq!(settle(&mut register, &mut state), 0);
     assert_eq!(state.site(&site).unwrap().spec.prefer, prefer);
@@ -159,7 +159,7 @@ fn only_the_node_with_the_vault_registers_a_site() {
         ..other
     });
     other.handle_site(facts("shop-1", 9));
-    let stamp = LogStamp { index: 100, term: Term(1), time: UnixMicros(0) };
+    let stamp = LogPosition { index: 100, term: Term(1), time: UnixMicros(0) };
     state.apply(stamp, &ControlCommand::AddNode { node: NodeId(2), role: NodeRole::Full }).unwrap();
     assert_eq!(settle(&mut other, &mut state), 1, "its own host, and nothing of the site");
     assert_eq!(state.site(&SiteId::new("shop-1").unwrap()).unwrap().revision, 1);
@@ -176,7 +176,7 @@ fn the_vault_of_a_node_that_was_taken_out_goes_to_the_one_that_has_the_session()
         ControlCommand::Membership(Membership::of([NodeId(2)])),
     ];
     for (index, command) in (100..).zip(&out) {
-        state.apply(LogStamp { index, term: Term(1), time: UnixMicros(0) }, command).unwrap();
+        state.apply(LogPosition { index, term: Term(1), time: UnixMicros(0) }, command).unwrap();
     }
     let own = LocalNode { node: NodeId(2), host: HostId::new("hub-2").unwrap(), ..register.own.clone() };
     let mut other = Registration::new(own);
@@ -204,7 +204,7 @@ fn hold(state: &mut ControlState, until: UnixMicros) -> (SiteId, u64) {
         reason: "theft".into(),
         by: "ada".into(),
     };
-    let stamp = LogStamp { index, term: Term(1), time: UnixMicros(0) };
+    let stamp = LogPosition { index, term: Term(1), time: UnixMicros(0) };
     state.apply(stamp, &ControlCommand::PlaceHold { site: site.clone(), order }).unwrap();
     (site, index)
 }

@@ -31,7 +31,9 @@ fn with_administrator() -> Accounts {
     let link = Secret::new("link");
     accounts.apply(NOW, &AccountCommand::SetSessionKey(SessionKey::random())).unwrap();
     let expires = NOW + Duration::from_secs(60);
-    accounts.apply(NOW, &AccountCommand::OfferAdminLink(AdminLink { hash: link.hash(), expires })).unwrap();
+    accounts
+        .apply(NOW, &AccountCommand::OfferAdminLink(AdminSetupLink { hash: link.hash(), expires }))
+        .unwrap();
     let used = AccountCommand::UseAdminLink { link: link.hash(), user: name("ada"), password: password() };
     assert!(!accounts.has_administrator());
     accounts.clone().apply(expires, &used).unwrap_err();
@@ -108,7 +110,7 @@ fn rights_hold_where_they_were_given() {
     assert_eq!(rights(&site("shop-1")), [true, false, false, false]);
     assert_eq!(rights(&site("shop-2")), [true, true, true, false]);
     assert_eq!(rights(&site("shop-3")), [false; 4]);
-    assert!(!caller.may_everywhere(Right::View) && caller.may_somewhere(Right::Operate));
+    assert!(!caller.has_right_globally(Right::View) && caller.has_right_at_any_site(Right::Operate));
 }
 
 #[test]
@@ -136,7 +138,7 @@ fn a_site_learns_who_may_sign_in_there_and_nothing_else() {
         let set = AccountCommand::SetAccessCode { site: self::site(site), user: name("vic"), code };
         accounts.apply(NOW, &set).unwrap();
     }
-    let access = SiteAccess { user: name("vic"), hash: code, role: Role::Viewer, export: false };
+    let access = AccessCodeRecord { user: name("vic"), hash: code, role: Role::Viewer, export: false };
     assert_eq!(accounts.access_to(&shop), [access]);
     assert_eq!(accounts.access_to(&site("shop-2")), [], "he has no role there");
     accounts.apply(NOW, &AccountCommand::RemoveUser { user: name("vic") }).unwrap();

@@ -12,7 +12,7 @@ use std::time::Duration;
 use wire::UnixMicros;
 
 use super::{
-    ArchiveSide, GapCause, GapEntry, RecorderRun, RunEnd, SETTLES_AFTER, SpanKind, StreamHistory,
+    ArchiveSide, ENTRY_DELAY_MAX, GapCause, GapEntry, RecorderRun, RunEndReason, SpanKind, StreamHistory,
     TAKEOVER_WITHIN,
 };
 
@@ -48,7 +48,7 @@ impl<'a> GapExplainer<'a> {
         // Nothing is known about the site's own recorder.
         let before = self.known.runs.iter().filter(|run| run.last <= at).max_by_key(|run| run.last);
         match before {
-            Some(run) => after(run.end.unwrap_or(RunEnd::Crashed)),
+            Some(run) => after(run.end.unwrap_or(RunEndReason::Crashed)),
             None => gap(GapCause::NotScheduled, "before the first recording"),
         }
     }
@@ -71,7 +71,7 @@ impl<'a> GapExplainer<'a> {
         let own = own.max_by_key(|run| run.opened);
         let without = self.known.runs_without.iter().filter(|opened| **opened <= at).max();
         if without > own.map(|run| &run.opened) {
-            return Some(after(RunEnd::CameraRemoved));
+            return Some(after(RunEndReason::CameraRemoved));
         }
         let own = own.filter(|run| run.last <= at)?;
         Some(own.end.map_or_else(|| self.after_live_run(at), after))
@@ -108,7 +108,7 @@ impl<'a> GapExplainer<'a> {
             (_, ArchiveSide::Vault { late: None }) => {
                 SpanKind::Pending { detail: "not received yet".to_owned() }
             }
-            (_, ArchiveSide::Recorder) if at >= self.known.now - SETTLES_AFTER => {
+            (_, ArchiveSide::Recorder) if at >= self.known.now - ENTRY_DELAY_MAX => {
                 SpanKind::Pending { detail: "not yet recorded".to_owned() }
             }
             (_, ArchiveSide::Recorder) => {
@@ -119,11 +119,11 @@ impl<'a> GapExplainer<'a> {
 }
 
 /// The state after a run has ended.
-fn after(end: RunEnd) -> SpanKind {
+fn after(end: RunEndReason) -> SpanKind {
     match end {
-        RunEnd::Crashed => gap(GapCause::HostDown, "the recorder was not running"),
-        RunEnd::Stopped => gap(GapCause::Stopped, "the recorder was stopped"),
-        RunEnd::CameraRemoved => {
+        RunEndReason::Crashed => gap(GapCause::HostDown, "the recorder was not running"),
+        RunEndReason::Stopped => gap(GapCause::Stopped, "the recorder was stopped"),
+        RunEndReason::CameraRemoved => {
             gap(GapCause::NotScheduled, "the camera was not in the site's configuration")
         }
     }

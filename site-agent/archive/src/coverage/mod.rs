@@ -29,7 +29,7 @@ pub use sweep::coverage_spans;
 
 /// How long a running recorder may take to write an entry: it writes one per minute for a gap that
 /// continues, and one together with the next segment for a gap that has ended.
-pub const SETTLES_AFTER: Duration = Duration::from_secs(90);
+pub const ENTRY_DELAY_MAX: Duration = Duration::from_secs(90);
 
 /// If a standby began later than this after the site's last entry, the site was unreachable in between and may
 /// have been recording. Allows for an unfinished segment and for the decision.
@@ -52,7 +52,7 @@ pub enum SpanKind {
         /// `None` for an unfinished segment.
         seq: Option<Seq>,
         segment: SegmentNumber,
-        place: StoredAs,
+        place: RecordingCompleteness,
         /// At a site: has the hub acknowledged it?
         acked: bool,
     },
@@ -86,7 +86,7 @@ pub enum SpanKind {
 
 /// How a recording is stored here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StoredAs {
+pub enum RecordingCompleteness {
     /// A complete segment with its entry.
     Held,
     /// Parts of a segment without an entry.
@@ -176,14 +176,14 @@ pub struct RecorderRun {
     /// The end of its last segment or gap, at least `opened`.
     pub last: UnixMicros,
     /// How it ended; `None` if it may write more entries.
-    pub end: Option<RunEnd>,
+    pub end: Option<RunEndReason>,
     /// The site's own recorder, not a standby.
     pub by_site: bool,
 }
 
 /// How a run ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RunEnd {
+pub enum RunEndReason {
     /// Without notice: the recorder crashed or was killed.
     Crashed,
     Stopped,

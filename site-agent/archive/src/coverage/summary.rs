@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use wire::{ReplicationMode, UnixMicros};
 
-use super::{GapCause, Span, SpanKind, StoredAs};
+use super::{GapCause, RecordingCompleteness, Span, SpanKind};
 
 /// The state of a span.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,8 +45,8 @@ impl CoverageState {
 impl SpanKind {
     pub fn state(&self) -> CoverageState {
         match self {
-            Self::Recorded { place: StoredAs::Held, .. } => CoverageState::Recorded,
-            Self::Recorded { place: StoredAs::Tail, .. } => CoverageState::Tail,
+            Self::Recorded { place: RecordingCompleteness::Held, .. } => CoverageState::Recorded,
+            Self::Recorded { place: RecordingCompleteness::Tail, .. } => CoverageState::Tail,
             Self::Arriving { restoring: false, .. } => CoverageState::Arriving,
             Self::Arriving { restoring: true, .. } => CoverageState::Restoring,
             Self::AtSite { .. } => CoverageState::AtSite,

@@ -9,7 +9,9 @@ use wire::{LedgerId, UnixMicros};
 
 use super::explain::GapExplainer;
 use super::precedence::Precedence;
-use super::{ArchiveSide, GapCause, GapEntry, SETTLES_AFTER, Span, SpanKind, StoredAs, StreamHistory};
+use super::{
+    ArchiveSide, ENTRY_DELAY_MAX, GapCause, GapEntry, RecordingCompleteness, Span, SpanKind, StreamHistory,
+};
 
 /// The kind of a candidate. The first one is preferred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -85,7 +87,7 @@ fn points(
         .chain(runs)
         .chain(known.runs_without.iter().copied())
         .chain(known.unrecorded.iter().map(|(since, ..)| *since))
-        .chain([known.now, known.now - SETTLES_AFTER])
+        .chain([known.now, known.now - ENTRY_DELAY_MAX])
         .filter(|point| (from..to).contains(point))
         .collect();
     if from < to {
@@ -165,7 +167,7 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
                 ledger,
                 seq: Some(recording.seq),
                 segment: recording.segment,
-                place: StoredAs::Held,
+                place: RecordingCompleteness::Held,
                 acked: recording.acked,
             };
             (Class::Held, what)
@@ -218,7 +220,7 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
             ledger: tail.ledger.clone(),
             seq: None,
             segment: tail.segment,
-            place: StoredAs::Tail,
+            place: RecordingCompleteness::Tail,
             acked: false,
         },
         absence: None,

@@ -39,7 +39,7 @@ fn heard(recording: RecordedSegment, received: i64) -> RecordedSegment {
 
 fn run(origin: u8, opened: i64, last: i64, ended: bool) -> RecorderRun {
     let (ledger, opened, last) = (ledger(origin), at(opened), at(last));
-    RecorderRun { ledger, opened, last, end: ended.then_some(RunEnd::Crashed), by_site: true }
+    RecorderRun { ledger, opened, last, end: ended.then_some(RunEndReason::Crashed), by_site: true }
 }
 
 fn gap(start: i64, end: i64, cause: GapCause) -> GapEntry {
@@ -141,7 +141,10 @@ fn every_kind_of_hole_is_named() {
 fn stops_and_crashes_differ_and_the_recorder_explains_the_present() {
     let mut known = StreamHistory {
         recordings: vec![recording(1, 0, 0, 10), recording(2, 0, 20, 30)],
-        runs: vec![RecorderRun { end: Some(RunEnd::Stopped), ..run(1, 0, 10, true) }, run(2, 20, 30, false)],
+        runs: vec![
+            RecorderRun { end: Some(RunEndReason::Stopped), ..run(1, 0, 10, true) },
+            run(2, 20, 30, false),
+        ],
         current: Some((GapCause::CameraRefused, "401".into())),
         now: at(300),
         ..StreamHistory::default()
@@ -165,7 +168,7 @@ fn one_death_is_one_cause_whatever_the_standby_did_to_a_camera_before() {
     let recovered = vec![recording(3, 0, 100, 140), recording(3, 1, 151, 180)];
     let standby = |last, ended: bool| RecorderRun {
         by_site: false,
-        end: ended.then_some(RunEnd::Stopped),
+        end: ended.then_some(RunEndReason::Stopped),
         ..run(2, 50, last, ended)
     };
     let by_standby = |gap| GapEntry { by_site: false, ..gap };
@@ -204,7 +207,7 @@ fn one_death_is_one_cause_whatever_the_standby_did_to_a_camera_before() {
 
 #[test]
 fn a_standby_that_was_told_to_stop_is_the_cause_only_where_nothing_is_known_of_the_site() {
-    let standby = RecorderRun { by_site: false, end: Some(RunEnd::Stopped), ..run(2, 10, 20, true) };
+    let standby = RecorderRun { by_site: false, end: Some(RunEndReason::Stopped), ..run(2, 10, 20, true) };
     let mut known = StreamHistory {
         recordings: vec![recording(2, 0, 10, 19)],
         gaps: vec![GapEntry { by_site: false, ..gap(19, 20, GapCause::HandOver) }],

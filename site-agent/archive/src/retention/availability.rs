@@ -47,7 +47,7 @@ pub fn availability(
     let (mut found, mut freed) = (Availability::default(), Freed::new());
     // The range may end in the future.
     let to = to.min(wire::clock::wall() + AHEAD);
-    archive.query_in_pieces((site, stream), (from, to), |piece| {
+    archive.query_in_chunks((site, stream), (from, to), |piece| {
         freed.extend(freed_at_site(archive, &piece));
         piece.iter().for_each(|one| take(archive, one, &freed, &mut found));
     })?;
@@ -59,7 +59,7 @@ fn take(archive: &Archive, one: &StoredEntry, freed: &Freed, found: &mut Availab
     let Some(record) = archive.ledger(&one.ledger) else { return };
     let is_freed = freed.iter().any(|(of, seqs)| *of == one.ledger && seqs.contains(one.seq.0));
     let to_come = !is_gone(&record, one.seq);
-    let at_site = record.is_by_site() && !is_freed && (one.held || to_come);
+    let at_site = record.is_recorded_by_site() && !is_freed && (one.held || to_come);
     // Footage recorded by another hub machine counts as being at the hub.
     if one.held || (!record.host.is_empty() && to_come) {
         found.at_hub += segment.bytes;
@@ -85,7 +85,7 @@ fn freed_at_site(archive: &Archive, located: &[StoredEntry]) -> Freed {
     let mut freed = Freed::new();
     for one in located {
         let Some(Kind::Tombstone(gone)) = one.entry.kind() else { continue };
-        let by_site = archive.ledger(&one.ledger).is_some_and(|record| record.is_by_site());
+        let by_site = archive.ledger(&one.ledger).is_some_and(|record| record.is_recorded_by_site());
         if let (true, Ok(of)) = (by_site, LedgerId::from_proto(gone.ledger.as_ref())) {
             freed.push((of, RangeSet::from_proto(&gone.seqs)));
         }

@@ -188,7 +188,7 @@ fn held_bytes(
     let mut bytes = 0;
     // A hold may end far in the future.
     let to = to.min(wire::clock::wall() + AHEAD);
-    archive.query_in_pieces((&camera.site, stream), (from, to), |piece| {
+    archive.query_in_chunks((&camera.site, stream), (from, to), |piece| {
         let held = piece.iter().filter(|one| one.held).filter_map(|one| one.entry.segment());
         bytes += held.map(|segment| segment.bytes).sum::<u64>();
     })?;

@@ -83,7 +83,7 @@ impl TombstoneWriter {
     ) -> Result<LedgerId> {
         // Deletions of what this machine recorded for another site are written to a ledger that is
         // forwarded in the same way.
-        let hosted = |record: &LedgerRecord| record.site == site.as_str() && record.is_standby_here();
+        let hosted = |record: &LedgerRecord| record.site == site.as_str() && record.is_from_local_standby();
         let hosted = matches!(self, Self::Run(_)) && archive.any_ledger(hosted);
         let ledger = match self {
             Self::Run(origin) if !hosted => LedgerId { origin, stream: stream.clone() },
@@ -111,12 +111,12 @@ fn beside(run: OriginId, site: &SiteId) -> OriginId {
 }
 
 /// Returns the current rules, which change when the configuration is reloaded.
-pub type CurrentRules = dyn Fn() -> DeletionRules + Send + Sync;
+pub type DeletionRulesLookup = dyn Fn() -> DeletionRules + Send + Sync;
 
 #[derive(Clone)]
 pub struct RetentionSettings {
     /// What is deleted and when. The holds in it are replaced by `holds`.
-    pub rules: Arc<CurrentRules>,
+    pub rules: Arc<DeletionRulesLookup>,
     pub holds: Arc<Holds>,
     /// The size of the reserve for a full disk.
     pub ballast_bytes: u64,
@@ -132,8 +132,11 @@ pub fn start(
 ) -> Result<Thread> {
     let mut keeper = RetentionWorker::new(archive.clone(), settings, status, reading());
     let stopped = archive.clone();
-    let spawned =
-        workers.spawn_thread("retention", move |worker| keeper.run(worker), move || stopped.room().end());
+    let spawned = workers.spawn_thread(
+        "retention",
+        move |worker| keeper.run(worker),
+        move || stopped.disk_space().end(),
+    );
     spawned.map_err(|source| ArchiveError::Io {
         what: "start the retention thread of archive",
         path: archive.dir().to_owned(),
@@ -159,7 +162,7 @@ fn clock_file(archive: &Archive) -> StateFile<StoredClockReading> {
 
 /// The current readings of the clocks.
 fn reading() -> ClockReading {
-    let (wall, boot_us) = wire::clock::wall_and_boot();
+    let (wall, boot_us) = wire::clock::wall_and_boot_time();
     let by_hub = matches!(wire::clock::machine_clock(), MachineClock::Wrong { .. });
     ClockReading { wall, boot_us, boot_id: wire::clock::boot_id(), by_hub }
 }
@@ -208,7 +211,7 @@ impl RetentionWorker {
 
     fn run(&mut self, worker: &Worker) {
         let archive = self.archive.clone();
-        let room = archive.room();
+        let room = archive.disk_space();
         room.serve();
         self.steps(worker);
         while room.wait(EVERY) {
@@ -219,7 +222,7 @@ impl RetentionWorker {
     /// Runs steps until nothing is left to do.
     fn steps(&mut self, worker: &Worker) {
         let archive = self.archive.clone();
-        let room = archive.room();
+        let room = archive.disk_space();
         loop {
             let freed = self.free_on_disks().and_then(|free| self.step(&reading(), &free));
             let again = match freed {
@@ -242,7 +245,7 @@ impl RetentionWorker {
             false => worker.set_running(),
         }
         for disk in archive.disks().in_use() {
-            if let Err(error) = disk.room().keep_ballast(self.settings.ballast_bytes) {
+            if let Err(error) = disk.disk_space().ensure_ballast_file(self.settings.ballast_bytes) {
                 tracing::warn!(
                     disk = %disk.dir().display(), %error,
                     "can't create the file that reserves emergency space on this disk"
@@ -256,7 +259,7 @@ impl RetentionWorker {
     fn free_on_disks(&self) -> Result<BTreeMap<DiskNumber, u64>> {
         let mut free = BTreeMap::new();
         for disk in self.archive.disks().in_use() {
-            match disk.room().free_bytes() {
+            match disk.disk_space().free_bytes() {
                 Ok(bytes) => drop(free.insert(disk.number(), bytes)),
                 Err(_) if disk.number() != FIRST => {}
                 Err(source) => {
@@ -271,7 +274,7 @@ impl RetentionWorker {
     /// Runs one step and returns how many segments it has deleted. `free` are the free bytes on each disk.
     fn step(&mut self, now: &ClockReading, free: &BTreeMap<DiskNumber, u64>) -> Result<usize> {
         self.enter_freed_to_open(now.wall)?;
-        self.archive.delete_freed(STEP)?;
+        self.archive.delete_freed_files(STEP)?;
         self.rules = (self.settings.rules)();
         let trust = self.look_at_clock(now);
         // Locked until the end of the step: whoever changes the holds can rely on nothing being deleted by
@@ -305,7 +308,13 @@ impl RetentionWorker {
         self.making_room = plan.making_room;
         self.status.looked(status::Looked {
             free_bytes: free.values().sum(),
-            ballast_bytes: self.archive.disks().in_use().iter().map(|disk| disk.room().ballast_bytes()).sum(),
+            ballast_bytes: self
+                .archive
+                .disks()
+                .in_use()
+                .iter()
+                .map(|disk| disk.disk_space().ballast_bytes())
+                .sum(),
             trust,
             // Recording continues as long as one disk has space.
             stuck: free.keys().all(|disk| plan.stuck.contains(disk)),
@@ -314,12 +323,12 @@ impl RetentionWorker {
             unknown: held_now.unknown.clone(),
             undeletable: self.archive.undeletable_message(),
         });
-        self.archive.room().explain(self.status.snapshot().full_of());
+        self.archive.disk_space().explain(self.status.snapshot().full_of());
         let free = plan.free.into_iter().map(|(segment, _)| segment);
         let (indexed, unindexed): (Vec<_>, Vec<_>) = free.partition(|segment| segment.unindexed.is_none());
         let freed = self.free(groups(&self.rules, indexed.into_iter()), now.wall)?
             + self.free_unindexed(&unindexed, now.wall)?;
-        self.archive.delete_freed(STEP)?;
+        self.archive.delete_freed_files(STEP)?;
         Ok(freed)
     }
 

@@ -93,7 +93,7 @@ impl RetentionStatus {
     }
 
     /// The current time, if the clock is trusted.
-    pub fn trusted_wall(&self) -> Option<wire::UnixMicros> {
+    pub fn trusted_wall_time(&self) -> Option<wire::UnixMicros> {
         let shown = self.shown();
         (shown.looked && !shown.clock_in_doubt).then(wire::clock::wall)
     }

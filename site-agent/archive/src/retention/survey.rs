@@ -142,7 +142,7 @@ impl Survey {
 
 /// Policies apply to the site's own streams; those recorded for another site may have the same names.
 fn is_withheld(look: &SurveyContext<'_>, ledger: &LedgerId, record: &LedgerRecord) -> bool {
-    !record.is_standby_here() && look.rules.stays_at_site(ledger)
+    !record.is_from_local_standby() && look.rules.stays_at_site(ledger)
 }
 
 fn read_oldest(
@@ -162,7 +162,7 @@ fn read_oldest(
         windows.insert(*disk, [acked, others]);
     }
     let (held, acked) = (record.held_ranges.clone(), record.acked_ranges.clone());
-    Ok(LedgerSurvey { held, acked, withheld, standby: record.is_standby_here(), windows, passed })
+    Ok(LedgerSurvey { held, acked, withheld, standby: record.is_from_local_standby(), windows, passed })
 }
 
 fn window(
@@ -188,7 +188,7 @@ fn window(
         Ok(!keeps)
     };
     let left = seqs.difference(&passed.kept).difference(elsewhere);
-    let found = look.archive.held_segments_with(ledger, &left, WINDOW, wanted)?;
+    let found = look.archive.stored_segments_with(ledger, &left, WINDOW, wanted)?;
     passed.kept = passed.kept.union(&found_kept);
     *elsewhere = elsewhere.union(&found_elsewhere);
     let current = (look.current)(ledger.origin);

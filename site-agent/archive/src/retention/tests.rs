@@ -10,7 +10,7 @@ use super::*;
 use crate::coverage::SpanKind;
 use crate::fixtures::{append, check, gap, ledger, open_ledger, record, segment, site};
 use crate::store::{ClockStep, layout, read_counts};
-use crate::timeline::{RuntimeContext, timeline};
+use crate::timeline::{TimelineContext, timeline};
 use crate::unfinished::NoUnfinishedSegments;
 
 /// The run that goes on; 1, 2, … ended.
@@ -68,7 +68,7 @@ fn files(dir: &Path) -> usize {
 /// The cause at an instant, or nothing where it is recorded.
 fn cause_at(archive: &Archive, at_s: i64) -> Option<GapCause> {
     let (from, to) = (UnixMicros(at_s * 1_000_000), UnixMicros(at_s * 1_000_000 + 1));
-    let present = RuntimeContext { now: UnixMicros(10_000_000_000), ..RuntimeContext::default() };
+    let present = TimelineContext { now: UnixMicros(10_000_000_000), ..TimelineContext::default() };
     let spans = timeline(archive, &NoUnfinishedSegments, (&site(), &ledger(1).stream), (from, to), present)
         .unwrap()
         .spans;
@@ -152,12 +152,12 @@ fn a_crash_leaves_files_that_the_next_step_deletes() {
     let archive = Archive::open(dir.path()).unwrap();
     assert!(archive.holds(&ledger(1), Seq(3)) && !archive.holds(&ledger(1), Seq(2)));
     std::fs::remove_file(archive.segment_path(&ledger(1), SegmentNumber(1)).unwrap()).unwrap();
-    assert_eq!(archive.delete_freed(2).unwrap(), 2);
+    assert_eq!(archive.delete_freed_files(2).unwrap(), 2);
     drop(archive);
     let archive = Archive::open(dir.path()).unwrap();
     keeper(&archive, DeletionRules::default()).step(&now(1), &[(0, 0)].into()).unwrap();
     assert_eq!(files(dir.path()), 1);
-    assert_eq!(archive.delete_freed(9).unwrap(), 0);
+    assert_eq!(archive.delete_freed_files(9).unwrap(), 0);
     drop(archive);
     assert_eq!(check(dir.path()).orphans, 0);
 }
@@ -390,7 +390,7 @@ fn a_jump_of_the_clock_ends_no_hold() {
     while keeper.step(&jumped, &[(0, 0)].into()).unwrap() > 0 {}
     ack(&archive, RUN, 0..12);
     while keeper.step(&jumped, &[(0, 0)].into()).unwrap() > 0 {}
-    assert!(keeper.status.snapshot().clock_in_doubt && keeper.status.trusted_wall().is_none());
+    assert!(keeper.status.snapshot().clock_in_doubt && keeper.status.trusted_wall_time().is_none());
     assert_eq!(archive.ledger(&ledger(RUN)).unwrap().gone(), RangeSet::from(10..12));
     while keeper.step(&now(5001), &[(0, 0)].into()).unwrap() > 0 {}
     assert_eq!(files(dir.path()), 0, "it was, by a clock that goes on as it should");
@@ -483,7 +483,7 @@ fn without_an_index_the_oldest_files_go_before_what_is_recorded_now() {
     assert_eq!(cause_at(&archive, 23), Some(GapCause::LostBeforeReplication));
     assert_eq!(keeper.status.snapshot().lost_segments, 11);
     // The remaining files are recovered as usual.
-    assert_eq!(archive.recover_unknown(&site(), false).unwrap(), 2);
+    assert_eq!(archive.recover_unindexed_files(&site(), false).unwrap(), 2);
     assert_eq!(cause_at(&archive, 1), None);
 }
 
@@ -504,7 +504,7 @@ fn camera_limits_apply_without_an_index() {
     while keeper.step(&now(200), &[(0, 0)].into()).unwrap() > 0 {}
     assert_eq!(files(dir.path()), 5);
     // Entries that come back change nothing.
-    assert_eq!(archive.recover_unknown(&site(), false).unwrap(), 2);
+    assert_eq!(archive.recover_unindexed_files(&site(), false).unwrap(), 2);
     assert_eq!(keeper.step(&now(200), &[(0, 0)].into()).unwrap(), 0);
 }
 

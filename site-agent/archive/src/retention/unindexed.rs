@@ -165,7 +165,7 @@ impl RetentionWorker {
         }
         for folder in folders {
             layout::sync_folder(&folder)?;
-            layout::remove_emptied(&folder);
+            layout::remove_folder_if_empty(&folder);
         }
         Ok(freed)
     }

@@ -40,7 +40,7 @@ pub(super) fn settle(
     let damaged = archive.damaged(after, most)?;
     // After the last one, it starts from the beginning.
     let next = damaged.last().filter(|_| damaged.len() == most).map(|last| (last.ledger.clone(), last.seq));
-    for placed in damaged.into_iter().filter(|placed| !archive.may_come_back(placed)) {
+    for placed in damaged.into_iter().filter(|placed| !archive.is_temporarily_unavailable(placed)) {
         let lost = match repair_source {
             RepairSource::Site(_) => is_lost(archive, &placed)?,
             _ => true,

@@ -88,7 +88,7 @@ struct Scrubber {
 
 impl Scrubber {
     fn new(archive: Archive, settings: ScrubSettings, status: Arc<ScrubStatus>) -> Result<Self> {
-        let note = archive.scrub_note()?;
+        let note = archive.saved_scrub_progress()?;
         // If the stored progress is unreadable, it starts from the beginning.
         let progress = note.and_then(|note| ScrubProgress::decode(&*note).ok()).unwrap_or_default();
         let noted = (wire::clock::now(), progress.totals.read_segments);
@@ -127,7 +127,7 @@ impl Scrubber {
 
     /// The time until the next segment should be read.
     fn wait(&self) -> Duration {
-        let held = self.archive.held_bytes();
+        let held = self.archive.stored_bytes();
         let Some(pace) = plan::read_rate(&self.settings.rules, &self.progress, wire::clock::wall(), held)
         else {
             self.worker.set_waiting("footage to check, or a request");
@@ -146,7 +146,7 @@ impl Scrubber {
 
     /// Reads the next segment, or ends the pass.
     fn step(&mut self) -> Result<()> {
-        let Some(placed) = self.archive.next_held(self.progress.after().as_ref())? else {
+        let Some(placed) = self.archive.next_stored_segment(self.progress.after().as_ref())? else {
             let ScrubProgress { pass, segments, bytes, .. } = self.progress;
             tracing::info!(pass, segments, bytes, "scrub finished: verified the checksums of all segments");
             self.progress.end(wire::clock::wall());
@@ -216,7 +216,7 @@ impl Scrubber {
             let Some(last) = some.last() else { return Ok(()) };
             after = Some((last.ledger.clone(), last.seq));
             // Segments on a missing disk are handled when the disk is back.
-            let here = |placed: &LedgerSegment| !self.archive.is_away(placed);
+            let here = |placed: &LedgerSegment| !self.archive.is_on_missing_disk(placed);
             for LedgerSegment { ledger, seq, segment } in some.into_iter().filter(here) {
                 let file = self.archive.segment_path(&ledger, wire::SegmentNumber(segment.number))?;
                 let (rules, status) = (&self.settings.rules, &self.status);
@@ -278,7 +278,7 @@ impl Scrubber {
 /// Pauses while commits are waiting, for at most a second. Returns `false` when the thread has to stop.
 fn yielded(archive: &Archive, status: &ScrubStatus) -> bool {
     for _ in 0..YIELDS {
-        if archive.changes_waiting() == 0 {
+        if archive.pending_change_count() == 0 {
             return true;
         }
         if !status.rest(YIELD) {

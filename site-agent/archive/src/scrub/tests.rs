@@ -12,7 +12,7 @@ use crate::coverage::SpanKind;
 use crate::fixtures::{append, check as verify, ledger, open_ledger, record, segment, site};
 use crate::retention::TombstoneWriter;
 use crate::store::layout;
-use crate::timeline::{RuntimeContext, timeline};
+use crate::timeline::{TimelineContext, timeline};
 use crate::unfinished::NoUnfinishedSegments;
 
 const OWN: TombstoneWriter = TombstoneWriter::Run(OriginId([9; 16]));
@@ -60,7 +60,7 @@ fn flip(path: &Path) {
 /// Why an instant shows no recording, or nothing where it does.
 fn cause_at(archive: &Archive, at_s: i64) -> Option<GapCause> {
     let (from, to) = (UnixMicros(at_s * 1_000_000), UnixMicros(at_s * 1_000_000 + 1));
-    let present = RuntimeContext { now: UnixMicros(10_000_000_000), ..RuntimeContext::default() };
+    let present = TimelineContext { now: UnixMicros(10_000_000_000), ..TimelineContext::default() };
     let spans = timeline(archive, &NoUnfinishedSegments, (&site(), &ledger(1).stream), (from, to), present)
         .unwrap()
         .spans;
@@ -75,7 +75,7 @@ fn cause_at(archive: &Archive, at_s: i64) -> Option<GapCause> {
 fn what_is_damaged_is_held_no_more_and_right_bytes_repair_it() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path());
-    let (held, bytes) = (archive.ledger(&ledger(1)).unwrap().held(), archive.held_bytes());
+    let (held, bytes) = (archive.ledger(&ledger(1)).unwrap().held(), archive.stored_bytes());
     flip(&file(&archive, 1));
     std::fs::remove_file(file(&archive, 3)).unwrap();
     let mut scrub = scrubber(&archive, RepairSource::Hub);
@@ -85,7 +85,7 @@ fn what_is_damaged_is_held_no_more_and_right_bytes_repair_it() {
     let record = archive.ledger(&ledger(1)).unwrap();
     assert_eq!((record.held().len(), record.damaged().len(), archive.damage().wanted), (2, 2, 2));
     assert!(record.gone().is_empty(), "it is wanted, and not given up");
-    assert!(archive.held_bytes() < bytes);
+    assert!(archive.stored_bytes() < bytes);
     assert_eq!(
         [2, 12, 22, 32].map(|at| cause_at(&archive, at)),
         [None, Some(GapCause::Corrupt), None, Some(GapCause::Corrupt)]
@@ -108,7 +108,7 @@ fn what_is_damaged_is_held_no_more_and_right_bytes_repair_it() {
     }
     scrub.show();
     assert_eq!((archive.damage().wanted, scrub.progress.totals.repaired), (0, 2));
-    assert_eq!((archive.ledger(&ledger(1)).unwrap().held(), archive.held_bytes()), (held, bytes));
+    assert_eq!((archive.ledger(&ledger(1)).unwrap().held(), archive.stored_bytes()), (held, bytes));
     pass(&mut scrub);
     assert_eq!((scrub.progress.totals.bad, scrub.progress.totals.missing), (1, 1), "found once");
     drop((scrub, archive));
@@ -141,7 +141,7 @@ fn unrepairable_segments_are_written_off_and_their_files_set_aside() {
     pass(&mut scrub);
     scrub.settle();
     scrub.show();
-    archive.delete_freed(10).unwrap();
+    archive.delete_freed_files(10).unwrap();
     assert_eq!((archive.damage().wanted, scrub.progress.totals.given_up), (0, 1));
     assert_eq!(cause_at(&archive, 22), Some(GapCause::Corrupt));
     assert_eq!(cause_at(&archive, 12), None);
@@ -184,7 +184,7 @@ fn what_is_freed_meanwhile_is_not_missing() {
     let archive = recorded(dir.path());
     open_ledger(&archive, &ledger(9));
     let mut scrub = scrubber(&archive, RepairSource::Hub);
-    let placed = archive.next_held(None).unwrap().unwrap();
+    let placed = archive.next_stored_segment(None).unwrap().unwrap();
     let (at, of, seqs) = (UnixMicros(1), ledger(1), (0..1).into());
     let free = ArchiveChange::Free { ledger: ledger(9), at, of, seqs, cause: GapCause::Expired };
     archive.submit_blocking(free).unwrap();

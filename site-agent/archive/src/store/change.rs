@@ -88,7 +88,7 @@ pub enum ArchiveChange {
     /// is too old.
     Unwanted { ledger: LedgerId, seqs: RangeSet },
     /// Deletes footage: this is first recorded in a ledger of the current run and the same stream, then the
-    /// files are deleted ([`super::Archive::delete_freed`]).
+    /// files are deleted ([`super::Archive::delete_freed_files`]).
     Free {
         /// The ledger that records it.
         ledger: LedgerId,

@@ -70,7 +70,7 @@ impl Archive {
     }
 
     /// Is this segment on a missing disk?
-    pub fn is_away(&self, placed: &LedgerSegment) -> bool {
+    pub fn is_on_missing_disk(&self, placed: &LedgerSegment) -> bool {
         let ledgers = self.inner.read_ledgers();
         ledgers.get(&placed.ledger).is_some_and(|record| {
             record.away_ranges.iter().any(|range| (range.start..range.end).contains(&placed.seq.0))
@@ -83,7 +83,7 @@ impl Archive {
     }
 
     /// The next segment after `after` whose footage is here, in the order of ledgers and entries.
-    pub fn next_held(&self, after: Option<&(LedgerId, Seq)>) -> Result<Option<LedgerSegment>> {
+    pub fn next_stored_segment(&self, after: Option<&(LedgerId, Seq)>) -> Result<Option<LedgerSegment>> {
         Ok(self.segments_after(after, 1, LedgerRecord::held)?.pop())
     }
 
@@ -137,18 +137,18 @@ impl Archive {
     }
 
     /// The size of all segments whose footage is here.
-    pub fn held_bytes(&self) -> u64 {
+    pub fn stored_bytes(&self) -> u64 {
         self.inner.read_ledgers().values().map(|record| record.bytes).sum()
     }
 
     /// The stored progress of scrubbing.
-    pub fn scrub_note(&self) -> Result<Option<Vec<u8>>> {
-        self.inner.index.scrub_note()
+    pub fn saved_scrub_progress(&self) -> Result<Option<Vec<u8>>> {
+        self.inner.index.saved_scrub_progress()
     }
 
     /// The number of changes waiting for the writer. While there are any, background tasks shouldn't use
     /// the disk.
-    pub fn changes_waiting(&self) -> usize {
+    pub fn pending_change_count(&self) -> usize {
         self.writer.jobs().map_or(0, |jobs| jobs.max_capacity() - jobs.capacity())
     }
 }

@@ -3,7 +3,7 @@
 //! The deletion is first recorded in a ledger of the current run. This becomes durable together with a list
 //! of files to delete. Only then are the files deleted, and removed from the list. So at any time a file is
 //! either held, or known to be deleted, and an interrupted deletion is completed later
-//! ([`Archive::delete_freed`]).
+//! ([`Archive::delete_freed_files`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -44,18 +44,18 @@ pub struct StoredSegment {
 
 impl Archive {
     /// The first segments among `seqs` that `wanted` accepts, at most `most`. All of `seqs` must be held.
-    pub fn held_segments(
+    pub fn stored_segments(
         &self,
         ledger: &LedgerId,
         seqs: &RangeSet,
         most: usize,
         mut wanted: impl FnMut(Seq, UnixMicros, UnixMicros) -> bool,
     ) -> Result<Vec<StoredSegment>> {
-        self.held_segments_with(ledger, seqs, most, |held| Ok(wanted(held.seq, held.start, held.end)))
+        self.stored_segments_with(ledger, seqs, most, |held| Ok(wanted(held.seq, held.start, held.end)))
     }
 
-    /// Like [`Archive::held_segments`], with more information for `wanted`.
-    pub fn held_segments_with(
+    /// Like [`Archive::stored_segments`], with more information for `wanted`.
+    pub fn stored_segments_with(
         &self,
         ledger: &LedgerId,
         seqs: &RangeSet,
@@ -91,7 +91,7 @@ impl Archive {
 
     /// Deletes at most `most` files of freed segments, and returns their number. This includes files left
     /// by a crash between recording and deleting.
-    pub fn delete_freed(&self, most: usize) -> Result<usize> {
+    pub fn delete_freed_files(&self, most: usize) -> Result<usize> {
         // Files on missing disks are deleted later.
         let may = |ledger: &LedgerId, number| {
             let disk = self.disk_of(ledger, number)?;
@@ -123,7 +123,7 @@ impl Archive {
                 layout::sync_folder(&folder)?;
             }
             if ended {
-                layout::remove_emptied(&folder);
+                layout::remove_folder_if_empty(&folder);
             }
         }
         failpoint::reached("free/files-deleted");
@@ -143,7 +143,7 @@ impl Archive {
         folders: &mut BTreeSet<(PathBuf, bool)>,
     ) -> Result<Vec<(DiskNumber, LedgerId, SegmentNumber)>> {
         let mut outdated = Vec::new();
-        if !self.disks().are_several() {
+        if !self.disks().is_multi_disk() {
             return Ok(outdated);
         }
         for disk in self.disks().in_use() {

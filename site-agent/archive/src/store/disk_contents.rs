@@ -14,7 +14,7 @@ use crate::store::change::{ArchiveChange, ChangeOutcome};
 use crate::store::change_group::ChangeGroup;
 use crate::store::disks::{ArchiveOwner, Disk};
 use crate::store::recover::{RecoveredFile, salvage_or_discard};
-use crate::store::{Archive, ArchiveEvent, LedgerRecord, Result, layout, new_origin};
+use crate::store::{Archive, ArchiveEvent, LedgerRecord, Result, layout, random_origin_id};
 
 /// Segments per change.
 const STEP: usize = 1024;
@@ -150,7 +150,7 @@ impl Archive {
         mut found: Vec<RecoveredFile>,
         standby: bool,
     ) -> Result<u64> {
-        let (origin, at): (OriginId, _) = (new_origin(), wire::clock::wall());
+        let (origin, at): (OriginId, _) = (random_origin_id(), wire::clock::wall());
         let mut numbers: BTreeMap<StreamId, u64> = BTreeMap::new();
         found.sort_by_key(|found| found.segment.start_us);
         for one in found {
@@ -163,7 +163,7 @@ impl Archive {
                     false => ArchiveChange::Open { ledger, site, opened: at },
                 })?;
             }
-            self.submit_blocking(one.entered(origin, SegmentNumber(*number), at))?;
+            self.submit_blocking(one.into_change(origin, SegmentNumber(*number), at))?;
             *number += 1;
         }
         for stream in numbers.keys() {

@@ -83,7 +83,7 @@ impl DiskSpace {
 
     /// Creates the reserve file if there is enough space, or changes its size. It never takes more than a small
     /// part of the disk.
-    pub fn keep_ballast(&self, bytes: u64) -> io::Result<()> {
+    pub fn ensure_ballast_file(&self, bytes: u64) -> io::Result<()> {
         let bytes = bytes.min(file_system(&self.dir)?.total_bytes / BALLAST_PART);
         let file = self.ballast();
         let has = fs::metadata(&file).map(|known| known.len()).unwrap_or(0);
@@ -235,11 +235,11 @@ mod tests {
     fn the_ballast_takes_room_and_gives_it_back() {
         let dir = tempfile::tempdir().unwrap();
         let room = DiskSpace::new(dir.path());
-        room.keep_ballast(3 * MIB).unwrap();
+        room.ensure_ballast_file(3 * MIB).unwrap();
         assert_eq!(room.ballast_bytes(), 3 * MIB);
         let blocks = std::os::unix::fs::MetadataExt::blocks(&fs::metadata(room.ballast()).unwrap());
         assert!(blocks * 512 >= 3 * MIB, "it is not a hole: {blocks} blocks");
-        room.keep_ballast(MIB).unwrap();
+        room.ensure_ballast_file(MIB).unwrap();
         assert_eq!(room.ballast_bytes(), MIB);
         // Recordings never cost the ballast; everything else does before it is refused.
         assert!(!room.admits(u64::MAX, SpaceReservation::Media));

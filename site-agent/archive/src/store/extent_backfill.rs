@@ -27,8 +27,10 @@ impl ExtentBackfill {
 
     /// Returns false if nothing can be done at the moment.
     pub(super) fn step(&mut self, inner: &Inner, waiting: &mut mpsc::Receiver<Job>) -> bool {
-        let may_write =
-            || inner.poison.get().is_none() && inner.disks.first().room().admits(0, SpaceReservation::Index);
+        let may_write = || {
+            inner.poison.get().is_none()
+                && inner.disks.first().disk_space().admits(0, SpaceReservation::Index)
+        };
         let Some(ledger) = self.ledgers.pop_if(|_| may_write()) else { return false };
         let Some(mut record) = inner.read_ledgers().get(&ledger).cloned() else { return true };
         let until = record.extents.next_seq + ENTRIES_PER_STEP;

@@ -34,7 +34,7 @@ pub(super) fn write_rows(inner: &Inner, rows: &Batch, waiting: &mut mpsc::Receiv
                     );
                     wire::clock::now()
                 });
-                inner.disks.first().room().give_up_ballast();
+                inner.disks.first().disk_space().give_up_ballast();
                 if since.elapsed() >= PATIENCE && !refuse_waiting(inner, waiting) {
                     return Err(error);
                 }

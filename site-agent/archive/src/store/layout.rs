@@ -156,7 +156,7 @@ pub fn sync_folder(folder: &Path) -> Result<()> {
 }
 
 /// Removes a folder of an ended ledger if it is empty, and its parent if that is empty, too.
-pub fn remove_emptied(folder: &Path) {
+pub fn remove_folder_if_empty(folder: &Path) {
     for folder in folder.ancestors().take(2) {
         if fs::remove_dir(folder).is_err() {
             return; // not empty

@@ -77,7 +77,7 @@ pub use open_segment::OpenSegment;
 pub use query::StoredEntry;
 pub(crate) use query::in_ranges;
 pub use records::{LedgerRecord, LedgerSender};
-pub use recover::{PreviousRuns, RecoveredFile, recover, recover_standby_runs};
+pub use recover::{PreviousRunLeftovers, RecoveredFile, recover, recover_standby_runs};
 pub use space_to_open::{EmergencyDeletion, EmergencyDeletionFilter};
 pub use usage::Usage;
 
@@ -214,16 +214,18 @@ pub enum ArchiveEvent {
     Freed { ledger: LedgerId, seqs: RangeSet },
 }
 
-/// Finds recordings of another site in `dir`, like [`Archive::other_than`], without writing anything.
+/// Finds recordings of another site in `dir`, like [`Archive::find_other_site`], without writing anything.
 /// `None` if there is no readable index.
-pub fn other_site_in(dir: &Path, site: &SiteId) -> Option<SiteId> {
+pub fn find_other_site_in(dir: &Path, site: &SiteId) -> Option<SiteId> {
     let is_there = dir.join("index/CURRENT").is_file();
     let ledgers = is_there.then(|| Index::open_read_only(dir)?.ledgers())?.ok()?;
     other_site(ledgers.values(), site)
 }
 
 fn other_site<'a>(mut ledgers: impl Iterator<Item = &'a LedgerRecord>, site: &SiteId) -> Option<SiteId> {
-    ledgers.find_map(|record| record.site().ok().filter(|owner| owner != site && !record.is_standby_here()))
+    ledgers.find_map(|record| {
+        record.site().ok().filter(|owner| owner != site && !record.is_from_local_standby())
+    })
 }
 
 /// An open archive. Clones refer to the same one.
@@ -263,12 +265,12 @@ impl Archive {
 
     /// Like [`Archive::open`], with additional disks.
     pub fn open_with(dir: &Path, places: &[disks::DiskConfig]) -> Result<Self> {
-        Self::open_freeing(dir, places, &|_, _| false)
+        Self::open_with_emergency_deletion(dir, places, &|_, _| false)
     }
 
     /// Like [`Archive::open_with`]. If the disk is too full, the oldest segments that `may_delete` accepts are
     /// deleted first.
-    pub fn open_freeing(
+    pub fn open_with_emergency_deletion(
         dir: &Path,
         places: &[disks::DiskConfig],
         may_delete: &EmergencyDeletionFilter<'_>,
@@ -316,8 +318,8 @@ impl Archive {
     }
 
     /// The space on the disk with the index.
-    pub fn room(&self) -> &DiskSpace {
-        self.inner.disks.first().room()
+    pub fn disk_space(&self) -> &DiskSpace {
+        self.inner.disks.first().disk_space()
     }
 
     pub fn disks(&self) -> &Disks {
@@ -425,7 +427,7 @@ impl Archive {
     }
 
     /// Another site with recordings here, except those that this machine made as its standby.
-    pub fn other_than(&self, site: &SiteId) -> Option<SiteId> {
+    pub fn find_other_site(&self, site: &SiteId) -> Option<SiteId> {
         other_site(self.inner.read_ledgers().values(), site)
     }
 
@@ -541,6 +543,6 @@ pub fn read_at(file: &File, offset: u64, length: u64) -> std::io::Result<Vec<u8>
 }
 
 /// A random id for a new run.
-pub fn new_origin() -> OriginId {
+pub fn random_origin_id() -> OriginId {
     OriginId(wire::clock::random_id())
 }

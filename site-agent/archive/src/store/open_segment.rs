@@ -51,7 +51,7 @@ impl OpenSegment {
 
     /// Is there space for this many more bytes?
     pub fn admits(&self, bytes: u64) -> bool {
-        self.disk.as_ref().is_none_or(|disk| disk.room().admits(bytes, SpaceReservation::Media))
+        self.disk.as_ref().is_none_or(|disk| disk.disk_space().admits(bytes, SpaceReservation::Media))
     }
 
     /// Appends and syncs a part, so that it survives a power failure. If there is no space, the file stays
@@ -61,7 +61,7 @@ impl OpenSegment {
             let path = path.to_owned();
             move |source| ArchiveError::Io { what: "write segment file", path, source }
         };
-        if let Some(why) = self.disk.as_ref().and_then(|disk| disk.why_out()) {
+        if let Some(why) = self.disk.as_ref().and_then(|disk| disk.unavailable_reason()) {
             self.sound = false;
             return Err(failed(&self.path)(std::io::Error::other(why)));
         }

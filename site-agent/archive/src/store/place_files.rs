@@ -86,7 +86,7 @@ pub(super) fn place_one(disk: &Arc<Disk>, target: &Path, file: &Path) -> Result<
 /// with an error and removed.
 pub(super) fn place_group(inner: &Inner, group: Vec<Job>) -> (Vec<Job>, PlacedFiles) {
     let mut placed = PlacedFiles::new();
-    if !inner.disks.are_several() {
+    if !inner.disks.is_multi_disk() {
         return (group, placed);
     }
     let mut moved: BTreeMap<PathBuf, BTreeSet<PathBuf>> = BTreeMap::new();
@@ -198,7 +198,7 @@ fn segment_of<'a>(
 
 fn move_on(disk: &Arc<Disk>, target: &Path, file: &Path) -> Result<PathBuf> {
     if !disk.is_ours() {
-        let source = std::io::Error::other(disk.why_out().unwrap_or_default());
+        let source = std::io::Error::other(disk.unavailable_reason().unwrap_or_default());
         return Err(ArchiveError::Io { what: "move segment file into place", path: file.to_owned(), source });
     }
     move_synced(disk.dir(), file, target).map_err(|failed| {

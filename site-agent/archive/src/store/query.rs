@@ -69,7 +69,7 @@ pub(super) fn query(
             located.away = in_ranges(&record.away_ranges, located.seq);
             located.acked = in_ranges(&record.acked_ranges, located.seq);
             located.gone = in_ranges(&record.gone_ranges, located.seq);
-            located.by_site = record.is_by_site();
+            located.by_site = record.is_recorded_by_site();
             located.missing = record.ended && !located.held && !located.damaged && !located.gone;
         }
     }
@@ -82,7 +82,7 @@ const PIECE: Duration = Duration::from_secs(12 * 3600);
 impl Archive {
     /// Queries a range in pieces. An entry that extends over the end of a piece is only returned with the
     /// piece in which it begins.
-    pub fn query_in_pieces(
+    pub fn query_in_chunks(
         &self,
         (site, stream): (&SiteId, &StreamId),
         (from, to): (UnixMicros, UnixMicros),
@@ -117,7 +117,7 @@ impl Archive {
         let extent =
             |stored: &StoredEntry| Some((stored.ledger.origin, Extent::of(stored.seq, &stored.entry)?));
         let mut extents = Vec::new();
-        self.query_in_pieces(stream, range, |piece| extents.extend(piece.iter().filter_map(extent)))?;
+        self.query_in_chunks(stream, range, |piece| extents.extend(piece.iter().filter_map(extent)))?;
         Ok(extents)
     }
 }

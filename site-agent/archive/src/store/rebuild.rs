@@ -101,7 +101,7 @@ impl Archive {
     /// Records a site's files without entries under a new run, after everybody who might know them was
     /// asked. Returns their number. Files of active ledgers are skipped. `standby`: is this a vault? Then
     /// the files come from its own standbys or from other hosts.
-    pub fn recover_unknown(&self, site: &SiteId, standby: bool) -> Result<u64> {
+    pub fn recover_unindexed_files(&self, site: &SiteId, standby: bool) -> Result<u64> {
         let mut unknown: Vec<RecoveredFile> = Vec::new();
         for disk in self.disks().in_use() {
             for file in layout::list_files(&disk.dir().join("media").join(site.as_str()))? {

@@ -136,22 +136,22 @@ impl LedgerRecord {
     }
 
     /// Was it written by a standby on this machine?
-    pub fn is_standby_here(&self) -> bool {
+    pub fn is_from_local_standby(&self) -> bool {
         self.standby && self.is_written_here()
     }
 
     /// Will more entries follow, or are some not acknowledged yet?
-    pub fn is_left(&self) -> bool {
+    pub fn has_pending_entries(&self) -> bool {
         !self.ended || !self.acked().union(&self.gone()).contains_all(0..self.next)
     }
 
     /// Is it written by the site's own recorder? The site only sends those.
-    pub fn is_by_site(&self) -> bool {
+    pub fn is_recorded_by_site(&self) -> bool {
         !self.salvage && !self.standby && !self.restored
     }
 
     /// Was it recorded by a standby, wherever it is now?
-    pub fn is_by_standby(&self) -> bool {
+    pub fn is_recorded_by_standby(&self) -> bool {
         (self.standby || self.restored) && !self.salvage
     }
 
@@ -215,7 +215,7 @@ impl LedgerRecord {
     }
 
     /// What a replication session needs to know about the ledger.
-    pub fn facts(&self, ledger: LedgerId) -> LedgerSummary {
+    pub fn summary(&self, ledger: LedgerId) -> LedgerSummary {
         LedgerSummary {
             ledger,
             next: self.next(),

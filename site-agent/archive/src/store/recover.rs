@@ -33,7 +33,7 @@ pub struct RecoveredFile {
 impl RecoveredFile {
     /// The change that adds it to a new run's ledger under this number, with a reference to its former
     /// name.
-    pub fn entered(self, origin: OriginId, number: SegmentNumber, at: UnixMicros) -> ArchiveChange {
+    pub fn into_change(self, origin: OriginId, number: SegmentNumber, at: UnixMicros) -> ArchiveChange {
         let segment = proto::Segment {
             number: number.0,
             recovered_from: Some(proto::SegmentName {
@@ -50,7 +50,7 @@ impl RecoveredFile {
 
 /// What earlier runs have left.
 #[derive(Debug)]
-pub struct PreviousRuns {
+pub struct PreviousRunLeftovers {
     /// Files to be added to the new run's ledgers.
     pub files: Vec<RecoveredFile>,
     /// Ledgers to be ended afterwards. Not before, since files of ended ledgers aren't searched for again.
@@ -59,22 +59,22 @@ pub struct PreviousRuns {
 
 /// Finds what earlier runs of a site's own recorder have left; [`recover_standby_runs`] does the same for
 /// standbys. Files without a complete fragment are moved to `discarded/`, never deleted.
-pub fn recover(archive: &Archive) -> Result<PreviousRuns> {
-    collect(archive, &|ledger| !is_standby_here(archive, ledger))
+pub fn recover(archive: &Archive) -> Result<PreviousRunLeftovers> {
+    collect(archive, &|ledger| !is_from_local_standby(archive, ledger))
 }
 
 /// Finds what earlier runs of standbys have left, in a vault or at a host. Other open ledgers there belong
 /// to sites that are recording.
-pub fn recover_standby_runs(archive: &Archive) -> Result<PreviousRuns> {
-    collect(archive, &|ledger| is_standby_here(archive, ledger))
+pub fn recover_standby_runs(archive: &Archive) -> Result<PreviousRunLeftovers> {
+    collect(archive, &|ledger| is_from_local_standby(archive, ledger))
 }
 
-fn is_standby_here(archive: &Archive, ledger: &LedgerId) -> bool {
-    archive.ledger(ledger).is_some_and(|record| record.is_standby_here())
+fn is_from_local_standby(archive: &Archive, ledger: &LedgerId) -> bool {
+    archive.ledger(ledger).is_some_and(|record| record.is_from_local_standby())
 }
 
 /// Searches all disks in use. Disks that are connected later are handled by [`super::disks`].
-fn collect(archive: &Archive, own: &dyn Fn(&LedgerId) -> bool) -> Result<PreviousRuns> {
+fn collect(archive: &Archive, own: &dyn Fn(&LedgerId) -> bool) -> Result<PreviousRunLeftovers> {
     let mut ledgers: Vec<_> = archive.open_ledgers().into_iter().filter(own).collect();
     let mut recovered: Vec<RecoveredFile> = Vec::new();
     for disk in archive.disks().in_use() {
@@ -97,7 +97,7 @@ fn collect(archive: &Archive, own: &dyn Fn(&LedgerId) -> bool) -> Result<Previou
         }
     }
     recovered.sort_by_key(|found| (found.segment.start_us, found.number));
-    Ok(PreviousRuns { files: recovered, ledgers })
+    Ok(PreviousRunLeftovers { files: recovered, ledgers })
 }
 
 /// Files that were renamed to their final path just before the index was written. They are the newest ones

@@ -95,7 +95,7 @@ impl Archive {
     }
 
     /// The sender's ledgers that haven't ended.
-    pub fn running(&self, by: &LedgerSender) -> Vec<LedgerId> {
+    pub fn active_ledgers_of(&self, by: &LedgerSender) -> Vec<LedgerId> {
         let sites = self.inner.sites();
         sites.0.get(by).map(|site| site.running.iter().cloned().collect()).unwrap_or_default()
     }

@@ -79,7 +79,7 @@ fn an_entry_that_was_written_too_long_can_still_be_read() {
     let archive = Archive::open(dir.path()).unwrap();
     record(&archive, &ledger(1), 0);
     // As retention looks for what it may free.
-    let held = archive.held_segments(&ledger(1), &RangeSet::from(0..2), 10, |_, _, _| true).unwrap();
+    let held = archive.stored_segments(&ledger(1), &RangeSet::from(0..2), 10, |_, _, _| true).unwrap();
     assert_eq!(held.len(), 1);
 }
 
@@ -351,7 +351,7 @@ fn an_index_that_is_gone_or_damaged_is_made_anew_from_the_files() {
         archive.submit_blocking(ArchiveChange::Bytes { ledger: ledger(1), seq: Seq(0), file }).unwrap();
 
         // Of the third nobody knows.
-        assert_eq!(archive.recover_unknown(&site(), false).unwrap(), 1);
+        assert_eq!(archive.recover_unindexed_files(&site(), false).unwrap(), 1);
         archive.finish_index_rebuild(1).unwrap();
         assert!(!archive.is_index_lost());
         let (other, record) = archive

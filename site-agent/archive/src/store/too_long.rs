@@ -23,7 +23,7 @@ const BATCH_BYTES: usize = 8 << 20;
 
 impl Archive {
     /// Makes a ledger sendable. `first` is the first entry that is too long.
-    pub fn replace_too_long(&self, ledger: &LedgerId, first: Seq) -> Result<()> {
+    pub fn replace_oversized_entries(&self, ledger: &LedgerId, first: Seq) -> Result<()> {
         self.submit_blocking(ArchiveChange::ReplaceTooLong { ledger: ledger.clone(), first }).map(drop)
     }
 }
@@ -31,7 +31,7 @@ impl Archive {
 impl ChangeGroup<'_> {
     /// The entry `first` is replaced last, together with the ledger's record: after a crash, everything is
     /// done again with the same result.
-    pub(super) fn replace_too_long(
+    pub(super) fn replace_oversized_entries(
         &mut self,
         ledger: LedgerId,
         first: Seq,
@@ -112,7 +112,7 @@ fn is_too_long(entry: &Entry) -> bool {
 }
 
 /// The same entry with a short text instead of its long content. The result must only depend on the
-/// arguments, see [`ChangeGroup::replace_too_long`].
+/// arguments, see [`ChangeGroup::replace_oversized_entries`].
 fn note(entry: &Entry, text: &str) -> Option<Entry> {
     let kind = match entry.kind()?.clone() {
         Kind::Event(mut event) => {

@@ -133,7 +133,7 @@ fn commit(inner: &Inner, group: Vec<Job>, waiting: &mut mpsc::Receiver<Job>) {
 
 /// Rejects changes for which there is no space. The free space is only checked once per group.
 fn admitted(inner: &Inner, group: Vec<Job>) -> Vec<Job> {
-    let room = inner.disks.first().room();
+    let room = inner.disks.first().disk_space();
     let index = room.admits(0, SpaceReservation::Index);
     let freeing = index || room.admits(0, SpaceReservation::Freeing);
     let mut admitted = Vec::with_capacity(group.len());
@@ -239,7 +239,7 @@ impl ChangeGroup<'_> {
                 self.inner.index.put_scrub_note(&mut self.batch, &note);
                 Ok((ChangeOutcome::Stored, None))
             }
-            ArchiveChange::ReplaceTooLong { ledger, first } => self.replace_too_long(ledger, first),
+            ArchiveChange::ReplaceTooLong { ledger, first } => self.replace_oversized_entries(ledger, first),
             ArchiveChange::Away { ledger, seqs } => self.away(ledger, &seqs),
             ArchiveChange::Back { ledger, whole, not } => self.back(ledger, &whole, &not),
             ArchiveChange::Deleted { files, outdated } => {

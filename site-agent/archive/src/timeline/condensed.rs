@@ -26,7 +26,7 @@ pub(super) fn read(
     let mut footage: BTreeMap<OriginId, Vec<_>> = BTreeMap::new();
     for (origin, extent) in extents {
         let Some(record) = records.get(&origin) else { continue };
-        let (start, end, by_site) = (extent.start(), extent.end(), record.is_by_site());
+        let (start, end, by_site) = (extent.start(), extent.end(), record.is_recorded_by_site());
         match extent.kind {
             Some(ExtentKind::Segments(number)) => footage.entry(origin).or_default().push((number, extent)),
             Some(ExtentKind::Gap(gap)) => {
@@ -122,7 +122,7 @@ impl ExtentSplitter<'_> {
             away: in_ranges(&record.away_ranges, seq),
             acked: in_ranges(&record.acked_ranges, seq),
             missing: record.ended && !held && !damaged && !gone,
-            by_site: record.is_by_site(),
+            by_site: record.is_recorded_by_site(),
             // These only choose among recordings with the same state.
             received: None,
             clock_checked: true,

@@ -19,7 +19,7 @@ use crate::store::{Archive, Result, StoredEntry};
 use crate::unfinished::UnfinishedSegments;
 
 pub use overview::{Overview, overview, recorded_periods};
-use runs::SiteRuns;
+use runs::SiteRunIndex;
 
 #[derive(Clone, Debug)]
 pub struct Timeline {
@@ -38,7 +38,7 @@ pub struct Timeline {
 
 /// Information that isn't in the archive.
 #[derive(Clone, Debug, Default)]
-pub struct RuntimeContext {
+pub struct TimelineContext {
     /// See [`StreamHistory::current`].
     pub current: Option<(GapCause, String)>,
     /// See [`StreamHistory::unrecorded`].
@@ -56,15 +56,15 @@ pub fn timeline(
     tails: &dyn UnfinishedSegments,
     (site, stream): (&SiteId, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
-    present: RuntimeContext,
+    present: TimelineContext,
 ) -> Result<Timeline> {
-    let mut known = empty_history(&SiteRuns::of(archive, site), stream, (from, to), present)?;
+    let mut known = empty_history(&SiteRunIndex::of(archive, site), stream, (from, to), present)?;
     // Unfinished segments first: a segment that is committed between the two queries is then in both
     // results, not in neither.
     let open = tails.tails(site, stream);
     let (mut committed, mut damage) = (BTreeSet::new(), Damage::new());
     let mut clock_offsets = BTreeMap::new();
-    archive.query_in_pieces((site, stream), (from, to), |piece| {
+    archive.query_in_chunks((site, stream), (from, to), |piece| {
         for located in piece {
             // If a segment's footage hasn't arrived completely, its available parts are used.
             if let Some(segment) = located.entry.segment().filter(|_| located.held) {
@@ -96,10 +96,10 @@ pub fn timeline(
 
 /// A history with the recorders' runs, but no entries yet.
 fn empty_history(
-    runs: &SiteRuns<'_>,
+    runs: &SiteRunIndex<'_>,
     stream: &StreamId,
     range: (UnixMicros, UnixMicros),
-    context: RuntimeContext,
+    context: TimelineContext,
 ) -> Result<StreamHistory> {
     let runs = runs.of_stream(stream, range, context.configured, context.now)?;
     Ok(StreamHistory {

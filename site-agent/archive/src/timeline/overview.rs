@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use wire::{LedgerId, RangeSet, SiteId, StreamId, UnixMicros};
 
-use super::runs::SiteRuns;
-use super::{RuntimeContext, condensed, empty_history};
+use super::runs::SiteRunIndex;
+use super::{TimelineContext, condensed, empty_history};
 use crate::coverage::{StreamHistory, SummarySpan, UnfinishedSegment, coverage_spans, summary};
 use crate::store::{Archive, LedgerRecord, Result};
 use crate::unfinished::UnfinishedSegments;
@@ -20,11 +20,11 @@ pub struct Overview {
 }
 
 pub fn overview(
-    (archive, runs): (&Archive, &SiteRuns<'_>),
+    (archive, runs): (&Archive, &SiteRunIndex<'_>),
     tails: &dyn UnfinishedSegments,
     (site, stream): (&SiteId, &StreamId),
     range: Period,
-    context: RuntimeContext,
+    context: TimelineContext,
 ) -> Result<Overview> {
     let mut history = empty_history(runs, stream, range, context)?;
     // Unfinished segments first, so that one that is committed meanwhile isn't missed.
@@ -38,7 +38,8 @@ pub fn overview(
         })
         .collect();
     let records = condensed::read(archive, (site, stream), range, &mut history)?;
-    let by_standby = |ledger: &LedgerId| records.get(&ledger.origin).is_some_and(LedgerRecord::is_by_standby);
+    let by_standby =
+        |ledger: &LedgerId| records.get(&ledger.origin).is_some_and(LedgerRecord::is_recorded_by_standby);
     let by_site = footage(&history, range, |ledger| !by_standby(ledger));
     let standby = periods(&footage(&history, range, by_standby).difference(&by_site), range);
     Ok(Overview { spans: summary(&coverage_spans(&history, range.0, range.1)), standby })

@@ -8,7 +8,7 @@ use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, Seq, SiteId, StreamId, UnixMicros, proto};
 
-use crate::coverage::{RecorderRun, RunEnd, SETTLES_AFTER, TAKEOVER_WITHIN};
+use crate::coverage::{ENTRY_DELAY_MAX, RecorderRun, RunEndReason, TAKEOVER_WITHIN};
 use crate::store::{Archive, LedgerRecord, Result};
 
 /// How many entries to search backwards for the last segment or gap; there may be other events after it.
@@ -23,7 +23,7 @@ pub const CAMERA_REMOVED: &str = "camera.removed";
 const STOPPING: Duration = Duration::from_secs(10);
 
 /// The ledgers of a site's own recorder and its standbys, as of the creation of this value.
-pub struct SiteRuns<'a> {
+pub struct SiteRunIndex<'a> {
     archive: &'a Archive,
     ledgers: BTreeMap<StreamId, Vec<Ledger>>,
     own: BTreeMap<OriginId, OwnRun>,
@@ -66,12 +66,12 @@ impl Ledger {
             opened: record.opened(),
             last: UnixMicros(record.last_us),
             ended: record.ended,
-            by_site: record.is_by_site(),
+            by_site: record.is_recorded_by_site(),
         })
     }
 }
 
-impl<'a> SiteRuns<'a> {
+impl<'a> SiteRunIndex<'a> {
     pub fn of(archive: &'a Archive, site: &SiteId) -> Self {
         let mut own: BTreeMap<OriginId, OwnRun> = BTreeMap::new();
         let mut ledgers: BTreeMap<StreamId, Vec<Ledger>> = BTreeMap::new();
@@ -142,7 +142,7 @@ impl<'a> SiteRuns<'a> {
 
     /// Such a run may have had streams that wrote no entry. The hub never learns of those.
     fn crashed_while_starting(&self, origin: OriginId, run: &OwnRun) -> Result<bool> {
-        Ok(run.ended && run.last.since(run.opened) < SETTLES_AFTER && self.stopped_at(origin)?.is_none())
+        Ok(run.ended && run.last.since(run.opened) < ENTRY_DELAY_MAX && self.stopped_at(origin)?.is_none())
     }
 
     /// `None` if it has never recorded: retention also opens ledgers, for cameras that don't exist any
@@ -150,7 +150,7 @@ impl<'a> SiteRuns<'a> {
     fn run(&self, ledger: &Ledger, now: UnixMicros) -> Result<Option<RecorderRun>> {
         let words = self.last_words(ledger)?;
         // A recorder has written its first entry by then.
-        let is_silent = ledger.ended || now.since(ledger.opened) > SETTLES_AFTER;
+        let is_silent = ledger.ended || now.since(ledger.opened) > ENTRY_DELAY_MAX;
         if !words.by_recorder && ledger.next > 0 && is_silent && !self.begins_with_recorder(ledger)? {
             return Ok(None);
         }
@@ -165,9 +165,9 @@ impl<'a> SiteRuns<'a> {
             false => None,
         };
         let end = match words.stopped.or(others) {
-            _ if words.removed => Some(RunEnd::CameraRemoved),
-            Some(_) => Some(RunEnd::Stopped),
-            None => ledger.ended.then_some(RunEnd::Crashed),
+            _ if words.removed => Some(RunEndReason::CameraRemoved),
+            Some(_) => Some(RunEndReason::Stopped),
+            None => ledger.ended.then_some(RunEndReason::Crashed),
         };
         Ok(Some(RecorderRun {
             ledger: ledger.id.clone(),

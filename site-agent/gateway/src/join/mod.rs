@@ -69,7 +69,7 @@ fn state_dir(config: &Path, args: &JoinArgs) -> Result<PathBuf> {
             args.line.is_none() && args.state_dir.is_none(),
             "{file} exists and is kept: set `line` and `state_dir` there, or remove it"
         );
-        return Ok(service::cli::valid_config(config, GatewayConfig::load(config))?.state_dir);
+        return Ok(service::cli::require_valid_config(config, GatewayConfig::load(config))?.state_dir);
     }
     ensure!(
         args.state_dir.is_some()

@@ -219,7 +219,7 @@ fn certificates_are_checked_by_kind_and_by_the_last_known_time() {
         let node = listen(&shop, 4, clock::wall() - DAY);
         for impostor in [
             client(None),
-            client(Some(transport::host_config(&shop.identity, &settings).unwrap())),
+            client(Some(transport::forwarder_quic_config(&shop.identity, &settings).unwrap())),
             client(Some(transport::hub_node_config(&shop.identity, &settings).unwrap())),
             transport::gateway_endpoint(&Egress::default(), &of_site, clock::wall(), &quic).unwrap(),
         ] {

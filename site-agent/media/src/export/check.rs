@@ -52,7 +52,7 @@ pub struct RecordedFragment {
 
 /// What the end of the file must contain.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ExpectedEnd {
+pub struct ExpectedTrailer {
     /// The boxes after the proof.
     pub index: Bytes,
     /// The real duration of the file.
@@ -149,7 +149,7 @@ impl ExportCheck {
     }
 
     /// Ends the check. `None` if a fragment was invalid, since the expected end is unknown then.
-    pub fn finish(self) -> Result<Option<ExpectedEnd>, ReadError> {
+    pub fn finish(self) -> Result<Option<ExpectedTrailer>, ReadError> {
         if self.any_invalid {
             return Ok(None);
         }
@@ -158,6 +158,10 @@ impl ExportCheck {
             return Err(ReadError::Header("it has an audio track, but none of the recordings does"));
         }
         let duration_90k = length_90k(exporter.duration());
-        Ok(Some(ExpectedEnd { duration_90k, announced_90k: self.announced_90k, index: exporter.finish() }))
+        Ok(Some(ExpectedTrailer {
+            duration_90k,
+            announced_90k: self.announced_90k,
+            index: exporter.finish(),
+        }))
     }
 }

@@ -27,7 +27,7 @@ use crate::read::{Header, ReadError, SampleTable, aac_config, parse_fragment};
 use crate::sample::{Sample, samples_hash};
 use crate::timeline::rescale;
 
-pub use check::{ExpectedEnd, ExportCheck, RecordedFragment};
+pub use check::{ExpectedTrailer, ExportCheck, RecordedFragment};
 pub use proof::{Proof, find_proof, proof_box};
 use source::Source;
 pub use verify::{ExportedFragment, ExportedFragments, exported_fragments};

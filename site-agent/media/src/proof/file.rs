@@ -4,7 +4,7 @@ use std::io::{self, Read};
 
 use bytes::Bytes;
 
-use crate::export::{ExpectedEnd, ExportCheck, RecordedFragment, find_proof};
+use crate::export::{ExpectedTrailer, ExportCheck, RecordedFragment, find_proof};
 
 /// The longest box accepted. A fragment has at most 32 MB plus one frame of 64 MB; the proof for a day has
 /// about 15 MB.
@@ -19,7 +19,7 @@ pub(super) struct ExportContents {
     pub(super) proof: Option<Vec<u8>>,
     /// BLAKE3 of everything before the proof.
     pub(super) file_hash: String,
-    pub(super) end: Option<ExpectedEnd>,
+    pub(super) end: Option<ExpectedTrailer>,
 }
 
 /// Reads a file up to the first unexpected box, and returns the error. The proof is still searched for

@@ -124,7 +124,7 @@ pub const MIN_DURATION: Duration = Duration::from_micros(1);
 
 /// The original name of a segment. Its fragments contain this name even if the file was later recovered or
 /// salvaged into another ledger.
-pub fn original_name(ledger: &LedgerId, entry: &Entry) -> Option<(LedgerId, SegmentNumber)> {
+pub fn original_segment_name(ledger: &LedgerId, entry: &Entry) -> Option<(LedgerId, SegmentNumber)> {
     let segment = entry.segment()?;
     match entry.kind()? {
         Kind::Salvage(salvage) => salvage.continues.as_ref().and_then(segment_name),

@@ -11,8 +11,8 @@ use wire::{LedgerId, OriginId, SegmentNumber, Seq, UnixMicros};
 
 use super::file::{ExportContents, read};
 use super::{
-    DAMAGED, ProofDocument, ProvenConflict, ProvenGap, ProvenSegment, fragment_times, original_name, rfc3339,
-    uncovered, unhex,
+    DAMAGED, ProofDocument, ProvenConflict, ProvenGap, ProvenSegment, fragment_times, original_segment_name,
+    rfc3339, uncovered, unhex,
 };
 use crate::export::RecordedFragment;
 
@@ -229,7 +229,7 @@ impl Check {
         let bytes = unhex(entry).ok_or("its entry is not valid hex")?;
         let entry = Entry::decode(bytes.into()).map_err(|error| error.to_string())?;
         let recorded = entry.segment().ok_or("its entry doesn't describe a segment")?;
-        let name = original_name(&ledger, &entry).ok_or("its entry names no segment")?;
+        let name = original_segment_name(&ledger, &entry).ok_or("its entry names no segment")?;
         if SegmentNumber(recorded.number) != segment.segment || name.0.stream != document.stream {
             return Err(format!("its entry belongs to segment {} of {}", recorded.number, name.0.stream));
         }

@@ -182,7 +182,7 @@ impl Segmenter {
         let began = self.open.as_ref().map(|segment| segment.began.1);
         let by_other_clock = began.filter(|began| arrival.clock_step_since(*began).is_some());
         if let Some(began) = by_other_clock {
-            frame.arrival = arrival.by_clock_of(began);
+            frame.arrival = arrival.rebase_on_clock_of(began);
         }
         outputs.extend(self.make_room(&frame, time, by_other_clock.is_some()));
         if self.open.is_none() {

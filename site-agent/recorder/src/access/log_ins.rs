@@ -3,7 +3,7 @@
 //!
 //! Cameras lock out an address or user after 5 to 7 failed logins, often for half an hour and for people too. A site's
 //! own recorder, its standby and a colocated recorder all use the same password and can't coordinate, so each has a
-//! fixed budget ([`LoginBudget`]). A changed password has a new budget. When the budget is used up, the password is
+//! fixed budget ([`FailedLoginLimit`]). A changed password has a new budget. When the budget is used up, the password is
 //! retried rarely, since some cameras temporarily refuse a correct one.
 //!
 //! A standby tests cameras in advance, which may use up its budget. A takeover therefore gets one more login, unless a
@@ -42,7 +42,7 @@ const RECORDS_MAX: usize = 8192;
 
 /// How many logins in a row may fail before a password is only retried rarely.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LoginBudget {
+pub enum FailedLoginLimit {
     /// For the site's own recorder.
     Site,
     /// For a machine that tests cameras in advance.
@@ -53,7 +53,7 @@ pub enum LoginBudget {
     Trial,
 }
 
-impl LoginBudget {
+impl FailedLoginLimit {
     fn failures_max(self) -> u32 {
         match self {
             Self::Standby | Self::Trial => 1,
@@ -81,7 +81,7 @@ pub(crate) enum LoginDenied {
 
 /// Decides whether a password may be sent to a camera. Clones of the history are shared; the budget isn't.
 pub struct LoginLimiter {
-    budget: LoginBudget,
+    budget: FailedLoginLimit,
     history: Arc<LoginHistory>,
 }
 
@@ -114,7 +114,7 @@ struct LoginRecord {
 }
 
 impl LoginRecord {
-    fn may_log_in(&self, budget: LoginBudget, now: UnixMicros) -> Result<(), LoginDenied> {
+    fn may_log_in(&self, budget: FailedLoginLimit, now: UnixMicros) -> Result<(), LoginDenied> {
         let again = if self.worked { RETRY_KNOWN_GOOD_AFTER } else { RETRY_UNKNOWN_AFTER };
         // The clock may have been set back, which must not prolong the wait.
         let waited = now < self.last_change || now.since(self.last_change) >= again;
@@ -124,12 +124,12 @@ impl LoginRecord {
 
 impl LoginLimiter {
     /// Without a file: the history is lost on exit.
-    pub fn in_memory(budget: LoginBudget) -> Self {
+    pub fn in_memory(budget: FailedLoginLimit) -> Self {
         Self { budget, history: Arc::new(LoginHistory { file: None, key: [0; 32], state: Mutex::default() }) }
     }
 
     /// Loads the history from `file`. Anybody with the file and `key` can test guesses against its hashes.
-    pub fn open(file: PathBuf, key: [u8; 32], budget: LoginBudget) -> Self {
+    pub fn open(file: PathBuf, key: [u8; 32], budget: FailedLoginLimit) -> Self {
         let records = match std::fs::read_to_string(&file) {
             Ok(text) => text.lines().filter_map(read_line).collect(),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => BTreeMap::new(),
@@ -180,7 +180,7 @@ impl LoginLimiter {
     }
 
     /// Shares the history, but with another budget.
-    pub fn with_budget(&self, budget: LoginBudget) -> Self {
+    pub fn with_budget(&self, budget: FailedLoginLimit) -> Self {
         Self { budget, history: self.history.clone() }
     }
 }
@@ -280,7 +280,7 @@ fn read_line(line: &str) -> Option<(LoginKey, LoginRecord)> {
 
 /// The login of one RTSP connection.
 pub(crate) struct LoginAttempt {
-    budget: LoginBudget,
+    budget: FailedLoginLimit,
     history: Arc<LoginHistory>,
     stream: StreamId,
     camera: LoginKey,

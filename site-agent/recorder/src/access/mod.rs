@@ -6,5 +6,5 @@ pub(crate) mod onvif;
 pub(crate) mod tunnel;
 
 pub use address::{AddressError, AddressRange, AllowedAddresses, RangeError};
-pub use log_ins::{LoginBudget, LoginLimiter};
+pub use log_ins::{FailedLoginLimit, LoginLimiter};
 pub use onvif::OnvifClient;

@@ -13,7 +13,7 @@ use retina::client::{
 use retina::codec::FrameFormat;
 use wire::proto::TunnelKind;
 
-use super::CameraTask;
+use super::CameraSessionOptions;
 use super::failure::{Failure, FailureContext, Step};
 use super::track;
 use crate::access::log_ins::LoginAttempt;
@@ -34,7 +34,7 @@ pub(super) struct Playing {
 ///
 /// Fails if there is no video. Audio and metadata are optional: the camera is recorded without them if it refuses them.
 pub(super) async fn connect(
-    task: &CameraTask,
+    task: &CameraSessionOptions,
     context: &FailureContext,
     group: &Arc<SessionGroup>,
 ) -> Result<Playing, Failure> {
@@ -61,7 +61,7 @@ impl Described {
 
 /// Sends DESCRIBE to the first of the camera's addresses that accepts a connection. The session stays at that address.
 pub(super) async fn describe(
-    task: &CameraTask,
+    task: &CameraSessionOptions,
     context: &FailureContext,
     group: &Arc<SessionGroup>,
 ) -> Result<Described, Failure> {
@@ -112,7 +112,7 @@ async fn answered<T>(
 }
 
 pub(super) async fn play(
-    task: &CameraTask,
+    task: &CameraSessionOptions,
     context: &FailureContext,
     described: Described,
 ) -> Result<Playing, Failure> {
@@ -141,7 +141,7 @@ pub(super) async fn play(
 }
 
 struct Limit<'a> {
-    task: &'a CameraTask,
+    task: &'a CameraSessionOptions,
     context: &'a FailureContext,
     log_in: &'a LoginAttempt,
 }
@@ -187,7 +187,7 @@ impl Limit<'_> {
 
 fn wanted_audio(
     session: &Session<retina::client::Described>,
-    task: &CameraTask,
+    task: &CameraSessionOptions,
 ) -> Option<(usize, AudioTrack)> {
     let (index, stream) = session.streams().iter().enumerate().find(|(_, stream)| track::is_audio(stream))?;
     match track::audio(stream) {
@@ -204,7 +204,11 @@ fn wanted_metadata(session: &Session<retina::client::Described>) -> Option<(usiz
     streams.filter_map(|(index, stream)| Some((index, track::metadata_type(stream)?))).next()
 }
 
-fn session_options(task: &CameraTask, group: &Arc<SessionGroup>, endpoint: CameraEndpoint) -> SessionOptions {
+fn session_options(
+    task: &CameraSessionOptions,
+    group: &Arc<SessionGroup>,
+    endpoint: CameraEndpoint,
+) -> SessionOptions {
     let credentials = task.stream.credentials.as_ref().map(|known| Credentials {
         username: known.username.clone(),
         password: known.password.reveal().to_owned(),
@@ -221,6 +225,6 @@ fn session_options(task: &CameraTask, group: &Arc<SessionGroup>, endpoint: Camer
     })
 }
 
-fn setup_options(task: &CameraTask) -> SetupOptions {
+fn setup_options(task: &CameraSessionOptions) -> SetupOptions {
     task.quirks().setup(SetupOptions::default().frame_format(FrameFormat::MP4))
 }

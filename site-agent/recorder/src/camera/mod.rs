@@ -43,7 +43,7 @@ pub use crate::access::onvif::parse_all as onvif_answer;
 pub use crate::access::onvif::{Device, DeviceStreams, InspectError, VideoFormat, discover, inspect};
 pub use crate::access::tunnel::{ByteStream, TunnelDialer};
 pub use crate::access::{AddressError, AddressRange, AllowedAddresses, RangeError};
-pub use crate::access::{LoginBudget, LoginLimiter};
+pub use crate::access::{FailedLoginLimit, LoginLimiter};
 pub use failure::CameraFailureKind;
 pub use prepare::{CameraUnavailable, DescribedSession, prepare, test_stream};
 pub use run::{run, run_reconfigurable};
@@ -51,7 +51,7 @@ pub use sample::{StreamSample, sample};
 
 /// Timestamps for something that arrives now.
 pub(crate) fn arrival_now() -> ArrivalTime {
-    let (wall, boot_us) = wire::clock::wall_and_boot();
+    let (wall, boot_us) = wire::clock::wall_and_boot_time();
     ArrivalTime { wall, boot_us }
 }
 
@@ -111,7 +111,7 @@ impl std::fmt::Debug for StreamEndpoint {
 
 /// What to receive from a camera.
 #[derive(Clone, Debug)]
-pub struct CameraTask {
+pub struct CameraSessionOptions {
     pub stream: Stream,
     /// Whether to receive audio.
     pub audio: bool,
@@ -127,7 +127,7 @@ pub struct CameraTask {
     pub connect_now: Arc<Notify>,
 }
 
-impl CameraTask {
+impl CameraSessionOptions {
     pub fn of(camera: &Camera, stream: &Stream) -> Self {
         Self {
             stream: stream.clone(),

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use retina::client::SessionGroup;
 
-use super::CameraTask;
+use super::CameraSessionOptions;
 use super::connect::{Described, describe};
 use super::failure::{CameraFailureKind, Failure, FailureContext};
 
@@ -40,12 +40,12 @@ pub struct CameraUnavailable {
 }
 
 /// retina's group for all sessions of one stream.
-pub(super) fn group(task: &CameraTask) -> Arc<SessionGroup> {
+pub(super) fn group(task: &CameraSessionOptions) -> Arc<SessionGroup> {
     Arc::new(SessionGroup::default().named(task.stream.id.to_string()))
 }
 
 /// Sends DESCRIBE and closes the connection.
-pub async fn test_stream(task: CameraTask) -> Result<(), CameraUnavailable> {
+pub async fn test_stream(task: CameraSessionOptions) -> Result<(), CameraUnavailable> {
     let context = FailureContext::new(&task.stream.url, task.stream.credentials.is_some());
     let described = describe(&task, &context, &group(&task)).await;
     let video = described.and_then(|described| described.video(&context));
@@ -53,7 +53,7 @@ pub async fn test_stream(task: CameraTask) -> Result<(), CameraUnavailable> {
 }
 
 /// Connects to a camera in advance. Doesn't retry: `None` if it fails.
-pub async fn prepare(task: CameraTask) -> Option<DescribedSession> {
+pub async fn prepare(task: CameraSessionOptions) -> Option<DescribedSession> {
     let group = self::group(&task);
     let context = FailureContext::new(&task.stream.url, task.stream.credentials.is_some());
     match describe(&task, &context, &group).await {

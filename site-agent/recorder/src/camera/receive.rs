@@ -16,7 +16,7 @@ use wire::gateway::MacAddress;
 
 use super::connect::Playing;
 use super::failure::{Failure, FailureContext, Step};
-use super::{CameraEvent, CameraTask, StreamEndpoint, arrival_now, track};
+use super::{CameraEvent, CameraSessionOptions, StreamEndpoint, arrival_now, track};
 use crate::access::onvif::KeyframeRequester;
 
 /// A camera that sends no video frame for this long is considered dead. TCP alone would notice only after minutes. The
@@ -39,7 +39,7 @@ pub(super) struct SessionEnd {
 /// Sends events until the session ends.
 pub(super) async fn receive(
     playing: Playing,
-    (task, context): (&CameraTask, &FailureContext),
+    (task, context): (&CameraSessionOptions, &FailureContext),
     keyframes: &mut KeyframeRequester,
     events: &mpsc::Sender<CameraEvent>,
 ) -> SessionEnd {
@@ -69,7 +69,7 @@ pub(super) async fn receive(
 
 struct Receiver<'a> {
     playing: Playing,
-    task: &'a CameraTask,
+    task: &'a CameraSessionOptions,
     keyframes: &'a mut KeyframeRequester,
     context: &'a FailureContext,
     events: &'a mpsc::Sender<CameraEvent>,

@@ -16,7 +16,7 @@ use super::connect::{connect, play};
 use super::failure::{Failure, FailureContext};
 use super::prepare::group;
 use super::receive::{SessionEnd, receive, send_event};
-use super::{CameraEvent, CameraTask, DescribedSession};
+use super::{CameraEvent, CameraSessionOptions, DescribedSession};
 use crate::access::onvif::KeyframeRequester;
 use crate::stream::quirks::UnassignedChannelData;
 
@@ -31,7 +31,7 @@ const PREPARED_TIMEOUT: Duration = Duration::from_secs(1);
 ///
 /// The first attempt uses the `prepared` connection, if given.
 pub async fn run(
-    task: CameraTask,
+    task: CameraSessionOptions,
     prepared: Option<DescribedSession>,
     events: mpsc::Sender<CameraEvent>,
     cancel: CancellationToken,
@@ -43,7 +43,7 @@ pub async fn run(
 /// Like [`run`], but follows changes of the stream's configuration. A running session continues unless the change
 /// requires a new one; without a session, a new login is tried immediately.
 pub async fn run_reconfigurable(
-    mut tasks: watch::Receiver<Arc<CameraTask>>,
+    mut tasks: watch::Receiver<Arc<CameraSessionOptions>>,
     prepared: Option<DescribedSession>,
     events: mpsc::Sender<CameraEvent>,
     cancel: CancellationToken,
@@ -61,7 +61,7 @@ pub async fn run_reconfigurable(
 }
 
 async fn keep_connected(
-    tasks: &mut watch::Receiver<Arc<CameraTask>>,
+    tasks: &mut watch::Receiver<Arc<CameraSessionOptions>>,
     mut prepared: Option<DescribedSession>,
     group: &Arc<SessionGroup>,
     events: &mpsc::Sender<CameraEvent>,
@@ -131,21 +131,24 @@ async fn keep_connected(
 }
 
 /// Waits for a change of the stream's configuration.
-async fn reconfigured(tasks: &mut watch::Receiver<Arc<CameraTask>>) {
+async fn reconfigured(tasks: &mut watch::Receiver<Arc<CameraSessionOptions>>) {
     if tasks.changed().await.is_err() {
         std::future::pending::<()>().await; // the sender is gone, so there are no more changes
     }
 }
 
 /// Waits for a configuration with which the session that was started for `task` can't continue.
-async fn needs_another_session(tasks: &mut watch::Receiver<Arc<CameraTask>>, task: &CameraTask) {
+async fn needs_another_session(
+    tasks: &mut watch::Receiver<Arc<CameraSessionOptions>>,
+    task: &CameraSessionOptions,
+) {
     if tasks.wait_for(|now| !now.can_continue(task)).await.is_err() {
         std::future::pending::<()>().await;
     }
 }
 
 /// Gives the camera time to close the old session, so that it can accept a new one.
-async fn wait_until_closed(task: &CameraTask, group: &SessionGroup) {
+async fn wait_until_closed(task: &CameraSessionOptions, group: &SessionGroup) {
     close(group).await;
     if task.quirks().unassigned_channel_data == UnassignedChannelData::AssumeStaleSession {
         // Ends by itself: stale sessions expire after about a minute.

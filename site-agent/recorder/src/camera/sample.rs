@@ -10,7 +10,7 @@ use wire::{LedgerId, OriginId, StreamId};
 use super::failure::CameraFailureKind;
 use super::prepare::CameraUnavailable;
 use super::run::run;
-use super::{CameraEvent, CameraTask};
+use super::{CameraEvent, CameraSessionOptions};
 
 /// "Smart" codecs take this long between keyframes.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -22,7 +22,7 @@ pub struct StreamSample {
 }
 
 /// Plays a stream until its first keyframe. Doesn't retry.
-pub async fn sample(task: CameraTask) -> Result<StreamSample, CameraUnavailable> {
+pub async fn sample(task: CameraSessionOptions) -> Result<StreamSample, CameraUnavailable> {
     let (stream, (sender, events)) = (task.stream.id.clone(), mpsc::channel(1));
     // The session ends when the receiver is dropped.
     tokio::spawn(run(task, None, sender, CancellationToken::new()));

@@ -24,7 +24,7 @@ use crate::access::AllowedAddresses;
 use crate::access::tunnel::{ByteStream, CameraEndpoint};
 use crate::settings::Camera;
 
-pub use schedule::TrialResult;
+pub use schedule::StreamTestRecord;
 pub use trials::CameraTester;
 
 pub const INTERVAL: Duration = Duration::from_millis(500);

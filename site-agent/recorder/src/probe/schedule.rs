@@ -22,7 +22,7 @@ const RETRY_FAILED_AFTER: Duration = Duration::from_secs(10);
 
 /// The result of the last test of a camera stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TrialResult {
+pub struct StreamTestRecord {
     pub at: UnixMicros,
     /// When a test last succeeded.
     pub last_success: Option<UnixMicros>,
@@ -40,7 +40,7 @@ pub(super) struct Schedule {
 #[derive(Debug)]
 struct StreamTrials {
     stream: Stream,
-    last: Option<TrialResult>,
+    last: Option<StreamTestRecord>,
     next: Instant,
     failures: u32,
 }
@@ -91,11 +91,11 @@ impl Schedule {
         known.next = now + wait.mul_f64(self.rng.random_range(1.0..2.0));
         let last_success = known.last.take().and_then(|last| last.last_success);
         let last_success = if outcome.is_ok() { Some(at) } else { last_success };
-        known.last = Some(TrialResult { at, last_success, failure: outcome.err() });
+        known.last = Some(StreamTestRecord { at, last_success, failure: outcome.err() });
     }
 
     /// The last result, if the stream was tested with its current configuration.
-    pub(super) fn last_result(&self, stream: &Stream) -> Option<&TrialResult> {
+    pub(super) fn last_result(&self, stream: &Stream) -> Option<&StreamTestRecord> {
         let known = self.streams.get(&stream.id).filter(|known| known.stream.has_same_access(stream))?;
         known.last.as_ref()
     }
@@ -172,7 +172,7 @@ mod tests {
         schedule.finished((now, UnixMicros(2)), &old, failed(CameraFailureKind::LogInRefused));
         assert_eq!(schedule.last_result(&new), None, "that was the old one");
         schedule.finished((now, UnixMicros(3)), &new, Ok(()));
-        let last = TrialResult { at: UnixMicros(3), last_success: Some(UnixMicros(3)), failure: None };
+        let last = StreamTestRecord { at: UnixMicros(3), last_success: Some(UnixMicros(3)), failure: None };
         assert_eq!(schedule.last_result(&new), Some(&last));
     }
 

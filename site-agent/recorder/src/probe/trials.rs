@@ -6,8 +6,8 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use wire::clock;
 
-use super::schedule::{Schedule, TrialResult};
-use crate::camera::{CameraTask, CameraUnavailable, test_stream};
+use super::schedule::{Schedule, StreamTestRecord};
+use crate::camera::{CameraSessionOptions, CameraUnavailable, test_stream};
 use crate::settings::Camera;
 use crate::stream::Stream;
 
@@ -26,11 +26,11 @@ impl CameraTester {
     }
 
     /// Starts a test in the background if one is due.
-    pub fn start_due(&mut self, camera: &Camera, stream: &Stream) {
+    pub fn start_test_if_due(&mut self, camera: &Camera, stream: &Stream) {
         if !self.schedule.start_if_due(clock::now(), stream) {
             return;
         }
-        let (task, stream) = (CameraTask::of(camera, stream), stream.clone());
+        let (task, stream) = (CameraSessionOptions::of(camera, stream), stream.clone());
         self.running.spawn(async move {
             let _turn = PERMITS.acquire().await; // the semaphore is never closed
             (stream, test_stream(task).await)
@@ -46,7 +46,7 @@ impl CameraTester {
     }
 
     /// The last result for the stream's current configuration.
-    pub fn last_result(&self, stream: &Stream) -> Option<&TrialResult> {
+    pub fn last_result(&self, stream: &Stream) -> Option<&StreamTestRecord> {
         self.schedule.last_result(stream)
     }
 }

@@ -15,7 +15,7 @@ use wire::{ReplicationMode, StreamId};
 
 use super::camera::Camera;
 use super::defaults;
-use crate::access::{AllowedAddresses, LoginBudget, LoginLimiter, OnvifClient};
+use crate::access::{AllowedAddresses, FailedLoginLimit, LoginLimiter, OnvifClient};
 use crate::stream::quirks::Quirks;
 use crate::stream::{Credentials, Stream};
 
@@ -138,7 +138,7 @@ fn camera(
         single_session,
         onvif,
         addresses: AllowedAddresses::Any,
-        login_limiter: Arc::new(LoginLimiter::in_memory(LoginBudget::Site)),
+        login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
         keep,
         streams,
     })
@@ -155,7 +155,7 @@ fn stream(
     let id = name.and_then(|name| check.parsed(&at("name"), &name, |name| StreamId::new(camera, name)));
     let url = check.required(&at("url"), section.url, "url = \"rtsp://10.0.0.5:554/stream1\"");
     let url = url.and_then(|url| check.parsed(&at("url"), &url, rtsp_url));
-    if url.as_ref().is_some_and(holds_password) {
+    if url.as_ref().is_some_and(url_contains_password) {
         let message = "seems to contain a password, but URLs are shown in logs and pages; use username and password \
                        if the camera takes them";
         check.warn(&at("url"), message);
@@ -231,7 +231,7 @@ pub fn onvif_url(text: &str, streams: &[Stream]) -> Result<Url, String> {
 }
 
 /// Some cameras take the password in the path or query.
-pub fn holds_password(url: &Url) -> bool {
+pub fn url_contains_password(url: &Url) -> bool {
     let rest = url[url::Position::BeforePath..].to_lowercase();
     ["password=", "passwd=", "pwd="].iter().any(|word| rest.contains(word))
 }

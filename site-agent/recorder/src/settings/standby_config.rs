@@ -17,7 +17,7 @@ use super::Camera;
 use super::defaults;
 use super::sections::{onvif_url, rtsp_url};
 use super::standby::{Drills, StandbySettings, StandbyStream, Tier};
-use crate::access::{AllowedAddresses, LoginBudget, LoginLimiter, OnvifClient};
+use crate::access::{AllowedAddresses, FailedLoginLimit, LoginLimiter, OnvifClient};
 use crate::stream::{Credentials, Quirks, Stream};
 
 /// More cameras than one recorder can have.
@@ -225,7 +225,7 @@ fn camera(config: &proto::CameraConfiguration) -> Result<Camera, String> {
         single_session: config.single_session,
         onvif,
         addresses: AllowedAddresses::none(),
-        login_limiter: Arc::new(LoginLimiter::in_memory(LoginBudget::Standby)),
+        login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Standby)),
         keep: None, // the hub's archive has its own retention
         streams,
     })

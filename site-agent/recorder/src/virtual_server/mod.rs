@@ -24,7 +24,7 @@ use archive::{Archive, ArchiveChange, ArchiveError};
 use media::SegmenterConfig;
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, StreamId};
 
-use crate::camera::{CameraTask, DescribedSession, arrival_now};
+use crate::camera::{CameraSessionOptions, DescribedSession, arrival_now};
 use crate::settings::Camera;
 use crate::stream::Stream;
 
@@ -41,7 +41,7 @@ const STANDBY_STAGGER: usize = 8;
 
 /// State shared by all recorders of a virtual server.
 #[derive(Clone)]
-pub struct ServerContext {
+pub struct VirtualServerContext {
     /// The site whose cameras are recorded.
     pub site: SiteId,
     pub archive: Archive,
@@ -55,7 +55,7 @@ pub struct ServerContext {
 
 /// Records all or some cameras of a site.
 pub struct VirtualServer {
-    context: ServerContext,
+    context: VirtualServerContext,
     origin: OriginId,
     statuses: Arc<StreamStatuses>,
     recordings: BTreeMap<StreamId, Recording>,
@@ -68,7 +68,7 @@ pub struct VirtualServer {
 
 impl VirtualServer {
     /// Starts recording all streams of a site, after recovering what the last run has left.
-    pub async fn start(context: ServerContext, cameras: &[Camera]) -> Result<Self, ArchiveError> {
+    pub async fn start(context: VirtualServerContext, cameras: &[Camera]) -> Result<Self, ArchiveError> {
         let now = arrival_now();
         let opened = now.wall;
         let (origin, numbers) = {
@@ -88,11 +88,11 @@ impl VirtualServer {
     }
 
     /// Creates a standby that records nothing yet. [`recover_standby_runs`] must have run before.
-    pub fn standby(context: ServerContext) -> Self {
-        Self::new(context, archive::new_origin(), true)
+    pub fn standby(context: VirtualServerContext) -> Self {
+        Self::new(context, archive::random_origin_id(), true)
     }
 
-    fn new(context: ServerContext, origin: OriginId, is_standby: bool) -> Self {
+    fn new(context: VirtualServerContext, origin: OriginId, is_standby: bool) -> Self {
         Self {
             context,
             origin,
@@ -144,7 +144,7 @@ impl VirtualServer {
     /// Applies the current settings to a stream's recorder, if it has one.
     pub fn reconfigure(&self, camera: &Camera, stream: &Stream) {
         if let Some(recording) = self.recordings.get(&stream.id) {
-            recording.reconfigure(CameraTask::of(camera, stream));
+            recording.reconfigure(CameraSessionOptions::of(camera, stream));
         }
     }
 
@@ -183,7 +183,7 @@ impl VirtualServer {
     }
 
     /// Whether a stream of these cameras could not be started, for example on a full disk.
-    pub fn lacks_any_of(&self, cameras: &[Camera]) -> bool {
+    pub fn has_unstarted_stream(&self, cameras: &[Camera]) -> bool {
         streams(cameras).any(|(_, stream)| !self.recordings.contains_key(&stream.id))
     }
 
@@ -231,7 +231,7 @@ impl VirtualServer {
             status: self.statuses.add(&stream.id),
         };
         let recorder = Recorder::new(recorder_context, segmenter, state);
-        let recording = Recording::start(CameraTask::of(camera, stream), prepared, recorder)?;
+        let recording = Recording::start(CameraSessionOptions::of(camera, stream), prepared, recorder)?;
         self.started += 1;
         self.recordings.insert(stream.id.clone(), recording);
         Ok(())

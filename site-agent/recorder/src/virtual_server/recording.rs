@@ -9,7 +9,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::recorder::{Input, Recorder, RecorderState, StopReason};
-use crate::camera::{self, CameraEvent, CameraTask, DescribedSession};
+use crate::camera::{self, CameraEvent, CameraSessionOptions, DescribedSession};
 
 /// About 20 s of video. If the disk stalls for longer, the camera's connection isn't read, and the camera decides what to
 /// drop.
@@ -20,7 +20,7 @@ const TICK: Duration = Duration::from_secs(1);
 /// A stream that is being recorded, or was earlier in this run.
 pub(super) struct Recording {
     cancel: CancellationToken,
-    task: watch::Sender<Arc<CameraTask>>,
+    task: watch::Sender<Arc<CameraSessionOptions>>,
     connect_now: Arc<Notify>,
     stop_reason: Arc<OnceLock<StopReason>>,
     tasks: [JoinHandle<()>; 2],
@@ -29,7 +29,7 @@ pub(super) struct Recording {
 
 impl Recording {
     pub(super) fn start(
-        task: CameraTask,
+        task: CameraSessionOptions,
         prepared: Option<DescribedSession>,
         recorder: Recorder,
     ) -> Result<Self, ArchiveError> {
@@ -59,7 +59,7 @@ impl Recording {
     }
 
     /// Applies new settings; does nothing if they are unchanged.
-    pub(super) fn reconfigure(&self, mut new: CameraTask) {
+    pub(super) fn reconfigure(&self, mut new: CameraSessionOptions) {
         new.connect_now = self.connect_now.clone();
         self.task.send_if_modified(|task| {
             let changed = !new.is_equivalent(task);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use archive::{Archive, ArchiveChange, ArchiveError, RecoveredFile};
 use service::failpoint;
-use wire::recovery::{RecoveryStep, RunPlan};
+use wire::recovery::{RecoveryPlan, RecoveryStep};
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, StreamId, UnixMicros};
 
 /// Recovers what earlier runs of a site have left, without recording anything. Returns the number of recovered files.
@@ -26,12 +26,13 @@ pub fn recover_standby_runs(archive: &Archive) -> Result<u64, ArchiveError> {
     let mut numbers: BTreeMap<LedgerId, SegmentNumber> = BTreeMap::new();
     let mut left = BTreeSet::new();
     for found in remains.files {
-        let Some(record) = archive.ledger(&found.ledger).filter(|record| record.is_standby_here()) else {
+        let Some(record) = archive.ledger(&found.ledger).filter(|record| record.is_from_local_standby())
+        else {
             tracing::error!(file = %found.file.display(), "can't recover an unfinished segment, because the index has no standby recording for it; the file is kept");
             continue;
         };
         let site = record.site()?;
-        let origin = *origins.entry(site.clone()).or_insert_with(archive::new_origin);
+        let origin = *origins.entry(site.clone()).or_insert_with(archive::random_origin_id);
         let ledger = LedgerId { origin, stream: found.ledger.stream.clone() };
         if !numbers.contains_key(&ledger) {
             archive.submit_blocking(ArchiveChange::OpenStandby {
@@ -66,8 +67,8 @@ pub(super) fn start_run(
     let remains = archive::recover(archive)?;
     failpoint::reached("recover/collected");
     let files = remains.files.into_iter().map(|found| (found.ledger.stream.clone(), found)).collect();
-    let RunPlan { origin, steps, numbers } =
-        RunPlan::plan(wire::clock::random_id, streams.iter().cloned(), files, remains.ledgers);
+    let RecoveryPlan { origin, steps, numbers } =
+        RecoveryPlan::plan(wire::clock::random_id, streams.iter().cloned(), files, remains.ledgers);
     let mut left = BTreeSet::new();
     for step in steps {
         match step {
@@ -103,7 +104,7 @@ fn enter(
     found: RecoveredFile,
 ) -> Result<bool, ArchiveError> {
     let (ledger, segment) = (found.ledger.clone(), found.number);
-    match archive.submit_blocking(found.entered(origin, number, at)) {
+    match archive.submit_blocking(found.into_change(origin, number, at)) {
         Ok(_) => {
             tracing::info!(%ledger, %segment, "recovered an unfinished segment");
             Ok(true)

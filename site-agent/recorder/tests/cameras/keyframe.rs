@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use recorder::camera::{
-    self, AllowedAddresses, CameraEvent, CameraTask, LoginBudget, LoginLimiter, OnvifClient,
+    self, AllowedAddresses, CameraEvent, CameraSessionOptions, FailedLoginLimit, LoginLimiter, OnvifClient,
 };
 use recorder::settings::{Credentials, Quirks, Stream};
 use service::config::Secret;
@@ -21,9 +21,9 @@ const GROUP: u32 = 250;
 /// No single event takes longer, even on a busy machine.
 const SOON: Duration = Duration::from_secs(20);
 
-fn task(server: &CameraServer, name: &str, password: Option<&str>) -> CameraTask {
+fn task(server: &CameraServer, name: &str, password: Option<&str>) -> CameraSessionOptions {
     let password = password.map(Secret::new);
-    CameraTask {
+    CameraSessionOptions {
         stream: Stream {
             id: StreamId::new(name, "main").expect("a stream"),
             url: server.url(name),
@@ -37,7 +37,7 @@ fn task(server: &CameraServer, name: &str, password: Option<&str>) -> CameraTask
         metadata: false,
         onvif: server.onvif(name).map(|service| Arc::new(OnvifClient::new(service))),
         addresses: AllowedAddresses::Any,
-        login_limiter: Arc::new(LoginLimiter::in_memory(LoginBudget::Site)),
+        login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
         seed: 1,
         connect_now: Arc::default(),
     }
@@ -50,7 +50,7 @@ struct Watch {
 }
 
 impl Watch {
-    fn start(task: CameraTask) -> Self {
+    fn start(task: CameraSessionOptions) -> Self {
         let (sender, events) = mpsc::channel(4096);
         let cancel = CancellationToken::new();
         tokio::spawn(camera::run(task, None, sender, cancel.clone()));
@@ -79,8 +79,8 @@ impl Watch {
 
 /// Somebody watches a camera; a second later another begins. The numbers of the frames that it gets first, of the
 /// keyframe it can begin to record with, and of the first that anybody got.
-async fn joins_later(server: &CameraServer, name: &str, joining: CameraTask) -> (u32, u32) {
-    let mut earlier = Watch::start(CameraTask { onvif: None, ..joining.clone() });
+async fn joins_later(server: &CameraServer, name: &str, joining: CameraSessionOptions) -> (u32, u32) {
+    let mut earlier = Watch::start(CameraSessionOptions { onvif: None, ..joining.clone() });
     earlier.first_and_key().await;
     for _ in 0..25 {
         let event = tokio::time::timeout(SOON, earlier.events.recv()).await;
@@ -159,7 +159,7 @@ async fn onvif_discovery_results_are_reused() {
         "cam=size=160x90,kbit=100,gop={GROUP},onvif=wsse,user=recorder,password=secret"
     )]);
     let task = task(&server, "cam", Some("secret"));
-    let mut kept = Watch::start(CameraTask { onvif: None, ..task.clone() });
+    let mut kept = Watch::start(CameraSessionOptions { onvif: None, ..task.clone() });
     kept.first_and_key().await;
     // A standby does this while a site is suspected.
     let prepared = camera::prepare(task.clone()).await.expect("the camera describes itself");

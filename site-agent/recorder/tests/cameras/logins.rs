@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use recorder::camera::{CameraTask, LoginBudget, LoginLimiter};
+use recorder::camera::{CameraSessionOptions, FailedLoginLimit, LoginLimiter};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::mpsc;
 use wire::proto::GapCause;
@@ -78,11 +78,14 @@ async fn a_wrong_password_has_a_fixed_number_of_log_ins() {
     let attempt = |password, share| {
         let log_ins = Arc::new(LoginLimiter::open(dir.path().join(format!("{share:?}")), [7; 32], share));
         Watch::start(
-            CameraTask { login_limiter: log_ins, ..with_password(url(proxy.port(), "cam"), password) },
+            CameraSessionOptions {
+                login_limiter: log_ins,
+                ..with_password(url(proxy.port(), "cam"), password)
+            },
             16,
         )
     };
-    for (share, total) in [(LoginBudget::Site, 2), (LoginBudget::Standby, 3)] {
+    for (share, total) in [(FailedLoginLimit::Site, 2), (FailedLoginLimit::Standby, 3)] {
         for _ in 0..4 {
             let mut watch = attempt("wrong", share);
             assert_eq!(watch.down().await.0, GapCause::CameraRefused);
@@ -90,7 +93,7 @@ async fn a_wrong_password_has_a_fixed_number_of_log_ins() {
         }
         assert_eq!(proxy.seen().log_ins, total, "after that of the {share:?}");
     }
-    let mut watch = attempt("right", LoginBudget::Site);
+    let mut watch = attempt("right", FailedLoginLimit::Site);
     watch.connected().await;
     watch.stop().await;
 }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use media::{AudioCodec, AudioTrack, VideoCodec};
-use recorder::camera::{CameraEvent, CameraTask};
+use recorder::camera::{CameraEvent, CameraSessionOptions};
 use recorder::settings::quirks::Teardown;
 use wire::proto::GapCause;
 
@@ -15,7 +15,7 @@ use crate::watch::{Collected, SOON, Watch, contiguous, digests, task};
 #[tokio::test]
 async fn h264_with_aac_and_metadata_arrives_as_sent() {
     let server = CameraServer::start(&["cam=size=320x180,gop=10,audio=aac,onvif_metadata=1"]);
-    let task = CameraTask { audio: true, metadata: true, ..task(server.url("cam")) };
+    let task = CameraSessionOptions { audio: true, metadata: true, ..task(server.url("cam")) };
     let mut watch = Watch::start(task, 16);
 
     let (video, audio, new_session) = watch.connected().await;
@@ -80,7 +80,7 @@ async fn h265_arrives_as_sent_and_nothing_is_received_unasked() {
 async fn g711_arrives_as_sent() {
     let server = CameraServer::start(&["a=size=160x90,audio=alaw", "u=size=160x90,audio=mulaw"]);
     for (name, codec) in [("a", AudioCodec::Alaw), ("u", AudioCodec::Ulaw)] {
-        let mut watch = Watch::start(CameraTask { audio: true, ..task(server.url(name)) }, 16);
+        let mut watch = Watch::start(CameraSessionOptions { audio: true, ..task(server.url(name)) }, 16);
         let (_, audio, _) = watch.connected().await;
         let expected = AudioTrack { codec, clock_rate: 8000, channels: 1, rfc6381: String::new() };
         assert_eq!(audio, Some(expected));
@@ -203,7 +203,7 @@ async fn broken_sound_and_metadata_cost_no_picture() {
         (METADATA, 2, another_source),
     ]));
     let proxy = Proxy::start(server.port(), Meddling { spoil, ..Meddling::default() }).await;
-    let task = CameraTask { audio: true, metadata: true, ..task(url(proxy.port(), "cam")) };
+    let task = CameraSessionOptions { audio: true, metadata: true, ..task(url(proxy.port(), "cam")) };
     let mut watch = Watch::start(task, 16);
     watch.connected().await;
     let enough = |got: &Collected| got.video.len() > 110 && got.audio.len() > 30 && got.metadata.len() > 1;
@@ -218,7 +218,8 @@ async fn a_message_that_is_too_long_is_left_out_and_costs_no_picture() {
     let server = CameraServer::start(&["cam=size=160x90,gop=10,onvif_metadata=1"]);
     let insert = Insert { channel: 2, after: 3, payloads: vec![vec![b'x'; 60_000]; 40] };
     let proxy = Proxy::start(server.port(), Meddling { insert: Some(insert), ..Meddling::default() }).await;
-    let mut watch = Watch::start(CameraTask { metadata: true, ..task(url(proxy.port(), "cam")) }, 16);
+    let mut watch =
+        Watch::start(CameraSessionOptions { metadata: true, ..task(url(proxy.port(), "cam")) }, 16);
     watch.connected().await;
     let got = watch.collect(|got| got.metadata.len() >= 5).await;
     watch.stop().await;
@@ -253,7 +254,7 @@ async fn a_camera_that_does_not_say_where_its_streams_begin_is_recorded() {
     let server = CameraServer::start(&["cam=size=160x90,gop=10,audio=aac"]);
     let silent = Meddling { replace: Some(("rtptime=", "unknown=")), ..Meddling::default() };
     let proxy = Proxy::start(server.port(), silent).await;
-    let mut watch = Watch::start(CameraTask { audio: true, ..task(url(proxy.port(), "cam")) }, 16);
+    let mut watch = Watch::start(CameraSessionOptions { audio: true, ..task(url(proxy.port(), "cam")) }, 16);
     watch.connected().await;
     let got = watch.collect(|got| got.video.len() > 20 && got.audio.len() > 5).await;
     watch.stop().await;
@@ -306,7 +307,7 @@ async fn a_camera_that_falls_silent_is_down() {
 #[tokio::test]
 async fn a_slow_receiver_loses_nothing_and_is_not_the_cameras_silence() {
     let server = CameraServer::start(&["cam=size=160x90,kbit=64,gop=25,audio=aac"]);
-    let mut watch = Watch::start(CameraTask { audio: true, ..task(server.url("cam")) }, 1);
+    let mut watch = Watch::start(CameraSessionOptions { audio: true, ..task(server.url("cam")) }, 1);
     watch.connected().await;
     // Longer than a silent camera is given; nothing could be awaited instead.
     tokio::time::sleep(Duration::from_secs(11)).await;

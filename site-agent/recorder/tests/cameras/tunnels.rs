@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use recorder::camera::{AllowedAddresses, ByteStream, CameraTask, TunnelDialer, test_stream};
+use recorder::camera::{AllowedAddresses, ByteStream, CameraSessionOptions, TunnelDialer, test_stream};
 use recorder::settings::Quirks;
 use tokio::net::TcpStream;
 use wire::StreamId;
@@ -36,9 +36,9 @@ impl TunnelDialer for LoopbackDialer {
     }
 }
 
-fn through(port: u16, allows_plaintext: bool, task: &CameraTask) -> CameraTask {
+fn through(port: u16, allows_plaintext: bool, task: &CameraSessionOptions) -> CameraSessionOptions {
     let dialer = LoopbackDialer { name: port.to_string(), port, allows_plaintext };
-    CameraTask { addresses: AllowedAddresses::Tunneled(Arc::new(dialer)), ..task.clone() }
+    CameraSessionOptions { addresses: AllowedAddresses::Tunneled(Arc::new(dialer)), ..task.clone() }
 }
 
 /// The camera repeats the URL in its Content-Base, to which retina connects to end a session.

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use media::{AudioFrame, AudioTrack, VideoFrame, VideoTrack};
-use recorder::camera::{self, AllowedAddresses, CameraEvent, CameraTask, LoginBudget, LoginLimiter};
+use recorder::camera::{
+    self, AllowedAddresses, CameraEvent, CameraSessionOptions, FailedLoginLimit, LoginLimiter,
+};
 use recorder::settings::{Credentials, Quirks, Stream};
 use service::config::Secret;
 use tokio::sync::mpsc;
@@ -29,7 +31,7 @@ impl Watch {
         Self::start(task(url), 16)
     }
 
-    pub(crate) fn start(task: CameraTask, capacity: usize) -> Self {
+    pub(crate) fn start(task: CameraSessionOptions, capacity: usize) -> Self {
         let (sender, events) = mpsc::channel(capacity);
         let cancel = CancellationToken::new();
         let running = tokio::spawn(camera::run(task, None, sender, cancel.clone()));
@@ -91,8 +93,8 @@ pub(crate) struct Collected {
     pub(crate) metadata: Vec<String>,
 }
 
-pub(crate) fn task(url: url::Url) -> CameraTask {
-    CameraTask {
+pub(crate) fn task(url: url::Url) -> CameraSessionOptions {
+    CameraSessionOptions {
         stream: Stream {
             id: StreamId::new("cam", "main").expect("a stream"),
             url,
@@ -106,13 +108,13 @@ pub(crate) fn task(url: url::Url) -> CameraTask {
         metadata: false,
         onvif: None,
         addresses: AllowedAddresses::Any,
-        login_limiter: Arc::new(LoginLimiter::in_memory(LoginBudget::Site)),
+        login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
         seed: 1,
         connect_now: Arc::default(),
     }
 }
 
-pub(crate) fn with_password(url: url::Url, password: &str) -> CameraTask {
+pub(crate) fn with_password(url: url::Url, password: &str) -> CameraSessionOptions {
     let mut task = task(url);
     task.stream.credentials =
         Some(Credentials { username: "recorder".to_owned(), password: Secret::new(password) });

@@ -6,7 +6,7 @@ use wire::UnixMicros;
 
 /// A period with constant conditions.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct LinkPeriod {
+pub struct LinkScheduleInterval {
     /// `MAX` in the last period.
     pub until: UnixMicros,
     /// The limit for the backlog in payload bytes per second.
@@ -15,7 +15,7 @@ pub struct LinkPeriod {
     pub window: bool,
 }
 
-impl LinkPeriod {
+impl LinkScheduleInterval {
     /// A single period without end.
     pub fn always(backlog_max: Option<f64>, window: bool) -> Vec<Self> {
         vec![Self { until: UnixMicros::MAX, backlog_max, window }]
@@ -46,9 +46,9 @@ impl ScheduledPeriod {
 
 impl LinkSchedule {
     /// `rate` is what the link leaves for the backlog when there is no limit.
-    pub(super) fn new(now: UnixMicros, rate: f64, periods: &[LinkPeriod]) -> Self {
+    pub(super) fn new(now: UnixMicros, rate: f64, periods: &[LinkScheduleInterval]) -> Self {
         let mut from = 0.0;
-        let scheduled_period = |period: &LinkPeriod| {
+        let scheduled_period = |period: &LinkScheduleInterval| {
             let to = match period.until {
                 UnixMicros::MAX => f64::INFINITY,
                 until if until > now => until.since(now).as_secs_f64(),
@@ -121,7 +121,7 @@ mod tests {
 
     #[test]
     fn transfers_are_scheduled_sequentially() {
-        let mut link_schedule = LinkSchedule::new(NOW, 100.0, &LinkPeriod::always(None, true));
+        let mut link_schedule = LinkSchedule::new(NOW, 100.0, &LinkScheduleInterval::always(None, true));
         assert_eq!(crossed(&mut link_schedule, 1_000, false), Some(10));
         assert_eq!(link_schedule.schedule(1_000, false, Some(Duration::from_secs(19))), None, "too late");
         assert_eq!(
@@ -134,8 +134,8 @@ mod tests {
     #[test]
     fn limits_come_and_go_with_the_hours() {
         let periods = [
-            LinkPeriod { until: at(100), backlog_max: Some(10.0), window: false },
-            LinkPeriod { until: UnixMicros::MAX, backlog_max: None, window: false },
+            LinkScheduleInterval { until: at(100), backlog_max: Some(10.0), window: false },
+            LinkScheduleInterval { until: UnixMicros::MAX, backlog_max: None, window: false },
         ];
         let mut link_schedule = LinkSchedule::new(NOW, 100.0, &periods);
         assert_eq!(link_schedule.rate(), 10.0);
@@ -148,9 +148,9 @@ mod tests {
     #[test]
     fn scheduled_streams_wait_for_a_window_and_others_do_not_wait_for_them() {
         let periods = [
-            LinkPeriod { until: at(100), backlog_max: None, window: false },
-            LinkPeriod { until: at(200), backlog_max: None, window: true },
-            LinkPeriod { until: UnixMicros::MAX, backlog_max: None, window: false },
+            LinkScheduleInterval { until: at(100), backlog_max: None, window: false },
+            LinkScheduleInterval { until: at(200), backlog_max: None, window: true },
+            LinkScheduleInterval { until: UnixMicros::MAX, backlog_max: None, window: false },
         ];
         let mut link_schedule = LinkSchedule::new(NOW, 100.0, &periods);
         assert_eq!(crossed(&mut link_schedule, 4_000, true), Some(140));
@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn nothing_arrives_at_a_rate_of_zero() {
-        let mut link_schedule = LinkSchedule::new(NOW, 0.0, &LinkPeriod::always(None, true));
+        let mut link_schedule = LinkSchedule::new(NOW, 0.0, &LinkScheduleInterval::always(None, true));
         assert_eq!(link_schedule.schedule(1, false, None), None);
     }
 }

@@ -18,7 +18,7 @@ use wire::{LedgerId, RangeSet, ReplicationMode, SiteId, StreamPolicies, UnixMicr
 
 use crate::restore_progress::RestoreProgress;
 
-use link_schedule::LinkPeriod;
+use link_schedule::LinkScheduleInterval;
 use plan::{BacklogInputs, BacklogPlan, PendingSegments};
 pub use unsent::BacklogCache;
 use unsent::PendingLedger;
@@ -95,9 +95,9 @@ pub fn bytes_until_deletion(
     waiting: &[PendingSegments],
 ) -> Option<u64> {
     let marks = rules.marks.filter(|_| rules.unacked == UnackedPolicy::Free && rules.acked_by_hub)?;
-    let free = |disk: &Arc<Disk>| Some(disk.room().free_bytes().ok()?.saturating_sub(marks.low));
+    let free = |disk: &Arc<Disk>| Some(disk.disk_space().free_bytes().ok()?.saturating_sub(marks.low));
     let free: u64 = archive.disks().in_use().iter().map(free).sum::<Option<u64>>()?;
-    let held = archive.held_bytes();
+    let held = archive.stored_bytes();
     let unacked: u64 = waiting.iter().filter(|one| !one.kept).map(|one| one.bytes).sum();
     Some(free + held.saturating_sub(unacked).saturating_sub(kept))
 }
@@ -134,7 +134,7 @@ pub struct LinkConditions {
     /// See [`BacklogInputs::carried`].
     pub carried: Option<f64>,
     /// See [`BacklogInputs::periods`]; empty if unknown.
-    pub periods: Vec<LinkPeriod>,
+    pub periods: Vec<LinkScheduleInterval>,
     /// What the site still restores from the hub; `None` if it hasn't reported that.
     pub to_site: Option<RestoreProgress>,
 }
@@ -171,7 +171,7 @@ impl BacklogPlanner {
             rules.and_then(|(rules, kept)| bytes_until_deletion(&self.archive, &rules, kept, &waiting));
         let LinkConditions { carried, mut periods, .. } = link.clone();
         if periods.is_empty() {
-            periods = LinkPeriod::always(None, true);
+            periods = LinkScheduleInterval::always(None, true);
         }
         let facts = BacklogInputs { now: wire::clock::wall(), waiting, carried, periods, room };
         Ok(Some((plan::plan(facts), link)))

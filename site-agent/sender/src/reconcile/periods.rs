@@ -7,7 +7,7 @@ use jiff::ToSpan;
 use jiff::civil::Time;
 use wire::UnixMicros;
 
-use super::link_schedule::LinkPeriod;
+use super::link_schedule::LinkScheduleInterval;
 use crate::limits::rate_limit;
 use crate::replication::ReplicationRules;
 use crate::settings::TrafficClass;
@@ -16,14 +16,18 @@ use crate::settings::TrafficClass;
 const DAYS: i32 = 8;
 
 /// The periods from `now` on. `capacity` is in bytes of UDP payload per second.
-pub fn periods(rules: &ReplicationRules, now: UnixMicros, capacity: Option<f64>) -> Vec<LinkPeriod> {
+pub fn periods(
+    rules: &ReplicationRules,
+    now: UnixMicros,
+    capacity: Option<f64>,
+) -> Vec<LinkScheduleInterval> {
     let mut boundaries = boundaries(rules, now);
     boundaries.insert(UnixMicros::MAX);
     let mut from = now;
     let mut period = |until: UnixMicros| {
         let local = rules.local(std::mem::replace(&mut from, until));
         let backlog_max = rate_limit(&rules.limits, TrafficClass::Backlog, local, capacity);
-        LinkPeriod { until, backlog_max, window: rules.is_open(local) }
+        LinkScheduleInterval { until, backlog_max, window: rules.is_open(local) }
     };
     boundaries.into_iter().map(&mut period).collect()
 }
@@ -50,7 +54,7 @@ mod tests {
     use wire::StreamPolicies;
 
     use super::*;
-    use crate::settings::{ClassLimit, DailyWindow, RateAllowance};
+    use crate::settings::{DailyWindow, RateAllowance, TrafficClassLimit};
 
     fn rules(windows: &[(i8, i8)], limits: &[(i8, i8, f64)]) -> ReplicationRules {
         let at = |hour| Time::constant(hour, 0, 0, 0);
@@ -58,7 +62,7 @@ mod tests {
             policies: StreamPolicies::default(),
             limits: limits
                 .iter()
-                .map(|&(from, to, mbit)| ClassLimit {
+                .map(|&(from, to, mbit)| TrafficClassLimit {
                     class: TrafficClass::Backlog,
                     hours: Some((at(from), at(to))),
                     most: RateAllowance::Rate(mbit * 1e6),
@@ -102,7 +106,7 @@ mod tests {
     fn without_a_schedule_current_conditions_persist() {
         assert_eq!(
             periods(&rules(&[], &[]), at("2026-06-01T10:00:00Z"), None),
-            LinkPeriod::always(None, false)
+            LinkScheduleInterval::always(None, false)
         );
     }
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use serde::Serialize;
 use wire::{LedgerId, Seq, StreamId, UnixMicros};
 
-use super::link_schedule::{HORIZON_S, LinkPeriod, LinkSchedule};
+use super::link_schedule::{HORIZON_S, LinkSchedule, LinkScheduleInterval};
 
 /// A segment that the hub hasn't acknowledged, or several consecutive ones if there are very many.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ pub struct BacklogInputs {
     /// Last measured capacity of the link, in payload bytes per second.
     pub carried: Option<f64>,
     /// Consecutive periods with their limits for the backlog.
-    pub periods: Vec<LinkPeriod>,
+    pub periods: Vec<LinkScheduleInterval>,
     /// How many bytes can be recorded before unacknowledged segments are deleted to free space; `None` if they never are.
     pub room: Option<u64>,
 }
@@ -64,7 +64,7 @@ pub enum LossReason {
 
 /// Consecutive segments of one stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct FootagePeriod {
+pub struct ConsecutiveSegments {
     pub stream: StreamId,
     pub from: UnixMicros,
     /// Exclusive.
@@ -77,7 +77,7 @@ pub struct FootagePeriod {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ExpectedLoss {
     #[serde(flatten)]
-    pub piece: FootagePeriod,
+    pub piece: ConsecutiveSegments,
     /// When the first of them is deleted.
     pub at: UnixMicros,
     pub why: LossReason,
@@ -90,7 +90,7 @@ pub struct BacklogPlan {
     /// Size of all waiting segments.
     pub bytes: u64,
     /// All waiting segments, by stream and time.
-    pub pieces: Vec<FootagePeriod>,
+    pub pieces: Vec<ConsecutiveSegments>,
     /// Rate at which the backlog can currently be sent, in bytes per second; `None` if unknown.
     pub rate: Option<f64>,
     /// Time until everything that isn't lost is replicated; `None` if unknown or never.
@@ -207,7 +207,7 @@ fn since(later: UnixMicros, then: UnixMicros) -> Duration {
     if then < later { later.since(then) } else { Duration::ZERO }
 }
 
-fn extend(pieces: &mut Vec<FootagePeriod>, one: &PendingSegments) {
+fn extend(pieces: &mut Vec<ConsecutiveSegments>, one: &PendingSegments) {
     let last = pieces.iter_mut().rev().find(|piece| piece.stream == one.ledger.stream);
     if let Some(piece) =
         last.filter(|piece| one.start <= piece.to + ADJACENT_WITHIN && one.start >= piece.from)
@@ -218,7 +218,7 @@ fn extend(pieces: &mut Vec<FootagePeriod>, one: &PendingSegments) {
         return;
     }
     let &PendingSegments { ref ledger, start, end, bytes, segments, .. } = one;
-    pieces.push(FootagePeriod { stream: ledger.stream.clone(), from: start, to: end, segments, bytes });
+    pieces.push(ConsecutiveSegments { stream: ledger.stream.clone(), from: start, to: end, segments, bytes });
 }
 
 fn lose(lost: &mut Vec<ExpectedLoss>, one: &PendingSegments, at: UnixMicros, why: LossReason) {
@@ -270,7 +270,7 @@ mod tests {
     }
 
     fn facts(waiting: Vec<PendingSegments>, carried: f64) -> BacklogInputs {
-        let periods = LinkPeriod::always(None, true);
+        let periods = LinkScheduleInterval::always(None, true);
         BacklogInputs { now: NOW, waiting, carried: Some(carried), periods, room: None }
     }
 
@@ -298,7 +298,7 @@ mod tests {
 
     #[test]
     fn limits_apply_and_an_unknown_rate_gives_no_forecast() {
-        let periods = LinkPeriod::always(Some(100e3), true);
+        let periods = LinkScheduleInterval::always(Some(100e3), true);
         let limited = BacklogInputs { periods, ..facts(waiting("till-1/main", 30), 1e6) };
         assert_eq!(plan(limited).duration, Some(Duration::from_secs(300)));
         let unknown =
@@ -398,8 +398,9 @@ mod tests {
         });
         let opens = |after: u64| {
             let opens = NOW + Duration::from_secs(after);
-            let shut = LinkPeriod { until: opens, backlog_max: None, window: false };
-            let periods = vec![shut, LinkPeriod { until: UnixMicros::MAX, backlog_max: None, window: true }];
+            let shut = LinkScheduleInterval { until: opens, backlog_max: None, window: false };
+            let periods =
+                vec![shut, LinkScheduleInterval { until: UnixMicros::MAX, backlog_max: None, window: true }];
             plan(BacklogInputs { periods, ..facts(all.clone(), 1e6) })
         };
         let soon = opens(1800);

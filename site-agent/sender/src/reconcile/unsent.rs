@@ -51,7 +51,7 @@ impl PendingLedger {
         }
         let not_wanted = unread.difference(&now);
         for one in
-            archive.held_segments(ledger, &unread.difference(&not_wanted), usize::MAX, |_, _, _| true)?
+            archive.stored_segments(ledger, &unread.difference(&not_wanted), usize::MAX, |_, _, _| true)?
         {
             let (seq, start, end, bytes) = (one.seq, one.start, one.end, one.bytes);
             self.blocks.insert(seq.0, Block { first: seq, last: seq, start, end, bytes, segments: 1 });
@@ -131,7 +131,7 @@ impl Backlog {
         ledger: LedgerId,
         record: &LedgerRecord,
     ) -> Result<()> {
-        let is_theirs = record.site == site.as_str() && record.is_by_site();
+        let is_theirs = record.site == site.as_str() && record.is_recorded_by_site();
         let now = if is_theirs { wanted(side, record) } else { RangeSet::new() };
         if now.is_empty() {
             self.ledgers.remove(&ledger);

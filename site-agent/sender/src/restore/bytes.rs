@@ -34,10 +34,10 @@ pub(super) async fn fetch_all(restorer: &Restorer, news: &Notify, received_all: 
         };
         if let Err(error) = done {
             tracing::warn!(
-                error = wire::text::with_causes(&*error),
+                error = wire::text::format_error_chain(&*error),
                 "can't restore footage from the hub; trying again later"
             );
-            update_status(restorer, |state| state.waits_for = wire::text::with_causes(&*error));
+            update_status(restorer, |state| state.waits_for = wire::text::format_error_chain(&*error));
         }
         let _ = tokio::time::timeout(RETRY_INTERVAL, news.notified()).await;
     }
@@ -55,7 +55,7 @@ async fn rebuild_index(
         return count_missing(restorer).await;
     }
     let (archive, site) = (restorer.archive().clone(), restorer.shared.source.site.clone());
-    let indexing = spawn_blocking(move || archive.recover_unknown(&site, false));
+    let indexing = spawn_blocking(move || archive.recover_unindexed_files(&site, false));
     let entered = indexing.await.context("index files")?.context("index files without an entry")?;
     // The files just indexed are backlog. Only a rebuild asks the hub for the site's own segments, so it must outlast that.
     if restore_missing(restorer, limiter).await? == Round::WaitsForBacklog {
@@ -83,7 +83,7 @@ async fn restore_missing(restorer: &Restorer, limiter: &mut RateLimiter) -> anyh
     'ledgers: for (ledger, _) in restorer.archive().missing() {
         // Footage of earlier runs is restored only if the configuration and the hub permit it. If the index is lost, all segments are
         // processed: most files still exist, and for the others the hub says whether it has them.
-        let own = restorer.archive().ledger(&ledger).is_some_and(|record| record.is_by_site());
+        let own = restorer.archive().ledger(&ledger).is_some_and(|record| record.is_recorded_by_site());
         let configured = !own || restorer.settings.restore == Restore::All;
         if !configured {
             waits_for = "`archive.restore = \"all\"` in the site's configuration".to_owned();
@@ -199,7 +199,7 @@ pub(crate) async fn decide_restore(
                 .collect(),
             keep: rules.of(&camera),
             camera_bytes: camera_bytes(&archive, &placed.ledger),
-            free: archive.disks().most_free().context("determine free disk space")?,
+            free: archive.disks().max_free_bytes().context("determine free disk space")?,
             free_high: rules.marks.map_or(0, |marks| marks.high),
             backlog,
             settles_after,

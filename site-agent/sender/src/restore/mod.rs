@@ -38,7 +38,7 @@ async fn receive_entries(restorer: &Restorer, news: &Notify, received_all: &Atom
     loop {
         let Err(error) = entries::follow(restorer, news, received_all).await;
         tracing::debug!(
-            error = wire::text::with_causes(&*error),
+            error = wire::text::format_error_chain(&*error),
             "can't receive entries from the hub; trying again later"
         );
         tokio::time::sleep(RETRY_AFTER).await;

@@ -19,7 +19,7 @@ pub enum TrafficClass {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct ClassLimit {
+pub struct TrafficClassLimit {
     pub class: TrafficClass,
     /// The daily period in which the limit applies; it may span midnight. Always if `None`.
     pub hours: Option<(Time, Time)>,
@@ -60,7 +60,7 @@ impl EnumSetting for ClassWord {
 }
 
 /// `path` is the section's key.
-pub fn limit(section: LimitSection, path: &str, check: &mut Validator) -> Option<ClassLimit> {
+pub fn limit(section: LimitSection, path: &str, check: &mut Validator) -> Option<TrafficClassLimit> {
     let at = |key: &str| format!("{path}.{key}");
     let given = check.required(&at("class"), section.class, "class = \"backlog\"");
     let class = given.map(|word| match check.choice(&at("class"), Some(Text(word))) {
@@ -88,7 +88,7 @@ pub fn limit(section: LimitSection, path: &str, check: &mut Validator) -> Option
             return None;
         }
     };
-    Some(ClassLimit { class: class?, hours: hours?, most })
+    Some(TrafficClassLimit { class: class?, hours: hours?, most })
 }
 
 /// The outer `None` means that the hours are invalid.

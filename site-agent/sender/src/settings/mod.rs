@@ -7,6 +7,6 @@ mod restore;
 mod time;
 mod windows;
 
-pub use limits::{ClassLimit, LimitSection, RateAllowance, TrafficClass, limit};
+pub use limits::{LimitSection, RateAllowance, TrafficClass, TrafficClassLimit, limit};
 pub use restore::Restore;
 pub use windows::{DailyWindow, WindowSection, length, windows};

@@ -15,7 +15,7 @@ use wire::{SiteId, StreamId, UnixMicros};
 
 use super::{Export, ExportError, ExportPlan};
 use crate::app::{ApiState, App, blocking};
-use crate::audit_note::AuditNote;
+use crate::audit_note::AuditDetails;
 use crate::coverage::Coverage;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::{Flag, Range, StreamQuery, target};
@@ -58,7 +58,7 @@ pub(crate) async fn export(
         plan(shared, &site, &stream, range, with_tails)
     })
     .await?;
-    let note = AuditNote::of_footage(plan.from, plan.to);
+    let note = AuditDetails::of_footage(plan.from, plan.to);
     let mut response = (Extension(note), headers(&plan)).into_response();
     let export = Export::begin(&shared.served.archive, shared.served.tails.clone(), plan);
     *response.body_mut() = stream::body(slot, export);

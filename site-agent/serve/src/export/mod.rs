@@ -12,13 +12,13 @@ mod write;
 
 use std::io;
 
-use archive::timeline::{RuntimeContext, timeline};
+use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::UnfinishedSegments;
 use archive::{Archive, ArchiveError};
 use wire::{SiteId, StreamId, UnixMicros};
 
 pub(super) use http::{__path_export, export};
-pub use plan::{EarlyEnd, ExportPlan, NotExported};
+pub use plan::{ExportCutoff, ExportGap, ExportPlan};
 pub use write::{Export, ExportSummary};
 
 /// Why an export fails.
@@ -46,7 +46,7 @@ pub fn export_range(
     with_tails: bool,
     into: &mut impl io::Write,
 ) -> Result<ExportSummary, ExportError> {
-    let present = RuntimeContext { now: wire::clock::wall(), ..RuntimeContext::default() };
+    let present = TimelineContext { now: wire::clock::wall(), ..TimelineContext::default() };
     let timeline = timeline(archive, tails, (site, stream), (from, to), present)?;
     let plan = ExportPlan::make(archive, tails, (site, stream), (from, to), &timeline, with_tails)?;
     let mut export = Export::begin(archive, tails, plan);

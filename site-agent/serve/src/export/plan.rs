@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use archive::Archive;
-use archive::coverage::{RecordingOverlap, Span, SpanKind, StoredAs};
+use archive::coverage::{RecordingCompleteness, RecordingOverlap, Span, SpanKind};
 use archive::timeline::Timeline;
 use archive::unfinished::{UnfinishedFragment, UnfinishedSegments, UnfinishedSpan};
 use bytes::Bytes;
@@ -31,9 +31,9 @@ pub struct ExportPlan {
     /// End of the footage in the file (exclusive).
     pub to: UnixMicros,
     /// Parts of the range that aren't in the file.
-    pub not_exported: Vec<NotExported>,
+    pub not_exported: Vec<ExportGap>,
     /// Present if the file ends before the range does.
-    pub stop: Option<EarlyEnd>,
+    pub stop: Option<ExportCutoff>,
     /// Times with footage of two recorders.
     pub conflicts: Vec<RecordingOverlap>,
     pub(super) pieces: Vec<Piece>,
@@ -44,7 +44,7 @@ pub struct ExportPlan {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NotExported {
+pub struct ExportGap {
     pub start: UnixMicros,
     /// Exclusive.
     pub end: UnixMicros,
@@ -58,7 +58,7 @@ pub struct NotExported {
 
 /// Where the file has to end early.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EarlyEnd {
+pub struct ExportCutoff {
     /// Where the next export should start.
     pub at: UnixMicros,
     /// The reason for display.
@@ -116,10 +116,12 @@ impl ExportPlan {
         let open = if with_tails { tails.tails(site, stream) } else { Vec::new() };
         for span in &timeline.spans {
             match &span.what {
-                SpanKind::Recorded { ledger, seq: Some(seq), place: StoredAs::Held, .. } => {
+                SpanKind::Recorded { ledger, seq: Some(seq), place: RecordingCompleteness::Held, .. } => {
                     plan.add_segment(archive, span, ledger, *seq)?;
                 }
-                SpanKind::Recorded { ledger, segment, place: StoredAs::Tail, .. } if with_tails => {
+                SpanKind::Recorded { ledger, segment, place: RecordingCompleteness::Tail, .. }
+                    if with_tails =>
+                {
                     let shown = |tail: &&UnfinishedSpan| {
                         let of_it = tail.ledger == *ledger && tail.segment == *segment;
                         of_it && span.start < tail.end.max(tail.start + MIN_DURATION)
@@ -265,7 +267,7 @@ impl ExportPlan {
             };
             if let Some(why) = self.conflict(&header) {
                 let at = piece.start.max(span.start);
-                self.stop = Some(EarlyEnd { at, why });
+                self.stop = Some(ExportCutoff { at, why });
                 let to = self.asked.1;
                 self.leave_out(&Span { start: at, end: to, what: span.what.clone() }, "stopped", None, why);
                 return false;
@@ -289,7 +291,7 @@ impl ExportPlan {
 
     fn leave_out(&mut self, span: &Span, state: &'static str, cause: Option<GapCause>, detail: &str) {
         let (start, end) = (span.start, span.end);
-        self.not_exported.push(NotExported { start, end, state, cause, detail: detail.to_owned() });
+        self.not_exported.push(ExportGap { start, end, state, cause, detail: detail.to_owned() });
     }
 }
 

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use media::export::{Exporter, proof_box};
 use media::proof::{
     DAMAGED, MIN_DURATION, ProofDocument, ProvenConflict, ProvenGap, ProvenSegment, fragment_times, hex,
-    original_name, uncovered,
+    original_segment_name, uncovered,
 };
 use media::read::{Header, parse_fragment};
 use wire::UnixMicros;
@@ -18,7 +18,7 @@ use wire::entry::{Entry, part_span};
 use wire::proto::{FragmentBox, GapCause};
 
 use super::plan::Piece;
-use super::{ExportError, ExportPlan, NotExported};
+use super::{ExportError, ExportGap, ExportPlan};
 
 /// The result of an export.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,9 +31,9 @@ pub struct ExportSummary {
     pub frames: u64,
     pub bytes: u64,
     /// Parts of the range that aren't in the file.
-    pub not_exported: Vec<NotExported>,
+    pub not_exported: Vec<ExportGap>,
     /// Present if the file ends before the range does.
-    pub stop: Option<super::EarlyEnd>,
+    pub stop: Option<super::ExportCutoff>,
 }
 
 /// An iterator over the bytes of an export.
@@ -77,7 +77,7 @@ impl Open {
             let whole = listed.hash.is_empty() || listed.hash == blake3::hash(data).as_bytes().as_slice();
             listed.frames_hash == info.frames_hash && whole
         });
-        is_listed && original_name(ledger, entry).is_some_and(|(_, number)| info.segment == number.0)
+        is_listed && original_segment_name(ledger, entry).is_some_and(|(_, number)| info.segment == number.0)
     }
 
     /// When the fragment was recorded, according to the ledger entry or, for a tail, to the fragment itself.
@@ -288,7 +288,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
         );
         let detail =
             format!("segment {} of {}, fragment {fragment}: {what}", piece.number, piece.ledger.origin);
-        self.summary.not_exported.push(NotExported {
+        self.summary.not_exported.push(ExportGap {
             start: piece.start,
             end: piece.end,
             state: DAMAGED,
@@ -327,7 +327,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
         let gaps = self.summary.not_exported.iter().map(|part| (part.start.0, part.end.0));
         let shown = self.proven.iter().map(|segment| segment.shown_us);
         let holes = uncovered((self.plan.asked.0.0, self.plan.asked.1.0), gaps.chain(shown));
-        self.summary.not_exported.extend(holes.into_iter().map(|(start, end)| NotExported {
+        self.summary.not_exported.extend(holes.into_iter().map(|(start, end)| ExportGap {
             start: UnixMicros(start),
             end: UnixMicros(end),
             state: "gap",

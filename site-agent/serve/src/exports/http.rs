@@ -12,7 +12,7 @@ use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{ApiState, App, blocking};
-use crate::audit_note::AuditNote;
+use crate::audit_note::AuditDetails;
 use crate::dry_run::{DryRun, Outcome};
 use crate::error::{ApiError, ErrorKind};
 use crate::export_jobs::Job;
@@ -68,7 +68,7 @@ pub(crate) async fn create_export(
     Extension(caller): Extension<Caller>,
     Path(site): Path<String>,
     Json(new): Json<NewExport>,
-) -> Result<(Extension<AuditNote>, Json<CreatedExport>), ApiError> {
+) -> Result<(Extension<AuditDetails>, Json<CreatedExport>), ApiError> {
     let range = (new.from_us, new.to_us.min(wire::clock::wall()));
     if range.0 >= range.1 || range.1.since(range.0) > RANGE_MAX {
         return Err(ApiError::invalid("to_us", "must be after from_us, by 24 hours at most"));
@@ -83,7 +83,7 @@ pub(crate) async fn create_export(
         let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
         let message = describe(shared, &site, &streams, range)?;
         let note =
-            Extension(AuditNote { detail: message.clone(), ..AuditNote::of_footage(range.0, range.1) });
+            Extension(AuditDetails { detail: message.clone(), ..AuditDetails::of_footage(range.0, range.1) });
         if new.dry_run {
             return Ok((note, Json(CreatedExport { export: None, message: format!("would: {message}") })));
         }
@@ -166,7 +166,7 @@ pub(crate) async fn delete_export(
     }
     let site = job.site.clone();
     let mut response = dry_run.outcome(job, message).into_response();
-    response.extensions_mut().get_or_insert_default::<AuditNote>().site = Some(site);
+    response.extensions_mut().get_or_insert_default::<AuditDetails>().site = Some(site);
     Ok(response)
 }
 
@@ -198,11 +198,11 @@ pub(crate) async fn download_export(
         (header::CONTENT_LENGTH, file.bytes.to_string()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\"")),
     ];
-    let note = AuditNote {
+    let note = AuditDetails {
         site: Some(job.site.clone()),
         camera: Some(file.camera.clone()),
         detail: format!("export {id}"),
-        ..AuditNote::of_footage(job.from_us, job.to_us)
+        ..AuditDetails::of_footage(job.from_us, job.to_us)
     };
     let body = stream::from_reader(slot, opened.into_std().await);
     Ok((headers, Extension(note), body).into_response())

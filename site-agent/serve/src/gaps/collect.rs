@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use archive::coverage::{CoverageState, GapCause, SummarySpan};
 use archive::timeline::recorded_periods;
-use archive::timeline::runs::SiteRuns;
+use archive::timeline::runs::SiteRunIndex;
 use archive::{Archive, Result};
 use wire::{SiteId, StreamId, UnixMicros};
 
@@ -34,7 +34,7 @@ pub(super) fn collect(
     let mut report = Report { streams: streams.len(), ..Report::default() };
     let is_now = now.since(range.1) < TOLD_WITHIN;
     for of_site in streams.chunk_by(|one, next| one.0 == next.0) {
-        let runs = SiteRuns::of(archive, &of_site[0].0);
+        let runs = SiteRunIndex::of(archive, &of_site[0].0);
         for key in of_site {
             if is_unwanted() {
                 return Err(ApiError::new(ErrorKind::Busy, "the client has disconnected"));

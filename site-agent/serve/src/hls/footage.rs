@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use archive::coverage::{Span, SpanKind, StoredAs};
+use archive::coverage::{RecordingCompleteness, Span, SpanKind};
 use media::proof::{MIN_DURATION, fragment_times};
 use media::read::fragment_info;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
@@ -23,13 +23,16 @@ pub(super) fn recordings(
 ) -> archive::Result<Vec<Recording>> {
     let archive = &shared.served.archive;
     let standbys = archive.map_site_ledgers(site, |ledger, record| {
-        (record.is_by_standby() && ledger.stream == *stream).then_some(ledger.origin)
+        (record.is_recorded_by_standby() && ledger.stream == *stream).then_some(ledger.origin)
     });
     let mut recordings = Vec::new();
     for span in shared.timeline(site, stream, range)?.spans {
         let SpanKind::Recorded { ledger, segment: number, place, .. } = &span.what else { continue };
-        let open =
-            if *place == StoredAs::Tail { unfinished(shared, site, (ledger, *number), &span) } else { None };
+        let open = if *place == RecordingCompleteness::Tail {
+            unfinished(shared, site, (ledger, *number), &span)
+        } else {
+            None
+        };
         let is_open = open.is_some();
         // An unfinished segment may have been committed in the meantime.
         let contents =

@@ -22,7 +22,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::app::{ApiState, App, blocking};
-use crate::audit_note::AuditNote;
+use crate::audit_note::AuditDetails;
 use crate::auth::query_token;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::{Flag, Range, StreamQuery, target};
@@ -94,5 +94,5 @@ async fn play(
     .await?;
     let headers =
         [(header::CONTENT_TYPE, "application/vnd.apple.mpegurl"), (header::CACHE_CONTROL, "no-cache")];
-    Ok((headers, Extension(AuditNote::of_footage(range.0, range.1)), text).into_response())
+    Ok((headers, Extension(AuditDetails::of_footage(range.0, range.1)), text).into_response())
 }

@@ -8,7 +8,7 @@ use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use media::proof::{MIN_DURATION, original_name};
+use media::proof::{MIN_DURATION, original_segment_name};
 use media::read::{Header, ParsedFragment, parse_fragment};
 use media::remux::{init_segment, media_segment, playable_audio, truncate};
 use serde::Deserialize;
@@ -19,7 +19,7 @@ use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros, proto};
 use super::playlist::SEGMENT_BYTES_MAX;
 use super::{SoundQuery, byte_range, footage};
 use crate::app::{ApiState, App, blocking};
-use crate::audit_note::AuditNote;
+use crate::audit_note::AuditDetails;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::{StreamQuery, target};
 use crate::stream;
@@ -99,7 +99,7 @@ pub(super) async fn get_segment(
         let (header, mut fragments) = (stored.header()?, stored.fragments(start.start_us, length.fragments)?);
         let (first, last) = fragments.first().zip(fragments.last()).ok_or_else(|| stored.missing())?;
         let note =
-            AuditNote::of_footage(UnixMicros(first.info.first_arrival_us), UnixMicros(last.info.end_us));
+            AuditDetails::of_footage(UnixMicros(first.info.first_arrival_us), UnixMicros(last.info.end_us));
         let position = length.position_90k.unwrap_or(first.info.decode_time_90k);
         let audio = playable_audio(&header).filter(|_| !sound.mute.0);
         if let Some(duration) = length.duration_90k {
@@ -164,8 +164,9 @@ impl<'a> Stored<'a> {
         let name = Some((self.ledger.clone(), self.number));
         let entries =
             self.shared.served.archive.query(site, &self.ledger.stream, start, start + MIN_DURATION)?;
-        let found =
-            entries.into_iter().find(|one| one.held && original_name(&one.ledger, &one.entry) == name);
+        let found = entries
+            .into_iter()
+            .find(|one| one.held && original_segment_name(&one.ledger, &one.entry) == name);
         let found = found
             .and_then(|one| Some(Self::committed(self.shared, one.ledger, one.entry.segment()?.clone())));
         found.ok_or_else(|| self.missing())

@@ -14,7 +14,7 @@ use utoipa::IntoParams;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{ApiState, App, blocking};
-use crate::audit_note::AuditNote;
+use crate::audit_note::AuditDetails;
 use crate::error::{ApiError, ErrorKind};
 use crate::export::{Export, ExportError, ExportPlan};
 use crate::params::{Instant, StreamQuery, target};
@@ -64,7 +64,7 @@ pub(super) async fn get_still(
     };
     let caching = if query.at.is_some() { "private, max-age=3600" } else { "no-store" };
     let headers = [(header::CONTENT_TYPE, "image/jpeg"), (header::CACHE_CONTROL, caching)];
-    Ok((headers, Extension(AuditNote::of_footage(at, at)), picture).into_response())
+    Ok((headers, Extension(AuditDetails::of_footage(at, at)), picture).into_response())
 }
 
 async fn make(shared: &std::sync::Arc<ApiState>, key: PictureKey) -> Result<Bytes, ApiError> {

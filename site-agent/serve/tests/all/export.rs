@@ -1,7 +1,7 @@
 use std::io::Cursor;
 
 use archive::Archive;
-use archive::timeline::{RuntimeContext, timeline};
+use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::{LiveUnfinishedSegments, NoUnfinishedSegments};
 use serve::export::{Export, ExportPlan};
 use serve::{ExportError, ExportSummary, export_range};
@@ -160,7 +160,7 @@ async fn a_segment_that_is_committed_during_an_export_is_exported() {
     parts(A, at(0.0))[..5].iter().for_each(|part| publish(&scene, A, part));
     let (archive, tails) = (&scene.archive, LiveUnfinishedSegments::new(scene.live.clone(), site()));
     let (camera, range) = ((&site(), &stream()), (at(0.0), at(3.5)));
-    let context = RuntimeContext { now: at(4.0), ..RuntimeContext::default() };
+    let context = TimelineContext { now: at(4.0), ..TimelineContext::default() };
     let timeline = timeline(archive, &tails, camera, range, context).unwrap();
     let begin = || {
         let plan = ExportPlan::make(archive, &tails, camera, range, &timeline, true).unwrap();

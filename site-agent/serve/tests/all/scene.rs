@@ -143,7 +143,7 @@ impl Scene {
     }
 
     pub(crate) async fn serve_with(&self, adjust: impl FnOnce(&mut serve::DaemonRoutes)) -> Server {
-        let token = Token::load_or_make(self.dir.path()).unwrap();
+        let token = Token::load_or_generate(self.dir.path()).unwrap();
         let served = ApiSources {
             archive: self.archive.clone(),
             live: self.live.clone(),

@@ -31,7 +31,7 @@ pub struct LoadedConfig<T> {
 
 impl<T> LoadedConfig<T> {
     /// Continues with the checks, which add to the problems found here.
-    pub fn into_check(self) -> (Validator, Option<T>) {
+    pub fn into_validator(self) -> (Validator, Option<T>) {
         (Validator::new(self.source, self.problems), self.value)
     }
 }

@@ -10,7 +10,7 @@ mod user;
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 
-use wire::text::with_causes;
+use wire::text::format_error_chain;
 use wire::transport::{Identity, IdentityError};
 
 use crate::certificates;
@@ -33,7 +33,7 @@ pub struct StartupProblems {
 }
 
 /// For `run`: what prevents the start is a problem, everything else is logged.
-pub fn for_run<T>(
+pub fn run_startup_checks<T>(
     file: &Path,
     outcome: ValidationResult<T>,
     check_machine: impl FnOnce(&T) -> StartupProblems,
@@ -45,7 +45,7 @@ pub fn for_run<T>(
 }
 
 /// For `check`: everything that doesn't work is a problem.
-pub fn for_check<T>(
+pub fn run_all_checks<T>(
     file: &Path,
     outcome: ValidationResult<T>,
     check_machine: impl FnOnce(&T) -> StartupProblems,
@@ -70,7 +70,7 @@ pub fn report<T>(
 ) -> bool {
     let outcome = match become_user(user, unit, file) {
         Ok(()) => check(),
-        Err(error) => Err(vec![ConfigProblem::with_key(file, "", with_causes(&*error))]),
+        Err(error) => Err(vec![ConfigProblem::with_key(file, "", format_error_chain(&*error))]),
     };
     config::report(&outcome, json)
 }
@@ -99,7 +99,7 @@ pub fn check_identity(
     if let Err(error) = identity.check(now) {
         return found.impaired.push((KEY, error.to_string()));
     }
-    let soon = certificates::of_this_daemon(&identity)
+    let soon = certificates::daemon_certificates(&identity)
         .into_iter()
         .filter_map(|certificate| certificate.warning(now));
     found.upcoming.extend(soon.map(|warning| (KEY, warning)));

@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::time::MissedTickBehavior;
 use wire::proto::{hub_message, site_message};
 use wire::seal::SealingKey;
-use wire::session::site::{SiteAction, SiteLimits, SiteSession};
+use wire::session::site::{SiteAction, SiteSession, SiteSessionLimits};
 use wire::transport::{self, Egress, Identity, QuicHandle, TcpDialer, TransportSettings};
 use wire::{OriginId, SiteId, frame, proto};
 
@@ -81,7 +81,7 @@ impl Site {
         let (mut send, receive) = connection.open_bi().await.context("open control stream")?;
         let mut reader = frame::Reader::new(receive, frame::CONTROL_BYTES_MAX);
         let hello = self.hello(proto::Purpose::Session);
-        let mut session = SiteSession::new(hello, Vec::new(), SiteLimits::default());
+        let mut session = SiteSession::new(hello, Vec::new(), SiteSessionLimits::default());
         let mut sealing_key = Bytes::new();
         while !session.is_running() {
             while let Some(SiteAction::Control(message)) = session.poll_output() {

@@ -12,7 +12,7 @@ use ops::init::{self, HubPlan, InstallationPlan, SitePlan};
 use prost::Message;
 use wire::proto::{hub_message, site_message};
 use wire::session::hub::{self, HubSession, offered_ledgers};
-use wire::session::site::{SiteAction, SiteLimits, SiteSession};
+use wire::session::site::{SiteAction, SiteSession, SiteSessionLimits};
 use wire::transport::{
     Egress, Identity, QuicThreads, TransportSettings, connect, hub_endpoint, site_endpoint,
 };
@@ -86,10 +86,10 @@ async fn reconcile(
     (mut send, mut reader): Control<quinn::RecvStream>,
 ) -> anyhow::Result<Cost> {
     let (mut cost, began) = (Cost::default(), wire::clock::now());
-    let ledgers = archive.ledgers().into_iter().map(|(ledger, record)| record.facts(ledger));
+    let ledgers = archive.ledgers().into_iter().map(|(ledger, record)| record.summary(ledger));
     let hello =
         proto::Hello { protocol_min: wire::PROTOCOL, protocol_max: wire::PROTOCOL, ..Default::default() };
-    let mut session = SiteSession::new(hello, ledgers.collect(), SiteLimits::default());
+    let mut session = SiteSession::new(hello, ledgers.collect(), SiteSessionLimits::default());
     loop {
         let mut offered = false;
         while let Some(output) = session.poll_output() {

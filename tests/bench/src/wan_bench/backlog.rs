@@ -68,7 +68,7 @@ fn record_run(
     random: &mut SmallRng,
     backlog: &mut Backlog,
 ) -> anyhow::Result<()> {
-    let ledger = LedgerId { origin: archive::new_origin(), stream: StreamId::new("gone", "main")? };
+    let ledger = LedgerId { origin: archive::random_origin_id(), stream: StreamId::new("gone", "main")? };
     archive.submit_blocking(ArchiveChange::Open {
         ledger: ledger.clone(),
         site: site.clone(),

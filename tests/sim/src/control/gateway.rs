@@ -150,6 +150,6 @@ impl World {
         };
         let (Some(challenged), Some(line)) = (challenged, self.gateway_line()) else { return };
         let name = self.names.sites[site.index()].clone();
-        self.with_core(hub, |core, now, _| core.handle_proof(now, &name, &line, challenged));
+        self.with_core(hub, |core, now, _| core.handle_liveness_proof(now, &name, &line, challenged));
     }
 }

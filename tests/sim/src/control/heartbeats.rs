@@ -112,7 +112,7 @@ impl World {
         let now = self.boot(self.hub_node(hub));
         let state = &mut self.hubs[hub.index()];
         if home && let Some(runner) = state.runners.get_mut(site.index()) {
-            runner.handle_home_heartbeat(now);
+            runner.handle_site_recorder_heartbeat(now);
         }
         let Some(known) = state.state.site(name) else { return };
         if known.epoch > message.beat.epoch {

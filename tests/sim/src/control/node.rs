@@ -2,8 +2,8 @@
 
 use decide::control::{ControlCommand, ControlState};
 use decide::quorum::{HeartbeatGossip, QuorumAction, QuorumNode};
-use decide::standby::{Prober, StandbyRunner};
-use decide::witness::Challenger;
+use decide::standby::{CameraReachability, StandbyRunner};
+use decide::witness::LivenessChallenger;
 use decide::{BootInstant, Term};
 
 use super::HubIx;
@@ -30,11 +30,11 @@ pub struct HubNode {
     /// Standby runners, by site.
     pub runners: Vec<StandbyRunner>,
     /// Camera probers, by site.
-    pub probers: Vec<Prober>,
+    pub probers: Vec<CameraReachability>,
     /// Whether a probe loop is running, by site.
     pub probing: Vec<bool>,
     /// Challenges through gateways, by site.
-    pub challengers: Vec<Challenger<u64>>,
+    pub challengers: Vec<LivenessChallenger<u64>>,
 }
 
 impl World {
@@ -71,13 +71,15 @@ impl World {
         let runner = |site: &decide::SiteId| StandbyRunner::new(site.clone(), host.clone(), settings.clone());
         let break_after = self.stage.params.probe_every * 2;
         let prober = |site: &decide::SiteId| match gateway_line.clone() {
-            Some(line) => Prober::new(site.clone(), host.clone(), line, break_after).through_gateway(),
-            None => Prober::new(site.clone(), host.clone(), names.path.clone(), break_after),
+            Some(line) => {
+                CameraReachability::new(site.clone(), host.clone(), line, break_after).through_gateway()
+            }
+            None => CameraReachability::new(site.clone(), host.clone(), names.path.clone(), break_after),
         };
         state.runners = names.sites.iter().map(runner).collect();
         state.probers = names.sites.iter().map(prober).collect();
         state.probing = vec![false; names.sites.len()];
-        state.challengers = vec![Challenger::default(); names.sites.len()];
+        state.challengers = vec![LivenessChallenger::default(); names.sites.len()];
         state.delivered = state.applied;
         state.wake = Time::NEVER;
         let mut core = QuorumNode::new(hub.id(), self.stage.params.settings.clone(), now, seed);
@@ -183,8 +185,11 @@ impl World {
         let Some(command) = &entry.command else {
             return self.term_begins(hub, entry.term);
         };
-        let stamp =
-            decide::control::LogStamp { index: index as u64 + 1, term: Term(entry.term), time: entry.time };
+        let stamp = decide::control::LogPosition {
+            index: index as u64 + 1,
+            term: Term(entry.term),
+            time: entry.time,
+        };
         let state = &mut self.hubs[hub.index()].state;
         let applied = state.apply(stamp, command);
         self.note_applied(hub, index, &entry, &applied);

@@ -76,6 +76,6 @@ impl World {
 
     /// Delivers a probe report to a hub node.
     pub fn answers_arrive(&mut self, hub: HubIx, answers: &CameraProbeResults) {
-        self.with_core(hub, |core, now, _| core.handle_answers(now, answers));
+        self.with_core(hub, |core, now, _| core.handle_probe_results(now, answers));
     }
 }

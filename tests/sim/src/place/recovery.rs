@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use wire::proto::entry::Kind;
-use wire::recovery::{RecoveryStep, RunPlan};
+use wire::recovery::{RecoveryPlan, RecoveryStep};
 use wire::{LedgerId, OriginId, SegmentNumber, StreamId, proto};
 
 use super::archive::{self, Change, MEDIA, OPEN};
@@ -32,7 +32,7 @@ impl World {
         let streams = cameras.iter().map(|camera| stream_name(*camera));
         let drawn = &mut self.stage.chance.record;
         let draw = || last.map_or_else(|| drawn.id(), |last| last.0);
-        let RunPlan { origin, steps, .. } = RunPlan::plan(draw, streams, files, ledgers);
+        let RecoveryPlan { origin, steps, .. } = RecoveryPlan::plan(draw, streams, files, ledgers);
         self.places[ix.index()].run = Some(Run {
             incarnation,
             origin,

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use prost::Message;
-use wire::session::site::{LivePart, SiteAction, SiteLimits, SiteSession, reported_ledgers};
+use wire::session::site::{LivePart, SiteAction, SiteSession, SiteSessionLimits, reported_ledgers};
 use wire::{LedgerId, SegmentNumber, Seq, proto};
 
 use super::PlaceIx;
@@ -69,7 +69,7 @@ impl World {
         self.stage.open_conns.push(conn);
         self.accept(vault_ix, ix, conn);
         let params = &self.stage.params;
-        let limits = SiteLimits {
+        let limits = SiteSessionLimits {
             live_age_max: params.live_age_max,
             backlog_jobs: params.backlog_jobs,
             entries_per_message: params.entries_per_message,
@@ -173,7 +173,7 @@ impl World {
                 let Some(live) = uplink.session.next_live(ledger, now) else { continue };
                 let parts = place.archive.parts(row.known, live.segment);
                 let Some(data) = parts.and_then(|parts| parts.get(live.part as usize)) else {
-                    uplink.session.live_unsent(ledger, &live);
+                    uplink.session.on_live_send_failed(ledger, &live);
                     continue;
                 };
                 uplink.turn = index + 1;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use wire::chain::ChainHead;
 use wire::entry::{Entry, part_count};
-use wire::session::hub::{KnownSegment, SiteView, VaultView};
+use wire::session::hub::{KnownSegment, SiteVaultView, VaultView};
 use wire::session::settled::{LedgerSetDigest, SettledLedgers, is_settled};
 use wire::session::site::recovered_from;
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, StreamPolicies};
@@ -32,7 +32,7 @@ pub struct VaultRow {
 impl VaultRow {
     /// Marks `seq` as held.
     pub fn hold(&mut self, seq: Seq, over_holes_of: u64) {
-        self.held.insert_bridging(seq.0..seq.0 + 1, over_holes_of);
+        self.held.insert_merging_gaps(seq.0..seq.0 + 1, over_holes_of);
     }
 }
 
@@ -176,7 +176,7 @@ pub struct OfPlace<'a> {
     pub policies: &'a StreamPolicies,
 }
 
-impl SiteView for OfPlace<'_> {
+impl SiteVaultView for OfPlace<'_> {
     fn digest(&self, except: &BTreeSet<LedgerId>) -> LedgerSetDigest {
         self.settled(except).digest()
     }

@@ -167,7 +167,7 @@ impl Account {
 
     pub(super) fn add_export(&mut self, export: anyhow::Result<()>) {
         if let Err(error) = export {
-            self.problems.push(wire::text::with_causes(&*error));
+            self.problems.push(wire::text::format_error_chain(&*error));
         }
     }
 

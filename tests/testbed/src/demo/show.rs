@@ -55,7 +55,7 @@ impl Show {
             let note = if index == super::CUT_SITE { note } else { "" };
             let text = match state {
                 Ok(state) => describe(&state, note, began.elapsed()),
-                Err(error) => format!("{}: {}", rig.sites[index].id, wire::text::with_causes(&*error)),
+                Err(error) => format!("{}: {}", rig.sites[index].id, wire::text::format_error_chain(&*error)),
             };
             line.set_message(text);
             line.tick();

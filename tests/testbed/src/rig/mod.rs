@@ -326,7 +326,7 @@ impl Rig {
     /// An HTTP client for a site.
     pub fn site(&self, site: usize) -> anyhow::Result<Client> {
         let (url, token) = (self.site_http(site), self.sites[site].archive.join("http-token"));
-        Client::open_trusting(&url, &token, SILENCE, &self.authority())
+        Client::open_with_ca(&url, &token, SILENCE, &self.authority())
     }
 
     /// The address of a site's HTTP API.

@@ -50,7 +50,7 @@ fn endpoint(rig: &Rig, side: Side) -> (String, std::path::PathBuf) {
 /// More patient than the rig's client, since these operations wait for cameras.
 fn api(rig: &Rig, side: Side) -> anyhow::Result<Client> {
     let (at, token) = endpoint(rig, side);
-    Client::open_trusting(&at, &token, PATIENCE, &rig.authority())
+    Client::open_with_ca(&at, &token, PATIENCE, &rig.authority())
 }
 
 /// Runs `holdfast camera`. Returns its output, or its error message as the error.

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use enroll::authority::{CertificateAuthority, ISSUER_FILES};
-use enroll::certificate::{LIFETIME, MachineCertificate, first_in_pem};
-use enroll::install::https_file;
+use enroll::certificate::{LIFETIME, MachineCertificate, first_certificate_in_pem};
+use enroll::install::https_certificate_path;
 use holdfast_tests::scene::{PATIENCE, Scene, Side};
 use testbed::rig::{Process, programs, wait_until};
 use wire::UnixMicros;
@@ -58,17 +58,18 @@ pub(super) fn age(certificate: &Path, hub_config: &Path, end: UnixMicros) -> any
     let issuer = CertificateAuthority::open(hub_config.parent().context("the hub's folder")?, ISSUER_FILES)?;
     let own = MachineCertificate::read(certificate)?;
     let aged = issuer.issue((&own.holder, &own.key), own.issued, &[], end - LIFETIME)?;
-    std::fs::write(https_file(certificate), aged.https)?;
+    std::fs::write(https_certificate_path(certificate), aged.https)?;
     Ok(std::fs::write(certificate, aged.identity)?)
 }
 
 /// Whether both certificates of a machine have 90 days left.
 fn is_fresh(certificate: &Path) -> anyhow::Result<bool> {
     let is_fresh = |file: &Path| {
-        let left = expires(&first_in_pem(&std::fs::read_to_string(file)?)?)?.since(wire::clock::wall());
+        let left =
+            expires(&first_certificate_in_pem(&std::fs::read_to_string(file)?)?)?.since(wire::clock::wall());
         anyhow::Ok(left.abs_diff(90 * 24 * 60 * MINUTE) < 60 * MINUTE)
     };
-    Ok(is_fresh(certificate)? && is_fresh(&https_file(certificate))?)
+    Ok(is_fresh(certificate)? && is_fresh(&https_certificate_path(certificate))?)
 }
 
 pub(super) fn await_renewal(certificate: &Path) -> anyhow::Result<()> {

@@ -77,7 +77,7 @@ impl Node {
 
     fn client(&self) -> anyhow::Result<Client> {
         let [token, ca] = ["vault/http-token", "ca.pem"].map(|name| self.config.with_file_name(name));
-        Client::open_trusting(&format!("https://{}:8443", self.address), &token, PATIENCE, &ca)
+        Client::open_with_ca(&format!("https://{}:8443", self.address), &token, PATIENCE, &ca)
     }
 
     /// Asks over HTTPS, so it also waits for a valid certificate.

@@ -89,5 +89,5 @@ fn hash(parts: &[&Bytes]) -> Bytes {
 
 /// A fresh origin.
 pub(super) fn origin() -> OriginId {
-    archive::new_origin()
+    archive::random_origin_id()
 }

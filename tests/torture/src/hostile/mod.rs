@@ -106,7 +106,7 @@ impl<'a> Stage<'a> {
         scene.rig.hub()?.post("/sites/shop-2/holds", &hold).context("place a hold")?;
         let stolen = &scene.rig.sites[STOLEN];
         let archive = archive::Archive::open(&stolen.archive)?;
-        let ledgers = archive.ledgers().into_iter().map(|(ledger, record)| record.facts(ledger)).collect();
+        let ledgers = archive.ledgers().into_iter().map(|(ledger, record)| record.summary(ledger)).collect();
         drop(archive);
         let thief = Thief::with_machine_of(stolen)?;
         Ok(Self { scene, thief, ledgers, held: (from, to) })

@@ -11,7 +11,7 @@ use tokio::runtime::Runtime;
 use wire::entry::Entry;
 use wire::proto::{hub_message, site_message};
 use wire::seal::SealingKey;
-use wire::session::site::{LedgerSummary, SiteAction, SiteLimits, SiteSession};
+use wire::session::site::{LedgerSummary, SiteAction, SiteSession, SiteSessionLimits};
 use wire::transport::{self, Egress, Identity, QuicThreads, TransportSettings};
 use wire::{LedgerId, OriginId, SiteId, StreamId, frame, proto};
 
@@ -87,7 +87,7 @@ impl Thief {
         let mut reader = frame::Reader::new(receive, frame::CONTROL_BYTES_MAX);
         let heads: Vec<_> =
             ledgers.iter().map(|facts| (facts.ledger.clone(), facts.next, facts.head)).collect();
-        let mut session = SiteSession::new(hello, ledgers, SiteLimits::default());
+        let mut session = SiteSession::new(hello, ledgers, SiteSessionLimits::default());
         let mut welcome = None;
         while !session.is_running() {
             while let Some(output) = session.poll_output() {

@@ -66,7 +66,7 @@ impl Recorder {
             Some(origin) => origin,
             None => {
                 virtual_server::recover(&archive, &site)?;
-                archive::new_origin()
+                archive::random_origin_id()
             }
         };
         let mut streams = Vec::new();
@@ -180,7 +180,7 @@ impl Recorder {
         };
         let freed = Promise::Freed { ledger, seq: seq.0 };
         self.promised(&freed, || Ok(self.archive.submit_blocking(change)?))?;
-        self.archive.delete_freed(16)?;
+        self.archive.delete_freed_files(16)?;
         Ok(())
     }
 }

@@ -64,7 +64,7 @@ fn all_differences_are_found_at_proportional_cost() {
         let more = random.random_range(0..3);
         theirs.extend((0..more).map(|n| (count + n, ChainHead([7; 32]))));
         let (offered, bytes, rounds) = find(&ours, &theirs);
-        let most = (wanted.len() + more as usize) * OFFERED_WHOLE as usize;
+        let most = (wanted.len() + more as usize) * UNSPLIT_BUCKET_LEDGERS_MAX as usize;
         assert!(wanted.iter().all(|n| offered.contains(n)), "{wanted:?} of {count}: {offered:?}");
         assert!(offered.len() <= most, "{} for {wanted:?}", offered.len());
         assert!(rounds <= 3 && bytes <= 1250 * (1 + 9 * 2), "{bytes} bytes in {rounds} rounds");

@@ -10,7 +10,7 @@ use crate::frame::CONTROL_BYTES_MAX;
 use crate::proto::hub_message;
 use crate::session::hub::{self, HubSession, VaultView};
 use crate::session::ledger_summary::LivePart;
-use crate::session::site::{SiteLimits, reported_ledgers};
+use crate::session::site::{SiteSessionLimits, reported_ledgers};
 use crate::{LedgerId, RangeSet, SegmentNumber, Seq, VaultId, proto};
 
 /// A connected world with one committed segment of three parts on stream 0, everything quiet.
@@ -317,7 +317,7 @@ fn a_large_offer_is_split_and_only_its_last_message_says_so() {
     }
     let mut world = World::new(1, NO_FAULTS);
     world.site = model;
-    let mut link = Link::new(&world.site, &VaultModel::default(), SiteLimits::default());
+    let mut link = Link::new(&world.site, &VaultModel::default(), SiteSessionLimits::default());
     link.poll_site(&mut world.site);
     link.deliver_to_hub(&mut world.vault);
     link.deliver_to_site(&world.site);

@@ -13,7 +13,7 @@ use crate::entry::Entry;
 use crate::proto::{hub_message, site_message};
 use crate::session::hub::{self, AssemblyResult, HubSession, VaultView, offered_ledgers};
 use crate::session::ledger_summary::LivePart;
-use crate::session::site::{self, SiteLimits, SiteSession, recovered_from, reported_ledgers};
+use crate::session::site::{self, SiteSession, SiteSessionLimits, recovered_from, reported_ledgers};
 use crate::{LedgerId, RangeSet, ReplicationMode, SegmentNumber, Seq, StreamPolicies, VaultId, proto};
 
 pub(super) const VAULT: VaultId = VaultId([9; 16]);
@@ -63,7 +63,7 @@ pub(super) struct Link {
 }
 
 impl Link {
-    pub(super) fn new(model: &SiteModel, vault: &VaultModel, limits: SiteLimits) -> Self {
+    pub(super) fn new(model: &SiteModel, vault: &VaultModel, limits: SiteSessionLimits) -> Self {
         let tails = vault
             .tails
             .iter()

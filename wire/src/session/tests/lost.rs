@@ -24,7 +24,7 @@ fn lose(world: &mut World, ledger: &LedgerId) {
         if !link.hub.knows(ledger) {
             *link.again.entry((ledger.clone(), SegmentNumber(0))).or_default() += 1;
         }
-        link.hub.lost(&world.vault, ledger, SegmentNumber(0), Seq(0));
+        link.hub.on_segment_damaged(&world.vault, ledger, SegmentNumber(0), Seq(0));
     }
 }
 

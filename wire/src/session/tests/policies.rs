@@ -188,7 +188,7 @@ fn what_the_hub_held_on_demand_and_lost_comes_again() {
     world.settle();
     world.vault.lose(&ledger, SegmentNumber(1), Seq(1));
     let link = world.link.as_mut().unwrap();
-    link.hub.lost(&world.vault, &ledger, SegmentNumber(1), Seq(1));
+    link.hub.on_segment_damaged(&world.vault, &ledger, SegmentNumber(1), Seq(1));
     world.settle();
     assert_eq!(world.vault.held(&ledger), RangeSet::from(0..2));
     world.check_equal();

@@ -9,7 +9,7 @@ use rand::seq::IteratorRandom;
 
 use crate::chain::ChainHead;
 use crate::entry::{Entry, part_count};
-use crate::session::hub::{AssemblyResult, KnownSegment, SiteView, VaultView};
+use crate::session::hub::{AssemblyResult, KnownSegment, SiteVaultView, VaultView};
 use crate::session::settled::{LedgerSetDigest, SettledLedgers, is_settled};
 use crate::session::site::recovered_from;
 use crate::{LedgerId, RangeSet, SegmentNumber, Seq, StreamPolicies};
@@ -180,7 +180,7 @@ impl VaultView for VaultModel {
     }
 }
 
-impl SiteView for VaultModel {
+impl SiteVaultView for VaultModel {
     fn digest(&self, except: &BTreeSet<LedgerId>) -> LedgerSetDigest {
         self.settled(except).digest()
     }

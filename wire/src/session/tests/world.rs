@@ -10,7 +10,7 @@ use super::link::{BACKLOG_STREAMS, Link, PartStream};
 use super::site_model::{Happened, SiteLedger, SiteModel};
 use super::vault_model::VaultModel;
 use crate::session::hub::{AssemblyResult, VaultView};
-use crate::session::site::SiteLimits;
+use crate::session::site::SiteSessionLimits;
 use crate::{LedgerId, RangeSet, ReplicationMode, SegmentNumber};
 
 /// Fault rates, per thousand steps.
@@ -70,7 +70,8 @@ impl World {
         if self.chance(self.faults.loss) {
             self.vault.lose_some(&mut self.random);
         }
-        let limits = SiteLimits { backlog_jobs: 4, entries_per_message: 3, ..SiteLimits::default() };
+        let limits =
+            SiteSessionLimits { backlog_jobs: 4, entries_per_message: 3, ..SiteSessionLimits::default() };
         let mut link = Link::new(&self.site, &self.vault, limits);
         // The caller subscribes before it lists, so events in between are delivered twice.
         let twice = self.random.random_range(0..=self.site.history.len().min(3));

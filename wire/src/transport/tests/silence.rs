@@ -42,7 +42,7 @@ async fn heard_again(work: Work) -> Duration {
         }
     });
     let (probed, settings) = (far.clone(), settings.clone());
-    tokio::spawn(async move { probe_silence(&probed, &settings).await });
+    tokio::spawn(async move { probe_when_silent(&probed, &settings).await });
 
     let mut stream = far.open_uni().await.unwrap();
     stream.write_all(b"first").await.unwrap();

@@ -9,7 +9,7 @@ async fn meet(hub: &Identity, site: &Identity) -> (Result<SiteId, TcpError>, Res
     let socket = std::net::TcpListener::bind(loopback()).unwrap();
     let address = socket.local_addr().unwrap();
     drop(socket);
-    let hub = TcpHub::bind(address, hub).unwrap();
+    let hub = HubTcpListener::bind(address, hub).unwrap();
     let serve = async {
         let (site, mut stream) = hub.accept().await.unwrap().handshake(SOON).await?;
         let mut received = [0; 5];
@@ -71,7 +71,7 @@ async fn a_silent_hub_times_out() {
 #[tokio::test]
 async fn a_hub_that_disconnects_gives_a_clear_error() {
     let authority = Authority::new();
-    let hub = TcpHub::bind(loopback(), &authority.identity(for_hub("node-1"))).unwrap();
+    let hub = HubTcpListener::bind(loopback(), &authority.identity(for_hub("node-1"))).unwrap();
     let address = hub.listener.local_addr().unwrap();
     let dialer = TcpDialer::new(&authority.identity(for_site("shop-1"))).unwrap();
     let hang_up = async { drop(hub.accept().await.unwrap().handshake(SOON).await.unwrap()) };
@@ -80,5 +80,8 @@ async fn a_hub_that_disconnects_gives_a_clear_error() {
         frame::Reader::new(stream, 100).next::<proto::Hello>().await.unwrap_err()
     };
     let ((), error) = tokio::join!(hang_up, read);
-    assert_eq!(crate::text::with_causes(&error), "the stream failed: the other side closed the connection");
+    assert_eq!(
+        crate::text::format_error_chain(&error),
+        "the stream failed: the other side closed the connection"
+    );
 }

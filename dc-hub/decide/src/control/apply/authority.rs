@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    Applied, CommandRefusal, ControlEvent, ControlState, LogStamp, OperatorAlert, RoundOutcome, change_stage,
-    close_round,
+    Applied, CommandRefusal, ControlEvent, ControlState, LogPosition, OperatorAlert, RoundEndReason,
+    change_stage, close_round,
 };
 use crate::authority::{AuthorityState, StandbyMode};
 use crate::control::OVERLAP_KEYFRAMES;
-use crate::control::command::{FailbackCompletion, HandOverState, PlannedOutage, TakeoverReason};
+use crate::control::command::{CameraHandoverState, FailbackCompletion, PlannedOutage, TakeoverReason};
 use crate::control::decision::{AuthorityDecision, AuthorityReason};
 use crate::control::person::OperatorName;
 use crate::control::spec::FailbackPolicy;
@@ -21,7 +21,7 @@ impl ControlState {
     /// Gives authority to `host` under a new epoch. Nothing else gives authority to a standby.
     pub(super) fn move_authority(
         &mut self,
-        at: LogStamp,
+        at: LogPosition,
         name: &SiteId,
         host: &HostId,
         reason: AuthorityReason,
@@ -30,7 +30,7 @@ impl ControlState {
         let epoch = site.epoch.next();
         let standby = AuthorityState::Standby { epoch, host: host.clone(), mode: StandbyMode::Recording };
         let mut events = vec![change_stage(name, site, standby)?];
-        events.extend(close_round(name, site, RoundOutcome::AuthorityMoved));
+        events.extend(close_round(name, site, RoundEndReason::AuthorityMoved));
         let decision = record_decision(site, at, reason);
         site.past_standbys.insert(host.clone());
         site.assisted.clear();
@@ -47,7 +47,7 @@ impl ControlState {
 
     pub(super) fn take_over(
         &mut self,
-        at: LogStamp,
+        at: LogPosition,
         name: &SiteId,
         expected: Epoch,
         host: &HostId,
@@ -56,7 +56,7 @@ impl ControlState {
         let site = self.active_site(name)?;
         self.expect_epoch(site, expected)?;
         let (ground, pinned) = match (ground, &site.planned_outage) {
-            (TakeoverReason::Planned, Some(plan)) if !site.is_away() && allows_take_over(plan) => {
+            (TakeoverReason::Planned, Some(plan)) if !site.is_taken_over() && allows_take_over(plan) => {
                 (AuthorityReason::PlannedOutage(plan.clone()), false)
             }
             (TakeoverReason::Planned, _) => return Err(CommandRefusal::NoPlannedOutage(name.clone())),
@@ -99,7 +99,7 @@ impl ControlState {
 
     pub(super) fn begin_failback(
         &mut self,
-        at: LogStamp,
+        at: LogPosition,
         name: &SiteId,
         expected: Epoch,
         by: Option<&OperatorName>,
@@ -118,7 +118,7 @@ impl ControlState {
 
     /// Authority returns to the site only after both have recorded every camera of the standby in parallel
     /// for long enough. There is no such condition if the standby is silent.
-    pub(super) fn complete_failback(&mut self, at: LogStamp, back: &FailbackCompletion) -> Applied {
+    pub(super) fn complete_failback(&mut self, at: LogPosition, back: &FailbackCompletion) -> Applied {
         let name = &back.site;
         let site = self.active_site(name)?;
         self.expect_epoch(site, back.expected)?;
@@ -132,7 +132,7 @@ impl ControlState {
         let site = self.active_site_mut(name)?;
         let Some(from) = site.authority.delegated_to().cloned() else { return Err(CommandRefusal::NoChange) };
         let mut events = vec![change_stage(name, site, AuthorityState::Home)?];
-        events.extend(close_round(name, site, RoundOutcome::AuthorityMoved));
+        events.extend(close_round(name, site, RoundEndReason::AuthorityMoved));
         let reason = AuthorityReason::Failback {
             from: from.clone(),
             by: site.failback.take().and_then(|giving| giving.by),
@@ -154,7 +154,7 @@ impl ControlState {
         let site = self.active_site_mut(name)?;
         let cameras: BTreeSet<_> =
             cameras.iter().filter(|camera| site.cameras.contains_key(camera)).cloned().collect();
-        if site.is_away() || site.assisted == cameras {
+        if site.is_taken_over() || site.assisted == cameras {
             return Err(CommandRefusal::NoChange);
         }
         site.assisted.clone_from(&cameras);
@@ -166,11 +166,11 @@ impl ControlState {
         &mut self,
         name: &SiteId,
         expected: Epoch,
-        cameras: &BTreeMap<CameraId, HandOverState>,
+        cameras: &BTreeMap<CameraId, CameraHandoverState>,
     ) -> Applied {
         self.expect_epoch(self.active_site(name)?, expected)?;
         let site = self.active_site_mut(name)?;
-        let known = |(camera, _): &(&CameraId, &HandOverState)| site.cameras.contains_key(*camera);
+        let known = |(camera, _): &(&CameraId, &CameraHandoverState)| site.cameras.contains_key(*camera);
         let cameras: BTreeMap<_, _> =
             cameras.iter().filter(known).map(|(camera, how)| (camera.clone(), *how)).collect();
         let is_back =
@@ -203,7 +203,11 @@ impl ControlState {
 }
 
 /// Raises the epoch and remembers why.
-fn record_decision(site: &mut SiteRecord, at: LogStamp, reason: AuthorityReason) -> Box<AuthorityDecision> {
+fn record_decision(
+    site: &mut SiteRecord,
+    at: LogPosition,
+    reason: AuthorityReason,
+) -> Box<AuthorityDecision> {
     let (epoch_before, epoch_after) = (site.epoch, site.epoch.next());
     let decision = Box::new(AuthorityDecision {
         index: at.index,

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use wire::UnixMicros;
 
 use super::{
-    Applied, CommandRefusal, ConfigVersion, ControlEvent, ControlState, RoundOutcome, SiteRecord,
+    Applied, CommandRefusal, ConfigVersion, ControlEvent, ControlState, RoundEndReason, SiteRecord,
     change_stage, close_round,
 };
 use crate::authority::AuthorityState;
 use crate::control::RestoreApproval;
 use crate::control::person::OperatorName;
 use crate::control::spec::{CameraSpec, HostKind};
-use crate::control::state::{ExposedCameraPasswords, RemovedSite};
+use crate::control::state::{RemovedSite, RevokedHostsWithPasswords};
 use crate::ids::{CameraId, SiteId};
 
 impl ControlState {
@@ -114,8 +114,9 @@ impl ControlState {
             // Its revisions start anew, and its passwords may be those that the old machine knew.
             site.exposed_passwords.iter_mut().for_each(|exposed| exposed.revision = version.revision);
         }
-        let changed =
-            |exposed: &mut ExposedCameraPasswords| log_ins_since.is_none_or(|since| since > exposed.revision);
+        let changed = |exposed: &mut RevokedHostsWithPasswords| {
+            log_ins_since.is_none_or(|since| since > exposed.revision)
+        };
         if site.exposed_passwords.take_if(changed).is_some() {
             events.push(ControlEvent::NewPasswordsNeeded { site: name.clone(), needed: false });
         }
@@ -141,7 +142,7 @@ fn release_standby(name: &SiteId, site: &mut SiteRecord) -> Vec<ControlEvent> {
     (site.revoked, site.placement) = (true, None);
     site.holds.retain(|_, hold| hold.is_in_force());
     let mut events: Vec<ControlEvent> =
-        close_round(name, site, RoundOutcome::Cancelled).into_iter().collect();
+        close_round(name, site, RoundEndReason::Cancelled).into_iter().collect();
     if site.authority == AuthorityState::Suspect || site.is_armed() {
         events.extend(change_stage(name, site, AuthorityState::Home).ok());
     }

@@ -2,9 +2,9 @@
 //!
 //! A drill changes no authority by itself: a simulated failure is handled like a real one.
 
-use super::{Applied, CommandRefusal, ControlEvent, ControlState, LogStamp};
+use super::{Applied, CommandRefusal, ControlEvent, ControlState, LogPosition};
 use crate::authority::AuthorityState;
-use crate::control::drill::{DRILL_MAX, DRILL_MIN, Drill, DrillSpec, DrillsAllowed, LastDrill};
+use crate::control::drill::{DRILL_MAX, DRILL_MIN, Drill, DrillPolicy, DrillSpec, LastDrill};
 use crate::control::person::OperatorName;
 use crate::control::spec::StandbyTier;
 use crate::control::state::SiteRecord;
@@ -12,7 +12,7 @@ use crate::ids::{NodeId, SiteId};
 
 impl ControlState {
     /// Checks whether a drill of this site could begin now.
-    pub fn check_drillable(&self, name: &SiteId, shadow: bool) -> Result<(), CommandRefusal> {
+    pub fn check_drill_can_start(&self, name: &SiteId, shadow: bool) -> Result<(), CommandRefusal> {
         let site = self.active_site(name)?;
         if !site.drills_allowed.allows(shadow) {
             return Err(CommandRefusal::DrillNotAllowed { site: name.clone(), allowed: site.drills_allowed });
@@ -35,7 +35,7 @@ impl ControlState {
         Ok(())
     }
 
-    pub(super) fn allow_drills(&mut self, name: &SiteId, allowed: DrillsAllowed) -> Applied {
+    pub(super) fn allow_drills(&mut self, name: &SiteId, allowed: DrillPolicy) -> Applied {
         let site = self.active_site_mut(name)?;
         if std::mem::replace(&mut site.drills_allowed, allowed) == allowed {
             return Err(CommandRefusal::NoChange);
@@ -43,8 +43,8 @@ impl ControlState {
         Ok(Vec::new())
     }
 
-    pub(super) fn begin_drill(&mut self, at: LogStamp, name: &SiteId, order: &DrillSpec) -> Applied {
-        self.check_drillable(name, order.shadow)?;
+    pub(super) fn begin_drill(&mut self, at: LogPosition, name: &SiteId, order: &DrillSpec) -> Applied {
+        self.check_drill_can_start(name, order.shadow)?;
         if !(DRILL_MIN..=DRILL_MAX).contains(&order.length) {
             return Err(CommandRefusal::InvalidDrillLength(order.length));
         }
@@ -59,7 +59,7 @@ impl ControlState {
     /// the network.
     pub(super) fn end_simulated_failure(
         &mut self,
-        at: LogStamp,
+        at: LogPosition,
         name: &SiteId,
         index: u64,
         by: Option<&OperatorName>,
@@ -70,7 +70,7 @@ impl ControlState {
         if drill.failure_over {
             return Err(CommandRefusal::NoChange);
         }
-        if by.is_some() && drill.is_cut_off() {
+        if by.is_some() && drill.is_site_disconnected() {
             return Err(CommandRefusal::SiteCutOff(name.clone()));
         }
         drill.failure_over = true;
@@ -79,7 +79,7 @@ impl ControlState {
         Ok(vec![drill_changed(name, site)])
     }
 
-    pub(super) fn finish_drill(&mut self, at: LogStamp, name: &SiteId, index: u64) -> Applied {
+    pub(super) fn finish_drill(&mut self, at: LogPosition, name: &SiteId, index: u64) -> Applied {
         let site = self.active_site_mut(name)?;
         let ended = site.drill.take_if(|drill| drill.index == index && drill.failure_over);
         let ended = ended.ok_or_else(|| CommandRefusal::DrillNotRunning(name.clone()))?;

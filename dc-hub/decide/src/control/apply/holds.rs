@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use wire::holds::{Digest, HOLDS_MAX};
 
-use super::{Applied, CommandRefusal, ControlEvent, ControlState, LogStamp};
+use super::{Applied, CommandRefusal, ControlEvent, ControlState, LogPosition};
 use crate::control::event::HoldChange;
 use crate::control::hold::{Hold, HoldId, HoldRelease, HoldSpec};
 use crate::control::person::OperatorName;
@@ -14,7 +14,7 @@ use crate::control::state::SiteRecord;
 use crate::ids::SiteId;
 
 impl ControlState {
-    pub(super) fn place_hold(&mut self, at: LogStamp, name: &SiteId, order: &HoldSpec) -> Applied {
+    pub(super) fn place_hold(&mut self, at: LogPosition, name: &SiteId, order: &HoldSpec) -> Applied {
         let site = self.any_site(name)?;
         order.check(name).map_err(CommandRefusal::InvalidHold)?;
         let in_force = || site.holds.iter().filter(|(_, hold)| hold.is_in_force());
@@ -33,7 +33,7 @@ impl ControlState {
 
     pub(super) fn release_hold(
         &mut self,
-        at: LogStamp,
+        at: LogPosition,
         name: &SiteId,
         id: HoldId,
         by: &OperatorName,
@@ -51,7 +51,7 @@ impl ControlState {
     }
 
     /// The site confirms that it has exactly the holds of the log.
-    pub(super) fn confirm_holds(&mut self, at: LogStamp, name: &SiteId, digest: Digest) -> Applied {
+    pub(super) fn confirm_holds(&mut self, at: LogPosition, name: &SiteId, digest: Digest) -> Applied {
         let site = self.any_site(name)?;
         if self.holds_digest(site) != digest {
             return Err(CommandRefusal::HoldsOutdated(name.clone()));
@@ -68,7 +68,7 @@ impl ControlState {
     }
 
     /// The end must have passed by the leader's clock as well.
-    pub(super) fn expire_hold(&mut self, at: LogStamp, name: &SiteId, id: HoldId) -> Applied {
+    pub(super) fn expire_hold(&mut self, at: LogPosition, name: &SiteId, id: HoldId) -> Applied {
         let site = self.any_site_mut(name)?;
         let Some(hold) = site.holds.get(&id).filter(|hold| hold.is_in_force()) else {
             return Err(CommandRefusal::HoldNotFound { site: name.clone(), hold: id });

@@ -8,7 +8,7 @@ use wire::UnixMicros;
 use super::{Applied, CommandRefusal, ControlEvent, ControlState, OperatorAlert};
 use crate::authority::AuthorityState;
 use crate::control::command::PlannedOutage;
-use crate::control::drill::DrillsAllowed;
+use crate::control::drill::DrillPolicy;
 use crate::control::membership::{Membership, NodeRole};
 use crate::control::spec::{HostKind, HostSpec, SiteSpec};
 use crate::control::state::{NodeRecord, SiteRecord};
@@ -258,7 +258,7 @@ fn new_site(spec: &SiteSpec, epoch: Epoch) -> SiteRecord {
         log_ins_since: None,
         exposed_passwords: None,
         colocated_hosts: BTreeSet::new(),
-        drills_allowed: DrillsAllowed::default(),
+        drills_allowed: DrillPolicy::default(),
         reserved: BTreeMap::new(),
         certificate: UnixMicros::default(),
         revoked_until: None,

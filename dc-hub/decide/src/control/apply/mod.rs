@@ -23,8 +23,8 @@ use super::state::{ControlState, RemovedSite, SiteRecord};
 use crate::authority::checked_transition;
 use crate::authority::{AuthorityState, InvalidTransition};
 use crate::control::spec::{HostKind, StandbyTier};
-use crate::control::stamp::LogStamp;
-use crate::control::{ConfigVersion, HostRecord, RoundOutcome};
+use crate::control::stamp::LogPosition;
+use crate::control::{ConfigVersion, HostRecord, RoundEndReason};
 use crate::epoch::Epoch;
 use crate::ids::{HostId, NodeId, SiteId};
 use crate::mutant::Mutant;
@@ -33,7 +33,7 @@ type Applied = Result<Vec<ControlEvent>, CommandRefusal>;
 
 impl ControlState {
     /// Applies a committed command. Every replica gets the same result.
-    pub fn apply(&mut self, at: LogStamp, command: &ControlCommand) -> Applied {
+    pub fn apply(&mut self, at: LogPosition, command: &ControlCommand) -> Applied {
         debug_assert!(
             self.at.is_none_or(|before| before.index < at.index),
             "the log was applied out of order"
@@ -45,7 +45,7 @@ impl ControlState {
         Ok(events)
     }
 
-    fn change(&mut self, at: LogStamp, command: &ControlCommand) -> Applied {
+    fn change(&mut self, at: LogPosition, command: &ControlCommand) -> Applied {
         match command {
             ControlCommand::AddNode { node, role } => self.add_node(*node, *role),
             ControlCommand::Membership(membership) => Ok(self.change_membership(membership)),
@@ -137,7 +137,7 @@ impl ControlState {
         let known = self.active_site(site)?;
         let machine = self.hosts.get(host).ok_or_else(|| CommandRefusal::UnknownHost(host.clone()))?;
         let fits = || {
-            known.has_place_on(host)
+            known.is_current_or_next_standby(host)
                 || (self.reserved_for_others(host, site) + known.load()).fits(machine.spec.usable_capacity())
         };
         match self.ineligible(site, host).or_else(|| (!fits()).then_some(IneligibleReason::NoCapacity)) {
@@ -165,7 +165,7 @@ impl ControlState {
         (name, site): (&SiteId, &SiteRecord),
         (host, machine): (&HostId, &HostRecord),
     ) -> Option<IneligibleReason> {
-        let witness = |node| self.nodes.get(node).is_some_and(|node| !node.keeps_vaults());
+        let witness = |node| self.nodes.get(node).is_some_and(|node| !node.can_store_footage());
         match &machine.spec.kind {
             _ if site.spec.tier == StandbyTier::None => Some(IneligibleReason::TierNone),
             _ if *host == site.spec.home => Some(IneligibleReason::IsHome),
@@ -178,7 +178,9 @@ impl ControlState {
             }
             HostKind::Node(node) if witness(node) => Some(IneligibleReason::Witness),
             // A host that is being emptied keeps its present standbys.
-            _ if machine.spec.draining && !site.has_place_on(host) => Some(IneligibleReason::Draining),
+            _ if machine.spec.draining && !site.is_current_or_next_standby(host) => {
+                Some(IneligibleReason::Draining)
+            }
             _ => None,
         }
     }
@@ -227,7 +229,7 @@ fn change_stage(
 }
 
 /// Closes the open round, if there is one.
-fn close_round(name: &SiteId, site: &mut SiteRecord, outcome: RoundOutcome) -> Option<ControlEvent> {
+fn close_round(name: &SiteId, site: &mut SiteRecord, outcome: RoundEndReason) -> Option<ControlEvent> {
     let round = site.round.take()?.round;
     Some(ControlEvent::RoundClosed { site: name.clone(), round, outcome })
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{
-    Applied, CommandRefusal, ControlEvent, ControlState, OperatorAlert, RoundOutcome, SiteRecord,
+    Applied, CommandRefusal, ControlEvent, ControlState, OperatorAlert, RoundEndReason, SiteRecord,
     change_stage, close_round,
 };
 use crate::authority::AuthorityState;
@@ -26,7 +26,7 @@ impl ControlState {
         for (name, site) in &mut self.sites {
             let site = Arc::make_mut(site);
             let epoch = Epoch { generation: self.generation, n: 0 };
-            events.extend(close_round(name, site, RoundOutcome::Cancelled));
+            events.extend(close_round(name, site, RoundEndReason::Cancelled));
             events.extend(raise_epoch(name, site, epoch));
         }
         events.push(ControlEvent::DeletionSuspended { suspended: true });
@@ -48,7 +48,7 @@ impl ControlState {
             return Ok(events);
         }
         let generation = shown.generation.max(site.epoch.generation).successor(salt);
-        events.extend(close_round(name, site, RoundOutcome::Cancelled));
+        events.extend(close_round(name, site, RoundEndReason::Cancelled));
         events.extend(raise_epoch(name, site, Epoch { generation, n: 0 }));
         Ok(events)
     }

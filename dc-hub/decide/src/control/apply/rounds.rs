@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use super::{
-    Applied, CommandRefusal, ControlEvent, ControlState, LogStamp, Mutant, OperatorAlert, RoundOutcome,
+    Applied, CommandRefusal, ControlEvent, ControlState, LogPosition, Mutant, OperatorAlert, RoundEndReason,
     SiteRecord, change_stage, close_round,
 };
 use crate::authority::{AuthorityState, StandbyMode};
 use crate::control::command::{RoundFinding, RoundVerdict};
-use crate::control::decision::{AuthorityDecision, AuthorityReason, RoundResult};
+use crate::control::decision::{AuthorityDecision, AuthorityReason, VoteRoundRecord};
 use crate::control::state::OpenRound;
 use crate::detector::ObservedSilence;
 use crate::epoch::VoteRound;
@@ -18,7 +18,7 @@ use crate::ids::{HostId, NodeId, PathId, SiteId};
 impl ControlState {
     pub(super) fn open_round(
         &mut self,
-        at: LogStamp,
+        at: LogPosition,
         name: &SiteId,
         holder: &HostId,
         answers: Option<&CameraProbeResults>,
@@ -36,7 +36,7 @@ impl ControlState {
             return Err(CommandRefusal::RoundAlreadyOpen(open.round));
         }
         let mut events: Vec<ControlEvent> =
-            close_round(name, site, RoundOutcome::Superseded).into_iter().collect();
+            close_round(name, site, RoundEndReason::Superseded).into_iter().collect();
         let round = VoteRound(at.index);
         let (term, asked) = (at.term, holder.clone());
         site.round = Some(OpenRound { round, term, holder: asked.clone(), silent: Default::default() });
@@ -79,7 +79,7 @@ impl ControlState {
         if ignored || site.round.as_ref().is_none_or(|open| open.round != round) {
             return Err(CommandRefusal::RoundNotOpen(round));
         }
-        let closed = RoundOutcome::Heard { by: voter, path: path.clone() };
+        let closed = RoundEndReason::Heard { by: voter, path: path.clone() };
         let mut events: Vec<ControlEvent> = close_round(name, site, closed).into_iter().collect();
         // In all other states the round was about the standby's recorder.
         if site.authority == AuthorityState::Suspect || site.is_armed() {
@@ -89,7 +89,7 @@ impl ControlState {
         Ok(events)
     }
 
-    pub(super) fn verdict(&mut self, at: LogStamp, verdict: &RoundVerdict) -> Applied {
+    pub(super) fn verdict(&mut self, at: LogPosition, verdict: &RoundVerdict) -> Applied {
         let name = &verdict.site;
         let site = self.active_site(name)?;
         let silence = self.round_result(at, site, verdict)?;
@@ -104,10 +104,10 @@ impl ControlState {
     /// configured voters heard nothing.
     fn round_result(
         &self,
-        at: LogStamp,
+        at: LogPosition,
         site: &SiteRecord,
         verdict: &RoundVerdict,
-    ) -> Result<RoundResult, CommandRefusal> {
+    ) -> Result<VoteRoundRecord, CommandRefusal> {
         let any_round = self.rules.injects(Mutant::StaleRound);
         let open = site.round.as_ref().filter(|open| open.round == verdict.round || any_round);
         let open = open.ok_or(CommandRefusal::RoundNotOpen(verdict.round))?;
@@ -123,7 +123,7 @@ impl ControlState {
         if !self.membership.is_majority(&said) && !one_is_enough {
             return Err(CommandRefusal::NoMajority(tallies));
         }
-        Ok(RoundResult {
+        Ok(VoteRoundRecord {
             round: open.round,
             holder: open.holder.clone(),
             votes: open.silent.clone(),
@@ -141,10 +141,10 @@ impl ControlState {
 
     fn recorder_lost(
         &mut self,
-        at: LogStamp,
+        at: LogPosition,
         name: &SiteId,
         answers: &CameraProbeResults,
-        silence: RoundResult,
+        silence: VoteRoundRecord,
     ) -> Applied {
         if answers.site != *name || !answers.any_camera_answers() {
             return Err(CommandRefusal::NoCameraAnswers(name.clone()));
@@ -152,7 +152,7 @@ impl ControlState {
         let host = &answers.host;
         self.eligible_to_take_over(name, host)?;
         let ground =
-            AuthorityReason::RecorderSilent(RoundResult { answers: Some(answers.clone()), ..silence });
+            AuthorityReason::RecorderSilent(VoteRoundRecord { answers: Some(answers.clone()), ..silence });
         self.move_authority(at, name, host, ground)
     }
 
@@ -160,10 +160,10 @@ impl ControlState {
     /// the site may just be disconnected.
     fn site_dark(
         &mut self,
-        at: LogStamp,
+        at: LogPosition,
         name: &SiteId,
         host: Option<&HostId>,
-        silence: RoundResult,
+        silence: VoteRoundRecord,
     ) -> Applied {
         if self.frozen.contains(name) {
             return Err(CommandRefusal::Frozen(name.clone()));

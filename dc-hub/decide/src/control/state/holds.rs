@@ -4,12 +4,12 @@ use wire::holds::Digest;
 use wire::proto;
 
 use super::{ControlState, SiteRecord};
-use crate::control::hold::{HoldId, HoldSpec, HoldStage};
+use crate::control::hold::{HoldId, HoldSpec, HoldState};
 
 impl SiteRecord {
     /// Whether the site still has to confirm a hold or a release.
     pub fn has_unconfirmed_holds(&self) -> bool {
-        !self.revoked && self.holds.values().any(|hold| hold.stage() != HoldStage::Confirmed)
+        !self.revoked && self.holds.values().any(|hold| hold.stage() != HoldState::Confirmed)
     }
 }
 

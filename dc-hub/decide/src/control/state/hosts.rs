@@ -7,7 +7,7 @@ use crate::ids::{HostId, SiteId};
 
 /// Why footage of an alleged standby is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum StandbyRejected {
+pub enum StandbyFootageRejection {
     /// There is no such site.
     #[error("site {0} is unknown")]
     UnknownSite(SiteId),
@@ -30,16 +30,16 @@ impl ControlState {
         site: &SiteId,
         host: &HostId,
         is: impl Fn(&HostKind) -> bool,
-    ) -> Result<(), StandbyRejected> {
-        let known = self.site(site).ok_or_else(|| StandbyRejected::UnknownSite(site.clone()))?;
+    ) -> Result<(), StandbyFootageRejection> {
+        let known = self.site(site).ok_or_else(|| StandbyFootageRejection::UnknownSite(site.clone()))?;
         let machine = self.hosts.get(host).filter(|machine| is(&machine.spec.kind));
         match machine {
-            None => Err(StandbyRejected::UnknownHost(host.clone())),
-            Some(machine) if machine.revoked => Err(StandbyRejected::Revoked(host.clone())),
+            None => Err(StandbyFootageRejection::UnknownHost(host.clone())),
+            Some(machine) if machine.revoked => Err(StandbyFootageRejection::Revoked(host.clone())),
             // Logs of earlier versions have no record of it.
-            Some(_) if known.past_standbys.contains(host) || known.has_place_on(host) => Ok(()),
+            Some(_) if known.past_standbys.contains(host) || known.is_current_or_next_standby(host) => Ok(()),
             Some(_) if known.colocated_hosts.contains(host) => Ok(()),
-            Some(_) => Err(StandbyRejected::NeverStandby { host: host.clone(), site: site.clone() }),
+            Some(_) => Err(StandbyFootageRejection::NeverStandby { host: host.clone(), site: site.clone() }),
         }
     }
 
@@ -75,7 +75,7 @@ impl ControlState {
         }
         let home = self.hosts.get(&site.spec.home).map(|host| &host.spec.domain);
         let others = self.hosts.nodes().filter(|(id, host)| {
-            !site.has_place_on(id) && self.ineligibility((name, site), (id, host)).is_none()
+            !site.is_current_or_next_standby(id) && self.ineligibility((name, site), (id, host)).is_none()
         });
         let rank = |(id, host): &(&HostId, &HostRecord)| {
             let preferred = site.spec.prefer.iter().position(|preferred| preferred == *id);
@@ -86,5 +86,5 @@ impl ControlState {
 }
 
 fn has_place(site: &SiteRecord, host: &HostId) -> bool {
-    !site.revoked && site.has_place_on(host)
+    !site.revoked && site.is_current_or_next_standby(host)
 }

@@ -5,7 +5,7 @@ mod certificates;
 mod holds;
 mod hosts;
 
-pub use hosts::StandbyRejected;
+pub use hosts::StandbyFootageRejection;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,26 +16,26 @@ use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
 use super::certificate::RestoreApproval;
-use super::command::{HandOverState, PlannedOutage};
+use super::command::{CameraHandoverState, PlannedOutage};
 use super::decision::{AuthorityDecision, AuthorityReason};
-use super::drill::{Drill, DrillKind, DrillsAllowed, LastDrill};
+use super::drill::{Drill, DrillKind, DrillPolicy, LastDrill};
 use super::hold::{Hold, HoldId};
 use super::hosts::{HostRecord, Hosts};
 use super::join::JoinRegistry;
 use super::membership::{Membership, NodeRole};
 use super::person::OperatorName;
 use super::spec::{CameraSpec, RecordingLoad, SiteSpec, StandbyTier};
-use super::stamp::LogStamp;
+use super::stamp::LogPosition;
 use crate::authority::{AuthorityState, StandbyMode};
 use crate::detector::ObservedSilence;
 use crate::epoch::{Epoch, Generation, Term, VoteRound};
 use crate::ids::{CameraId, HostId, NodeId, SiteId};
-use crate::mutant::MutantSwitch;
+use crate::mutant::BugInjection;
 
 /// The control log's state. [`ControlState::apply`] is the only way to change it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ControlState {
-    pub(super) at: Option<LogStamp>,
+    pub(super) at: Option<LogPosition>,
     pub(super) generation: Generation,
     pub(super) membership: Membership,
     pub(super) nodes: BTreeMap<NodeId, NodeRecord>,
@@ -53,7 +53,7 @@ pub struct ControlState {
     #[serde(default)]
     pub(super) joins: Arc<JoinRegistry>,
     #[serde(skip)]
-    pub(super) rules: MutantSwitch,
+    pub(super) rules: BugInjection,
 }
 
 /// Identifies a control log. A log that was restored from a backup keeps its lineage.
@@ -70,7 +70,7 @@ pub struct NodeRecord {
 
 impl NodeRecord {
     /// Whether it can keep vaults and run standbys.
-    pub fn keeps_vaults(&self) -> bool {
+    pub fn can_store_footage(&self) -> bool {
         self.role == NodeRole::Full && !self.removed
     }
 }
@@ -103,7 +103,7 @@ pub struct SiteRecord {
     pub assisted: BTreeSet<CameraId>,
     /// Cameras that the standby with authority has released to the site, or taken back.
     #[serde(default)]
-    pub handed_over: BTreeMap<CameraId, HandOverState>,
+    pub handed_over: BTreeMap<CameraId, CameraHandoverState>,
     /// All its certificates are revoked, and it has no standby. After a removal a new certificate puts it
     /// back into service.
     pub revoked: bool,
@@ -140,7 +140,7 @@ pub struct SiteRecord {
     /// Revoked hosts that may know the passwords of its cameras.
     #[serde(default)]
     #[serde(rename = "exposed")]
-    pub exposed_passwords: Option<ExposedCameraPasswords>,
+    pub exposed_passwords: Option<RevokedHostsWithPasswords>,
     /// Hosts at the same location that may record for it, as configured at the site.
     #[serde(default)]
     #[serde(rename = "neighbours")]
@@ -148,7 +148,7 @@ pub struct SiteRecord {
     /// The drills that its configuration allows.
     #[serde(default)]
     #[serde(rename = "drills")]
-    pub drills_allowed: DrillsAllowed,
+    pub drills_allowed: DrillPolicy,
     /// The load that is reserved for it on each host.
     #[serde(default)]
     pub reserved: BTreeMap<HostId, RecordingLoad>,
@@ -170,7 +170,7 @@ pub struct SiteRecord {
 
 /// Revoked hosts that may know a site's camera passwords.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ExposedCameraPasswords {
+pub struct RevokedHostsWithPasswords {
     pub hosts: BTreeSet<HostId>,
     /// The site's revision when the last of them was revoked. They don't know passwords introduced later.
     pub revision: u64,
@@ -220,7 +220,7 @@ impl SiteRecord {
     }
 
     /// Whether the host is its present or its next standby.
-    pub fn has_place_on(&self, host: &HostId) -> bool {
+    pub fn is_current_or_next_standby(&self, host: &HostId) -> bool {
         self.authority.standby_host() == Some(host) || self.placement.as_ref() == Some(host)
     }
 
@@ -243,7 +243,7 @@ impl SiteRecord {
 
     /// Whether this colocated host should record for it. If it is the site's standby, it also records when a
     /// standby does.
-    pub fn wants_recorded_by(&self, host: &HostId) -> bool {
+    pub fn wants_recording_by(&self, host: &HostId) -> bool {
         let stands_by = self.placement.as_ref() == Some(host) && !self.revoked;
         let always = self.spec.tier == StandbyTier::Hot || !self.assisted.is_empty();
         self.wants_colocated_recording() || (stands_by && always)
@@ -256,13 +256,13 @@ impl SiteRecord {
     }
 
     /// Whether a standby has authority.
-    pub fn is_away(&self) -> bool {
+    pub fn is_taken_over(&self) -> bool {
         self.authority.delegated_to().is_some()
     }
 
     /// Whether a drill simulates that its cameras can't be reached.
-    pub fn hides_cameras(&self) -> bool {
-        self.drill.as_ref().is_some_and(|drill| drill.order.kind.hides_cameras())
+    pub fn simulates_unreachable_cameras(&self) -> bool {
+        self.drill.as_ref().is_some_and(|drill| drill.order.kind.simulates_unreachable_cameras())
     }
 
     /// Whether a standby is armed.
@@ -273,7 +273,7 @@ impl SiteRecord {
 
 impl ControlState {
     /// The initial state of a new log with these nodes.
-    pub fn founded_by(nodes: impl IntoIterator<Item = (NodeId, NodeRole)>) -> Self {
+    pub fn with_initial_nodes(nodes: impl IntoIterator<Item = (NodeId, NodeRole)>) -> Self {
         let nodes = nodes.into_iter().map(|(id, role)| (id, NodeRecord { role, removed: false })).collect();
         Self { nodes, ..Self::default() }
     }
@@ -348,12 +348,12 @@ impl ControlState {
     }
 
     /// The last command applied.
-    pub fn at(&self) -> Option<LogStamp> {
+    pub fn at(&self) -> Option<LogPosition> {
         self.at
     }
 
     /// The same state with a rule switched off, for the simulator.
-    pub fn with_rules(self, rules: MutantSwitch) -> Self {
+    pub fn with_injected_bug(self, rules: BugInjection) -> Self {
         Self { rules, ..self }
     }
 }

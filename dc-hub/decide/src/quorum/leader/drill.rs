@@ -20,7 +20,8 @@ impl Leader {
         let (Some(drill), Some(known)) = (&look.site.drill, look.watched.drill) else { return };
         let (site, index) = (look.name.clone(), drill.index);
         let Some(over) = known.failure_ended.filter(|_| drill.failure_over) else {
-            let of_another = drill.begun.is_some_and(|begun| begun.term != self.term) && !drill.is_cut_off();
+            let of_another =
+                drill.begun.is_some_and(|begun| begun.term != self.term) && !drill.is_site_disconnected();
             if of_another
                 || look.now.since(known.started) >= drill.order.length
                 || look.nobody_can_take_over()
@@ -51,7 +52,7 @@ impl SiteView<'_> {
     fn nobody_can_take_over(&self) -> bool {
         let order = self.site.drill.as_ref().map(|drill| &drill.order);
         let real = order.is_some_and(|order| order.kind == DrillKind::Recorder && !order.shadow);
-        real && !self.site.is_away()
+        real && !self.site.is_taken_over()
             && !self.watched.home.camera_answered_within(self.now, CAMERA_SILENCE_MAX)
     }
 

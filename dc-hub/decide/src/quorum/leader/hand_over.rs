@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::{Leader, Proposals, SiteView};
-use crate::control::{ControlCommand, HandOverState};
+use crate::control::{CameraHandoverState, ControlCommand};
 use crate::ids::CameraId;
 use crate::quorum::retry::ProposalKind;
 
@@ -22,10 +22,10 @@ impl Leader {
         awaited.retain(|camera| look.is_released(camera));
         if !awaited.is_empty() {
             if since >= settings.hand_over_max {
-                cameras.extend(awaited.into_iter().map(|camera| (camera, HandOverState::TakenBack)));
+                cameras.extend(awaited.into_iter().map(|camera| (camera, CameraHandoverState::TakenBack)));
             }
         } else if since >= settings.hand_over_again
-            || !before.values().any(|how| *how == HandOverState::TakenBack)
+            || !before.values().any(|how| *how == CameraHandoverState::TakenBack)
         {
             let mut next: Vec<CameraId> = look.denied_cameras(settings.hand_over_max).into_iter().collect();
             // While the site records nothing at all, try the camera with the lowest priority first.
@@ -33,7 +33,7 @@ impl Leader {
                 next.sort_by_key(|camera| look.site.cameras.get(camera).map(|spec| spec.priority));
                 next.truncate(1);
             }
-            cameras.extend(next.into_iter().map(|camera| (camera, HandOverState::ReleasedToSite)));
+            cameras.extend(next.into_iter().map(|camera| (camera, CameraHandoverState::ReleasedToSite)));
         }
         if cameras != *before {
             let (site, expected) = (look.name.clone(), look.site.epoch);
@@ -61,12 +61,12 @@ impl SiteView<'_> {
         let at_standby: BTreeSet<&CameraId> = self.holder.recording().map(|(camera, _)| camera).collect();
         let declared =
             |camera: &CameraId| self.site.cameras.get(camera).is_some_and(|spec| spec.single_session);
-        let missing = self.watched.home.without_progress(self.now, longer_than);
+        let missing = self.watched.home.cameras_without_progress(self.now, longer_than);
         let withheld = missing.filter(|camera| at_standby.contains(camera) || self.is_released(camera));
         withheld.filter(|camera| !declared(camera)).cloned().collect()
     }
 
     fn is_released(&self, camera: &CameraId) -> bool {
-        self.site.handed_over.get(camera) == Some(&HandOverState::ReleasedToSite)
+        self.site.handed_over.get(camera) == Some(&CameraHandoverState::ReleasedToSite)
     }
 }

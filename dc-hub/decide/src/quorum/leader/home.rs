@@ -8,7 +8,7 @@ use crate::control::{ControlCommand, RoundFinding, RoundVerdict, TakeoverReason}
 use crate::epoch::VoteRound;
 use crate::ids::{CameraId, SiteId};
 use crate::quorum::retry::ProposalKind;
-use crate::quorum::verdict::{HeartbeatReceiver, SiteVerdict, VerdictInputs};
+use crate::quorum::verdict::{HeartbeatHeardBy, SiteVerdict, VerdictInputs};
 use crate::time::BootInstant;
 
 impl Leader {
@@ -33,7 +33,7 @@ impl Leader {
             }
             SiteVerdict::Healthy | SiteVerdict::SomeCamerasStalled | SiteVerdict::PathFault => {}
         }
-        if facts.heard_by != HeartbeatReceiver::Nobody {
+        if facts.heard_by != HeartbeatHeardBy::Nobody {
             self.assist(look, &facts.stalled, says);
         }
     }
@@ -112,7 +112,7 @@ impl Leader {
             return false;
         };
         let total_sites = look.state.sites().values().filter(|site| !site.revoked).count();
-        if !settings.correlation.is_one_event(pivot, &fell, total_sites) {
+        if !settings.correlation.is_correlated(pivot, &fell, total_sites) {
             return false;
         }
         if self.last_freeze.is_some_and(|at| now.since(at) < settings.retry_interval) {
@@ -129,11 +129,11 @@ impl Leader {
     /// Sites whose own recorder has authority and is silent, with the time of its last heartbeat.
     fn silent_sites<'a>(&self, look: &SiteView<'a>) -> Vec<(&'a SiteId, BootInstant)> {
         let (now, timers) = (look.now, &look.watch.settings.timers);
-        let at_home = look.state.sites().iter().filter(|(_, site)| !site.is_away() && !site.revoked);
+        let at_home = look.state.sites().iter().filter(|(_, site)| !site.is_taken_over() && !site.revoked);
         let known = at_home.filter_map(|(name, _)| Some((name, look.watch.sites.get(name)?)));
         known
             .filter(|(_, known)| {
-                !known.home.is_fresh(now, timers) && !known.home.has_fresh_proof(now, timers)
+                !known.home.is_fresh(now, timers) && !known.home.has_fresh_liveness_proof(now, timers)
             })
             .map(|(name, known)| (name, now - known.home.silent_for(now)))
             .collect()

@@ -16,7 +16,7 @@ use rand::rngs::SmallRng;
 
 use super::output::{LeaderHint, QuorumAction, VerdictReport};
 use super::retry::{ProposalKind, Retry};
-use super::verdict::{HeartbeatReceiver, SiteVerdict, VerdictInputs};
+use super::verdict::{HeartbeatHeardBy, SiteVerdict, VerdictInputs};
 use super::watch::{HeardReport, SiteWatch, Watch};
 use crate::control::{ControlCommand, ControlState, HostKind, OpenRound, PlannedOutage, SiteRecord};
 use crate::detector::FailureDetector;
@@ -138,7 +138,7 @@ impl Leader {
         }
         let facts = self.facts(&look);
         let verdict = super::verdict::site_verdict(&facts);
-        if site.is_away() {
+        if site.is_taken_over() {
             self.evaluate_away(&look, verdict, &facts, &mut says);
         } else {
             self.evaluate_home(&look, verdict, &facts, &mut says);
@@ -178,7 +178,7 @@ impl Leader {
     fn is_unchanged(&self, look: &SiteView<'_>) -> bool {
         let (site, timers) = (look.site, &look.watch.settings.timers);
         self.has_reported(look, SiteVerdict::Healthy)
-            && !site.is_away()
+            && !site.is_taken_over()
             && site.round.is_none()
             && site.planned_outage.is_none()
             && site.drill.is_none()
@@ -202,7 +202,7 @@ impl Leader {
         let voted = votes.keys().filter(counts).copied().collect();
         VerdictInputs {
             holder: site.holder().clone(),
-            planned_outage: if site.is_away() { None } else { site.planned_outage.clone() },
+            planned_outage: if site.is_taken_over() { None } else { site.planned_outage.clone() },
             abstain_reason: watch.fitness.abstain_reason(now),
             heard_by: self.hearing(look),
             stalled: look.stalled(),
@@ -226,18 +226,18 @@ impl Leader {
     }
 
     /// Who hears the recorder that has authority.
-    fn hearing(&self, look: &SiteView<'_>) -> HeartbeatReceiver {
+    fn hearing(&self, look: &SiteView<'_>) -> HeartbeatHeardBy {
         let timers = &look.watch.settings.timers;
         if look.holder.is_fresh(look.now, timers) {
-            return HeartbeatReceiver::ThisNode;
+            return HeartbeatHeardBy::ThisNode;
         }
-        if look.holder.has_fresh_proof(look.now, timers) {
-            return HeartbeatReceiver::Gateway;
+        if look.holder.has_fresh_liveness_proof(look.now, timers) {
+            return HeartbeatHeardBy::Gateway;
         }
         match &look.watched.last_heard {
-            _ if self.round(look.site).is_some() => HeartbeatReceiver::Nobody,
-            Some(heard) if self.still_heard(look, heard) => HeartbeatReceiver::OtherNode,
-            _ => HeartbeatReceiver::Nobody,
+            _ if self.round(look.site).is_some() => HeartbeatHeardBy::Nobody,
+            Some(heard) if self.still_heard(look, heard) => HeartbeatHeardBy::OtherNode,
+            _ => HeartbeatHeardBy::Nobody,
         }
     }
 
@@ -308,7 +308,7 @@ impl SiteView<'_> {
         };
         let one_session =
             |camera: &CameraId| self.site.cameras.get(camera).is_some_and(|spec| spec.single_session);
-        stalled.retain(|camera| !one_session(camera) || !(self.site.is_away() || busy(camera)));
+        stalled.retain(|camera| !one_session(camera) || !(self.site.is_taken_over() || busy(camera)));
         stalled
     }
 

@@ -4,7 +4,7 @@ use super::{Leader, Proposals, SiteView};
 use crate::control::{ControlCommand, ControlState, SiteRecord};
 use crate::ids::HostId;
 use crate::quorum::retry::ProposalKind;
-use crate::standby::admission::{free_capacity, placement_request, reserved_by_host, wants_standby};
+use crate::standby::admission::{free_capacity, needs_standby, placement_request, reserved_by_host};
 use crate::standby::{PlacementRequest, place};
 
 impl Leader {
@@ -54,7 +54,7 @@ impl Leader {
         let reports = &says.watch.reports;
         self.silent_hosts
             .retain(|host, at| now.since(*at) < again && reports.get(host).is_none_or(|report| report < at));
-        let wanting = state.sites().iter().filter(|(_, site)| wants_standby(site));
+        let wanting = state.sites().iter().filter(|(_, site)| needs_standby(site));
         if wanting.clone().all(|(_, site)| site.placement.is_some()) && !any_host_overcommitted(state) {
             return;
         }

@@ -8,7 +8,7 @@ use wire::UnixMicros;
 use super::*;
 use crate::authority::AuthorityStage;
 use crate::control::{
-    ControlCommand, FailbackPolicy, HandOverState, PlannedOutage, SiteSpec, TakeoverReason,
+    CameraHandoverState, ControlCommand, FailbackPolicy, PlannedOutage, SiteSpec, TakeoverReason,
 };
 use crate::fixtures::{Log, camera, home, hub, ms, origin, secs, site, site_spec};
 use crate::heartbeat::ShutdownNotice;
@@ -80,7 +80,7 @@ fn the_standby_keeps_what_its_site_can_not_record() {
         AuthorityStage::Healing,
         "a camera that doesn't progress at home is no stable home"
     );
-    let taken_back = BTreeMap::from([(camera(&site(1), 2), HandOverState::TakenBack)]);
+    let taken_back = BTreeMap::from([(camera(&site(1), 2), CameraHandoverState::TakenBack)]);
     assert_eq!(world.log.state.site(&site(1)).unwrap().handed_over, taken_back, "the site had its chance");
     world.places.get_mut(&1).unwrap().stuck.clear();
     world.until(secs(700), |world| world.stage(1) == AuthorityStage::Home);

@@ -11,7 +11,7 @@ use crate::epoch::VoteRound;
 use crate::fixtures::{answers, camera, home, hub, origin, quiet, secs, site};
 use crate::heartbeat::ShutdownNotice;
 use crate::ids::NodeId;
-use crate::quorum::{HeartbeatReceiver, SiteVerdict, VerdictInputs, site_verdict};
+use crate::quorum::{HeartbeatHeardBy, SiteVerdict, VerdictInputs, site_verdict};
 
 /// Silent to two of three, cameras answering.
 fn lost() -> VerdictInputs {
@@ -19,7 +19,7 @@ fn lost() -> VerdictInputs {
         holder: home(1),
         planned_outage: None,
         abstain_reason: None,
-        heard_by: HeartbeatReceiver::Nobody,
+        heard_by: HeartbeatHeardBy::Nobody,
         stalled: BTreeSet::new(),
         round: Some(VoteRound(7)),
         votes: [1, 2].map(|n| (NodeId(n), quiet())).into(),
@@ -53,16 +53,16 @@ fn the_first_matching_rule_decides() {
         (
             VerdictInputs {
                 abstain_reason: Some(AbstainReason::Disk(Duration::MAX)),
-                heard_by: HeartbeatReceiver::ThisNode,
+                heard_by: HeartbeatHeardBy::ThisNode,
                 ..lost()
             },
             SiteVerdict::Abstain,
         ),
-        (VerdictInputs { heard_by: HeartbeatReceiver::ThisNode, ..lost() }, SiteVerdict::Healthy),
-        (VerdictInputs { heard_by: HeartbeatReceiver::OtherNode, ..lost() }, SiteVerdict::PathFault),
-        (VerdictInputs { heard_by: HeartbeatReceiver::Gateway, ..lost() }, SiteVerdict::Isolated),
+        (VerdictInputs { heard_by: HeartbeatHeardBy::ThisNode, ..lost() }, SiteVerdict::Healthy),
+        (VerdictInputs { heard_by: HeartbeatHeardBy::OtherNode, ..lost() }, SiteVerdict::PathFault),
+        (VerdictInputs { heard_by: HeartbeatHeardBy::Gateway, ..lost() }, SiteVerdict::Isolated),
         (
-            VerdictInputs { heard_by: HeartbeatReceiver::OtherNode, stalled, ..lost() },
+            VerdictInputs { heard_by: HeartbeatHeardBy::OtherNode, stalled, ..lost() },
             SiteVerdict::SomeCamerasStalled,
         ),
         (lost(), SiteVerdict::RecorderLost),

@@ -8,7 +8,9 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 
 use crate::authority::AuthorityStage;
-use crate::control::{ControlCommand, ControlEvent, ControlState, HandOverState, LogStamp, SiteRecord};
+use crate::control::{
+    CameraHandoverState, ControlCommand, ControlEvent, ControlState, LogPosition, SiteRecord,
+};
 use crate::epoch::{Epoch, Term};
 use crate::evidence::CameraProbeResult;
 use crate::fixtures::{Log, beat, camera, home, hub, ms, secs, site, wan};
@@ -16,7 +18,7 @@ use crate::heartbeat::{CameraReport, CameraState, Heartbeat};
 use crate::ids::{CameraId, HostId, NodeId, PathId};
 use crate::quorum::{QuorumAction, QuorumNode, QuorumSettings, SiteVerdict};
 use crate::recording::CameraStatus;
-use crate::standby::Prober;
+use crate::standby::CameraReachability;
 use crate::time::BootInstant;
 
 /// A scheduled event.
@@ -52,7 +54,7 @@ pub(super) struct Place {
     pub(super) one_session: bool,
     pub(super) epoch: Epoch,
     stuck_at: Heartbeat,
-    probers: BTreeMap<HostId, Prober>,
+    probers: BTreeMap<HostId, CameraReachability>,
 }
 
 pub(super) struct World {
@@ -64,7 +66,7 @@ pub(super) struct World {
     pub(super) places: BTreeMap<u64, Place>,
     pub(super) leader: Option<u64>,
     pub(super) log: Log,
-    entries: Vec<(LogStamp, ControlCommand)>,
+    entries: Vec<(LogPosition, ControlCommand)>,
     proposals: Vec<(u64, ControlCommand)>,
     /// From a proposal to its commit: at least this, at most twice this.
     pub(super) log_delay: Duration,
@@ -111,8 +113,8 @@ impl Place {
 fn stands_by_with(site: &SiteRecord, camera: &CameraId) -> bool {
     let Some(spec) = site.cameras.get(camera) else { return false };
     let is_back = spec.single_session && site.authority.stage() == AuthorityStage::Failback
-        || site.handed_over.get(camera) == Some(&HandOverState::ReleasedToSite);
-    site.is_away() && !site.revoked && !is_back
+        || site.handed_over.get(camera) == Some(&CameraHandoverState::ReleasedToSite);
+    site.is_taken_over() && !site.revoked && !is_back
 }
 
 impl World {
@@ -373,11 +375,13 @@ impl World {
                 continue;
             }
             let now = self.now;
-            let hidden = member.state.site(&site(n)).unwrap().hides_cameras();
+            let hidden = member.state.site(&site(n)).unwrap().simulates_unreachable_cameras();
             let place = self.places.get_mut(&n).unwrap();
-            let prober =
-                place.probers.entry(hub(h)).or_insert_with(|| Prober::new(site(n), hub(h), wan(), secs(1)));
-            prober.simulate_cut(hidden);
+            let prober = place
+                .probers
+                .entry(hub(h))
+                .or_insert_with(|| CameraReachability::new(site(n), hub(h), wan(), secs(1)));
+            prober.simulate_path_failure(hidden);
             for c in 1..=2 {
                 let answer = place.cameras.contains(&c).then_some(CameraProbeResult::Free);
                 prober.handle_answer(now, &camera(&site(n), c), answer);
@@ -386,7 +390,7 @@ impl World {
             for to in 1..=3 {
                 let member = self.members.get_mut(&to).unwrap();
                 if member.up {
-                    member.node.handle_answers(now, &report);
+                    member.node.handle_probe_results(now, &report);
                     self.pump(to);
                 }
             }

@@ -102,7 +102,7 @@ impl Disk {
         &self.dir
     }
 
-    pub fn room(&self) -> &DiskSpace {
+    pub fn disk_space(&self) -> &DiskSpace {
         &self.room
     }
 
@@ -118,7 +118,7 @@ impl Disk {
     }
 
     /// Why it isn't in use, if so.
-    pub fn why_out(&self) -> Option<String> {
+    pub fn unavailable_reason(&self) -> Option<String> {
         (!self.is_in_use()).then(|| self.state().why.clone())
     }
 
@@ -240,7 +240,7 @@ impl Disks {
     }
 
     /// Has the archive, or did it ever have, more than one disk?
-    pub fn are_several(&self) -> bool {
+    pub fn is_multi_disk(&self) -> bool {
         !self.places.is_empty() || self.read().len() > 1
     }
 
@@ -274,7 +274,7 @@ impl Disks {
     }
 
     /// The free bytes on the disk with the most space.
-    pub fn most_free(&self) -> io::Result<u64> {
+    pub fn max_free_bytes(&self) -> io::Result<u64> {
         let free = self.in_use().into_iter().map(|disk| disk.room.free_bytes());
         free.max_by_key(|free| *free.as_ref().unwrap_or(&0)).unwrap_or(Ok(0))
     }

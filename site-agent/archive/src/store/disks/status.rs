@@ -52,9 +52,9 @@ impl Archive {
             number: Some(disk.number()),
             in_use,
             given_up: self.disks().is_written_off(disk.number()),
-            detail: disk.why_out().unwrap_or_default(),
-            free_bytes: disk.room().free_bytes().ok().filter(|_| in_use),
-            ballast_bytes: if in_use { disk.room().ballast_bytes() } else { 0 },
+            detail: disk.unavailable_reason().unwrap_or_default(),
+            free_bytes: disk.disk_space().free_bytes().ok().filter(|_| in_use),
+            ballast_bytes: if in_use { disk.disk_space().ballast_bytes() } else { 0 },
             // Errors of the index are reported elsewhere.
             away: if in_use { 0 } else { self.away_on(disk).unwrap_or(0) },
         }

@@ -15,7 +15,7 @@ use crate::fixtures::{append, ledger, open_ledger, segment, site};
 use crate::retention::TombstoneWriter;
 use crate::store::verify::{verify, verify_with};
 use crate::store::{Archive, ArchiveChange, ArchiveError, ChangeOutcome, layout};
-use crate::timeline::{RuntimeContext, timeline};
+use crate::timeline::{TimelineContext, timeline};
 use crate::unfinished::NoUnfinishedSegments;
 
 /// As many runs as it takes that each of three disks gets some.
@@ -149,7 +149,7 @@ fn a_disk_that_goes_and_comes_back_costs_nothing_for_good() {
     let scene = Scene::new();
     let archive = scene.open();
     recorded(&archive);
-    let (second, bytes) = (number_of(&archive, &scene.path("second")), archive.held_bytes());
+    let (second, bytes) = (number_of(&archive, &scene.path("second")), archive.stored_bytes());
     let theirs = runs_on(&archive, second);
     let lost = ledger(theirs[0]);
     let mut checks = checks(&archive);
@@ -162,7 +162,7 @@ fn a_disk_that_goes_and_comes_back_costs_nothing_for_good() {
     assert_eq!(held(&archive), u64::from(RUNS) * 2 - away);
     assert_eq!(archive.damaged(None, 99).unwrap().len() as u64, away, "wanted from the other side");
     assert_eq!(archive.damage().wanted, 0, "and no damage");
-    assert!(archive.held_bytes() < bytes && archive.poisoned().is_none());
+    assert!(archive.stored_bytes() < bytes && archive.poisoned().is_none());
     assert!(why(&archive, &scene.path("second")).contains("missing"));
     assert_eq!(archive.disk_status()[second as usize].away, away);
     // Nobody says that it is lost.
@@ -203,7 +203,7 @@ fn what_is_on_a_disk_that_is_not_there_is_explained() {
     checks.run_once().unwrap();
     scene.mv("second", "unplugged");
     checks.run_once().unwrap();
-    let present = RuntimeContext { now: UnixMicros(10_000_000_000), ..RuntimeContext::default() };
+    let present = TimelineContext { now: UnixMicros(10_000_000_000), ..TimelineContext::default() };
     let range = (UnixMicros(1_000_000), UnixMicros(1_000_001));
     let shown =
         timeline(&archive, &NoUnfinishedSegments, (&site(), &ledger.stream), range, present).unwrap().spans;
@@ -233,9 +233,9 @@ fn segments_received_again_are_not_stored_twice() {
     checks.trouble.clear();
     checks.run_once().unwrap();
     assert!(archive.holds(&lost, Seq(1)) && old.is_file());
-    assert_eq!(archive.delete_freed(9).unwrap(), 1);
+    assert_eq!(archive.delete_freed_files(9).unwrap(), 1);
     assert!(!old.exists() && archive.open_file(&lost, SegmentNumber(0)).is_ok());
-    assert_eq!(archive.delete_freed(9).unwrap(), 0);
+    assert_eq!(archive.delete_freed_files(9).unwrap(), 0);
     drop((checks, archive));
     let report = verify(&scene.path("first"), |_| {}).unwrap();
     assert!(report.ok && report.orphans == 0, "{report:?}");
@@ -338,14 +338,17 @@ fn a_lost_index_and_a_lost_first_disk_are_made_anew_from_all_there_are() {
     let archive = scene.open();
     assert!(archive.is_index_lost() && archive.disks().in_use().len() == 3);
     // Recovered segments stay where they were.
-    assert_eq!(archive.recover_unknown(&site(), false).unwrap(), u64::from(RUNS) * 2);
+    assert_eq!(archive.recover_unindexed_files(&site(), false).unwrap(), u64::from(RUNS) * 2);
     drop(archive);
     assert!(verify(&scene.path("first"), |_| {}).unwrap().ok);
 
     scene.mv("first", "broken");
     let archive = scene.open();
     assert!(archive.is_index_lost() && archive.disks().in_use().len() == 3);
-    assert!(archive.recover_unknown(&SiteId::new("shop-1").unwrap(), false).unwrap() <= u64::from(RUNS) * 2);
+    assert!(
+        archive.recover_unindexed_files(&SiteId::new("shop-1").unwrap(), false).unwrap()
+            <= u64::from(RUNS) * 2
+    );
     assert!(held(&archive) > 0 && on_first > 0);
 }
 
@@ -362,7 +365,7 @@ fn a_disk_that_was_not_there_when_the_index_was_lost_is_taken_in_later() {
     fs::remove_dir_all(scene.path("first/index")).unwrap();
     scene.mv("second", "unplugged");
     let archive = scene.open_at(&["second"]);
-    archive.recover_unknown(&site(), false).unwrap();
+    archive.recover_unindexed_files(&site(), false).unwrap();
     // Meanwhile, the hub has sent the entries of one ledger.
     open_ledger(&archive, &recalled);
     let change = ArchiveChange::Entries { site: site(), ledger: recalled.clone(), first: Seq(0), entries };

@@ -45,7 +45,7 @@ impl ArchiveOwner {
 /// Starts the monitoring thread, unless the archive has only ever had one disk. It is stopped after its current
 /// check.
 pub fn watch(archive: &Archive, owner: ArchiveOwner, workers: &Workers) -> Result<Option<Thread>> {
-    if !archive.disks().are_several() {
+    if !archive.disks().is_multi_disk() {
         return Ok(None);
     }
     let (watched, stopped) = (archive.clone(), archive.clone());
@@ -131,7 +131,7 @@ impl DiskChecks {
         self.tell(false);
         if sent > 0 {
             tracing::error!(
-                disk = %disk.dir().display(), segments = sent, why = disk.why_out(),
+                disk = %disk.dir().display(), segments = sent, why = disk.unavailable_reason(),
                 "a disk is missing: requesting other copies of its segments until it is back"
             );
         }
@@ -175,7 +175,7 @@ fn wait(times: u32) -> Duration {
 impl Archive {
     /// Takes available disks into use immediately. For programs that open an archive without starting a
     /// thread with [`watch`].
-    pub fn take_disks(&self, owner: ArchiveOwner) -> Result<()> {
-        if self.disks().are_several() { DiskChecks::new(self.clone(), owner).run_once() } else { Ok(()) }
+    pub fn attach_available_disks(&self, owner: ArchiveOwner) -> Result<()> {
+        if self.disks().is_multi_disk() { DiskChecks::new(self.clone(), owner).run_once() } else { Ok(()) }
     }
 }

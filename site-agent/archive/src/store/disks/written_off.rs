@@ -113,13 +113,13 @@ impl Archive {
     }
 
     /// Is this segment on a missing disk that may come back?
-    pub fn may_come_back(&self, placed: &LedgerSegment) -> bool {
-        self.is_away(placed) && !self.is_on_written_off_disk(placed)
+    pub fn is_temporarily_unavailable(&self, placed: &LedgerSegment) -> bool {
+        self.is_on_missing_disk(placed) && !self.is_on_written_off_disk(placed)
     }
 
     /// The cause to record if there is no other copy.
     pub fn cause_of_loss(&self, placed: &LedgerSegment) -> GapCause {
-        let lost = self.is_away(placed) && self.is_on_written_off_disk(placed);
+        let lost = self.is_on_missing_disk(placed) && self.is_on_written_off_disk(placed);
         if lost { GapCause::DiskLost } else { GapCause::Corrupt }
     }
 
@@ -170,11 +170,11 @@ mod tests {
     use crate::coverage::SpanKind;
     use crate::fixtures::{open_ledger, site};
     use crate::scrub::record_as_lost;
-    use crate::timeline::{RuntimeContext, timeline};
+    use crate::timeline::{TimelineContext, timeline};
     use crate::unfinished::NoUnfinishedSegments;
 
     fn cause(archive: &Archive, ledger: &LedgerId) -> GapCause {
-        let present = RuntimeContext { now: UnixMicros(10_000_000_000), ..RuntimeContext::default() };
+        let present = TimelineContext { now: UnixMicros(10_000_000_000), ..TimelineContext::default() };
         let range = (UnixMicros(1_000_000), UnixMicros(1_000_001));
         let shown = timeline(archive, &NoUnfinishedSegments, (&site(), &ledger.stream), range, present)
             .unwrap()
@@ -209,12 +209,12 @@ mod tests {
         let placed = archive.damaged(None, 9).unwrap().pop().unwrap();
         let preview = archive.write_off_disk(&second, true).unwrap();
         assert_eq!((preview.segments, preview.number), (1, number_of(&archive, &scene.path("second"))));
-        assert!(archive.may_come_back(&placed), "that was no more than a question");
+        assert!(archive.is_temporarily_unavailable(&placed), "that was no more than a question");
         record_as_lost(&archive, OWN, &placed, GapCause::Corrupt).unwrap();
         assert_eq!(archive.damaged(None, 9).unwrap().len(), 1, "nobody says so while it may come back");
 
         assert_eq!(archive.write_off_disk(&second, false).unwrap(), preview);
-        assert!(!archive.may_come_back(&placed));
+        assert!(!archive.is_temporarily_unavailable(&placed));
         assert_eq!(cause(&archive, &ledger), GapCause::DiskLost);
         record_as_lost(&archive, OWN, &placed, archive.cause_of_loss(&placed)).unwrap();
         assert!(archive.damaged(None, 9).unwrap().is_empty());
@@ -231,7 +231,7 @@ mod tests {
             })
             .collect();
         assert_eq!(causes, [GapCause::DiskLost]);
-        assert_eq!(archive.delete_freed(9).unwrap(), 0, "there is no file to be deleted");
+        assert_eq!(archive.delete_freed_files(9).unwrap(), 0, "there is no file to be deleted");
         let shown = archive.disk_status();
         assert!(shown.iter().any(|disk| disk.given_up && disk.away == 0), "{shown:?}");
     }

@@ -163,7 +163,7 @@ impl Index {
         batch.put("meta", SCRUB, note);
     }
 
-    pub(crate) fn scrub_note(&self) -> Result<Option<Vec<u8>>> {
+    pub(crate) fn saved_scrub_progress(&self) -> Result<Option<Vec<u8>>> {
         self.get(self.family("meta"), SCRUB)
     }
 

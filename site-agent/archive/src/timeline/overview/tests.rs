@@ -40,12 +40,12 @@ fn period(from_s: i64, to_s: i64) -> Period {
     (UnixMicros(from_s * S), UnixMicros(to_s * S))
 }
 
-fn at_site() -> RuntimeContext {
-    RuntimeContext { now: UnixMicros(1000 * DAY_S * S), ..RuntimeContext::default() }
+fn at_site() -> TimelineContext {
+    TimelineContext { now: UnixMicros(1000 * DAY_S * S), ..TimelineContext::default() }
 }
 
-fn overview_of(archive: &Archive, range: Period, context: RuntimeContext) -> Overview {
-    let runs = SiteRuns::of(archive, &site());
+fn overview_of(archive: &Archive, range: Period, context: TimelineContext) -> Overview {
+    let runs = SiteRunIndex::of(archive, &site());
     overview((archive, &runs), &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, context).unwrap()
 }
 
@@ -54,8 +54,8 @@ fn states(spans: &[SummarySpan]) -> Vec<(Period, CoverageState, Option<GapCause>
 }
 
 fn assert_matches_timeline(archive: &Archive, range: Period) {
-    let at_hub = RuntimeContext { viewpoint: ArchiveSide::Vault { late: Some("away".into()) }, ..at_site() };
-    let on_demand = RuntimeContext { replicate: ReplicationMode::OnDemand, ..at_hub.clone() };
+    let at_hub = TimelineContext { viewpoint: ArchiveSide::Vault { late: Some("away".into()) }, ..at_site() };
+    let on_demand = TimelineContext { replicate: ReplicationMode::OnDemand, ..at_hub.clone() };
     for context in [at_site(), at_hub, on_demand] {
         let plain =
             timeline(archive, &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, context.clone());
@@ -261,7 +261,7 @@ fn the_time_before_a_takeover_is_a_gap_unless_the_site_was_unreachable_for_long(
         append(&archive, &ledger(2), segment(0, takeover_s + 1, takeover_s + 9), None).unwrap();
         for range in [period(10, takeover_s + 1), period(11, 12)] {
             let viewpoint = ArchiveSide::Vault { late: late.map(str::to_owned) };
-            let spans = overview_of(&archive, range, RuntimeContext { viewpoint, ..at_site() }).spans;
+            let spans = overview_of(&archive, range, TimelineContext { viewpoint, ..at_site() }).spans;
             assert_eq!(states(&spans), [(range, expected.0, expected.1)]);
         }
     }

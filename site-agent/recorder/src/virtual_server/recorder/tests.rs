@@ -1,6 +1,6 @@
 use archive::coverage::{SpanKind, totals};
 use archive::fixtures::{ledger, open_ledger, site};
-use archive::timeline::{RuntimeContext, timeline};
+use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::NoUnfinishedSegments;
 use bytes::Bytes;
 use media::{ArrivalTime, VideoCodec, VideoFrame, VideoTrack};
@@ -98,7 +98,7 @@ fn timeline_of_a_clock_set_by(by_us: i64) -> Vec<(i64, i64, String)> {
     let began = BOOTED + 10 * S + by_us;
     assert_eq!(archive.ledger(&ledger(1)).unwrap().opened(), UnixMicros(began), "by the clock as it is now");
     let range = (UnixMicros(began - S), UnixMicros(began + 6 * S));
-    let present = RuntimeContext { now: UnixMicros(began + 7 * S), ..RuntimeContext::default() };
+    let present = TimelineContext { now: UnixMicros(began + 7 * S), ..TimelineContext::default() };
     let shown =
         timeline(&archive, &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, present).unwrap();
     assert!(totals(&shown.spans).unexplained.is_zero(), "{:#?}", shown.spans);

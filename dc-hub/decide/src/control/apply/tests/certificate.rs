@@ -7,8 +7,8 @@ use wire::UnixMicros;
 use super::*;
 use crate::authority::AuthorityState;
 use crate::control::{
-    CommandRefusal, ExposedCameraPasswords, HostKind, IneligibleReason, REVISION_STEP_MAX, RestoreApproval,
-    StaleSiteConfig, StandbyRejected,
+    CommandRefusal, HostKind, IneligibleReason, REVISION_STEP_MAX, RestoreApproval,
+    RevokedHostsWithPasswords, StaleSiteConfig, StandbyFootageRejection,
 };
 use crate::fixtures::camera;
 
@@ -101,7 +101,7 @@ fn a_stolen_machine_hosts_nobody_until_another_has_its_place() {
     assert_eq!(bring(&log), Ok(()));
 
     let events = log.must(revoke(200));
-    assert_eq!(bring(&log), Err(StandbyRejected::Revoked(home(1))));
+    assert_eq!(bring(&log), Err(StandbyFootageRejection::Revoked(home(1))));
     assert_eq!(log.state.site(&site(2)).unwrap().placement, None);
     assert_eq!(log.state.ineligible(&site(2), &home(1)), Some(IneligibleReason::Revoked));
     for exposed in [site(1), site(2)] {
@@ -122,7 +122,7 @@ fn passwords_count_as_known_until_they_are_changed_at_the_new_machine() {
     log.must(config(201, 50, Some(0)));
     assert_eq!(
         exposed(&log),
-        Some(ExposedCameraPasswords { hosts: [home(1)].into(), revision: 50 }),
+        Some(RevokedHostsWithPasswords { hosts: [home(1)].into(), revision: 50 }),
         "it counts anew"
     );
     log.must(config(201, 51, Some(51)));
@@ -211,7 +211,7 @@ fn nobody_stands_by_for_a_site_that_was_removed_and_a_new_certificate_brings_it_
     assert!(!passwords, "nobody stole the machine: {events:?}");
     let known = log.state.site(&site(1)).unwrap();
     assert!(!known.trusts(UnixMicros(100 * DAY)) && known.trusts(UnixMicros(201 * DAY)));
-    assert!(!crate::standby::admission::wants_standby(known) && !known.has_unconfirmed_holds());
+    assert!(!crate::standby::admission::needs_standby(known) && !known.has_unconfirmed_holds());
     assert_eq!((known.holds.len(), known.vault), (1, Some(NodeId(2))), "its footage is kept as before");
     assert_eq!(log.apply(remove(200)), Err(CommandRefusal::SiteRemoved(site(1))));
     let place = ControlCommand::AssignStandby { site: site(1), host: Some(hub(1)) };

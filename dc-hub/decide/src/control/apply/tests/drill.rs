@@ -5,7 +5,7 @@ use wire::UnixMicros;
 use super::*;
 use crate::authority::AuthorityStage;
 use crate::control::{
-    CommandRefusal, DRILL_MAX, DrillKind, DrillSpec, DrillsAllowed, PlannedOutage, SiteSpec, StandbyTier,
+    CommandRefusal, DRILL_MAX, DrillKind, DrillPolicy, DrillSpec, PlannedOutage, SiteSpec, StandbyTier,
 };
 use crate::fixtures::{secs, site_spec};
 use crate::ids::NodeId;
@@ -192,9 +192,8 @@ fn a_drill_counts_as_unreported_until_its_result_arrives() {
 fn a_sites_operator_refuses_drills_and_the_others_go_on() {
     let allow = |allowed| ControlCommand::AllowDrills { site: site(1), allowed };
     let mut log = Log::fleet(2);
-    assert_eq!(log.apply(allow(DrillsAllowed::All)), Err(CommandRefusal::NoChange));
-    for (allowed, real, shadow) in
-        [(DrillsAllowed::ShadowOnly, false, true), (DrillsAllowed::None, false, false)]
+    assert_eq!(log.apply(allow(DrillPolicy::All)), Err(CommandRefusal::NoChange));
+    for (allowed, real, shadow) in [(DrillPolicy::ShadowOnly, false, true), (DrillPolicy::None, false, false)]
     {
         log.must(allow(allowed));
         for (over_shadow, goes) in [(false, real), (true, shadow)] {
@@ -206,7 +205,6 @@ fn a_sites_operator_refuses_drills_and_the_others_go_on() {
         let other = ControlCommand::BeginDrill { site: site(2), order: order(DrillKind::Recorder, false) };
         log.clone().must(other);
     }
-    let why =
-        CommandRefusal::DrillNotAllowed { site: site(1), allowed: DrillsAllowed::ShadowOnly }.to_string();
+    let why = CommandRefusal::DrillNotAllowed { site: site(1), allowed: DrillPolicy::ShadowOnly }.to_string();
     assert!(why.contains("only shadow drills") && why.contains("standby.drills"), "{why}");
 }

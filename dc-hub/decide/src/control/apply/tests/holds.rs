@@ -8,7 +8,7 @@ use wire::UnixMicros;
 use wire::holds::{Digest, HOLDS_MAX};
 
 use super::*;
-use crate::control::{CommandRefusal, Hold, HoldChange, HoldId, HoldSpec, HoldStage, InvalidHold};
+use crate::control::{CommandRefusal, Hold, HoldChange, HoldId, HoldSpec, HoldState, InvalidHold};
 use crate::fixtures::camera;
 
 fn second(at: i64) -> UnixMicros {
@@ -42,7 +42,7 @@ fn digest(log: &Log, n: u64) -> Digest {
     log.state.holds_digest(log.state.site(&site(n)).unwrap())
 }
 
-fn holds(log: &Log, n: u64) -> Vec<(u64, HoldStage)> {
+fn holds(log: &Log, n: u64) -> Vec<(u64, HoldState)> {
     let shown = |(id, hold): (&HoldId, &Hold)| (id.0, hold.stage());
     log.state.site(&site(n)).unwrap().holds.iter().map(shown).collect()
 }
@@ -55,7 +55,7 @@ fn placing_and_lifting_a_hold_are_pending_until_the_site_confirms() {
     let id = log.index;
     let change = HoldChange::Placed { by: "ada".into() };
     assert_eq!(events, [ControlEvent::HoldChanged { site: site(1), hold: HoldId(id), change }]);
-    assert_eq!(holds(&log, 1), [(id, HoldStage::Pending)]);
+    assert_eq!(holds(&log, 1), [(id, HoldState::Pending)]);
     assert_eq!(
         log.apply(kept(1, digest(&log, 2))),
         Err(CommandRefusal::HoldsOutdated(site(1))),
@@ -63,14 +63,14 @@ fn placing_and_lifting_a_hold_are_pending_until_the_site_confirms() {
     );
     log.time = second(8);
     log.must(kept(1, digest(&log, 1)));
-    assert_eq!(holds(&log, 1), [(id, HoldStage::Confirmed)]);
+    assert_eq!(holds(&log, 1), [(id, HoldState::Confirmed)]);
     let known = &log.state.site(&site(1)).unwrap().holds[&HoldId(id)];
     assert_eq!((known.placed, known.confirmed), (second(7), Some(second(8))));
     assert_eq!(log.apply(kept(1, digest(&log, 1))), Err(CommandRefusal::NoChange));
 
     let before = digest(&log, 1);
     log.must(release(1, id));
-    assert_eq!(holds(&log, 1), [(id, HoldStage::Releasing)], "the site may keep it still");
+    assert_eq!(holds(&log, 1), [(id, HoldState::Releasing)], "the site may keep it still");
     assert!(log.state.holds_for_site(log.state.site(&site(1)).unwrap()).holds.is_empty());
     assert_eq!(
         log.apply(release(1, id)),
@@ -232,7 +232,7 @@ proptest! {
                 sent_digests.push(after);
             }
             for (id, stage) in holds(&log, 1) {
-                prop_assert!(stage != HoldStage::Confirmed || confirmed_by.contains(&id), "hold {id}");
+                prop_assert!(stage != HoldState::Confirmed || confirmed_by.contains(&id), "hold {id}");
             }
         }
     }

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::control::{
-    BitsPerSecond, CameraSpec, CommandRefusal, ExposedCameraPasswords, HostKind, IneligibleReason,
-    Membership, NodeRole, SiteSpec, StaleSiteConfig, StandbyRejected, TakeoverReason,
+    BitsPerSecond, CameraSpec, CommandRefusal, HostKind, IneligibleReason, Membership, NodeRole,
+    RevokedHostsWithPasswords, SiteSpec, StaleSiteConfig, StandbyFootageRejection, TakeoverReason,
 };
 use crate::fixtures::{Log, camera, camera_spec, host, host_spec, room_for, site_spec};
 
@@ -226,7 +226,7 @@ fn only_current_or_former_standbys_may_forward_footage() {
     let node = |n: u64| move |kind: &HostKind| *kind == HostKind::Node(NodeId(n));
     let bring = |log: &Log, n: u64| log.state.check_was_standby(&site(1), &hub(n), node(n));
     assert_eq!(bring(&log, 1), Ok(()), "it has the place");
-    let never = |n: u64| Err(StandbyRejected::NeverStandby { host: hub(n), site: site(1) });
+    let never = |n: u64| Err(StandbyFootageRejection::NeverStandby { host: hub(n), site: site(1) });
     assert_eq!(bring(&log, 2), never(2), "it has none, though it is a host like the other");
     log.must(ControlCommand::AssignStandby { site: site(1), host: Some(hub(2)) });
     assert_eq!((bring(&log, 1), bring(&log, 2), bring(&log, 3)), (Ok(()), Ok(()), never(3)));
@@ -237,17 +237,17 @@ fn only_current_or_former_standbys_may_forward_footage() {
     log.must(ControlCommand::TakeOver { site: site(1), expected, host: hub(3), reason });
     assert_eq!(bring(&log, 3), Ok(()));
     // The name is not enough: it has to be the machine that the log knows by it.
-    let unknown = Err(StandbyRejected::UnknownHost(hub(1)));
+    let unknown = Err(StandbyFootageRejection::UnknownHost(hub(1)));
     assert_eq!(
         log.state.check_was_standby(&site(1), &hub(1), |kind| matches!(kind, HostKind::Site(_))),
         unknown
     );
     assert_eq!(
         log.state.check_was_standby(&site(9), &hub(1), node(1)),
-        Err(StandbyRejected::UnknownSite(site(9)))
+        Err(StandbyFootageRejection::UnknownSite(site(9)))
     );
     log.must(ControlCommand::RevokeHost { host: hub(1) });
-    assert_eq!(bring(&log, 1), Err(StandbyRejected::Revoked(hub(1))));
+    assert_eq!(bring(&log, 1), Err(StandbyFootageRejection::Revoked(hub(1))));
 }
 
 fn configured(log: &mut Log, n: u64, revision: u64, log_ins_since: Option<u64>) -> Vec<ControlEvent> {
@@ -298,7 +298,7 @@ fn sites_whose_passwords_a_revoked_node_may_have_need_new_ones_until_all_are_cha
     assert!(events.contains(&needed(true)), "{events:?}");
     assert!(log.state.site(&site(2)).unwrap().exposed_passwords.is_none(), "its cameras ask for no password");
     let exposed = |log: &Log| log.state.site(&site(1)).unwrap().exposed_passwords.clone();
-    assert_eq!(exposed(&log), Some(ExposedCameraPasswords { hosts: [hub(2)].into(), revision: 5 }));
+    assert_eq!(exposed(&log), Some(RevokedHostsWithPasswords { hosts: [hub(2)].into(), revision: 5 }));
     // Some log-in is as old as that, or older, or the site can't tell.
     for (revision, since) in [(6, 0), (7, 3), (8, 5)] {
         assert_eq!(configured(&mut log, 1, revision, Some(since)), []);
@@ -328,7 +328,7 @@ fn a_declared_colocated_host_may_forward_and_stand_by() {
     let mut log = Log::fleet(2);
     let by_machine = |n: u64| move |kind: &HostKind| *kind == HostKind::Site(site(n));
     let bring = |log: &Log| log.state.check_was_standby(&site(1), &home(2), by_machine(2));
-    assert_eq!(bring(&log), Err(StandbyRejected::NeverStandby { host: home(2), site: site(1) }));
+    assert_eq!(bring(&log), Err(StandbyFootageRejection::NeverStandby { host: home(2), site: site(1) }));
     let named = |hosts: &[u64]| ControlCommand::SetColocatedHosts {
         site: site(1),
         hosts: hosts.iter().map(|n| home(*n)).collect(),
@@ -338,9 +338,9 @@ fn a_declared_colocated_host_may_forward_and_stand_by() {
     assert_eq!(bring(&log), Ok(()));
     // A hub node of that name is not that machine.
     let as_node = log.state.check_was_standby(&site(1), &home(2), |kind| matches!(kind, HostKind::Node(_)));
-    assert_eq!(as_node, Err(StandbyRejected::UnknownHost(home(2))));
+    assert_eq!(as_node, Err(StandbyFootageRejection::UnknownHost(home(2))));
     assert_eq!(refused_for(&mut log, 2, home(1)), IneligibleReason::OtherSite, "nobody named that one");
-    let wanted = |log: &Log| log.state.site(&site(1)).unwrap().wants_recorded_by(&home(2));
+    let wanted = |log: &Log| log.state.site(&site(1)).unwrap().wants_recording_by(&home(2));
     let mut placed = log.clone();
     placed.must(ControlCommand::AssignStandby { site: site(1), host: Some(home(2)) });
     assert!(placed.state.probes_cameras_of(&site(1), &home(2)) && !wanted(&placed));

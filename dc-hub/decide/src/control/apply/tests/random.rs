@@ -9,7 +9,7 @@ use wire::UnixMicros;
 use super::*;
 use crate::authority::AuthorityStage;
 use crate::control::{
-    AuthorityReason, DrillSpec, FailbackCompletion, Membership, NodeRole, PlannedOutage, RoundResult,
+    AuthorityReason, DrillSpec, FailbackCompletion, Membership, NodeRole, PlannedOutage, VoteRoundRecord,
 };
 use crate::epoch::Generation;
 use crate::fixtures::{camera, origin};
@@ -286,7 +286,7 @@ impl World {
     }
 
     /// Counted here from the record alone, by other code than the state's.
-    fn had_a_majority(&self, before: &crate::control::ControlState, silence: &RoundResult) {
+    fn had_a_majority(&self, before: &crate::control::ControlState, silence: &VoteRoundRecord) {
         assert!(!before.membership().sets.is_empty());
         for set in &before.membership().sets {
             let voted =
@@ -314,7 +314,7 @@ impl World {
             is.authority.stage(),
             AuthorityStage::Recording | AuthorityStage::Healing | AuthorityStage::Failback
         );
-        assert_eq!(away, is.is_away());
+        assert_eq!(away, is.is_taken_over());
         assert!(
             is.authority.stage() != AuthorityStage::Suspect || is.round.is_some(),
             "suspect without a round"

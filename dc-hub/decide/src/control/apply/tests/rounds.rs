@@ -3,7 +3,7 @@
 use super::*;
 use crate::authority::{AuthorityStage, StandbyMode};
 use crate::control::{
-    AuthorityReason, CommandRefusal, Membership, NodeRole, OperatorAlert, RoundOutcome, VoteTally,
+    AuthorityReason, CommandRefusal, Membership, NodeRole, OperatorAlert, RoundEndReason, VoteTally,
 };
 use crate::fixtures::no_answers;
 
@@ -22,7 +22,7 @@ fn a_majority_and_answering_cameras_move_authority_and_say_why() {
     assert!(events.contains(&ControlEvent::RoundClosed {
         site: site(1),
         round,
-        outcome: RoundOutcome::AuthorityMoved
+        outcome: RoundEndReason::AuthorityMoved
     }));
     let why = log.state.site(&site(1)).unwrap().last_decision.clone().unwrap();
     let AuthorityReason::RecorderSilent(silence) = why.reason else { panic!("{why:?}") };
