@@ -8,25 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-const CRATES: [&str; 17] = [
-    "wire",
-    "site-agent/media",
-    "site-agent/service",
-    "site-agent/archive",
-    "site-agent/recorder",
-    "site-agent/sender",
-    "site-agent/serve",
-    "site-agent/catalog",
-    "site-agent/provision",
-    "site-agent/gateway",
-    "site-agent",
-    "dc-hub/decide",
-    "dc-hub/log",
-    "dc-hub",
-    "ops",
-    "tests/testbed",
-    "tests",
-];
+/// This member has no sources of its own: it builds those of `dc-hub/decide` a second time.
+const WITHOUT_SOURCES: &str = "tests/sim/decide";
 
 /// The path of a module or item from the crate root.
 type Name = Vec<String>;
@@ -41,8 +24,12 @@ struct Crate(BTreeMap<Name, Module>);
 #[test]
 fn no_modules_use_each_other_in_a_circle() {
     let mut circles = Vec::new();
-    for name in CRATES {
-        let found = Crate::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name).join("src"));
+    let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let manifest = std::fs::read_to_string(workspace.join("Cargo.toml")).unwrap();
+    let members = members(&manifest);
+    assert!(members.contains(&"tests"), "this crate is not among the members that were read: {members:?}");
+    for name in members.into_iter().filter(|name| *name != WITHOUT_SOURCES) {
+        let found = Crate::read(&workspace.join(name).join("src"));
         assert!(!found.0.is_empty(), "{name} has no modules: has it moved?");
         circles.extend(found.circles().into_iter().map(|circle| format!("{name}: {circle}")));
     }
@@ -61,6 +48,13 @@ fn cycles_are_found_through_reexports() {
     assert_eq!(found.circles(), ["disk → index → disk"]);
 }
 
+/// The folders of the workspace's crates. Globs are not expanded.
+fn members(manifest: &str) -> Vec<&str> {
+    let (_, rest) = manifest.split_once("\nmembers = [").unwrap();
+    let (list, _) = rest.split_once(']').unwrap();
+    list.split('"').skip(1).step_by(2).collect()
+}
+
 fn split(name: &str) -> Name {
     name.split("::").filter(|part| !part.is_empty()).map(str::to_owned).collect()
 }
@@ -75,8 +69,9 @@ impl Crate {
                 if path.is_dir() { folders.push(path) } else { files.push(path) }
             }
         }
+        let root = if src.join("lib.rs").exists() { "lib" } else { "main" };
         let modules = files.iter().filter_map(|file| {
-            let name = module_of(file.strip_prefix(src).unwrap())?;
+            let name = module_of(file.strip_prefix(src).unwrap(), root)?;
             Some((name, std::fs::read_to_string(file).unwrap()))
         });
         Self::of(modules.collect())
@@ -157,15 +152,15 @@ fn circle(parts: &BTreeMap<&str, BTreeSet<String>>, part: &str) -> Option<Vec<St
     None
 }
 
-/// `None` for tests, and for binaries, which only assemble libraries.
-fn module_of(file: &Path) -> Option<Name> {
+/// `None` for tests, and for a `main.rs` beside a library, which only assembles it.
+fn module_of(file: &Path, root: &str) -> Option<Name> {
     let path: PathBuf = file.with_extension("");
     let mut name: Name = path.iter().map(|part| part.to_string_lossy().into_owned()).collect();
     let is_test = |part: &String| part == "tests" || part.ends_with("_tests") || part == "fixtures";
-    if file.extension()? != "rs" || name.iter().any(is_test) || name == ["main"] {
+    if file.extension()? != "rs" || name.iter().any(is_test) || (name == ["main"] && root != "main") {
         return None;
     }
-    if name.last().is_some_and(|last| last == "mod") || name == ["lib"] {
+    if name.last().is_some_and(|last| last == "mod") || name == [root] {
         name.pop();
     }
     Some(name)

@@ -1,19 +1,18 @@
 //! The accounts of a hub. Pure: every node computes the same from the same commands.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use wire::{SiteId, UnixMicros};
 
 use crate::access_code::AccessCodeRecord;
-use crate::caller::Caller;
 use crate::command::{AccountCommand, AccountRefusal};
 use crate::grant::{Grant, Labels, Right, Scope};
 use crate::name::UserName;
 use crate::password::PasswordHash;
 use crate::secret::SecretHash;
 use crate::session::{Session, SessionId, SessionKey};
+use crate::token::{AdminSetupLink, ApiToken};
 
 const USERS_MAX: usize = 1000;
 const TOKENS_MAX: usize = 1000;
@@ -43,22 +42,6 @@ pub struct User {
     pub password: Option<PasswordHash>,
     /// Sessions that began earlier have ended.
     pub sessions_from: UnixMicros,
-}
-
-/// A key for a program.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiToken {
-    pub hash: SecretHash,
-    pub grants: Vec<Grant>,
-    pub expires: UnixMicros,
-    pub created_by: String,
-}
-
-/// A link with which an administrator's account is created, once.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AdminSetupLink {
-    pub hash: SecretHash,
-    pub expires: UnixMicros,
 }
 
 impl Accounts {
@@ -124,20 +107,6 @@ impl Accounts {
     /// The same for all sites for which anybody has a code.
     pub fn access_to_sites(&self) -> BTreeMap<&SiteId, Vec<AccessCodeRecord>> {
         self.access_codes.keys().map(|site| (site, self.access_to(site))).collect()
-    }
-
-    /// Authenticates a session.
-    pub fn caller_of_session(self: &Arc<Self>, session: &Session) -> Option<Caller> {
-        let user = self.users.get(&session.user)?;
-        Some(Caller::new(session.user.as_str(), &user.grants, self.clone()))
-    }
-
-    /// Authenticates an API token.
-    pub fn caller_of_token(self: &Arc<Self>, shown: &str, now: UnixMicros) -> Option<Caller> {
-        let hash = SecretHash::of(shown);
-        let (name, token) =
-            self.tokens.iter().find(|(_, token)| token.hash == hash && now < token.expires)?;
-        Some(Caller::new(&format!("token {name}"), &token.grants, self.clone()))
     }
 
     /// Applies a change that was made at `now`, by the clock of the node that proposed it.

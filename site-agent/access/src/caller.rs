@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use wire::SiteId;
+use wire::{SiteId, UnixMicros};
 
 use crate::accounts::Accounts;
 use crate::grant::{Grant, Right, Scope};
+use crate::secret::SecretHash;
+use crate::session::Session;
 
 /// The sender of a request, with their current rights.
 #[derive(Clone, Debug)]
@@ -59,5 +61,21 @@ impl Caller {
     /// Whether the caller has this right at one site or more.
     pub fn has_right_at_any_site(&self, right: Right) -> bool {
         self.grants.iter().any(|grant| grant.includes(right))
+    }
+}
+
+impl Accounts {
+    /// Authenticates a session.
+    pub fn caller_of_session(self: &Arc<Self>, session: &Session) -> Option<Caller> {
+        let user = self.users().get(&session.user)?;
+        Some(Caller::new(session.user.as_str(), &user.grants, self.clone()))
+    }
+
+    /// Authenticates an API token.
+    pub fn caller_of_token(self: &Arc<Self>, shown: &str, now: UnixMicros) -> Option<Caller> {
+        let hash = SecretHash::of(shown);
+        let (name, token) =
+            self.tokens().iter().find(|(_, token)| token.hash == hash && now < token.expires)?;
+        Some(Caller::new(&format!("token {name}"), &token.grants, self.clone()))
     }
 }

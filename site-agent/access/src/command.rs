@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use wire::{SiteId, UnixMicros};
 
-use crate::accounts::{AdminSetupLink, ApiToken};
 use crate::grant::Grant;
 use crate::name::{LabelName, UserName};
 use crate::password::PasswordHash;
 use crate::secret::SecretHash;
 use crate::session::{SessionId, SessionKey};
+use crate::token::{AdminSetupLink, ApiToken};
 
 /// A change of accounts. Contains hashes, never passwords or tokens.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -16,9 +16,10 @@ mod name;
 mod password;
 mod secret;
 mod session;
+mod token;
 
 pub use access_code::{AccessCode, AccessCodeRecord};
-pub use accounts::{ACCESS_CODES_MAX, Accounts, AdminSetupLink, ApiToken, User};
+pub use accounts::{ACCESS_CODES_MAX, Accounts, User};
 pub use attempts::FailedAttempts;
 pub use caller::Caller;
 pub use command::{AccountCommand, AccountRefusal};
@@ -27,3 +28,4 @@ pub use name::{LabelName, UserName};
 pub use password::{PasswordHash, WeakPassword};
 pub use secret::{Secret, SecretHash};
 pub use session::{Session, SessionId, SessionKey};
+pub use token::{AdminSetupLink, ApiToken};

@@ -10,9 +10,12 @@ const LABEL_CHARACTERS_MAX: usize = 32;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidName {
-    #[error("a user name has 1 to {USER_CHARACTERS_MAX} letters, digits or `.`, `-`, `_`, `@`, `+`")]
+    #[error("a user name must have 1 to {USER_CHARACTERS_MAX} letters, digits or `.`, `-`, `_`, `@`, `+`")]
     User,
-    #[error("a label has 1 to {LABEL_CHARACTERS_MAX} of a-z, 0-9, `-`, `_`, and begins with a letter")]
+    #[error(
+        "a label must have 1 to {LABEL_CHARACTERS_MAX} characters (a-z, 0-9, `-`, `_`) and begin with a \
+         letter"
+    )]
     Label,
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use rustix::net::sockopt::{self, Timeout};
 
-use crate::run::Stage;
+use crate::stage::Stage;
 
 /// Socket timeout, so that loops notice when the flow should end.
 const POLL_TIMEOUT: Duration = Duration::from_millis(100);

@@ -21,6 +21,7 @@ mod outcome;
 mod reactions;
 mod run;
 mod spread;
+mod stage;
 mod trace;
 mod watch;
 

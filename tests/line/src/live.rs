@@ -1,16 +1,12 @@
 //! A high-priority live stream of periodic, timestamped chunks.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use quinn::{Connection, RecvStream};
 
-use crate::ours;
-use crate::run::Stage;
-
-/// Creation time and latency of each delivered chunk.
-pub(crate) type Delivered = Mutex<Vec<(Duration, Duration)>>;
+use crate::stage::{Stage, locked};
 
 /// The first byte of a live stream.
 pub(crate) const KIND: u8 = 1;
@@ -50,6 +46,6 @@ pub(crate) async fn receive(mut stream: RecvStream, stage: Arc<Stage>) -> Result
         stream.read_exact(&mut piece).await?;
         let now = stage.now();
         stage.ours.arrivals.count(now, (HEAD + piece.len()) as u64);
-        ours::locked(&stage.ours.live).push((made, now.saturating_sub(made)));
+        locked(&stage.ours.live).push((made, now.saturating_sub(made)));
     }
 }

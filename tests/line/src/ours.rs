@@ -1,8 +1,8 @@
 //! The QUIC connection under test: the production transport, carrying zeros.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -14,10 +14,9 @@ use tokio::task::JoinSet;
 use wire::transport::endpoint::site_endpoint_with;
 use wire::transport::{self, Egress, TransportSettings, hub_endpoint};
 
-use crate::arrivals::Arrivals;
 use crate::live;
 use crate::options::{Congestion, Options};
-use crate::run::Stage;
+use crate::stage::Stage;
 
 /// The first byte of a bulk stream.
 const BULK: u8 = 0;
@@ -29,31 +28,6 @@ const READ: usize = 32;
 const TRICKLE: Duration = Duration::from_millis(40);
 /// Connect timeout: several round trips on the slowest link.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Shared state of the connection under test.
-pub(crate) struct Ours {
-    pub(crate) arrivals: Arrivals,
-    pub(crate) live: live::Delivered,
-    /// The site's end.
-    pub(crate) near: OnceLock<Connection>,
-    /// The hub's end.
-    pub(crate) far: OnceLock<Connection>,
-}
-
-impl Ours {
-    pub(crate) fn new(options: &Options) -> Self {
-        Self {
-            arrivals: Arrivals::new(options.end()),
-            live: Mutex::default(),
-            near: OnceLock::new(),
-            far: OnceLock::new(),
-        }
-    }
-}
-
-pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
-}
 
 fn settings(options: &Options) -> TransportSettings {
     let ceiling = options.ceiling_mbit.map(|mbit| (mbit * 125_000.0) as u64);

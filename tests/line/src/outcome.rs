@@ -8,10 +8,9 @@ use serde::Serialize;
 use wan::{Drops, WayReport};
 
 use crate::line::Line;
-use crate::ours::locked;
 use crate::reactions::{Reactions, Resumed, StepResponse, queue_ms};
-use crate::run::Stage;
 use crate::spread::Spread;
+use crate::stage::{Stage, locked};
 use crate::trace;
 use crate::watch::{Mark, Observations};
 

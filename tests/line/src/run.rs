@@ -4,65 +4,28 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 use std::thread::ScopedJoinHandle;
-use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use wan::End;
 use wan::prove::Lab;
-use wan::{End, Wan};
-use wire::clock;
 
-use crate::arrivals::Arrivals;
 use crate::beside;
-use crate::keys::Keys;
 use crate::line::Line;
 use crate::options::Options;
-use crate::ours::{self, Ours};
+use crate::ours;
 use crate::outcome::{self, Outcome};
+use crate::stage::Stage;
 use crate::watch::watch;
 
 /// The hub's port. It can be fixed because the namespace is private.
 const PORT: u16 = 4433;
-
-/// State shared by the threads of a run. Times are relative to its start.
-pub(crate) struct Stage {
-    // Dropped before the namespaces, which contain its devices.
-    pub(crate) wan: Wan,
-    pub(crate) lab: Lab,
-    pub(crate) options: Options,
-    pub(crate) keys: Keys,
-    pub(crate) ours: Ours,
-    pub(crate) beside: Vec<Arrivals>,
-    began: Instant,
-}
-
-impl Stage {
-    pub(crate) fn now(&self) -> Duration {
-        clock::now().saturating_duration_since(self.began)
-    }
-
-    pub(crate) async fn until(&self, at: Duration) {
-        tokio::time::sleep_until((self.began + at).into()).await;
-    }
-
-    pub(crate) fn sleep_until(&self, at: Duration) {
-        std::thread::sleep(at.saturating_sub(self.now()));
-    }
-}
 
 /// Runs one measurement. Requires root to create namespaces.
 pub fn run(options: &Options) -> Result<Outcome> {
     let settings = options.wan()?;
     let lab = Lab::new()?;
     let wan = lab.start(&settings)?;
-    let stage = Arc::new(Stage {
-        wan,
-        lab,
-        options: options.clone(),
-        keys: Keys::new()?,
-        ours: Ours::new(options),
-        beside: options.beside.iter().map(|_| Arrivals::new(options.end())).collect(),
-        began: clock::now(),
-    });
+    let stage = Arc::new(Stage::new(wan, lab, options)?);
     let hub = SocketAddr::from((stage.lab.b.address, PORT));
     let (ready, is_ready) = sync_channel(1);
     let seen = std::thread::scope(|scope| {

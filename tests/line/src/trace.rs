@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::Result;
 
 use crate::arrivals::Arrivals;
-use crate::run::Stage;
+use crate::stage::Stage;
 use crate::watch::Observations;
 
 const HEAD: &str = "t,ours_mbit,beside_mbit,queue_ms,rtt_ms,cwnd,rate_mbit,min_rtt_ms,queue_estimate_ms,\

@@ -9,7 +9,7 @@ use quinn::ConnectionStats;
 use wan::{End, Report, Way};
 use wire::congestion::{PathEstimate, PathMetrics, metrics};
 
-use crate::run::Stage;
+use crate::stage::Stage;
 
 /// How often the queue is measured.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(5);

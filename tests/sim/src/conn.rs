@@ -3,107 +3,14 @@
 //! Messages wait while QUIC is blocked. If the outage lasts, each end times out independently, so one end may still
 //! hold a connection that the other has already replaced.
 
-use std::collections::VecDeque;
-
 use wire::proto;
 
-use crate::event::{Event, Up};
-use crate::node::NodeIx;
-use crate::place::PlaceIx;
+use crate::event::Event;
+use crate::indices::{ConnIx, NodeIx};
+use crate::message::Up;
 use crate::stage::Stage;
-use crate::time::{Time, ms};
-use crate::vault::VaultIx;
-
-/// Index of a connection. Never reused within a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ConnIx(pub u32);
-
-/// One end of a connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
-    Site,
-    Hub,
-}
-
-/// Number of lanes towards the hub: control, then live, then backlog.
-pub const LANES: usize = 16;
-/// The first lane for live parts.
-pub const LIVE_LANE: u8 = 1;
-/// The first lane for backlog.
-pub const BACKLOG_LANE: u8 = 12;
-pub const BACKLOG_LANES: u8 = 4;
-
-#[derive(Debug)]
-pub struct Conn {
-    pub place: PlaceIx,
-    pub vault: VaultIx,
-    pub site_node: NodeIx,
-    pub hub_node: NodeIx,
-    /// Whether the uplink considers the connection open.
-    pub site_open: bool,
-    /// Whether the vault considers the connection open.
-    pub hub_open: bool,
-    lanes: [Lane<Up>; LANES],
-    down: Lane<proto::HubMessage>,
-}
-
-/// An ordered queue of messages in flight.
-#[derive(Debug)]
-struct Lane<T> {
-    messages: VecDeque<T>,
-    /// Arrival time of the last message.
-    last: Time,
-    /// Number of messages that came due during an outage and are waiting for it to end.
-    stalled: usize,
-}
-
-impl<T> Default for Lane<T> {
-    fn default() -> Self {
-        Self { messages: VecDeque::new(), last: Time::ZERO, stalled: 0 }
-    }
-}
-
-impl<T> Lane<T> {
-    /// Enqueues a message and returns its arrival time.
-    fn put(&mut self, message: T, at: Time) -> Time {
-        self.messages.push_back(message);
-        self.last = self.last.max(at);
-        self.last
-    }
-
-    /// Delivers the next message, unless the lane is stalled.
-    fn arrive(&mut self, stopped: bool) -> Option<T> {
-        if stopped || self.stalled > 0 {
-            self.stalled += 1;
-            return None;
-        }
-        self.messages.pop_front()
-    }
-}
-
-impl Conn {
-    /// Creates a connection that is open at both ends.
-    pub fn new(place: PlaceIx, vault: VaultIx, site_node: NodeIx, hub_node: NodeIx) -> Self {
-        Self {
-            place,
-            vault,
-            site_node,
-            hub_node,
-            site_open: true,
-            hub_open: true,
-            lanes: Default::default(),
-            down: Lane::default(),
-        }
-    }
-
-    /// Whether `end` considers the connection open.
-    pub fn is_open(&self, end: End) -> bool {
-        match end {
-            End::Site => self.site_open,
-            End::Hub => self.hub_open,
-        }
-    }
-}
+use crate::state::conn::{End, Lane};
+use crate::time::ms;
 
 impl Stage {
     /// Sends to the vault.

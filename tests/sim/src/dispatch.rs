@@ -1,11 +1,9 @@
 //! Event dispatch. Events for a dead process are dropped, and those for a paused process are deferred.
 
-use crate::conn::End;
 use crate::event::Event;
-use crate::node::NodeIx;
-use crate::place::PlaceIx;
+use crate::indices::{NodeIx, PlaceIx, VaultIx};
 use crate::reach::State;
-use crate::vault::VaultIx;
+use crate::state::conn::End;
 use crate::world::World;
 
 impl World {

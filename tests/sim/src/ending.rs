@@ -5,10 +5,11 @@ use std::time::Duration;
 use wire::proto::GapCause;
 
 use crate::event::Event;
-use crate::invariants::recording::Slack;
-use crate::invariants::{Invariant, acked, coverage, equal, recording};
-use crate::place::PlaceIx;
+use crate::indices::PlaceIx;
+use crate::invariants::recording::{self, Slack};
+use crate::invariants::{acked, coverage, equal};
 use crate::time::{Time, ms};
+use crate::violation::Invariant;
 use crate::world::World;
 
 impl World {

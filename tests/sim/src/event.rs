@@ -4,38 +4,17 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use decide::Epoch;
 use decide::control::ControlCommand;
 use decide::evidence::CameraProbeResults;
-use wire::{LedgerId, SegmentNumber, proto};
+use wire::SegmentNumber;
 
-use crate::conn::{ConnIx, End};
-use crate::control::HubIx;
-use crate::control::heartbeats::BeatMessage;
+use crate::indices::{ConnIx, HubIx, NodeIx, PlaceIx, SiteIx, VaultIx};
+use crate::message::BeatMessage;
 use crate::model::disk::Sync;
-use crate::node::{NodeIx, SiteIx};
-use crate::place::PlaceIx;
+use crate::state::conn::End;
+use crate::state::vault::Assembly;
 use crate::time::Time;
-use crate::vault::{Assembly, VaultIx};
-
-/// A part on its way to a vault.
-#[derive(Clone, Debug)]
-pub struct PartMessage {
-    pub ledger: LedgerId,
-    pub number: SegmentNumber,
-    pub part: u32,
-    pub data: Bytes,
-}
-
-/// A message from a site to the hub.
-#[derive(Clone, Debug)]
-pub enum Up {
-    /// On the control stream.
-    Control(proto::SiteMessage),
-    /// On a data stream.
-    Part(PartMessage),
-}
 
 #[derive(Debug)]
 pub enum Event {

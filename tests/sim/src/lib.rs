@@ -1,9 +1,9 @@
 //! A deterministic simulator that runs the real cores in virtual time.
 //!
-//! A run is fully determined by its seed. [`world::World`] holds its state and handles each [`event::Event`]. [`model`]
-//! simulates the environment, [`place`] and [`vault`] drive the real replication sessions, and [`fault`] injects
-//! failures. [`invariants`] are checked against the ground truth in [`oracle`]. See `docs/design/simulator.md` for what
-//! is modelled.
+//! A run is fully determined by its seed. [`world::World`] holds its [`state`] and handles each [`event::Event`].
+//! [`model`] simulates the environment, [`place`] and [`vault`] drive the real replication sessions, [`fault`] plans
+//! failures and [`inject`] applies them. [`invariants`] are checked against the ground truth in [`oracle`]. See
+//! `docs/design/simulator.md` for what is modelled.
 
 pub mod chance;
 pub mod conn;
@@ -13,7 +13,10 @@ pub mod dispatch;
 pub mod ending;
 pub mod event;
 pub mod fault;
+pub mod indices;
+pub mod inject;
 pub mod invariants;
+pub mod message;
 pub mod model;
 pub mod mutant;
 pub mod node;
@@ -26,9 +29,13 @@ pub mod reach;
 pub mod run;
 pub mod scenario;
 pub mod stage;
+pub mod start;
+pub mod state;
 pub mod story;
+pub mod streams;
 pub mod time;
 pub mod trace;
 pub mod vault;
+pub mod violation;
 pub mod watched;
 pub mod world;

@@ -8,8 +8,6 @@ use std::str::FromStr;
 
 use wire::commit::{COMMIT_ORDER, CommitStep};
 
-use crate::run::Suite;
-
 /// A disabled rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
@@ -91,15 +89,6 @@ impl Mutant {
             | Self::AnyNonce
             | Self::NoWitness
             | Self::StaleStatus => None,
-        }
-    }
-
-    /// The suite that must detect this mutant.
-    pub fn suite(self) -> Suite {
-        match self {
-            Self::StaleStatus => Suite::Status,
-            Self::AnyNonce | Self::NoWitness => Suite::Gateways,
-            _ => Suite::Everything,
         }
     }
 }

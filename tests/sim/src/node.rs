@@ -1,43 +1,7 @@
 //! Machines. Each runs one process: a site agent or a hub node.
 
-use std::fmt;
-
 use crate::event::Event;
 use crate::model::clock::Clock;
-
-/// Index of a machine. Sites come first, then hub nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct NodeIx(pub u8);
-
-impl NodeIx {
-    pub fn at(index: usize) -> Self {
-        Self(u8::try_from(index).unwrap_or(u8::MAX))
-    }
-
-    pub fn index(self) -> usize {
-        usize::from(self.0)
-    }
-}
-
-/// Index of a site, equal to that of its machine.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct SiteIx(pub u8);
-
-impl SiteIx {
-    pub fn index(self) -> usize {
-        usize::from(self.0)
-    }
-
-    pub fn node(self) -> NodeIx {
-        NodeIx(self.0)
-    }
-}
-
-impl fmt::Display for SiteIx {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "s{}", self.0)
-    }
-}
 
 /// A machine's state.
 #[derive(Debug)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use wire::{LedgerId, RangeSet, Seq, VaultId, proto};
 
-use crate::node::SiteIx;
+use crate::indices::SiteIx;
 
 /// The true state of one ledger.
 #[derive(Clone, Debug)]

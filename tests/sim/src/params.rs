@@ -5,7 +5,7 @@ use std::time::Duration;
 use wire::{ReplicationMode, StreamPolicies, StreamPolicy};
 
 use crate::chance::Chance;
-use crate::place::stream_name;
+use crate::streams::stream_name;
 use crate::time::{ms, secs};
 
 /// How a gateway is connected to the hub.

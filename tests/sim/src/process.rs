@@ -5,12 +5,10 @@ use std::time::Duration;
 use wire::proto::GapCause;
 
 use crate::event::Event;
+use crate::indices::{NodeIx, PlaceIx, VaultIx};
 use crate::invariants::acked;
-use crate::node::NodeIx;
-use crate::place::PlaceIx;
 use crate::reach::State;
 use crate::time::Time;
-use crate::vault::VaultIx;
 use crate::world::World;
 
 /// How long a camera keeps a session that nobody reads.

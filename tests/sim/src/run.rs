@@ -5,11 +5,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use crate::fault::plan;
-use crate::invariants::status::Answers;
-use crate::invariants::{Violation, takeover};
+use crate::invariants::takeover;
 use crate::mutant::Mutant;
 use crate::params::Params;
 use crate::reach::Reach;
+use crate::state::watched::Answers;
+use crate::violation::Violation;
 use crate::world::World;
 
 /// The result of one seed.
@@ -57,6 +58,17 @@ impl Suite {
             Self::Flapping => " --flapping",
             Self::Status => " --status",
             Self::Gateways => " --gateways",
+        }
+    }
+}
+
+impl Mutant {
+    /// The suite that must detect this mutant.
+    pub fn suite(self) -> Suite {
+        match self {
+            Self::StaleStatus => Suite::Status,
+            Self::AnyNonce | Self::NoWitness => Suite::Gateways,
+            _ => Suite::Everything,
         }
     }
 }

@@ -5,18 +5,19 @@ use std::time::{Duration, Instant};
 use wire::commit::CommitStep;
 
 use crate::chance::Chance;
-use crate::conn::{Conn, ConnIx};
 use crate::event::Event;
-use crate::invariants::{Invariant, Violation};
+use crate::indices::{ConnIx, NodeIx};
 use crate::model::net::Net;
 use crate::mutant::Mutant;
-use crate::node::{Node, NodeIx};
+use crate::node::Node;
 use crate::oracle::Oracle;
 use crate::params::Params;
 use crate::queue::Queue;
 use crate::reach::Reach;
+use crate::state::conn::Conn;
 use crate::time::Time;
 use crate::trace::Trace;
+use crate::violation::{Invariant, Violation};
 
 /// Generators, one per component.
 #[derive(Debug)]

@@ -1,58 +1,14 @@
 //! An independent observer of the control log, which feeds the invariant checks.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use decide::control::{CommandRefusal, ControlCommand, ControlEvent};
+use decide::{HostId, SiteId};
 
-use decide::control::{CommandRefusal, ControlCommand, ControlEvent, Membership};
-use decide::recording::RecordedBy;
-use decide::{Epoch, HostId, NodeId, SiteId};
-
-use crate::control::HubIx;
-use crate::control::log::Entry;
-use crate::invariants::status::{Answers, Error};
-use crate::invariants::{Invariant, authority, majority};
+use crate::indices::HubIx;
+use crate::invariants::{authority, majority};
 use crate::reach::State;
-use crate::time::Time;
+use crate::state::control::Entry;
+use crate::violation::Invariant;
 use crate::world::World;
-
-/// A status error and when it began.
-type WrongSince = (Error, Time);
-
-#[derive(Debug, Default)]
-pub struct Watched {
-    /// The result of each entry on the first node that applied it.
-    pub applied: Vec<Result<Vec<ControlEvent>, CommandRefusal>>,
-    /// The host that was granted each epoch.
-    pub given: BTreeMap<(SiteId, Epoch), HostId>,
-    /// The highest epoch of each site.
-    pub highest: BTreeMap<SiteId, Epoch>,
-    /// Each site's latest round, reconstructed from the log.
-    pub rounds: BTreeMap<SiteId, majority::Round>,
-    /// The membership, reconstructed from the log.
-    pub membership: Membership,
-    /// Current and former voters.
-    pub voted: BTreeSet<NodeId>,
-    /// The last effect that each site's fence accepted.
-    pub accepted: Vec<Option<(Epoch, HostId)>>,
-    /// Time of death of the recorders that have a pending takeover deadline.
-    pub deaths: BTreeMap<SiteId, Time>,
-    /// Latencies of the takeovers that had a deadline.
-    pub takeovers: Vec<Duration>,
-    /// Activation time of each site whose standby currently has authority.
-    pub left_home: BTreeMap<SiteId, Time>,
-    /// Each site's latest activation time, kept after failback.
-    pub last_left: BTreeMap<SiteId, Time>,
-    /// How often authority moved from a site to a standby.
-    pub activations: u64,
-    /// Activations while the site's recorder was running.
-    pub needless: u64,
-    /// Current status errors, by hub node, site and camera.
-    pub wrong: Vec<Vec<Vec<Option<WrongSince>>>>,
-    /// Cached camera status, by hub node and site. `None` while the node is unresponsive.
-    pub reported: Vec<Vec<Option<BTreeMap<usize, RecordedBy>>>>,
-    /// Counts of reported camera statuses.
-    pub answers: Answers,
-}
 
 impl World {
     /// Checks the result of applying an entry against the other nodes and the invariants.

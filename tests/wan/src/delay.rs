@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use crate::chance::{Chance, unit};
-use crate::path::Item;
+use crate::item::Item;
 use crate::settings::{Jitter, PathSettings, nanos};
 
 /// Nanoseconds between the random levels of order-preserving jitter.

@@ -6,9 +6,9 @@ use std::time::Duration;
 use anyhow::Context;
 
 use crate::clock;
+use crate::end::End;
 use crate::forward::Forwarder;
 use crate::tun::MTU;
-use crate::wan::End;
 
 /// Length of the measurement.
 const TIME: Duration = Duration::from_millis(500);

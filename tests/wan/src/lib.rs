@@ -13,8 +13,10 @@
 mod chance;
 mod clock;
 mod delay;
+mod end;
 mod forward;
 mod headroom;
+mod item;
 mod link;
 pub mod netns;
 pub mod options;
@@ -29,6 +31,7 @@ mod tun;
 mod wan;
 
 pub use chance::Losses;
+pub use end::End;
 pub use path::{Cause, Departure, Path, Verdict};
 pub use report::{Drops, Report, WayReport};
 pub use settings::{
@@ -36,4 +39,4 @@ pub use settings::{
     SettingsError,
 };
 pub use tun::MTU;
-pub use wan::{End, Wan, WanError, Way};
+pub use wan::{Wan, WanError, Way};

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use crate::path::Item;
+use crate::item::Item;
 use crate::settings::{CapacityStep, PathSettings, nanos};
 
 /// Units of work per byte.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use crate::chance::{Chance, Loss, Losses};
 use crate::delay::Delay;
+use crate::item::Item;
 use crate::link::Link;
 use crate::policer::Bucket;
 use crate::settings::{PathSettings, nanos};
@@ -55,15 +56,6 @@ pub struct Departure<P> {
     /// Scheduled departure time, no later than the time passed to [`Path::pop`].
     pub due: Duration,
     pub packet: P,
-}
-
-/// A packet in transit, with the random draws made on its arrival.
-pub(crate) struct Item<P> {
-    pub(crate) number: u64,
-    pub(crate) bytes: u32,
-    pub(crate) jitter_draw: u64,
-    pub(crate) reordered: bool,
-    pub(crate) packet: P,
 }
 
 impl<P> Path<P> {

@@ -1,33 +1,15 @@
 //! The handle of a running WAN.
 
-use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::clock;
+use crate::end::End;
 use crate::forward::Forwarder;
 use crate::headroom;
-use crate::netns::Netns;
 use crate::report::{Report, WayReport};
 use crate::settings::{Headroom, PathSettings, Settings, SettingsError};
 use crate::tun::{MTU, Tun};
-
-/// One end of a WAN.
-#[derive(Clone, Debug)]
-pub struct End {
-    pub netns: Netns,
-    /// Its address; the other end has a route to it.
-    pub address: Ipv4Addr,
-    /// Name of the TUN device.
-    pub device: String,
-}
-
-impl End {
-    /// Creates an end whose device is named `wan`.
-    pub fn new(netns: &str, address: Ipv4Addr) -> Self {
-        Self { netns: netns.into(), address, device: "wan".to_owned() }
-    }
-}
 
 /// A direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,7 +1,9 @@
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::*;
 use crate::access_code::AccessCode;
+use crate::caller::Caller;
 use crate::grant::{Role, Scope};
 use crate::name::LabelName;
 use crate::secret::Secret;

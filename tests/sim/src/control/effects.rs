@@ -4,10 +4,10 @@
 use decide::{Epoch, HostId};
 
 use crate::event::Event;
-use crate::invariants::Invariant;
-use crate::node::{NodeIx, SiteIx};
+use crate::indices::{NodeIx, SiteIx};
 use crate::reach::State;
 use crate::time::{ms, secs};
+use crate::violation::Invariant;
 use crate::world::World;
 
 impl World {

@@ -8,28 +8,17 @@ use std::time::Duration;
 
 use decide::PathId;
 
-use super::HubIx;
 use crate::event::Event;
 use crate::fault::Lie;
+use crate::indices::{HubIx, NodeIx, SiteIx};
 use crate::model::net::Direction;
 use crate::mutant::Mutant;
-use crate::node::{NodeIx, SiteIx};
 use crate::params::GatewayLine;
-use crate::time::{Time, ms, secs};
+use crate::time::{ms, secs};
 use crate::world::World;
 
 /// How long [`Lie::Delay`] keeps a proof: not so long that it expires.
 const PROOF_DELAY: Duration = secs(2);
-
-#[derive(Clone, Debug, Default)]
-pub struct Gateway {
-    /// The lies that it tells now.
-    pub lies: Vec<Lie>,
-    /// When it last kept a proof from the hub.
-    pub last_withheld: Option<Time>,
-    /// The nonces of the newest proofs that it has seen.
-    proofs: Vec<u64>,
-}
 
 impl World {
     /// The end point through which hub nodes reach a site's cameras.

@@ -11,19 +11,11 @@ use decide::heartbeat::{CameraReport, CameraState, FragmentPosition, Heartbeat};
 use wire::SegmentNumber;
 use wire::proto::GapCause;
 
-use super::HubIx;
 use crate::event::Event;
-use crate::node::NodeIx;
-use crate::place::PlaceIx;
+use crate::indices::{HubIx, NodeIx, PlaceIx};
+use crate::message::BeatMessage;
 use crate::time::{ms, secs};
 use crate::world::World;
-
-/// A heartbeat in flight.
-#[derive(Debug)]
-pub struct BeatMessage {
-    pub place: PlaceIx,
-    pub beat: Heartbeat,
-}
 
 /// How long UDP is blocked before heartbeats fall back to TCP.
 const FALLBACK: Duration = secs(1);

@@ -4,45 +4,18 @@
 //! or partitioned leader may not know that it was replaced, and membership changes use joint consensus. Committed
 //! entries are never lost, and each term has at most one leader. Elections take realistic time.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 
 use decide::NodeId;
 use decide::control::{ControlCommand, Membership};
 use wire::UnixMicros;
 
-use super::HubIx;
 use crate::event::Event;
+use crate::indices::HubIx;
 use crate::reach::State;
-use crate::time::{Time, ms};
+use crate::state::control::Entry;
+use crate::time::ms;
 use crate::world::World;
-
-/// A committed entry.
-#[derive(Clone, Debug)]
-pub struct Entry {
-    pub term: u64,
-    /// The leader's wall clock when it appended the entry.
-    pub time: UnixMicros,
-    /// `None` for the blank entry that starts a term.
-    pub command: Option<ControlCommand>,
-}
-
-#[derive(Debug, Default)]
-pub struct ControlLog {
-    /// Committed entries.
-    pub entries: Vec<Entry>,
-    /// The latest term.
-    pub term: u64,
-    /// The leader of that term, if it is still leading.
-    pub leader: Option<HubIx>,
-    /// The last committed membership.
-    pub membership: Membership,
-    /// Proposals that the leader has accepted but not yet committed.
-    pub in_flight: VecDeque<Entry>,
-    /// When the last pending proposal is due to commit.
-    pub busy_until: Time,
-    /// Whether an election is scheduled.
-    pub electing: bool,
-}
 
 impl World {
     /// Whether both nodes are running and can reach each other.

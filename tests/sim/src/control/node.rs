@@ -6,36 +6,11 @@ use decide::standby::{CameraReachability, StandbyRunner};
 use decide::witness::LivenessChallenger;
 use decide::{BootInstant, Term};
 
-use super::HubIx;
 use crate::event::Event;
-use crate::node::{NodeIx, SiteIx};
+use crate::indices::{HubIx, NodeIx, SiteIx};
 use crate::reach::State as Reached;
 use crate::time::{Time, micros};
 use crate::world::World;
-
-#[derive(Debug)]
-pub struct HubNode {
-    /// The applied state. It survives crashes, because a real node would replay its log.
-    pub state: ControlState,
-    /// Number of entries applied.
-    pub applied: usize,
-    /// Number of entries applied or in flight to this node.
-    pub delivered: usize,
-    /// The term in which this node believes it is the leader.
-    pub leader_term: Option<u64>,
-    /// The real core, while the process runs.
-    pub core: Option<QuorumNode>,
-    /// When the core's timer fires next.
-    pub wake: Time,
-    /// Standby runners, by site.
-    pub runners: Vec<StandbyRunner>,
-    /// Camera probers, by site.
-    pub probers: Vec<CameraReachability>,
-    /// Whether a probe loop is running, by site.
-    pub probing: Vec<bool>,
-    /// Challenges through gateways, by site.
-    pub challengers: Vec<LivenessChallenger<u64>>,
-}
 
 impl World {
     pub fn hub_node(&self, hub: HubIx) -> NodeIx {

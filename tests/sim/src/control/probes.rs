@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use decide::evidence::{CameraProbeResult, CameraProbeResults};
 
-use super::HubIx;
 use crate::event::Event;
-use crate::node::SiteIx;
+use crate::indices::{HubIx, SiteIx};
 use crate::world::World;
 
 impl World {

@@ -7,8 +7,9 @@ use decide::control::{
     RecordingLoad, SiteSpec, StandbyTier,
 };
 
-use super::{HubIx, Names};
+use crate::indices::HubIx;
 use crate::params::Params;
+use crate::state::control::Names;
 
 const MEGABIT: u64 = 1_000_000;
 /// Issue time of each site's initial certificate.

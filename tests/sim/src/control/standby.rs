@@ -3,13 +3,12 @@
 use decide::standby::StandbyAction;
 use wire::proto::GapCause;
 
-use super::HubIx;
 use crate::event::Event;
+use crate::indices::{HubIx, NodeIx, PlaceIx, SiteIx};
 use crate::model::disk::Trouble;
-use crate::node::SiteIx;
-use crate::place::archive::Archive;
-use crate::place::{Place, PlaceIx};
 use crate::reach::State;
+use crate::state::archive::Archive;
+use crate::state::place::Place;
 use crate::time::ms;
 use crate::world::World;
 
@@ -83,7 +82,7 @@ impl World {
     }
 
     /// The place of a site on a machine, if there is one.
-    pub fn place_at(&self, node: crate::node::NodeIx, site: SiteIx) -> Option<PlaceIx> {
+    pub fn place_at(&self, node: NodeIx, site: SiteIx) -> Option<PlaceIx> {
         let found = self.places.iter().position(|place| place.node == node && place.site == site)?;
         Some(PlaceIx(u16::try_from(found).unwrap_or(u16::MAX)))
     }

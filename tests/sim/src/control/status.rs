@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use decide::recording::RecordedBy;
 
-use super::HubIx;
 use crate::event::Event;
+use crate::indices::{HubIx, NodeIx, SiteIx};
 use crate::mutant::Mutant;
-use crate::node::{NodeIx, SiteIx};
 use crate::time::{micros, secs};
 use crate::world::World;
 

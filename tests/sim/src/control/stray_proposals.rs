@@ -6,9 +6,8 @@
 use decide::VoteRound;
 use decide::control::{ControlCommand, ControlEvent, RoundFinding, RoundVerdict};
 
-use super::HubIx;
 use crate::event::Event;
-use crate::node::SiteIx;
+use crate::indices::{HubIx, SiteIx};
 use crate::time::{ms, secs};
 use crate::world::World;
 

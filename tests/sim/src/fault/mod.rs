@@ -2,17 +2,13 @@
 //!
 //! - [`plan`]: generates a schedule from a seed.
 //! - [`text`]: a text format for writing and replaying schedules by hand.
-//! - [`act`]: injects and heals faults.
-//! - [`site`]: operational faults at a site.
 
 use std::time::Duration;
 
-use crate::node::{NodeIx, SiteIx};
+use crate::indices::{NodeIx, SiteIx};
 use crate::time::Time;
 
-pub mod act;
 pub mod plan;
-pub mod site;
 pub mod text;
 
 /// The directions of a link that a fault affects.

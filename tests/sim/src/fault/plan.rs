@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::{Fault, Lie, Planned, Ways};
 use crate::chance::Chance;
-use crate::node::{NodeIx, SiteIx};
+use crate::indices::{NodeIx, SiteIx};
 use crate::params::Params;
 use crate::time::{Time, ms, secs};
 

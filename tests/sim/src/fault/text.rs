@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::{Fault, Lie, Planned, Ways};
-use crate::node::{NodeIx, SiteIx};
+use crate::indices::{NodeIx, SiteIx};
 use crate::time::{Time, micros};
 
 /// A machine's name: sites first.

@@ -5,9 +5,9 @@
 
 use wire::{LedgerId, SegmentNumber, Seq};
 
-use crate::invariants::Invariant;
 use crate::stage::Stage;
-use crate::vault::Vault;
+use crate::state::vault::Vault;
+use crate::violation::Invariant;
 
 /// Verifies everything that a vault has acked.
 pub fn check(stage: &mut Stage, vault: &Vault) {

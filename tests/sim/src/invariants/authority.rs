@@ -6,9 +6,9 @@
 
 use decide::{Epoch, HostId, SiteId};
 
-use crate::invariants::Invariant;
 use crate::stage::Stage;
-use crate::watched::Watched;
+use crate::state::watched::Watched;
+use crate::violation::Invariant;
 
 /// Checks a grant of authority over `site` to `host` in `epoch`.
 pub fn check(stage: &mut Stage, watched: &mut Watched, (site, epoch, host): (&SiteId, Epoch, &HostId)) {

@@ -7,9 +7,9 @@
 use wire::proto;
 use wire::proto::entry::Kind;
 
-use crate::invariants::Invariant;
-use crate::place::Place;
 use crate::stage::Stage;
+use crate::state::place::Place;
+use crate::violation::Invariant;
 
 /// Looks for holes inside the ledgers of a place.
 pub fn check(stage: &mut Stage, place: &Place) {

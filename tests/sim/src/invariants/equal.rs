@@ -7,9 +7,9 @@
 use wire::session::hub::VaultView;
 use wire::{RangeSet, SegmentNumber, StreamPolicies};
 
-use crate::place::Place;
-use crate::place::archive::Row;
-use crate::vault::Vault;
+use crate::state::archive::Row;
+use crate::state::place::Place;
+use crate::state::vault::Vault;
 
 /// Compares a place with its vault and returns the first difference.
 pub fn equal(place: &Place, vault: &Vault, policies: &StreamPolicies) -> Result<(), String> {

@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use crate::invariants::Invariant;
-use crate::node::SiteIx;
+use crate::indices::SiteIx;
 use crate::time::{Time, secs};
+use crate::violation::Invariant;
 use crate::world::World;
 
 /// How long a death of the recorder or a withheld proof may still lead to a takeover.

@@ -9,24 +9,10 @@ use std::collections::BTreeSet;
 use decide::control::{AuthorityDecision, AuthorityReason, ControlCommand};
 use decide::{NodeId, SiteId};
 
-use crate::control::log::Entry;
-use crate::invariants::Invariant;
 use crate::stage::Stage;
-use crate::watched::Watched;
-
-/// A voting round, reconstructed from the log.
-#[derive(Clone, Debug)]
-pub struct Round {
-    /// Log index of the entry that opened the round.
-    pub index: u64,
-    pub term: u64,
-    /// Nodes that voted Silent.
-    pub silent: BTreeSet<NodeId>,
-    /// Whether any node voted Heard.
-    pub heard: bool,
-    /// True until a Heard vote closes the round.
-    pub open: bool,
-}
+use crate::state::control::Entry;
+use crate::state::watched::{Round, Watched};
+use crate::violation::Invariant;
 
 /// Tracks rounds and membership. Called when the first node applies an entry.
 pub fn follow(watched: &mut Watched, index: usize, entry: &Entry, command: &ControlCommand, accepted: bool) {

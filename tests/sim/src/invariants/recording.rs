@@ -6,12 +6,13 @@
 use std::time::Duration;
 
 use crate::content;
-use crate::invariants::Invariant;
-use crate::node::SiteIx;
-use crate::place::archive::{MEDIA, OPEN};
-use crate::place::{Place, camera_of};
+use crate::indices::SiteIx;
 use crate::stage::Stage;
+use crate::state::archive::{MEDIA, OPEN};
+use crate::state::place::Place;
+use crate::streams::camera_of;
 use crate::time::Time;
+use crate::violation::Invariant;
 
 /// The sorted, merged time spans of `camera` on a place's disk.
 pub fn recorded(stage: &Stage, place: &Place, camera: usize) -> Vec<(Time, Time)> {

@@ -8,46 +8,15 @@ use std::time::Duration;
 use decide::control::SiteRecord;
 use decide::recording::RecordedBy;
 
-use crate::control::HubIx;
-use crate::invariants::Invariant;
-use crate::node::SiteIx;
-use crate::place::{Place, Session};
+use crate::indices::{HubIx, SiteIx};
+use crate::state::place::{Place, Session};
+use crate::state::watched::Error;
 use crate::time::secs;
+use crate::violation::Invariant;
 use crate::world::World;
 
 /// How long a status may be wrong.
 const WRONG_MAX: Duration = secs(10);
-
-/// The ways in which a status can be wrong.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Error {
-    /// Reported as recorded, but it isn't.
-    NobodyRecords,
-    /// Reported as not recorded, but it is.
-    SomebodyRecords,
-    /// Attributed to the wrong recorder.
-    AnotherRecords,
-    /// Reported as unknown although the site's recorder is reachable.
-    SiteIsHeard,
-}
-
-/// How often each recording status was reported.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Answers {
-    pub by_site: u64,
-    pub by_standby: u64,
-    pub no: u64,
-    pub unknown: u64,
-}
-
-impl Answers {
-    pub fn add(&mut self, other: &Self) {
-        self.by_site += other.by_site;
-        self.by_standby += other.by_standby;
-        self.no += other.no;
-        self.unknown += other.unknown;
-    }
-}
 
 impl World {
     /// Compares every hub node's cached status with the actual state.

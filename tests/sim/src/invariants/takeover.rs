@@ -9,9 +9,9 @@ use decide::authority::AuthorityStage;
 
 use crate::event::Event;
 use crate::fault::{Fault, Lie};
-use crate::invariants::Invariant;
-use crate::node::{NodeIx, SiteIx};
+use crate::indices::{NodeIx, SiteIx};
 use crate::time::{Time, secs};
+use crate::violation::Invariant;
 use crate::world::World;
 
 /// Deadline for every takeover.

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use crate::chance::Chance;
-use crate::node::NodeIx;
+use crate::indices::NodeIx;
 use crate::params::Params;
 use crate::time::{Time, ms};
 

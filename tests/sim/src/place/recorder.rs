@@ -3,18 +3,19 @@
 
 use std::time::Duration;
 
-use wire::proto::GapCause;
+use wire::SegmentNumber;
 use wire::proto::entry::Kind;
+use wire::proto::{self, GapCause};
 use wire::session::site::LivePart;
-use wire::{SegmentNumber, proto};
 
-use super::archive::{self, Change, MEDIA, OPEN};
-use super::{OpenFile, PlaceIx, Session};
 use crate::content;
 use crate::event::Event;
+use crate::indices::PlaceIx;
 use crate::model::camera::Refusal;
 use crate::model::disk::{Name, Sync};
 use crate::reach::State;
+use crate::state::archive::{self, Change, MEDIA, OPEN};
+use crate::state::place::{OpenFile, Session};
 use crate::time::{Time, ms, secs};
 use crate::world::World;
 

@@ -8,14 +8,17 @@ use wire::proto::entry::Kind;
 use wire::recovery::{RecoveryPlan, RecoveryStep};
 use wire::{LedgerId, OriginId, SegmentNumber, StreamId, proto};
 
-use super::archive::{self, Change, MEDIA, OPEN};
-use super::{PlaceIx, Run, StreamRun, stream_name};
 use crate::content;
 use crate::event::Event;
+use crate::indices::PlaceIx;
 use crate::model::disk::Name;
 use crate::mutant::Mutant;
 use crate::place::recorder::true_us;
 use crate::reach::State;
+use crate::state::archive::{self, Change, MEDIA, OPEN};
+use crate::state::conn::End;
+use crate::state::place::{Run, StreamRun};
+use crate::streams::{camera_of, stream_name};
 use crate::time::ms;
 use crate::world::World;
 
@@ -51,7 +54,7 @@ impl World {
         for step in steps {
             match step {
                 RecoveryStep::OpenLedger(ledger) => {
-                    let camera = super::camera_of(&ledger.stream);
+                    let camera = camera_of(&ledger.stream);
                     let stream = self.open_stream(ix, camera);
                     if let Some(run) = &mut self.places[ix.index()].run {
                         run.streams[stream].is_wanted = cameras.contains(&camera);
@@ -118,7 +121,7 @@ impl World {
         let state = if name.folder == OPEN { State::TailRecovered } else { State::FileWithoutEntry };
         self.stage.reach.note(state);
         let before = self.stage.oracle.id_of(name.file.0);
-        let index = self.open_stream(ix, super::camera_of(&before.stream));
+        let index = self.open_stream(ix, camera_of(&before.stream));
         let place = &mut self.places[ix.index()];
         let at = self.stage.node(place.node).clock.wall(self.stage.now);
         let Some(run) = &mut place.run else { return };
@@ -146,7 +149,7 @@ impl World {
                 }
             }
             if let Some(uplink) = run.uplink {
-                self.stage.close(uplink.conn, crate::conn::End::Site);
+                self.stage.close(uplink.conn, End::Site);
             }
         }
         let archive = &mut self.places[ix.index()].archive;

@@ -5,36 +5,17 @@ use std::collections::VecDeque;
 
 use prost::Message;
 use wire::session::site::{LivePart, SiteAction, SiteSession, SiteSessionLimits, reported_ledgers};
-use wire::{LedgerId, SegmentNumber, Seq, proto};
+use wire::{LedgerId, SegmentNumber, proto};
 
-use super::PlaceIx;
-use crate::conn::{BACKLOG_LANE, BACKLOG_LANES, Conn, ConnIx, End, LIVE_LANE};
-use crate::event::{Event, PartMessage, Up};
-use crate::invariants::Invariant;
+use crate::event::Event;
+use crate::indices::{ConnIx, PlaceIx};
+use crate::message::{PartMessage, Up};
 use crate::reach::State;
+use crate::state::conn::{BACKLOG_LANE, BACKLOG_LANES, Conn, End, LIVE_LANE};
+use crate::state::place::{Job, Uplink};
 use crate::time::secs;
+use crate::violation::Invariant;
 use crate::world::World;
-
-/// The site's end of a connection.
-#[derive(Debug)]
-pub struct Uplink {
-    pub conn: ConnIx,
-    /// The real session.
-    pub session: SiteSession,
-    /// Queued backlog segments, with their unsent parts.
-    pub jobs: VecDeque<Job>,
-    /// Parts sent that have not arrived.
-    pub in_flight: u32,
-    turn: usize,
-}
-
-/// A backlog segment.
-#[derive(Debug)]
-pub struct Job {
-    ledger: LedgerId,
-    seq: Seq,
-    parts: Option<(SegmentNumber, VecDeque<u64>)>,
-}
 
 impl World {
     /// Dials the vault, retrying until it is reachable.

@@ -2,28 +2,15 @@
 
 use wire::commit::CommitStep;
 
-use super::PlaceIx;
-use super::archive::{Change, MEDIA, Published};
 use crate::event::Event;
-use crate::model::disk::{Name, Sync};
+use crate::indices::PlaceIx;
+use crate::state::archive::{Change, MEDIA, Published};
+use crate::state::place::Group;
+use crate::violation::Invariant;
 use crate::world::World;
 
 /// Maximum changes per group.
 const GROUP: usize = 256;
-
-/// Changes being committed together.
-#[derive(Debug)]
-pub struct Group {
-    changes: Vec<Change>,
-    /// Renames, as (from, to).
-    files: Vec<(Name, Name)>,
-    /// Number of completed steps.
-    done: usize,
-    /// Files that are being synced.
-    syncs: Vec<Sync>,
-    /// Changes that are indexed but not yet published.
-    entered: Vec<Published>,
-}
 
 impl World {
     /// Queues a change for the writer.
@@ -158,7 +145,7 @@ impl World {
         let Some(row) = place.archive.rows.get(ledger) else { return };
         let entry = &row.entries[usize::try_from(seq.0).unwrap_or(usize::MAX)];
         if let Err(what) = self.stage.oracle.committed(row.known, seq, entry.bytes()) {
-            self.stage.violate(crate::invariants::Invariant::Acked, what);
+            self.stage.violate(Invariant::Acked, what);
         }
     }
 }

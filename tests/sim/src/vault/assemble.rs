@@ -3,11 +3,12 @@
 use wire::session::hub::AssemblyResult;
 use wire::{LedgerId, SegmentNumber, Seq};
 
-use super::{Assembly, INCOMING, MEDIA, VaultChange, VaultIx};
-use crate::conn::{ConnIx, End};
 use crate::event::Event;
+use crate::indices::{ConnIx, VaultIx};
 use crate::model::disk::Name;
 use crate::reach::State;
+use crate::state::conn::End;
+use crate::state::vault::{Assembly, INCOMING, MEDIA, VaultChange};
 use crate::world::World;
 
 impl World {

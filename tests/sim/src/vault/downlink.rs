@@ -6,18 +6,19 @@ use bytes::Bytes;
 use prost::Message;
 use wire::commit::CommitStep;
 use wire::entry::Entry;
-use wire::proto::{hub_message, site_message};
+use wire::proto::{self, hub_message, site_message};
 use wire::session::hub::{AssemblyResult, HubAction, HubSession, offered_ledgers};
-use wire::{LedgerId, RangeSet, SegmentNumber, Seq, proto};
+use wire::{LedgerId, RangeSet, SegmentNumber, Seq};
 
-use super::store::OfPlace;
-use super::{Downlink, Vault, VaultChange, VaultIx};
-use crate::conn::{ConnIx, End};
-use crate::event::{Event, PartMessage, Up};
-use crate::invariants::Invariant;
+use crate::event::Event;
+use crate::indices::{ConnIx, PlaceIx, VaultIx};
+use crate::message::{PartMessage, Up};
 use crate::mutant::Mutant;
-use crate::place::PlaceIx;
 use crate::reach::State;
+use crate::state::conn::End;
+use crate::state::store::OfPlace;
+use crate::state::vault::{Downlink, Vault, VaultChange};
+use crate::violation::Invariant;
 use crate::world::World;
 
 impl Vault {

@@ -6,6 +6,7 @@
 //! - `mounted`: the FUSE adapter.
 
 mod file;
+mod lost;
 mod model;
 mod mounted;
 #[cfg(test)]
@@ -21,7 +22,8 @@ use anyhow::{Context, ensure};
 use fuser::{BackgroundSession, Config, Errno, MountOption, ReplyEmpty, SessionACL};
 use rand::Rng;
 
-pub use model::{Facts, FsError, Inode, Lost, Model, ROOT};
+pub use lost::Lost;
+pub use model::{Facts, FsError, Inode, Model, ROOT};
 
 /// How long to wait for an exited process's files to be closed.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);

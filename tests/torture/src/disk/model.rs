@@ -11,6 +11,7 @@ use std::path::{Component, Path};
 use rand::Rng;
 
 use super::file::File;
+use super::lost::Lost;
 
 /// Identifies a file or folder.
 pub type Inode = u64;
@@ -31,25 +32,6 @@ pub enum FsError {
     WrongKind,
     /// No space left.
     Full,
-}
-
-/// What a power cut destroyed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Lost {
-    /// Dirty pages that were lost or torn.
-    pub pages: usize,
-    /// Pages left with a mix of old and new sectors.
-    pub torn: usize,
-    /// Directory changes that were rolled back.
-    pub names: usize,
-}
-
-impl std::ops::AddAssign for Lost {
-    fn add_assign(&mut self, more: Self) {
-        self.pages += more.pages;
-        self.torn += more.torn;
-        self.names += more.names;
-    }
 }
 
 #[derive(Clone, Debug)]

@@ -6,9 +6,10 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use anyhow::Context;
 
+use crate::end::End;
 use crate::netns::{self, OwnedNamespace};
 use crate::settings::Settings;
-use crate::wan::{End, Wan, WanError};
+use crate::wan::{Wan, WanError};
 
 /// Two namespaces, removed when it is dropped. Addresses are from the upper half of 198.18.0.0/15, set aside
 /// for tests of network devices (RFC 2544).

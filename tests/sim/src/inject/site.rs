@@ -8,10 +8,10 @@ use decide::heartbeat::ShutdownNotice;
 use wire::UnixMicros;
 use wire::proto::GapCause;
 
-use crate::control::{HubIx, setup};
+use crate::control::setup;
 use crate::event::Event;
+use crate::indices::{HubIx, NodeIx, SiteIx};
 use crate::model::disk::Trouble;
-use crate::node::{NodeIx, SiteIx};
 use crate::time::{Time, secs};
 use crate::world::World;
 

@@ -10,7 +10,7 @@ use wire::session::settled::{LedgerSetDigest, SettledLedgers, is_settled};
 use wire::session::site::recovered_from;
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, StreamPolicies};
 
-use crate::place::PlaceIx;
+use crate::indices::PlaceIx;
 
 /// A ledger's row, and all its entries.
 #[derive(Clone, Debug)]

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use wire::proto::GapCause;
 
-use super::{Fault, Ways, text};
 use crate::event::Event;
-use crate::node::{NodeIx, SiteIx};
-use crate::place::{PlaceIx, StreamRun};
+use crate::fault::{Fault, Ways, text};
+use crate::indices::{NodeIx, PlaceIx, SiteIx};
 use crate::reach::State;
+use crate::state::place::StreamRun;
 use crate::time::{Time, ms};
 use crate::world::World;
 
