@@ -55,6 +55,13 @@ fn merge(running: &HubConfig, mut new: HubConfig) -> (HubConfig, KeysRequiringRe
     restart.keep_running_value("vault.scrub_days", &before.scrub, &mut vault.scrub);
     restart.keep_running_value("http.listen", &running.http.listen, &mut new.http.listen);
     restart.keep_running_value("http.certificate", &running.http.tls, &mut new.http.tls);
+    restart.keep_running_value(
+        "http.trusted_proxies",
+        &running.http.trusted_proxies,
+        &mut new.http.trusted_proxies,
+    );
+    restart.keep_running_value("openid", &running.openid, &mut new.openid);
+    restart.keep_running_value("audit.keep_days", &running.audit_keep, &mut new.audit_keep);
     restart.keep_running_value("limits.sites_max", &running.limits.sites_max, &mut new.limits.sites_max);
     new.limits.memory_bytes = running.limits.memory_bytes; // follows from sites_max
     let (before, policy) = (&running.policy, &mut new.policy);
@@ -78,7 +85,7 @@ mod tests {
     #[test]
     fn keys_that_need_a_restart_keep_their_values_and_all_others_apply() {
         let dir = tempfile::tempdir().unwrap();
-        for file in [defaults::CA, defaults::HUB_CERTIFICATE, defaults::HUB_KEY] {
+        for file in [defaults::CA, defaults::HUB_CERTIFICATE, defaults::HUB_KEY, "openid-secret"] {
             fs::write(dir.path().join(file), "").unwrap();
             fs::set_permissions(dir.path().join(file), fs::Permissions::from_mode(0o600)).unwrap();
         }
@@ -92,11 +99,16 @@ mod tests {
             load(""),
             load(&format!(
                 "[hub]\nname = \"hub-2\"\n[vault]\nkeep_days_max = 3\n[limits]\nsites_max = 9\n\
-                 vault_gb_per_site_max = 9\n{allow}"
+                 vault_gb_per_site_max = 9\n[http]\ntrusted_proxies = [\"10.0.0.1\"]\n\
+                 [audit]\nkeep_days = 99\n[openid]\nissuer = \"https://id.example.com\"\n\
+                 client_id = \"holdfast\"\nhub = \"https://hub.example.com\"\n{allow}"
             )),
         );
         let (config, restart) = merge(&running, new.clone());
-        assert_eq!(restart.keys(), ["hub.name", "control", "limits.sites_max"]);
+        assert_eq!(
+            restart.keys(),
+            ["hub.name", "control", "http.trusted_proxies", "openid", "audit.keep_days", "limits.sites_max"]
+        );
         assert_eq!(config.hub.name, running.hub.name);
         let applied = |config: &HubConfig| {
             (config.vault.keep, config.limits.vault_bytes_per_site_max, config.standby.clone())

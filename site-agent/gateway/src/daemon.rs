@@ -8,6 +8,7 @@ use anyhow::{Context, Result};
 use enroll::renewal::{keep_renewed, request_renewal_from_nodes};
 use service::workers::{Worker, Workers};
 use tokio::runtime::{Builder, Handle};
+use tokio::signal::unix::Signal;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use wire::clock;
@@ -48,6 +49,7 @@ pub fn run(config: GatewayConfig) -> Result<()> {
 
 async fn serve(gateway: &Arc<Gateway>) -> Result<()> {
     let stop = service::cli::stop_signal()?;
+    let hangups = service::reload::listen()?;
     let dialer = Dialer::new(gateway.clone());
     let renewal = Workers::new(stop.clone()).add("renewal");
     let (name, pinned_key) = (gateway.identity.gateway()?, gateway.state.borrow().pinned_key);
@@ -56,6 +58,7 @@ async fn serve(gateway: &Arc<Gateway>) -> Result<()> {
     tokio::select! {
         () = stop.cancelled() => {}
         never = dialer.run() => match never {},
+        never = decline_reloads(hangups) => match never {},
         never = watch_off_switch(gateway) => match never {},
         never = renew_certificate(gateway, &dialer, &renewal) => match never {},
         failed = keep_saved(gateway) => failed?,
@@ -66,6 +69,14 @@ async fn serve(gateway: &Arc<Gateway>) -> Result<()> {
     }
     sleep(CLOSING_TIME).await;
     Ok(())
+}
+
+/// The sandbox is set up from the configuration and can't be widened later. Unhandled, SIGHUP would end all tunnels.
+async fn decline_reloads(mut hangups: Signal) -> Infallible {
+    while hangups.recv().await.is_some() {
+        tracing::warn!("SIGHUP ignored: changes to the gateway's configuration take effect after a restart");
+    }
+    std::future::pending().await
 }
 
 async fn watch_off_switch(gateway: &Gateway) -> Infallible {

@@ -20,6 +20,7 @@ use wire::discover::HubAddress;
 use wire::transport::{CongestionAlgorithm, Egress};
 use wire::{SiteId, StreamId, StreamPolicies, StreamPolicy, proto};
 
+/// A value that is read only at the start must be listed in `reload::merge`.
 #[derive(Clone, Debug)]
 pub struct SiteConfig {
     pub site: Site,

@@ -19,6 +19,11 @@ pub fn merge(running: &SiteConfig, mut new: SiteConfig) -> (SiteConfig, KeysRequ
     restart.keep_running_value("archive.scrub_days", &before.scrub, &mut archive.scrub);
     restart.keep_running_value("http.listen", &running.http.listen, &mut new.http.listen);
     restart.keep_running_value("http.certificate", &running.http.tls, &mut new.http.tls);
+    restart.keep_running_value(
+        "http.trusted_proxies",
+        &running.http.trusted_proxies,
+        &mut new.http.trusted_proxies,
+    );
     restart.keep_running_value("host", &running.hosts, &mut new.hosts);
     (new, restart)
 }
@@ -85,10 +90,14 @@ mod tests {
 
     #[test]
     fn keys_that_need_a_restart_keep_their_values_and_all_others_apply() {
-        let head = "[archive]\ndir = \"elsewhere\"\nsegment_s = 7\nkeep_days_max = 3\n[http]\nlisten = \"127.0.0.1:9\"";
+        let head = "[archive]\ndir = \"elsewhere\"\nsegment_s = 7\nkeep_days_max = 3\n[http]\nlisten = \"127.0.0.1:9\"\n\
+                    trusted_proxies = [\"10.0.0.1\"]";
         let [running, new] = configs([("", &[]), (head, &[("a", "a")])]);
         let (config, restart) = merge(&running, new.clone());
-        assert_eq!(restart.keys(), ["archive.dir", "archive.segment_s", "http.listen"]);
+        assert_eq!(
+            restart.keys(),
+            ["archive.dir", "archive.segment_s", "http.listen", "http.trusted_proxies"]
+        );
         assert_eq!((&config.archive.dir, config.http.listen), (&running.archive.dir, running.http.listen));
         assert_eq!((config.archive.keep, config.cameras.len()), (new.archive.keep, 1));
         assert_eq!(merge(&config, config.clone()).1, KeysRequiringRestart::default());
