@@ -117,6 +117,7 @@ pub async fn start(
             trusted_proxies: config.http.trusted_proxies.clone().into(),
         },
         topics,
+        workers: workers.clone(),
     };
     let router = serve::router(served, extras);
     let shutdown = workers.shutdown_token();
@@ -316,7 +317,9 @@ impl CameraInfoSource for SiteCameras {
             match (site.revoked, *owner == self.node) {
                 (true, _) => Some("the site is revoked".to_owned()),
                 (false, true) => None,
-                (false, false) => Some(format!("its vault is kept at {owner}: ask that node")),
+                (false, false) => {
+                    Some(format!("its footage is stored on node {owner}: send the request there"))
+                }
             }
         };
         state.sites().iter().filter_map(|(id, site)| Some((id.clone(), why(site)?))).collect()

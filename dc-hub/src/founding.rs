@@ -7,8 +7,7 @@ use std::time::Duration;
 use anyhow::Context;
 use control_log::{ControlLog, LogOptions, MembershipChangeError, RaftTimeouts};
 use decide::NodeId;
-use service::workers::Workers;
-use tokio_util::task::AbortOnDropHandle;
+use service::workers::{Task, Worker, Workers};
 
 use crate::config::ControlLogConfig;
 use crate::control_log_marker::SiteAdmission;
@@ -40,7 +39,8 @@ pub(crate) async fn found_if_new(
     control: &ControlLogConfig,
     log: &ControlLog,
     admission: &SiteAdmission,
-) -> anyhow::Result<Option<AbortOnDropHandle<()>>> {
+    workers: &Workers,
+) -> anyhow::Result<Option<Task>> {
     if !admission.may_create_log() {
         return Ok(None);
     }
@@ -48,7 +48,10 @@ pub(crate) async fn found_if_new(
         found(control, log).await.context("create the control log")?;
         return Ok(None);
     }
-    Ok(Some(AbortOnDropHandle::new(tokio::spawn(found_with_others(control.clone(), log.clone())))))
+    Ok(Some(
+        workers
+            .spawn_job("cluster creation", |worker| found_with_others(control.clone(), log.clone(), worker)),
+    ))
 }
 
 /// Creates the control log if this node has to; returns once the voters are known.
@@ -72,9 +75,10 @@ async fn found(control: &ControlLogConfig, log: &ControlLog) -> Result<(), Membe
     Ok(())
 }
 
-async fn found_with_others(control: ControlLogConfig, log: ControlLog) {
+async fn found_with_others(control: ControlLogConfig, log: ControlLog, worker: Worker) {
     while let Err(error) = found(&control, &log).await {
         tracing::error!(%error, "can't create the hub cluster's control log; trying again");
+        worker.record_error(error);
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }

@@ -19,7 +19,6 @@ use service::workers::{Thread, Workers, stop_threads};
 use tokio::signal::unix::Signal;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::AbortOnDropHandle;
 use wire::dial::CAMERA_PATH;
 use wire::transport::{Identity, QuicHandle, TransportSettings};
 
@@ -94,10 +93,11 @@ pub async fn run(
 
     let log = founding::open(&config.control, &peers, workers).await?;
     let restart = node.restart_after_disk_recovery(&log);
-    let founding = founding::found_if_new(&config.control, &log, &admission).await?;
+    let founding = founding::found_if_new(&config.control, &log, &admission, workers).await?;
     node.site_authority.load(&log);
     let is_known = admission.update(&log.state())?;
-    let admitting = (!is_known).then(|| AbortOnDropHandle::new(tokio::spawn(admission.follow(log.clone()))));
+    let admitting =
+        (!is_known).then(|| workers.spawn_job("cluster identity check", |_| admission.follow(log.clone())));
     let holds = workers.spawn("holds", |worker| holds::enforce(log.clone(), node.holds.clone(), worker));
 
     let forwarder = node.start_forwarder(&log, &endpoint)?;
@@ -188,7 +188,7 @@ impl Node {
             camera_lists.clone().run_save_loop(lists_dir, worker)
         });
         // Holds are in the control log, so it has to be read before anything is deleted.
-        let unknown = "it is not known what is held: the control log has not been read yet";
+        let unknown = "the holds are unknown until the control log has been read";
         Ok(Self {
             live: Arc::new(LiveSegments::bounded(config.limits.memory_bytes / 4)),
             config: RunningConfig::new(config),

@@ -257,7 +257,12 @@ impl Agent {
             .with_clock(hub.clock.clone());
         let heartbeats = Arc::new(heartbeats);
         let tasks = heartbeats.start(&self.workers);
-        let gateways = GatewayService::new(self.config.clone(), server.statuses(), heartbeats.clone());
+        let gateways = GatewayService::new(
+            self.config.clone(),
+            server.statuses(),
+            heartbeats.clone(),
+            self.workers.clone(),
+        );
         self.workers.spawn_until_shutdown("gateways", |worker| gateways.run(worker));
         Some((heartbeats, tasks))
     }

@@ -143,6 +143,7 @@ impl AgentApiSources {
         };
         let _forecast = self.workers.spawn("forecast", |worker| forecast.run(foreseen.clone(), worker));
         let authenticator = Arc::new(SiteAuthenticator::new(token, self.access_codes.clone()));
+        let workers = self.workers.clone();
         let cameras = provision::routes().with_state(Arc::new(self.cameras.clone()));
         let served = ApiSources {
             archive: self.archive.clone(),
@@ -172,6 +173,7 @@ impl AgentApiSources {
             open_operations: access_codes::open_operations().with_state(authenticator.clone()),
             authenticator,
             topics: Vec::new(),
+            workers,
         };
         let router = serve::router(served, extras);
         serve::serve(listener, tls, router, stop).await

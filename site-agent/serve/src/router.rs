@@ -11,6 +11,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use bytes::Bytes;
 use service::metrics::CONTENT_TYPE;
+use service::workers::Workers;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -44,6 +45,8 @@ pub struct DaemonRoutes {
     pub listener: ListenerInfo,
     /// What `/changes` follows besides the sites.
     pub topics: Vec<(&'static str, TopicSnapshotFn)>,
+    /// Where the API's background work is listed.
+    pub workers: Workers,
 }
 
 impl DaemonRoutes {
@@ -56,6 +59,7 @@ impl DaemonRoutes {
             audit: None,
             listener: ListenerInfo::default(),
             topics: Vec::new(),
+            workers: Workers::default(),
         }
     }
 }
@@ -101,9 +105,10 @@ pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
         stills: Default::default(),
         changes: Default::default(),
     });
-    tokio::spawn(strips::keep_up_to_date(Arc::downgrade(&shared)));
-    tokio::spawn(exports::work(Arc::downgrade(&shared)));
-    tokio::spawn(changes::watch(Arc::downgrade(&shared), extras.topics));
+    let (workers, state) = (extras.workers, || Arc::downgrade(&shared));
+    workers.spawn_until_shutdown("coverage summaries", |_| strips::keep_up_to_date(state()));
+    workers.spawn_until_shutdown("exports", |_| exports::work(state()));
+    workers.spawn_until_shutdown("change stream", |_| changes::watch(state(), extras.topics));
     let signed_in = archive_routes().with_state(shared.clone()).merge(extras.operations);
     let (signed_in, description) = signed_in.split_for_parts();
     let (open, open_description) = extras.open_operations.split_for_parts();

@@ -20,7 +20,7 @@ use anyhow::Context;
 use recorder::virtual_server::StreamStatuses;
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
-use service::workers::Worker;
+use service::workers::{Worker, Workers};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use wire::gateway::CameraList;
@@ -51,6 +51,7 @@ pub(crate) struct GatewayService {
     list: CameraList,
     key: watch::Sender<Option<Arc<SigningKey>>>,
     responder: Option<Responder>,
+    workers: Workers,
 }
 
 impl GatewayService {
@@ -58,11 +59,23 @@ impl GatewayService {
         config: RunningConfig,
         statuses: Arc<StreamStatuses>,
         heartbeats: Arc<HeartbeatSender>,
+        workers: Workers,
     ) -> Self {
         let file = Arc::new(StateFile::new(config.now().archive.dir.join(LIST_FILE)));
-        let saved = file.load_or_set_aside("gateways reach a camera again once it has sent pictures");
+        let saved = file.load_or_set_aside(
+            "gateways can't reach a camera until it has sent video to this recorder again",
+        );
         let SavedCameraList { list } = saved.unwrap_or_default();
-        Self { config, statuses, heartbeats, file, list, key: watch::Sender::default(), responder: None }
+        Self {
+            config,
+            statuses,
+            heartbeats,
+            file,
+            list,
+            key: watch::Sender::default(),
+            responder: None,
+            workers,
+        }
     }
 
     pub(crate) async fn run(mut self, worker: Worker) {
@@ -116,7 +129,7 @@ impl GatewayService {
             statuses: self.statuses.clone(),
             drill: self.heartbeats.simulated_failures(),
         };
-        let responder = Responder::start(SocketAddr::new(ip, port), prover).await;
+        let responder = Responder::start(SocketAddr::new(ip, port), prover, &self.workers).await;
         self.responder = Some(responder.with_context(|| format!("open a UDP port at {ip} for challenges"))?);
         Ok(())
     }

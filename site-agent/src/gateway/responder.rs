@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use recorder::virtual_server::StreamStatuses;
+use service::workers::{Task, Workers};
 use tokio::net::UdpSocket;
 use tokio::sync::watch;
-use tokio_util::task::AbortOnDropHandle;
 use wire::gateway::{CHALLENGE_BYTES, CameraList, Nonce};
 use wire::proto::LivenessProof;
 use wire::{SiteId, UnixMicros};
@@ -32,7 +32,7 @@ const IDLE_MAX: Duration = Duration::from_secs(30);
 /// Answers challenges until it is dropped.
 pub(super) struct Responder {
     pub(super) address: SocketAddr,
-    _task: AbortOnDropHandle<()>,
+    _task: Task,
 }
 
 pub(super) struct Prover {
@@ -44,7 +44,7 @@ pub(super) struct Prover {
 
 impl Responder {
     /// Takes any free port if the preferred one is in use.
-    pub(super) async fn start(preferred: SocketAddr, prover: Prover) -> io::Result<Self> {
+    pub(super) async fn start(preferred: SocketAddr, prover: Prover, workers: &Workers) -> io::Result<Self> {
         let socket = match UdpSocket::bind(preferred).await {
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
                 UdpSocket::bind((preferred.ip(), 0)).await?
@@ -53,7 +53,7 @@ impl Responder {
         };
         let address = socket.local_addr()?;
         tracing::info!(%address, "listening for the hub's liveness checks, which this site's gateways relay (UDP)");
-        Ok(Self { address, _task: AbortOnDropHandle::new(tokio::spawn(prover.serve(socket))) })
+        Ok(Self { address, _task: workers.spawn("liveness responder", |_| prover.serve(socket)) })
     }
 }
 

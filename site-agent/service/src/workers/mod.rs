@@ -98,6 +98,17 @@ impl Workers {
         Task { worker, task }
     }
 
+    /// Like [`spawn`](Self::spawn), for a task that ends when its job is done.
+    pub fn spawn_job<F>(&self, name: impl Into<String>, run: impl FnOnce(Worker) -> F) -> Task
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        self.spawn(name, |worker| {
+            let stop = worker.stop_token();
+            run(worker).map(move |()| stop.cancel())
+        })
+    }
+
     /// Starts a task that is interrupted as soon as the daemon shuts down.
     pub fn spawn_until_shutdown<F>(&self, name: impl Into<String>, run: impl FnOnce(Worker) -> F)
     where

@@ -61,3 +61,10 @@ fn dropping_a_thread_stops_it_and_a_panic_is_reported() {
     ];
     assert_eq!(listed(&workers), expected);
 }
+
+#[tokio::test]
+async fn a_finished_job_has_not_failed() {
+    let workers = Workers::default();
+    workers.spawn_job("cluster creation", |_| async {}).ended().await;
+    assert_eq!(workers.list()[0].state, State::Stopped);
+}
