@@ -7,11 +7,12 @@
 //! knowing them. It is 0 for logins that existed before the file, which may be older.
 
 use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
 use std::path::Path;
-use std::{fs, io};
 
 use prost::Message;
-use service::private_file;
+use serde::{Deserialize, Serialize};
+use service::state_file::{StateFile, VersionedState};
 use wire::proto::{CameraConfiguration, Configuration};
 use wire::{UnixMicros, frame};
 
@@ -26,7 +27,8 @@ pub fn with_revision(config: &SiteConfig, dir: &Path, now: UnixMicros) -> io::Re
         return Err(io::Error::other("the camera configuration is too long to be sent to the hub"));
     }
     let digest = blake3::hash(&config.encode_to_vec()).to_hex().to_string();
-    let known = known(dir)?;
+    let file = StateFile::new(dir.join(FILE));
+    let known = known(&file)?;
     config.revision = match &known {
         Some(known) if known.digest == digest => known.revision,
         known => {
@@ -34,13 +36,12 @@ pub fn with_revision(config: &SiteConfig, dir: &Path, now: UnixMicros) -> io::Re
             after.max(u64::try_from(now.0 / 1_000_000).unwrap_or(0))
         }
     };
-    let before = known.as_ref().and_then(|known| known.log_ins.as_ref());
+    let before = known.as_ref().map(|known| &known.log_ins);
     let log_ins = log_ins(&config, before);
     config.log_ins_since = log_ins.values().map(|(since, _)| *since).min().unwrap_or(0);
-    let new = SavedRevision { revision: config.revision, digest, log_ins: Some(log_ins) };
+    let new = SavedRevision { revision: config.revision, digest, log_ins };
     if known.as_ref() != Some(&new) {
-        // Private, because passwords could be guessed from a digest.
-        private_file::replace(&dir.join(FILE), new.to_text().as_bytes())?;
+        file.save(&new)?;
     }
     Ok(config)
 }
@@ -48,13 +49,15 @@ pub fn with_revision(config: &SiteConfig, dir: &Path, now: UnixMicros) -> io::Re
 /// For each camera, the revision since which its login is in use, and a digest of the login.
 type CameraLogins = BTreeMap<String, (u64, String)>;
 
-#[derive(Debug, PartialEq, Eq)]
+/// Must stay private, because passwords could be guessed from a digest.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct SavedRevision {
     revision: u64,
     digest: String,
-    /// `None` in files of earlier versions.
-    log_ins: Option<CameraLogins>,
+    log_ins: CameraLogins,
 }
+
+impl VersionedState for SavedRevision {}
 
 /// Cameras without login are omitted.
 fn log_ins(config: &Configuration, before: Option<&CameraLogins>) -> CameraLogins {
@@ -80,36 +83,18 @@ fn log_ins(config: &Configuration, before: Option<&CameraLogins>) -> CameraLogin
     config.cameras.iter().filter_map(of).collect()
 }
 
-impl SavedRevision {
-    fn to_text(&self) -> String {
-        let log_ins = self.log_ins.iter().flatten();
-        let lines = log_ins.map(|(camera, (since, digest))| format!("{camera} {since} {digest}\n"));
-        format!("{} {}\nlog-ins\n{}", self.revision, self.digest, lines.collect::<String>())
-    }
-
-    fn of_text(text: &str) -> Option<Self> {
-        let mut lines = text.lines();
-        let (revision, digest) = lines.next()?.split_once(' ')?;
-        let log_in = |line: &str| {
-            let mut words = line.split(' ').map(str::to_owned);
-            Some((words.next()?, (words.next()?.parse().ok()?, words.next()?)))
-        };
-        let log_ins = lines.next().map(|_| lines.filter_map(log_in).collect());
-        Some(Self { revision: revision.parse().ok()?, digest: digest.to_owned(), log_ins })
-    }
-}
-
 /// The last saved revision. An invalid file is ignored: the revision then starts with the current time.
-fn known(dir: &Path) -> io::Result<Option<SavedRevision>> {
-    match fs::read_to_string(dir.join(FILE)) {
-        Ok(text) => Ok(SavedRevision::of_text(&text)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(error),
+fn known(file: &StateFile<SavedRevision>) -> io::Result<Option<SavedRevision>> {
+    match file.load() {
+        Err(error) if matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof) => Ok(None),
+        loaded => loaded,
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
     use crate::config::load_site_with;
 
@@ -158,10 +143,9 @@ mod tests {
         assert_eq!(config(["a", "c"]), (1_001, 0), "only one was changed");
         assert_eq!(config(["d", "c"]), (1_002, 1_001), "all were changed");
         assert_eq!(config(["d", "c"]), (1_002, 1_001), "still known after a restart");
-        let file = fs::read_to_string(dir.path().join(FILE)).unwrap();
-        fs::write(dir.path().join(FILE), file.lines().next().unwrap()).unwrap();
-        assert_eq!(config(["d", "c"]), (1_002, 0), "a file of an earlier version");
-        assert_eq!(config(["e", "f"]), (1_003, 1_003));
+        fs::write(dir.path().join(FILE), "damaged").unwrap();
+        assert_eq!(config(["d", "c"]), (1_000, 0), "their age is unknown again");
+        assert_eq!(config(["e", "f"]), (1_001, 1_001));
     }
 
     #[test]

@@ -22,7 +22,8 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use retina::client::{AuthScheme, LoginCheck};
-use service::private_file;
+use serde::{Deserialize, Serialize};
+use service::state_file::{StateFile, VersionedState};
 use tokio::sync::OwnedMutexGuard;
 use url::Url;
 use wire::{StreamId, UnixMicros, clock};
@@ -86,13 +87,20 @@ pub struct LoginLimiter {
 }
 
 struct LoginHistory {
-    file: Option<PathBuf>,
+    file: Option<StateFile<SavedHistory>>,
     key: [u8; 32],
     state: Mutex<State>,
 }
 
 /// Hash of a camera and a user, or of a camera, a user and a password.
-type LoginKey = [u8; 16];
+type LoginKey = u128;
+
+#[derive(Default, Serialize, Deserialize)]
+struct SavedHistory {
+    records: BTreeMap<LoginKey, LoginRecord>,
+}
+
+impl VersionedState for SavedHistory {}
 
 #[derive(Default)]
 struct State {
@@ -101,7 +109,7 @@ struct State {
     locks: BTreeMap<LoginKey, Arc<tokio::sync::Mutex<()>>>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct LoginRecord {
     /// Failed logins since the last successful one.
     failures: u32,
@@ -130,14 +138,9 @@ impl LoginLimiter {
 
     /// Loads the history from `file`. Anybody with the file and `key` can test guesses against its hashes.
     pub fn open(file: PathBuf, key: [u8; 32], budget: FailedLoginLimit) -> Self {
-        let records = match std::fs::read_to_string(&file) {
-            Ok(text) => text.lines().filter_map(read_line).collect(),
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => BTreeMap::new(),
-            Err(error) => {
-                tracing::warn!(file = %file.display(), %error, "can't read the camera login history; passwords that cameras have refused will be tried again");
-                BTreeMap::new()
-            }
-        };
+        let file = StateFile::new(file);
+        let saved = file.load_or_set_aside("passwords that cameras have refused will be tried again");
+        let SavedHistory { records } = saved.unwrap_or_default();
         let state = Mutex::new(State { records, ..State::default() });
         Self { budget, history: Arc::new(LoginHistory { file: Some(file), key, state }) }
     }
@@ -203,9 +206,9 @@ impl LoginHistory {
         for text in [url.host_str().unwrap_or_default(), &port].iter().chain(log_in) {
             hash.update(&(text.len() as u64).to_le_bytes()).update(text.as_bytes());
         }
-        let mut name = LoginKey::default();
+        let mut name = [0; 16];
         hash.finalize_xof().fill(&mut name);
-        name
+        LoginKey::from_be_bytes(name)
     }
 
     /// The keys of the stream's user and of its password. Each tunnel has its own.
@@ -225,7 +228,7 @@ impl LoginHistory {
 
     /// Updates a record and writes the file before returning.
     async fn update(&self, name: LoginKey, change: impl FnOnce(&mut LoginRecord)) {
-        let text = {
+        let saved = {
             let mut state = self.state();
             let record = state.records.entry(name).or_default();
             let before = *record;
@@ -243,12 +246,12 @@ impl LoginHistory {
                     state.records.remove(&oldest);
                 }
             }
-            state.records.iter().map(write_line).collect::<String>()
+            SavedHistory { records: state.records.clone() }
         };
-        let Some(file) = self.file.clone() else { return };
+        let Some(file) = self.file.as_ref().map(|file| StateFile::new(file.path())) else { return };
         let write = move || {
-            if let Err(error) = private_file::replace(&file, text.as_bytes()) {
-                tracing::warn!(file = %file.display(), %error, "can't save the camera login history");
+            if let Err(error) = file.save(&saved) {
+                tracing::warn!(file = %file.path().display(), %error, "can't save the camera login history");
             }
         };
         let _ = tokio::task::spawn_blocking(write).await; // it can't panic
@@ -259,23 +262,6 @@ impl std::fmt::Debug for LoginLimiter {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("LoginLimiter").field("budget", &self.budget).finish_non_exhaustive()
     }
-}
-
-fn write_line((name, record): (&LoginKey, &LoginRecord)) -> String {
-    let LoginRecord { failures, last_change, worked, used_digest } = record;
-    format!("{:032x} {failures} {} {worked} {used_digest}\n", u128::from_be_bytes(*name), last_change.0)
-}
-
-fn read_line(line: &str) -> Option<(LoginKey, LoginRecord)> {
-    let mut words = line.split(' ');
-    let name = u128::from_str_radix(words.next()?, 16).ok()?.to_be_bytes();
-    let record = LoginRecord {
-        failures: words.next()?.parse().ok()?,
-        last_change: UnixMicros(words.next()?.parse().ok()?),
-        worked: words.next()?.parse().ok()?,
-        used_digest: words.next()?.parse().ok()?,
-    };
-    Some((name, record))
 }
 
 /// The login of one RTSP connection.
