@@ -78,23 +78,10 @@ fn proposed(answer: Response) -> Result<CommittedProposal, ProposeError> {
         Response::NotLeader(_) => Err(ProposeError::NoLeader),
         Response::NotDone(why) => Err(ProposeError::NotTaken(why)),
         Response::Unknown(why) => Err(ProposeError::Unknown(why)),
-        _ => Err(ProposeError::Unknown("the leader answered something else".to_owned())),
+        _ => Err(ProposeError::Unknown("the leader sent an unexpected response".to_owned())),
     }
 }
 
-/// Checks that a node only votes for itself, and doesn't change the voters directly.
 pub(crate) fn admissible(from: NodeId, command: &ControlCommand) -> Result<(), ProposeError> {
-    let refuse = |why: String| Err(ProposeError::NotYours { from, why });
-    match command {
-        ControlCommand::Membership(_) => refuse("voters are changed by adding or removing nodes".to_owned()),
-        ControlCommand::VoteSilent { voter, .. } | ControlCommand::VoteHeard { voter, .. }
-            if *voter != from =>
-        {
-            refuse(format!("only {voter} may send this vote"))
-        }
-        ControlCommand::Verdict(verdict) if verdict.proposer != from => {
-            refuse(format!("only {} may propose this verdict", verdict.proposer))
-        }
-        _ => Ok(()),
-    }
+    command.check_proposer(from).map_err(|why| ProposeError::NotYours { from, why })
 }

@@ -283,6 +283,20 @@ pub enum ControlCommand {
 }
 
 impl ControlCommand {
+    /// Checks that a node only votes for itself, and doesn't change the voters directly.
+    pub fn check_proposer(&self, from: NodeId) -> Result<(), String> {
+        match self {
+            Self::Membership(_) => Err("voters are changed by adding or removing nodes".to_owned()),
+            Self::VoteSilent { voter, .. } | Self::VoteHeard { voter, .. } if *voter != from => {
+                Err(format!("only {voter} may send this vote"))
+            }
+            Self::Verdict(verdict) if verdict.proposer != from => {
+                Err(format!("only {} may propose this verdict", verdict.proposer))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// The site that the command is about, if it is about a single one.
     pub fn site(&self) -> Option<&SiteId> {
         match self {
