@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use decide::NodeId;
 use decide::control::ControlState;
+use futures::future::BoxFuture;
 use openraft::RaftMetrics;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::storage::RaftLogStorage;
@@ -48,7 +49,15 @@ struct Inner {
 impl ControlLog {
     /// Opens the replica and joins the other nodes. The state includes everything that is known to be
     /// committed. A new replica waits until it is founded or added to a log.
-    pub async fn open(options: LogOptions, peers: Arc<dyn PeerTransport>) -> Result<Self, OpenError> {
+    pub fn open(
+        options: LogOptions,
+        peers: Arc<dyn PeerTransport>,
+    ) -> BoxFuture<'static, Result<Self, OpenError>> {
+        // Boxed, so that openraft's generic code is compiled once here, and not in every crate that awaits this.
+        Box::pin(Self::start(options, peers))
+    }
+
+    async fn start(options: LogOptions, peers: Arc<dyn PeerTransport>) -> Result<Self, OpenError> {
         let config = options.timing.config().map_err(OpenError::Timing)?;
         let (dir, me) = (options.dir.clone(), options.me);
         let opened = tokio::task::spawn_blocking(move || Disk::open(dir, me)).await;

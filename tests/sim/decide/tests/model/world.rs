@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use decide::authority::AuthorityStage;
@@ -41,7 +41,7 @@ pub(crate) struct Reached {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct World {
     state: ControlState,
-    backup: Option<(ControlState, Vec<Past>)>,
+    backup: Option<Arc<(ControlState, Vec<Arc<Past>>)>>,
     pub(crate) restores: u8,
     term: u64,
     /// The term of the last committed entry: nothing of an earlier one comes after it.
@@ -49,7 +49,8 @@ pub(crate) struct World {
     index: u64,
     membership: u8,
     memberships: bool,
-    sites: Vec<Past>,
+    /// Shared with the world before until they change: most steps are refused.
+    sites: Vec<Arc<Past>>,
     pub(crate) reached: Reached,
     /// The violated invariant, if any.
     pub(crate) wrong: Option<&'static str>,
@@ -72,20 +73,38 @@ struct Past {
     was_armed: bool,
 }
 
+/// Indexed by number. Made once, because validating names would take most of a step's time.
+struct Names {
+    site: SiteId,
+    hub: HostId,
+    home: HostId,
+    camera: CameraId,
+}
+
+static NAMES: LazyLock<[Names; 5]> = LazyLock::new(|| {
+    std::array::from_fn(|n| Names {
+        site: SiteId::new(format!("site-{n}")).unwrap(),
+        hub: HostId::new(format!("hub-{n}")).unwrap(),
+        home: HostId::new(format!("home-{n}")).unwrap(),
+        camera: CameraId::new(format!("site-{n}/door")).unwrap(),
+    })
+});
+static WAN: LazyLock<PathId> = LazyLock::new(|| PathId::new("wan").unwrap());
+
 fn site(n: u64) -> SiteId {
-    SiteId::new(format!("site-{n}")).unwrap()
+    NAMES[n as usize].site.clone()
 }
 
 fn hub(n: u64) -> HostId {
-    HostId::new(format!("hub-{n}")).unwrap()
+    NAMES[n as usize].hub.clone()
 }
 
 fn home(n: u64) -> HostId {
-    HostId::new(format!("home-{n}")).unwrap()
+    NAMES[n as usize].home.clone()
 }
 
 fn camera(n: u64) -> CameraId {
-    CameraId::new(format!("site-{n}/door")).unwrap()
+    NAMES[n as usize].camera.clone()
 }
 
 fn number(name: &SiteId) -> usize {
@@ -152,7 +171,7 @@ impl World {
         }
         for n in 1..=sites {
             let epoch = world.state.site(&site(n)).unwrap().epoch;
-            world.sites.push(Past {
+            world.sites.push(Arc::new(Past {
                 rounds: Vec::new(),
                 epochs: vec![epoch],
                 given: [(epoch, home(n))].into(),
@@ -162,7 +181,7 @@ impl World {
                 gate: EpochFence::with_injected_bug(rules),
                 effect: None,
                 was_armed: false,
-            });
+            }));
         }
         world
     }
@@ -184,7 +203,7 @@ impl World {
     }
 
     fn past_mut(&mut self, n: u64) -> &mut Past {
-        &mut self.sites[usize::try_from(n - 1).unwrap()]
+        Arc::make_mut(&mut self.sites[usize::try_from(n - 1).unwrap()])
     }
 
     pub(crate) fn has_round(&self, n: u64, age: Age) -> bool {
@@ -202,7 +221,7 @@ impl World {
 
     /// Hosts that have ever received an epoch.
     pub(crate) fn announced(&self, n: u64) -> impl Iterator<Item = u64> {
-        let announced = self.past(n).announced.clone();
+        let announced = &self.past(n).announced;
         [(0, home(n)), (1, hub(1)), (2, hub(2))]
             .into_iter()
             .filter(move |(_, host)| announced.contains_key(host))
@@ -218,7 +237,7 @@ impl World {
         match step {
             Step::NewTerm => self.term += 1,
             Step::Members => return self.change_membership(),
-            Step::Backup => self.backup = Some((self.state.clone(), self.sites.clone())),
+            Step::Backup => self.backup = Some(Arc::new((self.state.clone(), self.sites.clone()))),
             Step::Restore => return self.restore(),
             Step::Act(n, host) => return self.act(*n, *host),
             step => return self.commit_step(step),
@@ -265,7 +284,7 @@ impl World {
             required: Duration::from_secs(2),
             evidence: SilenceEvidence::SilenceOnly,
         };
-        let path = PathId::new("wan").unwrap();
+        let path = WAN.clone();
         let mut term = self.term;
         let command = match *step {
             Step::Suspect(n) => {
@@ -331,10 +350,14 @@ impl World {
     fn remember(&mut self, command: &ControlCommand) {
         match command {
             ControlCommand::VoteSilent { site, round, voter, .. } => {
-                self.sites[number(site)].votes_cast.entry(*round).or_default().insert(*voter);
+                Arc::make_mut(&mut self.sites[number(site)])
+                    .votes_cast
+                    .entry(*round)
+                    .or_default()
+                    .insert(*voter);
             }
             ControlCommand::VoteHeard { site, round, .. } => {
-                self.sites[number(site)].heard.insert(*round);
+                Arc::make_mut(&mut self.sites[number(site)]).heard.insert(*round);
             }
             _ => {}
         }
@@ -342,9 +365,11 @@ impl World {
 
     fn look_at(&mut self, event: &ControlEvent) {
         match event {
-            ControlEvent::RoundOpened { site, round, .. } => self.sites[number(site)].rounds.push(*round),
+            ControlEvent::RoundOpened { site, round, .. } => {
+                Arc::make_mut(&mut self.sites[number(site)]).rounds.push(*round)
+            }
             ControlEvent::StageChanged { site, to: AuthorityStage::Armed, .. } => {
-                self.sites[number(site)].was_armed = true
+                Arc::make_mut(&mut self.sites[number(site)]).was_armed = true
             }
             ControlEvent::EpochRaised { site, epoch, host } => self.give(number(site), *epoch, host),
             ControlEvent::AuthorityMoved { site, epoch, host, decision } => {
@@ -361,7 +386,7 @@ impl World {
 
     /// No epoch goes to two, in whatever history.
     fn give(&mut self, at: usize, epoch: Epoch, host: &HostId) {
-        let past = &mut self.sites[at];
+        let past = Arc::make_mut(&mut self.sites[at]);
         if past.given.get(&epoch).is_some_and(|given| given != host) {
             self.wrong = Some("one epoch was given to two hosts");
         }
@@ -419,11 +444,12 @@ impl World {
     /// The log is lost and comes back as it was at the backup, knowing nothing of what was done since. Hosts,
     /// gates and onlookers know. The later restore draws the lower salt: the unlucky order.
     fn restore(&mut self) -> bool {
-        let Some((state, pasts)) = self.backup.clone() else { return false };
+        let Some((state, pasts)) = self.backup.as_deref().cloned() else { return false };
         self.state = state;
         self.restores += 1;
         for (past, then) in self.sites.iter_mut().zip(pasts) {
-            (past.rounds, past.epochs) = (then.rounds, then.epochs);
+            let past = Arc::make_mut(past);
+            (past.rounds, past.epochs) = (then.rounds.clone(), then.epochs.clone());
         }
         self.reached.activated_since_restore = false;
         let salt = 9 - u64::from(self.restores);
@@ -443,7 +469,7 @@ fn answers(n: u64, to: u64) -> CameraProbeResults {
     CameraProbeResults {
         site: site(n),
         host: hub(to),
-        path: PathId::new("wan").unwrap(),
+        path: WAN.clone(),
         through_gateway: false,
         path_up_for: Some(Duration::from_secs(9)),
         age: Duration::ZERO,
@@ -460,7 +486,7 @@ impl Hash for World {
         for (at, past) in self.sites.iter().enumerate() {
             past.hash_beside(&self.state, at, hasher);
         }
-        if let Some((state, pasts)) = self.backup.as_ref().filter(|_| self.restores < 2) {
+        if let Some((state, pasts)) = self.backup.as_deref().filter(|_| self.restores < 2) {
             for (at, past) in pasts.iter().enumerate() {
                 past.hash_beside(state, at, hasher);
             }

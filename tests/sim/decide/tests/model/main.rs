@@ -12,17 +12,14 @@ mod fleet;
 mod tail;
 mod world;
 
-use std::time::Duration;
-
-#[cfg(feature = "mutants")]
 use decide::{BugInjection, Mutant};
 use fleet::Fleet;
-use stateright::{Checker, Model};
+use stateright::{Checker, HasDiscoveries, Model};
 use tail::{Salvage, Tails};
 
 /// Explores, and gives the discoveries by name and the number of states.
 fn explore(fleet: Fleet, depth: usize) -> (Vec<&'static str>, usize) {
-    let checker = fleet.checker().threads(2).target_max_depth(depth).timeout(Duration::from_secs(120));
+    let checker = fleet.checker().target_max_depth(depth).finish_when(HasDiscoveries::AnyFailures);
     let checker = checker.spawn_bfs().join();
     if let Some(path) = checker.discovery(fleet::SAFE) {
         println!("{}: {:?}", path.last_state().wrong.unwrap(), path.into_actions());
@@ -68,7 +65,6 @@ fn two_sites_side_by_side() {
     must_reach(&found, &[fleet::ACTIVATED, fleet::BOTH_ACTIVATED]);
 }
 
-#[cfg(feature = "mutants")]
 #[test]
 fn each_rule_is_missed_when_it_is_off() {
     for mutant in [
@@ -87,7 +83,7 @@ fn each_rule_is_missed_when_it_is_off() {
 
 #[test]
 fn origins_and_tails_lose_nothing_that_either_side_had() {
-    let checker = Tails(Salvage::Longer).checker().threads(2).target_max_depth(14).spawn_bfs().join();
+    let checker = Tails(Salvage::Longer).checker().target_max_depth(14).spawn_bfs().join();
     println!("{} states", checker.unique_state_count());
     let found: Vec<&str> = checker.discoveries().into_keys().collect();
     for always in [tail::KEPT, tail::ENDED, tail::AT_SITE] {
@@ -106,7 +102,7 @@ fn origins_and_tails_lose_nothing_that_either_side_had() {
 /// the rest and says so. Salvaging only what no entry speaks of forgets the hub's last fragment.
 #[test]
 fn a_tail_that_reaches_further_than_its_entry_has_to_be_salvaged_too() {
-    let checker = Tails(Salvage::Unknown).checker().threads(2).target_max_depth(12).spawn_bfs().join();
+    let checker = Tails(Salvage::Unknown).checker().target_max_depth(12).spawn_bfs().join();
     let path = checker.discovery(tail::KEPT).expect("the fragment is lost");
     println!("{:?}", path.into_actions());
 }
