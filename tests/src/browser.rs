@@ -23,8 +23,17 @@ pub fn ui_dir() -> PathBuf {
 
 /// The `size=` setting of a camera. Only screenshots need the full size, which takes longer to encode.
 pub fn camera_size(width: u32, height: u32) -> String {
-    let divisor = if std::env::var_os("HOLDFAST_BLESS").is_some() { 1 } else { 2 };
+    let divisor = if takes_screenshots() { 1 } else { 2 };
     format!("size={}x{}", width / divisor, height / divisor)
+}
+
+/// The `scene=` setting of a camera. Only screenshots need more than colour bars.
+pub fn camera_scene(name: &str) -> String {
+    format!("scene={}", if takes_screenshots() { name } else { "" })
+}
+
+fn takes_screenshots() -> bool {
+    std::env::var_os("HOLDFAST_BLESS").is_some()
 }
 
 /// Moves this thread, and all that it starts, into a new network namespace. Chromium aborts its requests with

@@ -23,8 +23,8 @@ pub const QUICK: Settings = Settings { segment_s: 2, fragment_ms: 500, failback_
 /// Like `QUICK`, with a standby that fails back quickly.
 pub const STANDBY: Settings = Settings { failback_s: 2, tier: "warm", ..QUICK };
 
-/// The daemons handle frames and bytes, not pixels: small pictures give them the same work and are cheaper to encode.
-pub const CAMERA_SPEC: &str = "codec=h264,size=128x72,kbit=300";
+/// Few and small pictures: a run of all tests encodes more than an hour of video. The demo's cameras send 25 a second.
+pub const CAMERA_SPEC: &str = "codec=h264,size=128x72,fps=10,gop=10,kbit=300";
 
 /// Only one scene runs at a time, even if tests share a process.
 static ALONE: Mutex<()> = Mutex::new(());

@@ -70,10 +70,21 @@ fn runs_are_deterministic() {
     }
 }
 
+/// A seed that has detected the mutant before. It only shortens the search.
+fn likely_seed(mutant: Mutant) -> u64 {
+    match mutant {
+        Mutant::AckBeforeSync => 218,
+        Mutant::Majority | Mutant::ProposerCounts => 23,
+        Mutant::StaleRound => 28,
+        _ => 0,
+    }
+}
+
 #[test]
 fn every_mutant_is_detected() {
     for (name, mutant) in Mutant::ALL {
-        let found = (0..1000)
+        let found = (likely_seed(mutant)..1000)
+            .chain(0..likely_seed(mutant))
             .find(|seed| !run::one(mutant.suite(), *seed, Some(mutant), false).violations.is_empty());
         println!("{name}: seed {found:?}");
         assert!(found.is_some(), "{name} is not found in 1,000 seeds");

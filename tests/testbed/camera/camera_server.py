@@ -22,9 +22,6 @@ gi.require_version("GstVideo", "1.0")
 gi.require_version("GstRtspServer", "1.0")
 from gi.repository import GLib, Gst, GstRtsp, GstRtspServer, GstVideo  # noqa: E402
 
-import discovery_server  # noqa: E402
-import onvif_server  # noqa: E402
-
 DEFAULTS = {
     "codec": "h264",
     "size": "480x270",
@@ -602,6 +599,10 @@ def main():
     host = f"[{args.address}]" if ":" in args.address else args.address
     port = server.get_bound_port()
     urls = [f"rtsp://{host}:{port}/{c.spec.name}" for c in cameras]
+    if any(s.onvif for s in specs):
+        # Importing them takes longer than the rest of the start, and most tests need neither.
+        import discovery_server
+        import onvif_server
     services = [
         onvif_server.Service(c.spec, by_name.get(c.spec.sub), port, c.force_keyframe, args.log_dir)
         for c in cameras

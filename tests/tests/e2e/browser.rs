@@ -27,7 +27,8 @@ fn a_new_hub_gets_its_administrator_a_site_and_cameras() {
 fn people_operate_sites_within_their_rights() {
     browser::isolate_network();
     let size = browser::camera_size(384, 216);
-    let showing = |scene| CameraPlan::new(scene, format!("{size},fps=10,gop=10,kbit=300,scene={scene}"));
+    let showing =
+        |id| CameraPlan::new(id, format!("{size},fps=10,gop=10,kbit=300,{}", browser::camera_scene(id)));
     let sites = [
         site("shop-1", ["till", "entrance", "forecourt", "stockroom"].map(showing).into()),
         site("shop-2", ["aisle", "yard"].map(showing).into()),

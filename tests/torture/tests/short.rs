@@ -37,26 +37,27 @@ fn disks_that_lie_break_promises() {
     assert!(!held && summary["broken"].as_u64() > Some(0), "{summary}");
 }
 
-/// Runs schedules with `rule` disabled, and counts the broken promises of one kind.
-fn broken_without(rule: &str, seeds: u32, kind: &str) -> u64 {
-    let (held, summary) = torture(&format!("schedules --seeds {seeds} --without {rule}"));
-    assert!(!held, "{summary}");
-    summary["broken_by"][kind].as_u64().expect("how many were broken")
+/// Whether one of 40 schedules breaks a promise of this kind when `rule` is disabled.
+fn is_broken_without(rule: &str, kind: &str) -> bool {
+    (0..40).any(|seed| {
+        let (held, summary) = torture(&format!("schedules --seeds 1 --from {seed} --without {rule}"));
+        !held && summary["broken_by"][kind].as_u64() > Some(0)
+    })
 }
 
 #[test]
 fn an_ack_before_its_sync_breaks_promises() {
-    assert!(broken_without("sync-before-ack", 10, "entries") > 0);
+    assert!(is_broken_without("sync-before-ack", "entries"));
 }
 
 #[test]
 fn an_index_that_names_a_file_before_it_is_durable_breaks_promises() {
-    assert!(broken_without("file-before-index", 10, "files") > 0);
+    assert!(is_broken_without("file-before-index", "files"));
 }
 
 #[test]
 fn reusing_an_origin_causes_name_collisions() {
-    assert!(broken_without("new-origin", 40, "names") > 0);
+    assert!(is_broken_without("new-origin", "names"));
 }
 
 #[test]

@@ -4,7 +4,11 @@ use std::time::Duration;
 
 use anyhow::bail;
 
-/// Calls `holds` until it returns true, or fails with `what` after `limit`.
+const PAUSE_MIN: Duration = Duration::from_millis(100);
+const PAUSE_MAX: Duration = Duration::from_millis(250);
+
+/// Calls `holds` until it returns true, or fails with `what` after `limit`. Long waits poll less often, since each poll
+/// is work for a daemon.
 pub fn wait_until(
     what: &str,
     limit: Duration,
@@ -18,6 +22,6 @@ pub fn wait_until(
         if began.elapsed() > limit {
             bail!("timed out after {} s waiting until {what}", limit.as_secs());
         }
-        std::thread::sleep(Duration::from_millis(100));
+        std::thread::sleep((began.elapsed() / 10).clamp(PAUSE_MIN, PAUSE_MAX));
     }
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use rand::Rng;
 
-use super::model::Lost;
+use super::lost::Lost;
 
 /// The unit of writeback. A page can be torn.
 const PAGE: usize = 4096;
@@ -32,6 +32,12 @@ enum Fate {
     Torn,
 }
 
+/// Like `Vec::resize`, which fills byte by byte in an unoptimised build.
+fn set_length(bytes: &mut Vec<u8>, length: usize) {
+    bytes.truncate(length);
+    bytes.extend_from_slice(&vec![0; length - bytes.len()]);
+}
+
 impl File {
     /// The contents visible to processes.
     pub(super) fn bytes(&self) -> &[u8] {
@@ -41,7 +47,7 @@ impl File {
     pub(super) fn write(&mut self, from: usize, data: &[u8]) {
         let (old, to) = (self.bytes.len(), from + data.len());
         if to > old {
-            self.bytes.resize(to, 0);
+            set_length(&mut self.bytes, to);
         }
         self.bytes[from..to].copy_from_slice(data);
         // Any zero-filled hole before the write is dirty too.
@@ -50,7 +56,7 @@ impl File {
 
     pub(super) fn resize(&mut self, to: usize) {
         let old = self.bytes.len();
-        self.bytes.resize(to, 0);
+        set_length(&mut self.bytes, to);
         self.shortest = self.shortest.min(to);
         if to > old {
             self.touch(old..to);
@@ -59,7 +65,7 @@ impl File {
 
     pub(super) fn sync(&mut self) {
         self.synced.truncate(self.shortest);
-        self.synced.resize(self.bytes.len(), 0);
+        set_length(&mut self.synced, self.bytes.len());
         for range in self.dirty.drain(..) {
             let end = range.end.min(self.bytes.len());
             if range.start < end {
