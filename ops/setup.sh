@@ -63,13 +63,33 @@ for package in "${packages[@]}"; do
     state=$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null || true)
     [ "$state" = installed ] || missing+=("$package")
 done
+
+# Seconds on two cores, of the steps that haven't been done before.
+cache=${HOLDFAST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/holdfast}
+seconds=0
+[ ${#missing[@]} = 0 ] || seconds=$((seconds + 60))
+compgen -G "$cache/rocksdb-*-O${HOLDFAST_ROCKSDB_OPT_LEVEL:-1}-*/librocksdb.a" >/dev/null || seconds=$((seconds + 300))
+[ -e site-agent/serve/ui/dist/sources ] || seconds=$((seconds + 30))
+case ${1:-} in
+    "") [ -e target/debug/holdfast-demo ] || seconds=$((seconds + 390)) ;;
+    --bench) [ -e target/release/holdfast-bench ] || seconds=$((seconds + 1500)) ;;
+esac
+# Prints a line each minute, until its input is closed.
+count_down() {
+    for ((minutes = (seconds + 30) / 60; minutes > 0; minutes--)); do
+        echo "setup: about $minutes min left (estimated for two cores)"
+        read -r -t 60 || [ $? -gt 128 ] || return 0
+    done
+}
+exec 8> >(count_down >&2)
+
 # An ssh server is wanted as a program only; its package would start a service, now and at every boot, on a
 # machine whose owner asked for none. This is `systemctl mask` for a unit that is not there yet.
 mask() {
     [ -e "/etc/systemd/system/$1" ] || as_root ln -s /dev/null "/etc/systemd/system/$1"
 }
 if [ ${#missing[@]} -gt 0 ]; then
-    echo "installing packages, about a minute: ${missing[*]}"
+    echo "installing packages: ${missing[*]}"
     as_root apt-get update -q
     if [[ " ${missing[*]} " == *" openssh-server "* ]]; then
         as_root install -d /etc/systemd/system
@@ -123,6 +143,6 @@ if [ "${1:-}" = --tests ] && ! cmp -s tests/schemathesis/requirements.txt "$venv
 fi
 
 if [ ${#build[@]} -gt 0 ]; then
-    echo "building Holdfast; the first time takes about seven minutes on two cores, or half an hour with --bench"
+    echo "building Holdfast"
     cargo build --locked "${build[@]}"
 fi
