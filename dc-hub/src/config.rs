@@ -41,7 +41,7 @@ use drill::DrillSection;
 use openid::OpenIdSection;
 use policy::{FailbackSection, Rooms};
 
-/// The configuration of a hub node.
+/// The configuration of a hub node. A value that is read only at the start must be listed in `reload::merge`.
 #[derive(Clone, Debug)]
 pub struct HubConfig {
     pub hub: NodeConfig,

@@ -117,7 +117,8 @@ impl ForwarderStatus {
         metrics
             .gauge(
                 "holdfast_standby_unacked_entries",
-                "Entries recorded here as a standby that the site's vault has not acknowledged.",
+                "Entries recorded here as a standby and not yet acknowledged by the node that stores the \
+                 site's footage.",
             )
             .values(
                 shown

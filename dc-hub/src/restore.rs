@@ -38,7 +38,7 @@ pub fn restore(config: &HubConfig, from: Option<&Path>) -> anyhow::Result<String
     let what = match export.state.at() {
         None => "without holds and revocations: revoke sites again if necessary".to_owned(),
         Some(at) => format!(
-            "from entry {} as {} saved it, of {} sites",
+            "from log entry {} as exported by {}, with {} sites",
             at.index,
             export.members.get(&export.node).map_or("a node", |member| member.name.as_str()),
             export.state.sites().len()

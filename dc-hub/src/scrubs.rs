@@ -177,7 +177,7 @@ impl ScrubApiState {
             ScrubError::NotConnected => {
                 let why = self.sites.delay_reason(site);
                 let why = why.unwrap_or_else(|| "its connection has just ended".to_owned());
-                let ask = "ask the node that keeps its vault, or the site itself";
+                let ask = "ask the node that stores its footage, or the site itself";
                 (ErrorKind::SiteUnavailable, format!("{site}: {why}; {ask}"))
             }
             ScrubError::Busy => {

@@ -71,7 +71,8 @@ fn take_over(file: &Path, (dir, disks): (&Path, &[PathBuf]), json: bool) -> anyh
     let same = |path: &Path| path.canonicalize().ok();
     anyhow::ensure!(
         same(dir) != same(&config.archive.dir),
-        "{} is this agent's own archive: name the old one's folder, or do nothing, if this is it",
+        "{} is this agent's own archive: specify the old archive's folder; if this is that folder, there is \
+         nothing to import",
         dir.display()
     );
     let archive = storage::open_without_deleting(&config).context("stop the agent first, if it runs")?;

@@ -205,7 +205,7 @@ fn help(words: &[String], page: &mut String) {
     let usage =
         usage.unwrap_or_else(|error| panic!("{}: {error}; run ops/setup.sh first", program.display()));
     let usage = String::from_utf8(usage.stdout).unwrap();
-    *page += &format!("\n## {}\n\n```text\n{}\n```\n", words.join(" "), usage.trim_end());
+    *page += &format!("\n## {}\n\n```text\n{}\n```\n", words.join(" "), without_help_option(&usage));
     let commands = usage.split("\nCommands:\n").nth(1).unwrap_or_default();
     // Names are indented by two spaces. Deeper lines continue a description.
     let names = commands.lines().take_while(|line| !line.is_empty()).filter(|line| !line.starts_with("   "));
@@ -214,13 +214,27 @@ fn help(words: &[String], page: &mut String) {
     }
 }
 
+fn without_help_option(usage: &str) -> String {
+    let is_help = |line: &str| line.starts_with("  -h, --help") || line.starts_with("  help  ");
+    let lines: Vec<_> = usage.lines().filter(|line| !is_help(line)).collect();
+    let text = (lines.join("\n") + "\n\n").replace("\nOptions:\n\n", "\n");
+    text.trim_end().to_owned()
+}
+
+const CONNECTION_OPTIONS: &str = "Connection options:";
+
 #[test]
 fn the_reference_has_every_command() {
-    let mut page = "# Commands\n\nWhat each program prints for `--help`.\n".to_owned();
+    let mut commands = String::new();
     for program in ["holdfast", "site-agent", "dc-hub", "holdfast-gateway"] {
-        help(&[program.to_owned()], &mut page);
+        help(&[program.to_owned()], &mut commands);
     }
-    check_reference("commands.md", &page);
+    let first = &commands[commands.find(CONNECTION_OPTIONS).unwrap()..];
+    let shared = first.split("\n\n").next().unwrap().split("\n```").next().unwrap();
+    let commands = commands.replace(shared, &format!("{CONNECTION_OPTIONS} see above"));
+    let intro =
+        "What each program prints for `--help`. Commands that talk to a hub or a site share these options:";
+    check_reference("commands.md", &format!("# Commands\n\n{intro}\n\n```text\n{shared}\n```\n{commands}"));
 }
 
 #[test]
@@ -254,6 +268,7 @@ fn commands_in_the_documents_exist() {
     let reference = std::fs::read_to_string(root().join("docs/reference/commands.md")).unwrap();
     let sections = reference.split("\n## ").skip(1).filter_map(|section| section.split_once('\n'));
     let sections: BTreeMap<&str, &str> = sections.collect();
+    let shared_options = reference.split("\n## ").next().unwrap();
     let mut found = 0;
     for (page, text) in pages().into_iter().filter(|(page, _)| !page.ends_with("docs/reference/commands.md"))
     {
@@ -265,6 +280,7 @@ fn commands_in_the_documents_exist() {
             let help = known(&count).unwrap();
             let is_whole = !help.contains("\nCommands:\n") || words.len() == count;
             assert!(is_whole, "{page} has `{line}`: there is no such command");
+            let help = help.replace(CONNECTION_OPTIONS, shared_options) + " --help";
             for option in words.iter().filter(|word| word.starts_with("--")) {
                 let is_known =
                     help.split_whitespace().any(|word| word.trim_matches([',', '[', ']']) == *option);

@@ -152,13 +152,13 @@ fn check(entry: &proto::Entry) -> Result<(), EntryError> {
 fn check_segment(segment: &proto::Segment) -> Result<(), EntryError> {
     let invalid = |what| Err(EntryError::Invalid(what));
     if segment.hash.len() != blake3::OUT_LEN || segment.header_hash.len() != blake3::OUT_LEN {
-        return invalid("a segment's hashes have 32 bytes");
+        return invalid("a segment's hashes must have 32 bytes");
     }
     if segment.start_us > segment.end_us {
         return invalid("a segment ends before it begins");
     }
     if segment.fragments.is_empty() {
-        return invalid("a segment has at least one fragment");
+        return invalid("a segment must have at least one fragment");
     }
     if part_lengths(segment).sum::<u64>() != segment.bytes {
         return invalid("a segment's parts don't add up to its length");

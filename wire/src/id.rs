@@ -12,16 +12,19 @@ use crate::text::excerpt;
 /// Why a name is invalid. Names may come from other machines, so only an excerpt is kept.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NameError {
-    #[error("`{0}` is not a name: use 1 to 63 of a-z, 0-9, `-`, beginning and ending with a letter or digit")]
+    #[error(
+        "`{0}` is not a valid name: use 1 to 63 characters (a-z, 0-9, `-`), beginning and ending with a \
+         letter or digit"
+    )]
     NotASlug(String),
     #[error("`{0}` is not a stream: write `camera/stream`, for example `till-1/main`")]
     NotAStream(String),
-    #[error("an id has 16 bytes, this one has {0}")]
+    #[error("an id must have 16 bytes, but this one has {0}")]
     NotAnId(usize),
     /// A message doesn't say which ledger it is about.
     #[error("the message names no ledger")]
     NoLedger,
-    #[error("`{0}` is not an id: it has 32 hex digits")]
+    #[error("`{0}` is not a valid id: expected 32 hex digits")]
     NotHex(String),
 }
 

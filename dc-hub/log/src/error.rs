@@ -78,7 +78,8 @@ pub enum MembershipChangeError {
     FounderMissing(NodeId),
     /// A log with two voters stops whenever one of them does.
     #[error(
-        "the control log would have two voters and stop whenever one of them does, more often than with a single one: use three (one may be a witness), or confirm that you want two"
+        "the control log would have two voters and lose quorum if either fails, which is less available than \
+         one voter: use three (one may be a witness), or confirm that you want two"
     )]
     TwoVoters,
     #[error("{0} is the only voter: the control log needs at least one")]

@@ -57,7 +57,7 @@ impl Link {
     fn not_expected<T>(&self, response: &Response) -> Result<T, RpcError> {
         let why = match response {
             Response::NotDone(why) | Response::Unknown(why) => why.as_str(),
-            _ => "it answered something else",
+            _ => "it sent an unexpected response",
         };
         Err(unreachable(format!("{}: {why}", self.target)))
     }

@@ -98,7 +98,7 @@ impl ControlLog {
                 Err(MembershipChangeError::NotDone("the leader has just changed".to_owned()))
             }
             Response::NotDone(why) => Err(MembershipChangeError::NotDone(why)),
-            _ => Err(MembershipChangeError::Unknown("the leader answered something else".to_owned())),
+            _ => Err(MembershipChangeError::Unknown("the leader sent an unexpected response".to_owned())),
         }
     }
 

@@ -23,6 +23,6 @@ pub enum PeerError {
     #[error("{node} can't be reached: {why}")]
     NotSent { node: NodeId, why: String },
     /// The request may have arrived and had an effect.
-    #[error("{node} was asked and didn't answer: {why}")]
+    #[error("{node} didn't respond: {why}")]
     Lost { node: NodeId, why: String },
 }

@@ -109,7 +109,7 @@ async fn finish_openid(
     let pending = cookie(&headers, &[COOKIE]).and_then(|text| Pending::decode(&text));
     let pending = pending.filter(|pending| pending.state == answer.state);
     let (Some(pending), Some(code)) = (pending, answer.code) else {
-        let detail = "this browser has not begun to sign in, or took longer than 10 minutes: try again";
+        let detail = "the sign-in was not started in this browser, or took longer than 10 minutes: try again";
         return Err(ApiError::new(ErrorKind::InvalidRequest, detail));
     };
     let identity = openid.calls.clone().run(move || openid.finish(code, pending)).await?;

@@ -34,7 +34,8 @@ pub fn encode(
     metrics
         .gauge(
             "holdfast_camera_last_recorded_timestamp_seconds",
-            "When footage last reached a recorder's disk; if unknown, when this node started.",
+            "Unix time when footage was last written to a recorder's disk, or this node's start time if \
+             unknown.",
         )
         .values(cameras().map(|(camera, status)| {
             let at = snapshot.wall(status.last_durable.unwrap_or(snapshot.began));
@@ -51,17 +52,14 @@ pub fn encode(
     metrics
         .gauge(
             "holdfast_camera_newest_held_timestamp_seconds",
-            "When the newest frame in this node's vault was recorded.",
+            "Unix time of the camera's newest frame stored on this node.",
         )
         .values(held.iter().filter_map(|((site, camera), held)| {
             Some(([("site", site.as_str()), ("camera", camera)], seconds(held.newest?)))
         }));
-    metrics
-        .gauge("holdfast_camera_held_bytes", "Bytes of the camera's footage in this node's vault.")
-        .values(
-            held.iter()
-                .map(|((site, camera), held)| ([("site", site.as_str()), ("camera", camera)], held.bytes)),
-        );
+    metrics.gauge("holdfast_camera_held_bytes", "Bytes of the camera's footage stored on this node.").values(
+        held.iter().map(|((site, camera), held)| ([("site", site.as_str()), ("camera", camera)], held.bytes)),
+    );
 }
 
 fn seconds(at: UnixMicros) -> f64 {

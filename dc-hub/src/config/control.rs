@@ -85,7 +85,8 @@ impl ControlSection {
             Some(members) => others(members, (node, &own), check)?,
         };
         if members.len() == 2 && two_voters == TwoVoterPolicy::Refuse {
-            let message = "has two nodes: if either fails, the other can't decide anything, which is worse than a single node. Add a third one (role = \"witness\" needs little), or set two_voters = true";
+            let message = "has two nodes: if either fails, quorum is lost, which is less available than a \
+                single node. Add a third one (role = \"witness\" needs little), or set two_voters = true";
             check.problem("control.member", message);
         }
         Some(ControlLogConfig { node, role, dir, members, two_voters })
@@ -116,7 +117,7 @@ fn others(
         if members.insert(node, Member { role, name, address }).is_some() {
             check.problem(
                 &key("node"),
-                format!("is {}, like that of another member: each node needs its own id", node.0),
+                format!("is {}, which another member also uses: each node needs its own id", node.0),
             );
         }
     }
@@ -131,7 +132,10 @@ fn others(
             None
         }
         None => {
-            check.problem("control.member", format!("lacks this node: add node {}, {}", me.0, own.name));
+            check.problem(
+                "control.member",
+                format!("doesn't list this node: add node {}, {}", me.0, own.name),
+            );
             None
         }
     }

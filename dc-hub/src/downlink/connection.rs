@@ -93,7 +93,7 @@ async fn renew(
     others: Option<ProtocolHandlers>,
     connection: &quinn::Connection,
 ) -> anyhow::Result<()> {
-    let registrar = others.context("this node renews no certificates")?.registrar;
+    let registrar = others.context("this node can't renew certificates")?.registrar;
     let shown = MachineCertificate::parse(&peer_certificate(connection)?)?;
     let machine = format!("renewal of {:?}", shown.holder);
     let _slot = downlink.connection_limits.connect(&machine, shown.issued).context("too many connections")?;
@@ -176,7 +176,7 @@ async fn redirect(
     let welcome = welcome(downlink, site, Some(standing));
     heartbeats::write_message(send, proto::hub_message::Kind::Welcome(welcome)).await?;
     let _ = tokio::time::timeout(HELLO_TIMEOUT, connection.closed()).await;
-    bail!("redirected to {owner}, which keeps the site's vault")
+    bail!("redirected to {owner}, which stores the site's footage")
 }
 
 /// Serves the bidirectional streams of a session: the first one carries heartbeats, on each later one the

@@ -279,7 +279,7 @@ impl Control {
         }
         let count = archive.usage(site).ledgers(wire::clock::wall());
         let why = (count >= most)
-            .then(|| format!("the site has {count} ledgers at the hub, the most that one site may have"))?;
+            .then(|| format!("the site has reached the per-site limit of ledgers at the hub ({count})"))?;
         if !std::mem::replace(&mut self.has_too_many, true) {
             tracing::error!(
                 %site, why,

@@ -65,7 +65,9 @@ pub(super) async fn serve(downlink: Downlink, connection: quinn::Connection) {
     };
     let _place = match &holder {
         CertificateSubject::Hub(_) => None,
-        CertificateSubject::Gateway(_) => return connection.close(1u32.into(), b"a gateway is no host"),
+        CertificateSubject::Gateway(_) => {
+            return connection.close(1u32.into(), b"a gateway can't forward footage");
+        }
         CertificateSubject::Site(site) => match downlink.connection_limits.connect(site.as_str(), issued) {
             None => return connection.close(1u32.into(), b"too many connections with one certificate"),
             place => place,
@@ -101,7 +103,10 @@ async fn session(
 ) -> anyhow::Result<()> {
     let greeted = tokio::time::timeout(HELLO_TIMEOUT, greet(connection)).await;
     let (mut send, reader, hello) = greeted.context("no hello message received")??;
-    ensure!(hello.purpose() == proto::Purpose::Host, "the hello message is not that of a forwarding host");
+    ensure!(
+        hello.purpose() == proto::Purpose::Host,
+        "the hello message is not from a host that forwards footage"
+    );
     let site = SiteId::new(&hello.hosted).context("invalid site id")?;
     if let Some(refusal) = refusal(&downlink, &site, (holder, issued), &hello) {
         return refuse(&mut send, refusal).await;

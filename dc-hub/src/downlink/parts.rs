@@ -118,7 +118,7 @@ async fn check(
     }
     let kept = peer.downlink.vault.journal().site_bytes(&peer.site);
     if kept + message.data.len() as u64 > peer.downlink.limits.tail_bytes_per_site_max {
-        bail!("it has {kept} bytes of unfinished segments here, more than one site may");
+        bail!("the site has reached its limit for unfinished segments on this node ({kept} bytes)");
     }
     let (start, end, key) = times(&message);
     Ok(Some(Checked {

@@ -97,7 +97,7 @@ async fn stop_drill(
     if running.is_empty() {
         return Err(ApiError::not_found("no such drill is running at a site that you may operate"));
     }
-    let message = format!("drill {id} is asked to end at {}", human::count(running.len(), "site"));
+    let message = format!("requested to stop drill {id} at {}", human::count(running.len(), "site"));
     let sites = match dry_run.is_set() {
         true => running.into_keys().map(|site| (site, "this is a dry run".to_owned())).collect(),
         false => drills.stop(&running, &caller.acting_as(&by)).await,
@@ -194,7 +194,7 @@ async fn get_drill(
     });
     shown.await?.map(Json).ok_or_else(|| {
         ApiError::not_found(
-            "this node doesn't know this drill: ask the node that keeps the site's vault for older ones",
+            "drill not found on this node: for older drills, ask the node that stores the site's footage",
         )
     })
 }

@@ -183,7 +183,7 @@ impl DrillService {
         let before = || drill.begun.map_or_else(wire::clock::wall, |at| at.time);
         let mut course = DrillTimeline::new(begun.unwrap_or_else(before));
         if begun.is_none() {
-            course.set_interrupted(format!("{} was not running all the time", self.inner.node));
+            course.set_interrupted(format!("{} was not running for the whole drill", self.inner.node));
         }
         course
     }

@@ -159,7 +159,7 @@ impl Report {
         if self.course.home_us.is_none()
             && self.course.verdict.is_some_and(|found| found != TakeoverDecision::Frozen)
         {
-            problems.push("the site did not get its authority back".to_owned());
+            problems.push("recording did not fail back to the site".to_owned());
         }
         problems
     }
@@ -176,13 +176,13 @@ impl Report {
         }
         let took = course.last_beat_us.zip(course.verdict_us).map(|(from, to)| to.since(from));
         if let Some(took) = took.filter(|took| *took > TAKEOVER_MAX) {
-            problems.push(format!("it took {:.1} s until a standby had authority", took.as_secs_f64()));
+            problems.push(format!("it took {:.1} s for a standby to take over", took.as_secs_f64()));
         }
         if course.host.as_ref().is_some_and(|host| host.as_str() != self.node) {
             let host = course.host.as_ref().map(ToString::to_string).unwrap_or_default();
             let node = &self.node;
             problems.push(format!(
-                "the recordings of {host} are in its own vault: {node} can't compare the frames"
+                "the recordings of {host} are stored on that node: {node} can't compare the frames"
             ));
             return problems;
         }
@@ -224,7 +224,8 @@ impl Report {
 
 fn left_out(earlier: UnixMicros, begun: UnixMicros) -> String {
     format!(
-        "its standby had recorded the site until {:.1} s before the drill: that, and the pause after it, is left out of the figures",
+        "its standby had recorded the site until {:.1} s before the drill: that period and the pause after \
+         it are excluded from the results",
         begun.since(earlier).as_secs_f64()
     )
 }
@@ -389,13 +390,13 @@ pub(super) mod tests {
             DrillTimeline { host: other, ..course() },
             beside(),
             FRAMES,
-            "recordings of hub-2 are in its own vault",
+            "recordings of hub-2 are stored on that node",
         );
         problem(
             DrillTimeline { home_us: None, ..course() },
             beside(),
             FRAMES,
-            "did not get its authority back",
+            "did not fail back to the site",
         );
         problem(course(), beside(), FrameComparison { lost: 2, ..FRAMES }, "missed 2 frames and altered 0");
         problem(

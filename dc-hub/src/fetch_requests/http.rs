@@ -195,7 +195,7 @@ pub fn by_id(requests: &FetchRequests) -> BTreeMap<String, Value> {
 }
 
 fn unknown() -> ApiError {
-    ApiError::not_found("this node doesn't know this fetch: old completed ones are removed")
+    ApiError::not_found("fetch not found on this node: old completed fetches are removed")
 }
 
 async fn blocking<T: Send + 'static>(

@@ -88,8 +88,7 @@ impl FetchRequests {
         dir: PathBuf,
     ) -> Self {
         let file = StateFile::new(dir.join(FILE));
-        let known =
-            file.load_or_set_aside("the requested fetches are lost, request them again (holdfast fetch)");
+        let known = file.load_or_set_aside("fetch requests were lost, submit them again (holdfast fetch)");
         let known = Mutex::new(known.unwrap_or_default());
         Self { archive, tails, policies, file, known, changed: watch::Sender::default() }
     }

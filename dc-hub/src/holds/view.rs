@@ -164,10 +164,10 @@ pub fn encode_metrics(state: &ControlState, metrics: &mut Encoder) {
     metrics
         .gauge(
             "holdfast_deletion_suspended",
-            "1 while no vault deletes anything, until a person has checked the holds after a restore.",
+            "1 while deletion is suspended after a restore, until an operator has checked the holds.",
         )
         .value(u32::from(state.deletion_suspended()));
     metrics
-        .gauge("holdfast_holds_releasing", "Lifted holds that their site has not confirmed.")
+        .gauge("holdfast_holds_releasing", "Released holds whose release the site has not confirmed yet.")
         .value(counts.releasing);
 }

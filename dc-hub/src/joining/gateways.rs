@@ -61,13 +61,14 @@ async fn create_gateway_token(
     let is_trusted = |issued| state.site(site).is_some_and(|known| known.trusts(issued));
     let list = registrar.camera_lists.get(site).filter(|list| is_trusted(list.issued)).ok_or_else(|| {
         refused(anyhow!(
-            "the hub has no key of the present recorder of {site}: check the name, and that its site-agent is up to date and connected"
+            "the hub has no key for the current recorder of {site}: check the name, and that its site-agent \
+             is up to date and connected"
         ))
     })?;
     let mut notes =
         vec![format!("The line must end with the key that `site-agent gateway-key` prints at {site}.")];
     if state.joins().gateways_of(site).any(|joined| joined == name) {
-        notes.push(format!("The present gateway {name} is revoked when the new one joins."));
+        notes.push(format!("The current gateway {name} is revoked when the new one joins."));
     }
     let draft = Draft::new(&registrar, &request.options, &caller, &origin)?;
     let (note, mut created) = draft.commit(&registrar, dry_run, Invitation::Gateway(gateway), notes).await?;

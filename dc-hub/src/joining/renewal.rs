@@ -70,7 +70,10 @@ impl JoinService {
                 if let Some(why) = self.site_authority.revocation(&certificate) {
                     bail!(why);
                 }
-                ensure!(shown.issued >= state.newest_certificate(site), "site {site} has a newer machine");
+                ensure!(
+                    shown.issued >= state.newest_certificate(site),
+                    "this certificate of site {site} has been superseded by a newer one"
+                );
                 Ok(state.joins().sites.get(site).map(|joined| joined.https_names.clone()).unwrap_or_default())
             }
             CertificateSubject::Gateway(gateway) => {

@@ -95,7 +95,7 @@ async fn create_site_token(
     if request.stolen {
         notes.push(revoke(&registrar, &site, &draft.by, dry_run).await?);
     } else if request.replace {
-        notes.push(format!("The present machine of {site} is revoked when the new one joins."));
+        notes.push(format!("The current machine of {site} is revoked when the new one joins."));
     }
     if request.replace
         && let Some(handover) = Handover::load(&registrar, &site)
@@ -123,7 +123,7 @@ async fn create_site_token(
 fn site_invitation(registrar: &JoinService, request: &SiteTokenRequest) -> Result<SiteInvitation, ApiError> {
     let site = site_id(&request.site)?;
     if (request.stolen || request.restore) && !request.replace {
-        return Err(ApiError::invalid("replace", "must be true for `stolen` and `restore`"));
+        return Err(ApiError::invalid("replace", "must be true if `stolen` or `restore` is set"));
     }
     if request.https_names.len() > HTTPS_NAMES_MAX {
         return Err(ApiError::invalid("https_names", format!("at most {HTTPS_NAMES_MAX} are allowed")));

@@ -24,7 +24,9 @@ pub(super) async fn read(stream: &mut RecvStream, max: u32) -> io::Result<Option
     let length = match stream.read_u32().await {
         Ok(length) if length <= max => length,
         Ok(length) => {
-            return Err(io::Error::other(format!("a message of {length} bytes; {max} are allowed")));
+            return Err(io::Error::other(format!(
+                "a message of {length} bytes exceeds the limit of {max} bytes"
+            )));
         }
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
         Err(error) => return Err(error),

@@ -35,7 +35,7 @@ impl Link {
         endpoint: &quinn::Endpoint,
         (identity, settings): &(Identity, TransportSettings),
     ) -> Self {
-        let (state, current) = watch::channel(Err("it has not been dialled yet".to_owned()));
+        let (state, current) = watch::channel(Err("no connection has been attempted yet".to_owned()));
         let outbox = Arc::new(Outbox::default());
         let dialler = Dialler {
             id,
@@ -71,7 +71,7 @@ impl Drop for Link {
     fn drop(&mut self) {
         self.dial_task.abort();
         if let Some(connection) = self.connection() {
-            connection.close(0u32.into(), b"this node is not called any more");
+            connection.close(0u32.into(), b"the link to this node is no longer needed");
         }
     }
 }

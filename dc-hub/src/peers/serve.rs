@@ -13,7 +13,7 @@ impl HubPeers {
         let Some(id) = self.admit(name, &connection) else {
             if self.is_joining(name) {
                 return connection
-                    .close(framing::NOT_A_MEMBER, b"this node has joined, and waits to be added");
+                    .close(framing::NOT_A_MEMBER, b"this node has joined and is waiting to be added");
             }
             let why = format!("hub node `{name}` is neither in the control log nor in the configuration");
             tracing::warn!(from = %connection.remote_address(), "rejected a connection: {why}");

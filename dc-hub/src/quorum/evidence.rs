@@ -54,7 +54,7 @@ pub(super) fn evidence(
         && site.authority.stage() == AuthorityStage::Healing
     {
         let then = match site.pinned {
-            true => "a person has to return the recording to it",
+            true => "an operator has to start the failback",
             false => "it records again once it has been stable for a while",
         };
         steps.push(EvidenceStep::new(back.at_us, format!("The site's recorder is back; {then}")));
@@ -129,15 +129,12 @@ fn of_cameras(cameras: &BTreeMap<CameraId, CameraStatus>, snapshot: &RecordingSn
             RecordedBy::Site => {}
             RecordedBy::Standby(host) => by_standby.push((since, host)),
             RecordedBy::Nobody(why) => {
-                let text = format!("Camera {} is not recorded since: {}", camera.local(), why.cause);
+                let text = format!("Camera {} stopped being recorded: {}", camera.local(), why.cause);
                 steps.push(EvidenceStep::new(since, text));
             }
             RecordedBy::Unknown(why) => {
-                let text = format!(
-                    "It isn't known since whether camera {} is recorded: {}",
-                    camera.local(),
-                    why.cause
-                );
+                let text =
+                    format!("The recording state of camera {} became unknown: {}", camera.local(), why.cause);
                 steps.push(EvidenceStep::new(since, text));
             }
         }

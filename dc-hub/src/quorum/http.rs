@@ -138,7 +138,10 @@ async fn plan_node_failures(
     let lose = failures.lose.unwrap_or(1);
     if lose > super::plan::LOSE_MAX {
         let most = super::plan::LOSE_MAX;
-        return Err(ApiError::invalid("lose", format!("{lose} is more than {most} nodes at once")));
+        return Err(ApiError::invalid(
+            "lose",
+            format!("is {lose}, but at most {most} node failures can be planned for"),
+        ));
     }
     // One at a time and off the async runtime: any viewer may ask, and it places every site many times.
     static PLANNING: Semaphore = Semaphore::const_new(1);

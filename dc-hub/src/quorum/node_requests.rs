@@ -268,11 +268,12 @@ fn check_unused(state: &ControlState, node: NodeId, name: &str) -> Result<(), No
     let vaults = of(&|site| (!site.revoked || site.removed.is_some()) && site.vault == Some(node));
     let why = match (stands.first(), vaults.first()) {
         (Some(site), _) => format!(
-            "a standby on {name} has authority over {site} and {} other sites: move them first with `holdfast relocate`",
+            "a standby on {name} has taken over {site} and {} other sites: move them first with `holdfast \
+             relocate`",
             stands.len() - 1
         ),
         (None, Some(site)) => {
-            format!("{name} keeps the vaults of {site} and {} other sites", vaults.len() - 1)
+            format!("{name} stores the footage of {site} and {} other sites", vaults.len() - 1)
         }
         (None, None) => return Ok(()),
     };

@@ -185,7 +185,7 @@ impl SiteAuthoritySource for SiteAuthorityView {
         let owner = state.site(site).and_then(|known| members.get(&known.vault?));
         ensure!(
             owner.is_some_and(|owner| owner.name == self.own),
-            "the vault of site {site} is kept at {}, not here",
+            "the footage of site {site} is stored on {}, not on this node",
             owner.map_or("no node", |owner| &owner.name)
         );
         match host {
@@ -193,7 +193,7 @@ impl SiteAuthoritySource for SiteAuthorityView {
                 let is = |kind: &HostKind| matches!(kind, HostKind::Node(node) if members.get(node).is_some_and(|node| node.name == *name));
                 state.check_was_standby(site, &HostId::new(name)?, is)?;
             }
-            CertificateSubject::Gateway(gateway) => bail!("gateway {gateway} is no host"),
+            CertificateSubject::Gateway(gateway) => bail!("gateway {gateway} can't forward footage"),
             CertificateSubject::Site(own) => {
                 if let Some(why) = revocation(state, &SiteCertificate { site: own.clone(), issued }) {
                     bail!(why);
@@ -225,14 +225,18 @@ fn revocation(state: &ControlState, shown: &SiteCertificate) -> Option<String> {
     let known = state.site(site).filter(|known| !known.trusts(shown.issued))?;
     Some(match (&known.removed, known.revoked_until.filter(|_| !known.revoked)) {
         (Some(removal), _) => format!(
-            "site {site} was removed from this hub ({}, says {}): a new certificate brings it back, see `holdfast site add` or `holdfast init --renew`",
+            "site {site} was removed from this hub (reason: {}; by {}): a new certificate puts it back into \
+             service, see `holdfast site add` or `holdfast init --renew`",
             removal.reason, removal.by
         ),
         (None, None) => {
-            format!("site {site} was given up at this hub: a new site needs a new name and certificate")
+            format!(
+                "site {site} is permanently revoked at this hub: a new site needs a new name and certificate"
+            )
         }
         (None, Some(until)) => format!(
-            "this certificate of site {site} is revoked: a machine that takes the place of a stolen one needs one that was made after {}, see `holdfast site replace` or `holdfast init`",
+            "this certificate of site {site} is revoked: the replacement for a stolen machine needs a \
+             certificate issued after {}, see `holdfast site replace` or `holdfast init`",
             seconds(until + CERTIFICATE_BACKDATE)
         ),
     })
@@ -435,7 +439,7 @@ mod tests {
         let refused = |holder: &CertificateSubject| {
             keeper.check_may_forward(&site, holder, UnixMicros(1)).unwrap_err().to_string()
         };
-        assert!(refused(&node(3)).contains("never was the standby"), "{}", refused(&node(3)));
+        assert!(refused(&node(3)).contains("has never been the standby"), "{}", refused(&node(3)));
         // A site may have the same name as a node, but has another kind of certificate.
         let thief = CertificateSubject::Site(SiteId::new("hub-2").unwrap());
         assert!(refused(&thief).contains("another machine"), "{}", refused(&thief));
@@ -443,6 +447,6 @@ mod tests {
             .check_may_forward(&site, &node(2), UnixMicros(1))
             .unwrap_err()
             .to_string();
-        assert!(elsewhere.contains("is kept at hub-1, not here"), "{elsewhere}");
+        assert!(elsewhere.contains("is stored on hub-1, not on this node"), "{elsewhere}");
     }
 }

@@ -156,7 +156,7 @@ impl Quorum {
         let holds =
             state.sites().values().flat_map(|site| site.holds.values()).filter(|hold| hold.is_in_force());
         let says = format!(
-            "vaults delete footage by their retention rules again; {} remain in force",
+            "the hub has resumed deleting footage according to its retention rules; {} remain in force",
             match holds.count() {
                 1 => "1 hold".to_owned(),
                 count => format!("{count} holds"),
@@ -287,7 +287,7 @@ fn command(
         SiteRequest::Failover { to, reason } => {
             if known.is_taken_over() {
                 return no(format!(
-                    "{} has authority over {site} already: use `holdfast relocate`",
+                    "{} has already taken over {site}: use `holdfast relocate`",
                     known.holder()
                 ));
             }
@@ -301,7 +301,7 @@ fn command(
         SiteRequest::Relocate { to, reason } => {
             if !known.is_taken_over() {
                 return no(format!(
-                    "the recorder of {site} has authority itself: nothing to relocate; `holdfast prefer` sets its next standby"
+                    "{site} is not failed over: nothing to relocate; `holdfast prefer` sets its next standby"
                 ));
             }
             let reason = TakeoverReason::Person { by, reason: reason.clone() };
@@ -310,10 +310,10 @@ fn command(
         }
         SiteRequest::Failback => {
             if !known.is_taken_over() {
-                return no(format!("the recorder of {site} already has authority"));
+                return no(format!("{site} is not failed over: its own recorder is already active"));
             }
             let says =
-                format!("{site} gets its authority back once both have recorded two keyframes in parallel");
+                format!("{site} fails back once site and standby have recorded two keyframes in parallel");
             (ControlCommand::BeginFailback { site, expected, by: Some(by) }, says)
         }
         SiteRequest::Prefer { hosts } => {
@@ -344,11 +344,14 @@ fn command(
             }
             if known.certificate + CERTIFICATE_BACKDATE + NEW_CERTIFICATE_AGE_MAX < now {
                 return no(format!(
-                    "the certificate of {site} is older than 7 days and may be in the wrong hands: create a new one with `holdfast site replace` or `holdfast init --renew`, restart its agent with it, and try again"
+                    "the certificate of {site} is older than 7 days and may be compromised: create a new one \
+                     with `holdfast site replace` or `holdfast init --renew`, restart its agent with it, and \
+                     try again"
                 ));
             }
             let says = format!(
-                "the present machine of {site} may fetch footage of earlier ones for {for_s} s; `holdfast restore end {site}` ends this"
+                "the current machine of {site} may fetch the footage of its previous machines for {for_s} s; \
+                 `holdfast restore end {site}` ends this"
             );
             let approval = RestoreApproval { certificate: known.certificate, until: now + length, by };
             (ControlCommand::AllowRestore { site, approval }, says)

@@ -47,7 +47,7 @@ pub fn join(config: &Path, url: &str, token: &str) -> Result<String> {
     installer.add_identity(&credentials, &joined.certificates)?;
     let daemon = installer.finish(&new_config(&joined.name, &joined.nodes)?)?;
     let next = match joined.nodes.len() {
-        2 => "It waits for a third node, because a hub of two stops deciding if either fails.",
+        2 => "It waits for a third node, because a hub of two nodes loses quorum if either fails.",
         _ => "It becomes a voter as soon as the other nodes reach it.",
     };
     Ok(format!("This machine has joined as hub node {}. {daemon}\n{next}", joined.name))

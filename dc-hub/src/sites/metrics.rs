@@ -15,10 +15,13 @@ pub fn encode(sites: &BTreeMap<SiteId, SiteState>, metrics: &mut Encoder) {
         .gauge("holdfast_site_connected", "1 while the site is connected.")
         .values(each(|state| state.connected.into()));
     metrics
-        .gauge("holdfast_site_unacked_entries", "Entries of the site that are not acknowledged.")
+        .gauge(
+            "holdfast_site_unacked_entries",
+            "Entries from the site that the hub has not acknowledged yet.",
+        )
         .values(each(|state| state.unacked));
     metrics
-        .gauge("holdfast_site_twins", "1 while two machines run as the site.")
+        .gauge("holdfast_site_twins", "1 while two machines connect with the site's identity.")
         .values(each(|state| state.twins.is_some().into()));
     metrics
         .gauge("holdfast_site_live_lag_p99_ms", "Time until a frame is on disk at the hub, 99th percentile.")

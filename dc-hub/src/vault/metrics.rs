@@ -20,11 +20,22 @@ impl Vault {
             .gauge("holdfast_vault_stopped", "1 after a failed write, until the daemon restarts.")
             .value(u32::from(self.poisoned().is_some()));
         metrics
-            .gauge("holdfast_quarantined_ledgers", "Ledgers about which site and hub disagree.")
+            .gauge(
+                "holdfast_quarantined_ledgers",
+                "Ledgers quarantined because the site's and the hub's copies differ.",
+            )
             .value(ledgers.iter().filter(|(_, quarantined)| *quarantined).count());
         let over_quota = self.over_quota();
-        metrics.gauge("holdfast_site_over_quota", "1 while no more footage of the site is stored.").values(
-            over_quota.keys().filter(|site| in_service(site)).map(|site| ([("site", site.as_str())], 1u32)),
-        );
+        metrics
+            .gauge(
+                "holdfast_site_over_quota",
+                "1 while the site is over its storage quota and its new footage is refused.",
+            )
+            .values(
+                over_quota
+                    .keys()
+                    .filter(|site| in_service(site))
+                    .map(|site| ([("site", site.as_str())], 1u32)),
+            );
     }
 }

@@ -86,7 +86,7 @@ impl TryFrom<String> for LogName {
                 && suffix.len() == 8
                 && suffix.bytes().all(|byte| byte.is_ascii_hexdigit())
         });
-        if is_valid { Ok(Self(text)) } else { Err("this is no name of an audit log".to_owned()) }
+        if is_valid { Ok(Self(text)) } else { Err("not a valid audit log name".to_owned()) }
     }
 }
 

@@ -108,7 +108,7 @@ fn read<T: DeserializeOwned>(response: Response<Body>) -> Result<T> {
     let status = response.status();
     let body = response.into_body().into_with_config().limit(JOIN_RESPONSE_BYTES_MAX as u64).read_to_vec()?;
     if status.is_success() {
-        return serde_json::from_slice(&body).context("the answer is not that of a Holdfast hub");
+        return serde_json::from_slice(&body).context("the response is not from a Holdfast hub");
     }
     match serde_json::from_slice::<serde_json::Value>(&body).unwrap_or_default()["detail"].as_str() {
         Some(detail) => bail!("{}", detail.replace(char::is_control, " ")),

@@ -137,7 +137,7 @@ fn check(certificates: &Certificates, files: &IdentityFiles) -> Result<()> {
     ensure!(*renewed.holder() == present.holder, "the hub sent a certificate for another name");
     ensure!(
         renewed.issued()? == present.issued && renewed.expires() > present.expires,
-        "the hub sent a certificate that doesn't extend the present one"
+        "the hub sent a certificate that doesn't extend the current one"
     );
     first_certificate_in_pem(&certificates.https).map(drop)
 }

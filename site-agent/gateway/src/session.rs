@@ -57,7 +57,7 @@ async fn greet(link: &NodeLink) -> Result<(SendStream, ControlReader)> {
     write(link, &mut send, ToHub::Hello(hello)).await?;
     let mut receive = frame::Reader::new(receive, MESSAGE_BYTES_MAX).with_items_max(2 * REVOKED_MAX);
     let Some(FromHub::Standing(standing)) = read(link, &mut receive).await? else {
-        bail!("its first message isn't a standing");
+        bail!("it answered the hello with an unexpected message");
     };
     handle_standing(link, &standing)?;
     Ok((send, receive))

@@ -109,7 +109,7 @@ impl GatewayState {
         if open.stream.parse::<StreamId>().is_err() && wire::id::check_slug(&open.stream).is_err() {
             return Err(Refusal::new(
                 RefusalCode::ForbiddenRequest,
-                "only a camera or a stream can be asked for",
+                "the request must name a camera or a stream",
             ));
         }
         let is_meant = |id: &StreamId| {

@@ -152,9 +152,10 @@ async fn perform(
             }
         }
         // The session has never more segments in progress than the channel's capacity.
-        SiteAction::Backlog { ledger, seq, requested: asked } => {
-            jobs.send(Job { ledger, seq, requested: asked }).await.context("backlog senders are gone")?
-        }
+        SiteAction::Backlog { ledger, seq, requested: asked } => jobs
+            .send(Job { ledger, seq, requested: asked })
+            .await
+            .context("the backlog senders have stopped")?,
         SiteAction::Acked { ledger, seqs, all } => {
             let known = shared.source.archive.acked(&ledger);
             if (all && known != seqs) || (!all && !seqs.is_empty()) {

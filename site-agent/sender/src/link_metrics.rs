@@ -75,11 +75,11 @@ impl LinkMetrics {
 
     pub(crate) fn encode_metrics(&self, metrics: &mut Encoder) {
         metrics
-            .gauge("holdfast_line_rate_bps", "What the line to the hub carries, in bits per second.")
+            .gauge("holdfast_line_rate_bps", "Measured bandwidth to the hub, in bits per second.")
             .value(self.rate_bps);
         metrics.gauge("holdfast_line_rtt_us", "Round trip time to the hub.").value(self.rtt_us);
         metrics
-            .gauge("holdfast_line_queue_us", "How long packets queue on the way to the hub.")
+            .gauge("holdfast_line_queue_us", "Queueing delay on the path to the hub.")
             .value(self.queue_us);
         metrics
             .gauge("holdfast_line_loss_ppm", "Packets lost on the way to the hub, per million.")

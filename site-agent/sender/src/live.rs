@@ -70,7 +70,7 @@ async fn handle_part(
     }
     queue.notify();
     if is_new {
-        new_queues.send(ledger).await.context("live senders are gone")?;
+        new_queues.send(ledger).await.context("the live senders have stopped")?;
     }
     Ok(())
 }

@@ -88,7 +88,7 @@ pub(super) async fn list_audit_records(
     Query(page): Query<PageQuery>,
 ) -> Result<Json<AuditRecords>, ApiError> {
     let limit = page.limit()?;
-    let invalid = || ApiError::invalid("cursor", "use the `next` of an answer");
+    let invalid = || ApiError::invalid("cursor", "use the `next` value of a previous response");
     let before = page.cursor.as_deref().filter(|cursor| !cursor.is_empty());
     let before = before.map(|cursor| Cursor::decode(cursor).ok_or_else(invalid)).transpose()?;
     let filter = Filter {

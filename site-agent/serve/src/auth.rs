@@ -89,7 +89,7 @@ async fn permit(
         auditor.admit_request(caller, &method).await?;
     }
     if matches!(credentials, Some(Credentials::Session(_))) && !is_same_origin(request) {
-        let detail = "a page of another origin sent this request with your session";
+        let detail = "cross-origin requests can't use your session";
         return Err(ApiError::new(ErrorKind::CrossSiteRequest, detail));
     }
     // An unknown path has no route: the answer is 404.

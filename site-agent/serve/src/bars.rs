@@ -93,7 +93,10 @@ fn select(shared: &ApiState, caller: &Caller, cameras: &str) -> Result<Vec<(Site
     let known = LazyCell::new(|| shared.known());
     let names: Vec<&str> = cameras.split(',').filter(|name| !name.is_empty()).collect();
     if names.is_empty() || names.len() > CAMERAS_MAX {
-        return Err(ApiError::invalid("cameras", format!("name 1 to {CAMERAS_MAX} as SITE/CAMERA")));
+        return Err(ApiError::invalid(
+            "cameras",
+            format!("specify 1 to {CAMERAS_MAX} cameras as SITE/CAMERA"),
+        ));
     }
     let main = |name: &&str| {
         let unknown = || ApiError::new(ErrorKind::UnknownCamera, format!("{name} is unknown"));

@@ -71,7 +71,8 @@ pub(super) async fn write_off_disk(
     })?;
     let (would, segments) =
         (if lost.dry_run { "would: " } else { "" }, human::count(disk.segments, "segment"));
-    let message = format!("{would}disk {} is given up, with {segments} to fetch from elsewhere", disk.dir);
+    let message =
+        format!("{would}disk {} is marked as lost, with {segments} to restore from another copy", disk.dir);
     Ok((
         Extension(note),
         Json(WrittenOffDisk { dir: disk.dir, number: disk.number, segments: disk.segments, message }),

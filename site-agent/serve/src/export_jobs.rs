@@ -86,7 +86,7 @@ impl Exports {
     pub(crate) fn load(archive: &Path) -> Self {
         let dir = archive.join(DIR);
         let file = StateFile::<Jobs>::new(dir.join(FILE));
-        let mut jobs = file.load_or_set_aside("exports of before are not listed").unwrap_or_default();
+        let mut jobs = file.load_or_set_aside("earlier exports are no longer listed").unwrap_or_default();
         for job in jobs.jobs.values_mut().filter(|job| job.state == JobState::Running) {
             (job.state, job.progress) = (JobState::Waiting, 0.0);
             job.files.clear();

@@ -24,7 +24,9 @@ impl PageQuery {
         match self.limit {
             None => Ok(LIMIT_MAX),
             Some(limit) if (1..=LIMIT_MAX).contains(&limit) => Ok(limit),
-            Some(limit) => Err(ApiError::invalid("limit", format!("{limit} is not from 1 to {LIMIT_MAX}"))),
+            Some(limit) => {
+                Err(ApiError::invalid("limit", format!("is {limit}, but must be from 1 to {LIMIT_MAX}")))
+            }
         }
     }
 

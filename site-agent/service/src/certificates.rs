@@ -117,7 +117,7 @@ pub fn encode_metrics(certificates: &[Certificate], metrics: &mut Encoder) {
         (labels, certificate.expires.0.unsigned_abs() / 1_000_000)
     });
     metrics
-        .gauge("holdfast_certificate_expiry_timestamp_seconds", "When the certificate expires.")
+        .gauge("holdfast_certificate_expiry_timestamp_seconds", "Unix time when the certificate expires.")
         .values(values);
 }
 

@@ -40,7 +40,7 @@ pub fn parse<T: VersionedState>(text: &[u8]) -> io::Result<T> {
     match serde_json::from_slice::<Header>(text).unwrap_or_default().format {
         format if format < T::FORMAT => T::upgrade(text),
         format if format == T::FORMAT => Ok(serde_json::from_slice(text)?),
-        format => Err(io::Error::other(format!("a later version has written it, in format {format}"))),
+        format => Err(io::Error::other(format!("it was written by a newer version (format {format})"))),
     }
 }
 

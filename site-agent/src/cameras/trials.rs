@@ -35,7 +35,7 @@ async fn check_edit(store: &CameraStore, edit: &CameraEdit, force: bool) -> Resu
     if edit.before.is_none() && camera.streams.iter().any(|stream| stream.replicate.stays_at_site()) {
         return Err(invalid(
             &edit.camera,
-            "site.toml has kept the footage of this id at the site: choose another id",
+            "this id was used in site.toml for footage that must stay at the site: choose another id",
         ));
     }
     if force {
@@ -115,7 +115,8 @@ pub(super) async fn check_may_leave_site(
         let found = AllowedAddresses::Any.resolve(stream.url.host_str().unwrap_or_default(), 0).await;
         let Ok(found) = found else {
             let detail = format!(
-                "this could be the device of {}, which must never leave the site: its host name has to resolve first",
+                "can't rule out that this is the same device as {}, whose footage must never leave the site: \
+                 that stream's host name doesn't resolve",
                 stream.id
             );
             return Err(invalid(id, detail));

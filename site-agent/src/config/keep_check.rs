@@ -13,8 +13,10 @@ pub(super) fn fits(archive: &ArchiveConfig, cameras: &[Camera], check: &mut Vali
     let half_minute = rates().sum::<u64>() / 8 * 30;
     if archive.marks.low < half_minute {
         let (low, wanted) = (archive.marks.low / MB, half_minute.div_ceil(MB));
-        let message =
-            format!("is {low}, less than half a minute of all streams; {wanted} or more leaves time to free");
+        let message = format!(
+            "is {low}, which all streams together fill in less than 30 s; set {wanted} or more so that \
+             retention can free space in time"
+        );
         check.warn("archive.free_low_mb", message);
     }
     for (at, (camera, rate)) in cameras.iter().zip(rates()).enumerate() {

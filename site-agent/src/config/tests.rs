@@ -125,7 +125,7 @@ fn all_problems_are_found_at_once() {
         "#,
     ));
     for (key, words) in [
-        ("site.id", "is not a name"),
+        ("site.id", "is not a valid name"),
         ("site.nmae", "did you mean `name`?"),
         ("hub.beat_ms", "no longer exists: remove it"),
         ("hub.address", "or remove [hub]"),

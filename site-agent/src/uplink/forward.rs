@@ -65,7 +65,7 @@ impl Uplink {
         address: SocketAddr,
         settings: &TransportSettings,
     ) -> anyhow::Result<()> {
-        let (_, path) = self.heartbeats.paths().next().context("there is no path")?;
+        let (_, path) = self.heartbeats.paths().next().context("no network path to the hub is available")?;
         let mut endpoint = transport::site_endpoint(&path.egress, &self.identity, settings, &self.quic)?;
         endpoint.set_default_client_config(forwarder_quic_config(&self.identity, settings)?);
         let connection = connect(&endpoint, address, ATTEMPT_TIMEOUT).await?;

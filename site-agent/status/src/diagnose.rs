@@ -85,7 +85,7 @@ fn camera(site: &str, camera: &CameraRecording) -> Option<Problem> {
         Recorder::Site => return None,
         Recorder::Standby(host) => (Kind::StandbyRecords, format!("is recorded by standby {host}"), ""),
         Recorder::Nobody => (Kind::NotRecorded, "is NOT RECORDED".to_owned(), camera.reason()),
-        Recorder::Unknown => (Kind::Unknown, "may not be recorded: unknown".to_owned(), camera.reason()),
+        Recorder::Unknown => (Kind::Unknown, "has an unknown recording state".to_owned(), camera.reason()),
     };
     let name = format!("{site}/{}", camera.id);
     Some(Problem::about(kind, &name, format!("camera {name} {what}"), why).since(camera.since_us))

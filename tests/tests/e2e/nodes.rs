@@ -19,7 +19,7 @@ fn a_node_joins_another_leaves_and_a_dead_recorder_is_taken_over() {
         let keeper = cluster.keeper(0)?;
         let refused =
             cluster.remove_hub(keeper).err().context("the node that keeps the vault was removed")?;
-        ensure!(format!("{refused:#}").contains("keeps the vault"), "{refused:#}");
+        ensure!(format!("{refused:#}").contains("stores the footage"), "{refused:#}");
         // Remove a founding node that doesn't keep the vault.
         let leaves = (0..3).find(|hub| *hub != keeper).context("there are three")?;
         let gone = cluster.hubs[leaves].name.clone();

@@ -28,7 +28,7 @@ fn a_revoked_node_is_cut_off_and_its_passwords_must_be_changed() {
         let refused = json!({ "action": "revoke", "name": cluster.hubs[keeper].name, "by": "tester" });
         let refused =
             cluster.hubs[asked].post("/nodes", &refused).err().context("the vault's keeper was revoked")?;
-        ensure!(format!("{refused:#}").contains("keeps the vault"), "{refused:#}");
+        ensure!(format!("{refused:#}").contains("stores the footage"), "{refused:#}");
         let response = cluster.hubs[asked].post("/nodes", &request(true))?;
         let says = response["message"].as_str().unwrap_or_default();
         ensure!(says.starts_with("would: ") && says.contains("shop-1"), "{response:#}");

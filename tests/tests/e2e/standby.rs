@@ -84,7 +84,7 @@ fn a_manual_takeover_loses_no_frame() {
         let again =
             scene.rig.hub()?.post("/sites/shop-1/actions", &json!({ "action": "failback", "by": "tester" }));
         let refused = again.err().map(|error| error.to_string()).unwrap_or_default();
-        ensure!(refused.contains("already has authority"), "{refused}");
+        ensure!(refused.contains("is not failed over"), "{refused}");
         for account in merged(scene)? {
             ensure!(account.holes.is_empty(), "{}: {:?}", account.camera, account.holes);
         }

@@ -27,10 +27,12 @@ pub enum AddressError {
     #[error("`{0}` has no valid port (1 to 65535): write `host:port`, for example `hub.example.com:7443`")]
     NoPort(String),
     /// The host is neither an address nor a name.
-    #[error("`{0}` is no host: write a name or an IP address, IPv6 in brackets: `[2001:db8::7]:7443`")]
+    #[error(
+        "`{0}` is not a valid host: write a name or an IP address, IPv6 in brackets: `[2001:db8::7]:7443`"
+    )]
     NotAHost(String),
     /// It starts like an SRV name but isn't a valid one.
-    #[error("`{0}` is no SRV name: write `_holdfast._udp.` and a domain, without a port")]
+    #[error("`{0}` is not a valid SRV name: write `_holdfast._udp.` and a domain, without a port")]
     NotAnSrvName(String),
 }
 

@@ -11,7 +11,7 @@ use crate::{SiteId, clock, proto};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SignatureError {
-    #[error("not a recorder's key: it has 64 hex digits, as `site-agent gateway-key` prints them")]
+    #[error("not a recorder's key: expected 64 hex digits, as `site-agent gateway-key` prints them")]
     MalformedKey,
     #[error("the signature isn't that of this site's recorder")]
     Mismatch,

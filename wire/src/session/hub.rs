@@ -30,7 +30,7 @@ const SPLITS_PER_HAVE: usize = HAVE_BYTES / (FAN_OUT * 24);
 const SPLITS_MAX: u64 = 1 << 18;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the site requests more digests than any difference could need")]
+#[error("the site has requested too many digests while comparing ledgers")]
 pub struct TooManyBucketSplits;
 
 /// A segment whose entry the hub has.

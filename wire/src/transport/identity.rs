@@ -49,8 +49,8 @@ pub enum IdentityError {
     )]
     Expired { path: PathBuf, ago: Duration },
     #[error(
-        "certificate {} (or the authority that signed it) is valid only in {} by this machine's clock: is \
-         the clock right?", path.display(), Coarse(*wait)
+        "certificate {} (or the authority that signed it) only becomes valid in {} by this machine's clock: \
+         is the clock right?", path.display(), Coarse(*wait)
     )]
     NotYetValid { path: PathBuf, wait: Duration },
     /// The other side would reject the certificate.

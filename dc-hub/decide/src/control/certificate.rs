@@ -39,11 +39,12 @@ pub struct RestoreApproval {
 pub enum StaleSiteConfig {
     /// It came with an older certificate than the current one.
     #[error(
-        "it came with an older certificate than the present one: install the site's newest certificate, or create another with `holdfast init`"
+        "it was sent with an older certificate than the current one: install the site's newest certificate, \
+         or create another with `holdfast init`"
     )]
     OlderCertificate,
     /// Its revision is not higher.
-    #[error("revision {offered} is not newer than the present revision {current}")]
+    #[error("revision {offered} is not newer than the current revision {current}")]
     OldRevision {
         /// The current revision.
         current: u64,

@@ -89,9 +89,9 @@ impl Hold {
 /// Why a hold is invalid. Doesn't depend on the present time.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum InvalidHold {
-    #[error("its range of footage is empty: --from must be before --to")]
+    #[error("its time range is empty: --from must be before --to")]
     EmptyRange,
-    #[error("its range of footage is longer than 366 days: place several holds")]
+    #[error("its time range is longer than 366 days: place several holds")]
     RangeTooLong,
     /// It would end before the footage begins.
     #[error("it would expire before its footage begins: choose a later --until")]

@@ -23,7 +23,7 @@ pub enum CommandRefusal {
     #[error("{0} was permanently removed from the voters")]
     NodeRemoved(NodeId),
     /// A witness keeps no archive.
-    #[error("{0} is a witness and keeps no vault: name a full node")]
+    #[error("{0} is a witness and stores no footage: specify a full node")]
     NodeIsWitness(NodeId),
     /// The site configures too many colocated hosts.
     #[error("{0} colocated hosts are configured, at most {max} are allowed", max = super::COLOCATED_HOSTS_MAX)]
@@ -59,7 +59,7 @@ pub enum CommandRefusal {
     #[error("host {host} can't be the standby of {site}: {why}")]
     NotEligible { host: HostId, site: SiteId, why: IneligibleReason },
     /// The site's machine has another certificate by now.
-    #[error("the machine of site {0} has a new certificate by now: try again")]
+    #[error("the certificate of site {0} has changed in the meantime: try again")]
     CertificateChanged(SiteId),
     /// The configuration is not newer than the present one.
     #[error("rejected the configuration of site {site}: {why}")]
@@ -81,33 +81,35 @@ pub enum CommandRefusal {
         now: Term,
     },
     /// The host doesn't have authority over the site.
-    #[error("{asked} has no authority over {site}, {holder} has")]
+    #[error("{asked} is not the active recorder of {site}; {holder} is")]
     NoAuthority { site: SiteId, asked: HostId, holder: HostId },
     #[error("not confirmed by a majority of the voters: {0:?}")]
     NoMajority(Vec<VoteTally>),
     /// Authority has changed since this was decided.
-    #[error("authority has changed meanwhile: the epoch is {now}, not {expected}")]
+    #[error("the site's active recorder has changed in the meantime: the epoch is {now}, not {expected}")]
     EpochMoved { expected: Epoch, now: Epoch },
     /// No camera of the site answers.
-    #[error("no camera of {0} answers: nothing could be recorded")]
+    #[error("no camera of {0} responds, so a standby would have nothing to record")]
     NoCameraAnswers(SiteId),
     /// The site's state doesn't allow this.
     #[error(transparent)]
     InvalidTransition(#[from] InvalidTransition),
     /// There is no planned outage that allows this.
-    #[error("no planned outage of {0} allows this: declare maintenance first")]
+    #[error("{0} has no planned outage: put it into maintenance first")]
     NoPlannedOutage(SiteId),
     /// The site is frozen.
-    #[error("{0} is frozen, since many sites became unreachable at once: check the network first")]
+    #[error(
+        "failover of {0} is frozen because many sites became unreachable at once: check the network first"
+    )]
     Frozen(SiteId),
     /// Only an operator may return authority to this site.
-    #[error("only an operator can return authority to {0}: see `holdfast failback`")]
+    #[error("failback of {0} must be started by an operator: see `holdfast failback`")]
     ManualFailbackOnly(SiteId),
     /// Site and standby have not recorded in parallel for long enough.
     #[error("site and standby have recorded {keyframes} keyframes of {camera} in parallel, 2 are needed")]
     OverlapTooShort { camera: CameraId, keyframes: u64 },
     /// A drill can only begin while the site has authority.
-    #[error("{site} is in state {stage:?}: a drill can only begin while its own recorder has authority")]
+    #[error("{site} is in state {stage:?}: a drill can only start while the site's own recorder is active")]
     NotAtHome {
         site: SiteId,
         /// Where its recorder is in its life.
@@ -158,13 +160,13 @@ pub enum CommandRefusal {
     #[error("hold {hold} of site {site} has not expired yet: release it to end it early")]
     HoldNotExpired { site: SiteId, hold: HoldId },
     /// The site has confirmed outdated holds.
-    #[error("site {0} confirmed outdated holds")]
+    #[error("site {0} confirmed an outdated list of holds")]
     HoldsOutdated(SiteId),
     #[error(transparent)]
     Join(#[from] JoinRefusal),
     #[error(transparent)]
     Account(#[from] AccountRefusal),
-    #[error("epoch {0} is not higher than the present one")]
+    #[error("epoch {0} is not higher than the current epoch")]
     KnownEpoch(Epoch),
     #[error("there is nothing to change")]
     NoChange,
@@ -174,7 +176,7 @@ pub enum CommandRefusal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum IneligibleReason {
     /// It has authority already.
-    #[error("it has authority already")]
+    #[error("it is already the active recorder")]
     HasAuthority,
     /// It is the host of the site's own recorder.
     #[error("it is the site's own machine")]
@@ -187,7 +189,7 @@ pub enum IneligibleReason {
     /// No footage arrived from it.
     #[error("no footage arrives from it")]
     NoFootage,
-    #[error("it is being emptied")]
+    #[error("it is being drained")]
     Draining,
     /// It has no free capacity.
     #[error("it has no free capacity")]

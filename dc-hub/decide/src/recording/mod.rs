@@ -140,7 +140,7 @@ pub enum NoStandbyReason {
     #[error("its standby {0} gets no video from the camera")]
     Failing(HostId),
     /// The standby has authority, but has not started recording.
-    #[error("its standby {0} has authority and does not record it")]
+    #[error("its standby {0} has taken over but is not recording it")]
     NotRecording(HostId),
     /// The standby doesn't have authority.
     #[error("its standby {0} has not taken over")]

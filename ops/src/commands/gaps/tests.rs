@@ -62,11 +62,11 @@ fn one_outage_is_one_line_and_ongoing_gaps_come_first() {
 #[test]
 fn omitted_gaps_are_reported() {
     let never = json!([{ "site": "shop-1", "camera": "old", "detail": "not configured" }]);
-    let elsewhere = json!({ "shop-9": "its vault is kept at hub-2: ask there" });
+    let elsewhere = json!({ "shop-9": "its footage is stored on node hub-2" });
     let text = describe(&[], &[], json!({ "not_scheduled": never, "not_kept_here": elsewhere }));
     let expected = [
         "not configured to be recorded: shop-1/old: not configured",
-        "NOT checked: shop-9: its vault is kept at hub-2: ask there",
+        "NOT checked: shop-9: its footage is stored on node hub-2",
         "no gaps",
     ];
     assert_eq!(lines(&text), expected);

@@ -142,14 +142,14 @@ shop-3/till-1  unknown since 22:12:38 (42 s): no heartbeats from the site
 
 ! camera shop-1/door is NOT RECORDED
 ! camera shop-2/door is recorded by standby hub-2
-! camera shop-3/till-1 may not be recorded: unknown
+! camera shop-3/till-1 has an unknown recording state
 ! site shop-2 is disconnected
 ";
     assert_eq!(text, expected, "\n{text}");
     let full = [
         "camera shop-1/door is NOT RECORDED: the camera refuses the site's recorder (401)",
         "camera shop-2/door is recorded by standby hub-2",
-        "camera shop-3/till-1 may not be recorded: unknown: no heartbeats from the site",
+        "camera shop-3/till-1 has an unknown recording state: no heartbeats from the site",
         "site shop-2 is disconnected: timed out",
     ];
     assert_eq!(problems, full);

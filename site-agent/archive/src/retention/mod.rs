@@ -191,7 +191,7 @@ impl RetentionWorker {
         now: ClockReading,
     ) -> Self {
         let known =
-            clock_file(&archive).load_or_set_aside("a jump of the clock while it was off isn't noticed");
+            clock_file(&archive).load_or_set_aside("a clock jump since the last run can't be detected");
         let clock = ClockGuard::new(known, &now);
         let noted_boot_us = 0;
         let emergency_deletions = archive.take_emergency_deletions();

@@ -56,7 +56,10 @@ impl RetentionSnapshot {
             .gauge("holdfast_disk_stuck", "1 while the disk is nearly full and nothing may be deleted.")
             .value(u32::from(self.stuck));
         metrics
-            .gauge("holdfast_clock_in_doubt", "1 while nothing is deleted for its age: the clock jumped.")
+            .gauge(
+                "holdfast_clock_in_doubt",
+                "1 while age-based deletion is paused because the clock jumped.",
+            )
             .value(u32::from(self.clock_in_doubt));
         let Some(bytes) = self.kept_bytes else { return };
         metrics.gauge("holdfast_holds_bytes", "Bytes kept by holds.").value(bytes);

@@ -69,10 +69,10 @@ impl ScrubStatus {
             disks.iter().map(move |(disk, totals)| ([("disk", disk.as_str())], value(totals)))
         };
         metrics
-            .counter("holdfast_scrub_read_segments", "Segments that were re-read.")
+            .counter("holdfast_scrub_read_segments", "Segments read by the scrub.")
             .values(each(|totals| totals.read_segments));
         metrics
-            .counter("holdfast_scrub_read_bytes", "Bytes that were re-read.")
+            .counter("holdfast_scrub_read_bytes", "Bytes read by the scrub.")
             .values(each(|totals| totals.read_bytes));
         metrics.counter("holdfast_scrub_bad", "Files found damaged.").values(each(|totals| totals.bad));
         metrics
@@ -92,10 +92,10 @@ impl ScrubStatus {
             .gauge("holdfast_scrub_wanted", "Damaged segments that wait for repair.")
             .values(archive(shown.wanted));
         metrics
-            .gauge("holdfast_scrub_late", "1 while the archive can't be re-read in time.")
+            .gauge("holdfast_scrub_late", "1 while the scrub can't verify the archive within scrub_days.")
             .values(archive(shown.late.into()));
         metrics
-            .gauge("holdfast_scrub_ended_seconds", "When the last complete pass ended, in Unix time.")
+            .gauge("holdfast_scrub_ended_seconds", "Unix time when the last complete scrub ended.")
             .values(archive(shown.ended_us.0.unsigned_abs() / 1_000_000));
     }
 

@@ -35,7 +35,9 @@ const OPERATIONS: [(&str, &str, &str); 5] = [
 pub fn check_onvif(request: &Request<'_>, paths: &[String]) -> Result<Verdict, Refusal> {
     let target = request.target;
     if (request.method, request.version) != ("POST", "HTTP/1.1") || !paths.iter().any(|path| path == target) {
-        return Err(Refusal::forbidden_request("only the camera's ONVIF services may be asked over HTTP"));
+        return Err(Refusal::forbidden_request(
+            "over HTTP, only requests to the camera's ONVIF services are allowed",
+        ));
     }
     let body = str::from_utf8(request.body).unwrap_or_default();
     let action = action_of(body)

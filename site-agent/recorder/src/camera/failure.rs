@@ -175,7 +175,8 @@ impl FailureContext {
             Some(code @ (453 | 503)) => self.refused(
                 CameraFailureKind::NoSession,
                 RetryDelay::NoSession,
-                &format!("has no session left ({code}): close other viewers, or record another of its streams"),
+                &format!("has reached its session limit ({code}): close other viewers, or record another of \
+                    its streams"),
             ),
             Some(code @ (415 | 461)) => self.unsupported(&format!(
                 "can't send this stream as requested ({code}): check its encoding, and transport in this stream's configuration"

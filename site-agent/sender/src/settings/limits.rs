@@ -102,11 +102,11 @@ fn hours(
     match (from, to) {
         (None, None) => Some(None),
         (Some(_), None) => {
-            check.missing(&at("to"), "is missing, but there is a from; add to = \"20:00\"");
+            check.missing(&at("to"), "is missing, but `from` is set; add to = \"20:00\"");
             None
         }
         (None, Some(_)) => {
-            check.missing(&at("from"), "is missing, but there is a to; add from = \"08:00\"");
+            check.missing(&at("from"), "is missing, but `to` is set; add from = \"08:00\"");
             None
         }
         (Some(from), Some(to)) => {

@@ -71,10 +71,10 @@ pub(crate) async fn create_export(
 ) -> Result<(Extension<AuditDetails>, Json<CreatedExport>), ApiError> {
     let range = (new.from_us, new.to_us.min(wire::clock::wall()));
     if range.0 >= range.1 || range.1.since(range.0) > RANGE_MAX {
-        return Err(ApiError::invalid("to_us", "must be after from_us, by 24 hours at most"));
+        return Err(ApiError::invalid("to_us", "must be after from_us, and at most 24 hours later"));
     }
     if new.cameras.is_empty() || new.cameras.len() > CAMERAS_MAX {
-        return Err(ApiError::invalid("cameras", format!("name 1 to {CAMERAS_MAX}")));
+        return Err(ApiError::invalid("cameras", format!("specify 1 to {CAMERAS_MAX} cameras")));
     }
     blocking(&shared, move |shared| {
         let query = StreamQuery { stream: new.stream.clone() };

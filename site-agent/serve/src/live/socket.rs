@@ -126,7 +126,10 @@ impl Viewer {
         preferences: Preferences,
     ) -> Result<(), ApiError> {
         if self.cameras.len() >= TILES_MAX {
-            return Err(ApiError::invalid("tile", format!("one connection carries at most {TILES_MAX}")));
+            return Err(ApiError::invalid(
+                "tile",
+                format!("at most {TILES_MAX} tiles are allowed per connection"),
+            ));
         }
         let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
         wire::id::check_slug(&camera).map_err(|error| ApiError::invalid("camera", error))?;

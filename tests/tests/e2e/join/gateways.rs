@@ -23,7 +23,7 @@ fn a_gateway_joins_renews_and_is_revoked_alone_and_with_its_site() {
         scene.await_protected(0)?;
         scene.rig.kill_agent(0)?;
 
-        fails_with(holdfast(scene, "gateway add shop-2 nas-1"), "no key of the present recorder")?;
+        fails_with(holdfast(scene, "gateway add shop-2 nas-1"), "no key for the current recorder")?;
         fails_with(holdfast(scene, "gateway revoke shop-1 nas-2"), "has no gateway nas-2")?;
         revoke_while_recording(scene, "gateway revoke shop-1 nas-1")?;
         restart_expired(scene)?;
@@ -44,7 +44,7 @@ fn a_gateway_joins_renews_and_is_revoked_alone_and_with_its_site() {
         fails_with(run(line, &config), "already used")?;
         scene.rig.gateway(0)?.start()?;
         revoke_while_recording(scene, "revoke shop-1")?;
-        fails_with(holdfast(scene, "gateway add shop-1 nas-1"), "no key of the present recorder")?;
+        fails_with(holdfast(scene, "gateway add shop-1 nas-1"), "no key for the current recorder")?;
         scene.rig.stop()
     });
 }

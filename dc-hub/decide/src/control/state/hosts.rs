@@ -18,7 +18,7 @@ pub enum StandbyFootageRejection {
     #[error("host {0} is revoked")]
     Revoked(HostId),
     /// The host never was a standby of this site.
-    #[error("host {host} never was the standby of site {site}")]
+    #[error("host {host} has never been the standby of site {site}")]
     NeverStandby { host: HostId, site: SiteId },
 }
 
