@@ -8,7 +8,7 @@ use archive::disk_recovery::{RestartAfterDiskRecovery, WatchedComponent};
 use archive::disks::{self, ArchiveOwner};
 use archive::live::LiveSegments;
 use archive::retention::plan::{DeletionRules, UnackedPolicy, Watermarks};
-use archive::retention::{self, TombstoneWriter};
+use archive::retention::{self, TombstoneDestination};
 use archive::scrub::{self, RepairSource};
 use archive::settings::defaults::{BALLAST_BYTES, FREE_LOW_MB};
 use control_log::ControlLog;
@@ -34,7 +34,7 @@ use crate::drills::{self, DrillService, DrillUpdate};
 use crate::fetch_requests::FetchRequests;
 use crate::forwarding::{self, FootageForwarder};
 use crate::gateways::Gateways;
-use crate::heartbeats::{self, HeartbeatService, SiteMessageSender};
+use crate::heartbeats::{self, HeartbeatService, InboundMessageSender};
 use crate::joining::networks::AllowedNetworks;
 use crate::joining::{self, JoinService};
 use crate::node_status::RetentionRules;
@@ -214,7 +214,7 @@ impl Node {
             rules: self.retention_rules(),
             holds: self.holds.clone(),
             ballast_bytes: BALLAST_BYTES,
-            writer: TombstoneWriter::Vault(self.vault.origin()),
+            writer: TombstoneDestination::Vault(self.vault.origin()),
         };
         Ok(retention::start(self.vault.archive(), settings, self.retention.clone(), &self.workers)?)
     }
@@ -222,7 +222,7 @@ impl Node {
     fn start_scrub(&self) -> anyhow::Result<Thread> {
         let settings = scrub::ScrubSettings {
             rules: self.config.now().vault.scrub,
-            repair_source: RepairSource::Site(TombstoneWriter::Vault(self.vault.origin())),
+            repair_source: RepairSource::Site(TombstoneDestination::Vault(self.vault.origin())),
         };
         Ok(scrub::start(self.vault.archive(), settings, self.scrub.clone(), &self.workers)?)
     }
@@ -239,7 +239,7 @@ impl Node {
 
     fn downlink(
         &self,
-        site_messages: SiteMessageSender,
+        site_messages: InboundMessageSender,
         accepted: Option<Arc<StandbyConfigStore>>,
         quic: &QuicHandle,
     ) -> anyhow::Result<Downlink> {

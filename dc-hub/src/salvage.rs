@@ -9,7 +9,7 @@ use std::fs::File;
 use std::io::Write;
 use std::path::PathBuf;
 
-use archive::retention::TombstoneWriter;
+use archive::retention::TombstoneDestination;
 use archive::{ArchiveChange, ArchiveError, LedgerSender};
 use bytes::Bytes;
 use media::read::{SegmentAssembler, fragment_info};
@@ -124,7 +124,7 @@ fn recovered(vault: &Vault, ledger: &LedgerId, next: u64) -> Vec<(u64, proto::Se
 async fn enter(vault: &Vault, tail: &JournaledSegment, from: u32) -> Result<bool, VaultError> {
     let (archive, origin, of) = (vault.archive().clone(), vault.origin(), tail.clone());
     let open = move || {
-        TombstoneWriter::Vault(origin).ledger(&archive, &of.site, &of.ledger.stream, wire::clock::wall())
+        TombstoneDestination::Vault(origin).ledger(&archive, &of.site, &of.ledger.stream, wire::clock::wall())
     };
     let ledger = tokio::task::spawn_blocking(open).await.map_err(|_| ArchiveError::Closed)??;
     let (mut from, mut pieces) = (from.max(1), 0);

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use archive::disks::DiskConfig;
-use archive::retention::TombstoneWriter;
+use archive::retention::TombstoneDestination;
 use archive::scrub;
 use archive::{Archive, ArchiveChange, ArchiveError, LedgerSegment, LedgerSender, SpaceReservation};
 use recorder::virtual_server;
@@ -240,7 +240,7 @@ impl Vault {
                         continue;
                     };
                     let placed = LedgerSegment { ledger: ledger.clone(), seq, segment };
-                    let writer = TombstoneWriter::Vault(vault.origin);
+                    let writer = TombstoneDestination::Vault(vault.origin);
                     scrub::record_as_lost(&vault.archive, writer, &placed, GapCause::LostBeforeReplication)?;
                 }
             }

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 
-use archive::retention::TombstoneWriter;
+use archive::retention::TombstoneDestination;
 use archive::scrub;
 use archive::unfinished::NoUnfinishedSegments;
 use daemon_status::{HubStatus, Status, convert};
@@ -104,7 +104,7 @@ impl Hub {
         let status = HubStatus { name: "hub-1".to_owned(), only_footage, ..HubStatus::default() };
         let status_of_scrub = Arc::<scrub::ScrubStatus>::default();
         let rules = scrub::plan::ScrubRules { period: None, rate_max: 1e9 };
-        let nobody = scrub::RepairSource::Nobody(TombstoneWriter::Vault(archive::random_origin_id()));
+        let nobody = scrub::RepairSource::Nobody(TombstoneDestination::Vault(archive::random_origin_id()));
         let settings = scrub::ScrubSettings { rules, repair_source: nobody };
         let workers = Workers::default();
         let scrub = scrub::start(&scene.archive, settings, status_of_scrub.clone(), &workers).unwrap();

@@ -11,7 +11,7 @@ use archive::disks::{self, ArchiveOwner};
 use archive::holds::SiteHolds;
 use archive::live::LiveSegments;
 use archive::retention::plan::DeletionRules;
-use archive::retention::{self, TombstoneWriter};
+use archive::retention::{self, TombstoneDestination};
 use archive::scrub::{self, RepairSource};
 use archive::settings::defaults::BALLAST_BYTES;
 use futures::future::join_all;
@@ -228,7 +228,7 @@ impl Agent {
             rules: Arc::new(rules),
             holds: self.holds.clone(),
             ballast_bytes: BALLAST_BYTES,
-            writer: TombstoneWriter::Run(origin),
+            writer: TombstoneDestination::Run(origin),
         };
         Ok(retention::start(&self.archive, settings, self.retention.clone(), &self.workers)?)
     }
@@ -236,7 +236,7 @@ impl Agent {
     fn start_scrub(&self, origin: OriginId) -> anyhow::Result<Thread> {
         let repair_source = match self.hub {
             Some(_) => RepairSource::Hub,
-            None => RepairSource::Nobody(TombstoneWriter::Run(origin)),
+            None => RepairSource::Nobody(TombstoneDestination::Run(origin)),
         };
         let settings = scrub::ScrubSettings { rules: self.config.now().archive.scrub, repair_source };
         Ok(scrub::start(&self.archive, settings, self.scrub.clone(), &self.workers)?)
@@ -293,7 +293,7 @@ impl Agent {
             archive: self.archive.clone(),
             live: self.live.clone(),
             heartbeats,
-            writer: TombstoneWriter::Run(origin),
+            writer: TombstoneDestination::Run(origin),
             scrub: self.scrub.clone(),
             status: self.uplink.clone(),
             hosted: hosted.collect(),

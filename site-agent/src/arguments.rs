@@ -48,7 +48,7 @@ pub enum Command {
     Adopt {
         #[command(flatten)]
         config: ConfigFile,
-        /// The archive's folder on that disk
+        /// The archive's folder on the replaced machine's disk
         dir: PathBuf,
         /// Folder of an additional disk of that archive; repeat for more
         #[arg(long = "disk")]

@@ -1,6 +1,6 @@
 //! The states that authority over a site's recorder can be in, and the allowed transitions.
 //!
-//! All changes go through [`checked_transition`], which rejects any transition that is not in
+//! All changes go through [`apply_state_transition`], which rejects any transition that is not in
 //! [`TRANSITIONS`].
 
 use serde::{Deserialize, Serialize};
@@ -108,7 +108,7 @@ impl AuthorityState {
 }
 
 /// Changes the state if the transition is allowed. Returns the previous state.
-pub fn checked_transition(
+pub fn apply_state_transition(
     authority: &mut AuthorityState,
     to: AuthorityState,
 ) -> Result<AuthorityState, InvalidTransition> {

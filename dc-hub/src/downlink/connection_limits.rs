@@ -152,7 +152,7 @@ fn network(address: IpAddr) -> IpAddr {
 
 #[cfg(test)]
 mod tests {
-    use wire::transport::{QuicHandle, TransportSettings, connect_node, hub_endpoint, hub_node_config};
+    use wire::transport::{QuicHandle, TransportSettings, bind_hub_endpoint, connect_node, hub_node_config};
 
     use super::*;
     use crate::peers::tests::Authority;
@@ -191,8 +191,9 @@ mod tests {
         let quic: QuicHandle = tokio::runtime::Handle::current().into();
         let [hub, caller] = ["hub-1", "hub-2"].map(|name| authority.hub(name));
         let config = hub_node_config(&caller, &settings).unwrap();
-        let [hub, caller] = [hub, caller]
-            .map(|identity| hub_endpoint(([127, 0, 0, 1], 0).into(), &identity, &settings, &quic).unwrap());
+        let [hub, caller] = [hub, caller].map(|identity| {
+            bind_hub_endpoint(([127, 0, 0, 1], 0).into(), &identity, &settings, &quic).unwrap()
+        });
         let limits = ConnectionLimits::default();
         let _others: Vec<_> =
             (0..HANDSHAKES_UNCHECKED).map(|_| limits.enter(SlotKind::Handshake(address(1)))).collect();

@@ -98,7 +98,7 @@ async fn try_answer(
         }
         FetchAnswer::Held(placed, file) => {
             let LedgerSegment { ledger, seq, segment } = *placed;
-            tracing::info!(site = %peer.site, %ledger, %seq, "sending a segment back to its site");
+            tracing::info!(site = %peer.site, %ledger, %seq, "restoring a segment to its site");
             let code = FetchedCode::Held.into();
             let fetched = Fetched { code, bytes: segment.bytes, detail: String::new() };
             frame::write(&mut send, &fetched).await.context("answer")?;

@@ -98,7 +98,7 @@ impl Downlink {
         quic: &QuicHandle,
     ) -> anyhow::Result<quinn::Endpoint> {
         let listen: SocketAddr = config.hub.listen;
-        transport::hub_endpoint(listen, identity, &transport_settings(), quic)
+        transport::bind_hub_endpoint(listen, identity, &transport_settings(), quic)
             .with_context(|| format!("listen for sites on {listen} (hub.listen)"))
     }
 

@@ -140,7 +140,7 @@ impl HeartbeatDecoder {
     }
 
     /// Decodes what its machine reports about other sites. Invalid reports are ignored.
-    pub fn colocated_reports(&self, beat: &proto::Beat, now: UnixMicros) -> Vec<ColocatedReport> {
+    pub fn colocated_reports(&self, beat: &proto::Beat, now: UnixMicros) -> Vec<ColocatedSiteReport> {
         beat.colocated.iter().take(HOSTS_MAX).filter_map(|report| beside(report, beat.number, now)).collect()
     }
 
@@ -176,11 +176,11 @@ fn camera(id: &CameraId, main: &proto::StreamBeat) -> CameraReport {
 
 /// What a host reports about another site at its location.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ColocatedReport {
+pub struct ColocatedSiteReport {
     pub site: SiteId,
     /// The heartbeat of its recorder for that site, if there is one.
     pub heartbeat: Option<Heartbeat>,
-    /// The cameras that answered its last asking.
+    /// The results of its last probe of that site's cameras.
     pub answers: BTreeMap<CameraId, CameraProbeResult>,
     /// For how long before the last answer some camera answered every probe; `None` if none answers.
     pub answering_for: Option<Duration>,
@@ -190,7 +190,7 @@ pub struct ColocatedReport {
     pub trials: BTreeMap<CameraId, StreamTestRecord>,
 }
 
-fn beside(report: &proto::ColocatedReport, number: u64, now: UnixMicros) -> Option<ColocatedReport> {
+fn beside(report: &proto::ColocatedSiteReport, number: u64, now: UnixMicros) -> Option<ColocatedSiteReport> {
     let site = SiteId::new(&report.site).ok()?;
     let cameras = report.cameras.iter().take(STREAMS_MAX);
     let cameras: Vec<_> = cameras
@@ -216,7 +216,7 @@ fn beside(report: &proto::ColocatedReport, number: u64, now: UnixMicros) -> Opti
     });
     let answering_for = (report.unbroken_ms > 0).then(|| Duration::from_millis(report.unbroken_ms));
     let age = Duration::from_millis(report.age_ms.into());
-    Some(ColocatedReport {
+    Some(ColocatedSiteReport {
         heartbeat,
         answers: cameras.iter().filter_map(answer).collect(),
         answering_for,
@@ -310,7 +310,7 @@ mod tests {
             trial: None,
         };
         let recorder = Some(beat().streams[0].clone());
-        let report = |site: &str, origin: &'static [u8], unbroken_ms| proto::ColocatedReport {
+        let report = |site: &str, origin: &'static [u8], unbroken_ms| proto::ColocatedSiteReport {
             site: site.to_owned(),
             cameras: vec![
                 proto::ColocatedCamera {
@@ -332,7 +332,7 @@ mod tests {
         };
         let all =
             vec![report("shop-2", &[8; 16], 900), report("No Slug", &[8; 16], 1), report("shop-3", b"", 0)];
-        let [two, three] = <[ColocatedReport; 2]>::try_from(
+        let [two, three] = <[ColocatedSiteReport; 2]>::try_from(
             speaker().colocated_reports(&proto::Beat { colocated: all, ..beat() }, NOW),
         )
         .unwrap();

@@ -43,8 +43,8 @@ use crate::standby::StandbyConfigStore;
 
 pub(crate) use connections::HeartbeatTransport;
 pub(crate) use decoder::shorten_texts;
-pub use decoder::{ColocatedReport, HeartbeatDecoder, HeartbeatError};
-pub use queue::{SiteMessageReceiver, SiteMessageSender, queue};
+pub use decoder::{ColocatedSiteReport, HeartbeatDecoder, HeartbeatError};
+pub use queue::{InboundMessageReceiver, InboundMessageSender, queue};
 pub use witness::GatewayEvidence;
 pub(crate) use witness::GatewayWitness;
 
@@ -75,7 +75,7 @@ pub enum SiteMessage {
         machine: SiteId,
         /// The path it arrived on.
         path: PathId,
-        reports: Vec<ColocatedReport>,
+        reports: Vec<ColocatedSiteReport>,
     },
     /// Its recorder announces its end.
     Goodbye {
@@ -165,7 +165,7 @@ impl SiteAuthoritySource for SingleNodeAuthority {
 #[derive(Clone)]
 pub struct HeartbeatService {
     /// Where what they hear goes.
-    heard: SiteMessageSender,
+    heard: InboundMessageSender,
     pub(crate) site_authority: Arc<dyn SiteAuthoritySource>,
     sites: Arc<SiteRegistry>,
     /// Stores configurations of sites, if this node can run standbys.
@@ -183,7 +183,7 @@ impl HeartbeatService {
     /// # Panics
     /// Outside of a runtime.
     pub fn new(
-        heard: SiteMessageSender,
+        heard: InboundMessageSender,
         site_authority: Arc<dyn SiteAuthoritySource>,
         sites: Arc<SiteRegistry>,
         accepted: Option<Arc<StandbyConfigStore>>,

@@ -22,24 +22,24 @@ struct Shared {
 
 /// The sending end, for connections.
 #[derive(Clone, Debug)]
-pub struct SiteMessageSender(Arc<Shared>);
+pub struct InboundMessageSender(Arc<Shared>);
 
 /// The receiving end, for one task.
 #[derive(Debug)]
-pub struct SiteMessageReceiver(Arc<Shared>);
+pub struct InboundMessageReceiver(Arc<Shared>);
 
 /// Creates a queue for at most `bound` messages.
-pub fn queue(bound: usize) -> (SiteMessageSender, SiteMessageReceiver) {
+pub fn queue(bound: usize) -> (InboundMessageSender, InboundMessageReceiver) {
     let shared = Arc::new(Shared {
         waiting: Mutex::new(Some(VecDeque::with_capacity(bound))),
         bound,
         filled: Notify::new(),
         dropped: AtomicU64::new(0),
     });
-    (SiteMessageSender(shared.clone()), SiteMessageReceiver(shared))
+    (InboundMessageSender(shared.clone()), InboundMessageReceiver(shared))
 }
 
-impl SiteMessageSender {
+impl InboundMessageSender {
     pub(super) fn put(&self, heard: SiteMessage) {
         let mut guard = self.0.waiting();
         let Some(waiting) = guard.as_mut() else { return };
@@ -73,7 +73,7 @@ impl SiteMessageSender {
     }
 }
 
-impl SiteMessageReceiver {
+impl InboundMessageReceiver {
     /// Waits for the oldest message. Cancel safe.
     pub async fn recv(&mut self) -> SiteMessage {
         loop {
@@ -90,7 +90,7 @@ impl SiteMessageReceiver {
     }
 }
 
-impl Drop for SiteMessageReceiver {
+impl Drop for InboundMessageReceiver {
     fn drop(&mut self) {
         *self.0.waiting() = None;
     }

@@ -14,7 +14,7 @@ use wire::gateway::Nonce;
 use wire::proto::challenge_answer::Kind;
 use wire::{SiteId, UnixMicros, proto};
 
-use super::{SiteMessage, SiteMessageSender};
+use super::{InboundMessageSender, SiteMessage};
 use crate::camera_lists::CameraLists;
 
 /// A gateway's heartbeats that follow each other more closely are dropped.
@@ -64,7 +64,7 @@ pub(crate) struct GatewayWitness {
     site: SiteId,
     gateway: Arc<str>,
     line: PathId,
-    queue: SiteMessageSender,
+    queue: InboundMessageSender,
     camera_lists: Arc<CameraLists>,
     challenger: LivenessChallenger<Nonce>,
     recorder_heard: watch::Receiver<Option<BootInstant>>,
@@ -78,7 +78,7 @@ pub(crate) struct GatewayWitness {
 impl GatewayWitness {
     pub(super) fn new(
         (site, gateway, line): (&SiteId, &str, &PathId),
-        queue: SiteMessageSender,
+        queue: InboundMessageSender,
         camera_lists: Arc<CameraLists>,
         recorders: &WitnessedRecorders,
     ) -> Self {

@@ -19,7 +19,7 @@ use rcgen::{
 use service::workers::Workers;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
-use wire::transport::{Identity, QuicHandle, TransportSettings, hub_dns_names, hub_endpoint, peer_node};
+use wire::transport::{Identity, QuicHandle, TransportSettings, bind_hub_endpoint, hub_dns_names, peer_node};
 
 use super::{HubPeers, PeerAddress, PeerMessage, Recipients};
 
@@ -105,7 +105,7 @@ impl Site {
         let identity = self.authority.hub(&name(id));
         let here = QuicHandle::from(tokio::runtime::Handle::current());
         let endpoint =
-            hub_endpoint(self.addresses[&id], &identity, &TransportSettings::default(), &here).unwrap();
+            bind_hub_endpoint(self.addresses[&id], &identity, &TransportSettings::default(), &here).unwrap();
         let (peers, peer_messages) = HubPeers::new(NodeId(id), endpoint.clone(), &identity).unwrap();
         let timing = RaftTimeouts::default();
         let dir = self.authority.dir.path().join(format!("node-{id}"));
@@ -272,7 +272,7 @@ async fn broadcasts_arrive_and_unknown_peers_are_refused() {
     let identity = stranger.authority.hub("hub-9");
     let here = QuicHandle::from(tokio::runtime::Handle::current());
     let loopback = (Ipv4Addr::LOCALHOST, 0).into();
-    let endpoint = hub_endpoint(loopback, &identity, &TransportSettings::default(), &here).unwrap();
+    let endpoint = bind_hub_endpoint(loopback, &identity, &TransportSettings::default(), &here).unwrap();
     let config = wire::transport::hub_node_config(&identity, &TransportSettings::default()).unwrap();
     let address = stranger.addresses[&1];
     let dialled =

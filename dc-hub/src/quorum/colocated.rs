@@ -14,7 +14,7 @@ use decide::evidence::CameraProbeResults;
 use decide::standby::{StandbyReadiness, streams};
 use decide::{BootInstant, CameraId, HostId, PathId, SiteId};
 
-use crate::heartbeats::ColocatedReport;
+use crate::heartbeats::ColocatedSiteReport;
 use crate::standby::CameraProtection;
 use crate::standby::protection::trial;
 
@@ -59,7 +59,7 @@ impl ColocatedHosts {
         (name, site): (&SiteId, &SiteRecord),
         host: &HostId,
         (path, since): &(PathId, BootInstant),
-        report: &ColocatedReport,
+        report: &ColocatedSiteReport,
     ) -> CameraProbeResults {
         if site.simulates_unreachable_cameras() {
             self.cameras_hidden_at.insert(name.clone(), now);
@@ -103,7 +103,7 @@ impl ColocatedHosts {
 fn protection(
     site: &SiteRecord,
     answers: &CameraProbeResults,
-    report: &ColocatedReport,
+    report: &ColocatedSiteReport,
 ) -> BTreeMap<CameraId, CameraProtection> {
     let unlimited = RecordingLoad { streams: u32::MAX, rate: BitsPerSecond(u64::MAX) };
     let tried = |camera: &CameraId, _| report.trials.get(camera).map(trial);
@@ -155,9 +155,9 @@ pub(super) mod tests {
         state.site(&name).unwrap().clone()
     }
 
-    fn report() -> ColocatedReport {
+    fn report() -> ColocatedSiteReport {
         let camera = CameraId::new("shop-1/till-1").unwrap();
-        ColocatedReport {
+        ColocatedSiteReport {
             site: SiteId::new("shop-1").unwrap(),
             heartbeat: None,
             answers: BTreeMap::from([(camera, CameraProbeResult::Free)]),

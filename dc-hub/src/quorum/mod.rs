@@ -53,7 +53,7 @@ use crate::cameras::{RecordingSnapshot, RecordingSnapshots, RecordingView, site_
 use crate::config::StandbyPolicy;
 use crate::drills::DrillUpdate;
 use crate::gateways::Gateways;
-use crate::heartbeats::SiteMessageReceiver;
+use crate::heartbeats::InboundMessageReceiver;
 use crate::peers::{HubPeers, PeerMessage};
 use crate::sites::{ColocatedRecording, SiteRegistry};
 use crate::standby::{CameraProtection, SiteStandbySpec, StandbyHost, StandbyReportReceivers};
@@ -73,7 +73,7 @@ pub struct QuorumDependencies {
     pub peers: HubPeers,
     /// Messages from the other nodes.
     pub peer_messages: mpsc::Receiver<(NodeId, PeerMessage)>,
-    pub heard: SiteMessageReceiver,
+    pub heard: InboundMessageReceiver,
     /// The standbys on this node; `None` on a witness.
     pub standby: Option<(StandbyHost, StandbyReportReceivers)>,
     /// Configurations of sites that connect to this node.

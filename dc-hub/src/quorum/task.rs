@@ -26,7 +26,7 @@ use super::registration::{LocalNode, Registration, home};
 use super::{QuorumDependencies, SiteAuthorityView, StandbyProtection};
 use crate::cameras::RecordingSnapshots;
 use crate::drills::DrillUpdate;
-use crate::heartbeats::{ColocatedReport, GatewayEvidence, SiteMessage, SiteMessageReceiver};
+use crate::heartbeats::{ColocatedSiteReport, GatewayEvidence, InboundMessageReceiver, SiteMessage};
 use crate::peers::{HubPeers, PeerMessage, Recipients};
 use crate::sites::SiteRegistry;
 use crate::standby::{SiteStandbySpec, StandbyHost};
@@ -155,7 +155,7 @@ pub(super) async fn run(
 }
 
 /// The first message, after there was time for more to arrive.
-async fn gathered(heard: &mut SiteMessageReceiver, ready: Instant) -> SiteMessage {
+async fn gathered(heard: &mut InboundMessageReceiver, ready: Instant) -> SiteMessage {
     tokio::time::sleep_until(ready.into()).await;
     heard.recv().await
 }
@@ -246,11 +246,17 @@ impl Task {
     }
 
     /// A site's machine reported what it does for other sites.
-    fn beside(&mut self, now: BootInstant, machine: &SiteId, path: &PathId, reported: &[ColocatedReport]) {
+    fn beside(
+        &mut self,
+        now: BootInstant,
+        machine: &SiteId,
+        path: &PathId,
+        reported: &[ColocatedSiteReport],
+    ) {
         let Some(host) = home(machine) else { return };
         let state = self.state.clone();
-        let named = |one| -> Option<(&ColocatedReport, &SiteRecord)> {
-            let one: &ColocatedReport = one;
+        let named = |one| -> Option<(&ColocatedSiteReport, &SiteRecord)> {
+            let one: &ColocatedSiteReport = one;
             Some((one, state.site(&one.site).filter(|site| site.colocated_hosts.contains(&host))?))
         };
         let reported: Vec<_> = reported.iter().filter_map(named).collect();

@@ -297,7 +297,7 @@ impl SiteState {
 }
 
 impl ColocatedRecording {
-    fn of(report: &proto::ColocatedReport, now: UnixMicros) -> Self {
+    fn of(report: &proto::ColocatedSiteReport, now: UnixMicros) -> Self {
         let recorders = report.cameras.iter().filter_map(|camera| camera.recorder.as_ref());
         let recording = recorders.filter(|recorder| recorder.state() == proto::RecordingState::Recording);
         let durable: Vec<_> = recording.map(|recorder| recorder.last_durable_us).collect();
@@ -361,7 +361,7 @@ mod tests {
                 recorder(proto::RecordingState::Recording, 11),
                 proto::ColocatedCamera::default(),
             ];
-            let beside = |n| proto::ColocatedReport {
+            let beside = |n| proto::ColocatedSiteReport {
                 site: site(n).to_string(),
                 cameras: cameras.to_vec(),
                 ..Default::default()

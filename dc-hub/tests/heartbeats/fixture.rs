@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use archive::Archive;
 use archive::live::LiveSegments;
-use archive::retention::TombstoneWriter;
+use archive::retention::TombstoneDestination;
 use archive::unfinished::NoUnfinishedSegments;
 use dc_hub::config::PerSiteLimits;
 use dc_hub::downlink::{self, ConnectionLimits, Downlink, FetchLimiter, MemoryPools, SessionLocks};
 use dc_hub::fetch_requests::FetchRequests;
 use dc_hub::heartbeats::{
-    HeartbeatService, SingleNodeAuthority, SiteAuthoritySource, SiteMessage, SiteMessageReceiver, queue,
+    HeartbeatService, InboundMessageReceiver, SingleNodeAuthority, SiteAuthoritySource, SiteMessage, queue,
 };
 use dc_hub::policies::SitePolicies;
 use dc_hub::sites::SiteRegistry;
@@ -31,7 +31,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use wire::transport::{
-    HubTcpListener, Identity, QuicHandle, SiteCertificate, hub_dns_names, hub_endpoint, site_dns_name,
+    HubTcpListener, Identity, QuicHandle, SiteCertificate, bind_hub_endpoint, hub_dns_names, site_dns_name,
 };
 use wire::{OriginId, SiteId, proto};
 
@@ -81,7 +81,7 @@ const MEMORY: u64 = 256 << 20;
 pub(crate) struct Hub {
     pub(crate) address: SocketAddr,
     pub(crate) memory: MemoryPools,
-    pub(crate) heard: SiteMessageReceiver,
+    pub(crate) heard: InboundMessageReceiver,
     pub(crate) sites: Arc<SiteRegistry>,
     pub(crate) vault: Vault,
     /// Camera configurations received from sites.
@@ -120,7 +120,8 @@ impl Hub {
         let quic: QuicHandle = tokio::runtime::Handle::current().into();
         // A port that is free for UDP may be in use for TCP.
         let both = || {
-            let endpoint = hub_endpoint(listen, &identity, &downlink::transport_settings(), &quic).unwrap();
+            let endpoint =
+                bind_hub_endpoint(listen, &identity, &downlink::transport_settings(), &quic).unwrap();
             let tcp = HubTcpListener::bind(endpoint.local_addr().unwrap(), &identity).ok()?;
             Some((endpoint, tcp))
         };
@@ -252,7 +253,7 @@ impl Agent {
             archive,
             live,
             heartbeats: beats.clone(),
-            writer: TombstoneWriter::Run(server.origin()),
+            writer: TombstoneDestination::Run(server.origin()),
             scrub: Arc::default(),
             status: status.clone(),
             hosted: Vec::new(),

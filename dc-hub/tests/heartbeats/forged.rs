@@ -54,9 +54,13 @@ impl Thief {
     async fn connect(authority: &Authority, hub: &Hub, site: &str, origin: u8) -> Self {
         let identity = authority.identity(site, vec![site_dns_name(&SiteId::new(site).unwrap())]);
         let quic = tokio::runtime::Handle::current().into();
-        let endpoint =
-            transport::site_endpoint(&Egress::default(), &identity, &TransportSettings::default(), &quic)
-                .unwrap();
+        let endpoint = transport::bind_site_endpoint(
+            &Egress::default(),
+            &identity,
+            &TransportSettings::default(),
+            &quic,
+        )
+        .unwrap();
         let connection = transport::connect(&endpoint, hub.address, PATIENCE).await.unwrap();
         let (send, receive) = connection.open_bi().await.unwrap();
         let reader = frame::Reader::new(receive, frame::CONTROL_BYTES_MAX);

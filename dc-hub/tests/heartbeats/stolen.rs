@@ -9,7 +9,7 @@ use dc_hub::heartbeats::SingleNodeAuthority;
 use quinn::VarInt;
 use tokio::task::JoinSet;
 use wire::proto::{hub_message, site_message};
-use wire::transport::{Egress, TransportSettings, connect, site_dns_name, site_endpoint};
+use wire::transport::{Egress, TransportSettings, bind_site_endpoint, connect, site_dns_name};
 use wire::{LedgerId, OriginId, SiteId, frame, proto};
 
 use super::fixture::{Authority, Hub, PATIENCE, anywhere, until};
@@ -30,7 +30,7 @@ impl Client {
         let identity = authority.identity(site, vec![site_dns_name(&SiteId::new(site).unwrap())]);
         let quic = tokio::runtime::Handle::current().into();
         let endpoint =
-            site_endpoint(&Egress::default(), &identity, &TransportSettings::default(), &quic).unwrap();
+            bind_site_endpoint(&Egress::default(), &identity, &TransportSettings::default(), &quic).unwrap();
         let connection = connect(&endpoint, hub.address, PATIENCE).await.unwrap();
         let (mut send, receive) = connection.open_bi().await.unwrap();
         let origin = OriginId(wire::clock::random_id());

@@ -36,7 +36,7 @@ pub struct Args {
     /// Only this site
     #[arg(long, value_parser = slug)]
     site: Option<String>,
-    /// Only cameras with this id
+    /// Only the camera with this ID, at any site
     #[arg(long, value_parser = slug)]
     camera: Option<String>,
     /// Which stream of each camera, or `all` [default: main]

@@ -209,6 +209,6 @@ mod tests {
     #[test]
     fn what_is_not_known_is_not_made_up() {
         assert!(duration(&json!({"rate_bps": null})).contains("unknown"));
-        assert!(duration(&json!({"rate_bps": 0, "duration_s": null})).starts_with("never"));
+        assert!(duration(&json!({"rate_bps": 0, "duration_s": null})).contains("never finish"));
     }
 }

@@ -204,7 +204,7 @@ impl Dialer {
     async fn connect(&self, node: Option<&str>, address: SocketAddr) -> Result<(String, Connection)> {
         let Gateway { config, identity, .. } = &*self.gateway;
         let name = node.map(hub_dns_names).transpose()?.map_or(HUB_NAME.to_owned(), |[name, _]| name);
-        let endpoint = transport::gateway_endpoint(
+        let endpoint = transport::bind_gateway_endpoint(
             &config.egress,
             identity,
             self.gateway.now(),

@@ -8,7 +8,7 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
-use wire::gateway::{CameraList, ListedStream, MacAddress, PathDigest, RecorderPublicKey};
+use wire::gateway::{CameraList, ListedStream, MacAddress, RecorderPublicKey, UrlPathHash};
 use wire::proto::{self, TunnelKind};
 use wire::{SiteId, StreamId, UnixMicros};
 
@@ -43,7 +43,7 @@ pub struct Destination {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum CameraService {
-    Rtsp(PathDigest),
+    Rtsp(UrlPathHash),
     Onvif { paths: Vec<String> },
     Probe,
 }

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
-use wire::gateway::{PathDigest, STREAMS_MAX, TUNNEL_MESSAGE_BYTES_MAX};
+use wire::gateway::{STREAMS_MAX, TUNNEL_MESSAGE_BYTES_MAX, UrlPathHash};
 use wire::proto::{OpenTunnel, TunnelAnswer};
 use wire::{clock, frame};
 
@@ -284,7 +284,7 @@ fn rtsp_filter(
     link: &NodeLink,
     stream: &str,
     destination: &Destination,
-    path: PathDigest,
+    path: UrlPathHash,
 ) -> SharedRtspFilter {
     let mut filters = lock(&link.rtsp_filters);
     if let Some((_, filter)) = filters.get(stream).filter(|(known, _)| known == destination) {

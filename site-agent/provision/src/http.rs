@@ -19,7 +19,7 @@ use crate::findings::{CameraTrial, FoundDevices};
 use crate::messages::{Request, Response};
 use crate::plan::{Planner, check_login};
 use crate::provisioner::{Provisioner, SiteCameras, SubmittedChange, rejection_error};
-use crate::views::{CameraRevision, CameraRevisions, ConfiguredCameras, RevisionState};
+use crate::views::{CameraRevision, CameraRevisionState, CameraRevisions, ConfiguredCameras};
 
 type Daemon = State<Arc<dyn Provisioner>>;
 type Audited<T> = Result<(StatusCode, Extension<AuditDetails>, Json<T>), ApiError>;
@@ -208,8 +208,11 @@ impl Site {
         self.cameras.mirror.check(&change).map_err(rejection_error)?;
         let revision =
             if options.dry_run { self.preview(change).await? } else { self.submit(change).await? };
-        let status =
-            if revision.state == RevisionState::Waiting { StatusCode::ACCEPTED } else { StatusCode::OK };
+        let status = if revision.state == CameraRevisionState::Waiting {
+            StatusCode::ACCEPTED
+        } else {
+            StatusCode::OK
+        };
         audited(status, revision.message.clone(), revision)
     }
 

@@ -52,7 +52,7 @@ pub struct CameraRevisions {
 pub struct CameraRevision {
     /// The number of a waiting revision rises if changes made at the site come first.
     pub revision: u64,
-    pub state: RevisionState,
+    pub state: CameraRevisionState,
     pub message: String,
     pub by: String,
     pub at_us: i64,
@@ -61,7 +61,7 @@ pub struct CameraRevision {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum RevisionState {
+pub enum CameraRevisionState {
     Preview,
     Waiting,
     Applied,
@@ -127,10 +127,10 @@ impl CameraRevisions {
 impl CameraRevision {
     pub(crate) fn decided(Revision { number, change, rejection }: &Revision) -> Self {
         match rejection {
-            None => Self::new(*number, RevisionState::Applied, change, "was applied"),
+            None => Self::new(*number, CameraRevisionState::Applied, change, "was applied"),
             Some(why) => Self::new(
                 *number,
-                RevisionState::Rejected,
+                CameraRevisionState::Rejected,
                 change,
                 &format!("was rejected: {}", shortened(why)),
             ),
@@ -139,7 +139,7 @@ impl CameraRevision {
 
     pub(crate) fn waiting(site: &SiteCameras, change: &CatalogChange) -> Self {
         let outcome = format!("waits at the hub: {}", outlook(site, change));
-        Self::new(expected_number(site, change), RevisionState::Waiting, change, &outcome)
+        Self::new(expected_number(site, change), CameraRevisionState::Waiting, change, &outcome)
     }
 
     pub(crate) fn preview(site: &SiteCameras, change: &CatalogChange) -> Self {
@@ -147,10 +147,10 @@ impl CameraRevision {
             true => "would be applied".to_owned(),
             false => format!("would wait at the hub: {}", outlook(site, change)),
         };
-        Self::new(expected_number(site, change), RevisionState::Preview, change, &outcome)
+        Self::new(expected_number(site, change), CameraRevisionState::Preview, change, &outcome)
     }
 
-    fn new(revision: u64, state: RevisionState, change: &CatalogChange, outcome: &str) -> Self {
+    fn new(revision: u64, state: CameraRevisionState, change: &CatalogChange, outcome: &str) -> Self {
         let changes: Vec<_> = change.edits.iter().map(CameraChange::of).collect();
         let summary = changes.iter().map(CameraChange::summary).collect::<Vec<_>>().join(", ");
         let message = format!("Revision {revision} ({summary}) {outcome}.");

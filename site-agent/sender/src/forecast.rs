@@ -17,7 +17,7 @@ use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, SiteId, StreamId, UnixMicros, proto};
 
 use crate::reconcile::BacklogPlanner;
-use crate::reconcile::plan::{BacklogPlan, ExpectedLoss};
+use crate::reconcile::plan::{BacklogPlan, PredictedFootageLoss};
 use crate::replication::ReplicationRulesWatch;
 use crate::state::{ForecastSummary, UplinkStatus};
 use crate::storage::{StorageEstimate, StorageUsage};
@@ -88,7 +88,7 @@ impl Forecaster {
         }
     }
 
-    async fn report(&self, stream: &StreamId, lost: &[ExpectedLoss]) {
+    async fn report(&self, stream: &StreamId, lost: &[PredictedFootageLoss]) {
         match lost.first() {
             Some(first) => tracing::warn!(
                 %stream,
@@ -166,8 +166,12 @@ struct ReportedLosses(BTreeMap<StreamId, UnixMicros>);
 
 impl ReportedLosses {
     /// Returns the streams to report, with their expected losses, or without any if the danger is over.
-    fn changes(&mut self, now: UnixMicros, lost: &[ExpectedLoss]) -> Vec<(StreamId, Vec<ExpectedLoss>)> {
-        let mut losing: BTreeMap<StreamId, Vec<ExpectedLoss>> = BTreeMap::new();
+    fn changes(
+        &mut self,
+        now: UnixMicros,
+        lost: &[PredictedFootageLoss],
+    ) -> Vec<(StreamId, Vec<PredictedFootageLoss>)> {
+        let mut losing: BTreeMap<StreamId, Vec<PredictedFootageLoss>> = BTreeMap::new();
         for lost in lost {
             losing.entry(lost.piece.stream.clone()).or_default().push(lost.clone());
         }
@@ -200,7 +204,7 @@ mod tests {
 
     const NOW: UnixMicros = UnixMicros(1_750_000_000_000_000);
 
-    fn lost(stream: &str) -> ExpectedLoss {
+    fn lost(stream: &str) -> PredictedFootageLoss {
         let piece = ConsecutiveSegments {
             stream: stream.parse().unwrap(),
             from: NOW,
@@ -208,11 +212,15 @@ mod tests {
             segments: 1,
             bytes: 1_000,
         };
-        ExpectedLoss { piece, at: NOW + CALM_AFTER, why: LossReason::Age }
+        PredictedFootageLoss { piece, at: NOW + CALM_AFTER, why: LossReason::Age }
     }
 
     /// The reported streams, and whether they lose something.
-    fn changes(reported: &mut ReportedLosses, after_s: u64, lost: &[ExpectedLoss]) -> Vec<(String, bool)> {
+    fn changes(
+        reported: &mut ReportedLosses,
+        after_s: u64,
+        lost: &[PredictedFootageLoss],
+    ) -> Vec<(String, bool)> {
         let changes = reported.changes(NOW + Duration::from_secs(after_s), lost);
         changes.into_iter().map(|(stream, lost)| (stream.camera().to_owned(), !lost.is_empty())).collect()
     }

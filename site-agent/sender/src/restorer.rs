@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use archive::Archive;
-use archive::retention::TombstoneWriter;
+use archive::retention::TombstoneDestination;
 use archive::retention::plan::DeletionRules;
 
 use crate::context::SenderContext;
@@ -21,7 +21,7 @@ pub struct RestoreSettings {
     /// Approximate length of a segment.
     pub segment: Duration,
     /// Writes entries for what is lost permanently.
-    pub writer: TombstoneWriter,
+    pub writer: TombstoneDestination,
 }
 
 #[derive(Clone)]

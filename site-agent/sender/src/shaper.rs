@@ -144,8 +144,8 @@ mod tests {
     use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
     use wire::SiteId;
     use wire::transport::{
-        Egress, Identity, QuicHandle, TransportSettings, connect, hub_dns_names, hub_endpoint, site_dns_name,
-        site_endpoint,
+        Egress, Identity, QuicHandle, TransportSettings, bind_hub_endpoint, bind_site_endpoint, connect,
+        hub_dns_names, site_dns_name,
     };
 
     use super::super::context::priority;
@@ -204,8 +204,8 @@ mod tests {
         let [hub, site] = certificates(dir.path());
         let quic: QuicHandle = tokio::runtime::Handle::current().into();
         let settings = TransportSettings::default();
-        let hub = hub_endpoint(([127, 0, 0, 1], 0).into(), &hub, &settings, &quic).unwrap();
-        let site = site_endpoint(&Egress::default(), &site, &settings, &quic).unwrap();
+        let hub = bind_hub_endpoint(([127, 0, 0, 1], 0).into(), &hub, &settings, &quic).unwrap();
+        let site = bind_site_endpoint(&Egress::default(), &site, &settings, &quic).unwrap();
         let accept = async { hub.accept().await.unwrap().await.unwrap() };
         let dial = connect(&site, hub.local_addr().unwrap(), Duration::from_secs(5));
         let (near, far) = tokio::join!(accept, dial);

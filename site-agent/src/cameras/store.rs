@@ -135,7 +135,7 @@ impl CameraStore {
         let config = self.combine(from_file, &catalog);
         // The catalog affects only the priorities, which are no reason not to record.
         if let Err(error) = self.replication.replace(&config.replication_config()) {
-            tracing::warn!(%error, "can't update the priorities of the cameras");
+            tracing::warn!(%error, "can't save the cameras' replication priorities; the previous ones stay in use");
         }
         self.publish(from_file, config, catalog);
     }

@@ -90,7 +90,7 @@ impl HostedSite {
 }
 
 impl ColocatedRecorder for HostedSite {
-    fn beat(&self, hosting: &[proto::Hosting]) -> proto::ColocatedReport {
+    fn beat(&self, hosting: &[proto::Hosting]) -> proto::ColocatedSiteReport {
         let order = hosting.iter().find(|order| order.site == self.host.site.as_str());
         let (probe_results, run) = (self.probe_results(), self.recording());
         let (unbroken_ms, age_ms) = probe_results.held(wire::clock::now()).unwrap_or_default();
@@ -101,7 +101,7 @@ impl ColocatedRecorder for HostedSite {
             answer: probe_results.answer(&camera.id).into(),
             trial: probe_results.trial(&camera.id, now),
         };
-        proto::ColocatedReport {
+        proto::ColocatedSiteReport {
             site: self.host.site.as_str().to_owned(),
             cameras: self.host.cameras.iter().map(camera).collect(),
             origin: run.as_ref().map(|run| Bytes::copy_from_slice(&run.origin.0)).unwrap_or_default(),
@@ -168,7 +168,7 @@ async fn record(
         stop.run_until_cancelled(until_unwanted(host, heartbeats)).await;
         server.stop().await;
         *hosted.recording() = None;
-        tracing::info!(site = %host.site, "stopped recording the cameras of another site");
+        tracing::info!(site = %host.site, "stopped recording as the standby of a colocated site");
     }
 }
 

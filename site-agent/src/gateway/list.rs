@@ -10,7 +10,7 @@ use std::sync::Arc;
 use recorder::camera::StreamEndpoint;
 use recorder::settings::{Camera, Stream, Tier, standby_config};
 use url::{Position, Url};
-use wire::gateway::{CameraList, ListedOnvifService, ListedStream, PathDigest, STREAMS_MAX};
+use wire::gateway::{CameraList, ListedOnvifService, ListedStream, STREAMS_MAX, UrlPathHash};
 use wire::{ReplicationMode, StreamId, UnixMicros};
 
 use crate::config::SiteConfig;
@@ -26,7 +26,7 @@ pub(super) fn streams(
     before: &CameraList,
 ) -> BTreeMap<StreamId, ListedStream> {
     let listed = |(camera, stream): (&Camera, &Stream)| {
-        let path = PathDigest::new(&config.site.id, path_and_query(&stream.url));
+        let path = UrlPathHash::new(&config.site.id, path_and_query(&stream.url));
         let before = before.streams.get(&stream.id);
         let (address, mac) = match source(&stream.id) {
             Some(source) => (source.url == stream.url).then_some((source.address, source.mac))?,

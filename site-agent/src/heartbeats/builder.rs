@@ -21,7 +21,7 @@ const OUTLOOK_EVERY: u64 = 7;
 /// A recorder on this machine for the cameras of another site.
 pub trait ColocatedRecorder: Send + Sync {
     /// The status of its cameras. `hosting` contains the hub's instructions for this machine.
-    fn beat(&self, hosting: &[proto::Hosting]) -> proto::ColocatedReport;
+    fn beat(&self, hosting: &[proto::Hosting]) -> proto::ColocatedSiteReport;
 }
 
 /// The data sources of heartbeats.

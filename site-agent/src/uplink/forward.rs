@@ -66,7 +66,7 @@ impl Uplink {
         settings: &TransportSettings,
     ) -> anyhow::Result<()> {
         let (_, path) = self.heartbeats.paths().next().context("no network path to the hub is available")?;
-        let mut endpoint = transport::site_endpoint(&path.egress, &self.identity, settings, &self.quic)?;
+        let mut endpoint = transport::bind_site_endpoint(&path.egress, &self.identity, settings, &self.quic)?;
         endpoint.set_default_client_config(forwarder_quic_config(&self.identity, settings)?);
         let connection = connect(&endpoint, address, ATTEMPT_TIMEOUT).await?;
         let rest = CancellationToken::new();

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use archive::Archive;
 use archive::live::LiveSegments;
-use archive::retention::TombstoneWriter;
+use archive::retention::TombstoneDestination;
 use archive::scrub;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
@@ -58,7 +58,7 @@ pub struct Uplink {
     pub live: Arc<LiveSegments>,
     pub heartbeats: Arc<HeartbeatSender>,
     /// Writes entries for footage that is lost permanently.
-    pub writer: TombstoneWriter,
+    pub writer: TombstoneDestination,
     /// Status and control of the archive's verification.
     pub scrub: Arc<scrub::ScrubStatus>,
     /// Updated with the state of the connection.

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 use wire::UnixMicros;
 
 use crate::archive::ArchiveStatus;
-use crate::backlog::{ExpectedLoss, RestoreProgress};
+use crate::backlog::{PredictedFootageLoss, RestoreProgress};
 use crate::problem::Problem;
 use crate::process::{CertificateStatus, Worker};
 use crate::recording::SiteRecording;
@@ -36,7 +36,7 @@ pub struct AgentStatus {
     pub streams: BTreeMap<String, RecordedStream>,
     pub hosted: Vec<HostedSite>,
     /// Null before the first forecast.
-    pub forecast: Option<Vec<ExpectedLoss>>,
+    pub forecast: Option<Vec<PredictedFootageLoss>>,
     pub workers: Vec<Worker>,
 }
 

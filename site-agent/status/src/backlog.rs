@@ -18,7 +18,7 @@ pub struct Backlog {
     /// Time to catch up. Null if it is unknown or unlimited.
     pub duration_s: Option<f64>,
     /// At most 1000.
-    pub lost: Vec<ExpectedLoss>,
+    pub lost: Vec<PredictedFootageLoss>,
     pub lost_bytes: u64,
     /// How long the oldest segment has been waiting.
     pub lag_s: f64,
@@ -52,7 +52,7 @@ pub struct FootagePeriod {
 
 /// Footage that will be deleted before the hub has it, unless the connection gets faster.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
-pub struct ExpectedLoss {
+pub struct PredictedFootageLoss {
     #[serde(flatten)]
     pub period: FootagePeriod,
     /// When deletion begins.

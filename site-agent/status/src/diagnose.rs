@@ -7,7 +7,7 @@ use wire::time::ClockOffset;
 
 use crate::agent::AgentStatus;
 use crate::archive::{ArchiveStatus, Disk};
-use crate::backlog::ExpectedLoss;
+use crate::backlog::PredictedFootageLoss;
 use crate::hub::{HubStatus, SiteLink, VaultStatus};
 use crate::human;
 use crate::problem::{Problem, ProblemKind as Kind};
@@ -172,7 +172,7 @@ fn link(name: &str, site: &SiteLink, now: UnixMicros) -> Vec<Problem> {
     problems
 }
 
-fn expected_loss(site: &str, losses: &[ExpectedLoss], now: UnixMicros) -> Option<Problem> {
+fn expected_loss(site: &str, losses: &[PredictedFootageLoss], now: UnixMicros) -> Option<Problem> {
     let first = losses.iter().map(|loss| loss.at).min()?;
     let bytes = losses.iter().map(|loss| loss.period.bytes).sum();
     Some(loss(site, &human::bytes(bytes), first.since(now)))

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use archive::retention::plan::{DeletionRules, RetentionPolicy};
-use archive::retention::{self, RetentionSettings, RetentionStatus, TombstoneWriter};
+use archive::retention::{self, RetentionSettings, RetentionStatus, TombstoneDestination};
 use archive::{Archive, random_origin_id};
 use recorder::virtual_server;
 use serde_json::json;
@@ -123,7 +123,7 @@ fn retain(archive: &Archive, shape: &Shape) -> anyhow::Result<(Duration, Duratio
         rules: Arc::new(move || DeletionRules { policy, ..DeletionRules::default() }),
         holds: Arc::default(),
         ballast_bytes: 0,
-        writer: TombstoneWriter::Run(random_origin_id()),
+        writer: TombstoneDestination::Run(random_origin_id()),
     };
     let began = wire::clock::now();
     let _retention = retention::start(archive, settings, status.clone(), &Default::default())?;

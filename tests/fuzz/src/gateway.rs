@@ -3,7 +3,7 @@
 use gateway::filter::{Request, ResponseReader, RtspFilter, Verdict, check_onvif, check_probe};
 use gateway::state::GatewayState;
 use prost::Message;
-use wire::gateway::{CameraList, Nonce, PathDigest, RecorderKey};
+use wire::gateway::{CameraList, Nonce, RecorderKey, UrlPathHash};
 use wire::proto::hub_to_gateway::Kind;
 use wire::{SiteId, proto};
 
@@ -14,7 +14,7 @@ fn site() -> SiteId {
 /// A node's requests and a camera's responses in turn, separated by zero bytes. Whatever reaches the camera must be
 /// exactly one request, which the filter would pass unchanged.
 pub(crate) fn requests(input: &[u8]) -> bool {
-    let mut rtsp = RtspFilter::new(site(), PathDigest::new(&site(), "/live"));
+    let mut rtsp = RtspFilter::new(site(), UrlPathHash::new(&site(), "/live"));
     let (mut parts, mut responses) = (input.split(|byte| *byte == 0), ResponseReader::default());
     while let Some(part) = parts.next() {
         let Some((passed, _)) = filter(&mut rtsp, part) else { return false };

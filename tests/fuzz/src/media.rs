@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use media::VideoCodec;
-use media::export::{exported_fragments, find_proof, proof_box};
+use media::export::{find_proof, proof_box, read_export_fragments};
 use media::nal::{coded_slices, parameter_sets};
 use media::preview::{FragmentPreview, FrameCursor};
 use media::proof::verify_export;
@@ -46,7 +46,7 @@ pub(crate) fn previews(input: &[u8]) -> bool {
 /// Runs all export readers, after fixing up the hash of the proof document.
 pub(crate) fn exports(input: &[u8]) -> bool {
     let file = Bytes::from(with_right_proof(input));
-    let _ = exported_fragments(&file).map(Iterator::count);
+    let _ = read_export_fragments(&file).map(Iterator::count);
     let _ = parameter_sets(VideoCodec::H264, &file);
     let _ = parameter_sets(VideoCodec::H265, &file);
     let _ = coded_slices(VideoCodec::H265, &file).count();

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use dc_hub::journal::{NewJournalPart, SegmentJournal};
 use media::export::{Exporter, proof_box};
 use media::preview::FragmentPreview;
-use media::proof::{ProofDocument, ProvenSegment};
+use media::proof::{ProofDocument, SegmentProof};
 use media::read::Header;
 use media::{
     ArrivalTime, AudioCodec, AudioFrame, AudioTrack, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec,
@@ -138,7 +138,7 @@ fn exported() -> Vec<u8> {
     let (from_us, to_us) = (segment.start_us, segment.end_us);
     let entry = Entry::new(UnixMicros(to_us), Kind::Segment(segment));
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-    let proven = ProvenSegment {
+    let proven = SegmentProof {
         origin: ledger().origin,
         segment: SegmentNumber(0),
         seq: Some(Seq(0)),

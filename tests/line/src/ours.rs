@@ -11,8 +11,8 @@ use quinn::congestion::BbrConfig;
 use quinn::{Connection, RecvStream, TransportConfig};
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
-use wire::transport::endpoint::site_endpoint_with;
-use wire::transport::{self, Egress, TransportSettings, hub_endpoint};
+use wire::transport::endpoint::bind_site_endpoint_with;
+use wire::transport::{self, Egress, TransportSettings, bind_hub_endpoint};
 
 use crate::live;
 use crate::options::{Congestion, Options};
@@ -57,7 +57,7 @@ pub(crate) async fn send(stage: Arc<Stage>, hub: SocketAddr) -> Result<()> {
     let from = Egress { address: Some((stage.lab.a.address, 0).into()), ..Egress::default() };
     let (settings, quic) = (settings(&stage.options), Handle::current().into());
     let adjust = |config: &mut TransportConfig| sending(&stage.options, config);
-    let endpoint = site_endpoint_with(&from, &stage.keys.site, &settings, &quic, adjust)?;
+    let endpoint = bind_site_endpoint_with(&from, &stage.keys.site, &settings, &quic, adjust)?;
     let at = Duration::from_secs_f64(stage.options.ours_at);
     stage.until(at.min(stage.options.end())).await;
     if at >= stage.options.end() {
@@ -100,7 +100,7 @@ async fn bulk(connection: Connection, stage: Arc<Stage>, first: bool) -> Result<
 /// Runs the hub's end on a thread in its namespace. Signals `ready` once it is listening.
 pub(crate) async fn receive(stage: Arc<Stage>, listen: SocketAddr, ready: SyncSender<()>) -> Result<()> {
     let endpoint =
-        hub_endpoint(listen, &stage.keys.hub, &settings(&stage.options), &Handle::current().into())?;
+        bind_hub_endpoint(listen, &stage.keys.hub, &settings(&stage.options), &Handle::current().into())?;
     let _ = ready.send(());
     let accept = async {
         let dialled = endpoint.accept().await.context("accept a connection")?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, number, play, site, spans};
-use media::export::exported_fragments;
+use media::export::read_export_fragments;
 use serde_json::Value;
 use testbed::oracle;
 use testbed::rig::{CameraPlan, wait_until};
@@ -199,7 +199,7 @@ fn shows_what_happened_then(
         let path = format!("{camera}/export.mp4?from={}&to={}&tail=1", from.0, to.0);
         let mut file = Vec::new();
         std::io::copy(&mut scene.client(side, index)?.download(&path)?.1, &mut file)?;
-        let fragments = exported_fragments(&file.into())?.collect::<Result<Vec<_>, _>>()?;
+        let fragments = read_export_fragments(&file.into())?.collect::<Result<Vec<_>, _>>()?;
         let shown: Vec<_> = fragments
             .iter()
             .flat_map(|fragment| {

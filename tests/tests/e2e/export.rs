@@ -8,7 +8,7 @@ use bytes::Bytes;
 use holdfast_tests::account::{CameraAccount, settle};
 use holdfast_tests::play::{chromium_plays, decoded_frames, vlc_plays};
 use holdfast_tests::scene::{QUICK, Scene, Side, camera, play, site};
-use media::export::exported_fragments;
+use media::export::read_export_fragments;
 use media::proof::verify_export;
 use testbed::oracle;
 use wire::UnixMicros;
@@ -57,7 +57,7 @@ fn download(scene: &Scene, (from, to): (UnixMicros, UnixMicros), into: &Path) ->
 /// Checks that the file has the camera's frames in order, with none missing.
 fn is_what_was_sent(file: &Path, account: &CameraAccount) -> anyhow::Result<usize> {
     let mut exported = Vec::new();
-    for fragment in exported_fragments(&Bytes::from(std::fs::read(file)?))? {
+    for fragment in read_export_fragments(&Bytes::from(std::fs::read(file)?))? {
         let fragment = fragment?;
         exported.extend(fragment.video.iter().map(|sample| oracle::frame_hash(fragment.codec, &sample.data)));
     }

@@ -8,7 +8,7 @@ use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, play, site};
 use testbed::rig::{GatewayLine, wait_until};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use wire::proto::gateway_message::Kind;
-use wire::transport::{Egress, Identity, QuicHandle, QuicThreads, connect, gateway_endpoint};
+use wire::transport::{Egress, Identity, QuicHandle, QuicThreads, bind_gateway_endpoint, connect};
 use wire::{frame, proto};
 
 use super::gateway_standby::{await_problems, camera_with_login};
@@ -61,7 +61,7 @@ async fn connect_as_gateway(scene: &mut Scene, quic: &QuicHandle) -> anyhow::Res
         .find_map(|value| value.parse().ok())
         .context("the hub's address")?;
     let identity = Identity::load(&ca, &certificate, &key)?;
-    let endpoint = gateway_endpoint(&Egress::default(), &identity, wire::clock::wall(), quic)?;
+    let endpoint = bind_gateway_endpoint(&Egress::default(), &identity, wire::clock::wall(), quic)?;
     Ok(connect(&endpoint, hub, PATIENCE).await?)
 }
 

@@ -40,8 +40,9 @@ fn a_closed_shop_is_removed_and_opens_again_with_a_new_certificate() {
         // Its machine is switched on again.
         scene.rig.start_cameras(1)?;
         scene.rig.start_agent(1)?;
-        let refused =
-            || Ok(scene.uplink(1)?["detail"].to_string().contains("was removed from this hub (closed"));
+        let refused = || {
+            Ok(scene.uplink(1)?["detail"].to_string().contains("was removed from this hub (reason: closed"))
+        };
         wait_until("the site is told why it is not let in", PATIENCE, refused)?;
         await_clean(scene, "it is still nobody's business")?;
         scene.rig.stop_agent(1)?;

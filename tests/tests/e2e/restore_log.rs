@@ -37,7 +37,7 @@ fn a_lost_control_log_is_begun_anew_from_its_backup_and_stands_by_again() {
         std::fs::write(config, changed).context("give it a new id")?;
         let restored = restore(scene, &backup)?;
         ensure!(
-            restored.status.success() && printed(&restored).contains("of 1 sites"),
+            restored.status.success() && printed(&restored).contains("with 1 sites"),
             "{}",
             printed(&restored)
         );

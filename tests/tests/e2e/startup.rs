@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use archive::retention::TombstoneWriter;
+use archive::retention::TombstoneDestination;
 use archive::{Archive, random_origin_id};
 use ops::init::{HubPlan, InstallationPlan, SitePlan, init};
 use serde_json::Value;
@@ -284,7 +284,12 @@ const CASES: &[Broken] = &[
         break_it: |own| {
             let archive = Archive::open(&own.folder(Site).join("data/archive"))?;
             let (site, stream) = (SiteId::new("shop-2")?, "till-1/main".parse()?);
-            TombstoneWriter::Run(random_origin_id()).ledger(&archive, &site, &stream, wire::clock::wall())?;
+            TombstoneDestination::Run(random_origin_id()).ledger(
+                &archive,
+                &site,
+                &stream,
+                wire::clock::wall(),
+            )?;
             Ok(None)
         },
     },

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use archive::retention::plan::DeletionRules;
-use archive::retention::{self, Holds, RetentionSettings, TombstoneWriter};
+use archive::retention::{self, Holds, RetentionSettings, TombstoneDestination};
 use archive::verify::verify;
 use archive::{Archive, ArchiveChange, ArchiveError, ArchiveEvent, ChangeOutcome, OpenSegment};
 use dc_hub::journal::{JournalError, NewJournalPart, SegmentJournal};
@@ -128,7 +128,7 @@ fn a_full_disk_without_a_ballast_does_not_keep_an_archive_from_opening() {
         rules: Arc::new(|| DeletionRules { acked_by_hub: true, ..DeletionRules::default() }),
         holds: Holds::default().into(),
         ballast_bytes: 0,
-        writer: TombstoneWriter::Run(ledger().origin),
+        writer: TombstoneDestination::Run(ledger().origin),
     };
     let retention = retention::start(&archive, settings, Default::default(), &Default::default()).unwrap();
     let is_there = |number: &u64| archive.segment_path(&ledger(), SegmentNumber(*number)).unwrap().exists();

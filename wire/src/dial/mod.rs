@@ -188,7 +188,7 @@ async fn connect_over(
     addresses: Vec<SocketAddr>,
     DialIdentity { identity, settings, quic }: DialIdentity<'_>,
 ) -> Result<(quinn::Endpoint, quinn::Connection), DialFailure> {
-    let endpoint = transport::site_endpoint(egress, identity, settings, quic)
+    let endpoint = transport::bind_site_endpoint(egress, identity, settings, quic)
         .map_err(|error| DialFailure { why: error.to_string(), refused: false })?;
     let dial = |address| transport::connect(&endpoint, address, ATTEMPT_TIMEOUT);
     let connection = connect_to_any(addresses, dial, refuses).await?;

@@ -45,7 +45,7 @@ pub struct ListedStream {
     pub address: SocketAddr,
     /// `None` if a router is between recorder and camera.
     pub mac: Option<MacAddress>,
-    pub path: PathDigest,
+    pub path: UrlPathHash,
     pub onvif: Option<ListedOnvifService>,
     /// The camera asks the recorder for Basic authentication. Otherwise a hub never sends the password in plain
     /// text through a gateway, which could ask for it in the camera's name.
@@ -62,9 +62,9 @@ pub struct ListedOnvifService {
 
 /// Stands for the path and query of a stream's URL, in which some cameras expect a password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PathDigest([u8; 32]);
+pub struct UrlPathHash([u8; 32]);
 
-impl PathDigest {
+impl UrlPathHash {
     /// `path_and_query` as it is sent to the camera, such as `/live?channel=1`.
     pub fn new(site: &SiteId, path_and_query: &str) -> Self {
         let path = path_and_query.strip_prefix('/').unwrap_or(path_and_query);
@@ -138,7 +138,7 @@ impl ListedStream {
         };
         let port = u16::try_from(stream.onvif_port).ok()?;
         let onvif = (port != 0).then(|| ListedOnvifService { port, paths: stream.onvif_paths.clone() });
-        let path = PathDigest(stream.path_digest[..].try_into().ok()?);
+        let path = UrlPathHash(stream.path_digest[..].try_into().ok()?);
         Some((
             stream.stream.parse().ok()?,
             Self {

@@ -43,7 +43,7 @@ pub enum ConnectError {
 }
 
 /// An endpoint for connections of sites. `[::]` also listens on IPv4.
-pub fn hub_endpoint(
+pub fn bind_hub_endpoint(
     listen: SocketAddr,
     identity: &Identity,
     settings: &TransportSettings,
@@ -63,17 +63,17 @@ pub fn can_listen(listen: SocketAddr) -> Result<(), EndpointError> {
 
 /// An endpoint to connect to hubs. Without a local address, the kernel chooses the port, and IPv4 and IPv6
 /// are used if the machine has both.
-pub fn site_endpoint(
+pub fn bind_site_endpoint(
     egress: &Egress,
     identity: &Identity,
     settings: &TransportSettings,
     quic: &QuicHandle,
 ) -> Result<Endpoint, EndpointError> {
-    site_endpoint_with(egress, identity, settings, quic, |_| ())
+    bind_site_endpoint_with(egress, identity, settings, quic, |_| ())
 }
 
-/// Like [`site_endpoint`]; `adjust` can change quinn's configuration, for measurements.
-pub fn site_endpoint_with(
+/// Like [`bind_site_endpoint`]; `adjust` can change quinn's configuration, for measurements.
+pub fn bind_site_endpoint_with(
     egress: &Egress,
     identity: &Identity,
     settings: &TransportSettings,
@@ -85,7 +85,7 @@ pub fn site_endpoint_with(
 
 /// An endpoint for one connection of a gateway. It refuses certificates that expired before `earliest`, whatever
 /// this machine's clock says.
-pub fn gateway_endpoint(
+pub fn bind_gateway_endpoint(
     egress: &Egress,
     identity: &Identity,
     earliest: UnixMicros,

@@ -39,9 +39,9 @@ pub use crate::transport::crypto::{ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RENE
 pub use crate::transport::error::EndpointError;
 pub use egress::Egress;
 pub use endpoint::{
-    ConnectError, can_listen, connect, connect_node, forwarder_quic_config, gateway_endpoint, hub_endpoint,
-    hub_node_config, is_gateway_connection, is_host_connection, is_renewal_connection, renewal_config,
-    site_endpoint,
+    ConnectError, bind_gateway_endpoint, bind_hub_endpoint, bind_site_endpoint, can_listen, connect,
+    connect_node, forwarder_quic_config, hub_node_config, is_gateway_connection, is_host_connection,
+    is_renewal_connection, renewal_config,
 };
 pub use identity::{CertificateSubject, Identity, IdentityError};
 pub use names::{

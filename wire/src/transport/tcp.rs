@@ -66,7 +66,7 @@ pub struct TcpIncoming {
 }
 
 impl HubTcpListener {
-    /// Listens on the same address as [`super::hub_endpoint`]. `[::]` also listens on IPv4.
+    /// Listens on the same address as [`super::bind_hub_endpoint`]. `[::]` also listens on IPv4.
     pub fn bind(listen: SocketAddr, identity: &Identity) -> Result<Self, EndpointError> {
         incoming::sites_only(identity)?; // fails early if the identity is invalid
         let socket = listening(listen)?;

@@ -110,13 +110,13 @@ fn loopback() -> SocketAddr {
 
 fn hub(authority: &Authority) -> (Endpoint, SocketAddr) {
     let identity = authority.identity(for_hub("node-1"));
-    let hub = hub_endpoint(loopback(), &identity, &TransportSettings::default(), &here()).unwrap();
+    let hub = bind_hub_endpoint(loopback(), &identity, &TransportSettings::default(), &here()).unwrap();
     let address = hub.local_addr().unwrap();
     (hub, address)
 }
 
 fn site(identity: &Identity) -> Endpoint {
-    site_endpoint(&Egress::default(), identity, &TransportSettings::default(), &here()).unwrap()
+    bind_site_endpoint(&Egress::default(), identity, &TransportSettings::default(), &here()).unwrap()
 }
 
 /// Dials once. Returns the hub's result, and the site's error if its connection didn't stay up.
@@ -192,7 +192,7 @@ async fn a_site_and_a_hub_know_each_other_and_talk() {
 async fn a_replaced_certificate_is_shown_in_the_next_connection() {
     let authority = Authority::new();
     let node = authority.identity(for_hub("node-1"));
-    let hub = hub_endpoint(loopback(), &node, &TransportSettings::default(), &here()).unwrap();
+    let hub = bind_hub_endpoint(loopback(), &node, &TransportSettings::default(), &here()).unwrap();
     let address = hub.local_addr().unwrap();
     let shop = authority.identity(for_site("shop-7"));
     let (_near, far) = pair(&hub, &site(&shop), address).await;
@@ -212,7 +212,7 @@ async fn a_hub_on_every_address_is_reached_over_both_families() {
     let identity = authority.identity(for_hub("node-1"));
     let site = site(&authority.identity(for_site("shop-7")));
     let every = (Ipv6Addr::UNSPECIFIED, 0).into();
-    let Ok(hub) = hub_endpoint(every, &identity, &TransportSettings::default(), &here()) else {
+    let Ok(hub) = bind_hub_endpoint(every, &identity, &TransportSettings::default(), &here()) else {
         // A kernel without IPv6 has no dual stack to test.
         return;
     };
@@ -308,7 +308,7 @@ async fn hub_and_site_certificates_are_not_interchangeable() {
 
     // One authority signs everybody: a stolen recorder must not pass for the hub.
     let thief = authority.identity(for_site("shop-8"));
-    let thief = hub_endpoint(loopback(), &thief, &TransportSettings::default(), &here()).unwrap();
+    let thief = bind_hub_endpoint(loopback(), &thief, &TransportSettings::default(), &here()).unwrap();
     let site = site(&authority.identity(for_site("shop-7")));
     let site_error = refused(&thief, &site, thief.local_addr().unwrap()).await;
     assert!(site_error.contains("we rejected") && site_error.contains("name"), "{site_error}");
@@ -359,8 +359,9 @@ async fn a_taken_port_is_named() {
     let authority = Authority::new();
     let taken = std::net::UdpSocket::bind(loopback()).unwrap();
     let identity = authority.identity(for_hub("node-1"));
-    let error = hub_endpoint(taken.local_addr().unwrap(), &identity, &TransportSettings::default(), &here())
-        .unwrap_err();
+    let error =
+        bind_hub_endpoint(taken.local_addr().unwrap(), &identity, &TransportSettings::default(), &here())
+            .unwrap_err();
     assert!(error.to_string().contains("is a second copy running?"), "{error}");
 }
 
@@ -454,7 +455,8 @@ async fn hub_nodes_call_each_other_on_the_sites_port() {
     let (node_1, address) = hub(&authority);
     let both = |name: &str| {
         let identity = authority.identity(for_hub(name));
-        let endpoint = hub_endpoint(loopback(), &identity, &TransportSettings::default(), &here()).unwrap();
+        let endpoint =
+            bind_hub_endpoint(loopback(), &identity, &TransportSettings::default(), &here()).unwrap();
         (endpoint, hub_node_config(&identity, &TransportSettings::default()).unwrap())
     };
     let (node_2, calling) = both("node-2");

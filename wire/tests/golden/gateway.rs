@@ -2,7 +2,7 @@
 
 use prost::Message;
 use wire::gateway::{
-    CameraList, ListedOnvifService, ListedStream, MacAddress, Nonce, PathDigest, RecorderKey,
+    CameraList, ListedOnvifService, ListedStream, MacAddress, Nonce, RecorderKey, UrlPathHash,
 };
 use wire::proto::{self, challenge_answer, gateway_message, hub_message, hub_to_gateway, site_message};
 use wire::{SiteId, StreamId};
@@ -15,7 +15,7 @@ fn camera_list(site: &SiteId, key: &RecorderKey) -> proto::SignedCameraList {
     let stream = ListedStream {
         address: "192.168.1.20:554".parse().unwrap(),
         mac: Some(MacAddress([2, 0, 0, 0, 0, 20])),
-        path: PathDigest::new(site, "/main"),
+        path: UrlPathHash::new(site, "/main"),
         onvif: Some(ListedOnvifService { port: 80, paths: vec!["/onvif/device_service".into()] }),
         plaintext_login: true,
     };

@@ -272,7 +272,7 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
         problem: proto::CameraProblem::LogInRefused.into(),
         detail: "refused the password".to_owned(),
     };
-    let colocated = proto::ColocatedReport {
+    let colocated = proto::ColocatedSiteReport {
         site: "shop-2".to_owned(),
         cameras: vec![
             asked("till-1", beat.streams.first().cloned(), proto::CameraAnswer::Free),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::streams::protection;
 use super::*;
-use crate::authority::{TRANSITIONS, checked_transition};
+use crate::authority::{TRANSITIONS, apply_state_transition};
 use crate::control::{
     BitsPerSecond, CameraHandoverState, CameraSpec, ControlCommand, HostKind, IneligibleReason,
     RecordingLoad, RoundFinding, RoundVerdict, SiteSpec, StandbyTier, TakeoverReason,
@@ -36,7 +36,7 @@ fn only_listed_transitions_are_allowed() {
     for (from, to) in lives().iter().flat_map(|from| lives().map(|to| (from.clone(), to))) {
         let mut life = from.clone();
         let edge = (from.stage(), to.stage());
-        match checked_transition(&mut life, to.clone()) {
+        match apply_state_transition(&mut life, to.clone()) {
             Ok(was) => assert!(TRANSITIONS.contains(&edge) && was == from && life == to),
             Err(no) => assert!(!TRANSITIONS.contains(&edge) && (no.from, no.to) == edge && life == from),
         }

@@ -2,7 +2,7 @@
 
 use provision::findings::{DeviceState, FoundDevices};
 use provision::views::{
-    CameraAction, CameraRevision, CameraRevisions, CameraSource, ConfiguredCameras, RevisionState,
+    CameraAction, CameraRevision, CameraRevisionState, CameraRevisions, CameraSource, ConfiguredCameras,
 };
 use wire::UnixMicros;
 
@@ -63,7 +63,7 @@ pub(super) fn history(history: &CameraRevisions) -> String {
     }
     let (mut table, clock) = (Table::with_heading(&["TIME", "BY", "CHANGE"]), Clock::system());
     for revision in &history.revisions {
-        let tone = if revision.state == RevisionState::Rejected { Tone::Bad } else { Tone::Plain };
+        let tone = if revision.state == CameraRevisionState::Rejected { Tone::Bad } else { Tone::Plain };
         table.row([
             cell(clock.full(UnixMicros(revision.at_us))),
             cell(&revision.by),

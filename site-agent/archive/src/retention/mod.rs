@@ -59,14 +59,14 @@ const NOTE_EVERY: Duration = Duration::from_secs(300);
 
 /// Which ledgers record deletions.
 #[derive(Clone, Copy, Debug)]
-pub enum TombstoneWriter {
+pub enum TombstoneDestination {
     /// The ledgers of a site's current run.
     Run(OriginId),
     /// The ledgers in which a vault salvages footage.
     Vault(OriginId),
 }
 
-impl TombstoneWriter {
+impl TombstoneDestination {
     pub fn origin(self) -> OriginId {
         match self {
             Self::Run(origin) | Self::Vault(origin) => origin,
@@ -120,7 +120,7 @@ pub struct RetentionSettings {
     pub holds: Arc<Holds>,
     /// The size of the reserve for a full disk.
     pub ballast_bytes: u64,
-    pub writer: TombstoneWriter,
+    pub writer: TombstoneDestination,
 }
 
 /// Starts the retention thread. It is stopped after its current step.

@@ -28,7 +28,7 @@ fn now(at_s: i64) -> ClockReading {
 fn keeper(archive: &Archive, rules: DeletionRules) -> RetentionWorker {
     let holds = Arc::new(Holds::default());
     holds.set(rules.holds.clone());
-    let writer = TombstoneWriter::Run(ledger(RUN).origin);
+    let writer = TombstoneDestination::Run(ledger(RUN).origin);
     let settings =
         RetentionSettings { rules: Arc::new(move || rules.clone()), holds, ballast_bytes: 0, writer };
     RetentionWorker::new(archive.clone(), settings, Arc::default(), now(0))
@@ -206,7 +206,7 @@ fn after_a_jump_of_the_clock_nothing_is_too_old() {
         rules: Arc::new(move || DeletionRules { policy, ..DeletionRules::default() }),
         holds: Arc::default(),
         ballast_bytes: 0,
-        writer: TombstoneWriter::Run(ledger(RUN).origin),
+        writer: TombstoneDestination::Run(ledger(RUN).origin),
     };
     let mut keeper = RetentionWorker::new(archive.clone(), settings, Arc::default(), jumped.clone());
     assert_eq!(keeper.step(&jumped, &[(0, 0)].into()).unwrap(), 0);

@@ -11,7 +11,7 @@ use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
 
-use crate::retention::TombstoneWriter;
+use crate::retention::TombstoneDestination;
 use crate::store::{Archive, ArchiveChange, LedgerSegment, Result};
 
 /// Where intact copies of damaged segments may be.
@@ -20,9 +20,9 @@ pub enum RepairSource {
     /// At the hub.
     Hub,
     /// At the site that recorded them. The vault's run records what is lost.
-    Site(TombstoneWriter),
+    Site(TombstoneDestination),
     /// Nowhere.
-    Nobody(TombstoneWriter),
+    Nobody(TombstoneDestination),
 }
 
 /// Records segments as lost if no other copy exists. Looks at `most` damaged segments after `after`, and
@@ -75,7 +75,7 @@ fn is_lost(archive: &Archive, placed: &LedgerSegment) -> Result<bool> {
 /// `discarded/`.
 pub fn record_as_lost(
     archive: &Archive,
-    writer: TombstoneWriter,
+    writer: TombstoneDestination,
     placed: &LedgerSegment,
     cause: GapCause,
 ) -> Result<()> {

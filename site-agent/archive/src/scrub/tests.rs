@@ -10,13 +10,13 @@ use wire::{OriginId, SegmentNumber, UnixMicros, proto};
 use super::*;
 use crate::coverage::SpanKind;
 use crate::fixtures::{append, check as verify, ledger, open_ledger, record, segment, site};
-use crate::retention::TombstoneWriter;
+use crate::retention::TombstoneDestination;
 use crate::store::layout;
 use crate::timeline::{TimelineContext, timeline};
 use crate::unfinished::NoUnfinishedSegments;
 
-const OWN: TombstoneWriter = TombstoneWriter::Run(OriginId([9; 16]));
-const VAULT: TombstoneWriter = TombstoneWriter::Vault(OriginId([8; 16]));
+const OWN: TombstoneDestination = TombstoneDestination::Run(OriginId([9; 16]));
+const VAULT: TombstoneDestination = TombstoneDestination::Vault(OriginId([8; 16]));
 
 /// A run of four segments of ten seconds, four of which are recorded; number n begins at 10 n s.
 fn recorded(dir: &Path) -> Archive {

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use url::Url;
 use wire::SiteId;
-use wire::gateway::PathDigest;
+use wire::gateway::UrlPathHash;
 
 use super::Verdict;
 use super::request::Request;
@@ -22,14 +22,14 @@ const REMEMBERED_BYTES_MAX: usize = 1024;
 /// Shared by a node's tunnels to one stream, since TEARDOWN may come on a new connection.
 pub struct RtspFilter {
     site: SiteId,
-    listed_path: PathDigest,
+    listed_path: UrlPathHash,
     described: Option<Url>,
     paths: VecDeque<String>,
     sessions: VecDeque<String>,
 }
 
 impl RtspFilter {
-    pub fn new(site: SiteId, listed_path: PathDigest) -> Self {
+    pub fn new(site: SiteId, listed_path: UrlPathHash) -> Self {
         Self { site, listed_path, described: None, paths: VecDeque::new(), sessions: VecDeque::new() }
     }
 
@@ -73,7 +73,7 @@ impl RtspFilter {
 
     fn check_target(&self, request: &Request<'_>) -> Result<(), Refusal> {
         let is_allowed = path_of(request.target).is_some_and(|path| {
-            PathDigest::new(&self.site, path) == self.listed_path
+            UrlPathHash::new(&self.site, path) == self.listed_path
                 || (request.method != "DESCRIBE" && self.paths.iter().any(|known| known == path))
         });
         if is_allowed || is_probe(request) {

@@ -2,7 +2,7 @@ use retina::client::{Credentials, PlayOptions, Session, SessionOptions, SetupOpt
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use wire::SiteId;
-use wire::gateway::PathDigest;
+use wire::gateway::UrlPathHash;
 
 use super::*;
 
@@ -10,7 +10,7 @@ const TCP: &str = "Transport: RTP/AVP/TCP;unicast;interleaved=0-1\r\n";
 
 fn filter_for(path: &str) -> RtspFilter {
     let site = SiteId::new("shop-1").unwrap();
-    RtspFilter::new(site.clone(), PathDigest::new(&site, path))
+    RtspFilter::new(site.clone(), UrlPathHash::new(&site, path))
 }
 
 fn check(filter: &mut RtspFilter, line: &str, headers: &str) -> Option<Verdict> {

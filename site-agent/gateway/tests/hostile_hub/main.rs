@@ -211,7 +211,7 @@ fn certificates_are_checked_by_kind_and_by_the_last_known_time() {
         let (settings, quic) = (TransportSettings::default(), tokio::runtime::Handle::current().into());
         let client = |config: Option<quinn::ClientConfig>| {
             let mut endpoint =
-                transport::site_endpoint(&Egress::default(), &shop.identity, &settings, &quic).unwrap();
+                transport::bind_site_endpoint(&Egress::default(), &shop.identity, &settings, &quic).unwrap();
             config.into_iter().for_each(|config| endpoint.set_default_client_config(config));
             endpoint
         };
@@ -221,7 +221,7 @@ fn certificates_are_checked_by_kind_and_by_the_last_known_time() {
             client(None),
             client(Some(transport::forwarder_quic_config(&shop.identity, &settings).unwrap())),
             client(Some(transport::hub_node_config(&shop.identity, &settings).unwrap())),
-            transport::gateway_endpoint(&Egress::default(), &of_site, clock::wall(), &quic).unwrap(),
+            transport::bind_gateway_endpoint(&Egress::default(), &of_site, clock::wall(), &quic).unwrap(),
         ] {
             let _connecting = impostor.connect(node.local_addr().unwrap(), transport::HUB_NAME).unwrap();
             let error = node.accept().await.unwrap().await.unwrap_err();

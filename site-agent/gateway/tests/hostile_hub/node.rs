@@ -16,7 +16,7 @@ use crate::shop::{CAMERA_ANSWER, Shop};
 pub(crate) fn listen(shop: &Shop, number: u16, valid_from: UnixMicros) -> Endpoint {
     let identity = shop.issue(&CertificateSubject::Hub(format!("hub-{number}")), valid_from);
     let address = ([127, 0, 0, 1], 7000 + number).into();
-    transport::hub_endpoint(address, &identity, &TransportSettings::default(), &Handle::current().into())
+    transport::bind_hub_endpoint(address, &identity, &TransportSettings::default(), &Handle::current().into())
         .unwrap()
 }
 

@@ -12,7 +12,7 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::process::{Child, Command};
 use wan::netns::{Netns, OwnedNamespace};
-use wire::gateway::{CameraList, ListedStream, MacAddress, PathDigest, RecorderKey};
+use wire::gateway::{CameraList, ListedStream, MacAddress, RecorderKey, UrlPathHash};
 use wire::transport::{CertificateSubject, GatewayId, Identity};
 use wire::{SiteId, UnixMicros, clock};
 
@@ -34,7 +34,7 @@ pub(crate) fn list(number: u64, addresses: &[&str]) -> CameraList {
         let stream = ListedStream {
             address: format!("{address}:554").parse().unwrap(),
             mac: Some(MacAddress([2, 0, 0, 0, 0, 0x20])),
-            path: PathDigest::new(&site(), "/live"),
+            path: UrlPathHash::new(&site(), "/live"),
             onvif: None,
             plaintext_login: false,
         };

@@ -30,7 +30,7 @@ use crate::timeline::rescale;
 pub use check::{ExpectedTrailer, ExportCheck, RecordedFragment};
 pub use proof::{Proof, find_proof, proof_box};
 use source::Source;
-pub use verify::{ExportedFragment, ExportedFragments, exported_fragments};
+pub use verify::{ExportedFragment, ExportedFragments, read_export_fragments};
 
 /// Why a fragment can't be exported.
 #[derive(Debug, thiserror::Error)]

@@ -31,7 +31,7 @@ pub struct ExportedFragments {
     codec: VideoCodec,
 }
 
-pub fn exported_fragments(file: &Bytes) -> Result<ExportedFragments, ReadError> {
+pub fn read_export_fragments(file: &Bytes) -> Result<ExportedFragments, ReadError> {
     let header = Header::parse_export(file)?;
     Ok(ExportedFragments { file: file.clone(), position: header.data.len(), codec: header.video.codec })
 }

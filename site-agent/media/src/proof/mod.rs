@@ -43,7 +43,7 @@ pub struct ProofDocument {
     /// End of the requested range.
     pub requested_to_us: i64,
     /// The segments that the fragments come from, in the file's order.
-    pub segments: Vec<ProvenSegment>,
+    pub segments: Vec<SegmentProof>,
     /// Parts of the requested range that are not in the file.
     pub gaps: Vec<ProvenGap>,
     /// Times for which the site's recorder has two recordings. The file contains the first one.
@@ -55,7 +55,7 @@ pub struct ProofDocument {
 
 /// Fragments from one segment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ProvenSegment {
+pub struct SegmentProof {
     pub origin: OriginId,
     pub segment: SegmentNumber,
     /// The entry's position in the ledger. `None` if the segment wasn't finished when it was exported.

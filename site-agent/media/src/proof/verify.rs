@@ -11,7 +11,7 @@ use wire::{LedgerId, OriginId, SegmentNumber, Seq, UnixMicros};
 
 use super::file::{ExportContents, read};
 use super::{
-    DAMAGED, ProofDocument, ProvenConflict, ProvenGap, ProvenSegment, fragment_times, original_segment_name,
+    DAMAGED, ProofDocument, ProvenConflict, ProvenGap, SegmentProof, fragment_times, original_segment_name,
     rfc3339, uncovered, unhex,
 };
 use crate::export::RecordedFragment;
@@ -210,7 +210,7 @@ impl Check {
     fn segment<'a>(
         &mut self,
         document: &ProofDocument,
-        segment: &ProvenSegment,
+        segment: &SegmentProof,
         fragments: &mut impl Iterator<Item = (usize, &'a Result<RecordedFragment, String>)>,
     ) -> Result<((i64, i64), Vec<String>), String> {
         let (first, last) = segment.fragments;
@@ -280,7 +280,7 @@ impl Check {
         &mut self,
         ledger: &LedgerId,
         seq: Seq,
-        segment: &ProvenSegment,
+        segment: &SegmentProof,
         entry: &Entry,
     ) -> Result<Vec<String>, String> {
         let before =

@@ -40,7 +40,7 @@ fn export(files: &[File], audio: Option<&AudioTrack>) -> Bytes {
     let proof = find_proof(&bytes[bytes.len() / 2..]).unwrap();
     assert_eq!(proof.payload, b"the proof");
     assert_eq!(bytes.len() - proof.from_end, proven);
-    let fragments: Vec<_> = exported_fragments(&bytes).unwrap().map(Result::unwrap).collect();
+    let fragments: Vec<_> = read_export_fragments(&bytes).unwrap().map(Result::unwrap).collect();
     assert_eq!(fragments.iter().map(ExportedFragment::frames_hash).collect::<Vec<_>>(), hashes);
     let mut end = 0;
     for sample in fragments.iter().flat_map(|fragment| &fragment.video) {

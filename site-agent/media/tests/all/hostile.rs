@@ -1,7 +1,7 @@
 //! Torn, damaged and made-up bytes.
 
 use bytes::Bytes;
-use media::export::{exported_fragments, find_proof};
+use media::export::{find_proof, read_export_fragments};
 use media::nal::{coded_slices, parameter_sets};
 use media::read::{Header, SegmentAssembler, parse_fragment, rebuild, scan};
 use media::*;
@@ -24,7 +24,7 @@ fn read_all(bytes: &Bytes) {
     let _ = parse_fragment(bytes);
     let _ = rebuild(SegmentNumber(1), bytes);
     let _ = find_proof(bytes);
-    let _ = exported_fragments(bytes).map(Iterator::count);
+    let _ = read_export_fragments(bytes).map(Iterator::count);
     let _ = parameter_sets(VideoCodec::H264, bytes);
     let _ = parameter_sets(VideoCodec::H265, bytes);
     let _ = coded_slices(VideoCodec::H265, bytes).count();

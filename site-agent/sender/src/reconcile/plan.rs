@@ -75,7 +75,7 @@ pub struct ConsecutiveSegments {
 
 /// Segments that are deleted before they can be replicated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct ExpectedLoss {
+pub struct PredictedFootageLoss {
     #[serde(flatten)]
     pub piece: ConsecutiveSegments,
     /// When the first of them is deleted.
@@ -96,7 +96,7 @@ pub struct BacklogPlan {
     /// Time until everything that isn't lost is replicated; `None` if unknown or never.
     pub duration: Option<Duration>,
     /// What will be lost if nothing changes.
-    pub lost: Vec<ExpectedLoss>,
+    pub lost: Vec<PredictedFootageLoss>,
     /// How long the oldest segment has been waiting.
     pub lag: Duration,
     /// The next segments to send, in this order. Limited, and without those that can't arrive in time.
@@ -221,7 +221,7 @@ fn extend(pieces: &mut Vec<ConsecutiveSegments>, one: &PendingSegments) {
     pieces.push(ConsecutiveSegments { stream: ledger.stream.clone(), from: start, to: end, segments, bytes });
 }
 
-fn lose(lost: &mut Vec<ExpectedLoss>, one: &PendingSegments, at: UnixMicros, why: LossReason) {
+fn lose(lost: &mut Vec<PredictedFootageLoss>, one: &PendingSegments, at: UnixMicros, why: LossReason) {
     let last = lost.iter_mut().rev().find(|lost| lost.piece.stream == one.ledger.stream);
     if let Some(lost) = last.filter(|lost| lost.why == why && one.start <= lost.piece.to + ADJACENT_WITHIN) {
         let mut pieces = vec![lost.piece.clone()];
@@ -234,7 +234,7 @@ fn lose(lost: &mut Vec<ExpectedLoss>, one: &PendingSegments, at: UnixMicros, why
     }
     let mut pieces = Vec::new();
     extend(&mut pieces, one);
-    lost.extend(pieces.into_iter().map(|piece| ExpectedLoss { piece, at, why }));
+    lost.extend(pieces.into_iter().map(|piece| PredictedFootageLoss { piece, at, why }));
 }
 
 #[cfg(test)]

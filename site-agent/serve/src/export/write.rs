@@ -9,7 +9,7 @@ use archive::{Archive, read_at};
 use bytes::Bytes;
 use media::export::{Exporter, proof_box};
 use media::proof::{
-    DAMAGED, MIN_DURATION, ProofDocument, ProvenConflict, ProvenGap, ProvenSegment, fragment_times, hex,
+    DAMAGED, MIN_DURATION, ProofDocument, ProvenConflict, ProvenGap, SegmentProof, fragment_times, hex,
     original_segment_name, uncovered,
 };
 use media::read::{Header, parse_fragment};
@@ -46,7 +46,7 @@ pub struct Export<T> {
     at: (usize, u32),
     open: Option<Open>,
     hasher: blake3::Hasher,
-    proven: Vec<ProvenSegment>,
+    proven: Vec<SegmentProof>,
     /// When the footage written so far was recorded.
     written: Option<(UnixMicros, UnixMicros)>,
     /// The keyframe index, which is written last.
@@ -269,7 +269,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             Some(seq) => self.archive.head_before(&piece.ledger, seq)?,
             None => None,
         };
-        self.proven.push(ProvenSegment {
+        self.proven.push(SegmentProof {
             origin: piece.ledger.origin,
             segment: piece.number,
             seq: piece.seq,

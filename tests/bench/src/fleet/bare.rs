@@ -48,7 +48,8 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let identity = Identity::load(&ca, &certificate, &key)?;
     let threads = QuicThreads::start(QUIC_THREADS).context("start QUIC's threads")?;
     let quic = threads.handle();
-    let endpoint = transport::hub_endpoint(args.listen, &identity, &TransportSettings::default(), &quic)?;
+    let endpoint =
+        transport::bind_hub_endpoint(args.listen, &identity, &TransportSettings::default(), &quic)?;
     eprintln!("listening");
     let answer = args.answer;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

@@ -76,7 +76,8 @@ impl Site {
 
     async fn session(&self, hub: &Hub) -> anyhow::Result<()> {
         let settings = TransportSettings::default();
-        let endpoint = transport::site_endpoint(&Egress::default(), &self.identity, &settings, &hub.quic)?;
+        let endpoint =
+            transport::bind_site_endpoint(&Egress::default(), &self.identity, &settings, &hub.quic)?;
         let connection = transport::connect(&endpoint, hub.address, CONNECT_MAX).await?;
         let (mut send, receive) = connection.open_bi().await.context("open control stream")?;
         let mut reader = frame::Reader::new(receive, frame::CONTROL_BYTES_MAX);

@@ -14,7 +14,7 @@ use wire::proto::{hub_message, site_message};
 use wire::session::hub::{self, HubSession, offered_ledgers};
 use wire::session::site::{SiteAction, SiteSession, SiteSessionLimits};
 use wire::transport::{
-    Egress, Identity, QuicThreads, TransportSettings, connect, hub_endpoint, site_endpoint,
+    Egress, Identity, QuicThreads, TransportSettings, bind_hub_endpoint, bind_site_endpoint, connect,
 };
 use wire::{frame, proto};
 
@@ -47,8 +47,8 @@ pub(super) async fn run(dir: &Path, archive: &Archive, vault: &Vault) -> anyhow:
     let (at_hub, at_site) = identities(&dir.join("installation"))?;
     let threads = QuicThreads::start(1).context("start QUIC's threads")?;
     let (quic, settings) = (threads.handle(), TransportSettings::default());
-    let hub = hub_endpoint((Ipv4Addr::LOCALHOST, 0).into(), &at_hub, &settings, &quic)?;
-    let site = site_endpoint(&Egress::default(), &at_site, &settings, &quic)?;
+    let hub = bind_hub_endpoint((Ipv4Addr::LOCALHOST, 0).into(), &at_hub, &settings, &quic)?;
+    let site = bind_site_endpoint(&Egress::default(), &at_site, &settings, &quic)?;
     let accept = async { hub.accept().await.context("nobody came")?.await.context("accept") };
     let (near, far) = tokio::join!(accept, connect(&site, hub.local_addr()?, DIAL));
     let (near, far) = (near?, far?);

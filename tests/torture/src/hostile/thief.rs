@@ -61,8 +61,12 @@ impl Thief {
     /// Connects without sending a hello.
     pub(super) async fn connect(&self) -> anyhow::Result<quinn::Connection> {
         let settings = TransportSettings::default();
-        let endpoint =
-            transport::site_endpoint(&Egress::default(), &self.identity, &settings, &self.quic.handle())?;
+        let endpoint = transport::bind_site_endpoint(
+            &Egress::default(),
+            &self.identity,
+            &settings,
+            &self.quic.handle(),
+        )?;
         Ok(transport::connect(&endpoint, self.hub, CONNECT_MAX).await?)
     }
 

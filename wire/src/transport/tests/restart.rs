@@ -15,7 +15,7 @@ impl Mortal {
     fn start(listen: SocketAddr, identity: &Identity) -> Self {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let threads = runtime.handle().clone().into();
-        let endpoint = hub_endpoint(listen, identity, &TransportSettings::default(), &threads).unwrap();
+        let endpoint = bind_hub_endpoint(listen, identity, &TransportSettings::default(), &threads).unwrap();
         Self { runtime, endpoint, near: None }
     }
 

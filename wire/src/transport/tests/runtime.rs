@@ -16,9 +16,9 @@ fn impatient() -> TransportSettings {
 async fn outlives_a_pause(quic: &QuicHandle) -> bool {
     let (authority, settings) = (Authority::new(), impatient());
     let hub_identity = authority.identity(for_hub("node-1"));
-    let hub = hub_endpoint(loopback(), &hub_identity, &settings, quic).unwrap();
+    let hub = bind_hub_endpoint(loopback(), &hub_identity, &settings, quic).unwrap();
     let site_identity = authority.identity(for_site("shop-7"));
-    let site = site_endpoint(&Egress::default(), &site_identity, &settings, quic).unwrap();
+    let site = bind_site_endpoint(&Egress::default(), &site_identity, &settings, quic).unwrap();
     let (near, far) = pair(&hub, &site, hub.local_addr().unwrap()).await;
     // Late handshake packets must not count as a sign of life after the pause.
     tokio::time::sleep(settings.keep_alive * 3 / 2).await;

@@ -27,9 +27,9 @@ async fn heard_again(work: Work) -> Duration {
     let congestion = CongestionAlgorithm::Holdfast { ceiling: Some(250_000) };
     let settings = TransportSettings { congestion, ..TransportSettings::default() };
     let hub_identity = authority.identity(for_hub("node-1"));
-    let hub = hub_endpoint(loopback(), &hub_identity, &settings, &here()).unwrap();
+    let hub = bind_hub_endpoint(loopback(), &hub_identity, &settings, &here()).unwrap();
     let site_identity = authority.identity(for_site("shop-7"));
-    let site = site_endpoint(&Egress::default(), &site_identity, &settings, &here()).unwrap();
+    let site = bind_site_endpoint(&Egress::default(), &site_identity, &settings, &here()).unwrap();
     let relay = Relay::to(hub.local_addr().unwrap());
     let (near, far) = pair(&hub, &site, relay.address).await;
 

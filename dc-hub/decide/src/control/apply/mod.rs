@@ -20,7 +20,7 @@ use super::command::ControlCommand;
 use super::event::{ControlEvent, OperatorAlert};
 use super::refusal::{CommandRefusal, IneligibleReason};
 use super::state::{ControlState, RemovedSite, SiteRecord};
-use crate::authority::checked_transition;
+use crate::authority::apply_state_transition;
 use crate::authority::{AuthorityState, InvalidTransition};
 use crate::control::spec::{HostKind, StandbyTier};
 use crate::control::stamp::LogPosition;
@@ -224,7 +224,7 @@ fn change_stage(
     to: AuthorityState,
 ) -> Result<ControlEvent, InvalidTransition> {
     let to_stage = to.stage();
-    let from = checked_transition(&mut site.authority, to)?.stage();
+    let from = apply_state_transition(&mut site.authority, to)?.stage();
     Ok(ControlEvent::StageChanged { site: name.clone(), from, to: to_stage })
 }
 

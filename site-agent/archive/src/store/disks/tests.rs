@@ -12,7 +12,7 @@ use super::watcher::DiskChecks;
 use super::{ArchiveOwner, DiskConfig, FIRST};
 use crate::coverage::SpanKind;
 use crate::fixtures::{append, ledger, open_ledger, segment, site};
-use crate::retention::TombstoneWriter;
+use crate::retention::TombstoneDestination;
 use crate::store::verify::{verify, verify_with};
 use crate::store::{Archive, ArchiveChange, ArchiveError, ChangeOutcome, layout};
 use crate::timeline::{TimelineContext, timeline};
@@ -20,7 +20,7 @@ use crate::unfinished::NoUnfinishedSegments;
 
 /// As many runs as it takes that each of three disks gets some.
 const RUNS: u8 = 12;
-pub(super) const OWN: TombstoneWriter = TombstoneWriter::Run(OriginId([99; 16]));
+pub(super) const OWN: TombstoneDestination = TombstoneDestination::Run(OriginId([99; 16]));
 
 pub(super) struct Scene {
     folder: tempfile::TempDir,

@@ -1,6 +1,6 @@
 //! The model's steps and invariants.
 
-use decide::BugInjection;
+use decide_mutants::BugInjection;
 use stateright::{Model, Property};
 
 use crate::world::{Age, World};

@@ -12,7 +12,7 @@ mod fleet;
 mod tail;
 mod world;
 
-use decide::{BugInjection, Mutant};
+use decide_mutants::{BugInjection, Mutant};
 use fleet::Fleet;
 use stateright::{Checker, HasDiscoveries, Model};
 use tail::{Salvage, Tails};

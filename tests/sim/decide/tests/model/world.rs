@@ -6,17 +6,17 @@ use std::hash::{Hash, Hasher};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use decide::authority::AuthorityStage;
-use decide::control::{
+use decide_mutants::authority::AuthorityStage;
+use decide_mutants::control::{
     AuthorityReason, BitsPerSecond, CameraSpec, CommandRefusal, ControlCommand, ControlEvent, ControlState,
     FailbackCompletion, FailbackPolicy, HostKind, HostSpec, LogPosition, Membership, NodeRole, RecordingLoad,
     RoundFinding, RoundVerdict, SiteSpec, StandbyTier, VoteRoundRecord,
 };
-use decide::detector::{ObservedSilence, SilenceEvidence};
-use decide::epoch::Generation;
-use decide::evidence::{CameraProbeResult, CameraProbeResults};
-use decide::fence::EpochFence;
-use decide::{BugInjection, CameraId, Epoch, HostId, NodeId, PathId, SiteId, Term, VoteRound};
+use decide_mutants::detector::{ObservedSilence, SilenceEvidence};
+use decide_mutants::epoch::Generation;
+use decide_mutants::evidence::{CameraProbeResult, CameraProbeResults};
+use decide_mutants::fence::EpochFence;
+use decide_mutants::{BugInjection, CameraId, Epoch, HostId, NodeId, PathId, SiteId, Term, VoteRound};
 use wire::UnixMicros;
 
 use crate::fleet::Step;
