@@ -36,10 +36,10 @@ pub fn with_revision(config: &SiteConfig, dir: &Path, now: UnixMicros) -> io::Re
             after.max(u64::try_from(now.0 / 1_000_000).unwrap_or(0))
         }
     };
-    let before = known.as_ref().map(|known| &known.log_ins);
+    let before = known.as_ref().and_then(|known| known.log_ins.as_ref());
     let log_ins = log_ins(&config, before);
     config.log_ins_since = log_ins.values().map(|(since, _)| *since).min().unwrap_or(0);
-    let new = SavedRevision { revision: config.revision, digest, log_ins };
+    let new = SavedRevision { revision: config.revision, digest, log_ins: Some(log_ins) };
     if known.as_ref() != Some(&new) {
         file.save(&new)?;
     }
@@ -54,10 +54,28 @@ type CameraLogins = BTreeMap<String, (u64, String)>;
 struct SavedRevision {
     revision: u64,
     digest: String,
-    log_ins: CameraLogins,
+    /// `None` in files of earlier versions.
+    log_ins: Option<CameraLogins>,
 }
 
-impl VersionedState for SavedRevision {}
+impl VersionedState for SavedRevision {
+    fn upgrade(text: &[u8]) -> io::Result<Self> {
+        Self::from_lines(&String::from_utf8_lossy(text)).ok_or_else(|| ErrorKind::InvalidData.into())
+    }
+}
+
+impl SavedRevision {
+    fn from_lines(text: &str) -> Option<Self> {
+        let mut lines = text.lines();
+        let (revision, digest) = lines.next()?.split_once(' ')?;
+        let log_in = |line: &str| {
+            let mut words = line.split(' ').map(str::to_owned);
+            Some((words.next()?, (words.next()?.parse().ok()?, words.next()?)))
+        };
+        let log_ins = lines.next().map(|_| lines.filter_map(log_in).collect());
+        Some(Self { revision: revision.parse().ok()?, digest: digest.to_owned(), log_ins })
+    }
+}
 
 /// Cameras without login are omitted.
 fn log_ins(config: &Configuration, before: Option<&CameraLogins>) -> CameraLogins {
@@ -143,9 +161,12 @@ mod tests {
         assert_eq!(config(["a", "c"]), (1_001, 0), "only one was changed");
         assert_eq!(config(["d", "c"]), (1_002, 1_001), "all were changed");
         assert_eq!(config(["d", "c"]), (1_002, 1_001), "still known after a restart");
+        let saved = known(&StateFile::new(dir.path().join(FILE))).unwrap().unwrap();
+        fs::write(dir.path().join(FILE), format!("{} {}", saved.revision, saved.digest)).unwrap();
+        assert_eq!(config(["d", "c"]), (1_002, 0), "a file of an earlier version");
+        assert_eq!(config(["e", "f"]), (1_003, 1_003));
         fs::write(dir.path().join(FILE), "damaged").unwrap();
-        assert_eq!(config(["d", "c"]), (1_000, 0), "their age is unknown again");
-        assert_eq!(config(["e", "f"]), (1_001, 1_001));
+        assert_eq!(config(["e", "f"]), (1_000, 0), "a damaged file");
     }
 
     #[test]

@@ -16,6 +16,7 @@
 //! The history survives restarts. It is stored as keyed hashes, which don't reveal passwords or addresses.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -87,7 +88,7 @@ pub struct LoginLimiter {
 }
 
 struct LoginHistory {
-    file: Option<StateFile<SavedHistory>>,
+    file: Option<Arc<StateFile<SavedHistory>>>,
     key: [u8; 32],
     state: Mutex<State>,
 }
@@ -100,7 +101,28 @@ struct SavedHistory {
     records: BTreeMap<LoginKey, LoginRecord>,
 }
 
-impl VersionedState for SavedHistory {}
+impl VersionedState for SavedHistory {
+    /// Earlier files have one record per line.
+    fn upgrade(text: &[u8]) -> io::Result<Self> {
+        let records: BTreeMap<_, _> = String::from_utf8_lossy(text).lines().filter_map(read_line).collect();
+        if records.is_empty() {
+            return Err(io::Error::other("it contains no valid record"));
+        }
+        Ok(Self { records })
+    }
+}
+
+fn read_line(line: &str) -> Option<(LoginKey, LoginRecord)> {
+    let mut words = line.split(' ');
+    let name = u128::from_str_radix(words.next()?, 16).ok()?;
+    let record = LoginRecord {
+        failures: words.next()?.parse().ok()?,
+        last_change: UnixMicros(words.next()?.parse().ok()?),
+        worked: words.next()?.parse().ok()?,
+        used_digest: words.next()?.parse().ok()?,
+    };
+    Some((name, record))
+}
 
 #[derive(Default)]
 struct State {
@@ -138,7 +160,7 @@ impl LoginLimiter {
 
     /// Loads the history from `file`. Anybody with the file and `key` can test guesses against its hashes.
     pub fn open(file: PathBuf, key: [u8; 32], budget: FailedLoginLimit) -> Self {
-        let file = StateFile::new(file);
+        let file = Arc::new(StateFile::new(file));
         let saved = file.load_or_set_aside("passwords that cameras have refused will be tried again");
         let SavedHistory { records } = saved.unwrap_or_default();
         let state = Mutex::new(State { records, ..State::default() });
@@ -248,7 +270,7 @@ impl LoginHistory {
             }
             SavedHistory { records: state.records.clone() }
         };
-        let Some(file) = self.file.as_ref().map(|file| StateFile::new(file.path())) else { return };
+        let Some(file) = self.file.clone() else { return };
         let write = move || {
             if let Err(error) = file.save(&saved) {
                 tracing::warn!(file = %file.path().display(), %error, "can't save the camera login history");
@@ -364,4 +386,20 @@ impl LoginAttempt {
 
 fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
     value.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_with_one_record_per_line_is_still_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("camera-log-ins");
+        std::fs::write(&file, format!("{:032x} 2 5 false true\n", u128::MAX)).unwrap();
+        let limiter = LoginLimiter::open(file, [0; 32], FailedLoginLimit::Site);
+        let expected =
+            LoginRecord { failures: 2, last_change: UnixMicros(5), worked: false, used_digest: true };
+        assert_eq!(limiter.history.state().records, [(u128::MAX, expected)].into());
+    }
 }
