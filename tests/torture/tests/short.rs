@@ -37,9 +37,9 @@ fn disks_that_lie_break_promises() {
     assert!(!held && summary["broken"].as_u64() > Some(0), "{summary}");
 }
 
-/// Whether one of 40 schedules breaks a promise of this kind when `rule` is disabled.
-fn is_broken_without(rule: &str, kind: &str) -> bool {
-    (0..40).any(|seed| {
+/// Whether one of the first `seeds` schedules breaks a promise of this kind when `rule` is disabled.
+fn is_broken_without(rule: &str, seeds: u32, kind: &str) -> bool {
+    (0..seeds).any(|seed| {
         let (held, summary) = torture(&format!("schedules --seeds 1 --from {seed} --without {rule}"));
         !held && summary["broken_by"][kind].as_u64() > Some(0)
     })
@@ -47,17 +47,17 @@ fn is_broken_without(rule: &str, kind: &str) -> bool {
 
 #[test]
 fn an_ack_before_its_sync_breaks_promises() {
-    assert!(is_broken_without("sync-before-ack", "entries"));
+    assert!(is_broken_without("sync-before-ack", 10, "entries"));
 }
 
 #[test]
 fn an_index_that_names_a_file_before_it_is_durable_breaks_promises() {
-    assert!(is_broken_without("file-before-index", "files"));
+    assert!(is_broken_without("file-before-index", 10, "files"));
 }
 
 #[test]
 fn reusing_an_origin_causes_name_collisions() {
-    assert!(is_broken_without("new-origin", "names"));
+    assert!(is_broken_without("new-origin", 40, "names"));
 }
 
 #[test]
