@@ -23,7 +23,7 @@ pub const QUICK: Settings = Settings { segment_s: 2, fragment_ms: 500, failback_
 /// Like `QUICK`, with a standby that fails back quickly.
 pub const STANDBY: Settings = Settings { failback_s: 2, tier: "warm", ..QUICK };
 
-/// Few and small pictures: a run of all tests encodes more than an hour of video. The demo's cameras send 25 a second.
+/// A low resolution and frame rate save CPU time. The demo's cameras send 25 frames a second.
 pub const CAMERA_SPEC: &str = "codec=h264,size=128x72,fps=10,gop=10,kbit=300";
 
 /// Only one scene runs at a time, even if tests share a process.

@@ -1,4 +1,4 @@
-//! What the threads of a run share: the link, the clock, and what has arrived.
+//! State shared by the threads of one measurement: the emulated link, the start time and the received data.
 
 use std::sync::{Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};

@@ -600,15 +600,15 @@ def main():
     port = server.get_bound_port()
     urls = [f"rtsp://{host}:{port}/{c.spec.name}" for c in cameras]
     if any(s.onvif for s in specs):
-        # Importing them takes longer than the rest of the start, and most tests need neither.
+        # Imported only here, so that cameras without ONVIF start sooner.
         import discovery_server
         import onvif_server
-    services = [
-        onvif_server.Service(c.spec, by_name.get(c.spec.sub), port, c.force_keyframe, args.log_dir)
-        for c in cameras
-        if c.spec.onvif
-    ]
-    if services:
+
+        services = [
+            onvif_server.Service(c.spec, by_name.get(c.spec.sub), port, c.force_keyframe, args.log_dir)
+            for c in cameras
+            if c.spec.onvif
+        ]
         try:
             onvif = onvif_server.Server(args.address, args.onvif_port, services)
         except OSError as e:

@@ -29,9 +29,9 @@ pub struct Conn {
     pub vault: VaultIx,
     pub site_node: NodeIx,
     pub hub_node: NodeIx,
-    /// Whether the uplink considers the connection open.
+    /// False once the site has closed the connection or noticed its loss.
     pub site_open: bool,
-    /// Whether the vault considers the connection open.
+    /// False once the hub has closed the connection or noticed its loss.
     pub hub_open: bool,
     pub(crate) lanes: [Lane<Up>; LANES],
     pub(crate) down: Lane<proto::HubMessage>,
@@ -86,7 +86,7 @@ impl Conn {
         }
     }
 
-    /// Whether `end` considers the connection open.
+    /// Each end notices a lost connection separately, so the two ends can disagree.
     pub fn is_open(&self, end: End) -> bool {
         match end {
             End::Site => self.site_open,

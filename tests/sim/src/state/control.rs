@@ -38,7 +38,7 @@ pub struct ControlLog {
     pub in_flight: VecDeque<Entry>,
     /// When the last pending proposal is due to commit.
     pub busy_until: Time,
-    /// Whether an election is scheduled.
+    /// A leader election is in the event queue.
     pub electing: bool,
 }
 
@@ -60,7 +60,7 @@ pub struct HubNode {
     pub runners: Vec<StandbyRunner>,
     /// Camera probers, by site.
     pub probers: Vec<CameraReachability>,
-    /// Whether a probe loop is running, by site.
+    /// For each site: true while its cameras are probed periodically.
     pub probing: Vec<bool>,
     /// Challenges through gateways, by site.
     pub challengers: Vec<LivenessChallenger<u64>>,

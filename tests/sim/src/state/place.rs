@@ -32,7 +32,7 @@ pub struct Run {
     /// The process incarnation that this run belongs to.
     pub incarnation: u32,
     pub origin: OriginId,
-    /// Whether its ledgers are open and recovery has been committed.
+    /// Start-up is complete: the ledgers are open and crash recovery is committed.
     pub ready: bool,
     /// Number of recovered files that are not yet committed.
     pub recovering: usize,
@@ -45,7 +45,7 @@ pub struct Run {
     pub beats: u64,
     /// The highest epoch seen.
     pub epoch: decide::Epoch,
-    /// Whether it believes it has authority.
+    /// True if this recorder last heard that it is in charge of the site. May be out of date.
     pub holds: bool,
     /// The connection to the vault, if there is one.
     pub uplink: Option<Uplink>,
@@ -56,7 +56,7 @@ pub struct Run {
 pub struct StreamRun {
     /// Index of the camera within its site.
     pub camera: usize,
-    /// Whether it should be recording.
+    /// The desired state: true if this stream should be recorded.
     pub is_wanted: bool,
     /// The last fragment that is durable.
     pub durable: Option<(SegmentNumber, u32)>,
@@ -101,7 +101,7 @@ pub struct OpenFile {
     pub parts: u32,
     /// Parts that are durable and available to the uplink.
     pub synced: u32,
-    /// Whether the last fragment has been written.
+    /// The segment is complete: its last fragment has been written.
     pub closed: bool,
 }
 
