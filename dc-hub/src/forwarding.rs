@@ -236,7 +236,11 @@ async fn forward(shared: &Shared, site: &SiteId, keeper: &PeerAddress, cancel: &
         let Err(error) = served else { return };
         let why = wire::text::format_error_chain(&*error);
         if source.status.set_down(&why) {
-            tracing::warn!(%site, to = keeper.name, why, "can't send standby footage to the hub node that stores this site; keeping it and trying again");
+            tracing::warn!(
+                %site, to = keeper.name, why,
+                "can't send the standby's footage to the hub node that stores this site's footage; keeping \
+                 it here and trying again"
+            );
         }
         redial =
             if status.snapshot().connects > 0 { ReconnectBackoff::new(wire::clock::now()) } else { redial };

@@ -72,7 +72,11 @@ impl SitesOverQuota {
         match why {
             Some(why) => {
                 if !refused.contains_key(site) {
-                    tracing::error!(%site, why, "site over quota: the hub stores no more of its footage, which stays at the site until retention deletes it there");
+                    tracing::error!(
+                        %site, why,
+                        "site over quota: the hub has stopped accepting its footage. New footage is kept \
+                         only at the site, until the site's retention policy deletes it"
+                    );
                 }
                 refused.insert(site.clone(), why);
             }

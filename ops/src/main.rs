@@ -36,7 +36,7 @@ enum Command {
     Fetch(fetch::Args),
     /// Verify an exported file; needs no hub or site
     Verify(verify::Args),
-    /// Show what a site still has to send to its hub, and wait until it is done
+    /// Show a site's replication backlog, and wait until the hub has received it
     Reconcile(reconcile::Args),
     /// Show whether a site or its standby is recording the site's cameras, and why
     Why(why::Args),
@@ -44,7 +44,7 @@ enum Command {
     Failover(requests::FailoverArgs),
     /// Move recording from the standby back to the site's own recorder
     Failback(requests::FailbackArgs),
-    /// Move an active standby to another host
+    /// Move a site's recording from its current standby host to another one
     Relocate(requests::RelocateArgs),
     /// Set the preferred standby hosts of a site
     Prefer(requests::PreferArgs),

@@ -52,7 +52,7 @@ impl Watches {
 
     pub(crate) fn exclude(&self, why: &str) {
         if first(&self.excluded, why.to_owned()) {
-            tracing::error!("this node may no longer take part in the hub's Raft group: {why}");
+            tracing::error!("this node is excluded from the hub's Raft group: {why}");
         }
     }
 }

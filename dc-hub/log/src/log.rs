@@ -134,7 +134,7 @@ impl ControlLog {
     /// Stops this replica and closes its folder.
     pub async fn stop(&self) {
         if let Err(error) = self.0.raft.shutdown().await {
-            tracing::warn!(%error, "the control log didn't stop cleanly");
+            tracing::warn!(%error, "the control log (the hub's Raft log) didn't shut down cleanly");
         }
         self.0.watcher.abort();
         self.0.watched.stop("it was stopped".to_owned());

@@ -231,7 +231,8 @@ pub async fn print_first_admin_link(service: Arc<AccountService>, base: String) 
         ),
         Err(error) => tracing::warn!(
             %error,
-            "no administrator exists yet, and no link to create one could be made: run `holdfast admin link` on a hub node"
+            "no administrator exists yet, and generating the setup link failed: run `holdfast admin link` on \
+             a hub node"
         ),
     }
 }

@@ -230,7 +230,11 @@ impl Control {
         if self.peer.sender.host.is_none()
             && let Err(error) = vault.adopt_unindexed_files(&self.peer.site).await
         {
-            tracing::error!(site = %self.peer.site, %error, "can't add unindexed segment files to the index");
+            tracing::error!(
+                site = %self.peer.site, %error,
+                "can't finish rebuilding the index from this site's segment files; trying again when the \
+                 site next connects"
+            );
         }
         Ok(())
     }
@@ -319,8 +323,9 @@ impl Control {
             Err(VaultError::Archive(error)) if error.affects_single_ledger() => {
                 tracing::error!(
                     site = %self.peer.sender, %error,
-                    "quarantined a recording from this site: no more of it is accepted, and footage already \
-                     stored is kept. If the site's recorder may have been stolen, revoke its certificate"
+                    "quarantined a recording from this site: further data for it is rejected, and footage \
+                     already stored is kept. If you suspect that the site's recorder was stolen, revoke its \
+                     certificate"
                 );
                 self.refuse_ledger(&ledger, proto::RefuseCode::Chain, &error.to_string()).await
             }

@@ -89,7 +89,7 @@ pub(super) async fn serve(downlink: Downlink, connection: quinn::Connection) {
         None => {
             tracing::warn!(
                 %from, ?holder, why,
-                "rejected a connection from a standby host that wanted to send footage"
+                "rejected a footage upload connection from a standby host"
             )
         }
     }

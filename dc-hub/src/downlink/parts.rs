@@ -74,7 +74,7 @@ async fn receive(
         () = memory.is_overdue() => {
             tracing::warn!(
                 site = %peer.sender, bytes,
-                "dropped part of a segment that arrived too slowly, since other sites need the memory: the site will send it again",
+                "aborted a slow segment upload to free memory for other sites; the site will resend the data",
             );
             let _ = reader.get_mut().stop(TOO_SLOW); // it may have ended
             return Ok(None);

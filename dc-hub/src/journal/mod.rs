@@ -136,7 +136,11 @@ impl SegmentJournal {
                 ),
                 Err(error) => {
                     // The hub must start anyway, so that sites can send the data again.
-                    tracing::error!(%error, "can't read a journal file: requesting its footage from the sites");
+                    tracing::error!(
+                        %error,
+                        "can't read a journal file (write-ahead log of incoming footage): asking the sites \
+                         to resend its footage"
+                    );
                     if index.is_unused(number) && !error.is_transient() {
                         file::set_aside(&path);
                     }

@@ -108,8 +108,8 @@ impl Writer {
             if self.inner.poison.set(error.to_string()).is_ok() {
                 tracing::error!(
                     %error,
-                    "the journal for incoming footage accepts no more writes after a write error: check the \
-                     disk. The daemon restarts once the disk works again"
+                    "stopped writing to the journal (write-ahead log of incoming footage) after a write \
+                     error: check the disk. The daemon restarts once the disk recovers"
                 );
             }
         }

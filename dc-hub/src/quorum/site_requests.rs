@@ -151,7 +151,7 @@ impl Quorum {
         tracing::info!(
             by = body.by,
             dry_run = body.dry_run,
-            "an operator asked to resume retention, which was suspended after the control log was restored"
+            "an operator asked to resume deleting old footage, which has been suspended since `dc-hub restore`"
         );
         let holds =
             state.sites().values().flat_map(|site| site.holds.values()).filter(|hold| hold.is_in_force());

@@ -302,7 +302,7 @@ impl Task {
             PeerMessage::Answers(_) | PeerMessage::Heartbeat { .. } => {
                 tracing::warn!(
                     %from,
-                    "ignored a standby report that a hub node sent on behalf of another host"
+                    "ignored a standby status report: it is about a host other than the hub node that sent it"
                 )
             }
         }
@@ -413,8 +413,8 @@ impl Task {
             ),
             None if before.is_none() => tracing::error!(
                 ?slow,
-                "the control log's disk is slow: this node stops voting on failovers, and moves leadership \
-                 and its standbys to other nodes"
+                "the control log's disk is slow: this node is abstaining from failover votes, and handing \
+                 over Raft leadership and its standbys to other nodes"
             ),
             _ => {}
         }
@@ -435,7 +435,7 @@ impl Task {
             let mark = DrillUpdate { at: wall, state: state.clone(), events: events.clone(), last_beats };
             if self.marks.try_send(mark).is_err() {
                 tracing::warn!(
-                    "dropped events of a failover drill because its queue is full: the report will be \
+                    "dropped failover drill events because the event queue is full: the drill report will be \
                      incomplete"
                 );
             }
@@ -512,7 +512,11 @@ fn log_event(event: &ControlEvent) {
             );
         }
         ControlEvent::FootageReported { site, host, arrives: false } => {
-            tracing::error!(%site, %host, "no footage arrives from a host that claims to record this site: ignoring its heartbeats. Check that machine");
+            tracing::error!(
+                %site, %host,
+                "a host reports that it is recording this site, but the hub is receiving no footage from it: \
+                 ignoring its heartbeats. Check that host"
+            );
         }
         ControlEvent::StandbyAssigned { site, host: None } => {
             tracing::warn!(%site, "the site has lost its standby host, looking for another one; see `holdfast why`");
@@ -526,9 +530,9 @@ fn log_event(event: &ControlEvent) {
                     ),
                     CameraHandoverState::TakenBack => tracing::warn!(
                         %camera,
-                        "the site can't connect to this camera even after the standby released it: the \
-                         standby is recording it again and stays in charge. Check the camera's connection at \
-                         the site"
+                        "the site can't connect to this camera even after the standby disconnected from it: \
+                         the standby has resumed recording it and remains active. Check the camera's \
+                         connection at the site"
                     ),
                 }
             }

@@ -258,8 +258,8 @@ impl SiteRegistry {
         if needed && now.since(state.restore_refused_us) >= RESTORE_REQUEST_VALIDITY {
             tracing::warn!(
                 %site,
-                "the site wants to download footage recorded by its previous machine. If you trust its \
-                 current machine, run `holdfast restore allow {site} --for 24h`"
+                "the site needs approval to download its footage from the hub. If you trust its current \
+                 machine, run `holdfast restore allow {site} --for 24h`"
             );
         }
         state.restore_refused_us = if needed { now } else { UnixMicros::default() };
@@ -289,7 +289,7 @@ impl SiteState {
                  Set the site's clock or enable NTP"
             ),
             (true, false) => {
-                tracing::info!(%site, "the site's clock agrees with this hub's again")
+                tracing::info!(%site, "the site's clock is back in sync with the hub's")
             }
             _ => {}
         }

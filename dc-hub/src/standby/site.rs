@@ -134,7 +134,7 @@ impl Task {
                 self.known_epoch = self.known_epoch.max(epoch);
             }
             None => {
-                tracing::info!(site = %self.site, "standby on this node is no longer in charge of the site")
+                tracing::info!(site = %self.site, "standby on this node is no longer active for the site")
             }
         }
         self.configure_recorders();
@@ -187,7 +187,8 @@ impl Task {
         for camera in self.recorders.cameras_to_adjust(accepted, adjustment, uses_uplink) {
             tracing::info!(
                 %camera, gateway, ?adjustment,
-                "standby is switching the camera's streams to match the gateway's available bandwidth"
+                "standby is switching between the camera's main stream and substream to fit the gateway's \
+                 available bandwidth"
             );
             if let Err(error) = self.recorders.adjust(accepted, &camera, adjustment).await {
                 tracing::error!(%camera, %error, "standby can't record");

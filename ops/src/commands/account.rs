@@ -44,9 +44,9 @@ struct GrantArgs {
 enum RoleName {
     /// View status, timelines, live video and recordings
     Viewer,
-    /// Also change how sites are recorded
+    /// Everything a viewer can do, plus failovers, holds, drills and maintenance
     Operator,
-    /// Also manage accounts and machines
+    /// Everything an operator can do, plus managing accounts and machines
     Administrator,
 }
 

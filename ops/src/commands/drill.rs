@@ -51,9 +51,9 @@ pub struct Args {
 
 #[derive(clap::ValueEnum, Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
-    /// The recorder fails, its cameras keep working: a standby has to take over
+    /// The recorder fails but its cameras keep working: a standby must take over
     Recorder,
-    /// The network to the site fails, its recorder keeps working: the standby must not take over
+    /// The site's WAN link fails but its recorder keeps working: the standby must not take over
     Wan,
     /// The recorder and the network both fail: the hub must detect it, but no standby can take over
     Site,

@@ -13,7 +13,8 @@ use crate::length;
 /// Options of every such command.
 #[derive(clap::Args, Clone, Debug)]
 pub(super) struct RequestArgs {
-    /// Your name, recorded next to `root` when you use the daemon's own token [default: your login name]
+    /// Name to record for this action when using the daemon's own token, shown as `root (NAME)` [default: your
+    /// login name]
     #[arg(long, value_name = "NAME")]
     by: Option<String>,
     /// Only report what would happen

@@ -18,7 +18,7 @@ const UNREACHABLE_MAX: Duration = Duration::from_secs(60);
 /// Arguments of `holdfast scrub`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct Args {
-    /// Site whose archive to check, through its hub [default: the archive of the daemon at --at]
+    /// Check this site's archive, via the hub [default: the archive of the hub or site that --at points to]
     #[arg(value_name = "SITE", value_parser = |text: &str| SiteId::new(text))]
     site: Option<SiteId>,
     /// Start the check and return immediately

@@ -36,7 +36,7 @@ enum Action {
         #[command(flatten)]
         common: Common,
     },
-    /// Set the IP ranges of a site's cameras; the hub's standby connects directly only to allowed addresses
+    /// Set the camera IP ranges that a standby on the hub may connect to directly (without a gateway)
     Allow {
         /// Site ID
         site: String,
@@ -60,7 +60,7 @@ struct NewMachine {
     /// IP range of the site's cameras, which the hub's standby may connect to; repeat for more
     #[arg(long, value_name = "RANGE")]
     cameras: Vec<String>,
-    /// Name or IP address under which the site serves HTTPS, on port 8081; repeat for more
+    /// Host name or IP address for the site's HTTPS certificate (HTTPS is served on port 8081); can be repeated
     #[arg(long, value_name = "HOST")]
     https_name: Vec<String>,
     #[command(flatten)]

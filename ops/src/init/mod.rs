@@ -46,12 +46,12 @@ pub struct Args {
     /// Site to create; repeat for more.
     #[arg(long = "site", value_name = "ID", value_parser = site_id)]
     pub sites: Vec<SiteId>,
-    /// Hub node to create. Default: hub-1, if DIR has no hub yet. For a hub of several nodes, repeat it with
-    /// the address of each: NAME=HOST:PORT.
+    /// Hub node to create. Default: hub-1, if DIR has no hub yet. For a multi-node hub, repeat the option once
+    /// per node, as NAME=HOST:PORT.
     #[arg(long, value_name = "NAME[=ADDRESS]")]
     pub hub: Vec<String>,
-    /// Address of the hub for sites: HOST:PORT, or the name of an SRV record. Default: the address used by
-    /// other sites in DIR, or hub.holdfast.internal:7443, which you add to the sites' DNS.
+    /// Address that sites use to reach the hub: HOST:PORT, or the name of an SRV record. Default: the address
+    /// used by other sites in DIR, or else hub.holdfast.internal:7443 (add that name to the sites' DNS).
     #[arg(long, value_name = "ADDRESS")]
     pub hub_address: Option<HubAddress>,
     /// Create new certificates for existing sites and hub nodes. Their configurations don't change

@@ -192,8 +192,8 @@ impl File {
         if left.len() > LEFT_MAX {
             tracing::error!(
                 given_up = left.len() - LEFT_MAX,
-                "too many holds remain from a previous or restored hub: dropped those that expire first, so \
-                 their footage may be deleted"
+                "too many holds are left over from before the hub was replaced or restored: dropped those \
+                 that expire soonest, so their footage is no longer protected from deletion"
             );
             left.truncate(LEFT_MAX);
         }

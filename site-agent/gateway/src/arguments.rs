@@ -37,7 +37,7 @@ pub enum Command {
     Off,
     /// Allow connections to cameras again.
     On,
-    /// Trust a different recorder's key, after the recorder was replaced. Stop the gateway first.
+    /// Trust a new recorder's public key after replacing the site's recorder. Stop the gateway first.
     Pin {
         /// The recorder's public key; run `site-agent gateway-key` on the recorder to get it.
         key: RecorderPublicKey,

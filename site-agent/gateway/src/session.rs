@@ -127,7 +127,10 @@ fn handle_list(link: &NodeLink, signed: &proto::SignedCameraList) {
     if is_new && link.limits.list_saves.try_acquire() {
         let state = gateway.state.borrow();
         let (number, streams) = (state.list.number, state.list.streams.len());
-        tracing::info!(number, streams, key = %state.pinned_key, "accepted the recorder's signed list of cameras");
+        tracing::info!(
+            number, streams, key = %state.pinned_key,
+            "received a new camera list from the site's recorder and verified its signature"
+        );
         gateway.needs_saving.notify_one();
     }
 }

@@ -113,7 +113,10 @@ impl Forecaster {
         }
         let change = ArchiveChange::Append { ledger, at: now, kind: Kind::Event(event), file: None };
         if let Err(error) = self.archive.submit(change).await {
-            tracing::warn!(%stream, %error, "can't record the warning that footage will be deleted before it reaches the hub");
+            tracing::warn!(
+                %stream, %error,
+                "can't save the camera event that warns of footage being deleted before it reaches the hub"
+            );
         }
     }
 }

@@ -58,7 +58,7 @@ fn body_with_timeout<E: Into<BoxError>>(
         let _slot = slot;
         for piece in pieces {
             let piece = piece.map_err(Into::into).inspect_err(|error: &BoxError| {
-                tracing::warn!(%error, "can't read all of a file; aborting the HTTP response");
+                tracing::warn!(%error, "read error while serving a file; aborting the HTTP response");
             })?;
             handle.block_on(sender.send_timeout(piece, timeout))?;
         }

@@ -33,7 +33,7 @@ pub fn init_logging() {
     // A second initialization, in tests, has no effect.
     let _ = tracing_subscriber::registry().with(lines).with(filter).try_init();
     if unread {
-        tracing::warn!("HOLDFAST_LOG is invalid and ignored; use for example info, or info,wire=debug");
+        tracing::warn!("ignoring invalid HOLDFAST_LOG; valid examples are `info` and `info,wire=debug`");
     }
 }
 
@@ -90,7 +90,10 @@ fn listen(restarts: bool) -> anyhow::Result<StopSignals> {
             if last {
                 std::process::exit(130);
             }
-            tracing::info!(restart, "stopping after a signal; a second one ends the process immediately");
+            tracing::info!(
+                restart,
+                "received a signal, shutting down; a second signal forces an immediate exit"
+            );
             on_signal.restart.store(restart, Ordering::Relaxed);
             on_signal.token.cancel();
         }

@@ -78,7 +78,7 @@ pub async fn run<T: 'static>(
         let (file, apply, reloader) = (file.clone(), apply.clone(), worker.clone());
         let reload = move || reload(&file, load(&file), &*apply, &reloader);
         if let Err(error) = tokio::task::spawn_blocking(reload).await {
-            tracing::error!("reloading the configuration has panicked");
+            tracing::error!("panic while reloading the configuration");
             worker.record_error(error);
         }
     }

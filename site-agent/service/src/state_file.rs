@@ -75,7 +75,10 @@ impl<T: VersionedState> StateFile<T> {
             let aside = self.path.with_added_extension("damaged");
             let renamed = fs::rename(&self.path, &aside);
             let (file, aside) = (self.path.display(), aside.display());
-            tracing::error!(%file, %error, %aside, ?renamed, "can't read a state file and moved it aside: {lost}");
+            tracing::error!(
+                %file, %error, %aside, ?renamed,
+                "can't read a state file; renaming it to *.damaged and continuing without it: {lost}"
+            );
             None
         })
     }

@@ -18,6 +18,6 @@ pub fn ready() {
 
 fn notify(state: NotifyState<'_>) {
     if let Err(error) = sd_notify::notify(&[state]) {
-        tracing::warn!(%error, "can't report to systemd");
+        tracing::warn!(%error, "can't send a status notification to systemd");
     }
 }

@@ -162,13 +162,16 @@ async fn record(
             let login_limiter = Arc::new(camera.login_limiter.with_budget(budget));
             let camera = &Camera { login_limiter, ..camera.clone() };
             if let Err(error) = server.start_stream(camera, stream, None).await {
-                tracing::error!(site = %host.site, camera = camera.id, %error, "can't record a camera of another site");
+                tracing::error!(
+                    site = %host.site, camera = camera.id, %error,
+                    "can't start recording a camera as the standby for another site"
+                );
             }
         }
         stop.run_until_cancelled(until_unwanted(host, heartbeats)).await;
         server.stop().await;
         *hosted.recording() = None;
-        tracing::info!(site = %host.site, "stopped recording as the standby of a colocated site");
+        tracing::info!(site = %host.site, "stopped recording as the standby for another site");
     }
 }
 

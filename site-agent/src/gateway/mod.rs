@@ -87,8 +87,8 @@ impl GatewayService {
             if let Some(error) = error.as_ref().filter(|_| error != last_error) {
                 tracing::warn!(
                     error,
-                    "can't update the key, camera list or liveness listener for this site's gateways; trying \
-                     again"
+                    "can't update what this site's gateways need (signing key, camera list or health check \
+                     listener); trying again"
                 );
                 worker.record_error(error);
             }

@@ -52,7 +52,7 @@ impl Responder {
             bound => bound?,
         };
         let address = socket.local_addr()?;
-        tracing::info!(%address, "listening for the hub's liveness checks, which this site's gateways relay (UDP)");
+        tracing::info!(%address, "listening on UDP for health checks from the hub, relayed by this site's gateways");
         Ok(Self { address, _task: workers.spawn("liveness responder", |_| prover.serve(socket)) })
     }
 }

@@ -276,7 +276,8 @@ impl HeartbeatSender {
                 if before != lost {
                     tracing::warn!(
                         ?lost,
-                        "a failover drill started or stopped simulating a failure at this site"
+                        "failover drill: the simulated failures at this site have changed (true means \
+                         simulated as down)"
                     );
                 }
                 before != lost

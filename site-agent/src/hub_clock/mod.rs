@@ -170,7 +170,7 @@ impl State {
             (false, true) => tracing::warn!(
                 "this machine's clock is {offset} compared to the hub's, so recordings use the hub's time. Set the clock or enable NTP"
             ),
-            (true, false) => tracing::info!("this machine's clock agrees with the hub's again"),
+            (true, false) => tracing::info!("this machine's clock is back in sync with the hub's"),
             _ => {}
         }
     }

@@ -50,7 +50,10 @@ impl Uplink {
             }
             backoff.refused();
             if source.has_pending() && source.status.set_down(&why) {
-                tracing::warn!(site = %source.site, why, "can't send footage of another site to the hub");
+                tracing::warn!(
+                    site = %source.site, why,
+                    "can't send the hub the footage that this machine recorded as another site's standby"
+                );
             }
             // A number from 0 to 1.
             let draw = (wire::clock::seed() % 1000) as f64 / 1000.0;

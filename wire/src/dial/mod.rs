@@ -81,10 +81,7 @@ impl AddressBook {
                 match answer {
                     Ok(resolved) => {
                         if let AddressSource::LastGood { why, .. } = &resolved.from {
-                            tracing::warn!(
-                                why,
-                                "DNS doesn't answer: using the last known addresses of the hub"
-                            );
+                            tracing::warn!(why, "DNS lookup failed: using the hub's last known addresses");
                         }
                         found.addresses = resolved.addresses;
                     }

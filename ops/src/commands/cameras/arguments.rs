@@ -6,7 +6,7 @@ use crate::commands::target::TargetArgs;
 pub(super) enum Action {
     /// Find ONVIF cameras in a site's networks
     Find(Find),
-    /// Add cameras to record: all that ONVIF discovery finds, or one by its address or URL
+    /// Add a camera by address or URL, or add all cameras found by ONVIF discovery
     Add(Add),
     /// Change a camera. A new URL or login is only used if it works
     Set(Set),
@@ -61,7 +61,7 @@ pub(super) struct Find {
 #[derive(clap::Args, Clone, Debug)]
 #[command(group = clap::ArgGroup::new("source").required(true).args(["all", "address", "url"]))]
 pub(super) struct Add {
-    /// Permanent id of the camera [default: from the name of the device]
+    /// Camera ID; can't be changed later [default: derived from the device name]
     #[arg(index = 2, value_parser = slug, required_unless_present_any = ["all", "address"])]
     pub(super) camera: Option<String>,
     /// Add every ONVIF camera that is found and accepts the login

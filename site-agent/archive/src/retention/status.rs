@@ -113,7 +113,7 @@ impl RetentionStatus {
             tracing::error!(
                 free_bytes,
                 holds,
-                "the disk is almost full, and retention is not allowed to delete any footage: free some space"
+                "the disk is almost full, and no footage is eligible for deletion: free up disk space"
             );
         }
         (shown.free_bytes, shown.ballast_bytes, shown.stuck) = (free_bytes, ballast_bytes, stuck);

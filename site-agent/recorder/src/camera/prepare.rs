@@ -64,7 +64,7 @@ pub async fn prepare(task: CameraSessionOptions) -> Option<DescribedSession> {
         Err(failure) => {
             tracing::info!(
                 stream = %task.stream.id, why = failure.detail,
-                "standby can't connect to the camera in advance: a failover may take longer"
+                "standby can't pre-connect to the camera: a failover may take longer"
             );
             None
         }

@@ -187,7 +187,10 @@ fn spawn(service: Option<Service<'_>>, request: RequestFn, what: &'static str) {
     };
     // The configuration check ensures this, but credentials are worth a second check.
     if onvif.service.host_str() != stream.url.host_str() {
-        tracing::error!(stream = %stream.id, "not using the camera's ONVIF service, because its host differs from the stream's");
+        tracing::error!(
+            stream = %stream.id,
+            "not using the camera's ONVIF service: the ONVIF URL and the RTSP URL have different hosts"
+        );
         return;
     }
     let (stream, log_in) = (stream.id.clone(), stream.credentials.clone());
