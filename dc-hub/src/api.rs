@@ -67,7 +67,7 @@ pub async fn start(
     let tails: Arc<dyn UnfinishedSegments> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
     let (more, log) = (routes(downlink, &quorum, &drills, &tails), quorum.log().clone());
     let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
-    let cameras = SiteCameras {
+    let cameras = SiteCatalogState {
         vault: vault.clone(),
         sites: downlink.sites.clone(),
         policies: downlink.policies.clone(),
@@ -258,7 +258,7 @@ fn runs(tail: JournaledSegment) -> Vec<UnfinishedSpan> {
 }
 
 /// The cameras of all sites, by their last heartbeats.
-struct SiteCameras {
+struct SiteCatalogState {
     vault: Vault,
     sites: Arc<SiteRegistry>,
     policies: Arc<SitePolicies>,
@@ -266,7 +266,7 @@ struct SiteCameras {
     node: String,
 }
 
-impl CameraInfoSource for SiteCameras {
+impl CameraInfoSource for SiteCatalogState {
     fn cameras(&self) -> Vec<CameraInfo> {
         let sites = self.sites.snapshot();
         sites.into_iter().flat_map(|(site, state)| cameras_of(&site, &state)).collect()

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use archive::verify_command::VerifyArgs;
 use clap::{Parser, Subcommand};
-use service::startup::UserArgs;
+use service::startup::DaemonUserArgs;
 
 use crate::joining::NodeAddress;
 
@@ -44,7 +44,7 @@ pub enum Command {
         #[command(flatten)]
         config: ConfigFile,
         #[command(flatten)]
-        user: UserArgs,
+        user: DaemonUserArgs,
         /// Print JSON instead of text
         #[arg(long)]
         json: bool,

@@ -11,7 +11,7 @@ use std::sync::PoisonError;
 
 use archive::{ArchiveChange, ArchiveError, read_at};
 use service::failpoint;
-use wire::entry::{Entry, part_count, part_span};
+use wire::entry::{Entry, part_count, part_offset_and_length};
 use wire::session::hub::AssemblyResult;
 use wire::session::site::recovered_from;
 use wire::{LedgerId, SegmentNumber, Seq, proto};
@@ -37,7 +37,7 @@ impl Vault {
         loop {
             match self.try_complete(ledger, number, seq).await {
                 Ok(completion) => return completion,
-                Err(error) if error.is_out_of_space() => self.room().await,
+                Err(error) if error.is_out_of_space() => self.wait_for_space().await,
                 Err(error) => {
                     tracing::error!(
                         %ledger, segment = %number, %error,
@@ -102,7 +102,7 @@ impl Vault {
         let Some(segment) = entry.as_ref().and_then(Entry::segment) else {
             return Ok(Assembled::HashMismatch);
         };
-        let path = self.archive().incoming(ledger, number, segment.bytes)?;
+        let path = self.archive().incoming_path(ledger, number, segment.bytes)?;
         let assembled = self.write_parts(ledger, number, segment, &path);
         if !matches!(assembled, Ok(Assembled::Complete(_))) {
             let _ = std::fs::remove_file(&path); // what is left in the folder goes at the next start
@@ -191,7 +191,7 @@ impl Vault {
         let parts = self.journal().parts(before, *number);
         let file = self.archive().open_file(ledger, SegmentNumber(segment.number)).ok();
         let is_held = |part: u32| {
-            let (file, (offset, length)) = file.as_ref().zip(part_span(segment, part))?;
+            let (file, (offset, length)) = file.as_ref().zip(part_offset_and_length(segment, part))?;
             match self.journal().read_intact(before, *number, part) {
                 Ok(Some(data)) => read_at(file, offset, length).ok().map(|held| held == data),
                 Ok(None) => Some(true), // it is damaged, and of no use to anybody

@@ -17,7 +17,7 @@ use archive::disks::DiskConfig;
 use archive::retention::plan::RetentionPolicy;
 use archive::scrub::plan::ScrubRules;
 use archive::settings::disks::DiskSection;
-use archive::settings::{disks, keep};
+use archive::settings::{disks, storage_limits};
 use recorder::camera::AddressRange;
 use serde::Deserialize;
 use service::config::check::Validator;
@@ -29,7 +29,7 @@ use wire::SiteId;
 use wire::id::check_slug;
 
 use crate::drills::ScheduledDrill;
-use crate::standby::{AddressRule, CameraAddresses};
+use crate::standby::{AddressRule, CameraAddressPolicy};
 
 pub use control::ControlLogConfig;
 pub use openid::{GroupRoles, OpenIdConfig, UserClaim};
@@ -52,7 +52,7 @@ pub struct HubConfig {
     pub http: HttpConfig,
     pub limits: PerSiteLimits,
     /// Addresses of cameras that standbys here may connect to.
-    pub standby: CameraAddresses,
+    pub standby: CameraAddressPolicy,
     /// Standby capacity and failback policy.
     pub policy: StandbyPolicy,
     /// Scheduled drills.
@@ -130,11 +130,11 @@ pub type RunningConfig = ReloadableConfig<HubConfig>;
 ///
 /// `Ok` carries warnings: the configuration works, but a person should look.
 pub fn load_hub(file: &Path) -> ValidationResult<HubConfig> {
-    load_hub_with(file, loader::environment())
+    load_hub_with_env(file, loader::environment())
 }
 
 /// [`load_hub`] with an environment passed in.
-pub fn load_hub_with(
+pub fn load_hub_with_env(
     file: &Path,
     env: impl Iterator<Item = (String, String)>,
 ) -> ValidationResult<HubConfig> {
@@ -146,7 +146,7 @@ pub fn load_hub_with(
 }
 
 /// The keys that a hub's file may have in the section at `path`; `""` is the top.
-pub fn hub_keys(path: &str) -> &'static [&'static str] {
+pub fn hub_config_keys(path: &str) -> &'static [&'static str] {
     keys::known::<HubFile>(&keys::parse(path))
 }
 
@@ -242,10 +242,10 @@ fn check(file: HubFile, mut check: Validator) -> ValidationResult<HubConfig> {
     let vault = VaultConfig {
         dir,
         disks,
-        keep: keep::retention_policy("vault", keep, RetentionPolicy::default(), &mut check)
+        keep: storage_limits::retention_policy("vault", keep, RetentionPolicy::default(), &mut check)
             .unwrap_or_default(),
         keep_min: Duration::from_secs_f64(keep_days_min.max(0.0) * 86_400.0),
-        scrub: keep::scrub_interval("vault", section.scrub_days, &mut check),
+        scrub: storage_limits::scrub_interval("vault", section.scrub_days, &mut check),
     };
 
     let http = file.http.unwrap_or_default().check(defaults::HUB_HTTP_LISTEN, &mut check);
@@ -287,7 +287,7 @@ fn check(file: HubFile, mut check: Validator) -> ValidationResult<HubConfig> {
 
 fn limits(section: LimitsSection, check: &mut Validator) -> PerSiteLimits {
     let (default, range) = (defaults::SITES_MAX, defaults::SITES_MAX_RANGE);
-    let sites = check.whole("limits.sites_max", section.sites_max, default, range);
+    let sites = check.integer("limits.sites_max", section.sites_max, default, range);
     let vault_gb =
         check.number("limits.vault_gb_per_site_max", section.vault_gb_per_site_max, defaults::KEEP_GB_RANGE);
     PerSiteLimits {
@@ -299,12 +299,12 @@ fn limits(section: LimitsSection, check: &mut Validator) -> PerSiteLimits {
     }
 }
 
-fn standby(section: StandbySection, check: &mut Validator) -> CameraAddresses {
+fn standby(section: StandbySection, check: &mut Validator) -> CameraAddressPolicy {
     let rules = section.map.unwrap_or_default().into_iter().enumerate();
     let map = rules.filter_map(|(at, section)| rule(section, &format!("standby.map[{at}]"), check)).collect();
     let allowed = section.allow.unwrap_or_default().into_iter().enumerate();
     let allow = allowed.flat_map(|(at, section)| allow(section, &format!("standby.allow[{at}]"), check));
-    CameraAddresses { map, allow: allow.collect() }
+    CameraAddressPolicy { map, allow: allow.collect() }
 }
 
 fn allow(section: AllowSection, path: &str, check: &mut Validator) -> Vec<(SiteId, AddressRange)> {
@@ -354,7 +354,7 @@ mod tests {
             fs::set_permissions(folder.path().join(file), fs::Permissions::from_mode(0o600)).unwrap();
         }
         let env = env.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-        let outcome = load_hub_with(&file, env);
+        let outcome = load_hub_with_env(&file, env);
         (folder, outcome)
     }
 
@@ -399,7 +399,7 @@ mod tests {
         for (key, _) in removed::KEYS {
             assert!(include_str!("../../CHANGELOG.md").contains(key), "the changelog lacks {key}");
             let (section, key) = key.split_once('.').unwrap();
-            assert!(!hub_keys(section).contains(&key), "{section}.{key} exists");
+            assert!(!hub_config_keys(section).contains(&key), "{section}.{key} exists");
         }
     }
 
@@ -409,7 +409,7 @@ mod tests {
         assert_eq!(outcome.unwrap().0.hub.name, "b");
         let key = folder.path().join(defaults::HUB_KEY);
         fs::set_permissions(key, fs::Permissions::from_mode(0o644)).unwrap();
-        let (_, warnings) = load_hub_with(&folder.path().join("hub.toml"), std::iter::empty()).unwrap();
+        let (_, warnings) = load_hub_with_env(&folder.path().join("hub.toml"), std::iter::empty()).unwrap();
         assert_eq!(warnings.len(), 1);
         assert_eq!(warnings[0].key, "identity.key");
     }
@@ -462,6 +462,6 @@ mod tests {
 
     #[test]
     fn every_section_lists_its_keys() {
-        assert!(HUB_SECTIONS.iter().all(|section| !hub_keys(section).is_empty()));
+        assert!(HUB_SECTIONS.iter().all(|section| !hub_config_keys(section).is_empty()));
     }
 }

@@ -11,7 +11,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use control_log::{ControlLog, wait_for_reason};
+use control_log::{ControlLog, wait_for_failure_reason};
 use decide::NodeId;
 use decide::control::{ControlLogId, ControlState};
 use serde::{Deserialize, Serialize};
@@ -89,14 +89,14 @@ pub fn check(vault: &Path, control: &ControlLogConfig) -> Result<Option<ControlL
 }
 
 /// Accepts sites once this node knows its control log, and ties the vault to it.
-pub struct SiteAdmission {
+pub struct VaultLogBinding {
     vault: PathBuf,
     node: NodeId,
     marker: Option<ControlLogMarker>,
     site_authority: Arc<SiteAuthorityView>,
 }
 
-impl SiteAdmission {
+impl VaultLogBinding {
     /// Fails if the vault's control log is missing. Call it before anything is created in `control.dir`.
     pub fn new(
         vault: &Path,
@@ -146,7 +146,7 @@ impl SiteAdmission {
         loop {
             let applied = tokio::select! {
                 applied = entries.next() => applied,
-                why = wait_for_reason(&mut excluded) => return self.site_authority.refuse_sites(why),
+                why = wait_for_failure_reason(&mut excluded) => return self.site_authority.refuse_sites(why),
             };
             let Some(applied) = applied else { return };
             match self.update(&applied.state) {
@@ -200,7 +200,7 @@ mod tests {
             &self,
             node: u64,
             others: &[u64],
-        ) -> Result<(SiteAdmission, Arc<SiteAuthorityView>), LogBindingError> {
+        ) -> Result<(VaultLogBinding, Arc<SiteAuthorityView>), LogBindingError> {
             let member = |id: &u64| {
                 let (name, address) = (format!("hub-{id}"), format!("hub-{id}:7443"));
                 (NodeId(*id), Member { role: NodeRole::Full, name, address })
@@ -213,7 +213,7 @@ mod tests {
                 two_voters: TwoVoterPolicy::Refuse,
             };
             let site_authority = Arc::new(SiteAuthorityView::new("hub-1"));
-            Ok((SiteAdmission::new(&self.vault(), &control, site_authority.clone())?, site_authority))
+            Ok((VaultLogBinding::new(&self.vault(), &control, site_authority.clone())?, site_authority))
         }
     }
 

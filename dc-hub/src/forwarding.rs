@@ -259,7 +259,7 @@ async fn session(
     let rest = cancel.child_token();
     let who = (shared.options.origin, SOFTWARE);
     tokio::select! {
-        served = hosted::serve(source, &connection, who, &rest) => served,
+        served = hosted::forward_recordings(source, &connection, who, &rest) => served,
         never = source.cancel_when_idle(&rest) => match never {},
     }
 }

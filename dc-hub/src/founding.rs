@@ -10,7 +10,7 @@ use decide::NodeId;
 use service::workers::{Task, Worker, Workers};
 
 use crate::config::ControlLogConfig;
-use crate::control_log_marker::SiteAdmission;
+use crate::control_log_marker::VaultLogBinding;
 use crate::peers::{HubPeers, PeerAddress};
 
 /// Time between two attempts to create the control log.
@@ -38,7 +38,7 @@ pub(crate) async fn open(
 pub(crate) async fn found_if_new(
     control: &ControlLogConfig,
     log: &ControlLog,
-    admission: &SiteAdmission,
+    admission: &VaultLogBinding,
     workers: &Workers,
 ) -> anyhow::Result<Option<Task>> {
     if !admission.may_create_log() {

@@ -53,7 +53,7 @@ async fn run(file: &Path) -> anyhow::Result<()> {
         startup::run_startup_checks(file, config::load_hub(file), dc_hub::startup::check),
     )?;
     let stop = cli::stop_signal()?;
-    let reloads = service::reload::listen()?;
+    let reloads = service::reload::listen_for_sighup()?;
     let identity = dc_hub::startup::node_identity(&config).map_err(anyhow::Error::msg)?;
     let threads = QuicThreads::start(QUIC_THREADS).context("start QUIC's threads")?;
     node::run(config, (reloads, file.to_owned()), &identity, &threads.handle(), stop).await

@@ -26,7 +26,7 @@ use crate::api::{self, HubTails};
 use crate::camera_lists::CameraLists;
 use crate::certificates::Certificates;
 use crate::config::{HubConfig, RunningConfig};
-use crate::control_log_marker::SiteAdmission;
+use crate::control_log_marker::VaultLogBinding;
 use crate::downlink::{
     ConnectionLimits, Downlink, FetchLimiter, MemoryPools, ProtocolHandlers, SessionLocks,
 };
@@ -76,7 +76,7 @@ pub async fn run(
     crate::startup::is_of_node(&config, identity).map_err(anyhow::Error::msg)?;
     let site_authority = Arc::new(SiteAuthorityView::new(&config.hub.name));
     // Before anything is created in `control.dir`.
-    let mut admission = SiteAdmission::new(&config.vault.dir, &config.control, site_authority.clone())?;
+    let mut admission = VaultLogBinding::new(&config.vault.dir, &config.control, site_authority.clone())?;
     let node = Node::open(config, identity, site_authority, Workers::new(stop.clone()))?;
     let (config, workers) = (&*node.config.now(), &node.workers);
 
@@ -142,7 +142,7 @@ pub async fn run(
     let audit = audit_log::start(config, &peers, workers)?;
     let mut http = api::start(config, &downlink, parts, statuses, certificates, audit, workers).await?;
     tracing::info!(hub = config.hub.name, sites = %config.hub.listen, "listening for sites");
-    service::systemd::ready();
+    service::systemd::notify_ready();
 
     downlink.run(endpoint, tcp, Some(ProtocolHandlers { peers: peers.clone(), registrar }), stop).await;
 

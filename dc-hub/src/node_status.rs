@@ -7,7 +7,7 @@ use archive::{LedgerRecord, LedgerSender, retention, scrub};
 use control_log::ControlLog;
 use daemon_status::{
     CertificateStatus, ControlLogHealth, HubStatus, IncomingTransfer, QuarantinedLedger, StandbyTransfers,
-    VaultStatus, convert,
+    VaultStatus, convert_snapshot,
 };
 use decide::control::ControlState;
 use sender::storage::StorageUsage;
@@ -72,7 +72,7 @@ impl NodeStatus {
             problems: Vec::new(),
             omitted: None,
             vault: Some(self.vault(&state)?),
-            holds: Some(holds::status(&state)),
+            holds: Some(holds::counts(&state)),
             control_log: ControlLogHealth {
                 trouble: trouble(self.quorum.log(), &*intake.site_authority),
                 no_majority: !self.quorum.has_majority(),
@@ -91,13 +91,13 @@ impl NodeStatus {
                 .collect(),
             gateways,
             standbys: StandbyTransfers {
-                bring: convert(self.forwarder.snapshot())?,
+                bring: convert_snapshot(self.forwarder.snapshot())?,
                 brought: forwarding(hosts),
             },
             certificates: self.certificates(),
-            removed: convert(&removed)?,
+            removed: convert_snapshot(&removed)?,
             only_footage: self.only_footage(&state),
-            workers: convert(self.workers.list())?,
+            workers: convert_snapshot(self.workers.list())?,
         })
     }
 
@@ -131,7 +131,7 @@ impl NodeStatus {
         archive.stopped = vault.poisoned().map(str::to_owned);
         let kept_bytes = archive.retention.kept_bytes.unwrap_or(0);
         let usage = StorageUsage::measure(vault.archive(), &(self.rules)(), kept_bytes, wire::clock::wall());
-        archive.storage = convert(usage.map(|usage| usage.days_until_full()))?;
+        archive.storage = convert_snapshot(usage.map(|usage| usage.days_until_full()))?;
         // Damaged footage of removed sites can't be repaired, since nobody would send it again.
         let of_removed = vault.archive().map_ledgers(|_, record| {
             (!record.damaged_ranges.is_empty() && is_removed(state, &record.site))

@@ -35,7 +35,11 @@ pub struct SpaceUsage {
 ///
 /// Without a quota a site may use all free space except the last 2 %. Those are reserved for sites that use
 /// no more than the average, so that a single site can't stop the others by filling the disk.
-pub fn exceeded(quota: Option<u64>, space: &SpaceUsage, incoming: IncomingDataKind) -> Option<String> {
+pub fn rejection_reason(
+    quota: Option<u64>,
+    space: &SpaceUsage,
+    incoming: IncomingDataKind,
+) -> Option<String> {
     let gb = |bytes: u64| bytes as f64 / GB;
     if let Some(quota) = quota {
         let allowed = match incoming {
@@ -67,7 +71,7 @@ pub struct SitesOverQuota(Mutex<BTreeMap<SiteId, String>>);
 
 impl SitesOverQuota {
     /// Updates the state of a site and logs changes.
-    pub fn note(&self, site: &SiteId, why: Option<String>) {
+    pub fn update(&self, site: &SiteId, why: Option<String>) {
         let mut refused = self.lock();
         match why {
             Some(why) => {
@@ -105,7 +109,7 @@ mod tests {
     #[test]
     fn a_quota_ends_media_first_and_entries_a_little_later() {
         let at = |site| SpaceUsage { site, all: 1000, sites: 2, free: 1_000_000 };
-        let refuses = |site, incoming| exceeded(Some(160), &at(site), incoming).is_some();
+        let refuses = |site, incoming| rejection_reason(Some(160), &at(site), incoming).is_some();
         assert!(!refuses(159, IncomingDataKind::Media) && refuses(160, IncomingDataKind::Media));
         assert!(!refuses(169, IncomingDataKind::Entries) && refuses(170, IncomingDataKind::Entries));
     }
@@ -113,12 +117,13 @@ mod tests {
     #[test]
     fn without_a_quota_the_last_room_is_for_those_who_use_least() {
         let space = |site, free| SpaceUsage { site, all: 10_000, sites: 4, free };
-        let refuses = |site, free| exceeded(None, &space(site, free), IncomingDataKind::Media).is_some();
+        let refuses =
+            |site, free| rejection_reason(None, &space(site, free), IncomingDataKind::Media).is_some();
         assert!(!refuses(9_000, 1000), "there is room");
         assert!(refuses(9_000, 100) && !refuses(400, 100));
         let alone = SpaceUsage { site: 10_000, all: 10_000, sites: 1, free: 0 };
         assert!(
-            exceeded(None, &alone, IncomingDataKind::Media).is_none(),
+            rejection_reason(None, &alone, IncomingDataKind::Media).is_none(),
             "there is nobody to leave room for"
         );
     }

@@ -92,7 +92,7 @@ mod tests {
         let load = |text: &str| {
             let file = dir.path().join("hub.toml");
             fs::write(&file, text).unwrap();
-            config::load_hub_with(&file, std::iter::empty()).unwrap().0
+            config::load_hub_with_env(&file, std::iter::empty()).unwrap().0
         };
         let allow = "[[standby.allow]]\nsite = \"shop-1\"\ncameras = [\"10.7.1.0/24\"]\n";
         let (running, new) = (

@@ -199,8 +199,11 @@ fn piece(
     let journal = vault.journal();
     let Some(header) = header(vault, tail)? else { return Ok(None) };
     let Ok(mut making) = SegmentAssembler::begin(number, &header) else { return Ok(None) };
-    let path =
-        vault.archive().incoming(&tail.ledger, tail.segment, journal.bytes_of(&tail.ledger, tail.segment))?;
+    let path = vault.archive().incoming_path(
+        &tail.ledger,
+        tail.segment,
+        journal.bytes_of(&tail.ledger, tail.segment),
+    )?;
     let io = |source| ArchiveError::Io { what: "write salvaged segment", path: path.clone(), source };
     let mut file = File::create(&path).map_err(io)?;
     file.write_all(&header).map_err(io)?;

@@ -1,6 +1,6 @@
 //! Checks that run before a hub node starts: see [`service::startup`].
 
-use archive::startup::{FOLDERS, is_in_use};
+use archive::startup::{FOLDERS, is_open_in_daemon};
 use control_log::ControlLog;
 use service::startup::{StartupProblems, check_identity, http_listen_error, load_identity, why_not_writable};
 use wire::transport::{Identity, can_listen};
@@ -24,7 +24,7 @@ pub fn check(config: &HubConfig) -> StartupProblems {
     let owner = ControlLog::check_owner(control, config.control.node);
     found.fatal.extend(owner.err().map(|error| ("control.node", error.to_string())));
     // A running node uses these ports itself.
-    if !is_in_use(vault) {
+    if !is_open_in_daemon(vault) {
         let taken = can_listen(config.hub.listen).err();
         found.fatal.extend(taken.map(|error| ("hub.listen", error.to_string())));
         found.fatal.extend(http_listen_error(config.http.listen).map(|why| ("http.listen", why)));

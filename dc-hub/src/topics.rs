@@ -21,8 +21,8 @@ pub(crate) fn all(log: &ControlLog, fetches: Arc<FetchRequests>) -> Vec<(&'stati
     vec![
         ("authority", from_log(|log| authorities(&log.state()))),
         ("drill", from_log(|log| drills(&log.state()))),
-        ("hold", from_log(|log| holds::by_id(&log.state()))),
-        ("fetch", Arc::new(move || fetch_requests::http::by_id(&fetches))),
+        ("hold", from_log(|log| holds::views_by_id(&log.state()))),
+        ("fetch", Arc::new(move || fetch_requests::http::views_by_id(&fetches))),
         ("camera_settings", from_log(|log| camera_settings(&log.state()))),
         ("join_token", from_log(|log| join_tokens(&log.state()))),
         ("node", from_log(nodes)),

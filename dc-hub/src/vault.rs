@@ -13,7 +13,7 @@ use std::time::Duration;
 use archive::disks::DiskConfig;
 use archive::retention::TombstoneDestination;
 use archive::scrub;
-use archive::{Archive, ArchiveChange, ArchiveError, LedgerSegment, LedgerSender, SpaceReservation};
+use archive::{Archive, ArchiveChange, ArchiveError, LedgerSender, SegmentEntry, SpaceReservation};
 use recorder::virtual_server;
 use tokio::sync::Semaphore;
 use wire::chain::ChainHead;
@@ -22,7 +22,7 @@ use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::session::hub::{KnownSegment, SiteVaultView, VaultView};
 use wire::session::settled::{LedgerSetDigest, SettledLedgers};
-use wire::session::site::segment_name;
+use wire::session::site::parse_segment_name;
 use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
 use crate::journal::{JournalError, JournaledSegment, NewJournalPart, SegmentJournal};
@@ -109,7 +109,7 @@ impl Vault {
         })
     }
 
-    /// Sets the quota of each site. `None` means no fixed quota, see [`quota::exceeded`].
+    /// Sets the quota of each site. `None` means no fixed quota, see [`quota::rejection_reason`].
     pub fn set_site_quota(&self, quota: Option<u64>) {
         *self.quota.lock().unwrap_or_else(PoisonError::into_inner) = quota;
     }
@@ -122,8 +122,8 @@ impl Vault {
     pub fn over_quota(&self) -> BTreeMap<SiteId, String> {
         // Otherwise nobody would notice that there is room again for a site that has disconnected.
         for site in self.over_quota.snapshot().into_keys() {
-            let why = quota::exceeded(self.quota(), &self.space(&site), IncomingDataKind::Media);
-            self.over_quota.note(&site, why);
+            let why = quota::rejection_reason(self.quota(), &self.space(&site), IncomingDataKind::Media);
+            self.over_quota.update(&site, why);
         }
         self.over_quota.snapshot()
     }
@@ -131,9 +131,9 @@ impl Vault {
     /// Waits until the site is within its quota.
     async fn admit(&self, site: &SiteId, incoming: IncomingDataKind) {
         loop {
-            let why = quota::exceeded(self.quota(), &self.space(site), incoming);
+            let why = quota::rejection_reason(self.quota(), &self.space(site), incoming);
             let refused = why.is_some();
-            self.over_quota.note(site, why);
+            self.over_quota.update(site, why);
             if !refused {
                 return;
             }
@@ -239,7 +239,7 @@ impl Vault {
                     else {
                         continue;
                     };
-                    let placed = LedgerSegment { ledger: ledger.clone(), seq, segment };
+                    let placed = SegmentEntry { ledger: ledger.clone(), seq, segment };
                     let writer = TombstoneDestination::Vault(vault.origin);
                     scrub::record_as_lost(&vault.archive, writer, &placed, GapCause::LostBeforeReplication)?;
                 }
@@ -297,7 +297,7 @@ impl Vault {
 
     /// After the index was lost: segments whose files are in place and match their entries need not be sent
     /// again.
-    async fn adopt_files(&self, segments: Vec<LedgerSegment>) -> Result<(), VaultError> {
+    async fn adopt_files(&self, segments: Vec<SegmentEntry>) -> Result<(), VaultError> {
         for placed in segments.into_iter().filter(|placed| !self.archive.holds(&placed.ledger, placed.seq)) {
             let (archive, wanted) = (self.archive.clone(), placed.clone());
             let found = tokio::task::spawn_blocking(move || archive.find_existing_file(&wanted)).await;
@@ -335,14 +335,14 @@ impl Vault {
         self.admit(&part.site, IncomingDataKind::Media).await;
         loop {
             match self.journal.append(part.clone()).await {
-                Err(JournalError::Full(_)) => self.room().await,
+                Err(JournalError::Full(_)) => self.wait_for_space().await,
                 done => return Ok(done?),
             }
         }
     }
 
     /// Waits until there is room on the disk.
-    pub(crate) async fn room(&self) {
+    pub(crate) async fn wait_for_space(&self) {
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
             let _look = self.looks.lock().await;
@@ -359,7 +359,7 @@ impl Vault {
     async fn submit(&self, change: impl Fn() -> ArchiveChange) -> Result<(), VaultError> {
         loop {
             match self.archive.submit(change()).await {
-                Err(error) if error.is_out_of_space() => self.room().await,
+                Err(error) if error.is_out_of_space() => self.wait_for_space().await,
                 done => return done.map(drop).map_err(VaultError::Archive),
             }
         }
@@ -367,9 +367,9 @@ impl Vault {
 }
 
 /// The segments among the entries.
-fn placed(ledger: &LedgerId, first: Seq, entries: &[Entry]) -> Vec<LedgerSegment> {
+fn placed(ledger: &LedgerId, first: Seq, entries: &[Entry]) -> Vec<SegmentEntry> {
     let placed = |(seq, entry): (u64, &Entry)| {
-        Some(LedgerSegment { ledger: ledger.clone(), seq: Seq(seq), segment: entry.segment()?.clone() })
+        Some(SegmentEntry { ledger: ledger.clone(), seq: Seq(seq), segment: entry.segment()?.clone() })
     };
     (first.0..).zip(entries).filter_map(placed).collect()
 }
@@ -400,7 +400,7 @@ impl FinishedTails {
     }
 
     fn salvaged(&mut self, salvage: &proto::Salvage) {
-        let Some(name) = salvage.continues.as_ref().and_then(segment_name) else { return };
+        let Some(name) = salvage.continues.as_ref().and_then(parse_segment_name) else { return };
         let to = if salvage.parts_end == 0 { u32::MAX } else { salvage.parts_end };
         let done = self.salvaged.entry(name).or_default();
         *done = to.max(*done);

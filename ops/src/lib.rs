@@ -5,9 +5,9 @@
 //! | [`init`] | certificates and configurations |
 //! | [`commands`] | commands for a running hub or site, and for exports |
 //! | [`client`] | HTTP client of hub and site |
-//! | [`length`] | durations as people write them |
+//! | [`duration`] | durations as people write them |
 
 pub mod client;
 pub mod commands;
+pub mod duration;
 pub mod init;
-pub mod length;

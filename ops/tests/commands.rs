@@ -19,7 +19,7 @@ use std::sync::Arc;
 use archive::retention::TombstoneDestination;
 use archive::scrub;
 use archive::unfinished::NoUnfinishedSegments;
-use daemon_status::{HubStatus, Status, convert};
+use daemon_status::{HubStatus, Status, convert_snapshot};
 use dc_hub::config::defaults as hub_defaults;
 use serde_json::{Value, json};
 use serve::{
@@ -114,7 +114,10 @@ impl Hub {
             live: scene.live.clone(),
             tails: Arc::new(NoUnfinishedSegments),
             status: Arc::new(move || {
-                Ok(Status::Hub(Box::new(HubStatus { workers: convert(listed.list())?, ..status.clone() })))
+                Ok(Status::Hub(Box::new(HubStatus {
+                    workers: convert_snapshot(listed.list())?,
+                    ..status.clone()
+                })))
             }),
             unhealthy: Arc::new(|| None),
             metrics: Default::default(),

@@ -69,8 +69,8 @@ pub async fn run(
     let mut http = agent.surface(&server, heartbeats.clone()).start();
     let uplink = heartbeats.clone().and_then(|heartbeats| agent.start_uplink(heartbeats, server.origin()));
 
-    service::systemd::ready();
-    daemon::record_until(&stop.token, &mut server, &agent.config, heartbeats.as_deref()).await;
+    service::systemd::notify_ready();
+    daemon::record_until_stopped(&stop.token, &mut server, &agent.config, heartbeats.as_deref()).await;
 
     // While this agent still records, so that a standby can take over without a gap.
     if let Some(heartbeats) = &heartbeats {

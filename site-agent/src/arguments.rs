@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use archive::verify_command::VerifyArgs;
 use clap::{Parser, Subcommand};
-use service::startup::UserArgs;
+use service::startup::DaemonUserArgs;
 
 #[derive(Parser)]
 #[command(version, about)]
@@ -37,7 +37,7 @@ pub enum Command {
         #[arg(long)]
         cameras: bool,
         #[command(flatten)]
-        user: UserArgs,
+        user: DaemonUserArgs,
         /// Print JSON instead of text
         #[arg(long)]
         json: bool,

@@ -14,7 +14,7 @@ use archive::{Archive, LedgerRecord};
 use audit::AuditLog;
 use axum::Json;
 use axum::extract::State;
-use daemon_status::{AgentHolds, AgentStatus, ArchiveStatus, SiteOutlook, Status, convert};
+use daemon_status::{AgentHolds, AgentStatus, ArchiveStatus, SiteOutlook, Status, convert_snapshot};
 use recorder::settings::Camera;
 use recorder::virtual_server::{StreamStatus, StreamStatuses, VirtualServer};
 use sender::forecast::{ForecastCache, Forecaster};
@@ -206,7 +206,7 @@ impl AgentApiSources {
 
     fn status(&self, forecast: &ForecastCache) -> serde_json::Result<AgentStatus> {
         let (config, now) = (self.config.now(), wire::clock::wall());
-        let storage = convert(self.uplink.outlook().and_then(|outlook| outlook.storage))?;
+        let storage = convert_snapshot(self.uplink.forecast().and_then(|outlook| outlook.storage))?;
         Ok(AgentStatus {
             site: config.site.id.to_string(),
             name: config.site.name.clone(),
@@ -217,18 +217,20 @@ impl AgentApiSources {
                 storage,
                 ..serve::archive_status(&self.archive, &self.retention, &self.scrub)?
             },
-            holds: convert(self.held.status_json())?,
+            holds: convert_snapshot(self.held.status_json())?,
             hub: config.hub.as_ref().map(|hub| hub.address.to_string()),
-            uplink: convert(self.uplink.snapshot())?,
-            certificates: convert(certificates::to_json(&self.certificates(), now))?,
-            replicate: convert(replication::policies_json(&self.replication.rules().policies))?,
-            voters: convert(self.heartbeats.as_ref().map(|heartbeats| heartbeats.status()))?,
-            recording: convert(recorded::status_json(&config, &self.statuses, now))?,
-            clock: convert(self.clock.as_ref().map(|clock| clock.status_json()))?,
-            streams: convert(self.statuses.snapshot())?,
-            hosted: convert(self.hosted.iter().map(|hosted| hosted.status_json()).collect::<Vec<_>>())?,
-            forecast: convert(forecast.to_json())?,
-            workers: convert(self.workers.list())?,
+            uplink: convert_snapshot(self.uplink.snapshot())?,
+            certificates: convert_snapshot(certificates::to_json(&self.certificates(), now))?,
+            replicate: convert_snapshot(replication::policies_json(&self.replication.rules().policies))?,
+            voters: convert_snapshot(self.heartbeats.as_ref().map(|heartbeats| heartbeats.status()))?,
+            recording: convert_snapshot(recorded::status_json(&config, &self.statuses, now))?,
+            clock: convert_snapshot(self.clock.as_ref().map(|clock| clock.status_json()))?,
+            streams: convert_snapshot(self.statuses.snapshot())?,
+            hosted: convert_snapshot(
+                self.hosted.iter().map(|hosted| hosted.status_json()).collect::<Vec<_>>(),
+            )?,
+            forecast: convert_snapshot(forecast.to_json())?,
+            workers: convert_snapshot(self.workers.list())?,
         })
     }
 
@@ -262,7 +264,7 @@ fn link_of(uplink: &UplinkStatus, rules: &replication::ReplicationRules) -> Link
     LinkConditions {
         connected: state.connected,
         carried: line.as_ref().map(|line| LinkMetrics::payload_rate(line.rate_bps)),
-        periods: periods::periods(
+        periods: periods::forecast_link_schedule(
             rules,
             wire::clock::wall(),
             line.as_ref().map(|line| LinkMetrics::udp_rate(line.rate_bps)),
@@ -303,7 +305,7 @@ impl CameraInfoSource for AgentApiSources {
 
     fn figures(&self, _: &SiteId) -> SiteFigures {
         let link = self.uplink.snapshot();
-        let outlook = self.uplink.outlook().map(|outlook| SiteOutlook {
+        let outlook = self.uplink.forecast().map(|outlook| SiteOutlook {
             storage_days: outlook.storage.and_then(|storage| storage.days_left),
             first_loss_us: outlook.first_loss,
             backlog_bytes: self.heartbeats.is_some().then_some(outlook.backlog_bytes),
@@ -346,7 +348,7 @@ fn stream_info(stream: wire::StreamId, status: &StreamStatus) -> StreamInfo {
 
 /// Records the configured cameras until `stop`. Pauses while a drill simulates a failure of the recorder, but never longer than
 /// [`DRILL_MAX`]. When the site's standby stops recording cameras, reconnects to them immediately.
-pub async fn record_until(
+pub async fn record_until_stopped(
     stop: &CancellationToken,
     server: &mut VirtualServer,
     config: &RunningConfig,
@@ -390,7 +392,7 @@ async fn becomes(lost: &mut Option<watch::Receiver<SimulatedFailures>>, wanted: 
 /// Waits until the hub has acknowledged everything, up to a limit, and not at all without a connection. This is determined from the
 /// archive, since the uplink may not have processed the last commits yet. Scheduled streams are ignored outside their windows.
 pub async fn drain(archive: &Archive, uplink: &UplinkStatus, rules: &replication::ReplicationRules) {
-    let open = rules.is_open(rules.local(wire::clock::wall()));
+    let open = rules.is_window_open(rules.local(wire::clock::wall()));
     let stays = |stream: &StreamId| match rules.policies.replicate(stream) {
         ReplicationMode::Scheduled => !open,
         replicate => replicate.stays_at_site(),

@@ -144,6 +144,6 @@ async fn run(file: &Path) -> anyhow::Result<()> {
         run_startup_checks(file, config::load_site(file), startup::check_machine),
     )?;
     let stop = cli::stop_or_restart_signal()?;
-    let reloads = service::reload::listen()?;
+    let reloads = service::reload::listen_for_sighup()?;
     agent::run(config, (reloads, file.to_owned()), stop).await
 }

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use dc_hub::config::{HUB_SECTIONS, hub_keys};
+use dc_hub::config::{HUB_SECTIONS, hub_config_keys};
 use ops::init::{HubPlan, InstallationPlan, SitePlan, init};
-use site_agent::config::{SITE_SECTIONS, site_keys};
+use site_agent::config::{SITE_SECTIONS, site_config_keys};
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
@@ -91,7 +91,7 @@ fn configuration_keys_in_the_documents_exist() {
     let mut keys = 0;
     for (page, text) in pages() {
         for (section, key) in quoted(&text).filter_map(section_and_key) {
-            let known = site_keys(&section).contains(&key) || hub_keys(&section).contains(&key);
+            let known = site_config_keys(&section).contains(&key) || hub_config_keys(&section).contains(&key);
             assert!(known, "{} names `{section}.{key}`, which no configuration has", page.display());
             keys += 1;
         }

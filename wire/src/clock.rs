@@ -11,7 +11,7 @@ use crate::time::UnixMicros;
 
 /// What is known about this machine's wall clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum MachineClock {
+pub enum WallClockState {
     /// It hasn't been compared with the hub's clock yet.
     #[default]
     Unchecked,
@@ -23,15 +23,15 @@ pub enum MachineClock {
     },
 }
 
-static MACHINE_CLOCK: RwLock<MachineClock> = RwLock::new(MachineClock::Unchecked);
+static MACHINE_CLOCK: RwLock<WallClockState> = RwLock::new(WallClockState::Unchecked);
 
-pub fn machine_clock() -> MachineClock {
+pub fn wall_clock_state() -> WallClockState {
     *MACHINE_CLOCK.read().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Changes the clock that [`wall`] uses in the whole process. Only the site's daemon calls this, after
 /// comparing clocks with the hub.
-pub fn set_machine_clock(known: MachineClock) {
+pub fn set_wall_clock_state(known: WallClockState) {
     *MACHINE_CLOCK.write().unwrap_or_else(PoisonError::into_inner) = known;
 }
 
@@ -44,18 +44,18 @@ pub fn wall() -> UnixMicros {
 /// [`wall`] and [`boot_us`] at the same moment.
 pub fn wall_and_boot_time() -> (UnixMicros, u64) {
     let boot_us = boot_us();
-    match machine_clock() {
-        MachineClock::Wrong { booted } => (booted + Duration::from_micros(boot_us), boot_us),
-        MachineClock::Unchecked | MachineClock::Correct => (uncorrected_wall_time(), boot_us),
+    match wall_clock_state() {
+        WallClockState::Wrong { booted } => (booted + Duration::from_micros(boot_us), boot_us),
+        WallClockState::Unchecked | WallClockState::Correct => (uncorrected_wall_time(), boot_us),
     }
 }
 
 /// How far this machine's own clock is ahead of [`wall`]. `None` if it hasn't been compared with the hub's.
 pub fn clock_offset_us() -> Option<i64> {
-    match machine_clock() {
-        MachineClock::Unchecked => None,
-        MachineClock::Correct => Some(0),
-        MachineClock::Wrong { .. } => Some(uncorrected_wall_time().0.saturating_sub(wall().0)),
+    match wall_clock_state() {
+        WallClockState::Unchecked => None,
+        WallClockState::Correct => Some(0),
+        WallClockState::Wrong { .. } => Some(uncorrected_wall_time().0.saturating_sub(wall().0)),
     }
 }
 

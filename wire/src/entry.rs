@@ -104,7 +104,7 @@ pub fn part_lengths(segment: &proto::Segment) -> impl Iterator<Item = u64> + '_ 
 }
 
 /// The offset and length of a part in the segment's file.
-pub fn part_span(segment: &proto::Segment, part: u32) -> Option<(u64, u64)> {
+pub fn part_offset_and_length(segment: &proto::Segment, part: u32) -> Option<(u64, u64)> {
     let index = usize::try_from(part).ok()?;
     let offset = part_lengths(segment).take(index).sum();
     part_lengths(segment).nth(index).map(|length| (offset, length))
@@ -197,7 +197,7 @@ mod tests {
     #[test]
     fn parts_lie_one_after_the_other() {
         let segment = segment();
-        let spans: Vec<_> = (0..4).map(|part| part_span(&segment, part)).collect();
+        let spans: Vec<_> = (0..4).map(|part| part_offset_and_length(&segment, part)).collect();
         assert_eq!(spans, [Some((0, 10)), Some((10, 20)), Some((30, 30)), None]);
     }
 

@@ -63,7 +63,7 @@ pub fn version(holds: &Holds) -> (u64, u64, u64) {
 }
 
 /// Rejects holds that exceed the limits.
-pub fn check(holds: &Holds) -> Result<(), String> {
+pub fn check_limits(holds: &Holds) -> Result<(), String> {
     if holds.holds.len() > HOLDS_MAX {
         return Err(format!("the hub sent {} holds; at most {HOLDS_MAX} are accepted", holds.holds.len()));
     }
@@ -116,11 +116,11 @@ mod tests {
 
     #[test]
     fn holds_over_the_limits_are_refused() {
-        assert_eq!(check(&holds()), Ok(()));
+        assert_eq!(check_limits(&holds()), Ok(()));
         let many = Holds { holds: vec![holds().holds.remove(0); HOLDS_MAX + 1], ..holds() };
-        assert!(check(&many).is_err());
+        assert!(check_limits(&many).is_err());
         let mut long = holds();
         long.holds[0].reason = "x".repeat(HOLD_REASON_BYTES_MAX + 1);
-        assert!(check(&long).is_err());
+        assert!(check_limits(&long).is_err());
     }
 }

@@ -27,7 +27,7 @@ pub struct BugInjection {
 impl BugInjection {
     /// Switches one rule off.
     #[cfg(feature = "mutants")]
-    pub fn without(rule: Mutant) -> Self {
+    pub fn with_mutant(rule: Mutant) -> Self {
         Self { off: Some(rule) }
     }
 

@@ -21,9 +21,9 @@ use wire::UnixMicros;
 use crate::disk::Disk;
 use crate::error::OpenError;
 use crate::log::ControlLog;
-use crate::machine::StoredSnapshot;
 use crate::member::{Member, Replica};
 use crate::raft::{LogId, SnapshotMeta, StoredMembership};
+use crate::state_machine::StoredSnapshot;
 
 const VERSION: u32 = 1;
 

@@ -20,12 +20,12 @@ pub struct AppliedEntry {
     pub events: Arc<[ControlEvent]>,
 }
 
-pub(crate) struct Feed {
+pub(crate) struct AppliedEntryFeed {
     newest: watch::Sender<Option<AppliedEntry>>,
     each: broadcast::Sender<AppliedEntry>,
 }
 
-impl Feed {
+impl AppliedEntryFeed {
     pub(crate) fn new() -> Self {
         Self { newest: watch::Sender::default(), each: broadcast::Sender::new(LAG_MAX) }
     }
@@ -106,7 +106,7 @@ mod tests {
 
     #[tokio::test]
     async fn subscribers_get_every_update_or_the_newest_if_they_lag() {
-        let feed = Feed::new();
+        let feed = AppliedEntryFeed::new();
         feed.publish(applied(1));
         let mut follow = feed.follow();
         assert_eq!(follow.next().await.unwrap().index, 1, "first the state as it is");

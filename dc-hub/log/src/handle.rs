@@ -4,9 +4,9 @@ use bytes::Bytes;
 use decide::NodeId;
 use openraft::errors::Fatal;
 
-use crate::calls::{DiskReplaced, Envelope, open};
 use crate::log::ControlLog;
 use crate::message::{Request, Response};
+use crate::peer_client::{DiskReplaced, Envelope, open};
 use crate::propose::admissible;
 use crate::raft::{Snapshot, Types, Vote};
 

@@ -10,11 +10,11 @@ use openraft::{Instant, RaftMetrics};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use crate::calls::Calls;
-use crate::introduce::name_disks;
-use crate::machine::Raft;
+use crate::disk_discovery::record_member_disk_ids;
 use crate::member::Member;
+use crate::peer_client::PeerClient;
 use crate::raft::Types;
+use crate::state_machine::Raft;
 
 /// The leader, as far as this node knows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,7 +27,7 @@ pub struct Leadership {
 
 /// Values that can be watched.
 #[derive(Default)]
-pub(crate) struct Watches {
+pub(crate) struct WatchChannels {
     pub(crate) leadership: watch::Sender<Leadership>,
     pub(crate) members: watch::Sender<BTreeMap<NodeId, Member>>,
     pub(crate) stopped: watch::Sender<Option<String>>,
@@ -35,8 +35,8 @@ pub(crate) struct Watches {
     pub(crate) excluded: watch::Sender<Option<String>>,
 }
 
-impl Watches {
-    pub(crate) fn tell(&self, metrics: &RaftMetrics<Types>, lease: Duration) {
+impl WatchChannels {
+    pub(crate) fn publish_metrics(&self, metrics: &RaftMetrics<Types>, lease: Duration) {
         replace(&self.leadership, leadership(metrics, lease));
         let nodes = metrics.membership_config.nodes();
         replace(&self.members, nodes.map(|(id, replica)| (NodeId(*id), replica.member.clone())).collect());
@@ -77,8 +77,8 @@ fn replace<T: PartialEq>(sender: &watch::Sender<T>, now: T) {
 /// Runs until Raft ends or its disk has `failed`, which Raft itself would only notice at its next write.
 /// `lease` is how long a leader may continue without contact to the others.
 pub(crate) async fn watch(
-    (raft, calls): (Raft, Calls),
-    watched: Arc<Watches>,
+    (raft, calls): (Raft, PeerClient),
+    watched: Arc<WatchChannels>,
     mut failed: watch::Receiver<Option<String>>,
     lease: Duration,
 ) {
@@ -87,7 +87,7 @@ pub(crate) async fn watch(
     loop {
         let left = {
             let now = metrics.borrow_and_update();
-            watched.tell(&now, lease);
+            watched.publish_metrics(&now, lease);
             lease_left(&now, lease).unwrap_or(lease)
         };
         let mine = watched.leadership.borrow().own_term;
@@ -100,7 +100,7 @@ pub(crate) async fn watch(
             changed = metrics.changed() => if changed.is_err() {
                 return watched.stop("it was shut down".to_owned());
             },
-            why = wait_for_reason(&mut failed) => {
+            why = wait_for_failure_reason(&mut failed) => {
                 watched.stop(why);
                 let _ = raft.shutdown().await; // it may have ended for the same reason
                 return;
@@ -110,18 +110,18 @@ pub(crate) async fn watch(
     }
 }
 
-async fn finish_changes(raft: Raft, calls: Calls) {
+async fn finish_changes(raft: Raft, calls: PeerClient) {
     if raft.metrics().borrow_watched().membership_config.get_joint_config().len() > 1
         && let Err(error) =
             raft.change_membership(openraft::ChangeMembers::AddVoterIds(Default::default()), false).await
     {
         tracing::warn!(%error, "a Raft membership change is unfinished; the next leader will complete it");
     }
-    name_disks(&raft, &calls).await;
+    record_member_disk_ids(&raft, &calls).await;
 }
 
 /// Waits until there is a reason.
-pub async fn wait_for_reason(given: &mut watch::Receiver<Option<String>>) -> String {
+pub async fn wait_for_failure_reason(given: &mut watch::Receiver<Option<String>>) -> String {
     loop {
         let why = given.borrow_and_update().clone();
         if let Some(why) = why {

@@ -16,26 +16,26 @@
 //!
 //! [`Command::Membership`]: decide::control::ControlCommand::Membership
 
-mod calls;
 mod disk;
+mod disk_discovery;
 mod disk_id;
 mod error;
 mod export;
 mod feed;
 mod handle;
 mod handover;
-mod introduce;
 mod leadership;
 mod link;
 mod log;
-mod machine;
 mod member;
 mod members;
 mod message;
 mod options;
+mod peer_client;
 mod peers;
 mod propose;
 mod raft;
+mod state_machine;
 mod status;
 mod store;
 mod write_times;
@@ -47,7 +47,7 @@ pub use crate::message::CommittedProposal;
 pub use error::{MembershipChangeError, OpenError, ProposeError};
 pub use export::{ExportError, LogBackup, restore};
 pub use feed::{AppliedEntry, LogSubscription};
-pub use leadership::{Leadership, wait_for_reason};
+pub use leadership::{Leadership, wait_for_failure_reason};
 pub use log::ControlLog;
 pub use member::{Member, TwoVoterPolicy};
 pub use options::{LogOptions, RaftTimeouts};

@@ -1,4 +1,4 @@
-//! openraft's network, over [`Calls`].
+//! openraft's network, over [`PeerClient`].
 
 use std::future::Future;
 use std::time::Duration;
@@ -12,10 +12,10 @@ use openraft::raft::{
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 
-use crate::calls::{Calls, DiskReplaced};
 use crate::disk_id::DiskId;
 use crate::member::Replica;
 use crate::message::{Request, Response};
+use crate::peer_client::{DiskReplaced, PeerClient};
 use crate::raft::Shared;
 use crate::raft::{RpcError, Snapshot, Types, Vote};
 
@@ -24,7 +24,7 @@ use crate::raft::{RpcError, Snapshot, Types, Vote};
 const APPEND_MIN: Duration = Duration::from_secs(1);
 
 /// Creates connections for openraft.
-pub(crate) struct Links(pub(crate) Calls);
+pub(crate) struct Links(pub(crate) PeerClient);
 
 impl RaftNetworkFactory<Types> for Links {
     type Network = Link;
@@ -41,7 +41,7 @@ pub(crate) struct Link {
     named: Option<DiskId>,
     /// If the membership has no disk id yet: the disk that answered first. Others are rejected.
     first: Option<DiskId>,
-    calls: Calls,
+    calls: PeerClient,
 }
 
 impl Link {

@@ -14,19 +14,19 @@ use openraft::storage::RaftLogStorage;
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinHandle;
 
-use crate::calls::Calls;
 use crate::disk::Disk;
 use crate::disk_id::DiskId;
 use crate::error::OpenError;
-use crate::feed::{Feed, LogSubscription};
-use crate::leadership::{Leadership, Watches, watch};
+use crate::feed::{AppliedEntryFeed, LogSubscription};
+use crate::leadership::{Leadership, WatchChannels, watch};
 use crate::link::Links;
-use crate::machine::Machine;
-use crate::machine::Raft;
 use crate::member::Member;
 use crate::options::{LogOptions, RaftTimeouts};
+use crate::peer_client::PeerClient;
 use crate::peers::PeerTransport;
 use crate::raft::Types;
+use crate::state_machine::Raft;
+use crate::state_machine::StateMachine;
 use crate::store::Store;
 
 /// A replica of the control log. Clones share it. Call [`stop`](Self::stop) before its folder is opened
@@ -37,10 +37,10 @@ pub struct ControlLog(Arc<Inner>);
 struct Inner {
     options: LogOptions,
     disk: Arc<Disk>,
-    calls: Calls,
-    feed: Arc<Feed>,
+    calls: PeerClient,
+    feed: Arc<AppliedEntryFeed>,
     raft: Raft,
-    watched: Arc<Watches>,
+    watched: Arc<WatchChannels>,
     watcher: JoinHandle<()>,
     /// Allows one membership change at a time.
     changing: Mutex<()>,
@@ -63,9 +63,9 @@ impl ControlLog {
         let opened = tokio::task::spawn_blocking(move || Disk::open(dir, me)).await;
         let unreadable = |why: String| OpenError::Unreadable { dir: options.dir.clone(), why };
         let disk = opened.map_err(|panic| unreadable(panic.to_string()))??;
-        let feed = Arc::new(Feed::new());
-        let machine = Machine::new(disk.clone(), feed.clone());
-        let calls = Calls::new(peers, disk.id().map_err(|error| unreadable(error.to_string()))?);
+        let feed = Arc::new(AppliedEntryFeed::new());
+        let machine = StateMachine::new(disk.clone(), feed.clone());
+        let calls = PeerClient::new(peers, disk.id().map_err(|error| unreadable(error.to_string()))?);
         let mut store = Store { disk: disk.clone() };
         let last = store.get_log_state().await.map_err(|error| unreadable(error.to_string()))?.last_log_id;
         let raft = Raft::new(me.0, config, Links(calls.clone()), store, machine).await;
@@ -74,9 +74,9 @@ impl ControlLog {
         let found = |now: &RaftMetrics<Types>| now.last_log_index >= last.map(|last| last.index);
         let ready = raft.wait(None).metrics(found, "the stored state is loaded").await;
         ready.map_err(|error| unreadable(error.to_string()))?;
-        let watched = Arc::new(Watches::default());
+        let watched = Arc::new(WatchChannels::default());
         let lease = options.timing.election_max;
-        watched.tell(&raft.metrics().borrow_watched(), lease);
+        watched.publish_metrics(&raft.metrics().borrow_watched(), lease);
         let watching = watch((raft.clone(), calls.clone()), watched.clone(), disk.failed(), lease);
         let (watcher, changing) = (tokio::spawn(watching), Mutex::default());
         Ok(Self(Arc::new(Inner { options, disk, calls, feed, raft, watched, watcher, changing })))
@@ -149,7 +149,7 @@ impl ControlLog {
         &self.0.options.timing
     }
 
-    pub(crate) fn calls(&self) -> &Calls {
+    pub(crate) fn calls(&self) -> &PeerClient {
         &self.0.calls
     }
 

@@ -13,9 +13,9 @@ use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, InitializeError, RaftError};
 
+use crate::disk_discovery::query_disk_id;
 use crate::disk_id::DiskId;
 use crate::error::MembershipChangeError;
-use crate::introduce::introduce;
 use crate::log::ControlLog;
 use crate::member::{Member, Replica, TwoVoterPolicy};
 use crate::message::{MembershipChange, Request, Response};
@@ -60,7 +60,7 @@ impl ControlLog {
     async fn await_founder(&self, node: NodeId) -> Result<DiskId, MembershipChangeError> {
         let mut waiting = false;
         loop {
-            match introduce(self.calls(), node).await? {
+            match query_disk_id(self.calls(), node).await? {
                 Some((_, true)) => return Err(MembershipChangeError::OtherLog(node)),
                 Some((disk, false)) => return Ok(disk),
                 None if !std::mem::replace(&mut waiting, true) => {
@@ -153,7 +153,7 @@ impl ControlLog {
     async fn disk_of(&self, node: NodeId) -> Result<DiskId, MembershipChangeError> {
         let answered = async {
             loop {
-                if let Some((disk, _)) = introduce(self.calls(), node).await? {
+                if let Some((disk, _)) = query_disk_id(self.calls(), node).await? {
                     return Ok(disk);
                 }
                 tokio::time::sleep(RETRY_INTERVAL).await;

@@ -7,10 +7,10 @@ use decide::NodeId;
 use decide::control::ControlCommand;
 use openraft::errors::{ClientWriteError, RaftError};
 
-use crate::calls::CallError;
 use crate::error::ProposeError;
 use crate::log::ControlLog;
 use crate::message::{CommittedProposal, Request, Response};
+use crate::peer_client::CallError;
 use crate::peers::PeerError;
 use crate::raft::Stamped;
 

@@ -13,8 +13,8 @@ use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{EntryPayload, LogState, OptionalSend, RaftLogReader};
 
 use crate::disk::Disk;
-use crate::machine::StoredSnapshot;
 use crate::raft::{Entry, LogId, Types, Vote};
+use crate::state_machine::StoredSnapshot;
 
 /// Limits one message to a follower. Sites can cause large entries, and a batch that peers refuse for its size would be
 /// sent again for ever.

@@ -19,7 +19,7 @@ use openidconnect::{
     PkceCodeChallenge, PkceCodeVerifier, RedirectUrl, Scope, TokenResponse,
 };
 use serde::{Deserialize, Serialize};
-use serve::{ApiError, AuditDetails, ErrorKind, RemoteClient, WorkQueue, cookie};
+use serve::{ApiError, AuditDetails, ErrorKind, RemoteClient, WorkQueue, find_cookie};
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -106,7 +106,7 @@ async fn finish_openid(
         let why = answer.error_description.unwrap_or(error);
         return Err(ApiError::new(ErrorKind::WrongPassword, format!("the provider refused: {why}")));
     }
-    let pending = cookie(&headers, &[COOKIE]).and_then(|text| Pending::decode(&text));
+    let pending = find_cookie(&headers, &[COOKIE]).and_then(|text| Pending::decode(&text));
     let pending = pending.filter(|pending| pending.state == answer.state);
     let (Some(pending), Some(code)) = (pending, answer.code) else {
         let detail = "the sign-in was not started in this browser, or took longer than 10 minutes: try again";

@@ -11,7 +11,7 @@ use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
 use serve::{
     ApiError, AuditDetails, DryRun, ErrorKind, Outcome, RemoteClient, SignIn, SignInOptions, SignedIn,
-    bearer, session_cookie,
+    bearer_token, session_cookie,
 };
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
@@ -93,7 +93,7 @@ async fn get_about(State(service): App) -> Json<SignInOptions> {
 }
 
 fn own_session(service: &AccountService, headers: &HeaderMap) -> Result<Session, ApiError> {
-    let token = bearer(headers).map(str::to_owned).or_else(|| session_cookie(headers));
+    let token = bearer_token(headers).map(str::to_owned).or_else(|| session_cookie(headers));
     let session = token.and_then(|token| service.log.state().accounts().session(&token, wire::clock::wall()));
     session.ok_or_else(|| {
         ApiError::new(ErrorKind::Refused, "this request was made with a token, not with a session")

@@ -74,7 +74,7 @@ impl From<RoleWord> for NodeRole {
 impl ControlSection {
     /// Checks the section for the node with this name.
     pub(super) fn check(self, name: &str, check: &mut Validator) -> Option<ControlLogConfig> {
-        let node = NodeId(check.whole("control.node", self.node, NODE, NODE_RANGE));
+        let node = NodeId(check.integer("control.node", self.node, NODE, NODE_RANGE));
         let role = check.choice::<RoleWord>("control.role", self.role).into();
         let dir = check.folder("control.dir", self.dir, defaults::CONTROL_DIR);
         let two_voters =
@@ -104,7 +104,7 @@ fn others(
         if section.node.is_none() {
             check.missing(&key("node"), "is missing: add the node's id, for example node = 2");
         }
-        let node = NodeId(check.whole(&key("node"), section.node, NODE, NODE_RANGE));
+        let node = NodeId(check.integer(&key("node"), section.node, NODE, NODE_RANGE));
         let name = check.required(&key("name"), section.name, "name = \"hub-2\"");
         let name = name.and_then(|name| {
             check.parsed(&key("name"), &name, |name| check_slug(name).map(|()| name.to_owned()))

@@ -70,8 +70,8 @@ fn one(section: DrillSection, path: &str, check: &mut Validator) -> Option<Sched
         check.problem(&key("shadow"), message);
     }
     let range = DRILL_MIN.as_secs()..=DRILL_MAX.as_secs();
-    let length = Duration::from_secs(check.whole(&key("length_s"), section.length_s, LENGTH_S, range));
-    let every = check.whole(&key("every_h"), section.every_h, EVERY_H, EVERY_H_RANGE);
+    let length = Duration::from_secs(check.integer(&key("length_s"), section.length_s, LENGTH_S, range));
+    let every = check.integer(&key("every_h"), section.every_h, EVERY_H, EVERY_H_RANGE);
     let at_s = match section.at {
         Some(at) => Some(check.parsed(&key("at"), &at.0, time_of_day)?),
         None => None,

@@ -83,8 +83,8 @@ impl OpenIdSection {
         let hub = address("openid.hub", self.hub, "hub = \"https://hub.example.com:8080/\"");
         let client_id = check.required("openid.client_id", self.client_id, "client_id = \"holdfast\"");
         let secret_file = check.path("openid.secret_file", self.secret_file, "openid-secret");
-        check.readable("openid.secret_file", &secret_file, "write the client's secret into it");
-        check.private("openid.secret_file", &secret_file);
+        check.require_readable("openid.secret_file", &secret_file, "write the client's secret into it");
+        check.warn_unless_private("openid.secret_file", &secret_file);
         let user_claim = check.choice("openid.user_claim", self.user_claim);
         let sections = self.group.into_iter().enumerate();
         let grants: Vec<_> = sections.filter_map(|(index, group)| group.check(index, check)).collect();

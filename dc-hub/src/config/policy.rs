@@ -56,7 +56,7 @@ impl FailbackSection {
     fn check(self, check: &mut Validator) -> FailbackPolicy {
         let word = check.choice::<Word>("failback.policy", self.policy);
         let stable_s =
-            check.whole("failback.stable_min_s", self.stable_min_s, defaults::STABLE_MIN_S, WAIT_RANGE);
+            check.integer("failback.stable_min_s", self.stable_min_s, defaults::STABLE_MIN_S, WAIT_RANGE);
         match word {
             Word::Automatic => FailbackPolicy::Automatic { stable_min: Duration::from_secs(stable_s) },
             Word::Manual => FailbackPolicy::Manual,
@@ -81,7 +81,7 @@ pub(super) fn check(
     check: &mut Validator,
 ) -> StandbyPolicy {
     let streams =
-        check.whole("standby.streams_max", rooms.streams_max, defaults::STANDBY_STREAMS_MAX, STREAMS_RANGE);
+        check.integer("standby.streams_max", rooms.streams_max, defaults::STANDBY_STREAMS_MAX, STREAMS_RANGE);
     let per_site = defaults::standby_streams_per_site_max(streams);
     let mbit = |check: &mut Validator, key: &str, number, default| {
         (check.number(key, number, MBIT_RANGE).unwrap_or(default) * 1e6) as u64

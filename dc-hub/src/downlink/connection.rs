@@ -9,8 +9,8 @@ use enroll::certificate::MachineCertificate;
 use tokio_util::task::AbortOnDropHandle;
 use wire::transport::names::peer_certificate;
 use wire::transport::{
-    SiteCertificate, explain, is_gateway_connection, is_host_connection, is_renewal_connection, peer_node,
-    peer_site,
+    SiteCertificate, explain, is_forwarder_connection, is_gateway_connection, is_renewal_connection,
+    peer_node, peer_site,
 };
 use wire::{SiteId, StreamPolicies, frame, proto};
 
@@ -55,7 +55,7 @@ pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, 
     if is_gateway_connection(&connection) {
         return gateway::serve(downlink, connection).await;
     }
-    if is_host_connection(&connection) {
+    if is_forwarder_connection(&connection) {
         return hosted::serve(downlink, connection).await;
     }
     // The handshake only accepts this certificate for the protocol between hub nodes.
@@ -84,7 +84,7 @@ pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, 
     tracing::info!(%site, why, "site disconnected");
     connection.close(0u32.into(), why.as_bytes());
     if let Some(ticket) = ticket {
-        sites.leave(&site, ticket, &why);
+        sites.unregister_connection(&site, ticket, &why);
     }
 }
 
@@ -104,7 +104,7 @@ async fn session(
     downlink: Downlink,
     shown: SiteCertificate,
     connection: &quinn::Connection,
-    ticket: &mut Option<crate::sites::Ticket>,
+    ticket: &mut Option<crate::sites::ConnectionTicket>,
 ) -> anyhow::Result<()> {
     let greeted = tokio::time::timeout(HELLO_TIMEOUT, greet(connection)).await;
     let (mut send, reader, hello) = greeted.context("no hello message received")??;
@@ -129,7 +129,7 @@ async fn session(
     downlink
         .policies
         .set(site, StreamPolicies::from_proto(&hello.policies).context("invalid replication policies")?);
-    let (own, replaced) = downlink.sites.arrive(site, connection, &hello);
+    let (own, replaced) = downlink.sites.register_connection(site, connection, &hello);
     *ticket = Some(own);
     if let Some(replaced) = replaced {
         replaced.close(2u32.into(), b"a newer connection of the same site took over");
@@ -243,7 +243,7 @@ fn refusal(downlink: &Downlink, shown: &SiteCertificate, hello: &proto::Hello) -
     if let Some(why) = downlink.vault.poisoned() {
         return refuse(proto::RefuseCode::Vault, why.to_owned());
     }
-    let connected = downlink.sites.connected_besides(&shown.site);
+    let connected = downlink.sites.count_other_connected(&shown.site);
     if connected >= downlink.limits.sites_max {
         let detail = format!("{connected} sites are connected, limits.sites_max allows no more");
         return refuse(proto::RefuseCode::Limit, detail);

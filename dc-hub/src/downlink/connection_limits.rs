@@ -152,7 +152,7 @@ fn network(address: IpAddr) -> IpAddr {
 
 #[cfg(test)]
 mod tests {
-    use wire::transport::{QuicHandle, TransportSettings, bind_hub_endpoint, connect_node, hub_node_config};
+    use wire::transport::{QuicHandle, TransportSettings, bind_hub_endpoint, connect_node, node_quic_config};
 
     use super::*;
     use crate::peers::tests::Authority;
@@ -190,7 +190,7 @@ mod tests {
         let (authority, settings) = (Authority::new(), TransportSettings::default());
         let quic: QuicHandle = tokio::runtime::Handle::current().into();
         let [hub, caller] = ["hub-1", "hub-2"].map(|name| authority.hub(name));
-        let config = hub_node_config(&caller, &settings).unwrap();
+        let config = node_quic_config(&caller, &settings).unwrap();
         let [hub, caller] = [hub, caller].map(|identity| {
             bind_hub_endpoint(([127, 0, 0, 1], 0).into(), &identity, &settings, &quic).unwrap()
         });

@@ -11,7 +11,7 @@ use sender::batch::unpack;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
-use wire::session::hub::{AssemblyResult, HubAction, HubSession, VaultView, offered_ledgers};
+use wire::session::hub::{AssemblyResult, HubAction, HubSession, VaultView, ledgers_in_offer};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, frame, proto};
 
 use super::session_locks::SessionLock;
@@ -135,7 +135,7 @@ impl Control {
 
     async fn offer(&mut self, offer: &proto::Offer) -> anyhow::Result<()> {
         let mut claimed = Vec::new();
-        for (ledger, state) in offered_ledgers(offer).context("offer")?.into_iter().zip(&offer.ledgers) {
+        for (ledger, state) in ledgers_in_offer(offer).context("offer")?.into_iter().zip(&offer.ledgers) {
             if self.claim(&ledger, state).await? {
                 if let Some(owed) = &mut self.missing_entries {
                     owed.insert(ledger.clone(), Seq(state.next));
@@ -221,7 +221,7 @@ impl Control {
         }
         loop {
             match salvage_unfinished_segments(vault, &self.peer.sender, self.peer.origin).await {
-                Err(error) if error.is_out_of_space() => vault.room().await,
+                Err(error) if error.is_out_of_space() => vault.wait_for_space().await,
                 Err(error) => return Err(error).context("salvage"),
                 Ok(_) => break,
             }

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use archive::compare::{CheckResult, check};
-use archive::{ArchiveChange, LedgerSegment, read_at};
+use archive::compare::{FileCheckResult, check};
+use archive::{ArchiveChange, SegmentEntry, read_at};
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 use wire::proto::{Chunk, Fetch, Fetched, FetchedCode, Recall};
@@ -59,7 +59,7 @@ pub(super) struct Asked {
 
 /// The answer to a request.
 enum FetchAnswer {
-    Held(Box<LedgerSegment>, File),
+    Held(Box<SegmentEntry>, File),
     Refused(FetchedCode, String),
 }
 
@@ -97,7 +97,7 @@ async fn try_answer(
             frame::write(&mut send, &fetched).await.context("answer")?;
         }
         FetchAnswer::Held(placed, file) => {
-            let LedgerSegment { ledger, seq, segment } = *placed;
+            let SegmentEntry { ledger, seq, segment } = *placed;
             tracing::info!(site = %peer.site, %ledger, %seq, "restoring a segment to its site");
             let code = FetchedCode::Held.into();
             let fetched = Fetched { code, bytes: segment.bytes, detail: String::new() };
@@ -129,13 +129,13 @@ fn find(downlink: &Downlink, certificate: &SiteCertificate, request: &Fetch) -> 
     let number = SegmentNumber(segment.number);
     let path = archive.segment_path(&ledger, number)?;
     match check(&path, &segment, &mut |_, _| true) {
-        CheckResult::Intact => {
+        FileCheckResult::Intact => {
             let file = archive.open_file(&ledger, number)?;
-            Ok(FetchAnswer::Held(Box::new(LedgerSegment { ledger, seq, segment }), file))
+            Ok(FetchAnswer::Held(Box::new(SegmentEntry { ledger, seq, segment }), file))
         }
-        CheckResult::Unknown(error) => no(FetchedCode::Unspecified, &error.to_string()),
-        CheckResult::Interrupted => no(FetchedCode::Unspecified, "the hub is stopping"),
-        finding @ (CheckResult::Damaged | CheckResult::Missing | CheckResult::ReadError(_)) => {
+        FileCheckResult::Unknown(error) => no(FetchedCode::Unspecified, &error.to_string()),
+        FileCheckResult::Interrupted => no(FetchedCode::Unspecified, "the hub is stopping"),
+        finding @ (FileCheckResult::Damaged | FileCheckResult::Missing | FileCheckResult::ReadError(_)) => {
             tracing::error!(
                 %ledger, %seq, ?finding,
                 "can't restore a segment to its site: the hub's copy is damaged too, and is marked for repair"

@@ -33,9 +33,9 @@ pub(super) fn welcome(
     }
 }
 
-pub(super) type Control = (quinn::SendStream, frame::Reader<quinn::RecvStream>, proto::Hello);
+pub(super) type OpenedControlStream = (quinn::SendStream, frame::Reader<quinn::RecvStream>, proto::Hello);
 
-pub(super) async fn greet(connection: &quinn::Connection) -> anyhow::Result<Control> {
+pub(super) async fn greet(connection: &quinn::Connection) -> anyhow::Result<OpenedControlStream> {
     let (send, receive) = connection.accept_bi().await.context("accept control stream")?;
     let mut reader =
         frame::Reader::new(receive, frame::CONTROL_BYTES_MAX).with_items_max(heartbeats::ITEMS_MAX);

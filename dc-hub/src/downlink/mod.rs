@@ -37,7 +37,7 @@ use crate::fetch_requests::FetchRequests;
 use crate::gateways::Gateways;
 use crate::heartbeats::HeartbeatService;
 use crate::policies::SitePolicies;
-use crate::provisioning::Provisioning;
+use crate::provisioning::ProvisioningService;
 use crate::scrubs::ScrubRequestSenders;
 use crate::vault::Vault;
 
@@ -77,7 +77,7 @@ pub struct Downlink {
     /// The replication policies of sites.
     pub policies: Arc<SitePolicies>,
     pub fetch_requests: Arc<FetchRequests>,
-    pub provisioning: Arc<Provisioning>,
+    pub provisioning: Arc<ProvisioningService>,
     /// Requested scrubs of sites.
     pub scrubs: Arc<ScrubRequestSenders>,
     /// The threads that handle heartbeats: thousands arrive per second.

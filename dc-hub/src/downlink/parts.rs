@@ -157,7 +157,7 @@ async fn keep(peer: &SiteConnection, part: Checked) -> anyhow::Result<()> {
     let stored = StoredPart { ledger: ledger.clone(), segment: *segment, part: *number };
     let bytes = part.tail.data.len() as u64;
     peer.downlink.vault.store_part(&part.tail).await.context("keep part")?;
-    peer.downlink.sites.took(&peer.site, bytes);
+    peer.downlink.sites.add_received_bytes(&peer.site, bytes);
     if part.tail.start < part.tail.end {
         peer.downlink.sites.note_footage(&peer.sender, BootInstant(wire::clock::boot_us()));
     }

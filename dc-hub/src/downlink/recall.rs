@@ -11,7 +11,7 @@ use archive::{Archive, ArchiveEvent, LedgerRecord};
 use sender::batch::pack;
 use tokio::sync::broadcast::error::RecvError;
 use wire::proto::{Recall, RecallScope, Recalled, RecalledKind, RecalledLedger};
-use wire::session::recall::{RecallSender, RecallStep, digest};
+use wire::session::recall::{RecallBatch, RecallSender, digest};
 use wire::session::settled::LedgerSetDigest;
 use wire::{LedgerId, OriginId, SiteId, frame};
 
@@ -46,7 +46,7 @@ async fn try_answer(
     if differs {
         let listed = async {
             while let Some(recall) = reader.next::<Recall>().await.context("read the site's list")? {
-                recall_sender.knows(&recall).context("invalid list")?;
+                recall_sender.handle_inventory(&recall).context("invalid list")?;
                 if recall.last {
                     break;
                 }
@@ -55,7 +55,7 @@ async fn try_answer(
         };
         tokio::time::timeout(LIST, listed).await.context("timeout while waiting for the site's list")??;
     } else {
-        recall_sender.knows_all();
+        recall_sender.mark_site_up_to_date();
     }
     loop {
         while let Some(step) = recall_sender.next_step() {
@@ -84,7 +84,7 @@ async fn try_answer(
                 },
                 said = reader.next::<Recall>() => match said.context("read the site's request")? {
                     Some(Recall { restoring: Some(restoring), .. }) => {
-                        peer.downlink.sites.restoring(&peer.site, restoring.into());
+                        peer.downlink.sites.set_restore_progress(&peer.site, restoring.into());
                     }
                     Some(_) => {}
                     None => return Ok(()),
@@ -94,7 +94,7 @@ async fn try_answer(
     }
 }
 
-async fn tell(view: &RecallView<'_>, send: &mut quinn::SendStream, step: RecallStep) -> anyhow::Result<()> {
+async fn tell(view: &RecallView<'_>, send: &mut quinn::SendStream, step: RecallBatch) -> anyhow::Result<()> {
     let Some(record) = view.ledger(&step.ledger) else { return Ok(()) };
     if step.new {
         let ledgers = vec![RecalledLedger {

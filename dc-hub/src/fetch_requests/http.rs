@@ -15,7 +15,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::{SiteId, StreamId, UnixMicros};
 
-use super::{FetchRequests, RANGE_MAX, RequestedRange};
+use super::{FetchRequestRecord, FetchRequests, RANGE_MAX};
 use crate::sites::SiteRegistry;
 
 /// State shared by the request handlers.
@@ -189,7 +189,7 @@ async fn list_fetches(
 }
 
 /// All fetches, for clients that follow changes.
-pub fn by_id(requests: &FetchRequests) -> BTreeMap<String, Value> {
+pub fn views_by_id(requests: &FetchRequests) -> BTreeMap<String, Value> {
     let fetches = requests.all();
     fetches.iter().map(|fetch| (fetch.id.to_string(), json!(FetchView::new(fetch)))).collect()
 }
@@ -205,7 +205,7 @@ async fn blocking<T: Send + 'static>(
 }
 
 impl FetchView {
-    fn new(fetch: &RequestedRange) -> Self {
+    fn new(fetch: &FetchRequestRecord) -> Self {
         Self {
             id: fetch.id,
             site: fetch.site.clone(),
@@ -220,7 +220,7 @@ impl FetchView {
 }
 
 impl FetchApiState {
-    fn find(&self, caller: &Caller, id: u64) -> Result<RequestedRange, ApiError> {
+    fn find(&self, caller: &Caller, id: u64) -> Result<FetchRequestRecord, ApiError> {
         self.requests.get(id).filter(|fetch| caller.may(Right::View, &fetch.site)).ok_or_else(unknown)
     }
 
@@ -231,7 +231,7 @@ impl FetchApiState {
             || self.requests.archive.streams().contains(&(site.clone(), stream.clone()))
     }
 
-    fn describe(&self, fetch: &RequestedRange) -> Result<Json<FetchProgress>, ApiError> {
+    fn describe(&self, fetch: &FetchRequestRecord) -> Result<Json<FetchProgress>, ApiError> {
         let late = self.sites.delay_reason(&fetch.site);
         let progress = self.requests.progress(fetch, late.clone())?;
         let (held, left) = (progress.held, progress.missing_amount);

@@ -33,7 +33,7 @@ const DAMAGED_MAX: usize = 1000;
 
 /// A requested range.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RequestedRange {
+pub struct FetchRequestRecord {
     /// Its number at this hub node.
     pub id: u64,
     pub site: SiteId,
@@ -62,7 +62,7 @@ pub enum FetchRefusal {
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct StoredFetches {
     last: u64,
-    fetches: BTreeMap<u64, RequestedRange>,
+    fetches: BTreeMap<u64, FetchRequestRecord>,
 }
 
 impl VersionedState for StoredFetches {}
@@ -99,11 +99,11 @@ impl FetchRequests {
         site: &SiteId,
         stream: &StreamId,
         (from, to): (UnixMicros, UnixMicros),
-    ) -> std::result::Result<RequestedRange, FetchRefusal> {
+    ) -> std::result::Result<FetchRequestRecord, FetchRefusal> {
         self.check_policy(site, stream)?;
         let at = wire::clock::wall();
         let mut known = self.lock();
-        let same = |other: &&RequestedRange| {
+        let same = |other: &&FetchRequestRecord| {
             !other.done
                 && other.site == *site
                 && other.stream == *stream
@@ -118,7 +118,7 @@ impl FetchRequests {
         }
         known.last += 1;
         let (id, site, stream) = (known.last, site.clone(), stream.clone());
-        let fetch = RequestedRange { id, site, stream, from, to, at, done: false };
+        let fetch = FetchRequestRecord { id, site, stream, from, to, at, done: false };
         known.fetches.insert(id, fetch.clone());
         self.save(&known);
         drop(known);
@@ -139,26 +139,26 @@ impl FetchRequests {
         site: &SiteId,
         stream: &StreamId,
         (from, to): (UnixMicros, UnixMicros),
-    ) -> std::result::Result<RequestedRange, FetchRefusal> {
+    ) -> std::result::Result<FetchRequestRecord, FetchRefusal> {
         self.check_policy(site, stream)?;
         if self.lock().fetches.values().filter(|fetch| !fetch.done).count() >= FETCHES_MAX {
             return Err(FetchRefusal::TooMany);
         }
         let (site, stream, at) = (site.clone(), stream.clone(), wire::clock::wall());
-        Ok(RequestedRange { id: 0, site, stream, from, to, at, done: false })
+        Ok(FetchRequestRecord { id: 0, site, stream, from, to, at, done: false })
     }
 
-    pub fn get(&self, id: u64) -> Option<RequestedRange> {
+    pub fn get(&self, id: u64) -> Option<FetchRequestRecord> {
         self.lock().fetches.get(&id).cloned()
     }
 
     /// All requests, oldest first.
-    pub fn all(&self) -> Vec<RequestedRange> {
+    pub fn all(&self) -> Vec<FetchRequestRecord> {
         self.lock().fetches.values().cloned().collect()
     }
 
     /// Removes a request. Segments that were already requested from the site may still arrive.
-    pub fn forget(&self, id: u64) -> Option<RequestedRange> {
+    pub fn forget(&self, id: u64) -> Option<FetchRequestRecord> {
         let mut known = self.lock();
         let forgotten = known.fetches.remove(&id)?;
         self.save(&known);
@@ -203,7 +203,7 @@ impl FetchRequests {
     }
 
     /// The progress of a request; `late` tells why its site can't send, if so. Reads the index.
-    pub fn progress(&self, fetch: &RequestedRange, late: Option<String>) -> Result<FetchProgress> {
+    pub fn progress(&self, fetch: &FetchRequestRecord, late: Option<String>) -> Result<FetchProgress> {
         let replicate = self.policies.replicate(&fetch.site, &fetch.stream);
         let look = progress::measure(&self.archive, &*self.tails, fetch, (replicate, late))?;
         if look.is_over() {
@@ -234,7 +234,7 @@ impl FetchRequests {
         Ok(wanted)
     }
 
-    fn pending(&self, site: &SiteId) -> Vec<RequestedRange> {
+    fn pending(&self, site: &SiteId) -> Vec<FetchRequestRecord> {
         self.lock().fetches.values().filter(|fetch| !fetch.done && fetch.site == *site).cloned().collect()
     }
 

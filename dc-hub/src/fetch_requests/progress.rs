@@ -1,12 +1,12 @@
 //! The progress of a fetch request, from the index and the timeline.
 
-use archive::coverage::{ArchiveSide, CoverageState, CoverageTotals, totals};
+use archive::coverage::{CoverageState, CoverageTotals, Viewpoint, totals};
 use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::UnfinishedSegments;
 use archive::{Archive, Result};
 use wire::{LedgerId, ReplicationMode, Seq, UnixMicros};
 
-use super::RequestedRange;
+use super::FetchRequestRecord;
 
 /// Number and size of segments.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -45,10 +45,10 @@ impl FetchProgress {
 pub(super) fn measure(
     archive: &Archive,
     tails: &dyn UnfinishedSegments,
-    fetch: &RequestedRange,
+    fetch: &FetchRequestRecord,
     (replicate, late): (ReplicationMode, Option<String>),
 ) -> Result<FetchProgress> {
-    let &RequestedRange { ref site, ref stream, from, to, .. } = fetch;
+    let &FetchRequestRecord { ref site, ref stream, from, to, .. } = fetch;
     let (mut held, mut left, mut missing) = (SegmentTotals::default(), SegmentTotals::default(), Vec::new());
     for located in archive.query(site, stream, from, to)? {
         let Some(segment) = located.entry.segment().filter(|_| is_within(&located, (from, to))) else {
@@ -69,7 +69,7 @@ pub(super) fn measure(
         }
     }
     let present = TimelineContext {
-        viewpoint: ArchiveSide::Vault { late },
+        viewpoint: Viewpoint::Vault { late },
         replicate,
         now: wire::clock::wall(),
         ..TimelineContext::default()

@@ -310,8 +310,8 @@ impl HeartbeatService {
         let Some(accepted) = self.accepted.clone() else { return };
         self.work.spawn(async move {
             let kept = match session {
-                true => accepted.take(&shown, &configuration).await,
-                false => accepted.keep(&shown, &configuration).await.map(drop),
+                true => accepted.store_and_queue(&shown, &configuration).await,
+                false => accepted.store(&shown, &configuration).await.map(drop),
             };
             if let Err(error) = kept {
                 tracing::error!(site = %shown.site, %error, "can't store the site's configuration");

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use access::{Caller, Right};
 use archive::Archive;
-use archive::coverage::{ArchiveSide, SpanKind};
+use archive::coverage::{SpanKind, Viewpoint};
 use archive::retention::{Availability, availability};
 use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::UnfinishedSegments;
@@ -327,7 +327,7 @@ fn covered(
     }
     let present = TimelineContext {
         now: wire::clock::wall(),
-        viewpoint: ArchiveSide::Vault { late: None },
+        viewpoint: Viewpoint::Vault { late: None },
         ..TimelineContext::default()
     };
     let mut seconds: BTreeMap<String, f64> = BTreeMap::new();

@@ -19,7 +19,7 @@ use control_log::ControlLog;
 use decide::control::{ControlCommand, ControlState, HoldSpec};
 use service::workers::Worker;
 
-pub use view::{by_id, encode_metrics, status};
+pub use view::{counts, encode_metrics, views_by_id};
 
 pub const SUSPENDED: &str = "the control log was restored and may lack recent holds: check `holdfast holds`, place missing ones, then run `holdfast resume-deletion`";
 

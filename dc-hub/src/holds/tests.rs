@@ -33,7 +33,7 @@ async fn after_a_restore_nothing_is_deleted_until_a_person_confirms() {
     let obeyed = Arc::new(Holds::unknown("not read"));
     let obeying = tokio::spawn(enforce(log.clone(), obeyed.clone(), Worker::default()));
     until("what is held is known", || !obeyed.is_unknown()).await;
-    assert!(status(&log.state()).deletion_suspended.is_none());
+    assert!(counts(&log.state()).deletion_suspended.is_none());
     let quorum = Quorum::of_log(log.clone());
     let asked = |dry_run| DeletionBody { by: "ada".to_owned(), dry_run };
     let early = quorum.resume_deletion(asked(false)).await.unwrap_err();
@@ -41,7 +41,7 @@ async fn after_a_restore_nothing_is_deleted_until_a_person_confirms() {
 
     log.propose(ControlCommand::BeginGeneration { seen: Default::default(), salt: 7 }).await.unwrap();
     until("retention is told", || obeyed.is_unknown()).await;
-    assert!(status(&log.state()).deletion_suspended.unwrap().contains("resume-deletion"));
+    assert!(counts(&log.state()).deletion_suspended.unwrap().contains("resume-deletion"));
     assert!(shown(&log).contains("\nholdfast_deletion_suspended 1\n"));
     // Also a node that starts now.
     let late = Arc::new(Holds::unknown("not read"));

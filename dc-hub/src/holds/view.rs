@@ -110,7 +110,7 @@ pub(super) fn list(
 }
 
 /// All holds, for clients that follow changes.
-pub fn by_id(state: &ControlState) -> BTreeMap<String, Value> {
+pub fn views_by_id(state: &ControlState) -> BTreeMap<String, Value> {
     let holds = list(state, |_| true, wire::clock::wall()).into_iter();
     holds.map(|hold| (format!("{}/{}", hold.site, hold.hold), json!(hold))).collect()
 }
@@ -145,7 +145,7 @@ fn suspended(state: &ControlState) -> Option<&'static str> {
 }
 
 /// For `/status`.
-pub fn status(state: &ControlState) -> HoldCounts {
+pub fn counts(state: &ControlState) -> HoldCounts {
     let counts = Counts::of(state);
     let waits = state.sites().iter().filter(|(_, site)| site.has_unconfirmed_holds()).map(|(name, _)| name);
     HoldCounts {

@@ -6,7 +6,7 @@ use access::Caller;
 use anyhow::anyhow;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
-use decide::control::join::{GatewayName, Invitation, JoinCommand};
+use decide::control::join::{Invitation, JoinCommand, QualifiedGatewayName};
 use serde::{Deserialize, Serialize};
 use serve::{ApiError, DryRun, ErrorKind, Outcome};
 use utoipa::ToSchema;
@@ -56,7 +56,7 @@ async fn create_gateway_token(
     Json(request): Json<GatewayTokenRequest>,
 ) -> Done<CreatedJoinToken> {
     let gateway = gateway_name(&request.site, &request.name)?;
-    let GatewayName { site, name } = &gateway;
+    let QualifiedGatewayName { site, name } = &gateway;
     let state = registrar.log().state();
     let is_trusted = |issued| state.site(site).is_some_and(|known| known.trusts(issued));
     let list = registrar.camera_lists.get(site).filter(|list| is_trusted(list.issued)).ok_or_else(|| {
@@ -102,14 +102,14 @@ async fn revoke_gateway(
 }
 
 /// Keeps a mistyped name from looking like a revocation.
-fn is_known(registrar: &JoinService, gateway: &GatewayName) -> bool {
+fn is_known(registrar: &JoinService, gateway: &QualifiedGatewayName) -> bool {
     let (state, invitation) = (registrar.log().state(), Invitation::Gateway(gateway.clone()));
     state.joins().gateway(&gateway.site, &gateway.name).is_some()
         || state.joins().tokens.iter().any(|token| token.invitation == invitation)
         || registrar.gateways.of_site(&gateway.site).iter().any(|link| link.certificate.name == gateway.name)
 }
 
-fn gateway_name(site: &str, name: &str) -> Result<GatewayName, ApiError> {
+fn gateway_name(site: &str, name: &str) -> Result<QualifiedGatewayName, ApiError> {
     let id = GatewayId::new(site_id(site)?, name).map_err(|error| ApiError::invalid("name", error))?;
-    Ok(GatewayName { site: id.site, name: id.name })
+    Ok(QualifiedGatewayName { site: id.site, name: id.name })
 }

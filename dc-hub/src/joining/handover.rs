@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use catalog::{CameraSettings, Catalog};
 use provision::password;
-use provision::settings::host;
+use provision::settings::camera_host;
 use recorder::settings::StandbyConfig;
 use service::config::Secret;
 use wire::SiteId;
@@ -55,7 +55,7 @@ impl Handover {
 
     /// Only for the host and the user with which the site has used it.
     fn password(&self, id: &str, settings: &CameraSettings) -> Option<Secret> {
-        let (login, host) = (settings.login.as_ref()?, host(settings));
+        let (login, host) = (settings.login.as_ref()?, camera_host(settings));
         let streams = &self.standby.as_ref()?.camera(id)?.streams;
         let stream = streams.iter().find(|stream| stream.url.host_str() == Some(host.as_str()))?;
         let credentials = stream.credentials.as_ref()?;

@@ -16,7 +16,7 @@ use wire::SiteId;
 
 use super::registrar::{App, JoinService};
 use crate::config::RunningConfig;
-use crate::standby::{CameraAddresses, StandbyConfigStore};
+use crate::standby::{CameraAddressPolicy, StandbyConfigStore};
 
 const NETWORKS_MAX: usize = 32;
 
@@ -106,7 +106,7 @@ impl AllowedNetworks {
 
     async fn apply(&self) -> Arc<JoinRegistry> {
         let joins = self.log.state().joins().clone();
-        let mut addresses: CameraAddresses = self.config.now().standby.clone();
+        let mut addresses: CameraAddressPolicy = self.config.now().standby.clone();
         for (site, networks) in &joins.camera_networks {
             addresses
                 .allow

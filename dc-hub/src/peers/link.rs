@@ -8,7 +8,7 @@ use control_log::PeerError;
 use decide::NodeId;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use wire::transport::{Identity, TransportSettings, connect_node, explain, hub_node_config};
+use wire::transport::{Identity, TransportSettings, connect_node, explain, node_quic_config};
 
 use super::outbox::Outbox;
 use super::{PeerAddress, framing};
@@ -120,7 +120,7 @@ impl Dialler {
         let mut why = format!("`{address}` has no address");
         for address in found.map_err(|error| format!("look up `{address}`: {error}"))? {
             let config =
-                hub_node_config(&self.identity, &self.settings).map_err(|error| error.to_string())?;
+                node_quic_config(&self.identity, &self.settings).map_err(|error| error.to_string())?;
             let dialled = connect_node(&self.endpoint, config, (name, address), CONNECT_TIMEOUT).await;
             match dialled {
                 Ok(connection) => return Ok(connection),

@@ -35,7 +35,7 @@ use decide::{HostId, NodeId, SiteId};
 use serde::{Deserialize, Serialize};
 use service::workers::{Task, Workers};
 use tokio::sync::mpsc;
-use wire::transport::{Identity, TlsError, TransportSettings, hub_node_config};
+use wire::transport::{Identity, TlsError, TransportSettings, node_quic_config};
 
 use link::Link;
 
@@ -128,7 +128,7 @@ impl HubPeers {
     ) -> Result<(Self, mpsc::Receiver<(NodeId, PeerMessage)>), TlsError> {
         let settings =
             TransportSettings { idle_timeout: IDLE, keep_alive: IDLE / 6, ..TransportSettings::default() };
-        hub_node_config(identity, &settings)?; // fails early if the identity is invalid
+        node_quic_config(identity, &settings)?; // fails early if the identity is invalid
         let caller = (identity.clone(), settings);
         let (received, peer_messages) = mpsc::channel(CAST_QUEUE_SIZE);
         let (audit, audit_messages) = mpsc::channel(AUDIT_QUEUE_SIZE);

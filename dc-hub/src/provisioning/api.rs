@@ -6,7 +6,7 @@ use std::time::Duration;
 use catalog::{CatalogChange, CatalogMirror, MirrorCommand};
 use decide::control::CommandRefusal;
 use provision::messages::{Request, Response};
-use provision::{ProvisionFuture, Provisioner, SiteCameras, SubmittedChange, rejection_error};
+use provision::{ProvisionFuture, Provisioner, SiteCatalogState, SubmitOutcome, rejection_error};
 use serve::{ApiError, ErrorKind};
 use tokio::time::timeout;
 use wire::SiteId;
@@ -28,7 +28,7 @@ pub(super) struct HubProvisioner {
 }
 
 impl HubProvisioner {
-    async fn known_cameras(&self, site: &SiteId) -> Result<SiteCameras, ApiError> {
+    async fn known_cameras(&self, site: &SiteId) -> Result<SiteCatalogState, ApiError> {
         let connected = self.links.is_connected(site);
         let is_revoked = self.mirrors.log.state().site(site).map(|known| known.revoked);
         if !connected && is_revoked == Some(true) {
@@ -44,7 +44,7 @@ impl HubProvisioner {
         let mirror = timeout(FIRST_REPORT_TIMEOUT, self.mirrors.wait_for(site, |_| true)).await;
         let mirror = mirror
             .map_err(|_| unavailable(site, "has not reported its cameras yet: check that its agent runs"))?;
-        Ok(SiteCameras { mirror, connected: self.links.is_connected(site) })
+        Ok(SiteCatalogState { mirror, connected: self.links.is_connected(site) })
     }
 
     /// Asks again if the site reconnects meanwhile.
@@ -64,7 +64,7 @@ impl HubProvisioner {
         Err(unavailable(site, "is not connected: try again when it is back"))
     }
 
-    async fn submit_change(&self, site: &SiteId, change: CatalogChange) -> Result<SubmittedChange, ApiError> {
+    async fn submit_change(&self, site: &SiteId, change: CatalogChange) -> Result<SubmitOutcome, ApiError> {
         let id = change.id;
         match self.mirrors.propose(site, MirrorCommand::Submit(change)).await {
             Ok(Ok(())) => {}
@@ -80,14 +80,14 @@ impl HubProvisioner {
         }
         let cameras = self.known_cameras(site).await?;
         Ok(match cameras.mirror.catalog.revision_of(id) {
-            Some(revision) => SubmittedChange::Decided(revision.clone()),
-            None => SubmittedChange::Waiting(cameras),
+            Some(revision) => SubmitOutcome::Decided(revision.clone()),
+            None => SubmitOutcome::Waiting(cameras),
         })
     }
 }
 
 impl Provisioner for HubProvisioner {
-    fn cameras<'a>(&'a self, site: &'a SiteId) -> ProvisionFuture<'a, SiteCameras> {
+    fn cameras<'a>(&'a self, site: &'a SiteId) -> ProvisionFuture<'a, SiteCatalogState> {
         Box::pin(self.known_cameras(site))
     }
 
@@ -98,7 +98,7 @@ impl Provisioner for HubProvisioner {
         Box::pin(async move { timeout(ANSWER_TIMEOUT, self.ask_site(site, request)).await.map_err(late)? })
     }
 
-    fn submit<'a>(&'a self, site: &'a SiteId, change: CatalogChange) -> ProvisionFuture<'a, SubmittedChange> {
+    fn submit<'a>(&'a self, site: &'a SiteId, change: CatalogChange) -> ProvisionFuture<'a, SubmitOutcome> {
         Box::pin(self.submit_change(site, change))
     }
 }

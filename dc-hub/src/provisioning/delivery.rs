@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use catalog::{Catalog, CatalogMirror, MirrorCommand};
-use provision::messages::{Request, Response, digest};
+use provision::messages::{Request, Response, catalog_digest};
 use quinn::Connection;
 use wire::SiteId;
 use wire::text::excerpt;
@@ -78,7 +78,7 @@ impl Delivery<'_> {
     }
 
     async fn describe(&self, mirror: &CatalogMirror, wait: bool) -> anyhow::Result<Response> {
-        call(self.connection, &Request::Describe { known: digest(&mirror.catalog), wait }).await
+        call(self.connection, &Request::Describe { known: catalog_digest(&mirror.catalog), wait }).await
     }
 
     async fn handle(&self, mut response: Response) -> anyhow::Result<()> {

@@ -20,12 +20,12 @@ use links::{Link, Links};
 use mirrors::Mirrors;
 
 #[derive(Default)]
-pub struct Provisioning {
+pub struct ProvisioningService {
     links: Arc<Links>,
     mirrors: OnceLock<Mirrors>,
 }
 
-impl Provisioning {
+impl ProvisioningService {
     /// Must be called before sites connect. Returns what serves the API.
     pub fn start(&self, log: &ControlLog, workers: &Workers) -> Arc<dyn provision::Provisioner> {
         let mirrors = self.mirrors.get_or_init(|| Mirrors::follow(log, workers)).clone();

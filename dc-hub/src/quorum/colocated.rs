@@ -107,7 +107,7 @@ fn protection(
 ) -> BTreeMap<CameraId, CameraProtection> {
     let unlimited = RecordingLoad { streams: u32::MAX, rate: BitsPerSecond(u64::MAX) };
     let tried = |camera: &CameraId, _| report.trials.get(camera).map(trial);
-    let mut all = streams::protection(&site.cameras, &answers.cameras, unlimited, tried);
+    let mut all = streams::standby_readiness(&site.cameras, &answers.cameras, unlimited, tried);
     let recorded =
         report.heartbeat.iter().flat_map(|beat| &beat.cameras).filter(|camera| camera.is_recorded());
     all.extend(recorded.map(|camera| (camera.camera.clone(), StandbyReadiness::Recorded)));

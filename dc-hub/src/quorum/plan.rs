@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use decide::control::{ControlState, RecordingLoad};
-use decide::standby::admission::{combinations, placement_without_hosts, reserved_by_host, shared_hosts};
+use decide::standby::admission::{
+    combinations, hub_standby_hosts, placement_after_host_loss, reserved_by_host,
+};
 use decide::{CameraId, HostId, SiteId};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -62,7 +64,7 @@ pub(super) fn plan(
     protections: &StandbyProtection,
     is_visible: &dyn Fn(&SiteId) -> bool,
 ) -> CapacityPlan {
-    let hosts = shared_hosts(state);
+    let hosts = hub_standby_hosts(state);
     let reserved = reserved_by_host(state, |site| site.candidate());
     let at_work = reserved_by_host(state, |site| site.authority.delegated_to());
     let shown = hosts
@@ -93,7 +95,7 @@ fn loss_case(
     lost: &BTreeSet<HostId>,
     is_visible: &dyn Fn(&SiteId) -> bool,
 ) -> LossCase {
-    let mut placement = placement_without_hosts(state, lost);
+    let mut placement = placement_after_host_loss(state, lost);
     placement.placed.retain(|site, _| is_visible(site));
     placement.unplaced.retain(|site, _| is_visible(site));
     let unplaced: BTreeMap<_, _> = placement

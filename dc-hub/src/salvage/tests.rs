@@ -4,7 +4,7 @@ use archive::unfinished::NoUnfinishedSegments;
 use archive::verify::verify;
 use bytes::Bytes;
 use media::proof::verify_export;
-use media::read::rebuild;
+use media::read::rebuild_entry;
 use media::{ArrivalTime, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec, VideoFrame, VideoTrack};
 use serve::export_range;
 use wire::session::hub::AssemblyResult;
@@ -132,7 +132,7 @@ async fn a_tail_that_a_later_run_recovered_is_left_to_it() {
     for part in parts {
         vault.store_part(&part).await.unwrap();
     }
-    let mut segment = rebuild(SegmentNumber(0), &bytes).unwrap().segment;
+    let mut segment = rebuild_entry(SegmentNumber(0), &bytes).unwrap().segment;
     segment.recovered_from = Some(proto::SegmentName {
         origin: Bytes::copy_from_slice(&OLD.0),
         stream: ledger(OLD).stream.into(),
@@ -150,7 +150,7 @@ async fn a_tail_that_a_later_run_recovered_is_left_to_it() {
 async fn recovered_by(vault: &Vault, by: &LedgerSender, parts: Vec<NewJournalPart>) -> LedgerId {
     let ledger = parts[0].ledger.clone();
     let bytes: Vec<u8> = parts.iter().flat_map(|part| part.data.to_vec()).collect();
-    let mut segment = rebuild(SegmentNumber(0), &bytes).unwrap().segment;
+    let mut segment = rebuild_entry(SegmentNumber(0), &bytes).unwrap().segment;
     segment.recovered_from = Some(proto::SegmentName {
         origin: Bytes::copy_from_slice(&OLD.0),
         stream: ledger.stream.as_str().to_owned(),
@@ -268,7 +268,7 @@ async fn a_damaged_part_is_asked_for_and_the_segment_becomes_whole() {
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     let parts = parts(&ledger(NEW));
     let bytes: Vec<u8> = parts.iter().flat_map(|part| part.data.to_vec()).collect();
-    let segment = rebuild(SegmentNumber(0), &bytes).unwrap().segment;
+    let segment = rebuild_entry(SegmentNumber(0), &bytes).unwrap().segment;
     vault.claim(&agent(), &ledger(NEW), &proto::LedgerState::default()).await.unwrap();
     let entry = wire::entry::Entry::new(UnixMicros(9), Kind::Segment(segment));
     vault.store_entries(&site(), &ledger(NEW), Seq(0), vec![entry]).await.unwrap();
@@ -295,7 +295,7 @@ async fn a_tail_whose_segment_the_site_had_to_free_is_salvaged() {
     for part in parts.into_iter().take(last) {
         vault.store_part(&part).await.unwrap();
     }
-    let segment = rebuild(SegmentNumber(0), &bytes).unwrap().segment;
+    let segment = rebuild_entry(SegmentNumber(0), &bytes).unwrap().segment;
     let (start_us, end_us) = (segment.start_us, segment.end_us);
     vault.claim(&agent(), &ledger(NEW), &proto::LedgerState::default()).await.unwrap();
     let (site_id, new) = (site(), ledger(NEW));
@@ -357,7 +357,7 @@ async fn footage_lost_by_its_host_before_forwarding_is_gone_with_a_cause() {
     let ended = proto::LedgerState { ended: true, ..Default::default() };
     vault.claim(&host, &ledger(OLD), &ended).await.unwrap();
     let bytes: Vec<u8> = parts(&ledger(OLD)).iter().flat_map(|part| part.data.to_vec()).collect();
-    let segment = rebuild(SegmentNumber(0), &bytes).unwrap().segment;
+    let segment = rebuild_entry(SegmentNumber(0), &bytes).unwrap().segment;
     let entry = wire::entry::Entry::new(UnixMicros(9), Kind::Segment(segment));
     vault.store_entries(&site(), &ledger(OLD), wire::Seq(0), vec![entry]).await.unwrap();
     let only = std::collections::BTreeSet::new();
@@ -387,7 +387,7 @@ async fn what_the_vault_freed_itself_does_not_come_back_from_the_journal() {
     for part in parts {
         vault.store_part(&part).await.unwrap();
     }
-    let segment = rebuild(SegmentNumber(0), &bytes).unwrap().segment;
+    let segment = rebuild_entry(SegmentNumber(0), &bytes).unwrap().segment;
     vault.claim(&agent(), &of, &proto::LedgerState::default()).await.unwrap();
     let entry = wire::entry::Entry::new(UnixMicros(9), Kind::Segment(segment));
     vault.store_entries(&site(), &of, wire::Seq(0), vec![entry]).await.unwrap();
@@ -413,8 +413,8 @@ async fn recorded_by_a_standby(vault: &Vault, site: &SiteId, ledger: &LedgerId) 
     let open = ArchiveChange::OpenStandby { ledger: ledger.clone(), site: site.clone(), opened };
     vault.archive().submit(open).await.unwrap();
     let bytes: Vec<u8> = parts(ledger).iter().flat_map(|part| part.data.to_vec()).collect();
-    let segment = rebuild(SegmentNumber(0), &bytes).unwrap().segment;
-    let file = vault.archive().incoming(ledger, SegmentNumber(0), bytes.len() as u64).unwrap();
+    let segment = rebuild_entry(SegmentNumber(0), &bytes).unwrap().segment;
+    let file = vault.archive().incoming_path(ledger, SegmentNumber(0), bytes.len() as u64).unwrap();
     std::fs::write(&file, &bytes).unwrap();
     let (ledger, kind) = (ledger.clone(), Kind::Segment(segment));
     let change = ArchiveChange::Append { ledger, at: UnixMicros(9), kind, file: Some(file) };

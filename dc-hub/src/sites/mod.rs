@@ -17,7 +17,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use wire::proto::{Beat, Hello, StreamBeat};
 use wire::time::ClockOffset;
-use wire::transport::{SiteCertificate, peer_expires};
+use wire::transport::{SiteCertificate, peer_certificate_expiry};
 use wire::{OriginId, SiteId, UnixMicros, proto};
 
 use duplicate_agents::{DuplicateAgent, RecentRuns};
@@ -113,7 +113,7 @@ struct Inner {
 
 /// Identifies a connection of a site. Only the newest one counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Ticket(u64);
+pub(super) struct ConnectionTicket(u64);
 
 impl SiteRegistry {
     /// A copy of all.
@@ -143,17 +143,17 @@ impl SiteRegistry {
     }
 
     /// The number of other sites that are connected.
-    pub(super) fn connected_besides(&self, site: &SiteId) -> usize {
+    pub(super) fn count_other_connected(&self, site: &SiteId) -> usize {
         self.lock().connections.keys().filter(|other| *other != site).count()
     }
 
     /// Registers a connection. Returns the one that it replaces.
-    pub(super) fn arrive(
+    pub(super) fn register_connection(
         &self,
         site: &SiteId,
         connection: &quinn::Connection,
         hello: &Hello,
-    ) -> (Ticket, Option<quinn::Connection>) {
+    ) -> (ConnectionTicket, Option<quinn::Connection>) {
         let mut inner = self.lock();
         inner.next += 1;
         let ticket = inner.next;
@@ -163,7 +163,7 @@ impl SiteRegistry {
         state.address = connection.remote_address().to_string();
         state.detail.clear();
         state.restore_refused_us = UnixMicros::default();
-        state.certificate_expires_us = peer_expires(connection).unwrap_or_default();
+        state.certificate_expires_us = peer_certificate_expiry(connection).unwrap_or_default();
         state.software.clone_from(&hello.software);
         state.names = hello.cameras.iter().map(|camera| (camera.id.clone(), camera.name.clone())).collect();
         state.connection = ticket;
@@ -173,7 +173,7 @@ impl SiteRegistry {
         {
             tracing::error!(%site, twins = ?state.runs.twins(now), "two agents are running with the identity of this site: stop one of them");
         }
-        (Ticket(ticket), inner.connections.insert(site.clone(), connection.clone()))
+        (ConnectionTicket(ticket), inner.connections.insert(site.clone(), connection.clone()))
     }
 
     /// Why footage of a site may be late, for display.
@@ -186,7 +186,7 @@ impl SiteRegistry {
     }
 
     /// A connection has ended.
-    pub(super) fn leave(&self, site: &SiteId, ticket: Ticket, why: &str) {
+    pub(super) fn unregister_connection(&self, site: &SiteId, ticket: ConnectionTicket, why: &str) {
         let mut inner = self.lock();
         let Some(state) = inner.sites.get_mut(site).filter(|state| state.connection == ticket.0) else {
             return;
@@ -245,7 +245,7 @@ impl SiteRegistry {
         self.lock().brought.get(&by).copied()
     }
 
-    pub(super) fn restoring(&self, site: &SiteId, report: RestoreProgress) {
+    pub(super) fn set_restore_progress(&self, site: &SiteId, report: RestoreProgress) {
         if let Some(state) = self.lock().sites.get_mut(site) {
             state.restoring = Some(report);
         }
@@ -258,14 +258,14 @@ impl SiteRegistry {
         if needed && now.since(state.restore_refused_us) >= RESTORE_REQUEST_VALIDITY {
             tracing::warn!(
                 %site,
-                "the site needs approval to download its footage from the hub. If you trust its current \
-                 machine, run `holdfast restore allow {site} --for 24h`"
+                "the site needs approval to download footage recorded by its previous machine. If you trust its \
+                 current machine, run `holdfast restore allow {site} --for 24h`"
             );
         }
         state.restore_refused_us = if needed { now } else { UnixMicros::default() };
     }
 
-    pub(super) fn took(&self, site: &SiteId, bytes: u64) {
+    pub(super) fn add_received_bytes(&self, site: &SiteId, bytes: u64) {
         if let Some(state) = self.lock().sites.get_mut(site) {
             state.bytes_in += bytes;
         }

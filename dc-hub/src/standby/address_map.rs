@@ -15,7 +15,7 @@ use url::Url;
 
 /// The configured address mappings and restrictions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CameraAddresses {
+pub struct CameraAddressPolicy {
     /// Address mappings. The first matching one is used.
     pub map: Vec<AddressRule>,
     /// Allowed address ranges, in addition to the targets of `map`.
@@ -43,7 +43,7 @@ impl AddressRule {
     }
 }
 
-impl CameraAddresses {
+impl CameraAddressPolicy {
     /// The allowed address ranges of a site's cameras. If empty, this node connects to none of them.
     pub fn allowed(&self, site: &SiteId) -> Vec<AddressRange> {
         let mapped = self.map.iter().filter(|rule| rule.site == *site).map(|rule| rule.to);
@@ -82,7 +82,7 @@ impl CameraAddresses {
 
 /// An example of the missing configuration. The range is not derived from the site's configuration, or any
 /// address that a site chooses could end up being allowed.
-pub(super) fn lines_to_add(site: &SiteId) -> String {
+pub(super) fn example_config(site: &SiteId) -> String {
     format!("[[standby.allow]]\nsite = \"{site}\"\ncameras = [\"10.7.1.0/24\"]")
 }
 
@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn a_site_has_its_own_ranges_and_those_that_it_is_mapped_to() {
-        let addresses = CameraAddresses {
+        let addresses = CameraAddressPolicy {
             map: vec![rule("shop-1", "192.168.1.0/24", "10.7.1.0/24").unwrap()],
             allow: vec![(site("shop-1"), "10.8.0.0/16".parse().unwrap())],
         };

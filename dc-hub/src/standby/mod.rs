@@ -5,21 +5,21 @@
 //!
 //! | module | holds | never knows |
 //! |---|---|---|
-//! | `accepted` | stores the configurations that sites sent | who uses them |
+//! | `config_store` | stores the configurations that sites sent | who uses them |
 //! | `address_map` | addresses of cameras as seen from this node, and which are allowed (pure) | |
 //! | `facts` | the part of a configuration that goes to the control log | addresses, passwords |
 //! | `protection` | whether each camera could be recorded by the standby | |
 //! | `recorders` | records the cameras of one site | why |
 //! | `route`, `routes` | the ways to a site's cameras: direct, and through each gateway | what is recorded |
 //! | `route_choice` | which of them a camera uses (pure) | |
-//! | `thin_uplink` | when sub streams replace main streams (pure) | |
+//! | `uplink_governor` | when sub streams replace main streams (pure) | |
 //! | `site` | one site's task | other sites |
 //!
 //! No call blocks, and all outputs go through bounded queues. Each site has its own task, so that problems of
 //! one site don't affect others.
 
-mod accepted;
 mod address_map;
+mod config_store;
 pub(crate) mod protection;
 mod recorders;
 mod route;
@@ -27,7 +27,7 @@ mod route_choice;
 mod routes;
 mod site;
 mod site_spec;
-mod thin_uplink;
+mod uplink_governor;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -46,8 +46,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::gateways::Gateways;
 
-pub use accepted::{StandbyConfigStore, StandbyConfigStoreError};
-pub use address_map::{AddressRule, CameraAddresses};
+pub use address_map::{AddressRule, CameraAddressPolicy};
+pub use config_store::{StandbyConfigStore, StandbyConfigStoreError};
 pub use protection::CameraProtection;
 pub use site_spec::SiteStandbySpec;
 

@@ -18,7 +18,7 @@ use tokio_util::task::AbortOnDropHandle;
 use wire::StreamId;
 use wire::proto::RecordingState;
 
-use super::thin_uplink::UplinkAdjustment;
+use super::uplink_governor::UplinkAdjustment;
 use super::{StandbyHostOptions, site_spec};
 
 /// Why a camera is not being recorded.

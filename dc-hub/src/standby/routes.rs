@@ -8,7 +8,7 @@ use std::task::Poll;
 
 use decide::control::SiteRecord;
 use decide::evidence::{CameraProbeResult, CameraProbeResults};
-use decide::standby::streams::{protection, select_streams};
+use decide::standby::streams::{select_streams, standby_readiness};
 use decide::standby::{CameraReachability, StandbyReadiness, StreamRole, UnprotectedReason};
 use decide::{CameraId, PathId, SiteId};
 use recorder::probe::{self, StreamTestRecord};
@@ -174,9 +174,10 @@ impl SiteRoutes {
 
     pub(super) fn protection(&self, site: &SiteRecord) -> BTreeMap<CameraId, CameraProtection> {
         let selected = self.selected_streams(site);
-        let found = protection(&site.cameras, &self.answering, site.spec.standby_budget(), |camera, role| {
-            self.last_trial(camera, role).map(trial)
-        });
+        let found =
+            standby_readiness(&site.cameras, &self.answering, site.spec.standby_budget(), |camera, role| {
+                self.last_trial(camera, role).map(trial)
+            });
         let describe = |(camera, mut protection): (CameraId, StandbyReadiness)| {
             if self.choices.contains_key(&camera)
                 && self.routes.values().all(|route| route.camera(&camera).is_none())

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::recorders::Recorders;
 use super::routes::SiteRoutes;
-use super::thin_uplink::UplinkGovernor;
+use super::uplink_governor::UplinkGovernor;
 use super::{Shared, boot};
 use crate::gateways::GatewayLink;
 

@@ -17,14 +17,14 @@ use dc_hub::heartbeats::{
 };
 use dc_hub::policies::SitePolicies;
 use dc_hub::sites::SiteRegistry;
-use dc_hub::standby::{CameraAddresses, SiteStandbySpec, StandbyConfigStore};
+use dc_hub::standby::{CameraAddressPolicy, SiteStandbySpec, StandbyConfigStore};
 use dc_hub::vault::Vault;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use recorder::virtual_server::VirtualServer;
 use sender::UplinkStatus;
 use sender::replication::ReplicationRulesWatch;
 use service::workers::{Task, Worker, Workers};
-use site_agent::config::{RunningConfig, load_site_with};
+use site_agent::config::{RunningConfig, load_site_with_env};
 use site_agent::heartbeats::{HeartbeatBuilder, HeartbeatSender};
 use site_agent::uplink::Uplink;
 use tokio::sync::{mpsc, watch};
@@ -131,7 +131,7 @@ impl Hub {
         let sites = Arc::new(SiteRegistry::default());
         let (accepted, facts) = StandbyConfigStore::open(
             &authority.path(&format!("{node}-cameras")),
-            CameraAddresses::default(),
+            CameraAddressPolicy::default(),
             identity.opening_key(),
         )
         .unwrap();
@@ -231,7 +231,7 @@ impl Agent {
              [[camera]]\nid = \"till-1\"\n[[camera.stream]]\nname = \"main\"\nurl = \"rtsp://127.0.0.1:9/\"\n"
         );
         std::fs::write(&file, text).unwrap();
-        let config = load_site_with(&file, std::iter::empty()).unwrap().0;
+        let config = load_site_with_env(&file, std::iter::empty()).unwrap().0;
         let archive = Archive::open(&config.archive.dir).unwrap();
         let live = Arc::<LiveSegments>::default();
         let server = VirtualServer::start(config.recorder(archive.clone(), live.clone()), &config.cameras)

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use archive::coverage::{ArchiveSide, Span};
+use archive::coverage::{Span, Viewpoint};
 use archive::live::LiveSegments;
 use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::NoUnfinishedSegments;
 use archive::verify::{VerifyReport, verify};
 use dc_hub::standby::{
-    CameraAddresses, CameraProtection, StandbyConfigStore, StandbyHost, StandbyHostOptions,
+    CameraAddressPolicy, CameraProtection, StandbyConfigStore, StandbyHost, StandbyHostOptions,
     StandbyReportReceivers,
 };
 use dc_hub::vault::Vault;
@@ -67,7 +67,7 @@ impl Host {
     /// Starts on `dir`, allowing camera addresses in `ranges`.
     pub(crate) async fn with_addresses(dir: Dir, ranges: &[&str]) -> Self {
         let allow = ranges.iter().map(|range| (site(), range.parse().unwrap())).collect();
-        let addresses = CameraAddresses { allow, ..CameraAddresses::default() };
+        let addresses = CameraAddressPolicy { allow, ..CameraAddressPolicy::default() };
         let vault = Vault::open(&dir.path().join("vault"), 64 << 20).unwrap();
         let (accepted, _facts) =
             StandbyConfigStore::open(&dir.path().join("standby"), addresses, OpeningKey::derive(&[1; 32]))
@@ -120,7 +120,7 @@ impl Host {
         };
         let sealed = self.accepted.sealing_key().seal(&site(), &configured.encode_to_vec()).unwrap();
         let shown = SiteCertificate { site: site(), issued: UnixMicros(1) };
-        self.accepted.take(&shown, &sealed).await.unwrap();
+        self.accepted.store_and_queue(&shown, &sealed).await.unwrap();
     }
 
     pub(crate) fn apply(&self, fleet: &Fleet) {
@@ -217,7 +217,7 @@ impl Host {
         let stream = wire::StreamId::new(camera, "main").unwrap();
         let present = TimelineContext {
             current: None,
-            viewpoint: ArchiveSide::Vault { late: None },
+            viewpoint: Viewpoint::Vault { late: None },
             now,
             ..TimelineContext::default()
         };

@@ -51,7 +51,7 @@ impl Recorder {
             let change = ArchiveChange::Entries { site, ledger: ledger.clone(), first: Seq(0), entries };
             to.submit(change).await.unwrap();
             for (seq, number) in segments {
-                let file = layout::incoming(to.dir(), &ledger, number);
+                let file = layout::incoming_path(to.dir(), &ledger, number);
                 std::fs::copy(self.archive.segment_path(&ledger, number).unwrap(), &file).unwrap();
                 to.submit(ArchiveChange::Bytes { ledger: ledger.clone(), seq, file }).await.unwrap();
             }

@@ -191,11 +191,11 @@ pub(super) fn frames_lost(times: &[(UnixMicros, UnixMicros)], clock: &Clock) -> 
 pub(super) fn what(state: &str, cause: Option<&str>) -> Cell {
     match (state, cause) {
         ("gap", cause) => {
-            cell(format!("gap: {}", human::cause(cause.unwrap_or("unspecified")))).tone(Tone::Bad)
+            cell(format!("gap: {}", human::describe_cause(cause.unwrap_or("unspecified")))).tone(Tone::Bad)
         }
         ("recorded", _) => cell("recorded").tone(Tone::Good),
         ("at_site", _) => cell("at the site").tone(Tone::Dim),
-        (state, Some(cause)) => cell(format!("{state}: {}", human::cause(cause))).tone(Tone::Bad),
+        (state, Some(cause)) => cell(format!("{state}: {}", human::describe_cause(cause))).tone(Tone::Bad),
         (state, None) => cell(state).tone(Tone::Dim),
     }
 }

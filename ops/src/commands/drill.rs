@@ -11,7 +11,7 @@ use super::requests::RequestArgs;
 use super::table::{Table, Tone, cell, number};
 use super::{colours, finish, print, print_json};
 use crate::client::{Client, clean};
-use crate::length;
+use crate::duration;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long after the end of the drill to wait for the reports. Before a report, the site gets its authority
@@ -34,7 +34,7 @@ pub struct Args {
     #[arg(long)]
     shadow: bool,
     /// Duration, 5s to 15m
-    #[arg(long = "for", value_name = "TIME", default_value = "30s", value_parser = length::parse)]
+    #[arg(long = "for", value_name = "TIME", default_value = "30s", value_parser = duration::parse)]
     length: Duration,
     /// Accept losing footage: a real (not --shadow) drill of `--kind site` stops all recording at the site
     #[arg(long)]

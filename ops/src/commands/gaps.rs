@@ -15,7 +15,7 @@ use super::target::TargetArgs;
 use super::time::Clock;
 use super::{finish, human, print, print_json};
 use crate::client::clean;
-use crate::length;
+use crate::duration;
 use incidents::{Incident, incidents};
 
 /// The most lines printed; `--json` has all.
@@ -31,7 +31,7 @@ Not counted as missing: footage still being sent, footage kept at its site by po
 The exit status is 0 only if every gap has a known cause, including gaps shorter than --min.")]
 pub struct Args {
     /// How far back to look: 90s, 30m, 24h, 7d; at most 31d
-    #[arg(long, value_name = "TIME", default_value = "24h", value_parser = length::parse)]
+    #[arg(long, value_name = "TIME", default_value = "24h", value_parser = duration::parse)]
     since: Duration,
     /// Only this site
     #[arg(long, value_parser = slug)]
@@ -43,7 +43,7 @@ pub struct Args {
     #[arg(long, value_parser = slug)]
     stream: Option<String>,
     /// Don't list gaps shorter than this, only count them
-    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = length::parse)]
+    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = duration::parse)]
     min: Duration,
     /// Print the result as JSON, on the last line of output
     #[arg(long)]
@@ -158,7 +158,7 @@ impl Gaps {
         };
         let to = if incident.ongoing { cell("now").tone(Tone::Bad) } else { cell(show(incident.to)) };
         let cause = match incident.cause {
-            Some(cause) => cell(human::cause(cause)).tone(Tone::Bad),
+            Some(cause) => cell(human::describe_cause(cause)).tone(Tone::Bad),
             None => cell("not known yet"),
         };
         let mut detail = incident.detail.unwrap_or_default().to_owned();

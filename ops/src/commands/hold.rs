@@ -162,7 +162,7 @@ fn rest(seconds: Option<&Map<String, Value>>) -> String {
         let what = match what.as_str() {
             "future" => "in the future".to_owned(),
             "pending" => "not known yet".to_owned(),
-            cause => human::cause(cause),
+            cause => human::describe_cause(cause),
         };
         format!("{} {what}", human::duration(length))
     });

@@ -6,12 +6,12 @@ use anyhow::Context;
 use serde_json::{Value, json};
 
 use super::account::Common;
-use crate::length;
+use crate::duration;
 
 #[derive(clap::Args, Clone, Debug)]
 pub(super) struct InviteArgs {
     /// How long the join token is valid, at most 30d
-    #[arg(long = "for", value_name = "DURATION", default_value = "24h", value_parser = length::parse)]
+    #[arg(long = "for", value_name = "DURATION", default_value = "24h", value_parser = duration::parse)]
     valid: Duration,
     /// URL of the hub's API for the new machine, for example that of a proxy [default: the hub's own address]
     #[arg(long, value_name = "URL")]

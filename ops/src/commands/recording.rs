@@ -1,6 +1,6 @@
 //! Who records each camera; shared by `status` and `why`.
 
-use daemon_status::{CameraRecording, Recorder, RecorderKind, SiteRecording};
+use daemon_status::{CameraRecording, CurrentRecorder, RecorderKind, SiteRecording};
 use serde::Serialize;
 
 use super::human;
@@ -43,9 +43,9 @@ pub(super) fn since(camera: &CameraRecording, clock: &Clock) -> String {
 pub(super) fn sentence(camera: &CameraRecording, clock: &Clock) -> String {
     let since = since(camera, clock);
     match camera.recorder() {
-        Recorder::Site => "recorded by the site".to_owned(),
-        Recorder::Standby(host) => format!("recorded by standby {host} {since}"),
-        Recorder::Nobody => format!("NOT RECORDED {since}: {}", camera.reason()),
-        Recorder::Unknown => format!("unknown {since}: {}", camera.reason()),
+        CurrentRecorder::Site => "recorded by the site".to_owned(),
+        CurrentRecorder::Standby(host) => format!("recorded by standby {host} {since}"),
+        CurrentRecorder::Nobody => format!("NOT RECORDED {since}: {}", camera.reason()),
+        CurrentRecorder::Unknown => format!("unknown {since}: {}", camera.reason()),
     }
 }

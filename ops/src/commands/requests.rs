@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::target::TargetArgs;
 use super::{finish, print, print_json};
-use crate::length;
+use crate::duration;
 
 /// Options of every such command.
 #[derive(clap::Args, Clone, Debug)]
@@ -109,7 +109,7 @@ pub struct MaintenanceArgs {
     #[arg(long)]
     all: bool,
     /// Duration, such as 30m or 2h; only with `on`
-    #[arg(long = "for", value_name = "TIME", default_value = "2h", value_parser = length::parse)]
+    #[arg(long = "for", value_name = "TIME", default_value = "2h", value_parser = duration::parse)]
     length: Duration,
     #[command(flatten)]
     common: RequestArgs,

@@ -11,7 +11,7 @@ use super::table::{Table, cell};
 use super::target::TargetArgs;
 use super::time::Clock;
 use super::{colours, finish, print, print_json};
-use crate::length;
+use crate::duration;
 
 /// Arguments of `holdfast restore`.
 #[derive(clap::Args, Clone, Debug)]
@@ -36,7 +36,7 @@ struct Allow {
     /// Site ID
     site: String,
     /// How long to allow it, such as 24h or 7d; at most 30d
-    #[arg(long = "for", value_name = "TIME", value_parser = length::parse)]
+    #[arg(long = "for", value_name = "TIME", value_parser = duration::parse)]
     length: Duration,
     #[command(flatten)]
     common: RequestArgs,

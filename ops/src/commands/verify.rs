@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use indicatif::{ProgressBar, ProgressStyle};
-use media::proof::{ProvenConflict, ProvenGap};
+use media::proof::{DeclaredConflict, DeclaredGap};
 use media::proof::{Report, verify_export};
 use serde_json::{Value, json};
 use wire::UnixMicros;
@@ -64,7 +64,7 @@ pub(super) fn check(path: &Path) -> anyhow::Result<(Report, u64)> {
 }
 
 pub(super) fn to_json(report: &Report, file: &Path, bytes: u64) -> Value {
-    let gap = |gap: &ProvenGap| {
+    let gap = |gap: &DeclaredGap| {
         json!({
             "from": rfc3339(UnixMicros(gap.from_us)),
             "to": rfc3339(UnixMicros(gap.to_us)),
@@ -73,7 +73,7 @@ pub(super) fn to_json(report: &Report, file: &Path, bytes: u64) -> Value {
             "detail": gap.detail,
         })
     };
-    let conflict = |conflict: &ProvenConflict| {
+    let conflict = |conflict: &DeclaredConflict| {
         json!({
             "from": rfc3339(UnixMicros(conflict.from_us)),
             "to": rfc3339(UnixMicros(conflict.to_us)),
@@ -154,7 +154,7 @@ pub(super) fn describe(report: &Report, file: &Path, bytes: u64, clock: &Clock) 
     text + &verdict + "\n"
 }
 
-fn gaps(gaps: &[ProvenGap], clock: &Clock) -> Table {
+fn gaps(gaps: &[DeclaredGap], clock: &Clock) -> Table {
     let mut table = Table::new("  ");
     let ends = gaps.first().zip(gaps.last());
     let one_day =

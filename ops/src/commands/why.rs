@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use anyhow::Context;
-use daemon_status::{CameraRecording, GatewayStatus, Recorder, SiteRecording, StandbyCamera};
+use daemon_status::{CameraRecording, CurrentRecorder, GatewayStatus, SiteRecording, StandbyCamera};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use wire::UnixMicros;
@@ -121,13 +121,13 @@ fn headline(site: &str, recording: &SiteRecording, clock: &Clock) -> String {
         return format!(
             "{site}: {}\n",
             match first.recorder() {
-                Recorder::Site => format!("{all} recorded by its own recorder"),
-                Recorder::Standby(host) => {
+                CurrentRecorder::Site => format!("{all} recorded by its own recorder"),
+                CurrentRecorder::Standby(host) => {
                     format!("site recorder down; {host} is recording {}", recording::since(first, clock))
                 }
-                Recorder::Nobody =>
+                CurrentRecorder::Nobody =>
                     format!("NOT RECORDED {}: {}", recording::since(first, clock), first.reason()),
-                Recorder::Unknown => {
+                CurrentRecorder::Unknown => {
                     format!(
                         "unknown whether it is recorded, {}: {}",
                         recording::since(first, clock),

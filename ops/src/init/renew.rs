@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-use enroll::authority::https_names_in;
+use enroll::authority::read_subject_alt_names;
 use wire::SiteId;
 use wire::transport::Identity;
 
@@ -35,7 +35,7 @@ pub fn renew(dir: &Path, sites: &[SiteId], hubs: &[String]) -> Result<Vec<PathBu
         .into_iter()
         .map(|(mut files, folder)| {
             if folder.join(HTTPS).exists() {
-                files.extend(authority.https(https_names_in(&folder.join(HTTPS))?)?);
+                files.extend(authority.https(read_subject_alt_names(&folder.join(HTTPS))?)?);
             }
             files::replace(&folder, &files)?;
             Ok(folder)

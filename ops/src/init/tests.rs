@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use dc_hub::config::{HUB_SECTIONS, HubConfig, hub_keys, load_hub_with};
+use dc_hub::config::{HUB_SECTIONS, HubConfig, hub_config_keys, load_hub_with_env};
 use service::config::{ConfigProblem, Secret, ValidationResult};
-use site_agent::config::{SITE_SECTIONS, SiteConfig, load_site_with, site_keys};
+use site_agent::config::{SITE_SECTIONS, SiteConfig, load_site_with_env, site_config_keys};
 use wire::transport::{CertificateSubject, Identity};
 
 use super::*;
@@ -16,11 +16,11 @@ fn site(id: &str) -> SitePlan {
 }
 
 fn load_site(file: &Path) -> ValidationResult<SiteConfig> {
-    load_site_with(file, std::iter::empty())
+    load_site_with_env(file, std::iter::empty())
 }
 
 fn load_hub(file: &Path) -> ValidationResult<HubConfig> {
-    load_hub_with(file, std::iter::empty())
+    load_hub_with_env(file, std::iter::empty())
 }
 
 /// Every file with its mode.
@@ -213,7 +213,7 @@ fn a_renewal_changes_certificates_and_nothing_else() {
         let identity = Identity::load(&folder.join("ca.pem"), &file(".pem"), &file("-key.pem")).unwrap();
         identity.check(wire::clock::wall()).unwrap();
     }
-    let names = enroll::authority::https_names_in(&temp.path().join("hub/https.pem")).unwrap();
+    let names = enroll::authority::read_subject_alt_names(&temp.path().join("hub/https.pem")).unwrap();
     assert_eq!(names, ["localhost", "127.0.0.1", "hub.holdfast.internal"]);
     let unknown = renew(temp.path(), &[SiteId::new("shop-2").unwrap()], &[]).unwrap_err().to_string();
     assert!(unknown.contains("run without --renew"), "{unknown}");
@@ -288,7 +288,9 @@ fn templates_have_every_key() {
     };
     let site = template::site(&site("shop-1"), &InstallationPlan::new("").hub_address);
     let hub = template::hub(&HubPlan::new("hub-1"));
-    for (text, keys) in [(&site, known(site_keys, SITE_SECTIONS)), (&hub, known(hub_keys, HUB_SECTIONS))] {
+    for (text, keys) in
+        [(&site, known(site_config_keys, SITE_SECTIONS)), (&hub, known(hub_config_keys, HUB_SECTIONS))]
+    {
         for (section, key) in keys.into_iter().filter(|(_, key)| {
             !["stream", "limit", "path", "window", "map", "allow", "member", "disk", "camera", "group"]
                 .contains(key)

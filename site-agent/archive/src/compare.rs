@@ -14,7 +14,7 @@ const PIECE: usize = 256 << 10;
 
 /// The result of re-reading a file.
 #[derive(Debug)]
-pub enum CheckResult {
+pub enum FileCheckResult {
     /// It matches its entry.
     Intact,
     /// It doesn't match its entry.
@@ -34,25 +34,25 @@ pub fn check(
     path: &Path,
     segment: &Segment,
     throttle: &mut dyn FnMut(usize, Duration) -> bool,
-) -> CheckResult {
+) -> FileCheckResult {
     match compare(path, segment, throttle) {
         Ok(Some(false)) => found(compare(path, segment, throttle)),
         other => found(other),
     }
 }
 
-fn found(compared: io::Result<Option<bool>>) -> CheckResult {
+fn found(compared: io::Result<Option<bool>>) -> FileCheckResult {
     // Errors that mean that a block can't be read or has changed.
     const DISK: [i32; 4] = [libc::EIO, libc::EUCLEAN, libc::EBADMSG, libc::ENODATA];
     match compared {
-        Ok(Some(true)) => CheckResult::Intact,
-        Ok(Some(false)) => CheckResult::Damaged,
-        Ok(None) => CheckResult::Interrupted,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => CheckResult::Missing,
+        Ok(Some(true)) => FileCheckResult::Intact,
+        Ok(Some(false)) => FileCheckResult::Damaged,
+        Ok(None) => FileCheckResult::Interrupted,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => FileCheckResult::Missing,
         Err(error) if error.raw_os_error().is_some_and(|code| DISK.contains(&code)) => {
-            CheckResult::ReadError(error)
+            FileCheckResult::ReadError(error)
         }
-        Err(error) => CheckResult::Unknown(error),
+        Err(error) => FileCheckResult::Unknown(error),
     }
 }
 

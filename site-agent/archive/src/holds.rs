@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use service::state_file::{StateFile, VersionedState};
-use wire::holds::{Digest, check, version};
+use wire::holds::{Digest, check_limits, version};
 use wire::{SiteId, UnixMicros, proto};
 
 use crate::retention::Holds;
@@ -107,7 +107,7 @@ impl SiteHolds {
     /// the disk and for the current step of retention. If they can't be written, they are applied
     /// nevertheless but not confirmed, and the hub's next message tries again.
     pub fn take(&self, told: &proto::Holds) -> io::Result<bool> {
-        check(told).map_err(io::Error::other)?;
+        check_limits(told).map_err(io::Error::other)?;
         let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
         if !self.note(told) {
             return Ok(false);

@@ -7,7 +7,7 @@ use std::path::Path;
 pub const FOLDERS: &[&str] = &["index", "media", "open", "incoming"];
 
 /// Is this archive open in a daemon? Then that daemon also uses its ports.
-pub fn is_in_use(dir: &Path) -> bool {
+pub fn is_open_in_daemon(dir: &Path) -> bool {
     let lock = OpenOptions::new().write(true).open(dir.join("lock"));
     lock.is_ok_and(|lock| matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::store::verify::{VerifyProgress, VerifyReport, verify_with};
+use crate::store::verify::{VerifyProgress, VerifyReport, verify_with_disks};
 
 #[derive(clap::Args, Clone, Debug)]
 pub struct VerifyArgs {
@@ -26,7 +26,7 @@ pub fn run_verify(VerifyArgs { dir, disks, json }: &VerifyArgs) -> anyhow::Resul
             eprintln!("{} of {} entries", progress.done, progress.total);
         }
     };
-    let report = verify_with(dir, disks, show)?;
+    let report = verify_with_disks(dir, disks, show)?;
     if *json {
         println!("{}", serde_json::to_string(&report)?)
     } else {

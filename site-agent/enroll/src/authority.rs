@@ -170,7 +170,7 @@ pub fn check_https_name(name: &str) -> Result<()> {
 }
 
 /// The host names and IP addresses in a certificate file.
-pub fn https_names_in(file: &Path) -> Result<Vec<String>> {
+pub fn read_subject_alt_names(file: &Path) -> Result<Vec<String>> {
     let der = first_certificate_in_pem(&read_text(file)?)?;
     let parsed = certificate::parse(&der)?;
     let text = |name: &GeneralName<'_>| match *name {

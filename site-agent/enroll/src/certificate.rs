@@ -9,7 +9,7 @@ use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 use wire::UnixMicros;
 use wire::transport::CertificateSubject;
-use wire::transport::names::{expires, subject_of};
+use wire::transport::names::{certificate_expiry, subject_of};
 use x509_parser::prelude::{FromDer, X509Certificate};
 
 pub use rcgen::SubjectPublicKeyInfo;
@@ -42,7 +42,7 @@ impl MachineCertificate {
             holder: subject_of(der)?,
             key: SubjectPublicKeyInfo::from_der(parsed.public_key().raw)?,
             issued: issued(&parsed),
-            expires: expires(der)?,
+            expires: certificate_expiry(der)?,
             is_renewable,
         })
     }

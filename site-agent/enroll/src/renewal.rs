@@ -112,7 +112,7 @@ async fn ask_node(
     // The answer is small, and a node must not be able to fill a gateway's memory.
     let settings = TransportSettings { uni_streams: 1, bidi_streams: 0, ..TransportSettings::gateway() };
     let mut endpoint = transport::bind_site_endpoint(egress, identity, &settings, quic)?;
-    endpoint.set_default_client_config(transport::renewal_config(identity, &settings)?);
+    endpoint.set_default_client_config(transport::renewal_quic_config(identity, &settings)?);
     let connection = transport::connect(&endpoint, address, ATTEMPT_TIMEOUT).await?;
     let answer = tokio::time::timeout(ANSWER_TIMEOUT, read_answer(&connection)).await;
     let answer = answer.unwrap_or_else(|elapsed| Err(elapsed.into()));

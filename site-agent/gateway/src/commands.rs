@@ -72,9 +72,9 @@ pub fn switch_on(state_dir: &Path) -> Result<()> {
     Ok(())
 }
 
-pub fn pin(state_dir: &Path, key: RecorderPublicKey) -> Result<()> {
+pub fn pin_recorder_key(state_dir: &Path, key: RecorderPublicKey) -> Result<()> {
     if !state_dir.join(STATE_FILE).try_exists()? {
-        state::install(state_dir, key)?;
+        state::initialize(state_dir, key)?;
     }
     edit(state_dir, |state| {
         if state.pinned_key != key {

@@ -49,12 +49,12 @@ pub fn run(config: GatewayConfig) -> Result<()> {
 
 async fn serve(gateway: &Arc<Gateway>) -> Result<()> {
     let stop = service::cli::stop_signal()?;
-    let hangups = service::reload::listen()?;
+    let hangups = service::reload::listen_for_sighup()?;
     let dialer = Dialer::new(gateway.clone());
     let renewal = Workers::new(stop.clone()).add("renewal");
     let (name, pinned_key) = (gateway.identity.gateway()?, gateway.state.borrow().pinned_key);
     tracing::info!(%name, %pinned_key, "the gateway is running");
-    service::systemd::ready();
+    service::systemd::notify_ready();
     tokio::select! {
         () = stop.cancelled() => {}
         never = dialer.run() => match never {},

@@ -22,7 +22,7 @@ fn run(arguments: Arguments) -> anyhow::Result<()> {
         Command::Status { json } => commands::status(&config()?.state_dir, json),
         Command::Off => commands::switch_off(&config()?.state_dir),
         Command::On => commands::switch_on(&config()?.state_dir),
-        Command::Pin { key } => commands::pin(&config()?.state_dir, key),
+        Command::Pin { key } => commands::pin_recorder_key(&config()?.state_dir, key),
         Command::ForgetNodes => commands::forget_nodes(&config()?.state_dir),
     }
 }

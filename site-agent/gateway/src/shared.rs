@@ -13,7 +13,7 @@ use crate::filter::RtspFilter;
 use crate::known_time::KnownTime;
 use crate::limits::{NodeLimits, lock};
 use crate::refusal::Refusal;
-use crate::state::{Destination, GatewayState};
+use crate::state::{GatewayState, TunnelDestination};
 use crate::uplink::Uplink;
 
 /// A node that reads slowly misses the oldest.
@@ -82,7 +82,7 @@ pub(crate) struct NodeLink {
     /// What the node says that the time is.
     pub(crate) hub_time: Mutex<KnownTime>,
     /// By stream.
-    pub(crate) rtsp_filters: Mutex<BTreeMap<String, (Destination, SharedRtspFilter)>>,
+    pub(crate) rtsp_filters: Mutex<BTreeMap<String, (TunnelDestination, SharedRtspFilter)>>,
 }
 
 impl NodeLink {

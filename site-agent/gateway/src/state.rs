@@ -34,7 +34,7 @@ impl VersionedState for GatewayState {}
 
 /// Where a tunnel leads. All of it is from the recorder's list.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Destination {
+pub struct TunnelDestination {
     pub(crate) camera: String,
     pub(crate) address: SocketAddr,
     pub(crate) mac: Option<MacAddress>,
@@ -48,7 +48,7 @@ pub(crate) enum CameraService {
     Probe,
 }
 
-impl Destination {
+impl TunnelDestination {
     fn new(id: &StreamId, listed: &ListedStream, kind: TunnelKind) -> Option<Self> {
         let mut address = listed.address;
         let service = match kind {
@@ -103,7 +103,7 @@ impl GatewayState {
         self.nodes.authorize(node)
     }
 
-    pub fn destination(&self, node: &str, open: &proto::OpenTunnel) -> Result<Destination, Refusal> {
+    pub fn destination(&self, node: &str, open: &proto::OpenTunnel) -> Result<TunnelDestination, Refusal> {
         self.authorize(node)?;
         // Unlike a stream that was just removed from the list, this is no accident.
         if open.stream.parse::<StreamId>().is_err() && wire::id::check_slug(&open.stream).is_err() {
@@ -116,7 +116,7 @@ impl GatewayState {
             id.as_str() == open.stream || (open.kind() != TunnelKind::Rtsp && id.camera() == open.stream)
         };
         let mut streams = self.list.streams.iter().filter(|(id, _)| is_meant(id));
-        streams.find_map(|(id, listed)| Destination::new(id, listed, open.kind())).ok_or_else(|| {
+        streams.find_map(|(id, listed)| TunnelDestination::new(id, listed, open.kind())).ok_or_else(|| {
             let what = if open.kind() == TunnelKind::Onvif { "ONVIF service" } else { "stream" };
             Refusal::new(RefusalCode::NotListed, format!("the recorder hasn't listed this {what}"))
         })
@@ -159,7 +159,7 @@ pub(crate) fn lock(state_dir: &Path) -> Result<File> {
 }
 
 /// Creates the state of a new gateway, in place of any earlier one.
-pub fn install(state_dir: &Path, pinned: RecorderPublicKey) -> Result<()> {
+pub fn initialize(state_dir: &Path, pinned: RecorderPublicKey) -> Result<()> {
     let created = DirBuilder::new().recursive(true).mode(0o700).create(state_dir);
     created.with_context(|| format!("create {}", state_dir.display()))?;
     let _lock = lock(state_dir)?;

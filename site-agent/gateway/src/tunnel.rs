@@ -20,7 +20,7 @@ use crate::limits::{TunnelPermit, lock};
 use crate::network::LocalNetwork;
 use crate::refusal::{Refusal, RefusalCode};
 use crate::shared::{NodeLink, SharedRtspFilter};
-use crate::state::{CameraService, Destination};
+use crate::state::{CameraService, TunnelDestination};
 use crate::uplink::{ANSWER_PRIORITY, VIDEO_PRIORITY, WaitingTime};
 
 /// For the node's first message, for connecting, and for the camera's last answer.
@@ -106,7 +106,7 @@ enum RequestFilter {
 struct Tunnel<'a> {
     link: &'a NodeLink,
     open: &'a OpenTunnel,
-    destination: Destination,
+    destination: TunnelDestination,
     permit: TunnelPermit,
     filter: RequestFilter,
     is_playing: AtomicBool,
@@ -256,8 +256,8 @@ async fn read<'a>(camera: &mut ReadHalf<'_>, buffer: &'a mut [u8]) -> Result<Opt
     Ok((length > 0).then_some(&buffer[..length]))
 }
 
-async fn connect(link: &NodeLink, destination: &Destination) -> Result<TcpStream, Refusal> {
-    let Destination { address, mac, .. } = *destination;
+async fn connect(link: &NodeLink, destination: &TunnelDestination) -> Result<TcpStream, Refusal> {
+    let TunnelDestination { address, mac, .. } = *destination;
     LocalNetwork::read()?.check_camera(address, mac, &link.gateway.config.camera_networks)?;
     let connecting = async {
         let socket = TcpSocket::new_v4()?;
@@ -283,7 +283,7 @@ async fn connect(link: &NodeLink, destination: &Destination) -> Result<TcpStream
 fn rtsp_filter(
     link: &NodeLink,
     stream: &str,
-    destination: &Destination,
+    destination: &TunnelDestination,
     path: UrlPathHash,
 ) -> SharedRtspFilter {
     let mut filters = lock(&link.rtsp_filters);

@@ -164,7 +164,7 @@ mod tests {
         large.video[0].data = vec![0; BYTES_MAX].into();
         for invalid in [large, preview(3, &"x".repeat(FRAMES_MAX + 1))] {
             assert_eq!(invalid.to_proto(&ledger), None);
-            let data = crate::remux::LiveMuxer::default().piece(&invalid.video);
+            let data = crate::remux::LiveMuxer::default().mux_fragment(&invalid.video);
             assert!(FragmentPreview::from_proto(&proto::Part { data, ..message.clone() }).is_err());
         }
     }

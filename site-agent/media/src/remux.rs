@@ -66,7 +66,7 @@ pub struct LiveMuxer {
 
 impl LiveMuxer {
     /// The next `moof` and `mdat`. If they begin with a keyframe, frames before them may have been skipped.
-    pub fn piece(&mut self, samples: &[Sample]) -> Bytes {
+    pub fn mux_fragment(&mut self, samples: &[Sample]) -> Bytes {
         if let Some(first) = samples.first().filter(|first| first.key) {
             self.shift_90k = self.end_90k.saturating_sub(first.dts);
         }
@@ -102,7 +102,7 @@ mod tests {
         let data = Bytes::from_static(b"x");
         let sample =
             |&(dts, cts_offset, key)| Sample { data: data.clone(), dts, cts_offset, duration: 10, key };
-        let piece = muxer.piece(&samples.iter().map(sample).collect::<Vec<_>>());
+        let piece = muxer.mux_fragment(&samples.iter().map(sample).collect::<Vec<_>>());
         let (_, video, _) = crate::read::movie_fragment(&piece).unwrap();
         video.iter().map(|sample| (sample.dts, sample.dts + i64::from(sample.cts_offset))).collect()
     }

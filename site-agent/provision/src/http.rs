@@ -18,7 +18,7 @@ use crate::bodies::{CameraDefinition, CameraPatch, CameraRollback, CameraSearch,
 use crate::findings::{CameraTrial, FoundDevices};
 use crate::messages::{Request, Response};
 use crate::plan::{Planner, check_login};
-use crate::provisioner::{Provisioner, SiteCameras, SubmittedChange, rejection_error};
+use crate::provisioner::{Provisioner, SiteCatalogState, SubmitOutcome, rejection_error};
 use crate::views::{CameraRevision, CameraRevisionState, CameraRevisions, ConfiguredCameras};
 
 type Daemon = State<Arc<dyn Provisioner>>;
@@ -178,7 +178,7 @@ struct Options {
 struct Site {
     daemon: Arc<dyn Provisioner>,
     id: SiteId,
-    cameras: SiteCameras,
+    cameras: SiteCatalogState,
 }
 
 impl Site {
@@ -229,14 +229,12 @@ impl Site {
 
     async fn submit(&self, change: CatalogChange) -> Result<CameraRevision, ApiError> {
         match self.daemon.submit(&self.id, change.clone()).await? {
-            SubmittedChange::Waiting(cameras) => Ok(CameraRevision::waiting(&cameras, &change)),
-            SubmittedChange::Decided(Revision { rejection: Some(rejection), .. }) => {
+            SubmitOutcome::Waiting(cameras) => Ok(CameraRevision::waiting(&cameras, &change)),
+            SubmitOutcome::Decided(Revision { rejection: Some(rejection), .. }) => {
                 Err(rejection_error(rejection))
             }
             // The audit log gets the change as it was requested, whatever the site reports.
-            SubmittedChange::Decided(revision) => {
-                Ok(CameraRevision::decided(&Revision { change, ..revision }))
-            }
+            SubmitOutcome::Decided(revision) => Ok(CameraRevision::decided(&Revision { change, ..revision })),
         }
     }
 }

@@ -12,4 +12,4 @@ pub mod settings;
 pub mod views;
 
 pub use http::routes;
-pub use provisioner::{ProvisionFuture, Provisioner, SiteCameras, SubmittedChange, rejection_error};
+pub use provisioner::{ProvisionFuture, Provisioner, SiteCatalogState, SubmitOutcome, rejection_error};

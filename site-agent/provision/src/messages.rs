@@ -58,7 +58,7 @@ impl Response {
     }
 }
 
-pub fn digest(catalog: &Catalog) -> String {
+pub fn catalog_digest(catalog: &Catalog) -> String {
     // Encoding can't fail: all keys are strings.
     blake3::hash(&serde_json::to_vec(catalog).unwrap_or_default()).to_string()
 }

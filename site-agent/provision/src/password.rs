@@ -16,7 +16,7 @@ use utoipa::ToSchema;
 use wire::seal::{OpeningKey, SealingKey};
 use wire::{SiteId, proto};
 
-use crate::settings::host;
+use crate::settings::camera_host;
 
 /// Never part of an answer.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -40,7 +40,7 @@ impl fmt::Debug for CameraPassword {
 }
 
 /// The form in which a catalog holds the key.
-pub fn encode_key(key: &SealingKey) -> String {
+pub fn encode_sealing_key(key: &SealingKey) -> String {
     BASE64.encode(key.to_bytes())
 }
 
@@ -57,7 +57,7 @@ pub(crate) fn seal(
 }
 
 /// `None` if the password was entered for another machine, site or host.
-pub fn open(key: &OpeningKey, site: &SiteId, host: &str, sealed: &SealedPassword) -> Option<Secret> {
+pub fn unseal(key: &OpeningKey, site: &SiteId, host: &str, sealed: &SealedPassword) -> Option<Secret> {
     let text = String::from_utf8(key.open(site, &decode(sealed)?).ok()?).ok()?;
     let (entered_for, password) = text.split_once('\n')?;
     (entered_for == host).then(|| Secret::new(password))
@@ -73,7 +73,10 @@ pub fn reseal(
 ) {
     let resealed = catalog.cameras.iter().filter_map(|(id, settings)| {
         let password = CameraPassword(password_of(id, settings)?.reveal().to_owned());
-        Some((settings.login.as_ref()?.password.0.clone(), seal(key, site, &host(settings), &password)?))
+        Some((
+            settings.login.as_ref()?.password.0.clone(),
+            seal(key, site, &camera_host(settings), &password)?,
+        ))
     });
     let resealed: BTreeMap<_, _> = resealed.collect();
     let edits = catalog.history.iter_mut().flat_map(|revision| &mut revision.change.edits);
@@ -101,12 +104,14 @@ mod tests {
     #[test]
     fn a_password_opens_only_on_its_machine_and_for_its_host() {
         let (own, other) = (OpeningKey::derive(&[1; 32]), OpeningKey::derive(&[2; 32]));
-        let (site, key) = (SiteId::new("shop-1").unwrap(), encode_key(own.sealing_key()));
+        let (site, key) = (SiteId::new("shop-1").unwrap(), encode_sealing_key(own.sealing_key()));
         let sealed = seal(&key, &site, "10.0.0.5", &CameraPassword("a\nb".to_owned())).unwrap();
-        assert_eq!(open(&own, &site, "10.0.0.5", &sealed), Some(Secret::new("a\nb")));
-        assert_eq!(open(&own, &site, "10.0.0.6", &sealed), None);
-        assert_eq!(open(&other, &site, "10.0.0.5", &sealed), None);
-        assert!(is_sealed_to(&key, &sealed) && !is_sealed_to(&encode_key(other.sealing_key()), &sealed));
+        assert_eq!(unseal(&own, &site, "10.0.0.5", &sealed), Some(Secret::new("a\nb")));
+        assert_eq!(unseal(&own, &site, "10.0.0.6", &sealed), None);
+        assert_eq!(unseal(&other, &site, "10.0.0.5", &sealed), None);
+        assert!(
+            is_sealed_to(&key, &sealed) && !is_sealed_to(&encode_sealing_key(other.sealing_key()), &sealed)
+        );
     }
 
     #[test]

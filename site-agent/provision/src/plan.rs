@@ -7,7 +7,7 @@ use wire::text::excerpt;
 
 use crate::bodies::{CameraDefinition, CameraPatch};
 use crate::password::{self, CameraPassword};
-use crate::settings::{check_text, host, invalid, to_recorder_camera};
+use crate::settings::{camera_host, check_text, invalid_settings, to_recorder_camera};
 
 pub(crate) struct Planner<'a> {
     pub(crate) site: &'a SiteId,
@@ -38,7 +38,7 @@ impl Planner<'_> {
             single_session: camera.single_session.unwrap_or(defaults::SINGLE_SESSION),
         };
         let login = self.login(&settings, non_empty(camera.username), camera.password);
-        settings.login = login.map_err(|detail| invalid(&camera.id, detail))?;
+        settings.login = login.map_err(|detail| invalid_settings(&camera.id, detail))?;
         to_recorder_camera(&camera.id, &settings)?;
         Ok(settings)
     }
@@ -60,9 +60,11 @@ impl Planner<'_> {
         to_recorder_camera(id, &after)?;
         let old_username = before.login.as_ref().map(|login| login.username.clone());
         let username = non_empty(patch.username.or_else(|| old_username.clone()));
-        if patch.password.is_some() || username != old_username || host(&after) != host(&before) {
-            after.login =
-                self.login(&after, username, patch.password).map_err(|detail| invalid(id, detail))?;
+        if patch.password.is_some() || username != old_username || camera_host(&after) != camera_host(&before)
+        {
+            after.login = self
+                .login(&after, username, patch.password)
+                .map_err(|detail| invalid_settings(id, detail))?;
         }
         Ok(vec![CameraEdit { camera: id.to_owned(), before: Some(before), after: Some(after) }])
     }
@@ -87,7 +89,7 @@ impl Planner<'_> {
     ) -> Result<Option<CameraLogin>, String> {
         check_login(username.as_deref(), password.as_ref())?;
         let Some((username, password)) = username.zip(password) else { return Ok(None) };
-        let sealed = password::seal(&self.catalog.sealing_key, self.site, &host(settings), &password);
+        let sealed = password::seal(&self.catalog.sealing_key, self.site, &camera_host(settings), &password);
         Ok(Some(CameraLogin {
             username,
             password: sealed.ok_or("the site has sent an invalid encryption key")?,
@@ -119,7 +121,7 @@ mod tests {
 
     fn patched(patch: Value) -> Result<CameraEdit, Rejection> {
         let site = &SiteId::new("shop-1").unwrap();
-        let sealing_key = password::encode_key(OpeningKey::derive(&[1; 32]).sealing_key());
+        let sealing_key = password::encode_sealing_key(OpeningKey::derive(&[1; 32]).sealing_key());
         let mut catalog = Catalog { sealing_key, ..Catalog::default() };
         let camera = json!({ "id": "a", "url": "rtsp://10.0.0.5/1", "username": "u", "password": "secret" });
         let settings = Planner { site, catalog: &catalog }.settings(from_value(camera).unwrap())?;

@@ -16,15 +16,15 @@ const URL_BYTES_MAX: usize = 255;
 
 /// The camera without its login, which only the site can decrypt.
 pub fn to_recorder_camera(id: &str, settings: &CameraSettings) -> Result<Camera, Rejection> {
-    convert(id, settings).map_err(|detail| invalid(id, detail))
+    convert(id, settings).map_err(|detail| invalid_settings(id, detail))
 }
 
 /// The host that gets the camera's password. Empty if the URL is invalid.
-pub fn host(settings: &CameraSettings) -> String {
+pub fn camera_host(settings: &CameraSettings) -> String {
     Url::parse(&settings.url).ok().and_then(|url| url.host_str().map(str::to_owned)).unwrap_or_default()
 }
 
-pub fn invalid(camera: &str, detail: impl Into<String>) -> Rejection {
+pub fn invalid_settings(camera: &str, detail: impl Into<String>) -> Rejection {
     Rejection::Invalid { camera: excerpt(camera), detail: detail.into() }
 }
 

@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 
 use crate::bodies::CameraDefinition;
 use crate::password::is_sealed_to;
-use crate::provisioner::{SiteCameras, shortened};
+use crate::provisioner::{SiteCatalogState, truncated_message};
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ConfiguredCameras {
@@ -91,7 +91,7 @@ pub struct ChangedSetting {
 }
 
 impl ConfiguredCameras {
-    pub fn of(SiteCameras { mirror, connected }: &SiteCameras) -> Self {
+    pub fn of(SiteCatalogState { mirror, connected }: &SiteCatalogState) -> Self {
         let (now, expected) = (&mirror.catalog, mirror.expected());
         let ids: BTreeSet<_> =
             now.cameras.keys().chain(expected.cameras.keys()).chain(now.in_file.keys()).collect();
@@ -117,7 +117,7 @@ impl ConfiguredCameras {
 }
 
 impl CameraRevisions {
-    pub fn of(site: &SiteCameras) -> Self {
+    pub fn of(site: &SiteCatalogState) -> Self {
         let decided = site.mirror.catalog.history.iter().map(CameraRevision::decided);
         let waiting = site.mirror.waiting.iter().map(|change| CameraRevision::waiting(site, change));
         Self { revisions: decided.chain(waiting).rev().collect() }
@@ -132,17 +132,17 @@ impl CameraRevision {
                 *number,
                 CameraRevisionState::Rejected,
                 change,
-                &format!("was rejected: {}", shortened(why)),
+                &format!("was rejected: {}", truncated_message(why)),
             ),
         }
     }
 
-    pub(crate) fn waiting(site: &SiteCameras, change: &CatalogChange) -> Self {
+    pub(crate) fn waiting(site: &SiteCatalogState, change: &CatalogChange) -> Self {
         let outcome = format!("waits at the hub: {}", outlook(site, change));
         Self::new(expected_number(site, change), CameraRevisionState::Waiting, change, &outcome)
     }
 
-    pub(crate) fn preview(site: &SiteCameras, change: &CatalogChange) -> Self {
+    pub(crate) fn preview(site: &SiteCatalogState, change: &CatalogChange) -> Self {
         let outcome = match site.connected && site.mirror.stalled.is_none() {
             true => "would be applied".to_owned(),
             false => format!("would wait at the hub: {}", outlook(site, change)),
@@ -158,13 +158,13 @@ impl CameraRevision {
     }
 }
 
-fn expected_number(site: &SiteCameras, change: &CatalogChange) -> u64 {
+fn expected_number(site: &SiteCatalogState, change: &CatalogChange) -> u64 {
     let ahead = site.mirror.waiting.iter().take_while(|other| other.id != change.id).count();
     site.mirror.catalog.revision().saturating_add(ahead as u64 + 1)
 }
 
 /// Why a change waits, and what will become of it.
-fn outlook(site: &SiteCameras, change: &CatalogChange) -> String {
+fn outlook(site: &SiteCatalogState, change: &CatalogChange) -> String {
     let why = match (&site.mirror.stalled, site.connected) {
         (_, false) => "the site is not connected",
         (Some(why), true) => why,

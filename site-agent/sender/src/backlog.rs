@@ -14,7 +14,7 @@ use anyhow::Context;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use wire::entry::part_span;
+use wire::entry::part_offset_and_length;
 use wire::transport::TransportSettings;
 use wire::{LedgerId, SegmentNumber, Seq, frame, proto};
 
@@ -93,7 +93,7 @@ fn missing_parts(
     let missing = shared.session().missing(ledger, segment);
     let part = |part: u64| {
         let part = u32::try_from(part).ok()?;
-        let (offset, length) = part_span(segment, part)?;
+        let (offset, length) = part_offset_and_length(segment, part)?;
         let (ledger, segment) = (ledger.clone(), SegmentNumber(segment.number));
         Some(QueuedPart { ledger, seq, segment, part, offset, length, class, _unfinished: job.clone() })
     };

@@ -202,7 +202,7 @@ async fn send(stream: &mut quinn::SendStream, kind: proto::site_message::Kind) -
 /// Allows or blocks scheduled streams, depending on the site's transfer windows.
 fn update_window(shared: &SenderContext) {
     let rules = shared.source.replication.rules();
-    shared.session().set_window(rules.is_open(rules.local(wire::clock::wall())));
+    shared.session().set_window(rules.is_window_open(rules.local(wire::clock::wall())));
 }
 
 /// Updates the parts of the status that change without an event.

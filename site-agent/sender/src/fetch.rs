@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use archive::{Archive, LedgerSegment};
+use archive::{Archive, SegmentEntry};
 use tokio::fs::File;
 use tokio::io::AsyncWriteExt;
 use wire::proto::{Chunk, Fetch, Fetched, FetchedCode};
@@ -63,7 +63,7 @@ impl RateLimiter {
 pub(crate) async fn fetch(
     connection: &quinn::Connection,
     archive: &Archive,
-    (wanted, reason): (&LedgerSegment, FetchReason),
+    (wanted, reason): (&SegmentEntry, FetchReason),
     limiter: &mut RateLimiter,
 ) -> anyhow::Result<FetchResponse> {
     let opened = tokio::time::timeout(RESPONSE_TIMEOUT, connection.open_bi()).await;
@@ -88,7 +88,7 @@ pub(crate) async fn fetch(
     let length = wanted.segment.bytes;
     ensure!(answer.bytes == length, "the hub has {} bytes instead of {length}", answer.bytes);
     let number = SegmentNumber(wanted.segment.number);
-    let path = archive.incoming(&wanted.ledger, number, length).context("allocate disk space")?;
+    let path = archive.incoming_path(&wanted.ledger, number, length).context("allocate disk space")?;
     match receive_file(&mut reader, &path, wanted, limiter).await {
         Ok(()) => Ok(FetchResponse::Received(path)),
         Err(error) => {
@@ -101,7 +101,7 @@ pub(crate) async fn fetch(
 async fn receive_file(
     reader: &mut frame::Reader<quinn::RecvStream>,
     path: &Path,
-    wanted: &LedgerSegment,
+    wanted: &SegmentEntry,
     limiter: &mut RateLimiter,
 ) -> anyhow::Result<()> {
     let mut file = File::create(path).await.with_context(|| format!("create {}", path.display()))?;

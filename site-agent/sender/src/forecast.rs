@@ -56,7 +56,7 @@ impl Forecaster {
             let planned = tokio::task::spawn_blocking(move || forecast(&view, &site)).await;
             match planned {
                 Ok(Ok(Some((plan, storage)))) => {
-                    self.uplink.set_outlook(ForecastSummary {
+                    self.uplink.set_forecast(ForecastSummary {
                         storage,
                         first_loss: plan.lost.iter().map(|lost| lost.at).min(),
                         backlog_bytes: plan.bytes,

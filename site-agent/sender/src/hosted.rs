@@ -30,7 +30,7 @@ impl SessionHooks for Host {
 
 /// Sends existing and new recordings until the connection breaks or, after a goodbye, until `cancel`. `origin` is the run
 /// of this machine, `software` its version.
-pub async fn serve(
+pub async fn forward_recordings(
     source: &ReplicationSource,
     connection: &quinn::Connection,
     (origin, software): (OriginId, &str),

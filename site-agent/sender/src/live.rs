@@ -78,7 +78,7 @@ async fn handle_part(
 fn handle_event(shared: &SenderContext, event: ArchiveEvent) {
     match event {
         ArchiveEvent::Opened(ledger) => {
-            if let Some(facts) = shared.source.ledger_facts(&ledger) {
+            if let Some(facts) = shared.source.ledger_summary(&ledger) {
                 shared.session().ledger_opened(facts);
             }
         }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use archive::scrub::record_as_lost;
-use archive::{ArchiveChange, ArchiveEvent, LedgerSegment};
+use archive::{ArchiveChange, ArchiveEvent, SegmentEntry};
 use service::failpoint;
 use tokio::sync::broadcast::{self, error::RecvError};
 use tokio::task::spawn_blocking;
@@ -65,7 +65,7 @@ pub(crate) async fn run(restorer: Restorer) -> anyhow::Result<()> {
 async fn next_damaged(
     restorer: &Restorer,
     after: Option<(wire::LedgerId, wire::Seq)>,
-) -> anyhow::Result<Option<LedgerSegment>> {
+) -> anyhow::Result<Option<SegmentEntry>> {
     let archive = restorer.archive().clone();
     let damaged = spawn_blocking(move || archive.damaged(after.as_ref(), 1));
     Ok(damaged.await.context("list damaged segments")?.context("list damaged segments")?.pop())
@@ -79,9 +79,9 @@ enum RepairOutcome {
     NeedsApproval(String),
 }
 
-async fn repair(restorer: &Restorer, placed: &LedgerSegment) -> anyhow::Result<RepairOutcome> {
+async fn repair(restorer: &Restorer, placed: &SegmentEntry) -> anyhow::Result<RepairOutcome> {
     let archive = restorer.archive();
-    let LedgerSegment { ledger, seq, segment } = placed;
+    let SegmentEntry { ledger, seq, segment } = placed;
     let (away, waits) = (archive.is_on_missing_disk(placed), archive.is_temporarily_unavailable(placed));
     // The hub only provides footage of the site's own recorder. What this machine has recorded as a standby for another site is in
     // the hub's archive, or nowhere.
@@ -124,7 +124,7 @@ async fn repair(restorer: &Restorer, placed: &LedgerSegment) -> anyhow::Result<R
 }
 
 /// Marks a segment as lost, because nobody has it or retention would delete it.
-async fn mark_lost(restorer: &Restorer, placed: &LedgerSegment) -> anyhow::Result<()> {
+async fn mark_lost(restorer: &Restorer, placed: &SegmentEntry) -> anyhow::Result<()> {
     let (archive, writer, placed) = (restorer.archive().clone(), restorer.settings.writer, placed.clone());
     let given_up = spawn_blocking(move || {
         let cause = archive.cause_of_loss(&placed);

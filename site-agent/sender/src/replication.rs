@@ -64,7 +64,7 @@ impl ReplicationRules {
     }
 
     /// Whether scheduled streams are sent at this time of day.
-    pub fn is_open(&self, local: Time) -> bool {
+    pub fn is_window_open(&self, local: Time) -> bool {
         self.windows.iter().any(|window| is_in_daily_window((window.from, window.to), local))
     }
 }
@@ -251,7 +251,7 @@ mod tests {
             DailyWindow { from: at(12, 0), to: at(13, 0) },
         ];
         let open = [(21, 59), (22, 0), (0, 0), (5, 59), (6, 0), (12, 30), (13, 0)];
-        let open = open.map(|(hour, minute)| rules.is_open(at(hour, minute)));
+        let open = open.map(|(hour, minute)| rules.is_window_open(at(hour, minute)));
         assert_eq!(open, [false, true, true, true, false, true, false]);
         rules.zone = TimeZone::get("Asia/Tokyo").unwrap();
         // 2026-01-01T00:30Z

@@ -86,7 +86,7 @@ impl ReplicationSource {
         }
     }
 
-    pub(crate) fn ledger_facts(&self, ledger: &LedgerId) -> Option<LedgerSummary> {
+    pub(crate) fn ledger_summary(&self, ledger: &LedgerId) -> Option<LedgerSummary> {
         let record = self.archive.ledger(ledger).filter(|record| self.sends(record))?;
         Some(record.summary(ledger.clone()))
     }

@@ -72,11 +72,11 @@ impl UplinkStatus {
     }
 
     /// `None` before the first forecast.
-    pub fn outlook(&self) -> Option<ForecastSummary> {
+    pub fn forecast(&self) -> Option<ForecastSummary> {
         self.outlook.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(crate) fn set_outlook(&self, outlook: ForecastSummary) {
+    pub(crate) fn set_forecast(&self, outlook: ForecastSummary) {
         *self.outlook.lock().unwrap_or_else(PoisonError::into_inner) = Some(outlook);
     }
 

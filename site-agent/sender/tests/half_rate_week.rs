@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use archive::retention::plan::{
-    CameraKey, DeletionOrder, DeletionReason, DeletionRules, DiskFreeSpace, Hold, RetentionInputs, Segment,
+    CameraKey, DeletionReason, DeletionRules, DeletionSortKey, DiskFreeSpace, Hold, RetentionInputs, Segment,
     UnackedPolicy, Watermarks, plan as retain, tombstone_cause,
 };
 use sender::reconcile::link_schedule::LinkScheduleInterval;
@@ -99,7 +99,7 @@ impl Site {
             end,
             bytes: SEGMENT_BYTES,
             acked: self.acked.contains(&(step, index)),
-            age: DeletionOrder { own: true, current: true, end },
+            age: DeletionSortKey { own: true, current: true, end },
             disk: 0,
             unindexed: None,
             in_order: true,

@@ -10,16 +10,16 @@ use wire::UnixMicros;
 use crate::app::{App, blocking};
 use crate::error::ApiError;
 use crate::page::PageQuery;
-use crate::params::Instant;
+use crate::params::TimeParam;
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct AuditFilter {
     /// RFC 3339 or Unix time.
     #[param(value_type = Option<String>)]
-    from: Option<Instant>,
+    from: Option<TimeParam>,
     #[param(value_type = Option<String>)]
-    to: Option<Instant>,
+    to: Option<TimeParam>,
     /// The name of an account, or `token NAME`.
     who: Option<String>,
     site: Option<String>,

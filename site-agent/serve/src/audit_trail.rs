@@ -14,7 +14,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use wire::text::excerpt;
 
-use crate::audit_note::AuditDetails;
+use crate::audit_details::AuditDetails;
 use crate::audit_quota::{Activity, AuditQuotas};
 use crate::audit_views::RecentViews;
 use crate::client::RemoteClient;

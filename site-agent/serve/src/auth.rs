@@ -134,12 +134,12 @@ fn unauthorized(shown: bool) -> Response {
 
 fn credentials(request: &Request) -> Option<Credentials> {
     let headers = request.headers();
-    let token = bearer(headers).map(str::to_owned).or_else(|| query_token(request.uri().query()));
+    let token = bearer_token(headers).map(str::to_owned).or_else(|| query_token(request.uri().query()));
     token.map(Credentials::Token).or_else(|| session_cookie(headers).map(Credentials::Session))
 }
 
 /// The token in the `Authorization` header.
-pub fn bearer(headers: &HeaderMap) -> Option<&str> {
+pub fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     let (scheme, token) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
@@ -152,11 +152,11 @@ pub(crate) fn query_token(query: Option<&str>) -> Option<String> {
 
 /// The session's token in the cookies of a request.
 pub fn session_cookie(headers: &HeaderMap) -> Option<String> {
-    cookie(headers, &[SESSION_COOKIE, LOCAL_SESSION_COOKIE])
+    find_cookie(headers, &[SESSION_COOKIE, LOCAL_SESSION_COOKIE])
 }
 
 /// The first cookie with one of these names.
-pub fn cookie(headers: &HeaderMap, names: &[&str]) -> Option<String> {
+pub fn find_cookie(headers: &HeaderMap, names: &[&str]) -> Option<String> {
     let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
     let mut pairs = cookies.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
     pairs.find(|(name, _)| names.contains(name)).map(|(_, value)| value.to_owned())

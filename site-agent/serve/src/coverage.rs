@@ -14,7 +14,7 @@ use wire::{LedgerId, OriginId, SegmentNumber, Seq, UnixMicros};
 
 use crate::app::{App, blocking};
 use crate::error::ApiError;
-use crate::params::{Flag, Range, StreamQuery, target};
+use crate::params::{Flag, Range, StreamQuery, resolve_stream};
 
 /// Every span is listed; about 60,000 of them.
 const SPANS_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -112,7 +112,7 @@ pub(crate) struct ConflictingPeriod {
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(crate) struct Summary {
+pub(crate) struct CoverageQuery {
     /// Merge adjacent spans with the same state. Then the range may have 31 days instead of 7.
     #[serde(default)]
     #[param(value_type = Option<bool>)]
@@ -124,7 +124,7 @@ pub(crate) struct Summary {
     get,
     path = "/sites/{site}/cameras/{camera}/coverage",
     tag = "footage",
-    params(StreamQuery, Range, Summary),
+    params(StreamQuery, Range, CoverageQuery),
     responses((status = 200, body = Coverage)),
 )]
 pub(super) async fn get_coverage(
@@ -132,11 +132,11 @@ pub(super) async fn get_coverage(
     Path((site, camera)): Path<(String, String)>,
     Query(stream): Query<StreamQuery>,
     Query(range): Query<Range>,
-    Query(Summary { summary: Flag(merged) }): Query<Summary>,
+    Query(CoverageQuery { summary: Flag(merged) }): Query<CoverageQuery>,
 ) -> Result<Json<Coverage>, ApiError> {
     let range = range.check(wire::clock::wall(), if merged { SUMMARY_MAX } else { SPANS_MAX })?;
     blocking(&shared, move |shared| {
-        let (site, stream) = target(shared, &site, &camera, &stream)?;
+        let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
         let timeline = shared.timeline(&site, &stream, range)?;
         Ok(Json(Coverage::new(&timeline, range, merged)))
     })

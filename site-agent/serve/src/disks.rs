@@ -3,12 +3,12 @@
 use archive::WriteOffError;
 use axum::extract::State;
 use axum::{Extension, Json};
-use daemon_status::{Disk, convert, human};
+use daemon_status::{Disk, convert_snapshot, human};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::app::App;
-use crate::audit_note::AuditDetails;
+use crate::audit_details::AuditDetails;
 use crate::error::{ApiError, ErrorKind};
 
 /// A disk that is lost for good.
@@ -41,7 +41,7 @@ pub(crate) struct WrittenOffDisk {
 pub(super) async fn list_disks(State(shared): App) -> Result<Json<DiskList>, ApiError> {
     let archive = shared.served.archive.clone();
     let disks = tokio::task::spawn_blocking(move || archive.disk_status()).await;
-    let disks = convert(disks.map_err(ApiError::internal)?).map_err(ApiError::internal)?;
+    let disks = convert_snapshot(disks.map_err(ApiError::internal)?).map_err(ApiError::internal)?;
     Ok(Json(DiskList { disks }))
 }
 

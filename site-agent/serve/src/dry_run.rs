@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
-use crate::audit_note::AuditDetails;
+use crate::audit_details::AuditDetails;
 use crate::error::{ApiError, ErrorKind};
 use crate::openapi::operations;
 use crate::params::Flag;
@@ -60,9 +60,9 @@ enum Place {
 }
 
 /// Where each operation takes `dry_run`, by method and route.
-pub(crate) struct Support(BTreeMap<String, Place>);
+pub(crate) struct DryRunRoutes(BTreeMap<String, Place>);
 
-impl Support {
+impl DryRunRoutes {
     pub(crate) fn of(api: &mut Value) -> Self {
         let schemas = api["components"]["schemas"].clone();
         let mentions = |part: &Value| part.to_string().contains("\"dry_run\"");
@@ -82,7 +82,7 @@ impl Support {
 
 /// Refuses a dry run that the handler would overlook and carry out, and marks dry runs in the audit log.
 pub(crate) async fn guard(
-    State(support): State<Arc<Support>>,
+    State(support): State<Arc<DryRunRoutes>>,
     request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {

@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 use utoipa::ToSchema;
 
-use crate::audit_note::AuditDetails;
+use crate::audit_details::AuditDetails;
 
 const CONTENT_TYPE: &str = "application/problem+json";
 /// Clients may try again after this many seconds.

@@ -18,7 +18,7 @@ use wire::{OriginId, Seq, UnixMicros};
 use crate::app::{App, blocking};
 use crate::coverage::Period;
 use crate::error::ApiError;
-use crate::params::{Range, StreamQuery, target};
+use crate::params::{Range, StreamQuery, resolve_stream};
 
 const RANGE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
 /// Limits the response. Clients continue with the time of the last event as `from`.
@@ -88,7 +88,7 @@ pub(super) async fn list_events(
 ) -> Result<Json<Events>, ApiError> {
     let range = range.check(wire::clock::wall(), RANGE_MAX)?;
     blocking(&shared, move |shared| {
-        let (site, stream) = target(shared, &site, &camera, &stream)?;
+        let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
         let mut events = Vec::new();
         shared.served.archive.query_in_chunks((&site, &stream), range, |piece| {
             let found = piece.iter().filter_map(|located| Event::new(located, &kind));

@@ -6,7 +6,7 @@
 //! and a slow client occupies only a few chunks of memory. This crate doesn't know who records.
 
 mod app;
-mod audit_note;
+mod audit_details;
 mod audit_query;
 mod audit_quota;
 mod audit_trail;
@@ -55,10 +55,10 @@ mod ui;
 mod verifier;
 mod work_queue;
 
-pub use crate::audit_note::AuditDetails;
+pub use crate::audit_details::AuditDetails;
 pub use app::{ApiSources, ApiState, DaemonRole};
 pub use auth::{
-    Authenticator, Credentials, LOCAL_SESSION_COOKIE, SESSION_COOKIE, bearer, cookie, forbidden,
+    Authenticator, Credentials, LOCAL_SESSION_COOKIE, SESSION_COOKIE, bearer_token, find_cookie, forbidden,
     session_cookie,
 };
 pub use camera_info::{
@@ -73,7 +73,7 @@ pub use error::{ApiError, ErrorKind};
 pub use export::{ExportError, ExportSummary, export_range};
 pub use openapi::openapi_document;
 pub use page::PageQuery;
-pub use params::{Flag, Instant, Range};
+pub use params::{Flag, Range, TimeParam};
 pub use router::{DaemonRoutes, archive_routes, router};
 pub use server::{ReloadingCertificate, bind, serve};
 pub use sign_in::{SignIn, SignInOptions, SignedIn};

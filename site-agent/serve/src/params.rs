@@ -15,7 +15,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 /// A time in a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
-pub struct Instant(pub UnixMicros);
+pub struct TimeParam(pub UnixMicros);
 
 /// A switch in a request: `1`, `true`, `yes`, `0`, `false` or `no`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -28,10 +28,10 @@ pub struct Flag(pub bool);
 pub struct Range {
     /// RFC 3339, or Unix time in seconds, milliseconds or microseconds. By default an hour before `to`.
     #[param(value_type = Option<String>, example = "2026-11-22T08:30:00Z")]
-    pub from: Option<Instant>,
+    pub from: Option<TimeParam>,
     /// By default now.
     #[param(value_type = Option<String>, example = "2026-11-22T09:30:00+01:00")]
-    pub to: Option<Instant>,
+    pub to: Option<TimeParam>,
 }
 
 /// The requested stream of a camera.
@@ -54,7 +54,7 @@ impl TryFrom<String> for Flag {
     }
 }
 
-impl TryFrom<String> for Instant {
+impl TryFrom<String> for TimeParam {
     type Error = String;
 
     /// The unit of a number depends on its size.
@@ -109,7 +109,7 @@ impl StreamQuery {
 }
 
 /// The camera stream of a request. Fails if it is unknown.
-pub(crate) fn target(
+pub(crate) fn resolve_stream(
     shared: &ApiState,
     site: &str,
     camera: &str,
@@ -150,7 +150,7 @@ mod tests {
 
     #[test]
     fn instants_come_in_many_forms() {
-        let parse = |text: &str| Instant::try_from(text.to_owned());
+        let parse = |text: &str| TimeParam::try_from(text.to_owned());
         for text in [
             "1700000000",
             "1700000000.0",
@@ -159,7 +159,7 @@ mod tests {
             "2023-11-14T22:13:20Z",
             "2023-11-14T23:13:20 01:00",
         ] {
-            assert_eq!(parse(text), Ok(Instant(UnixMicros(1_700_000_000_000_000))), "{text}");
+            assert_eq!(parse(text), Ok(TimeParam(UnixMicros(1_700_000_000_000_000))), "{text}");
         }
         for text in ["", "yesterday", "NaN", "1e300", "2023-11-14"] {
             assert!(parse(text).is_err(), "{text}");
@@ -170,7 +170,7 @@ mod tests {
     fn ranges_are_checked() {
         let now = UnixMicros(1_700_000_000_000_000);
         let range = |from: Option<i64>| {
-            let from = from.map(|seconds| Instant(UnixMicros(seconds * 1_000_000)));
+            let from = from.map(|seconds| TimeParam(UnixMicros(seconds * 1_000_000)));
             Range { from, to: None }.check(now, HOUR * 24)
         };
         assert_eq!(range(None).unwrap(), (now - HOUR, now));

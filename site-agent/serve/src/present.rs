@@ -1,7 +1,7 @@
 //! Timelines, with what the daemon knows in addition to the archive.
 
 use archive::Result;
-use archive::coverage::ArchiveSide;
+use archive::coverage::Viewpoint;
 use archive::timeline::runs::SiteRunIndex;
 use archive::timeline::{Overview, Timeline, TimelineContext, overview, timeline};
 use wire::{SiteId, StreamId, UnixMicros};
@@ -43,8 +43,8 @@ impl ApiState {
         now: UnixMicros,
     ) -> TimelineContext {
         let viewpoint = match self.served.role {
-            DaemonRole::Site(_) => ArchiveSide::Recorder,
-            DaemonRole::Hub => ArchiveSide::Vault { late: self.served.cameras.late(site) },
+            DaemonRole::Site(_) => Viewpoint::Recorder,
+            DaemonRole::Hub => Viewpoint::Vault { late: self.served.cameras.late(site) },
         };
         TimelineContext {
             current: reported.and_then(|info| info.not_recording.clone()),

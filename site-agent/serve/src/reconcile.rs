@@ -24,7 +24,7 @@ pub fn routes() -> OpenApiRouter<BacklogPlanLookup> {
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(crate) struct Until {
+pub(crate) struct BacklogPlanQuery {
     /// Only segments that ended before this time: Unix time in microseconds.
     before_us: Option<i64>,
 }
@@ -34,13 +34,13 @@ pub(crate) struct Until {
     get,
     path = "/sites/{site}/reconcile",
     tag = "sites",
-    params(Until),
+    params(BacklogPlanQuery),
     responses((status = 200, body = Backlog)),
 )]
 async fn get_backlog(
     State(plan): State<BacklogPlanLookup>,
     Path(site): Path<String>,
-    Query(until): Query<Until>,
+    Query(until): Query<BacklogPlanQuery>,
 ) -> std::result::Result<Json<Backlog>, ApiError> {
     let unknown = |detail: String| ApiError::new(ErrorKind::UnknownSite, detail);
     let site = SiteId::new(site).map_err(|error| unknown(error.to_string()))?;

@@ -113,7 +113,7 @@ pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
     let (signed_in, description) = signed_in.split_for_parts();
     let (open, open_description) = extras.open_operations.split_for_parts();
     let mut description = openapi_document(&description, &open_description);
-    let dry_runs = Arc::new(dry_run::Support::of(&mut description));
+    let dry_runs = Arc::new(dry_run::DryRunRoutes::of(&mut description));
     let auditor = Arc::new(Auditor::new(extras.audit, operation_names(&mut description)));
     let description = Bytes::from(description.to_string());
     let description = move || {

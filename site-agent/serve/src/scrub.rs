@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::extract::{Query, State};
-use daemon_status::{Scrub, convert, human};
+use daemon_status::{Scrub, convert_snapshot, human};
 
 use crate::app::App;
 use crate::dry_run::{DryRun, Outcome};
@@ -11,7 +11,7 @@ use crate::error::ApiError;
 /// What re-reading the archive has found
 #[utoipa::path(get, path = "/scrub", tag = "daemon", responses((status = 200, body = Scrub)))]
 pub(crate) async fn get_scrub(State(shared): App) -> Result<Json<Scrub>, ApiError> {
-    convert(shared.served.scrub.snapshot()).map(Json).map_err(ApiError::internal)
+    convert_snapshot(shared.served.scrub.snapshot()).map(Json).map_err(ApiError::internal)
 }
 
 /// Re-read the whole archive now, at full speed

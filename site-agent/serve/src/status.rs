@@ -8,7 +8,7 @@ use axum::Extension;
 use axum::extract::{Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use daemon_status::{ArchiveStatus, Problem, Status, convert};
+use daemon_status::{ArchiveStatus, Problem, Status, convert_snapshot};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use wire::SiteId;
@@ -124,9 +124,9 @@ pub fn archive_status(
         ledgers: sizes.len() as u64,
         bytes: sizes.iter().sum(),
         stopped: archive.poisoned().map(str::to_owned),
-        disks: convert(archive.disk_status())?,
-        retention: convert(retention.snapshot())?,
-        scrub: convert(scrub.snapshot())?,
+        disks: convert_snapshot(archive.disk_status())?,
+        retention: convert_snapshot(retention.snapshot())?,
+        scrub: convert_snapshot(scrub.snapshot())?,
         storage: None,
     })
 }

@@ -61,7 +61,7 @@ impl KeysRequiringRestart {
 }
 
 /// Listens for SIGHUP. From then on, it doesn't end the process.
-pub fn listen() -> anyhow::Result<Signal> {
+pub fn listen_for_sighup() -> anyhow::Result<Signal> {
     signal(SignalKind::hangup()).context("listen for SIGHUP")
 }
 

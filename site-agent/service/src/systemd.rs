@@ -3,7 +3,7 @@
 use sd_notify::NotifyState;
 
 /// The daemon is ready. From now on, systemd restarts it if it is stuck for `WatchdogSec=`.
-pub fn ready() {
+pub fn notify_ready() {
     notify(NotifyState::Ready);
     if let Some(timeout) = sd_notify::watchdog_enabled() {
         // Not one of the workers, which end when the daemon shuts down: that may take longer than the timeout.

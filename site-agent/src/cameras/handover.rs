@@ -2,7 +2,7 @@
 
 use catalog::Catalog;
 use provision::password;
-use provision::settings::host;
+use provision::settings::camera_host;
 use serde::{Deserialize, Serialize};
 use service::state_file::VersionedState;
 use wire::SiteId;
@@ -31,13 +31,13 @@ impl Handover {
     }
 
     pub(crate) fn sealing_key(&self) -> String {
-        password::encode_key(OpeningKey::derive(&self.secret).sealing_key())
+        password::encode_sealing_key(OpeningKey::derive(&self.secret).sealing_key())
     }
 
     pub(super) fn sealed_to(mut self, key: &str, site: &SiteId) -> Catalog {
         let own = OpeningKey::derive(&self.secret);
         password::reseal(&mut self.catalog, key, site, |_, settings| {
-            password::open(&own, site, &host(settings), &settings.login.as_ref()?.password)
+            password::unseal(&own, site, &camera_host(settings), &settings.login.as_ref()?.password)
         });
         self.catalog
     }

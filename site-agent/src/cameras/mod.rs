@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use catalog::{Catalog, CatalogChange, CatalogMirror, Revision};
-use provision::messages::{Request, Response, digest};
-use provision::{ProvisionFuture, Provisioner, SiteCameras, SubmittedChange, rejection_error};
+use provision::messages::{Request, Response, catalog_digest};
+use provision::{ProvisionFuture, Provisioner, SiteCatalogState, SubmitOutcome, rejection_error};
 use serve::{ApiError, ErrorKind};
 use service::state_file::StateFile;
 use tokio::sync::{Mutex, Semaphore};
@@ -90,7 +90,7 @@ impl CameraService {
         let mut changes = self.store.changes();
         loop {
             let catalog = changes.borrow_and_update().clone();
-            if digest(&catalog) != known {
+            if catalog_digest(&catalog) != known {
                 return Response::Catalog(catalog);
             }
             if !wait || changes.changed().await.is_err() {
@@ -166,14 +166,14 @@ fn log(Revision { number, change, rejection }: &Revision) {
 }
 
 impl Provisioner for CameraService {
-    fn cameras<'a>(&'a self, site: &'a SiteId) -> ProvisionFuture<'a, SiteCameras> {
+    fn cameras<'a>(&'a self, site: &'a SiteId) -> ProvisionFuture<'a, SiteCatalogState> {
         Box::pin(async move {
             let own = self.store.config.now().site.id.clone();
             if *site != own {
                 return Err(ApiError::new(ErrorKind::UnknownSite, format!("this is site {own}, not {site}")));
             }
             let mirror = CatalogMirror { catalog: self.store.catalog(), ..CatalogMirror::default() };
-            Ok(SiteCameras { mirror: Arc::new(mirror), connected: true })
+            Ok(SiteCatalogState { mirror: Arc::new(mirror), connected: true })
         })
     }
 
@@ -181,8 +181,8 @@ impl Provisioner for CameraService {
         Box::pin(async move { Ok(self.answer(request).await) })
     }
 
-    fn submit<'a>(&'a self, _: &'a SiteId, change: CatalogChange) -> ProvisionFuture<'a, SubmittedChange> {
+    fn submit<'a>(&'a self, _: &'a SiteId, change: CatalogChange) -> ProvisionFuture<'a, SubmitOutcome> {
         let applying = tokio::spawn(self.clone().apply_here(change));
-        Box::pin(async move { applying.await.map_err(ApiError::internal)?.map(SubmittedChange::Decided) })
+        Box::pin(async move { applying.await.map_err(ApiError::internal)?.map(SubmitOutcome::Decided) })
     }
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use catalog::{CAMERAS_MAX, CameraSettings, Catalog, Rejection};
 use provision::password;
-use provision::settings::{host, to_recorder_camera};
+use provision::settings::{camera_host, to_recorder_camera};
 use recorder::camera::LoginLimiter;
 use recorder::settings::{Camera, Credentials};
 use sender::replication::ReplicationRulesWatch;
@@ -63,7 +63,7 @@ impl CameraStore {
             .load_or_set_aside(lost)
             .unwrap_or_else(|| Stored { secret: first_secret(identity), catalog: Catalog::default() });
         let key = OpeningKey::derive(&secret);
-        catalog.sealing_key = password::encode_key(key.sealing_key());
+        catalog.sealing_key = password::encode_sealing_key(key.sealing_key());
         let store = Self {
             config,
             login_limiter: logins.own(),
@@ -119,8 +119,12 @@ impl CameraStore {
         let mut camera =
             Camera { login_limiter: self.login_limiter.clone(), ..to_recorder_camera(id, settings)? };
         let credentials = settings.login.as_ref().and_then(|login| {
-            let password =
-                password::open(&self.key, &self.config.now().site.id, &host(settings), &login.password)?;
+            let password = password::unseal(
+                &self.key,
+                &self.config.now().site.id,
+                &camera_host(settings),
+                &login.password,
+            )?;
             Some(Credentials { username: login.username.clone(), password })
         });
         for stream in &mut camera.streams {

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use catalog::{CameraEdit, CameraSettings, CatalogChange, Rejection};
 use futures::future::join_all;
 use provision::findings::{CameraTrial, JPEG_DATA_URL_PREFIX};
-use provision::settings::{host, invalid};
+use provision::settings::{camera_host, invalid_settings};
 use recorder::camera::{
     AllowedAddresses, CameraFailureKind, CameraSessionOptions, CameraUnavailable, FailedLoginLimit,
     StreamSample, sample, test_stream,
@@ -33,7 +33,7 @@ async fn check_edit(store: &CameraStore, edit: &CameraEdit, force: bool) -> Resu
     };
     let camera = candidate(store, &edit.camera, settings).await?;
     if edit.before.is_none() && camera.streams.iter().any(|stream| stream.replicate.stays_at_site()) {
-        return Err(invalid(
+        return Err(invalid_settings(
             &edit.camera,
             "this id was used in site.toml for footage that must stay at the site: choose another id",
         ));
@@ -83,7 +83,7 @@ pub(super) async fn picture(
 async fn candidate(store: &CameraStore, id: &str, settings: &CameraSettings) -> Result<Camera, Rejection> {
     let camera = store.camera(id, settings)?;
     if settings.login.is_some() && camera.streams.iter().any(|stream| stream.credentials.is_none()) {
-        return Err(invalid(
+        return Err(invalid_settings(
             id,
             "the password was entered for another host or an earlier machine: enter it again",
         ));
@@ -105,8 +105,8 @@ pub(super) async fn check_may_leave_site(
         return Ok(());
     }
     // A name could point to another device tomorrow.
-    let Ok(address) = host(settings).trim_matches(['[', ']']).parse::<IpAddr>() else {
-        return Err(invalid(
+    let Ok(address) = camera_host(settings).trim_matches(['[', ']']).parse::<IpAddr>() else {
+        return Err(invalid_settings(
             id,
             "url needs an IP address, because some streams of this site must never leave it",
         ));
@@ -119,14 +119,14 @@ pub(super) async fn check_may_leave_site(
                  that stream's host name doesn't resolve",
                 stream.id
             );
-            return Err(invalid(id, detail));
+            return Err(invalid_settings(id, detail));
         };
         if found.iter().any(|other| other.ip().to_canonical() == address.to_canonical()) {
             let detail = format!(
                 "{} of this device must never leave the site: define the camera in site.toml",
                 stream.id
             );
-            return Err(invalid(id, detail));
+            return Err(invalid_settings(id, detail));
         }
     }
     Ok(())

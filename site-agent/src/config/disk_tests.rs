@@ -1,6 +1,6 @@
 //! `[[archive.disk]]`.
 
-use crate::config::load_site_with;
+use crate::config::load_site_with_env;
 
 /// The keys with problems, or otherwise the keys with warnings about disks.
 fn load(folder: &std::path::Path, disks: &[&str]) -> Result<Vec<String>, Vec<String>> {
@@ -10,7 +10,7 @@ fn load(folder: &std::path::Path, disks: &[&str]) -> Result<Vec<String>, Vec<Str
     std::fs::write(&file, text).unwrap();
     let keys =
         |problems: Vec<service::config::ConfigProblem>| problems.into_iter().map(|problem| problem.key);
-    match load_site_with(&file, std::iter::empty()) {
+    match load_site_with_env(&file, std::iter::empty()) {
         Ok((config, warnings)) => {
             assert_eq!(config.archive.disks.len(), disks.len());
             Ok(keys(warnings).filter(|key| key.contains("disk")).collect())

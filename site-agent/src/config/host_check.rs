@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use archive::retention::plan::RetentionPolicy;
-use recorder::settings::sections::cameras;
+use recorder::settings::sections::validate_cameras;
 use service::config::check::Validator;
 use wire::SiteId;
 
@@ -29,7 +29,7 @@ pub(super) fn hosts(
         if sections.is_empty() {
             check.missing(&format!("{path}.camera"), "has no camera; add a [[host.camera]] section");
         }
-        let cameras = cameras(sections, &format!("{path}.camera"), keep, check);
+        let cameras = validate_cameras(sections, &format!("{path}.camera"), keep, check);
         for (at, camera) in cameras.iter().enumerate().filter(|(_, camera)| camera.single_session) {
             let message = format!(
                 "`{}` supports only one client, which is its site's own recorder; remove it",
@@ -50,7 +50,7 @@ pub(super) fn hosts(
 mod tests {
     use service::config::report::ValidationResult;
 
-    use super::super::load_site_with;
+    use super::super::load_site_with_env;
     use super::super::site::{SiteConfig, When};
     use super::*;
 
@@ -69,7 +69,7 @@ mod tests {
             ""
         };
         std::fs::write(&file, format!("[site]\nid = \"shop-b\"\n{hub}{standby}{host}")).unwrap();
-        load_site_with(&file, std::iter::empty())
+        load_site_with_env(&file, std::iter::empty())
     }
 
     fn messages(outcome: ValidationResult<SiteConfig>) -> String {

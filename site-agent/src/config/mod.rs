@@ -35,8 +35,8 @@ pub use schema::SITE_SECTIONS;
 pub use sender::settings::{DailyWindow, RateAllowance, Restore, TrafficClass, TrafficClassLimit};
 pub use service::config::HttpConfig;
 pub use site::{
-    ArchiveConfig, HostedSiteConfig, HubConnectionConfig, LoginHistory, Site, SiteConfig, UplinkConfig,
-    UplinkPath, When,
+    ArchiveConfig, HostedSiteConfig, HubConnectionConfig, LoginHistory, SiteConfig, SiteDetails,
+    UplinkConfig, UplinkPath, When,
 };
 
 /// The current configuration, which a reload replaces.
@@ -44,11 +44,11 @@ pub type RunningConfig = ReloadableConfig<SiteConfig>;
 
 /// Loads and validates a site's configuration, using this process's environment variables. `Ok` may contain warnings.
 pub fn load_site(file: &Path) -> ValidationResult<SiteConfig> {
-    load_site_with(file, loader::environment())
+    load_site_with_env(file, loader::environment())
 }
 
 /// Like [`load_site`], with the given environment variables.
-pub fn load_site_with(
+pub fn load_site_with_env(
     file: &Path,
     env: impl Iterator<Item = (String, String)>,
 ) -> ValidationResult<SiteConfig> {
@@ -60,6 +60,6 @@ pub fn load_site_with(
 }
 
 /// The valid keys at `path`, for example `camera[0].stream[0]`; `""` is the top level.
-pub fn site_keys(path: &str) -> &'static [&'static str] {
+pub fn site_config_keys(path: &str) -> &'static [&'static str] {
     keys::known::<schema::SiteFile>(&keys::parse(path))
 }

@@ -67,7 +67,7 @@ fn is_interface(name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::load_site_with;
+    use super::super::load_site_with_env;
     use super::*;
 
     /// The paths and the keys of all warnings, or the keys of all problems.
@@ -77,7 +77,7 @@ mod tests {
         std::fs::write(&file, format!("[site]\nid = \"shop-1\"\n{sections}")).unwrap();
         let keys =
             |problems: Vec<service::config::ConfigProblem>| problems.into_iter().map(|problem| problem.key);
-        match load_site_with(&file, std::iter::empty()) {
+        match load_site_with_env(&file, std::iter::empty()) {
             Ok((config, warnings)) => {
                 Ok((config.uplink.paths, keys(warnings).filter(|key| key.contains("path")).collect()))
             }

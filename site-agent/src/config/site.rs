@@ -23,7 +23,7 @@ use wire::{SiteId, StreamId, StreamPolicies, StreamPolicy, proto};
 /// A value that is read only at the start must be listed in `reload::merge`.
 #[derive(Clone, Debug)]
 pub struct SiteConfig {
-    pub site: Site,
+    pub site: SiteDetails,
     /// The files exist if there is a hub.
     pub identity: IdentityFiles,
     /// `None` if the site records without a hub.
@@ -60,7 +60,7 @@ setting_enum! {
 }
 
 #[derive(Clone, Debug)]
-pub struct Site {
+pub struct SiteDetails {
     /// As in the site's certificate.
     pub id: SiteId,
     /// For display.

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use archive::retention::plan::RetentionPolicy;
-use archive::settings::{disks, keep};
+use archive::settings::{disks, storage_limits};
 use jiff::tz::TimeZone;
-use recorder::settings::sections::cameras;
-use recorder::settings::standby::standby;
+use recorder::settings::sections::validate_cameras;
+use recorder::settings::standby::validate_standby;
 use service::config::check::Validator;
 use service::config::identity::IdentityDefaults;
 use service::config::report::ValidationResult;
@@ -14,7 +14,7 @@ use wire::SiteId;
 use wire::discover::{AddressError, HubAddress};
 
 use super::schema::{ArchiveSection, HubSection, SiteFile, SiteSection};
-use super::site::{ArchiveConfig, HubConnectionConfig, Site, SiteConfig};
+use super::site::{ArchiveConfig, HubConnectionConfig, SiteConfig, SiteDetails};
 use super::{defaults, host_check, keep_check, uplink_check, windows_check};
 
 const IDENTITY: IdentityDefaults =
@@ -29,12 +29,12 @@ pub(super) fn check(file: SiteFile, mut check: Validator) -> ValidationResult<Si
     let archive = archive(file.archive.unwrap_or_default(), &mut check);
     let http = file.http.unwrap_or_default().check(defaults::SITE_HTTP_LISTEN, &mut check);
     let own = site.as_ref().map(|site| &site.id);
-    let standby = standby(file.standby.unwrap_or_default(), own, &mut check);
+    let standby = validate_standby(file.standby.unwrap_or_default(), own, &mut check);
     let sections = file.camera.unwrap_or_default();
     if sections.is_empty() {
         check.warn("camera", "there is no camera in this file, so nothing is recorded unless it is added with `holdfast camera add`");
     }
-    let cameras = cameras(sections, "camera", archive.keep, &mut check);
+    let cameras = validate_cameras(sections, "camera", archive.keep, &mut check);
     let hosts =
         host_check::hosts(file.host.unwrap_or_default(), (own, hub.is_some(), archive.keep), &mut check);
     keep_check::fits(&archive, &cameras, &mut check);
@@ -51,7 +51,7 @@ pub(super) fn check(file: SiteFile, mut check: Validator) -> ValidationResult<Si
     check.finish(config)
 }
 
-fn site(section: SiteSection, check: &mut Validator) -> Option<Site> {
+fn site(section: SiteSection, check: &mut Validator) -> Option<SiteDetails> {
     let id = check.required("site.id", section.id, "id = \"shop-1\"");
     let id = id.and_then(|id| check.parsed("site.id", &id, |id| SiteId::new(id)))?;
     let name = section.name.map_or_else(|| id.to_string(), |name| name.0);
@@ -59,7 +59,7 @@ fn site(section: SiteSection, check: &mut Validator) -> Option<Site> {
         Some(zone) => check.parsed("site.time_zone", &zone.0, time_zone)?,
         None => TimeZone::system(),
     };
-    Some(Site { id, name, time_zone })
+    Some(SiteDetails { id, name, time_zone })
 }
 
 fn time_zone(name: &str) -> Result<TimeZone, String> {
@@ -81,8 +81,8 @@ fn hub(section: HubSection, check: &mut Validator) -> Option<HubConnectionConfig
 fn archive(section: ArchiveSection, check: &mut Validator) -> ArchiveConfig {
     let dir = check.folder("archive.dir", section.dir, defaults::ARCHIVE_DIR);
     let segment_s =
-        check.whole("archive.segment_s", section.segment_s, defaults::SEGMENT_S, defaults::SEGMENT_S_RANGE);
-    let fragment_ms = check.whole(
+        check.integer("archive.segment_s", section.segment_s, defaults::SEGMENT_S, defaults::SEGMENT_S_RANGE);
+    let fragment_ms = check.integer(
         "archive.fragment_ms",
         section.fragment_ms,
         defaults::FRAGMENT_MS,
@@ -102,10 +102,11 @@ fn archive(section: ArchiveSection, check: &mut Validator) -> ArchiveConfig {
         dir,
         segment: Duration::from_secs(segment_s),
         fragment: Duration::from_millis(fragment_ms),
-        keep: keep::retention_policy("archive", keep, RetentionPolicy::default(), check).unwrap_or_default(),
-        marks: keep::watermarks(section.free_low_mb, check),
+        keep: storage_limits::retention_policy("archive", keep, RetentionPolicy::default(), check)
+            .unwrap_or_default(),
+        marks: storage_limits::watermarks(section.free_low_mb, check),
         unacked: check.choice("archive.unacked", section.unacked),
-        scrub: keep::scrub_interval("archive", section.scrub_days, check),
+        scrub: storage_limits::scrub_interval("archive", section.scrub_days, check),
         restore: check.choice("archive.restore", section.restore),
         restore_rate_max: restore_rate_max.map(|mbit| mbit * 1e6),
     }

@@ -4,7 +4,7 @@ use recorder::camera::AllowedAddresses;
 use recorder::settings::{Drills, StandbyConfig, StandbyStream, Tier};
 use wire::proto;
 
-use super::{SiteConfig, load_site_with};
+use super::{SiteConfig, load_site_with_env};
 
 fn config() -> SiteConfig {
     let dir = tempfile::tempdir().unwrap();
@@ -16,7 +16,7 @@ fn config() -> SiteConfig {
                 quirks = [\"teardown=always\", \"max_timestamp_jump_s=9\"]\nrate_mbit = 2.5\n\
                 [[camera.stream]]\nname = \"sub\"\nurl = \"rtsp://10.0.0.5/two\"\ntransport = \"udp\"\n";
     std::fs::write(&file, text).unwrap();
-    load_site_with(&file, std::iter::empty()).unwrap().0
+    load_site_with_env(&file, std::iter::empty()).unwrap().0
 }
 
 #[test]

@@ -42,7 +42,10 @@ impl Case {
     }
 
     fn load(&self, env: &[(&str, &str)]) -> ValidationResult<SiteConfig> {
-        load_site_with(&self.file, env.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())))
+        load_site_with_env(
+            &self.file,
+            env.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())),
+        )
     }
 }
 
@@ -311,7 +314,7 @@ fn a_syntax_error_names_its_line_and_not_its_text() {
 
 #[test]
 fn a_missing_file_says_how_to_make_one() {
-    let problems = load_site_with(Path::new("/nowhere/site.toml"), std::iter::empty()).unwrap_err();
+    let problems = load_site_with_env(Path::new("/nowhere/site.toml"), std::iter::empty()).unwrap_err();
     assert!(
         problems[0]
             .to_string()
@@ -362,17 +365,17 @@ fn removed_keys_are_gone() {
         assert!(include_str!("../../../CHANGELOG.md").contains(key), "the changelog lacks {key}");
         let (section, key) = key.rsplit_once('.').unwrap();
         let section = if section == "camera.stream" { "camera[0].stream[0]" } else { section };
-        assert!(!site_keys(section).contains(&key), "{section}.{key} exists");
+        assert!(!site_config_keys(section).contains(&key), "{section}.{key} exists");
     }
 }
 
 #[test]
 fn every_section_lists_its_keys() {
     let sections = ["site", "identity", "hub", "uplink", "archive", "http", "standby", "camera", "host"];
-    assert_eq!(site_keys(""), sections);
-    assert!(site_keys("camera[0].stream[3]").contains(&"url"));
-    assert!(SITE_SECTIONS.iter().all(|section| !site_keys(section).is_empty()));
-    assert!(site_keys("nothing").is_empty());
+    assert_eq!(site_config_keys(""), sections);
+    assert!(site_config_keys("camera[0].stream[3]").contains(&"url"));
+    assert!(SITE_SECTIONS.iter().all(|section| !site_config_keys(section).is_empty()));
+    assert!(site_config_keys("nothing").is_empty());
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Validates the section `[uplink]`: how the connection to the hub is used.
 
-use sender::settings::{TrafficClassLimit, congestion, limit};
+use sender::settings::{TrafficClassLimit, congestion, validate_limit};
 use service::config::check::Validator;
 use wire::SiteId;
 
@@ -16,13 +16,13 @@ pub(super) fn uplink(section: UplinkSection, site: Option<&SiteId>, check: &mut 
     let mut limits: Vec<TrafficClassLimit> = Vec::new();
     for (at, section) in sections {
         let path = format!("uplink.limit[{at}]");
-        let Some(limit) = limit(section, &path, check) else { continue };
+        let Some(limit) = validate_limit(section, &path, check) else { continue };
         if limits.iter().any(|earlier| earlier.class == limit.class && earlier.hours.is_none()) {
             check.warn(&path, "has no effect, since an earlier limit of this class applies at all times; put this one first");
         }
         limits.push(limit);
     }
-    let windows = sender::settings::windows(section.window.unwrap_or_default(), site, check);
+    let windows = sender::settings::validate_windows(section.window.unwrap_or_default(), site, check);
     UplinkConfig { congestion, paths, limits, windows }
 }
 
@@ -33,14 +33,14 @@ mod tests {
     use service::config::report::ValidationResult;
     use wire::transport::{CongestionAlgorithm, TransportSettings};
 
-    use super::super::{SiteConfig, load_site_with};
+    use super::super::{SiteConfig, load_site_with_env};
     use super::*;
 
     fn load(uplink: &str) -> ValidationResult<SiteConfig> {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("site.toml");
         std::fs::write(&file, format!("[site]\nid = \"shop-1\"\n{uplink}")).unwrap();
-        load_site_with(&file, std::iter::empty())
+        load_site_with_env(&file, std::iter::empty())
     }
 
     /// The keys of all problems, with what is said of them.

@@ -30,10 +30,10 @@ mod tests {
     use std::time::Duration;
 
     use jiff::civil::Time;
-    use sender::settings::length;
+    use sender::settings::window_duration;
     use service::config::report::ValidationResult;
 
-    use super::super::load_site_with;
+    use super::super::load_site_with_env;
     use super::*;
 
     fn load(site: &str, uplink: &str, replicate: &str) -> ValidationResult<SiteConfig> {
@@ -42,7 +42,7 @@ mod tests {
         let camera =
             "[[camera]]\nid = \"till-1\"\n[[camera.stream]]\nname = \"main\"\nurl = \"rtsp://10.0.0.5/a\"\n";
         std::fs::write(&file, format!("[site]\nid = \"{site}\"\n{uplink}{camera}{replicate}\n")).unwrap();
-        load_site_with(&file, std::iter::empty())
+        load_site_with_env(&file, std::iter::empty())
     }
 
     fn problem(uplink: &str, replicate: &str) -> (String, String) {
@@ -92,7 +92,8 @@ mod tests {
         let opens = Time::constant(22, 0, 0, 0);
         let opened: Vec<_> = (0..100).map(|site| window(&format!("shop-{site}"))).collect();
         assert!(opened.iter().all(|one| one.to == Time::constant(6, 0, 0, 0)));
-        let waits: std::collections::BTreeSet<_> = opened.iter().map(|one| length(opens, one.from)).collect();
+        let waits: std::collections::BTreeSet<_> =
+            opened.iter().map(|one| window_duration(opens, one.from)).collect();
         assert!(waits.iter().all(|wait| *wait < Duration::from_secs(600)), "{waits:?}");
         // Of 600 seconds a hundred sites take some ninety different ones.
         assert!(waits.len() > 75, "{}", waits.len());
@@ -100,7 +101,7 @@ mod tests {
         // Past midnight.
         let late = load("shop-1", "[[uplink.window]]\nfrom = \"23:59\"\nto = \"23:00\"\n", "");
         let from = late.unwrap().0.uplink.windows[0].from;
-        assert!(length(Time::constant(23, 59, 0, 0), from) < Duration::from_secs(600));
+        assert!(window_duration(Time::constant(23, 59, 0, 0), from) < Duration::from_secs(600));
     }
 
     #[test]
@@ -115,7 +116,7 @@ mod tests {
             let camera = "[[camera]]\nid = \"till-1\"\n[[camera.stream]]\nname = \"main\"\nurl = \"rtsp://10.0.0.5/a\"\n";
             let text = format!("[site]\nid = \"shop-1\"\n{hub}{standby}{camera}replicate = \"never\"\n");
             std::fs::write(&file, text).unwrap();
-            let outcome = load_site_with(&file, std::iter::empty());
+            let outcome = load_site_with_env(&file, std::iter::empty());
             let (_, warnings) = outcome.unwrap_or_else(|problems| panic!("{problems:?}"));
             warnings.iter().any(|warning| warning.key == "camera[0].stream[0].replicate")
         };

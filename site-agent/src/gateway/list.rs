@@ -71,7 +71,7 @@ fn onvif(
     before: Option<&ListedOnvifService>,
 ) -> Option<ListedOnvifService> {
     let onvif = camera.onvif.as_ref()?;
-    let Some((address, media)) = onvif.answered_at() else { return before.cloned() };
+    let Some((address, media)) = onvif.media_endpoint() else { return before.cloned() };
     let paths = [onvif.service(), &media].map(|url| path_and_query(url).to_owned());
     let fits = paths.iter().all(|path| path.len() <= ONVIF_PATH_BYTES_MAX);
     (fits && address.ip() == pictures.ip())
@@ -92,7 +92,7 @@ mod tests {
     use wire::gateway::MacAddress;
 
     use super::*;
-    use crate::config::load_site_with;
+    use crate::config::load_site_with_env;
 
     const URL: &str = "rtsp://10.0.0.5/main";
 
@@ -103,7 +103,7 @@ mod tests {
             "[site]\nid = \"shop-1\"\n[[camera]]\nid = \"till-1\"\n[[camera.stream]]\nname = \"main\"\nurl = \"{url}\"\n"
         );
         std::fs::write(&file, text).unwrap();
-        let mut config = load_site_with(&file, std::iter::empty()).unwrap().0;
+        let mut config = load_site_with_env(&file, std::iter::empty()).unwrap().0;
         config.standby.tier = Tier::Warm;
         let onvif = recorder::camera::OnvifClient::new("http://10.0.0.5:8080/admin".parse().unwrap());
         config.cameras[0].onvif = Some(Arc::new(onvif));

@@ -135,7 +135,7 @@ impl HeartbeatBuilder {
     }
 
     fn outlook(&self) -> Option<proto::Outlook> {
-        let outlook = self.uplink.outlook()?;
+        let outlook = self.uplink.forecast()?;
         let days_left = outlook.storage.and_then(|storage| storage.days_left);
         Some(proto::Outlook {
             storage_left_s: days_left.map(|days| (days * DAY_S) as u64),

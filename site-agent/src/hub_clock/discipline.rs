@@ -7,7 +7,7 @@
 //! larger, the hub's time is adopted at once and then followed gradually, without further steps.
 
 use wire::UnixMicros;
-use wire::clock::MachineClock;
+use wire::clock::WallClockState;
 
 use super::estimate::Estimate;
 
@@ -79,11 +79,11 @@ impl Discipline {
     }
 
     /// The clock that the process should use.
-    pub(super) fn machine_clock(&self) -> MachineClock {
+    pub(super) fn wall_clock_state(&self) -> WallClockState {
         match self.booted_us {
-            None => MachineClock::Unchecked,
-            Some(booted) if self.is_wrong => MachineClock::Wrong { booted: UnixMicros(booted) },
-            Some(_) => MachineClock::Correct,
+            None => WallClockState::Unchecked,
+            Some(booted) if self.is_wrong => WallClockState::Wrong { booted: UnixMicros(booted) },
+            Some(_) => WallClockState::Correct,
         }
     }
 }
@@ -97,7 +97,12 @@ mod tests {
     const BOOTED: i64 = 1_750_000_000 * S;
 
     /// `ahead_us` is the error of the machine's clock, `error_us` the uncertainty of the hub's.
-    fn update(discipline: &mut Discipline, at_s: i64, ahead_us: i64, error_us: Option<i64>) -> MachineClock {
+    fn update(
+        discipline: &mut Discipline,
+        at_s: i64,
+        ahead_us: i64,
+        error_us: Option<i64>,
+    ) -> WallClockState {
         let boot_us = (at_s * S).unsigned_abs();
         let estimate = |error: i64| Estimate {
             earliest_us: BOOTED - error,
@@ -106,19 +111,19 @@ mod tests {
         };
         let machine = UnixMicros(BOOTED + at_s * S + ahead_us);
         discipline.update(Reading { machine, boot_us }, error_us.map(estimate));
-        discipline.machine_clock()
+        discipline.wall_clock_state()
     }
 
-    fn corrected(by_us: i64) -> MachineClock {
-        MachineClock::Wrong { booted: UnixMicros(BOOTED + by_us) }
+    fn corrected(by_us: i64) -> WallClockState {
+        WallClockState::Wrong { booted: UnixMicros(BOOTED + by_us) }
     }
 
     #[test]
     fn a_clock_that_is_right_within_a_second_is_left_alone() {
         let mut discipline = Discipline::default();
-        assert_eq!(update(&mut discipline, 10, 0, None), MachineClock::Unchecked);
+        assert_eq!(update(&mut discipline, 10, 0, None), WallClockState::Unchecked);
         for (at_s, ahead_us) in [(11, 3_000), (12, -40_000), (13, 900_000), (14, -999_000)] {
-            assert_eq!(update(&mut discipline, at_s, ahead_us, Some(1_000)), MachineClock::Correct);
+            assert_eq!(update(&mut discipline, at_s, ahead_us, Some(1_000)), WallClockState::Correct);
         }
         assert_eq!(update(&mut discipline, 15, 1_100_000, Some(1_000)), corrected(0));
     }
@@ -126,8 +131,8 @@ mod tests {
     #[test]
     fn only_what_is_certain_is_corrected() {
         let mut discipline = Discipline::default();
-        assert_eq!(update(&mut discipline, 10, 3 * S, Some(2_500_000)), MachineClock::Unchecked);
-        assert_eq!(update(&mut discipline, 11, 3 * S, Some(1_500_000)), MachineClock::Unchecked);
+        assert_eq!(update(&mut discipline, 10, 3 * S, Some(2_500_000)), WallClockState::Unchecked);
+        assert_eq!(update(&mut discipline, 11, 3 * S, Some(1_500_000)), WallClockState::Unchecked);
         assert_eq!(update(&mut discipline, 12, 3 * S, Some(700_000)), corrected(0));
         let mut discipline = Discipline::default();
         assert_eq!(update(&mut discipline, 10, -7200 * S, Some(30 * S)), corrected(0), "a congested link");
@@ -141,7 +146,7 @@ mod tests {
             assert_eq!(update(&mut discipline, 11, -300 * S, hub), corrected(0));
             assert_eq!(
                 update(&mut discipline, 12, 50_000, hub),
-                MachineClock::Correct,
+                WallClockState::Correct,
                 "NTP has started to work"
             );
             assert_eq!(update(&mut discipline, 13, 3600 * S, hub), corrected(0));
@@ -155,7 +160,7 @@ mod tests {
         let mut after = Discipline::new(before.booted_us());
         assert_eq!(update(&mut after, 100, -1200 * S, None), corrected(0));
         let mut after = Discipline::new(before.booted_us());
-        assert_eq!(update(&mut after, 100, 0, None), MachineClock::Correct, "it was set meanwhile");
+        assert_eq!(update(&mut after, 100, 0, None), WallClockState::Correct, "it was set meanwhile");
     }
 
     #[test]
@@ -164,7 +169,8 @@ mod tests {
         assert_eq!(update(&mut discipline, 0, 7200 * S, None), corrected(400_000));
         let mut before = 400_000;
         for at_s in 1..2_000 {
-            let MachineClock::Wrong { booted } = update(&mut discipline, at_s, 7200 * S, Some(1_000)) else {
+            let WallClockState::Wrong { booted } = update(&mut discipline, at_s, 7200 * S, Some(1_000))
+            else {
                 panic!("the machine's clock is wrong");
             };
             let off = booted.0 - BOOTED;

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use service::metrics::Encoder;
 use service::state_file::{self, StateFile};
-use wire::clock::{self, MachineClock};
+use wire::clock::{self, WallClockState};
 use wire::time::ClockOffset;
 
 use discipline::{Discipline, Reading};
@@ -102,7 +102,7 @@ impl HubClock {
     /// The status as JSON.
     pub fn status_json(&self) -> Value {
         let state = self.state();
-        let corrected = matches!(state.discipline.machine_clock(), MachineClock::Wrong { .. });
+        let corrected = matches!(state.discipline.wall_clock_state(), WallClockState::Wrong { .. });
         let seconds = |us: i64| us as f64 / 1e6;
         json!({
             "offset_s": state.offset(read()).map(|offset| seconds(offset.0)),
@@ -137,7 +137,7 @@ impl State {
             self.measured = Some((hub.middle_us(), hub.error_us()));
         }
         self.discipline.update(now, hub);
-        clock::set_machine_clock(self.discipline.machine_clock());
+        clock::set_wall_clock_state(self.discipline.wall_clock_state());
         self.log_change(now);
         let booted_us = self.discipline.booted_us()?;
         let off = self.saved_us.map_or(u64::MAX, |saved| saved.abs_diff(booted_us));
@@ -149,9 +149,9 @@ impl State {
         let fresh = |estimate: &&Estimate| now.boot_us.saturating_sub(estimate.answered_boot_us) < FRESH_US;
         let mut estimates: Vec<_> = self.nodes.values().filter(fresh).collect();
         estimates.sort_unstable_by_key(|estimate| estimate.middle_us());
-        let present = match self.discipline.machine_clock() {
-            MachineClock::Wrong { booted } => booted.0,
-            MachineClock::Unchecked | MachineClock::Correct => now.booted_us(),
+        let present = match self.discipline.wall_clock_state() {
+            WallClockState::Wrong { booted } => booted.0,
+            WallClockState::Unchecked | WallClockState::Correct => now.booted_us(),
         };
         let middle = [estimates.len().checked_sub(1)? / 2, estimates.len() / 2].map(|at| *estimates[at]);
         middle.into_iter().min_by_key(|estimate| estimate.middle_us().abs_diff(present))

@@ -58,7 +58,7 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::config::{LoginHistory, load_site_with};
+    use crate::config::{LoginHistory, load_site_with_env};
 
     /// Creates two configurations from the text before the cameras, and the id and path of each camera.
     fn configs(texts: [(&str, &[(&str, &str)]); 2]) -> [SiteConfig; 2] {
@@ -71,7 +71,7 @@ mod tests {
             };
             let cameras: String = cameras.iter().map(camera).collect();
             fs::write(&file, format!("[site]\nid = \"shop-1\"\n{head}\n{cameras}")).unwrap();
-            let mut config = load_site_with(&file, std::iter::empty()).unwrap().0;
+            let mut config = load_site_with_env(&file, std::iter::empty()).unwrap().0;
             config.use_login_history(&login_history);
             config
         })

@@ -4,7 +4,7 @@ mod cameras;
 
 use std::path::Path;
 
-use archive::startup::{FOLDERS, is_in_use};
+use archive::startup::{FOLDERS, is_open_in_daemon};
 use service::startup::{StartupProblems, check_identity, http_listen_error, load_identity, why_not_writable};
 use wire::SiteId;
 use wire::transport::Identity;
@@ -23,7 +23,7 @@ pub fn check_machine(config: &SiteConfig) -> StartupProblems {
     let other = archive::find_other_site_in(dir, &config.site.id);
     found.fatal.extend(other.map(|other| ("archive.dir", wrong_site_message(dir, &other, &config.site.id))));
     // Recording doesn't depend on the HTTP server.
-    if !is_in_use(dir) {
+    if !is_open_in_daemon(dir) {
         found.impaired.extend(http_listen_error(config.http.listen).map(|why| ("http.listen", why)));
     }
     found

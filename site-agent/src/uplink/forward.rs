@@ -75,7 +75,7 @@ impl Uplink {
         let rest = CancellationToken::new();
         let who = (self.writer.origin(), SOFTWARE);
         tokio::select! {
-            served = hosted::serve(source, &connection, who, &rest) => served,
+            served = hosted::forward_recordings(source, &connection, who, &rest) => served,
             never = source.cancel_when_idle(&rest) => match never {},
         }
     }

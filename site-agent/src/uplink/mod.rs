@@ -35,7 +35,7 @@ use crate::heartbeats::{Dialling, HeartbeatSender};
 
 use connection::SessionEnd;
 
-pub use revision::with_revision;
+pub use revision::assign_config_revision;
 
 /// A connection that lasted this long was healthy, so retry delays start again from the shortest.
 const HEALTHY_AFTER: Duration = Duration::from_secs(10);
@@ -126,7 +126,7 @@ impl Uplink {
     /// The part of the configuration that standbys need. `None` if its revision can't be saved.
     async fn standby_configuration(&self, config: &Arc<SiteConfig>) -> Option<proto::Configuration> {
         let (config, dir) = (config.clone(), self.archive.dir().to_owned());
-        let numbered = move || with_revision(&config, &dir, wire::clock::wall());
+        let numbered = move || assign_config_revision(&config, &dir, wire::clock::wall());
         let message = tokio::task::spawn_blocking(numbered).await.map_err(io::Error::other).flatten();
         message
             .inspect_err(|error| {

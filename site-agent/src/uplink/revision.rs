@@ -21,7 +21,7 @@ use crate::config::SiteConfig;
 const FILE: &str = "config-revision";
 
 /// Returns the configuration with its revision, which is saved before.
-pub fn with_revision(config: &SiteConfig, dir: &Path, now: UnixMicros) -> io::Result<Configuration> {
+pub fn assign_config_revision(config: &SiteConfig, dir: &Path, now: UnixMicros) -> io::Result<Configuration> {
     let mut config = config.for_standbys(0);
     if config.encoded_len() > frame::CONTROL_BYTES_MAX / 2 {
         return Err(io::Error::other("the camera configuration is too long to be sent to the hub"));
@@ -114,7 +114,7 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::config::load_site_with;
+    use crate::config::load_site_with_env;
 
     const NOW: UnixMicros = UnixMicros(1_000_000_000);
 
@@ -124,13 +124,14 @@ mod tests {
             "[site]\nid = \"shop-1\"\n[[camera]]\nid = \"till-1\"\n[[camera.stream]]\nname = \"main\"\nurl = \"{url}\"\n"
         );
         fs::write(&file, text).unwrap();
-        load_site_with(&file, std::iter::empty()).unwrap().0
+        load_site_with_env(&file, std::iter::empty()).unwrap().0
     }
 
     #[test]
     fn the_number_rises_with_every_change_and_with_nothing_else() {
         let dir = tempfile::tempdir().unwrap();
-        let number = |url, now| with_revision(&config(dir.path(), url), dir.path(), now).unwrap().revision;
+        let number =
+            |url, now| assign_config_revision(&config(dir.path(), url), dir.path(), now).unwrap().revision;
         assert_eq!(number("rtsp://10.0.0.5/a", NOW), 1_000);
         assert_eq!(number("rtsp://10.0.0.5/a", UnixMicros(NOW.0 * 2)), 1_000);
         assert_eq!(number("rtsp://10.0.0.5/b", NOW), 1_001);
@@ -154,7 +155,7 @@ mod tests {
                     camera
                 })
                 .collect();
-            let config = with_revision(&config, dir.path(), NOW).unwrap();
+            let config = assign_config_revision(&config, dir.path(), NOW).unwrap();
             (config.revision, config.log_ins_since)
         };
         assert_eq!(config(["a", "b"]), (1_000, 0), "they may be older than this file");
@@ -172,9 +173,11 @@ mod tests {
     #[test]
     fn the_revision_keeps_rising_after_a_lost_disk() {
         let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let before = with_revision(&config(one.path(), "rtsp://10.0.0.5/a"), one.path(), NOW).unwrap();
+        let before =
+            assign_config_revision(&config(one.path(), "rtsp://10.0.0.5/a"), one.path(), NOW).unwrap();
         let later = UnixMicros(NOW.0 + 5_000_000);
-        let after = with_revision(&config(other.path(), "rtsp://10.0.0.5/a"), other.path(), later).unwrap();
+        let after =
+            assign_config_revision(&config(other.path(), "rtsp://10.0.0.5/a"), other.path(), later).unwrap();
         assert!(after.revision > before.revision);
     }
 }

@@ -12,7 +12,7 @@ use crate::hub::{HubStatus, SiteLink, VaultStatus};
 use crate::human;
 use crate::problem::{Problem, ProblemKind as Kind};
 use crate::process::{CertificateStatus, Worker, WorkerState};
-use crate::recording::{CameraRecording, Recorder, SiteRecording};
+use crate::recording::{CameraRecording, CurrentRecorder, SiteRecording};
 
 /// Three times the longest heartbeat interval.
 const HEARTBEAT_AGE_MAX: Duration = Duration::from_secs(30);
@@ -82,10 +82,14 @@ fn recording(name: &str, site: &SiteRecording) -> Vec<Problem> {
 
 fn camera(site: &str, camera: &CameraRecording) -> Option<Problem> {
     let (kind, what, why) = match camera.recorder() {
-        Recorder::Site => return None,
-        Recorder::Standby(host) => (Kind::StandbyRecords, format!("is recorded by standby {host}"), ""),
-        Recorder::Nobody => (Kind::NotRecorded, "is NOT RECORDED".to_owned(), camera.reason()),
-        Recorder::Unknown => (Kind::Unknown, "has an unknown recording state".to_owned(), camera.reason()),
+        CurrentRecorder::Site => return None,
+        CurrentRecorder::Standby(host) => {
+            (Kind::StandbyRecords, format!("is recorded by standby {host}"), "")
+        }
+        CurrentRecorder::Nobody => (Kind::NotRecorded, "is NOT RECORDED".to_owned(), camera.reason()),
+        CurrentRecorder::Unknown => {
+            (Kind::Unknown, "has an unknown recording state".to_owned(), camera.reason())
+        }
     };
     let name = format!("{site}/{}", camera.id);
     Some(Problem::about(kind, &name, format!("camera {name} {what}"), why).since(camera.since_us))

@@ -49,7 +49,7 @@ pub fn duration(time: Duration) -> String {
 }
 
 /// A cause from the API, such as `camera_down`, as words.
-pub fn cause(name: &str) -> String {
+pub fn describe_cause(name: &str) -> String {
     if name == "unspecified" { "unexplained".to_owned() } else { name.replace('_', " ") }
 }
 
@@ -74,7 +74,7 @@ mod tests {
             ["0 s", "40 ms", "0.3 s", "10 s", "42 s", "7 min 31 s", "2 h", "2 h 3 min", "3 d 4 h"]
         );
         assert_eq!(
-            (cause("camera_down"), cause("unspecified")),
+            (describe_cause("camera_down"), describe_cause("unspecified")),
             ("camera down".into(), "unexplained".into())
         );
         assert_eq!((count(1usize, "frame"), count(0usize, "frame")), ("1 frame".into(), "0 frames".into()));

@@ -67,6 +67,6 @@ impl Status {
 
 /// Converts a component's own snapshot to the API type with the same member names, so that components don't depend on the
 /// API. Too slow for lists that grow with the number of sites.
-pub fn convert<T: DeserializeOwned>(snapshot: impl Serialize) -> serde_json::Result<T> {
+pub fn convert_snapshot<T: DeserializeOwned>(snapshot: impl Serialize) -> serde_json::Result<T> {
     serde_json::from_value(serde_json::to_value(snapshot)?)
 }

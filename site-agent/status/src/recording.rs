@@ -43,7 +43,7 @@ pub enum RecorderKind {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Recorder<'a> {
+pub enum CurrentRecorder<'a> {
     Site,
     Standby(&'a str),
     Nobody,
@@ -51,14 +51,14 @@ pub enum Recorder<'a> {
 }
 
 impl CameraRecording {
-    pub fn recorder(&self) -> Recorder<'_> {
+    pub fn recorder(&self) -> CurrentRecorder<'_> {
         match (self.recorded_now, self.by) {
             (Some(true), Some(RecorderKind::Standby)) => {
-                Recorder::Standby(self.host.as_deref().unwrap_or("?"))
+                CurrentRecorder::Standby(self.host.as_deref().unwrap_or("?"))
             }
-            (Some(true), _) => Recorder::Site,
-            (Some(false), _) => Recorder::Nobody,
-            (None, _) => Recorder::Unknown,
+            (Some(true), _) => CurrentRecorder::Site,
+            (Some(false), _) => CurrentRecorder::Nobody,
+            (None, _) => CurrentRecorder::Unknown,
         }
     }
 

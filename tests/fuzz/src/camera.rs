@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use recorder::camera::{AllowedAddresses, CameraEvent, CameraSessionOptions, onvif_answer, run};
+use recorder::camera::{AllowedAddresses, CameraEvent, CameraSessionOptions, fuzz_onvif_response, run};
 use recorder::probe::is_rtsp_response;
 use recorder::settings::StandbyConfig;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -15,7 +15,7 @@ use wire::{SiteId, proto};
 /// Parses the input as an ONVIF response and as a response to an RTSP probe.
 pub(crate) fn onvif(input: &[u8]) -> bool {
     let probed = is_rtsp_response(input);
-    std::str::from_utf8(input).is_ok_and(onvif_answer) || probed
+    std::str::from_utf8(input).is_ok_and(fuzz_onvif_response) || probed
 }
 
 /// Runs a whole RTSP session. The input is the SDP, a zero byte, and then [`Packets`].

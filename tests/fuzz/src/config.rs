@@ -5,16 +5,16 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
-use dc_hub::config::load_hub_with;
+use dc_hub::config::load_hub_with_env;
 use service::config::ValidationResult;
-use site_agent::config::load_site_with;
+use site_agent::config::load_site_with_env;
 
 pub(crate) fn site(input: &[u8]) -> bool {
-    written(input).is_some_and(|file| is_good(&load_site_with(&file, std::iter::empty())))
+    written(input).is_some_and(|file| is_good(&load_site_with_env(&file, std::iter::empty())))
 }
 
 pub(crate) fn hub(input: &[u8]) -> bool {
-    written(input).is_some_and(|file| is_good(&load_hub_with(&file, std::iter::empty())))
+    written(input).is_some_and(|file| is_good(&load_hub_with_env(&file, std::iter::empty())))
 }
 
 /// Ignores `identity.*` errors, because the certificate files don't exist.

@@ -14,7 +14,7 @@ use wire::chain::ChainHead;
 use wire::entry::{Entry, part_count};
 use wire::proto::{self, SiteMessage, site_message};
 use wire::session::hub::{
-    AssemblyResult, HubAction, HubSession, KnownSegment, SiteVaultView, VaultView, offered_ledgers,
+    AssemblyResult, HubAction, HubSession, KnownSegment, SiteVaultView, VaultView, ledgers_in_offer,
 };
 use wire::session::settled::{LedgerSetDigest, SettledLedgers};
 use wire::session::site::recovered_from;
@@ -109,7 +109,7 @@ pub(crate) fn site_messages(input: &[u8]) -> bool {
 fn take(vault: &mut Vault, session: &mut HubSession, message: site_message::Kind) -> Option<()> {
     match message {
         site_message::Kind::Offer(offer) => {
-            let ledgers = offered_ledgers(&offer).ok()?;
+            let ledgers = ledgers_in_offer(&offer).ok()?;
             session.offered((vault, vault), ledgers, Vec::new(), &offer).ok()?;
         }
         site_message::Kind::Opened(opened) => {

@@ -6,7 +6,7 @@ use media::export::{find_proof, proof_box, read_export_fragments};
 use media::nal::{coded_slices, parameter_sets};
 use media::preview::{FragmentPreview, FrameCursor};
 use media::proof::verify_export;
-use media::read::{Header, fragment_info, parse_fragment, rebuild, scan, segment_frames};
+use media::read::{Header, fragment_info, parse_fragment, rebuild_entry, scan, segment_frames};
 use wire::SegmentNumber;
 
 /// Runs all segment readers, after fixing up the input's checksums.
@@ -18,13 +18,13 @@ pub(crate) fn segments(input: &[u8]) -> bool {
         let bytes = file.slice(fragment.offset..fragment.offset + fragment.bytes);
         let _ = (parse_fragment(&bytes), fragment_info(&bytes));
     }
-    let Ok(rebuilt) = rebuild(SegmentNumber(1), &file) else { return false };
+    let Ok(rebuilt) = rebuild_entry(SegmentNumber(1), &file) else { return false };
     if let Ok(frames) = segment_frames(&rebuilt.segment, &file) {
         let audio = Header::parse(&file).ok().and_then(|header| header.audio);
         let _ = media::remux::media_segment(&frames.fragments, audio.as_ref(), 0);
         let mut muxer = media::remux::LiveMuxer::default();
         for fragment in &frames.fragments {
-            let _ = muxer.piece(&fragment.video);
+            let _ = muxer.mux_fragment(&fragment.video);
             let _ = media::read::frames_hash(frames.codec, fragment);
         }
     }
@@ -37,7 +37,7 @@ pub(crate) fn previews(input: &[u8]) -> bool {
     let mut is_shown = false;
     for preview in crate::wire::read_all(input, usize::MAX).iter().flat_map(FragmentPreview::from_proto) {
         let Some(new) = cursor.advance(&preview) else { continue };
-        let _ = (muxer.piece(&new.video), muxer.position_us(new.video[0].dts));
+        let _ = (muxer.mux_fragment(&new.video), muxer.position_us(new.video[0].dts));
         is_shown = true;
     }
     is_shown

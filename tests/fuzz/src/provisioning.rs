@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use catalog::{Catalog, CatalogMirror};
-use provision::SiteCameras;
+use provision::SiteCatalogState;
 use provision::messages::{Request, Response};
 use provision::views::{CameraRevisions, ConfiguredCameras};
 
@@ -17,7 +17,7 @@ pub(crate) fn messages(input: &[u8]) -> bool {
     };
     let catalog: Catalog = mirror.expected();
     let _ = catalog.roll_back(0).and_then(|edits| catalog.check(&edits));
-    let site = SiteCameras { mirror: Arc::new(mirror), connected: true };
+    let site = SiteCatalogState { mirror: Arc::new(mirror), connected: true };
     let _ = (ConfiguredCameras::of(&site), CameraRevisions::of(&site));
     catalog.cameras.iter().all(|(id, settings)| provision::settings::to_recorder_camera(id, settings).is_ok())
 }

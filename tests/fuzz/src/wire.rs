@@ -4,7 +4,7 @@ use bytes::Bytes;
 use prost::Message;
 use sender::batch;
 use wire::chain::ChainHead;
-use wire::entry::{Entry, part_span};
+use wire::entry::{Entry, part_offset_and_length};
 use wire::frame::{CONTROL_BYTES_MAX, Decoder};
 use wire::proto::{self, HubMessage, Part, SiteMessage, hub_message};
 use wire::session::recall::RecallSender;
@@ -58,7 +58,11 @@ pub(crate) fn entries(input: &[u8]) -> bool {
     for entry in &entries {
         let _ = entry.at();
         if let Some(segment) = entry.segment() {
-            let _ = (recovered_from(segment), part_span(segment, 0), part_span(segment, u32::MAX));
+            let _ = (
+                recovered_from(segment),
+                part_offset_and_length(segment, 0),
+                part_offset_and_length(segment, u32::MAX),
+            );
         }
     }
     !entries.is_empty()
@@ -102,6 +106,6 @@ pub(crate) fn hub_messages(input: &[u8]) -> bool {
     }
     let mut sender = RecallSender::default();
     let known_to_site = read_all::<proto::Recall>(input, usize::MAX);
-    let _ = known_to_site.iter().try_for_each(|recall| sender.knows(recall));
+    let _ = known_to_site.iter().try_for_each(|recall| sender.handle_inventory(recall));
     known
 }

@@ -97,7 +97,8 @@ impl World {
         }
         let params = &stage.params;
         let names = Rc::new(Names::new(params.sites, params.hubs, params.cameras));
-        let rules = mutant.and_then(Mutant::rule).map_or_else(BugInjection::default, BugInjection::without);
+        let rules =
+            mutant.and_then(Mutant::rule).map_or_else(BugInjection::default, BugInjection::with_mutant);
         let hub = |_| HubNode {
             state: decide::control::ControlState::default().with_injected_bug(rules),
             applied: 0,

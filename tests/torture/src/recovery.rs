@@ -63,14 +63,14 @@ async fn fill(dir: &Path, segments: u64) -> anyhow::Result<()> {
     let ledger = LedgerId { origin: archive::random_origin_id(), stream: "till-1/main".parse()? };
     let (site, opened) = (SiteId::new(SITE)?, wire::clock::wall());
     archive.submit(ArchiveChange::Open { ledger: ledger.clone(), site, opened }).await?;
-    let folder = layout::open_segment(dir, &ledger, SegmentNumber(0));
+    let folder = layout::open_segment_path(dir, &ledger, SegmentNumber(0));
     std::fs::create_dir_all(folder.parent().context("a folder")?)?;
     let mut chance = chance(1);
     for first in (0..segments).step_by(GROUP as usize) {
         let mut group = JoinSet::new();
         for number in first..segments.min(first + GROUP) {
             let (parts, segment) = recorder::make(&ledger, number, 200, &mut chance)?;
-            let file = layout::open_segment(dir, &ledger, SegmentNumber(number));
+            let file = layout::open_segment_path(dir, &ledger, SegmentNumber(number));
             std::fs::write(&file, parts.concat()).context("write a segment")?;
             let (archive, at) = (archive.clone(), wire::clock::wall());
             let kind = Kind::Segment(segment);

@@ -20,7 +20,7 @@ use service::failpoint::{DELETION_STEPS, REPAIR_STEPS, SALVAGE_STEPS, VARIABLE};
 use testbed::rig::wait_until;
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::session::site::segment_name;
+use wire::session::site::parse_segment_name;
 use wire::{LedgerId, RangeSet, UnixMicros};
 
 use crate::ledger_of_acks::Fate;
@@ -253,7 +253,9 @@ fn salvaged(vault: &Archive, acked: &BTreeSet<&EntryName>) -> anyhow::Result<(u6
     for (ledger, record) in vault.ledgers().into_iter().filter(|(_, record)| record.salvage) {
         for entry in vault.entries(&ledger, 0..record.next)? {
             let Some(Kind::Salvage(salvage)) = entry.kind() else { continue };
-            let Some((of, number)) = salvage.continues.as_ref().and_then(segment_name) else { continue };
+            let Some((of, number)) = salvage.continues.as_ref().and_then(parse_segment_name) else {
+                continue;
+            };
             let whole = vault.seq_of(&of, number)?.is_some_and(|seq| {
                 acked.contains(&EntryName { origin: of.origin, stream: of.stream.clone(), seq })
             });

@@ -72,7 +72,7 @@ impl Compete {
             self.queue_max.max(queue) - (self.queue_max - queue).max(0.0) * acked / self.window / 64.0;
         self.owed = (self.owed - REFILL * acked).max(0.0);
         self.loss *= 1.0 - (acked / self.window / 8.0).min(1.0);
-        if self.insists() {
+        if self.ignores_losses() {
             if self.loss < INSIST / 2.0 {
                 self.window += 0.1 * acked;
             }
@@ -103,10 +103,10 @@ impl Compete {
         }
         // If the other traffic had also backed off, our window would have had time to recover.
         let early = self.window < 0.85 * self.cut_from;
-        if !self.insists() {
+        if !self.ignores_losses() {
             self.ignored = if early { self.ignored + 1 } else { self.ignored.saturating_sub(1) };
         }
-        if self.insists() {
+        if self.ignores_losses() {
             if self.loss > INSIST {
                 self.window = (self.window * 0.9).max(4.0);
             }
@@ -129,13 +129,13 @@ impl Compete {
     /// A round has ended. Returns the factor for the remembered rate: less than 1 if far too much was lost
     /// for a long time. BBR keeps its own estimate for ten rounds, so backing off earlier would be
     /// permanent.
-    pub(super) fn hope_after_round(&mut self) -> f64 {
+    pub(super) fn rate_factor_after_round(&mut self) -> f64 {
         self.flooded = if self.loss > FLOODING { self.flooded + 1 } else { 0 };
         if self.flooded > PATIENCE { 0.95 } else { 1.0 }
     }
 
     /// The other traffic doesn't react to losses, so we don't either, within limits.
-    pub(super) fn insists(&self) -> bool {
+    pub(super) fn ignores_losses(&self) -> bool {
         self.ignored >= IN_VAIN
     }
 }

@@ -12,13 +12,13 @@ use std::collections::VecDeque;
 /// isn't counted and doesn't replace an older round. This preserves the estimate through hours of a live
 /// camera.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Rates {
+pub(super) struct DeliveryRateFilter {
     rounds: VecDeque<f64>,
 }
 
 const RATE_ROUNDS: usize = 10;
 
-impl Rates {
+impl DeliveryRateFilter {
     pub(super) fn push(&mut self, rate: f64, app_limited: bool) {
         if app_limited && rate <= self.max() {
             return;
@@ -84,14 +84,14 @@ impl MinRtt {
 ///
 /// A constant queue of our own adds nothing to it, so it can't amplify itself.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Noise {
+pub(super) struct JitterFilter {
     rounds: VecDeque<f64>,
     middle: f64,
 }
 
 const NOISE_ROUNDS: usize = 7;
 
-impl Noise {
+impl JitterFilter {
     pub(super) fn push(&mut self, spread: f64) {
         self.rounds.push_back(spread.max(0.0));
         if self.rounds.len() > NOISE_ROUNDS {
@@ -111,7 +111,7 @@ impl Noise {
 /// It is only a hint. Delayed acknowledgements make it too high, other traffic in between makes it too low.
 /// The median of several measurements is used.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Trains {
+pub(super) struct PacketTrainEstimator {
     sent: f64,
     first: f64,
     last: f64,
@@ -121,7 +121,7 @@ pub(super) struct Trains {
 
 const TRAINS: usize = 15;
 
-impl Trains {
+impl PacketTrainEstimator {
     /// `bytes` of the packets sent at `sent` were acknowledged at `now`. A measurement needs at least
     /// `enough` bytes.
     pub(super) fn take(&mut self, now: f64, sent: f64, bytes: f64, enough: f64) {
@@ -158,7 +158,7 @@ mod tests {
 
     #[test]
     fn app_limited_samples_do_not_expire_the_rate() {
-        let mut rates = Rates::default();
+        let mut rates = DeliveryRateFilter::default();
         rates.push(12.5e6, false);
         for _ in 0..10_000 {
             rates.push(125e3, true);

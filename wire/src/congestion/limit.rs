@@ -1,9 +1,9 @@
 //! An upper limit for the window, learned from losses: what a policer or a very short queue lets pass.
 //!
-//! It is set when sending more causes more losses ([`Harm`]), and raised, faster each time, when that is no
+//! It is set when sending more causes more losses ([`LossCause`]), and raised, faster each time, when that is no
 //! longer the case.
 
-use super::losses::Harm;
+use super::losses::LossCause;
 
 #[derive(Clone, Debug)]
 pub(super) struct Limit {
@@ -43,9 +43,9 @@ impl Default for Limit {
 impl Limit {
     /// A probe has ended, and all its packets were acknowledged or lost. `share` is the current share of
     /// losses.
-    pub(super) fn on_probe(&mut self, harm: Harm, share: f64, capacity: &PathCapacity) {
-        self.sustain = harm == Harm::None && share >= LOSS_HIGH;
-        if harm == Harm::None && !self.sustain {
+    pub(super) fn on_probe(&mut self, harm: LossCause, share: f64, capacity: &PathCapacity) {
+        self.sustain = harm == LossCause::None && share >= LOSS_HIGH;
+        if harm == LossCause::None && !self.sustain {
             return self.on_harmless(capacity.bdp);
         }
         self.harmless = 0;
@@ -55,10 +55,10 @@ impl Limit {
             return;
         }
         let bytes = match harm {
-            Harm::Probe => capacity.bdp,
-            Harm::Cruise => 0.97 * capacity.recent,
+            LossCause::Probe => capacity.bdp,
+            LossCause::Cruise => 0.97 * capacity.recent,
             // The losses don't seem to depend on our rate: send as much as keeps the delivery rate.
-            Harm::None => capacity.recent / (1.0 - share.min(0.5)),
+            LossCause::None => capacity.recent / (1.0 - share.min(0.5)),
         };
         self.bytes = Some(bytes.max(capacity.least));
         self.patience = (self.patience * 2).min(CRUISE_ROUNDS_MAX);
@@ -95,7 +95,7 @@ impl Limit {
     }
 
     /// Can a higher rate during a probe be trusted? A policer lets the first burst after a pause through.
-    pub(super) fn believes(&self) -> bool {
+    pub(super) fn trusts_probe_rate(&self) -> bool {
         self.bytes.is_none() || self.harmless >= 2
     }
 

@@ -6,7 +6,7 @@
 /// more of what was sent above its rate. The window is only reduced for that difference, not for losses as
 /// such.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Losses {
+pub(super) struct LossTracker {
     probe: Share,
     base: Share,
     low: Share,
@@ -49,8 +49,8 @@ impl Share {
     }
 }
 
-impl Losses {
-    /// A probe begins: packets sent from `now` until [`Losses::probed`] belong to it.
+impl LossTracker {
+    /// A probe begins: packets sent from `now` until [`LossTracker::probed`] belong to it.
     pub(super) fn probing(&mut self, now: f64) {
         (self.probing, self.seen) = ((now, f64::INFINITY), false);
         for share in [&mut self.probe, &mut self.base, &mut self.low] {
@@ -103,24 +103,24 @@ impl Losses {
 
     /// Returns once per probe whether sending more lost more, as soon as packets sent after it are
     /// acknowledged (`newest`).
-    pub(super) fn harm(&mut self, newest: f64, packet: f64) -> Option<Harm> {
+    pub(super) fn harm(&mut self, newest: f64, packet: f64) -> Option<LossCause> {
         if self.seen || newest <= self.probing.1 {
             return None;
         }
         self.seen = true;
         Some(if self.base.exceeds(self.low, packet) {
-            Harm::Cruise
+            LossCause::Cruise
         } else if self.probe.exceeds(self.base, packet) {
-            Harm::Probe
+            LossCause::Probe
         } else {
-            Harm::None
+            LossCause::None
         })
     }
 }
 
 /// Which window causes losses that a smaller one doesn't.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Harm {
+pub(super) enum LossCause {
     None,
     /// Only the one used while probing.
     Probe,
@@ -134,8 +134,8 @@ mod tests {
 
     #[test]
     fn random_loss_does_not_count_against_a_probe_and_a_policer_does() {
-        for (probe_lost, harm) in [(5.0, Harm::None), (25.0, Harm::Probe)] {
-            let mut losses = Losses::default();
+        for (probe_lost, harm) in [(5.0, LossCause::None), (25.0, LossCause::Probe)] {
+            let mut losses = LossTracker::default();
             losses.settle(0.5, 950.0, false, 1e3);
             losses.settle(0.5, 50.0, true, 1e3);
             losses.probing(1.0);

@@ -13,9 +13,9 @@ mod window;
 
 use std::time::Duration;
 
-use super::filters::{MinRtt, Noise, Rates, Trains};
+use super::filters::{DeliveryRateFilter, JitterFilter, MinRtt, PacketTrainEstimator};
 use super::limit::{Limit, PathCapacity};
-use super::losses::{Harm, Losses};
+use super::losses::{LossCause, LossTracker};
 use super::round::{Batch, Round};
 use crate::congestion::model::phases::State;
 use crate::congestion::model::window::DRAIN_GAIN;
@@ -59,9 +59,9 @@ pub struct PathModel {
     pub(super) ceiling: Option<f64>,
     pub(super) window: f64,
     pub(super) state: State,
-    pub(super) rates: Rates,
+    pub(super) rates: DeliveryRateFilter,
     pub(super) min_rtt: MinRtt,
-    pub(super) losses: Losses,
+    pub(super) losses: LossTracker,
     pub(super) srtt: f64,
     pub(super) last_rtt: f64,
     pub(super) round: Round,
@@ -80,8 +80,8 @@ pub struct PathModel {
     /// The highest rate of about the last minute, which decays slowly. Shares of the line are relative to
     /// this.
     pub(super) capacity: f64,
-    pub(super) noise: Noise,
-    pub(super) trains: Trains,
+    pub(super) noise: JitterFilter,
+    pub(super) trains: PacketTrainEstimator,
 }
 
 /// Packets in flight before anything was measured.
@@ -108,9 +108,9 @@ impl PathModel {
             ceiling: ceiling.map(|rate| rate as f64),
             window: INITIAL_PACKETS * packet,
             state: State::startup(0.0),
-            rates: Rates::default(),
+            rates: DeliveryRateFilter::default(),
             min_rtt: MinRtt::default(),
-            losses: Losses::default(),
+            losses: LossTracker::default(),
             srtt: 0.0,
             last_rtt: 0.0,
             round: Round::new(0.0, 0.0),
@@ -123,8 +123,8 @@ impl PathModel {
             limit: Limit::default(),
             stuck: 0.0,
             capacity: 0.0,
-            noise: Noise::default(),
-            trains: Trains::default(),
+            noise: JitterFilter::default(),
+            trains: PacketTrainEstimator::default(),
         }
     }
 
@@ -296,7 +296,7 @@ impl PathModel {
     /// The delay that a slow line adds by itself: the queue that even the smallest window causes, and the
     /// transmission time of two packets per acknowledgement, which was shorter when the shortest round trip
     /// was measured.
-    pub(super) fn least(&self) -> f64 {
+    pub(super) fn serialization_delay(&self) -> f64 {
         let rate = self.rates.recent(3);
         if rate <= 0.0 {
             return 0.0;
@@ -306,7 +306,7 @@ impl PathModel {
         smallest + slower
     }
 
-    fn on_probe_settled(&mut self, harm: Harm) {
+    fn on_probe_settled(&mut self, harm: LossCause) {
         let fits = PathCapacity {
             bdp: self.bdp(),
             recent: self.rates.recent(4) * self.span(),

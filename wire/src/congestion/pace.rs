@@ -27,12 +27,12 @@ const BURST: Duration = Duration::from_micros(1_500);
 
 /// When the next packet may leave (generic cell rate algorithm). Pure.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Spacing {
+pub(crate) struct Pacer {
     /// When all packets so far would have left at the exact pace.
     due: Option<Instant>,
 }
 
-impl Spacing {
+impl Pacer {
     /// `None`: now.
     pub(crate) fn wait(&self, now: Instant) -> Option<Instant> {
         self.due?.checked_sub(BURST).filter(|&at| at > now)
@@ -46,7 +46,7 @@ impl Spacing {
     }
 
     /// The number of packets of `bytes` that may be passed to the kernel at once.
-    pub(crate) fn at_once(bytes: f64, rate: f64) -> usize {
+    pub(crate) fn burst_packets(bytes: f64, rate: f64) -> usize {
         (rate * BURST.as_secs_f64() / bytes) as usize
     }
 }
@@ -63,7 +63,7 @@ mod tests {
     /// Packets that leave in a second if whoever sends is woken `late`.
     fn sent(late: Duration) -> usize {
         let begin = clock::now();
-        let (mut now, mut spacing, mut packets) = (begin, Spacing::default(), 0);
+        let (mut now, mut spacing, mut packets) = (begin, Pacer::default(), 0);
         while now < begin + Duration::from_secs(1) {
             match spacing.wait(now) {
                 Some(at) => now = at + late,
@@ -87,7 +87,7 @@ mod tests {
 
     #[test]
     fn without_a_pace_nothing_waits() {
-        let (now, mut spacing) = (clock::now(), Spacing::default());
+        let (now, mut spacing) = (clock::now(), Pacer::default());
         for _ in 0..100 {
             assert_eq!(spacing.wait(now), None);
             spacing.spend(now, PACKET, None);

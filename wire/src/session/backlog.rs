@@ -12,13 +12,13 @@ use crate::id::{LedgerId, Seq};
 
 /// Backlog segments that are being sent.
 #[derive(Debug, Default)]
-pub(super) struct Jobs {
+pub(super) struct BacklogJobs {
     requested: usize,
     others: usize,
     order: VecDeque<(LedgerId, Seq)>,
 }
 
-impl Jobs {
+impl BacklogJobs {
     pub(super) fn is_idle(&self) -> bool {
         self.requested + self.others == 0
     }

@@ -430,7 +430,7 @@ fn held_of(view: &dyn VaultView, ledger: &LedgerId) -> proto::LedgerHeld {
     }
 }
 
-pub fn offered_ledgers(offer: &proto::Offer) -> Result<Vec<LedgerId>, NameError> {
+pub fn ledgers_in_offer(offer: &proto::Offer) -> Result<Vec<LedgerId>, NameError> {
     let mut names = Names::default();
     offer.ledgers.iter().map(|state| names.read(state.ledger.as_ref())).collect()
 }

@@ -1,6 +1,6 @@
 //! How a site's session handles messages of the hub.
 
-use super::site::{Phase, SiteAction, SiteSession, reported_ledgers};
+use super::site::{Phase, SiteAction, SiteSession, ledgers_in_have};
 use crate::chain::ChainHead;
 use crate::id::{LedgerId, NameError, SegmentNumber, Seq, VaultId};
 use crate::proto;
@@ -50,7 +50,7 @@ impl SiteSession {
         have: &proto::Have,
         head_at: &dyn Fn(&LedgerId, Seq) -> Option<ChainHead>,
     ) -> Result<(), NameError> {
-        for (ledger, held) in reported_ledgers(have)?.into_iter().zip(&have.ledgers) {
+        for (ledger, held) in ledgers_in_have(have)?.into_iter().zip(&have.ledgers) {
             self.handle_held(ledger, held, head_at);
         }
         have.splits.iter().for_each(|split| self.settled.differs(split));

@@ -48,7 +48,7 @@ pub fn inventory_messages(ledgers: &[(LedgerId, Seq)]) -> Vec<proto::Recall> {
 
 /// What to send next.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RecallStep {
+pub struct RecallBatch {
     pub ledger: LedgerId,
     /// Is this the first step for this ledger? Then its description is sent before its entries.
     pub new: bool,
@@ -75,7 +75,7 @@ struct LedgerProgress {
 
 impl RecallSender {
     /// Handles the site's list of what it has. Ledgers that the hub doesn't send are ignored.
-    pub fn knows(&mut self, recall: &proto::Recall) -> Result<(), NameError> {
+    pub fn handle_inventory(&mut self, recall: &proto::Recall) -> Result<(), NameError> {
         let mut names = Names::default();
         for state in &recall.known {
             let ledger = names.read(state.ledger.as_ref())?;
@@ -91,7 +91,7 @@ impl RecallSender {
     }
 
     /// The site has all entries.
-    pub fn knows_all(&mut self) {
+    pub fn mark_site_up_to_date(&mut self) {
         for progress in self.ledgers.values_mut() {
             progress.sent = progress.next;
             progress.described = true;
@@ -108,7 +108,7 @@ impl RecallSender {
         }
     }
 
-    pub fn next_step(&mut self) -> Option<RecallStep> {
+    pub fn next_step(&mut self) -> Option<RecallBatch> {
         let ledger = self.due.first().cloned()?;
         let progress = self.ledgers.get_mut(&ledger)?;
         let seqs = progress.sent..progress.next.min(progress.sent + ENTRIES_MAX);
@@ -117,7 +117,7 @@ impl RecallSender {
         if progress.sent >= progress.next {
             self.due.remove(&ledger);
         }
-        Some(RecallStep { ledger, new, seqs })
+        Some(RecallBatch { ledger, new, seqs })
     }
 }
 
@@ -132,7 +132,7 @@ mod tests {
         LedgerId { origin: OriginId([run; 16]), stream: "till-1/main".parse().unwrap() }
     }
 
-    fn steps(recall_sender: &mut RecallSender) -> Vec<RecallStep> {
+    fn steps(recall_sender: &mut RecallSender) -> Vec<RecallBatch> {
         std::iter::from_fn(|| recall_sender.next_step()).collect()
     }
 
@@ -141,8 +141,8 @@ mod tests {
         let mut recall_sender = RecallSender::default();
         recall_sender.set_ledger_length(ledger(1), Seq(1000));
         recall_sender.set_ledger_length(ledger(2), Seq(3));
-        inventory_messages(&[]).iter().for_each(|recall| recall_sender.knows(recall).unwrap());
-        let step = |run, new, seqs| RecallStep { ledger: ledger(run), new, seqs };
+        inventory_messages(&[]).iter().for_each(|recall| recall_sender.handle_inventory(recall).unwrap());
+        let step = |run, new, seqs| RecallBatch { ledger: ledger(run), new, seqs };
         assert_eq!(
             steps(&mut recall_sender),
             [step(1, true, 0..512), step(1, false, 512..1000), step(2, true, 0..3)]
@@ -157,7 +157,7 @@ mod tests {
         recall_sender.set_ledger_length(ledger(1), Seq(3));
         inventory_messages(&[(ledger(1), Seq(7)), (ledger(9), Seq(2))])
             .iter()
-            .for_each(|r| recall_sender.knows(r).unwrap());
+            .for_each(|r| recall_sender.handle_inventory(r).unwrap());
         assert!(steps(&mut recall_sender).is_empty());
         recall_sender.set_ledger_length(ledger(1), Seq(8));
         assert_eq!(steps(&mut recall_sender).len(), 1, "but what comes then");
@@ -185,7 +185,7 @@ mod tests {
             there.iter().for_each(|(run, next)| recall_sender.set_ledger_length(ledger(*run), Seq(*next)));
             let list: Vec<_> = knows.iter().map(|(run, next)| (ledger(*run), Seq(*next))).collect();
             for recall in inventory_messages(&list) {
-                recall_sender.knows(&recall).unwrap();
+                recall_sender.handle_inventory(&recall).unwrap();
             }
             let mut has: BTreeMap<_, u64> = list.iter()
                 .filter(|(id, _)| there.keys().any(|run| ledger(*run) == *id))

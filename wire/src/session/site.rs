@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use super::backlog::Jobs;
+use super::backlog::BacklogJobs;
 use super::ledger::Ledger;
 use super::offering::{SettledOffers, state_of};
 use super::settled::Names;
@@ -92,7 +92,7 @@ pub struct SiteSession {
     pub(super) ledgers: BTreeMap<LedgerId, Ledger>,
     /// All other ledgers.
     pub(super) settled: SettledOffers,
-    pub(super) jobs: Jobs,
+    pub(super) jobs: BacklogJobs,
     pub(super) out: VecDeque<SiteAction>,
 }
 
@@ -110,7 +110,7 @@ impl SiteSession {
             vault: None,
             ledgers: BTreeMap::new(),
             settled,
-            jobs: Jobs::default(),
+            jobs: BacklogJobs::default(),
             out: VecDeque::new(),
         };
         session.add_ledgers(others);
@@ -335,16 +335,16 @@ impl SiteSession {
 
 /// The name that a segment had before a crash.
 pub fn recovered_from(segment: &proto::Segment) -> Option<(LedgerId, SegmentNumber)> {
-    segment.recovered_from.as_ref().and_then(segment_name)
+    segment.recovered_from.as_ref().and_then(parse_segment_name)
 }
 
 /// A segment's name in a message, if it is valid.
-pub fn segment_name(name: &proto::SegmentName) -> Option<(LedgerId, SegmentNumber)> {
+pub fn parse_segment_name(name: &proto::SegmentName) -> Option<(LedgerId, SegmentNumber)> {
     let ledger = proto::Ledger { origin: name.origin.clone(), stream: name.stream.clone() };
     LedgerId::from_proto(Some(&ledger)).ok().map(|ledger| (ledger, SegmentNumber(name.number)))
 }
 
-pub fn reported_ledgers(have: &proto::Have) -> Result<Vec<LedgerId>, NameError> {
+pub fn ledgers_in_have(have: &proto::Have) -> Result<Vec<LedgerId>, NameError> {
     let mut names = Names::default();
     have.ledgers.iter().map(|held| names.read(held.ledger.as_ref())).collect()
 }

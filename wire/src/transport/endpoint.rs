@@ -49,7 +49,7 @@ pub fn bind_hub_endpoint(
     settings: &TransportSettings,
     quic: &QuicHandle,
 ) -> Result<Endpoint, EndpointError> {
-    let config = hub_config(identity, settings)?;
+    let config = hub_quic_server_config(identity, settings)?;
     let remembering = stateless_reset::endpoint_config(identity, settings);
     let socket = wrapped(socket(listen, settings, &Egress::default())?, quic)?;
     endpoint(socket, remembering, Some(config), quic)
@@ -58,7 +58,7 @@ pub fn bind_hub_endpoint(
 /// Can a hub listen on this address, over QUIC and TCP? Not while another one does.
 pub fn can_listen(listen: SocketAddr) -> Result<(), EndpointError> {
     drop(socket(listen, &TransportSettings::default(), &Egress::default())?);
-    tcp::listening(listen).map(drop)
+    tcp::listening_socket(listen).map(drop)
 }
 
 /// An endpoint to connect to hubs. Without a local address, the kernel chooses the port, and IPv4 and IPv6
@@ -126,7 +126,10 @@ fn client_endpoint(
 
 /// The configuration for incoming connections. Pass it to `Endpoint::set_server_config` after certificates
 /// have changed.
-pub fn hub_config(identity: &Identity, settings: &TransportSettings) -> Result<ServerConfig, TlsError> {
+pub fn hub_quic_server_config(
+    identity: &Identity,
+    settings: &TransportSettings,
+) -> Result<ServerConfig, TlsError> {
     let mut config = ServerConfig::with_crypto(tls::hub_server_config(identity)?);
     config
         .transport_config(without_pacing(settings))
@@ -137,7 +140,7 @@ pub fn hub_config(identity: &Identity, settings: &TransportSettings) -> Result<S
 }
 
 /// The configuration for connections from one hub node to another, over the endpoint that sites connect to.
-pub fn hub_node_config(identity: &Identity, settings: &TransportSettings) -> Result<ClientConfig, TlsError> {
+pub fn node_quic_config(identity: &Identity, settings: &TransportSettings) -> Result<ClientConfig, TlsError> {
     let mut config = ClientConfig::new(Arc::new(tls::node_client_config(identity)?));
     config.transport_config(without_pacing(settings));
     Ok(config)
@@ -154,7 +157,10 @@ pub fn forwarder_quic_config(
 }
 
 /// The configuration for connections on which a certificate is renewed.
-pub fn renewal_config(identity: &Identity, settings: &TransportSettings) -> Result<ClientConfig, TlsError> {
+pub fn renewal_quic_config(
+    identity: &Identity,
+    settings: &TransportSettings,
+) -> Result<ClientConfig, TlsError> {
     let mut config = ClientConfig::new(Arc::new(tls::renewal_client_config(identity)?));
     config.transport_config(without_pacing(settings));
     Ok(config)
@@ -166,7 +172,7 @@ fn without_pacing(settings: &TransportSettings) -> Arc<TransportConfig> {
 }
 
 /// Does the other side connect as a standby host, to forward what it recorded?
-pub fn is_host_connection(connection: &Connection) -> bool {
+pub fn is_forwarder_connection(connection: &Connection) -> bool {
     has_protocol(connection, HOST_ALPN)
 }
 

@@ -112,7 +112,8 @@ impl Identity {
         let mut store = RootCertStore::empty();
         let mut authority_expires = UnixMicros::default();
         for root in certificates("authority", roots)? {
-            let expires = names::expires(&root).map_err(|error| file("authority", roots, error))?;
+            let expires =
+                names::certificate_expiry(&root).map_err(|error| file("authority", roots, error))?;
             authority_expires = authority_expires.max(expires);
             store.add(root).map_err(|error| file("authority", roots, error))?;
         }
@@ -120,7 +121,7 @@ impl Identity {
         let holder = chain.first().map_or(Err(CertificateSubjectError::Missing), subject_of);
         let in_certificate = |source| IdentityError::Names { path: cert.to_owned(), source };
         let holder = holder.map_err(in_certificate)?;
-        let expires: Result<Vec<_>, _> = chain.iter().map(names::expires).collect();
+        let expires: Result<Vec<_>, _> = chain.iter().map(names::certificate_expiry).collect();
         let expires = expires.map_err(in_certificate)?.into_iter().min().unwrap_or_default();
         let private =
             PrivateKeyDer::from_pem_file(key).map_err(|error| file("key", key, pem_advice(error)))?;

@@ -23,7 +23,7 @@ use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, 
 use rustls_pki_types::{CertificateDer, UnixTime};
 
 use super::identity::Identity;
-use super::names::{CertificateSubject, expires, subject_of};
+use super::names::{CertificateSubject, certificate_expiry, subject_of};
 use crate::time::UnixMicros;
 use crate::transport::crypto::{ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RENEWAL_ALPN, TlsError, provider};
 
@@ -144,7 +144,7 @@ impl ClientCertVerifier for Verifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        let now = match (self.client_kind.get(), expires(end_entity)) {
+        let now = match (self.client_kind.get(), certificate_expiry(end_entity)) {
             (Some(ClientKind::Renewals), Ok(end)) => {
                 now.min(UnixTime::since_unix_epoch(end.since(UnixMicros(0))))
             }

@@ -40,14 +40,14 @@ pub use crate::transport::error::EndpointError;
 pub use egress::Egress;
 pub use endpoint::{
     ConnectError, bind_gateway_endpoint, bind_hub_endpoint, bind_site_endpoint, can_listen, connect,
-    connect_node, forwarder_quic_config, hub_node_config, is_gateway_connection, is_host_connection,
-    is_renewal_connection, renewal_config,
+    connect_node, forwarder_quic_config, is_forwarder_connection, is_gateway_connection,
+    is_renewal_connection, node_quic_config, renewal_quic_config,
 };
 pub use identity::{CertificateSubject, Identity, IdentityError};
 pub use names::{
     CERTIFICATE_BACKDATE, CertificateSubjectError, GatewayCertificate, GatewayId, HUB_NAME, SiteCertificate,
-    gateway_dns_name, hub_dns_names, node_of, peer_expires, peer_gateway, peer_node, peer_site, peer_subject,
-    site_certificate, site_dns_name, site_of,
+    gateway_dns_name, hub_dns_names, node_of, peer_certificate_expiry, peer_gateway, peer_node, peer_site,
+    peer_subject, site_certificate, site_dns_name, site_of,
 };
 pub use refusal::explain;
 pub use runtime::{QuicHandle, QuicThreads};

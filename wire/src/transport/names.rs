@@ -178,7 +178,7 @@ pub(super) fn issued(cert: &CertificateDer<'_>) -> Result<UnixMicros, Certificat
 }
 
 /// End of validity, in whole seconds.
-pub fn expires(cert: &CertificateDer<'_>) -> Result<UnixMicros, CertificateSubjectError> {
+pub fn certificate_expiry(cert: &CertificateDer<'_>) -> Result<UnixMicros, CertificateSubjectError> {
     Ok(validity(cert)?.1)
 }
 
@@ -227,8 +227,10 @@ pub fn peer_subject(
 }
 
 /// When the certificate at the other end of a connection expires.
-pub fn peer_expires(connection: &quinn::Connection) -> Result<UnixMicros, CertificateSubjectError> {
-    expires(&peer_certificate(connection)?)
+pub fn peer_certificate_expiry(
+    connection: &quinn::Connection,
+) -> Result<UnixMicros, CertificateSubjectError> {
+    certificate_expiry(&peer_certificate(connection)?)
 }
 
 pub fn peer_certificate(

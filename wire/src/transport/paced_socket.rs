@@ -22,14 +22,14 @@ use tokio::time::{Sleep, sleep};
 
 use super::runtime::QuicHandle;
 use crate::clock;
-use crate::congestion::pace::{PacingRate, Spacing};
+use crate::congestion::pace::{Pacer, PacingRate};
 
 #[derive(Debug)]
 pub(super) struct PacedSocket {
     inner: Arc<dyn AsyncUdpSocket>,
     quic: QuicHandle,
     pace: Arc<PacingRate>,
-    spacing: Mutex<Spacing>,
+    spacing: Mutex<Pacer>,
     /// The largest packet, in bytes of UDP payload.
     packet: f64,
 }
@@ -45,7 +45,7 @@ impl PacedSocket {
         Arc::new(Self { inner, quic: quic.clone(), pace, spacing, packet: f64::from(packet) })
     }
 
-    fn spacing(&self) -> MutexGuard<'_, Spacing> {
+    fn spacing(&self) -> MutexGuard<'_, Pacer> {
         self.spacing.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -81,7 +81,7 @@ impl AsyncUdpSocket for PacedSocket {
 
     fn max_transmit_segments(&self) -> usize {
         let most = self.inner.max_transmit_segments();
-        self.pace.get().map_or(most, |rate| Spacing::at_once(self.packet, rate).clamp(1, most))
+        self.pace.get().map_or(most, |rate| Pacer::burst_packets(self.packet, rate).clamp(1, most))
     }
 
     fn max_receive_segments(&self) -> usize {

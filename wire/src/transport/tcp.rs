@@ -69,7 +69,7 @@ impl HubTcpListener {
     /// Listens on the same address as [`super::bind_hub_endpoint`]. `[::]` also listens on IPv4.
     pub fn bind(listen: SocketAddr, identity: &Identity) -> Result<Self, EndpointError> {
         incoming::sites_only(identity)?; // fails early if the identity is invalid
-        let socket = listening(listen)?;
+        let socket = listening_socket(listen)?;
         let listener = TcpListener::from_std(socket.into());
         let listener =
             listener.map_err(|source| EndpointError::Socket { what: "TCP", address: listen, source })?;
@@ -82,7 +82,7 @@ impl HubTcpListener {
     }
 }
 
-pub(super) fn listening(listen: SocketAddr) -> Result<Socket, EndpointError> {
+pub(super) fn listening_socket(listen: SocketAddr) -> Result<Socket, EndpointError> {
     let open = || -> io::Result<Socket> {
         let socket = Socket::new(Domain::for_address(listen), Type::STREAM, Some(Protocol::TCP))?;
         if listen.is_ipv6() {
@@ -129,7 +129,7 @@ pub struct TcpDialer {
 
 impl TcpDialer {
     pub fn new(identity: &Identity) -> Result<Self, TlsError> {
-        tls::site_plain(identity)?; // fails early if the identity is invalid
+        tls::site_rustls_config(identity)?; // fails early if the identity is invalid
         Ok(Self { identity: identity.clone(), egress: Egress::default() })
     }
 
@@ -151,7 +151,7 @@ impl TcpDialer {
             let stream = socket.connect(address).await?;
             stream.set_nodelay(true)?;
             let name = ServerName::try_from(HUB_NAME).map_err(io::Error::other)?;
-            let config = tls::site_plain(&self.identity).map_err(io::Error::other)?;
+            let config = tls::site_rustls_config(&self.identity).map_err(io::Error::other)?;
             TlsConnector::from(Arc::new(config)).connect(name, stream).await
         };
         let stream = with_timeout(address, limit, shake).await?;

@@ -457,7 +457,7 @@ async fn hub_nodes_call_each_other_on_the_sites_port() {
         let identity = authority.identity(for_hub(name));
         let endpoint =
             bind_hub_endpoint(loopback(), &identity, &TransportSettings::default(), &here()).unwrap();
-        (endpoint, hub_node_config(&identity, &TransportSettings::default()).unwrap())
+        (endpoint, node_quic_config(&identity, &TransportSettings::default()).unwrap())
     };
     let (node_2, calling) = both("node-2");
     let accept = async { node_1.accept().await.unwrap().await.unwrap() };
@@ -476,7 +476,7 @@ async fn hub_nodes_call_each_other_on_the_sites_port() {
 
     // A site that speaks the hubs' protocol is refused like a hub that speaks the sites'.
     let thief = authority.identity(for_site("shop-7"));
-    let speaking = hub_node_config(&thief, &TransportSettings::default()).unwrap();
+    let speaking = node_quic_config(&thief, &TransportSettings::default()).unwrap();
     let endpoint = site(&thief);
     let dial = async {
         let connection = connect_node(&endpoint, speaking, ("node-1", address), SOON).await.unwrap();
@@ -501,10 +501,10 @@ async fn a_host_is_a_node_or_a_sites_machine_and_says_so() {
         let dial = connect_node(&endpoint, calling, ("node-1", address), SOON);
         let (near, far) = tokio::join!(accept, dial);
         let _far = far.unwrap();
-        assert!(is_host_connection(&near));
+        assert!(is_forwarder_connection(&near));
         assert_eq!(peer_subject(&near).map(|(shown, _)| shown), Ok(holder));
     }
     let identity = authority.identity(for_site("shop-7"));
     let (near, _far) = pair(&node_1, &site(&identity), address).await;
-    assert!(!is_host_connection(&near), "a site that calls as what it is");
+    assert!(!is_forwarder_connection(&near), "a site that calls as what it is");
 }

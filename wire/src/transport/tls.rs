@@ -63,7 +63,7 @@ pub(super) fn gateway_client_config(
 }
 
 /// A site's TLS configuration without QUIC.
-pub(super) fn site_plain(identity: &Identity) -> Result<rustls::ClientConfig, TlsError> {
+pub(super) fn site_rustls_config(identity: &Identity) -> Result<rustls::ClientConfig, TlsError> {
     caller(identity, ALPN)
 }
 

@@ -199,5 +199,5 @@ fn the_segment_in_the_file_adds_up() {
     let entry = Entry::decode(kept_under("entry.segment").remove(0).into()).unwrap();
     let segment = entry.segment().unwrap();
     assert_eq!(wire::entry::part_lengths(segment).sum::<u64>(), segment.bytes);
-    assert_eq!(wire::entry::part_span(segment, 2), Some((2200, 900)));
+    assert_eq!(wire::entry::part_offset_and_length(segment, 2), Some((2200, 900)));
 }

@@ -7,7 +7,7 @@
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
-use crate::control::person::OperatorName;
+use crate::control::operator::OperatorName;
 
 /// The largest allowed step between two revision numbers. Sites number their configurations by the seconds
 /// since 1970. The limit keeps a wrong clock or a stolen certificate from exhausting the numbers.

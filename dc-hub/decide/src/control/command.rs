@@ -14,7 +14,7 @@ use super::drill::{DrillPolicy, DrillSpec};
 use super::hold::{HoldId, HoldSpec};
 use super::join::JoinCommand;
 use super::membership::{Membership, NodeRole};
-use super::person::OperatorName;
+use super::operator::OperatorName;
 use super::spec::{CameraSpec, HostSpec, SiteSpec};
 use crate::detector::ObservedSilence;
 use crate::epoch::{Epoch, VoteRound};
@@ -357,12 +357,12 @@ pub struct RoundVerdict {
     pub expected: Epoch,
     /// The proposer. It counts as silent only if it voted so, like any other node.
     pub proposer: NodeId,
-    pub finding: RoundFinding,
+    pub finding: RoundOutcome,
 }
 
 /// The result of a round.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RoundFinding {
+pub enum RoundOutcome {
     /// The site's cameras answer the standby's host: it takes over with a new epoch.
     RecorderLost {
         /// The report of the host that takes over.

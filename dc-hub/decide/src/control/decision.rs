@@ -7,7 +7,7 @@ use wire::UnixMicros;
 
 use super::command::PlannedOutage;
 use super::membership::VoteTally;
-use crate::control::person::OperatorName;
+use crate::control::operator::OperatorName;
 use crate::detector::ObservedSilence;
 use crate::epoch::{Epoch, Term, VoteRound};
 use crate::evidence::CameraProbeResults;

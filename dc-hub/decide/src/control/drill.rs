@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
-use crate::control::person::OperatorName;
-use crate::control::stamp::LogPosition;
+use crate::control::log_position::LogPosition;
+use crate::control::operator::OperatorName;
 use crate::ids::NodeId;
 
 /// The shortest drill. A failed recorder is taken over within 5 s.

@@ -10,7 +10,7 @@ use super::decision::AuthorityDecision;
 use super::drill::Drill;
 use super::hold::HoldId;
 use crate::authority::AuthorityStage;
-use crate::control::person::OperatorName;
+use crate::control::operator::OperatorName;
 use crate::epoch::{Epoch, VoteRound};
 use crate::evidence::CameraProbeResults;
 use crate::ids::{CameraId, HostId, NodeId, PathId, SiteId};

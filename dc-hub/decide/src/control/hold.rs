@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 use wire::holds::{HOLD_CAMERAS_MAX, HOLD_REASON_BYTES_MAX};
 
-use crate::control::person::OperatorName;
+use crate::control::operator::OperatorName;
 use crate::ids::{CameraId, SiteId};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);

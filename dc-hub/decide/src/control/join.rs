@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
 use super::membership::NodeRole;
-use super::person::OperatorName;
+use super::operator::OperatorName;
 use crate::ids::{HostId, NodeId, SiteId};
 
 /// Number of stored tokens. Beyond it, the oldest one that can't be used any more is forgotten.
@@ -50,7 +50,7 @@ pub struct JoinToken {
 pub enum Invitation {
     Site(SiteInvitation),
     Node(NodeInvitation),
-    Gateway(GatewayName),
+    Gateway(QualifiedGatewayName),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,7 +82,7 @@ pub struct JoinedSite {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GatewayName {
+pub struct QualifiedGatewayName {
     pub site: SiteId,
     pub name: String,
 }
@@ -108,7 +108,7 @@ pub enum JoinCommand {
         networks: Vec<String>,
     },
     /// Also cancels its unused token.
-    RevokeGateway(GatewayName),
+    RevokeGateway(QualifiedGatewayName),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
@@ -137,7 +137,7 @@ pub enum JoinRefusal {
     TooManyGatewayNames(SiteId),
 }
 
-impl fmt::Display for GatewayName {
+impl fmt::Display for QualifiedGatewayName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.site, self.name)
     }

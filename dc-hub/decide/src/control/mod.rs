@@ -26,17 +26,17 @@ pub mod event;
 pub mod hold;
 mod hosts;
 pub mod join;
+mod log_position;
 pub mod membership;
-mod person;
+mod operator;
 pub mod refusal;
 mod reservations;
 pub mod spec;
-mod stamp;
 pub mod state;
 
 pub use certificate::{ConfigVersion, REVISION_STEP_MAX, RestoreApproval, StaleSiteConfig};
 pub use command::{
-    CameraHandoverState, ControlCommand, FailbackCompletion, PlannedOutage, RoundFinding, RoundVerdict,
+    CameraHandoverState, ControlCommand, FailbackCompletion, PlannedOutage, RoundOutcome, RoundVerdict,
     TakeoverReason,
 };
 pub use decision::{AuthorityDecision, AuthorityReason, VoteRoundRecord};
@@ -44,13 +44,13 @@ pub use drill::{DRILL_MAX, DRILL_MIN, Drill, DrillKind, DrillPolicy, DrillSpec, 
 pub use event::{ControlEvent, HoldChange, OperatorAlert, RoundEndReason};
 pub use hold::{HOLD_MAX, HOLD_SPAN_MAX, Hold, HoldId, HoldRelease, HoldSpec, HoldState, InvalidHold};
 pub use hosts::HostRecord;
+pub use log_position::LogPosition;
 pub use membership::{Membership, NodeRole, VoteTally};
-pub use person::OperatorName;
+pub use operator::OperatorName;
 pub use refusal::{CommandRefusal, IneligibleReason};
 pub use spec::{
     BitsPerSecond, CameraSpec, FailbackPolicy, HostKind, HostSpec, RecordingLoad, SiteSpec, StandbyTier,
 };
-pub use stamp::LogPosition;
 pub use state::{
     ControlLogId, ControlState, Failback, NodeRecord, OpenRound, RemovedSite, RevokedHostsWithPasswords,
     SiteRecord, StandbyFootageRejection,

@@ -10,18 +10,18 @@
 //! It must not know about rounds, epochs or other voters.
 
 pub mod correlated;
-pub mod fitness;
-pub mod gaps;
 mod gateway_lines;
+pub mod heartbeat_intervals;
 mod path;
 mod progress;
 mod silence;
 pub mod timers;
+pub mod voter_health;
 
-pub use fitness::{AbstainReason, NodeHealth, VoterHealthTracker};
-pub(crate) use path::PathView;
+pub(crate) use path::ReceivedProbeResults;
 pub use silence::{ObservedSilence, SilenceEvidence};
 pub use timers::DetectorTimers;
+pub use voter_health::{AbstainReason, NodeHealth, VoterHealthTracker};
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -32,8 +32,8 @@ use crate::evidence::CameraProbeResults;
 use crate::heartbeat::Heartbeat;
 use crate::ids::{CameraId, PathId};
 use crate::time::BootInstant;
-use gaps::HeartbeatIntervalHistogram;
 use gateway_lines::GatewayLines;
+use heartbeat_intervals::HeartbeatIntervalHistogram;
 use progress::CameraProgress;
 
 /// Ended runs that are remembered, so that their late heartbeats are ignored.
@@ -51,7 +51,7 @@ pub struct FailureDetector {
     gaps: HeartbeatIntervalHistogram,
     /// A long gap between heartbeats, until it is known whether the path was up meanwhile.
     pending: Option<(BootInstant, BootInstant)>,
-    path: Option<PathView>,
+    path: Option<ReceivedProbeResults>,
     /// When a camera was last reported to answer the candidate host.
     camera_answered_at: Option<BootInstant>,
     cameras: Vec<CameraProgress>,
@@ -135,7 +135,7 @@ impl FailureDetector {
 
     /// A standby's host reported which cameras answer.
     pub fn handle_probe_results(&mut self, now: BootInstant, answers: &CameraProbeResults) {
-        let view = PathView::of(now, answers);
+        let view = ReceivedProbeResults::of(now, answers);
         if let Some((from, to)) = self.pending
             && view.observed_until() >= to
         {

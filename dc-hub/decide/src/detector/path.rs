@@ -6,12 +6,12 @@ use crate::time::BootInstant;
 
 /// A report and its time of arrival.
 #[derive(Clone, Debug)]
-pub(crate) struct PathView {
+pub(crate) struct ReceivedProbeResults {
     pub(crate) received: BootInstant,
     pub(crate) answers: CameraProbeResults,
 }
 
-impl PathView {
+impl ReceivedProbeResults {
     pub(crate) fn of(now: BootInstant, answers: &CameraProbeResults) -> Self {
         Self { received: now, answers: answers.clone() }
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::fitness::VoterHealthLimits;
+use super::voter_health::VoterHealthLimits;
 use super::*;
 use crate::evidence::CameraProbeResults;
 use crate::fixtures::{answers, beat, camera, hub, ms, no_answers, secs, site, wan};

@@ -12,12 +12,12 @@
 
 mod leader;
 mod node;
+mod observations;
 pub mod output;
 mod retry;
 mod settings;
 pub mod verdict;
 mod voter;
-mod watch;
 
 #[cfg(test)]
 mod tests;

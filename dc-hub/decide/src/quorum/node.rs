@@ -8,11 +8,11 @@ use rand::rngs::SmallRng;
 use wire::OriginId;
 
 use super::leader::Leader;
+use super::observations::Observations;
 use super::output::{HeartbeatGossip, LeaderHint, QuorumAction};
 use super::retry::{ProposalKind, Retry};
 use super::settings::QuorumSettings;
 use super::voter;
-use super::watch::Watch;
 use crate::control::{ControlEvent, ControlState};
 use crate::detector::{AbstainReason, NodeHealth};
 use crate::epoch::Term;
@@ -26,7 +26,7 @@ use crate::time::BootInstant;
 #[derive(Clone, Debug)]
 pub struct QuorumNode {
     me: NodeId,
-    watch: Watch,
+    watch: Observations,
     recording: RecordingTracker,
     last_unheard_report: BootInstant,
     retry: Retry,
@@ -43,7 +43,7 @@ impl QuorumNode {
             me,
             recording: RecordingTracker::new(me, settings.timers.clone(), now),
             last_unheard_report: now,
-            watch: Watch::new(settings),
+            watch: Observations::new(settings),
             retry: Retry::default(),
             leader: None,
             random: SmallRng::seed_from_u64(seed),
@@ -155,7 +155,7 @@ impl QuorumNode {
     /// New health measurements of this machine.
     pub fn handle_health(&mut self, now: BootInstant, vitals: NodeHealth) {
         self.notice_lateness(now);
-        if self.watch.handle_vitals(now, vitals) {
+        if self.watch.handle_node_health(now, vitals) {
             self.recording.ignore_past_silence(now);
         }
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::detector::DetectorTimers;
 use crate::detector::correlated::CorrelatedSilenceThresholds;
-use crate::detector::fitness::VoterHealthLimits;
+use crate::detector::voter_health::VoterHealthLimits;
 
 /// Must be the same on all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! The voter: answers rounds from what this node hears itself, and reports silent recorders to the leader.
 
+use super::observations::Observations;
 use super::output::{LeaderHint, QuorumAction};
 use super::retry::{ProposalKind, Retry};
-use super::watch::Watch;
 use crate::control::{ControlCommand, ControlState, OpenRound, PlannedOutage, SiteRecord};
 use crate::ids::{NodeId, SiteId};
 use crate::time::BootInstant;
@@ -12,7 +12,7 @@ pub(super) fn evaluate(
     (me, now): (NodeId, BootInstant),
     (name, site): (&SiteId, &SiteRecord),
     state: &ControlState,
-    watch: &mut Watch,
+    watch: &mut Observations,
     retry: &mut Retry,
     out: &mut Vec<QuorumAction>,
 ) {
@@ -30,7 +30,7 @@ pub(super) fn evaluate(
 pub(super) fn report_heard(
     (me, now): (NodeId, BootInstant),
     name: &SiteId,
-    watch: &Watch,
+    watch: &Observations,
     retry: &mut Retry,
 ) -> Option<QuorumAction> {
     let asked = watch.sites.get(name)?.open_round.as_ref()?;
@@ -48,7 +48,7 @@ pub(super) fn report_heard(
 fn vote(
     (me, now): (NodeId, BootInstant),
     (name, open): (&SiteId, &OpenRound),
-    watch: &Watch,
+    watch: &Observations,
     retry: &mut Retry,
     out: &mut Vec<QuorumAction>,
 ) {
@@ -77,7 +77,7 @@ fn vote(
 fn hint(
     now: BootInstant,
     (name, site): (&SiteId, &SiteRecord),
-    watch: &Watch,
+    watch: &Observations,
     retry: &mut Retry,
     out: &mut Vec<QuorumAction>,
 ) {
@@ -99,7 +99,7 @@ fn hint(
 fn propose_planned_outage(
     now: BootInstant,
     (name, site): (&SiteId, &SiteRecord),
-    watch: &mut Watch,
+    watch: &mut Observations,
     retry: &mut Retry,
     out: &mut Vec<QuorumAction>,
 ) {

@@ -8,7 +8,7 @@ use wire::OriginId;
 use super::recorder::Recorder;
 use super::{CameraStatus, NoStandbyReason, NotRecordedReason, OutageCause, RecordedBy};
 use crate::control::{ControlState, Membership, SiteRecord, StandbyTier};
-use crate::detector::{DetectorTimers, PathView};
+use crate::detector::{DetectorTimers, ReceivedProbeResults};
 use crate::evidence::CameraProbeResults;
 use crate::heartbeat::Heartbeat;
 use crate::ids::{CameraId, HostId, NodeId, PathId, SiteId};
@@ -24,7 +24,7 @@ const UNHEARD_VALIDITY: Duration = Duration::from_secs(3);
 pub(super) struct SiteRecorders {
     by_host: BTreeMap<HostId, Recorder>,
     /// The last report of each host about the cameras.
-    views: BTreeMap<HostId, PathView>,
+    views: BTreeMap<HostId, ReceivedProbeResults>,
     /// When a camera last answered any host.
     answered: Option<BootInstant>,
     /// When the site's own recorder last proved through a gateway that it was running.
@@ -94,7 +94,7 @@ impl SiteRecorders {
     }
 
     pub(super) fn handle_probe_results(&mut self, now: BootInstant, answers: &CameraProbeResults) {
-        let view = PathView::of(now, answers);
+        let view = ReceivedProbeResults::of(now, answers);
         if answers.any_camera_answers() {
             self.answered = Some(now);
         }
@@ -285,7 +285,7 @@ impl SiteRecorders {
 /// worked since before the recorder fell silent, or for long enough to reconnect.
 fn answers_prove_loss(
     look: &SiteView<'_>,
-    view: &PathView,
+    view: &ReceivedProbeResults,
     recorder: Option<&Recorder>,
     silent_since: BootInstant,
 ) -> bool {

@@ -71,7 +71,7 @@ pub fn placement_request(
 }
 
 /// The hosts that can run standbys for any site: hub nodes except witnesses.
-pub fn shared_hosts(state: &ControlState) -> BTreeSet<HostId> {
+pub fn hub_standby_hosts(state: &ControlState) -> BTreeSet<HostId> {
     let node = |host: &HostRecord| match host.spec.kind {
         HostKind::Node(node) => state.nodes().get(&node).is_some_and(|node| node.can_store_footage()),
         HostKind::Site(_) => false,
@@ -81,7 +81,7 @@ pub fn shared_hosts(state: &ControlState) -> BTreeSet<HostId> {
 
 /// Where every site's standby would run if all sites' own recorders failed at once and the hosts in `lost`
 /// were gone.
-pub fn placement_without_hosts(state: &ControlState, lost: &BTreeSet<HostId>) -> Placement {
+pub fn placement_after_host_loss(state: &ControlState, lost: &BTreeSet<HostId>) -> Placement {
     let hosts = free_capacity(state, |host| lost.contains(host));
     let wanting = state.sites().iter().filter(|(_, site)| needs_standby(site));
     // An active standby on a remaining host already has its capacity.
@@ -123,9 +123,9 @@ mod tests {
     fn with_room_to_spare_any_node_may_be_lost() {
         // Nine sites of two cameras; three nodes with room for twenty each.
         let log = Log::fleet(9);
-        assert_eq!(shared_hosts(&log.state), set(&[1, 2, 3]));
-        for lost in combinations(&shared_hosts(&log.state), 1) {
-            let plan = placement_without_hosts(&log.state, &lost);
+        assert_eq!(hub_standby_hosts(&log.state), set(&[1, 2, 3]));
+        for lost in combinations(&hub_standby_hosts(&log.state), 1) {
+            let plan = placement_after_host_loss(&log.state, &lost);
             assert!(plan.unplaced.is_empty(), "{lost:?}: {plan:?}");
             assert!(plan.placed.values().all(|host| !lost.contains(host)));
         }
@@ -138,8 +138,8 @@ mod tests {
             let spec = host_spec(HostKind::Node(NodeId(n)), &format!("dc-{n}"), 2);
             log.must(ControlCommand::SetHost { host: hub(n), spec });
         }
-        assert!(placement_without_hosts(&log.state, &set(&[])).unplaced.is_empty(), "one each");
-        let plan = placement_without_hosts(&log.state, &set(&[2]));
+        assert!(placement_after_host_loss(&log.state, &set(&[])).unplaced.is_empty(), "one each");
+        let plan = placement_after_host_loss(&log.state, &set(&[2]));
         assert_eq!(plan.unplaced.keys().collect::<Vec<_>>(), [&site(3)]);
         let reasons = &plan.unplaced[&site(3)].reasons;
         assert_eq!((reasons[&hub(1)], reasons.get(&hub(2))), (IneligibleReason::NoCapacity, None));

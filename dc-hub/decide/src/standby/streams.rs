@@ -109,7 +109,7 @@ pub fn select_streams(
 }
 
 /// The protection of each camera, given the last trial connection to each stream.
-pub fn protection(
+pub fn standby_readiness(
     cameras: &BTreeMap<CameraId, CameraSpec>,
     answering: &BTreeMap<CameraId, CameraProbeResult>,
     budget: RecordingLoad,

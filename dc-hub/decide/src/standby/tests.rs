@@ -3,12 +3,12 @@
 use crate::authority::{AuthorityStage, AuthorityState, StandbyMode};
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::streams::protection;
+use super::streams::standby_readiness;
 use super::*;
 use crate::authority::{TRANSITIONS, apply_state_transition};
 use crate::control::{
     BitsPerSecond, CameraHandoverState, CameraSpec, ControlCommand, HostKind, IneligibleReason,
-    RecordingLoad, RoundFinding, RoundVerdict, SiteSpec, StandbyTier, TakeoverReason,
+    RecordingLoad, RoundOutcome, RoundVerdict, SiteSpec, StandbyTier, TakeoverReason,
 };
 use crate::epoch::Epoch;
 use crate::evidence::CameraProbeResult;
@@ -195,14 +195,14 @@ fn protection_is_reported_before_any_failure() {
     seen.insert(camera(&site(1), 2), CameraProbeResult::Busy);
     let budget = RecordingLoad { streams: 4, rate: BitsPerSecond(5 * MEGABIT) };
     let worked = |_: &CameraId, _| Some(StreamTestOutcome::Succeeded);
-    let protection_of = protection(&cameras(5), &seen, budget, worked);
+    let protection_of = standby_readiness(&cameras(5), &seen, budget, worked);
     let of = |c| protection_of[&camera(&site(1), c)];
     assert_eq!(
         (of(1), of(2), of(3)),
         (StandbyReadiness::Protected, StandbyReadiness::NoSpareSession, StandbyReadiness::SubStreamOnly)
     );
     assert_eq!(of(4), StandbyReadiness::Unprotected(UnprotectedReason::NoAnswer));
-    let protection_of = protection(&cameras(5), &seen, RecordingLoad { streams: 2, ..budget }, worked);
+    let protection_of = standby_readiness(&cameras(5), &seen, RecordingLoad { streams: 2, ..budget }, worked);
     assert_eq!(
         protection_of[&camera(&site(1), 3)],
         StandbyReadiness::Unprotected(UnprotectedReason::TooManyCameras)
@@ -219,11 +219,11 @@ fn protection_requires_a_successful_probe() {
         (Some(StreamTestOutcome::NoSession), StandbyReadiness::NoSpareSession),
         (Some(StreamTestOutcome::Failed(UnprotectedReason::LogInRefused)), refused),
     ] {
-        let protection_of = protection(&cameras(1), &answering(1), unlimited, |_, _| trial);
+        let protection_of = standby_readiness(&cameras(1), &answering(1), unlimited, |_, _| trial);
         assert_eq!(protection_of[&camera(&site(1), 1)], expected, "{trial:?}");
     }
     let protection_of =
-        protection(&cameras(1), &answering(0), unlimited, |_, _| Some(StreamTestOutcome::Succeeded));
+        standby_readiness(&cameras(1), &answering(0), unlimited, |_, _| Some(StreamTestOutcome::Succeeded));
     assert_eq!(
         protection_of[&camera(&site(1), 1)],
         StandbyReadiness::Unprotected(UnprotectedReason::NoAnswer),
@@ -298,7 +298,7 @@ impl Hub {
                 quiet: quiet(),
             });
         }
-        let finding = RoundFinding::RecorderLost { answers: answers(1, hub(1)) };
+        let finding = RoundOutcome::RecorderLost { answers: answers(1, hub(1)) };
         self.must(ControlCommand::Verdict(RoundVerdict {
             site: site(1),
             round,
@@ -454,7 +454,7 @@ fn an_armed_host_records_nothing() {
     for voter in [1, 2] {
         hub.must(ControlCommand::VoteSilent { site: site(1), round, voter: NodeId(voter), quiet: quiet() });
     }
-    let finding = RoundFinding::SiteDark { host: Some(self::hub(1)) };
+    let finding = RoundOutcome::SiteDark { host: Some(self::hub(1)) };
     hub.must(ControlCommand::Verdict(RoundVerdict {
         site: site(1),
         round,

@@ -7,18 +7,18 @@ use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
 
 use crate::disk::Disk;
-use crate::feed::Feed;
-use crate::machine::Machine;
+use crate::feed::AppliedEntryFeed;
 use crate::raft::Types;
+use crate::state_machine::StateMachine;
 use crate::store::Store;
 
 struct OnDisk;
 
-impl StoreBuilder<Types, Store, Machine, tempfile::TempDir> for OnDisk {
-    async fn build(&self) -> Result<(tempfile::TempDir, Store, Machine), StorageError<Types>> {
+impl StoreBuilder<Types, Store, StateMachine, tempfile::TempDir> for OnDisk {
+    async fn build(&self) -> Result<(tempfile::TempDir, Store, StateMachine), StorageError<Types>> {
         let dir = tempfile::tempdir().unwrap();
         let disk = Disk::open(dir.path().join("log"), NodeId(1)).unwrap();
-        Ok((dir, Store { disk: disk.clone() }, Machine::new(disk, Arc::new(Feed::new()))))
+        Ok((dir, Store { disk: disk.clone() }, StateMachine::new(disk, Arc::new(AppliedEntryFeed::new()))))
     }
 }
 

@@ -8,7 +8,7 @@ mod site;
 mod tests;
 mod workers;
 
-use daemon_status::{Recorder, SiteRecording, Status, Storage, WorkerState};
+use daemon_status::{CurrentRecorder, SiteRecording, Status, Storage, WorkerState};
 use serde_json::json;
 use wire::UnixMicros;
 
@@ -96,14 +96,14 @@ fn cameras<'a>(sites: impl Iterator<Item = (&'a String, &'a SiteRecording)> + Cl
     let mut table = Table::with_heading(&["CAMERA", "RECORDED NOW?"]);
     let is_long = sites.clone().map(|(_, site)| site.cameras.len()).sum::<usize>() > CAMERAS_LISTED_MAX;
     for (name, site) in sites {
-        let is_well = site.cameras.iter().all(|camera| camera.recorder() == Recorder::Site);
+        let is_well = site.cameras.iter().all(|camera| camera.recorder() == CurrentRecorder::Site);
         if is_long && is_well {
             let all = format!("all {} recorded by the site", human::count(site.cameras.len(), "camera"));
             table.row([cell(name), cell(all).tone(Tone::Good)]);
             continue;
         }
         for camera in &site.cameras {
-            let tone = Tone::of(camera.recorder() == Recorder::Site);
+            let tone = Tone::of(camera.recorder() == CurrentRecorder::Site);
             table.row([cell(format!("{name}/{}", camera.id)), cell(sentence(camera, clock)).tone(tone)]);
         }
     }

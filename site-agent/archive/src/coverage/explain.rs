@@ -12,8 +12,8 @@ use std::time::Duration;
 use wire::UnixMicros;
 
 use super::{
-    ArchiveSide, ENTRY_DELAY_MAX, GapCause, GapEntry, RecorderRun, RunEndReason, SpanKind, StreamHistory,
-    TAKEOVER_WITHIN,
+    ENTRY_DELAY_MAX, GapCause, GapEntry, RecorderRun, RunEndReason, SpanKind, StreamHistory, TAKEOVER_WITHIN,
+    Viewpoint,
 };
 
 pub(super) struct GapExplainer<'a> {
@@ -98,20 +98,20 @@ impl<'a> GapExplainer<'a> {
             return gap(*cause, detail);
         }
         match (&self.known.current, &self.known.viewpoint) {
-            (_, ArchiveSide::Vault { late: Some(_) }) if self.is_during_takeover(at) => gap(
+            (_, Viewpoint::Vault { late: Some(_) }) if self.is_during_takeover(at) => gap(
                 GapCause::HostDown,
                 "the recorder fell silent and a standby took over; the recorder may still have some of this time",
             ),
             // The last reported state is out of date.
-            (_, ArchiveSide::Vault { late: Some(late) }) => SpanKind::Pending { detail: late.clone() },
+            (_, Viewpoint::Vault { late: Some(late) }) => SpanKind::Pending { detail: late.clone() },
             (Some((cause, detail)), _) if at >= self.recorded_until => gap(*cause, detail),
-            (_, ArchiveSide::Vault { late: None }) => {
+            (_, Viewpoint::Vault { late: None }) => {
                 SpanKind::Pending { detail: "not received yet".to_owned() }
             }
-            (_, ArchiveSide::Recorder) if at >= self.known.now - ENTRY_DELAY_MAX => {
+            (_, Viewpoint::Recorder) if at >= self.known.now - ENTRY_DELAY_MAX => {
                 SpanKind::Pending { detail: "not yet recorded".to_owned() }
             }
-            (_, ArchiveSide::Recorder) => {
+            (_, Viewpoint::Recorder) => {
                 unexplained("the recorder is running, but wrote no entry for this time")
             }
         }

@@ -193,7 +193,7 @@ pub enum RunEndReason {
 
 /// Where the timeline is calculated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum ArchiveSide {
+pub enum Viewpoint {
     /// At the site. What a running recorder hasn't written after a short time, it never will.
     #[default]
     Recorder,
@@ -221,7 +221,7 @@ pub struct StreamHistory {
     /// At the hub: since when and why nobody records the stream, if the site's recorder is known to be
     /// down.
     pub unrecorded: Option<(UnixMicros, GapCause, String)>,
-    pub viewpoint: ArchiveSide,
+    pub viewpoint: Viewpoint,
     /// At the hub: the stream's replication policy.
     pub replicate: ReplicationMode,
     pub now: UnixMicros,

@@ -10,7 +10,7 @@ use wire::{LedgerId, UnixMicros};
 use super::explain::GapExplainer;
 use super::precedence::Precedence;
 use super::{
-    ArchiveSide, ENTRY_DELAY_MAX, GapCause, GapEntry, RecordingCompleteness, Span, SpanKind, StreamHistory,
+    ENTRY_DELAY_MAX, GapCause, GapEntry, RecordingCompleteness, Span, SpanKind, StreamHistory, Viewpoint,
 };
 
 /// The kind of a candidate. The first one is preferred.
@@ -177,7 +177,7 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
                 _ => "recorded, but deleted or lost",
             };
             (Class::Lost, SpanKind::Gap { cause, detail: detail.to_owned() })
-        } else if known.replicate.stays_at_site() && known.viewpoint != ArchiveSide::Recorder {
+        } else if known.replicate.stays_at_site() && known.viewpoint != Viewpoint::Recorder {
             let replicate = known.replicate;
             (Class::Arriving, SpanKind::AtSite { ledger, seq: recording.seq, replicate })
         } else if recording.away {
@@ -187,13 +187,13 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
         } else if recording.damaged {
             let detail = "damaged here; another copy was requested".to_owned();
             (Class::Lost, SpanKind::Gap { cause: GapCause::Corrupt, detail })
-        } else if known.viewpoint == ArchiveSide::Recorder && recording.missing {
+        } else if known.viewpoint == Viewpoint::Recorder && recording.missing {
             (Class::Arriving, SpanKind::Arriving { ledger, seq: recording.seq, restoring: true })
-        } else if known.viewpoint == ArchiveSide::Recorder && recording.acked && recording.gone {
+        } else if known.viewpoint == Viewpoint::Recorder && recording.acked && recording.gone {
             // It isn't fetched because there are other recordings of this time, or because it is too old.
             let detail = "not stored here; the hub had a copy when it was last asked".to_owned();
             (Class::Lost, SpanKind::Gap { cause: GapCause::Expired, detail })
-        } else if known.viewpoint == ArchiveSide::Recorder {
+        } else if known.viewpoint == Viewpoint::Recorder {
             let detail = format!("entry {} exists, but its footage is missing", recording.seq);
             (Class::Lost, SpanKind::Gap { cause: GapCause::Unspecified, detail })
         } else {

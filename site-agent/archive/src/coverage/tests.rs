@@ -82,7 +82,7 @@ fn footage_at_the_site_is_marked_and_becomes_a_gap_when_deleted_there() {
             cause: GapCause::Expired,
         }],
         runs: vec![run(1, 100, 130, false)],
-        viewpoint: ArchiveSide::Vault { late: None },
+        viewpoint: Viewpoint::Vault { late: None },
         now: at(130),
         ..StreamHistory::default()
     };
@@ -100,7 +100,7 @@ fn footage_at_the_site_is_marked_and_becomes_a_gap_when_deleted_there() {
     assert_eq!(totals(&spans).at_site, Duration::from_secs(10));
     assert_eq!(summary(&spans)[1].detail, "only at the site, because the stream is replicated on demand");
     // At the site itself bytes that are not there are missing.
-    known.viewpoint = ArchiveSide::Recorder;
+    known.viewpoint = Viewpoint::Recorder;
     assert_spans(&known, (110, 120), &[(110, 120, "Unspecified")]);
 }
 
@@ -154,9 +154,9 @@ fn stops_and_crashes_differ_and_the_recorder_explains_the_present() {
         (0, 300),
         &[(0, 10, "1#0"), (10, 20, "Stopped"), (20, 30, "2#0"), (30, 300, "CameraRefused")],
     );
-    known.viewpoint = ArchiveSide::Vault { late: None };
+    known.viewpoint = Viewpoint::Vault { late: None };
     assert_eq!(describe(&coverage_spans(&known, at(25), at(300)))[1], (30, 300, "CameraRefused".to_owned()));
-    known.viewpoint = ArchiveSide::Vault { late: Some("the site is not connected".into()) };
+    known.viewpoint = Viewpoint::Vault { late: Some("the site is not connected".into()) };
     assert_eq!(describe(&coverage_spans(&known, at(25), at(300)))[1], (30, 300, "pending".to_owned()));
 }
 
@@ -201,7 +201,7 @@ fn one_death_is_one_cause_whatever_the_standby_did_to_a_camera_before() {
     // While the site is away nobody knows whether it recorded.
     known.runs = vec![RecorderRun { end: None, ..killed }, standby(152, false)];
     known.recordings.drain(..2);
-    known.viewpoint = ArchiveSide::Vault { late: Some("the site is not connected".into()) };
+    known.viewpoint = Viewpoint::Vault { late: Some("the site is not connected".into()) };
     assert_spans(&known, (120, 152), &[(120, 144, "pending"), (144, 152, "2#1")]);
 }
 
@@ -368,7 +368,7 @@ fn precedence_is_held_then_tail_then_arriving_then_gone() {
             end: at(16),
         }],
         gone: vec![gone],
-        viewpoint: ArchiveSide::Vault { late: None },
+        viewpoint: Viewpoint::Vault { late: None },
         now: at(100),
         ..StreamHistory::default()
     };
@@ -456,7 +456,7 @@ fn known() -> impl Strategy<Value = StreamHistory> {
             runs_without: Vec::new(),
             current: None,
             unrecorded: None,
-            viewpoint: if vault { ArchiveSide::Vault { late: None } } else { ArchiveSide::Recorder },
+            viewpoint: if vault { Viewpoint::Vault { late: None } } else { Viewpoint::Recorder },
             now: at(now),
         },
     )

@@ -18,7 +18,7 @@ pub(super) struct SurveyContext<'a> {
     pub(super) archive: &'a Archive,
     pub(super) rules: &'a DeletionRules,
     /// The time for deciding whether a hold has expired.
-    pub(super) holds_now: UnixMicros,
+    pub(super) hold_expiry_clock: UnixMicros,
     /// Is this run still active?
     pub(super) current: &'a dyn Fn(OriginId) -> bool,
     /// Disks that are in use.

@@ -26,7 +26,7 @@ pub(super) struct FileSizes {
 impl FileSizes {
     /// Adds the files of an earlier run.
     pub(super) fn add(&mut self, dir: &Path, site: &SiteId, ledger: &LedgerId) -> Result<()> {
-        let media = layout::ledger_media(dir, site, ledger);
+        let media = layout::ledger_media_dir(dir, site, ledger);
         let folders = layout::list_names(&media)?.into_iter();
         self.folders.extend(folders.map(|name| (CameraKey::of(site, ledger), media.join(name))));
         Ok(())
@@ -36,7 +36,7 @@ impl FileSizes {
     pub(super) fn count_on(&mut self) -> Result<()> {
         for (camera, folder) in self.folders.drain(self.folders.len().saturating_sub(FOLDERS)..) {
             let files = layout::list_names(&folder)?.into_iter().map(|name| folder.join(name));
-            let files = files.filter(|file| layout::parse_number(file).is_some());
+            let files = files.filter(|file| layout::parse_segment_number(file).is_some());
             // A file that was deleted meanwhile has no length.
             let bytes: u64 = files.filter_map(|file| Some(fs::metadata(file).ok()?.len())).sum();
             *self.cameras.entry(camera).or_default() += bytes;

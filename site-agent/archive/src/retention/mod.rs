@@ -27,7 +27,7 @@ use std::time::Duration;
 
 use service::state_file::{self, StateFile};
 use service::workers::{Thread, Worker, Workers};
-use wire::clock::MachineClock;
+use wire::clock::WallClockState;
 use wire::proto::GapCause;
 use wire::{LedgerId, OriginId, RangeSet, SiteId, StreamId, UnixMicros};
 
@@ -163,7 +163,7 @@ fn clock_file(archive: &Archive) -> StateFile<StoredClockReading> {
 /// The current readings of the clocks.
 fn reading() -> ClockReading {
     let (wall, boot_us) = wire::clock::wall_and_boot_time();
-    let by_hub = matches!(wire::clock::machine_clock(), MachineClock::Wrong { .. });
+    let by_hub = matches!(wire::clock::wall_clock_state(), WallClockState::Wrong { .. });
     ClockReading { wall, boot_us, boot_id: wire::clock::boot_id(), by_hub }
 }
 
@@ -284,18 +284,23 @@ impl RetentionWorker {
         let holds = &held_now.holds;
         self.rules.holds.clone_from(holds);
         let clock_good = trust == ClockTrust::Trusted;
-        let holds_now = plan::holds_now(now.wall, clock_good);
+        let hold_expiry_clock = plan::hold_expiry_clock(now.wall, clock_good);
         let own = self.settings.writer.origin();
         let current = |origin: OriginId| origin == own;
         let rules = &self.rules;
         let disks: Vec<_> = free.keys().copied().collect();
-        let look =
-            SurveyContext { archive: &self.archive, rules, holds_now, current: &current, disks: &disks };
+        let look = SurveyContext {
+            archive: &self.archive,
+            rules,
+            hold_expiry_clock,
+            current: &current,
+            disks: &disks,
+        };
         let (mut segments, held) = self.survey.take(&look)?;
         if held_now.unknown.is_some() {
             segments.clear();
         }
-        let in_force: Vec<_> = holds.iter().filter(|hold| holds_now < hold.until).cloned().collect();
+        let in_force: Vec<_> = holds.iter().filter(|hold| hold_expiry_clock < hold.until).cloned().collect();
         let kept = self.measure.kept(&self.archive, &in_force);
         let state = RetentionInputs {
             now: now.wall,

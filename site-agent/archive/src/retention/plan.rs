@@ -141,7 +141,7 @@ pub struct Segment {
     /// Has the hub acknowledged it, or doesn't it need it?
     pub acked: bool,
     /// Its position in the order of deletion.
-    pub age: DeletionOrder,
+    pub age: DeletionSortKey,
     pub disk: DiskNumber,
     /// The segment's number, if its file has no entry. Then `seq` and `from` have no meaning.
     pub unindexed: Option<SegmentNumber>,
@@ -153,7 +153,7 @@ pub struct Segment {
 /// recorded here. Then come ended runs before the current one, which is newer whatever its clock said, and
 /// then older footage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct DeletionOrder {
+pub struct DeletionSortKey {
     /// Was it recorded here?
     pub own: bool,
     /// Was it recorded by the current run?
@@ -187,13 +187,13 @@ pub struct RetentionInputs {
 
 impl RetentionInputs {
     /// The time for deciding whether holds have expired. None expire if the clock isn't trusted.
-    pub fn holds_now(&self) -> UnixMicros {
-        holds_now(self.now, self.clock_good)
+    pub fn hold_expiry_clock(&self) -> UnixMicros {
+        hold_expiry_clock(self.now, self.clock_good)
     }
 }
 
-/// See [`RetentionInputs::holds_now`].
-pub fn holds_now(now: UnixMicros, clock_good: bool) -> UnixMicros {
+/// See [`RetentionInputs::hold_expiry_clock`].
+pub fn hold_expiry_clock(now: UnixMicros, clock_good: bool) -> UnixMicros {
     if clock_good { now } else { UnixMicros::MIN }
 }
 
@@ -230,7 +230,7 @@ pub fn plan(
     mut segments: Vec<Segment>,
     most: usize,
 ) -> DeletionPlan {
-    segments.retain(|one| !rules.keeps(state.holds_now(), &one.camera, one.start, one.end));
+    segments.retain(|one| !rules.keeps(state.hold_expiry_clock(), &one.camera, one.start, one.end));
     segments.sort_by(|a, b| (a.age, &a.ledger, a.seq).cmp(&(b.age, &b.ledger, b.seq)));
     let mut step = Step { rules, state, freed: vec![None; segments.len()], order: Vec::new(), most };
     step.too_old(&segments);

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use wire::{LedgerId, RangeSet, SiteId, UnixMicros};
 
 use super::context::{SurveyContext, Window};
-use super::plan::{CameraKey, DeletionOrder, Hold, Segment};
+use super::plan::{CameraKey, DeletionSortKey, Hold, Segment};
 use super::unindexed::Unindexed;
 use crate::store::{DiskNumber, LedgerRecord, Result, StoredSegment};
 
@@ -56,7 +56,7 @@ impl Survey {
         &mut self,
         look: &SurveyContext<'_>,
     ) -> Result<(Vec<Segment>, BTreeMap<CameraKey, u64>)> {
-        let in_force = look.rules.holds.iter().filter(|hold| look.holds_now < hold.until);
+        let in_force = look.rules.holds.iter().filter(|hold| look.hold_expiry_clock < hold.until);
         if !in_force.clone().eq(&self.holds) || look.disks != self.disks {
             self.holds = in_force.cloned().collect();
             self.disks = look.disks.to_vec();
@@ -134,7 +134,7 @@ impl Survey {
     }
 
     /// The age up to which all segments on a disk are included. `None` if all of them are.
-    fn horizon(&self, disk: DiskNumber, kind: usize) -> Option<DeletionOrder> {
+    fn horizon(&self, disk: DiskNumber, kind: usize) -> Option<DeletionSortKey> {
         let ends = self.windows(disk, kind).filter(|window| window.more);
         ends.filter_map(|window| window.segments.last()).map(|last| last.age).min()
     }
@@ -181,7 +181,7 @@ fn window(
             found_elsewhere.insert_one(held.seq.0);
             return Ok(false);
         }
-        let keeps = look.rules.keeps(look.holds_now, &camera, held.start, held.end);
+        let keeps = look.rules.keeps(look.hold_expiry_clock, &camera, held.start, held.end);
         if keeps {
             found_kept.insert_one(held.seq.0);
         }
@@ -206,7 +206,7 @@ fn window(
             end,
             bytes: held.bytes,
             acked,
-            age: DeletionOrder { own: !record.restored, current, end: latest },
+            age: DeletionSortKey { own: !record.restored, current, end: latest },
             disk,
             unindexed: None,
             in_order: true,

@@ -465,8 +465,11 @@ fn without_an_index_the_oldest_files_go_before_what_is_recorded_now() {
     }
     let held = || {
         let names = layout::list_files(&dir.path().join("media")).unwrap();
-        let mut numbers: Vec<_> =
-            names.iter().filter_map(|file| layout::parse_number(file)).map(|number| number.0).collect();
+        let mut numbers: Vec<_> = names
+            .iter()
+            .filter_map(|file| layout::parse_segment_number(file))
+            .map(|number| number.0)
+            .collect();
         numbers.sort_unstable();
         numbers
     };

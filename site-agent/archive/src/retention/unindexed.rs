@@ -14,7 +14,7 @@ use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 use super::RetentionWorker;
 use super::context::{SurveyContext, Window};
 use super::file_sizes::FileSizes;
-use super::plan::{self, CameraKey, DeletionOrder, Segment};
+use super::plan::{self, CameraKey, DeletionSortKey, Segment};
 use crate::store::segment_files::{self, SegmentFile};
 use crate::store::{ArchiveChange, DiskNumber, Result, layout};
 
@@ -47,7 +47,7 @@ impl Unindexed {
         }
         if !self.looked {
             for disk in look.disks.iter().filter_map(|disk| look.archive.disks().get(*disk)) {
-                for (site, ledger) in segment_files::ledgers(disk.dir())? {
+                for (site, ledger) in segment_files::list_ledgers(disk.dir())? {
                     // A running recorder's files have entries.
                     if look.archive.ledger(&ledger).is_none_or(|record| record.ended) {
                         self.sizes.add(disk.dir(), &site, &ledger)?;
@@ -112,9 +112,10 @@ fn read_oldest(
         let wanted = |number: SegmentNumber| {
             Ok(!passed.contains(number.0) && look.archive.seq_of(ledger, number)?.is_none())
         };
-        let mut files = segment_files::first_files(&dir, (&unread.site, ledger), WINDOW, wanted)?;
+        let mut files = segment_files::oldest_files(&dir, (&unread.site, ledger), WINDOW, wanted)?;
         let more = files.len() == WINDOW;
-        let kept = |file: &mut SegmentFile| look.rules.keeps(look.holds_now, &camera, file.start, file.end);
+        let kept =
+            |file: &mut SegmentFile| look.rules.keeps(look.hold_expiry_clock, &camera, file.start, file.end);
         let kept: Vec<_> = files.extract_if(.., kept).map(|file| file.number.0).collect();
         kept.into_iter().for_each(|number| unread.passed.insert_one(number));
         if !files.is_empty() || !more {
@@ -133,7 +134,7 @@ fn read_oldest(
             end: file.end,
             bytes: file.bytes,
             acked: false,
-            age: DeletionOrder { own: true, current: false, end: latest },
+            age: DeletionSortKey { own: true, current: false, end: latest },
             disk,
             unindexed: Some(file.number),
             in_order: true,
@@ -188,6 +189,6 @@ impl RetentionWorker {
 
     fn path_of(&self, segment: &Segment) -> Option<PathBuf> {
         let disk = self.archive.disks().get(segment.disk)?;
-        Some(layout::segment(disk.dir(), &segment.camera.site, &segment.ledger, segment.unindexed?))
+        Some(layout::segment_path(disk.dir(), &segment.camera.site, &segment.ledger, segment.unindexed?))
     }
 }

@@ -12,7 +12,7 @@ use wire::proto::entry::Kind;
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
 
 use crate::retention::TombstoneDestination;
-use crate::store::{Archive, ArchiveChange, LedgerSegment, Result};
+use crate::store::{Archive, ArchiveChange, Result, SegmentEntry};
 
 /// Where intact copies of damaged segments may be.
 #[derive(Clone, Copy, Debug)]
@@ -53,7 +53,7 @@ pub(super) fn settle(
 }
 
 /// Will the site not send it again?
-fn is_lost(archive: &Archive, placed: &LedgerSegment) -> Result<bool> {
+fn is_lost(archive: &Archive, placed: &SegmentEntry) -> Result<bool> {
     let Some(record) = archive.ledger(&placed.ledger) else { return Ok(false) };
     if record.is_written_here() {
         return Ok(true);
@@ -76,7 +76,7 @@ fn is_lost(archive: &Archive, placed: &LedgerSegment) -> Result<bool> {
 pub fn record_as_lost(
     archive: &Archive,
     writer: TombstoneDestination,
-    placed: &LedgerSegment,
+    placed: &SegmentEntry,
     cause: GapCause,
 ) -> Result<()> {
     let site = site_of(archive, &placed.ledger)?;

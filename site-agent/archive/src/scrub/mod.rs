@@ -24,8 +24,8 @@ use service::failpoint;
 use service::workers::{Thread, Worker, Workers};
 use wire::{LedgerId, Seq};
 
-use crate::compare::{CheckResult, check};
-use crate::store::{Archive, ArchiveChange, ArchiveError, LedgerSegment, Result};
+use crate::compare::{FileCheckResult, check};
+use crate::store::{Archive, ArchiveChange, ArchiveError, Result, SegmentEntry};
 
 pub use lost::RepairSource;
 pub use lost::record_as_lost;
@@ -92,7 +92,7 @@ impl Scrubber {
         // If the stored progress is unreadable, it starts from the beginning.
         let progress = note.and_then(|note| ScrubProgress::decode(&*note).ok()).unwrap_or_default();
         let noted = (wire::clock::now(), progress.totals.read_segments);
-        let counted = archive.damage();
+        let counted = archive.damage_counts();
         let worker = Worker::default();
         Ok(Self { archive, settings, status, worker, progress, counted, last: None, noted, settled: None })
     }
@@ -156,7 +156,7 @@ impl Scrubber {
         let path = self.archive.segment_path(&placed.ledger, wire::SegmentNumber(placed.segment.number))?;
         let (archive, rules, status) = (&self.archive, &self.settings.rules, &self.status);
         let finding = check(&path, &placed.segment, &mut |bytes, spent| {
-            status.rest(plan::throttle(rules, bytes, spent)) && yielded(archive, status)
+            status.rest(plan::pause_after_read(rules, bytes, spent)) && yielded(archive, status)
         });
         self.found(&placed, finding)?;
         self.last = Some((wire::clock::now(), placed.segment.bytes));
@@ -167,31 +167,31 @@ impl Scrubber {
         Ok(())
     }
 
-    fn found(&mut self, placed: &LedgerSegment, finding: CheckResult) -> Result<()> {
-        let LedgerSegment { ledger, seq, segment } = placed;
-        if matches!(finding, CheckResult::Interrupted) {
+    fn found(&mut self, placed: &SegmentEntry, finding: FileCheckResult) -> Result<()> {
+        let SegmentEntry { ledger, seq, segment } = placed;
+        if matches!(finding, FileCheckResult::Interrupted) {
             return Ok(());
         }
         let disk = self.archive.disk_of(ledger, wire::SegmentNumber(segment.number))?;
-        if !matches!(finding, CheckResult::Intact | CheckResult::Damaged) && disk.is_lost() {
+        if !matches!(finding, FileCheckResult::Intact | FileCheckResult::Damaged) && disk.is_lost() {
             return Ok(()); // the whole disk has failed, which the disk watcher reports
         }
         self.progress.read(ledger, *seq, (disk.number(), segment.bytes));
         // A segment that was deleted in the meantime isn't missing.
-        if matches!(finding, CheckResult::Intact) || !self.archive.holds(ledger, *seq) {
+        if matches!(finding, FileCheckResult::Intact) || !self.archive.holds(ledger, *seq) {
             return Ok(());
         }
-        let mut count = |one: fn(&mut plan::Totals)| self.progress.count(disk.number(), one);
+        let mut count = |one: fn(&mut plan::ScrubCounters)| self.progress.count(disk.number(), one);
         match &finding {
-            CheckResult::Damaged => count(|totals| totals.bad += 1),
-            CheckResult::Missing => count(|totals| totals.missing += 1),
-            CheckResult::ReadError(_) => count(|totals| totals.failing += 1),
-            CheckResult::Unknown(error) => {
+            FileCheckResult::Damaged => count(|totals| totals.bad += 1),
+            FileCheckResult::Missing => count(|totals| totals.missing += 1),
+            FileCheckResult::ReadError(_) => count(|totals| totals.failing += 1),
+            FileCheckResult::Unknown(error) => {
                 tracing::warn!(%ledger, %seq, %error, "can't read a segment to check it for damage: the next scrub tries again");
                 self.status.failed(format!("{ledger} entry {seq}: {error}"));
                 return Ok(());
             }
-            CheckResult::Intact | CheckResult::Interrupted => return Ok(()),
+            FileCheckResult::Intact | FileCheckResult::Interrupted => return Ok(()),
         }
         tracing::error!(%ledger, %seq, ?finding, disk = %disk.dir().display(), "a segment is damaged: requesting another copy");
         failpoint::reached("scrub/found");
@@ -216,12 +216,12 @@ impl Scrubber {
             let Some(last) = some.last() else { return Ok(()) };
             after = Some((last.ledger.clone(), last.seq));
             // Segments on a missing disk are handled when the disk is back.
-            let here = |placed: &LedgerSegment| !self.archive.is_on_missing_disk(placed);
-            for LedgerSegment { ledger, seq, segment } in some.into_iter().filter(here) {
+            let here = |placed: &SegmentEntry| !self.archive.is_on_missing_disk(placed);
+            for SegmentEntry { ledger, seq, segment } in some.into_iter().filter(here) {
                 let file = self.archive.segment_path(&ledger, wire::SegmentNumber(segment.number))?;
                 let (rules, status) = (&self.settings.rules, &self.status);
-                let throttle = &mut |bytes, spent| status.rest(plan::throttle(rules, bytes, spent));
-                if matches!(check(&file, &segment, throttle), CheckResult::Intact) {
+                let throttle = &mut |bytes, spent| status.rest(plan::pause_after_read(rules, bytes, spent));
+                if matches!(check(&file, &segment, throttle), FileCheckResult::Intact) {
                     self.archive.submit_blocking(ArchiveChange::Bytes { ledger, seq, file })?;
                 }
             }
@@ -239,7 +239,7 @@ impl Scrubber {
 
     /// Updates the counters.
     fn count(&mut self) {
-        let damage = self.archive.damage();
+        let damage = self.archive.damage_counts();
         let totals = &mut self.progress.totals;
         totals.repaired += damage.repaired - self.counted.repaired;
         totals.given_up += damage.given_up - self.counted.given_up;

@@ -49,7 +49,7 @@ pub struct ScrubProgress {
     #[prost(int64, tag = "8")]
     pub ended_us: i64,
     #[prost(message, required, tag = "9")]
-    pub totals: Totals,
+    pub totals: ScrubCounters,
     /// The part of the totals for each additional disk.
     #[prost(message, repeated, tag = "10")]
     pub disks: Vec<DiskTotals>,
@@ -61,12 +61,12 @@ pub struct DiskTotals {
     #[prost(uint32, tag = "1")]
     pub disk: DiskNumber,
     #[prost(message, required, tag = "2")]
-    pub totals: Totals,
+    pub totals: ScrubCounters,
 }
 
 /// Counted since the archive was created.
 #[derive(Clone, Copy, PartialEq, prost::Message, serde::Serialize)]
-pub struct Totals {
+pub struct ScrubCounters {
     #[prost(uint64, tag = "1")]
     pub read_segments: u64,
     #[prost(uint64, tag = "2")]
@@ -108,7 +108,7 @@ impl ScrubProgress {
     }
 
     /// Counts a result for a disk.
-    pub fn count(&mut self, disk: DiskNumber, one: impl Fn(&mut Totals)) {
+    pub fn count(&mut self, disk: DiskNumber, one: impl Fn(&mut ScrubCounters)) {
         one(&mut self.totals);
         if disk == FIRST {
             return;
@@ -122,12 +122,12 @@ impl ScrubProgress {
     }
 
     /// The results for a disk. Repairs are only counted for the whole archive.
-    pub fn of_disk(&self, disk: DiskNumber) -> Totals {
-        let of = |one: &DiskTotals| Totals { repaired: 0, given_up: 0, ..one.totals };
+    pub fn of_disk(&self, disk: DiskNumber) -> ScrubCounters {
+        let of = |one: &DiskTotals| ScrubCounters { repaired: 0, given_up: 0, ..one.totals };
         if disk != FIRST {
             return self.disks.iter().find(|one| one.disk == disk).map(of).unwrap_or_default();
         }
-        let mut first = Totals { repaired: 0, given_up: 0, ..self.totals };
+        let mut first = ScrubCounters { repaired: 0, given_up: 0, ..self.totals };
         for one in &self.disks {
             first.read_segments -= one.totals.read_segments;
             first.read_bytes -= one.totals.read_bytes;
@@ -186,7 +186,7 @@ pub fn pause_between_segments(pace: ReadRate, bytes: u64) -> Duration {
 
 /// The pause after reading `bytes` in `spent`. It is at least as long as reading took, so that a busy disk
 /// is used at most half the time.
-pub fn throttle(rules: &ScrubRules, bytes: usize, spent: Duration) -> Duration {
+pub fn pause_after_read(rules: &ScrubRules, bytes: usize, spent: Duration) -> Duration {
     let due = Duration::try_from_secs_f64(bytes as f64 / rules.rate_max).unwrap_or(REST_MAX);
     due.saturating_sub(spent).max(spent).min(Duration::from_secs(5))
 }
@@ -288,7 +288,7 @@ mod tests {
     #[test]
     fn a_slow_disk_rests_as_long_as_it_worked() {
         let ms = Duration::from_millis;
-        assert_eq!(throttle(&rules(), 200_000, ms(1)), ms(9));
-        assert_eq!(throttle(&rules(), 200_000, ms(400)), ms(400));
+        assert_eq!(pause_after_read(&rules(), 200_000, ms(1)), ms(9));
+        assert_eq!(pause_after_read(&rules(), 200_000, ms(400)), ms(400));
     }
 }

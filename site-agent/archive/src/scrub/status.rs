@@ -8,7 +8,7 @@ use serde::Serialize;
 use service::metrics::Encoder;
 use wire::UnixMicros;
 
-use super::plan::{ScrubProgress, Totals};
+use super::plan::{ScrubCounters, ScrubProgress};
 use crate::store::{DamageCounts, DiskNumber};
 
 #[derive(Debug, Default)]
@@ -30,9 +30,9 @@ pub struct ScrubSnapshot {
     pub disk: String,
     /// The results for each disk, by folder, if there are several.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub disks: BTreeMap<String, Totals>,
+    pub disks: BTreeMap<String, ScrubCounters>,
     #[serde(flatten)]
-    pub totals: Totals,
+    pub totals: ScrubCounters,
     /// Damaged segments that haven't been replaced yet.
     pub wanted: u64,
     pub pass: u64,
@@ -65,7 +65,7 @@ impl ScrubStatus {
         let shown = self.snapshot();
         let only = BTreeMap::from([(shown.disk.clone(), shown.totals)]);
         let disks = if shown.disks.is_empty() { &only } else { &shown.disks };
-        let each = |value: fn(&Totals) -> u64| {
+        let each = |value: fn(&ScrubCounters) -> u64| {
             disks.iter().map(move |(disk, totals)| ([("disk", disk.as_str())], value(totals)))
         };
         metrics
@@ -165,6 +165,6 @@ impl ScrubStatus {
     }
 }
 
-fn by_disk(disks: Vec<(String, DiskNumber)>, progress: &ScrubProgress) -> BTreeMap<String, Totals> {
+fn by_disk(disks: Vec<(String, DiskNumber)>, progress: &ScrubProgress) -> BTreeMap<String, ScrubCounters> {
     disks.into_iter().map(|(dir, disk)| (dir, progress.of_disk(disk))).collect()
 }

@@ -83,7 +83,7 @@ fn what_is_damaged_is_held_no_more_and_right_bytes_repair_it() {
     let totals = scrub.progress.totals;
     assert_eq!((totals.read_segments, totals.bad, totals.missing, totals.failing), (4, 1, 1, 0));
     let record = archive.ledger(&ledger(1)).unwrap();
-    assert_eq!((record.held().len(), record.damaged().len(), archive.damage().wanted), (2, 2, 2));
+    assert_eq!((record.held().len(), record.damaged().len(), archive.damage_counts().wanted), (2, 2, 2));
     assert!(record.gone().is_empty(), "it is wanted, and not given up");
     assert!(archive.stored_bytes() < bytes);
     assert_eq!(
@@ -100,14 +100,14 @@ fn what_is_damaged_is_held_no_more_and_right_bytes_repair_it() {
     for (number, placed) in [1, 3].into_iter().zip(archive.damaged(None, 10).unwrap()) {
         assert_eq!(placed.segment.number, number);
         let (parts, _) = segment(&ledger(1), number);
-        let file = layout::incoming(dir.path(), &ledger(1), SegmentNumber(number));
+        let file = layout::incoming_path(dir.path(), &ledger(1), SegmentNumber(number));
         std::fs::write(&file, parts.concat()).unwrap();
         archive
             .submit_blocking(ArchiveChange::Bytes { ledger: placed.ledger, seq: placed.seq, file })
             .unwrap();
     }
     scrub.show();
-    assert_eq!((archive.damage().wanted, scrub.progress.totals.repaired), (0, 2));
+    assert_eq!((archive.damage_counts().wanted, scrub.progress.totals.repaired), (0, 2));
     assert_eq!((archive.ledger(&ledger(1)).unwrap().held(), archive.stored_bytes()), (held, bytes));
     pass(&mut scrub);
     assert_eq!((scrub.progress.totals.bad, scrub.progress.totals.missing), (1, 1), "found once");
@@ -142,7 +142,7 @@ fn unrepairable_segments_are_written_off_and_their_files_set_aside() {
     scrub.settle();
     scrub.show();
     archive.delete_freed_files(10).unwrap();
-    assert_eq!((archive.damage().wanted, scrub.progress.totals.given_up), (0, 1));
+    assert_eq!((archive.damage_counts().wanted, scrub.progress.totals.given_up), (0, 1));
     assert_eq!(cause_at(&archive, 22), Some(GapCause::Corrupt));
     assert_eq!(cause_at(&archive, 12), None);
     assert!(!file(&archive, 2).exists());
@@ -167,12 +167,12 @@ fn a_disk_that_was_not_there_and_is_back_costs_nothing() {
     std::fs::rename(&media, &away).unwrap();
     let mut scrub = scrubber(&archive, RepairSource::Hub);
     pass(&mut scrub);
-    assert_eq!((archive.damage().wanted, scrub.progress.totals.missing), (4, 4));
+    assert_eq!((archive.damage_counts().wanted, scrub.progress.totals.missing), (4, 4));
     scrub.look_again();
-    assert_eq!(archive.damage().wanted, 4);
+    assert_eq!(archive.damage_counts().wanted, 4);
     std::fs::rename(&away, &media).unwrap();
     scrub.look_again();
-    assert_eq!(archive.damage().wanted, 0);
+    assert_eq!(archive.damage_counts().wanted, 0);
     drop((scrub, archive));
     let report = verify(dir.path());
     assert!(report.ok && report.segments == 4, "{report:?}");
@@ -188,8 +188,8 @@ fn what_is_freed_meanwhile_is_not_missing() {
     let (at, of, seqs) = (UnixMicros(1), ledger(1), (0..1).into());
     let free = ArchiveChange::Free { ledger: ledger(9), at, of, seqs, cause: GapCause::Expired };
     archive.submit_blocking(free).unwrap();
-    scrub.found(&placed, CheckResult::Missing).unwrap();
-    assert_eq!((scrub.progress.totals.missing, archive.damage().wanted), (0, 0));
+    scrub.found(&placed, FileCheckResult::Missing).unwrap();
+    assert_eq!((scrub.progress.totals.missing, archive.damage_counts().wanted), (0, 0));
 }
 
 #[test]
@@ -201,7 +201,7 @@ fn a_vault_waits_for_the_site_and_gives_up_what_that_has_freed() {
     let mut scrub = scrubber(&archive, RepairSource::Site(VAULT));
     pass(&mut scrub);
     scrub.settle();
-    assert_eq!(archive.damage().wanted, 2, "the site may have them");
+    assert_eq!(archive.damage_counts().wanted, 2, "the site may have them");
     // The site tells, in the ledger of a later run, that it has freed one of them.
     open_ledger(&archive, &ledger(2));
     let of = Some(ledger(1).to_proto());
@@ -218,9 +218,9 @@ fn a_vault_waits_for_the_site_and_gives_up_what_that_has_freed() {
     archive
         .submit_blocking(ArchiveChange::Entries { site: site(), ledger: ledger_2, first, entries })
         .unwrap();
-    assert_eq!(archive.damage().wanted, 2, "why it is gone here has yet to be said");
+    assert_eq!(archive.damage_counts().wanted, 2, "why it is gone here has yet to be said");
     scrub.settle();
-    assert_eq!(archive.damage(), crate::store::DamageCounts { wanted: 1, repaired: 0, given_up: 1 });
+    assert_eq!(archive.damage_counts(), crate::store::DamageCounts { wanted: 1, repaired: 0, given_up: 1 });
     assert_eq!(archive.ledger(&ledger(1)).unwrap().gone().values().collect::<Vec<_>>(), [0]);
     assert_eq!([2, 12].map(|at| cause_at(&archive, at)), [Some(GapCause::Corrupt); 2]);
 }

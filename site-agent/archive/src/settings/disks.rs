@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use service::config::check::Validator;
 use service::config::values::{Flag, Text};
-use service::startup::writable;
+use service::startup::check_writable;
 
 use crate::store::disks::{DISKS_MAX, DiskConfig};
 
@@ -58,7 +58,7 @@ fn fits(key: &str, (dir, same): (&Path, bool), used: &[(String, PathBuf)], check
         );
         return;
     };
-    if let Err(error) = writable(dir) {
+    if let Err(error) = check_writable(dir) {
         check.problem(key, format!("{} isn't writable: {error}", dir.display()));
     }
     let device =

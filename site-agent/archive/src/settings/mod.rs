@@ -2,4 +2,4 @@
 
 pub mod defaults;
 pub mod disks;
-pub mod keep;
+pub mod storage_limits;

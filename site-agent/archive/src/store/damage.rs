@@ -19,7 +19,7 @@ use super::{Archive, ArchiveError, ArchiveEvent, Result, layout};
 
 /// A segment and its position in a ledger.
 #[derive(Clone, Debug, PartialEq)]
-pub struct LedgerSegment {
+pub struct SegmentEntry {
     pub ledger: LedgerId,
     pub seq: Seq,
     /// The content of its entry.
@@ -55,7 +55,7 @@ impl Counts {
 }
 
 impl Archive {
-    pub fn damage(&self) -> DamageCounts {
+    pub fn damage_counts(&self) -> DamageCounts {
         let counts = &self.inner.damage;
         DamageCounts {
             wanted: self
@@ -70,7 +70,7 @@ impl Archive {
     }
 
     /// Is this segment on a missing disk?
-    pub fn is_on_missing_disk(&self, placed: &LedgerSegment) -> bool {
+    pub fn is_on_missing_disk(&self, placed: &SegmentEntry) -> bool {
         let ledgers = self.inner.read_ledgers();
         ledgers.get(&placed.ledger).is_some_and(|record| {
             record.away_ranges.iter().any(|range| (range.start..range.end).contains(&placed.seq.0))
@@ -78,12 +78,12 @@ impl Archive {
     }
 
     /// At most `most` damaged segments after `after`, in order.
-    pub fn damaged(&self, after: Option<&(LedgerId, Seq)>, most: usize) -> Result<Vec<LedgerSegment>> {
+    pub fn damaged(&self, after: Option<&(LedgerId, Seq)>, most: usize) -> Result<Vec<SegmentEntry>> {
         self.segments_after(after, most, LedgerRecord::damaged)
     }
 
     /// The next segment after `after` whose footage is here, in the order of ledgers and entries.
-    pub fn next_stored_segment(&self, after: Option<&(LedgerId, Seq)>) -> Result<Option<LedgerSegment>> {
+    pub fn next_stored_segment(&self, after: Option<&(LedgerId, Seq)>) -> Result<Option<SegmentEntry>> {
         Ok(self.segments_after(after, 1, LedgerRecord::held)?.pop())
     }
 
@@ -92,7 +92,7 @@ impl Archive {
         after: Option<&(LedgerId, Seq)>,
         most: usize,
         which: impl Fn(&LedgerRecord) -> RangeSet,
-    ) -> Result<Vec<LedgerSegment>> {
+    ) -> Result<Vec<SegmentEntry>> {
         use std::ops::Bound::{Included, Unbounded};
         let mut found = Vec::new();
         let mut from = after.map(|(ledger, seq)| (ledger.clone(), seq.0.saturating_add(1)));
@@ -120,12 +120,12 @@ impl Archive {
         ledger: &LedgerId,
         seqs: &RangeSet,
         most: usize,
-        found: &mut Vec<LedgerSegment>,
+        found: &mut Vec<SegmentEntry>,
     ) -> Result<()> {
         for range in seqs.iter() {
             self.inner.index.walk_while(ledger, range, |seq, _, entry| {
                 if let Some(segment) = entry.segment() {
-                    found.push(LedgerSegment { ledger: ledger.clone(), seq, segment: segment.clone() });
+                    found.push(SegmentEntry { ledger: ledger.clone(), seq, segment: segment.clone() });
                 }
                 Ok(found.len() < most)
             })?;
@@ -181,7 +181,7 @@ impl ChangeGroup<'_> {
         let Some(segment) = segment.filter(|_| record.held().contains(seq.0)) else {
             return Ok((ChangeOutcome::Stored, None));
         };
-        record.damage(seq);
+        record.mark_damaged(seq);
         record.bytes = record.bytes.saturating_sub(segment.bytes);
         self.changed.insert(ledger.clone(), record);
         let event = ArchiveEvent::Damaged { ledger, seq, segment: SegmentNumber(segment.number) };

@@ -152,7 +152,7 @@ impl Archive {
             };
             for (ledger, number) in self.inner.index.outdated(disk.number(), most, may)? {
                 let Some(record) = self.ledger(&ledger) else { continue };
-                let path = layout::segment(disk.dir(), &record.site()?, &ledger, number);
+                let path = layout::segment_path(disk.dir(), &record.site()?, &ledger, number);
                 if let Err(error) = remove(&path) {
                     self.undeletable().add((disk.number(), ledger, number), error)?;
                     continue;
@@ -289,7 +289,7 @@ impl ChangeGroup<'_> {
                 self.inner.damage.given_up();
             }
         }
-        record.lose(&seqs);
+        record.mark_deleted(&seqs);
         record.bytes = record.bytes.saturating_sub(bytes);
         self.changed.insert(of.clone(), record);
         self.events.push(ArchiveEvent::Freed { ledger: of.clone(), seqs: seqs.clone() });

@@ -63,7 +63,9 @@ impl Archive {
     fn list(&self, disk: &Disk, owner: &ArchiveOwner) -> Result<u64> {
         let (mut listed, mut unknown) = (0, BTreeMap::<SiteId, Vec<RecoveredFile>>::new());
         for file in layout::list_files(&disk.dir().join("media"))? {
-            let Some((site, ledger, number)) = layout::parse_any_segment(disk.dir(), &file) else { continue };
+            let Some((site, ledger, number)) = layout::parse_segment_path(disk.dir(), &file) else {
+                continue;
+            };
             let Some(seq) = self.seq_of(&ledger, number)? else {
                 if let Some(site) = owner.site_of(self, &ledger).filter(|own| *own == site)
                     && let Some(found) = salvage_or_discard(disk, &file)
@@ -97,7 +99,7 @@ impl Archive {
         for some in segments.chunks(STEP) {
             let (mut whole, mut not) = (RangeSet::new(), RangeSet::new());
             for (number, seq) in some {
-                let file = layout::segment(disk.dir(), &site, ledger, *number);
+                let file = layout::segment_path(disk.dir(), &site, ledger, *number);
                 let expected = self.entry(ledger, *seq)?.and_then(|entry| Some(entry.segment()?.bytes));
                 let there = std::fs::metadata(&file).map(|found| found.len()).ok();
                 let right = expected.is_some() && there == expected;
@@ -180,7 +182,7 @@ impl ChangeGroup<'_> {
         seqs: &RangeSet,
     ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let mut record = self.known(&ledger)?;
-        let gone = record.go_away(seqs);
+        let gone = record.mark_disk_missing(seqs);
         record.bytes = record.bytes.saturating_sub(self.bytes_of(&ledger, &gone)?);
         self.changed.insert(ledger, record);
         Ok((ChangeOutcome::Stored, None))
@@ -193,7 +195,7 @@ impl ChangeGroup<'_> {
         not: &RangeSet,
     ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let mut record = self.known(&ledger)?;
-        let back = record.come_back(whole, not);
+        let back = record.mark_disk_returned(whole, not);
         record.bytes += self.bytes_of(&ledger, &back)?;
         self.changed.insert(ledger, record);
         Ok((ChangeOutcome::Stored, None))

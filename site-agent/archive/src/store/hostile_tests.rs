@@ -23,13 +23,13 @@ fn send(vault: &Archive, ledger: &LedgerId, first: u64, entries: Vec<Entry>) -> 
 
 /// Puts the bytes of segment `of` together, as if they were those of entry `seq`.
 fn bytes(vault: &Archive, seq: u64, of: u64) -> Result<ChangeOutcome> {
-    let file = vault.incoming(&ledger(1), SegmentNumber(of), 0).unwrap();
+    let file = vault.incoming_path(&ledger(1), SegmentNumber(of), 0).unwrap();
     fs::write(&file, segment(&ledger(1), of).0.concat()).unwrap();
     vault.submit_blocking(ArchiveChange::Bytes { ledger: ledger(1), seq: Seq(seq), file })
 }
 
 fn path(vault: &Archive, number: u64) -> PathBuf {
-    layout::segment(vault.dir(), &site(), &ledger(1), SegmentNumber(number))
+    layout::segment_path(vault.dir(), &site(), &ledger(1), SegmentNumber(number))
 }
 
 /// A vault that holds segment 0 of ledger 1.

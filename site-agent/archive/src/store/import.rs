@@ -11,10 +11,10 @@ use serde::Serialize;
 use wire::{LedgerId, Seq, SiteId};
 
 use super::change::{ArchiveChange, RestoredLedger};
-use super::damage::LedgerSegment;
+use super::damage::SegmentEntry;
 use super::records::LedgerRecord;
 use super::{Archive, ArchiveError, Result};
-use crate::compare::{CheckResult, check};
+use crate::compare::{FileCheckResult, check};
 
 /// Entries per change.
 const ENTRIES: u64 = 512;
@@ -111,17 +111,17 @@ fn take_bytes(
 fn take_file(
     archive: &Archive,
     from: &Archive,
-    placed: &LedgerSegment,
+    placed: &SegmentEntry,
 ) -> Result<std::result::Result<(), String>> {
-    let LedgerSegment { ledger, seq, segment } = placed;
+    let SegmentEntry { ledger, seq, segment } = placed;
     let number = wire::SegmentNumber(segment.number);
     let (theirs, file) =
-        (from.segment_path(ledger, number)?, archive.incoming(ledger, number, segment.bytes)?);
+        (from.segment_path(ledger, number)?, archive.incoming_path(ledger, number, segment.bytes)?);
     if let Err(error) = link_or_copy(&theirs, &file) {
         let _ = fs::remove_file(&file); // leftovers are deleted at the next start
         return Ok(Err(format!("{}: {error}", theirs.display())));
     }
-    if !matches!(check(&file, segment, &mut |_, _| true), CheckResult::Intact) {
+    if !matches!(check(&file, segment, &mut |_, _| true), FileCheckResult::Intact) {
         let _ = fs::remove_file(&file); // leftovers are deleted at the next start
         return Ok(Err(format!("{} doesn't match its entry", theirs.display())));
     }

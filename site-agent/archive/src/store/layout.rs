@@ -51,19 +51,19 @@ pub fn lock(dir: &Path) -> Result<File> {
 }
 
 /// The path of a committed segment.
-pub fn segment(dir: &Path, site: &SiteId, ledger: &LedgerId, number: SegmentNumber) -> PathBuf {
-    ledger_media(dir, site, ledger)
+pub fn segment_path(dir: &Path, site: &SiteId, ledger: &LedgerId, number: SegmentNumber) -> PathBuf {
+    ledger_media_dir(dir, site, ledger)
         .join(format!("{:06}", number.0 / SEGMENTS_PER_FOLDER))
         .join(format!("{:09}.mp4", number.0))
 }
 
 /// The folder with all segments of a ledger.
-pub fn ledger_media(dir: &Path, site: &SiteId, ledger: &LedgerId) -> PathBuf {
+pub fn ledger_media_dir(dir: &Path, site: &SiteId, ledger: &LedgerId) -> PathBuf {
     dir.join("media").join(site.as_str()).join(ledger.stream.as_str()).join(ledger.origin.to_string())
 }
 
 /// The path of a segment that is being recorded.
-pub fn open_segment(dir: &Path, ledger: &LedgerId, number: SegmentNumber) -> PathBuf {
+pub fn open_segment_path(dir: &Path, ledger: &LedgerId, number: SegmentNumber) -> PathBuf {
     dir.join("open")
         .join(ledger.stream.as_str())
         .join(ledger.origin.to_string())
@@ -72,7 +72,7 @@ pub fn open_segment(dir: &Path, ledger: &LedgerId, number: SegmentNumber) -> Pat
 
 /// The path for assembling a segment. It is different for each attempt, so that an attempt from a lost
 /// connection can't write to the file of the next one.
-pub fn incoming(dir: &Path, ledger: &LedgerId, number: SegmentNumber) -> PathBuf {
+pub fn incoming_path(dir: &Path, ledger: &LedgerId, number: SegmentNumber) -> PathBuf {
     static ATTEMPTS: AtomicU64 = AtomicU64::new(0);
     let attempt = ATTEMPTS.fetch_add(1, Ordering::Relaxed);
     let stream = ledger.stream.as_str().replace('/', "_");
@@ -93,7 +93,7 @@ pub fn clear_incoming(dir: &Path) -> Result<()> {
 }
 
 /// The ledger and number of a file in `open/`.
-pub fn parse_open_segment(dir: &Path, path: &Path) -> Option<(LedgerId, SegmentNumber)> {
+pub fn parse_open_segment_path(dir: &Path, path: &Path) -> Option<(LedgerId, SegmentNumber)> {
     let parts: Vec<_> =
         path.strip_prefix(dir.join("open")).ok()?.iter().filter_map(|part| part.to_str()).collect();
     let [camera, stream, origin, file] = parts.as_slice() else { return None };
@@ -103,7 +103,7 @@ pub fn parse_open_segment(dir: &Path, path: &Path) -> Option<(LedgerId, SegmentN
 }
 
 /// The number of a committed segment.
-pub fn parse_number(path: &Path) -> Option<SegmentNumber> {
+pub fn parse_segment_number(path: &Path) -> Option<SegmentNumber> {
     path.file_name()?.to_str()?.strip_suffix(".mp4")?.parse().ok().map(SegmentNumber)
 }
 
@@ -199,13 +199,13 @@ pub fn create_folder_synced(root: &Path, folder: &Path) -> Result<()> {
 }
 
 /// The site, ledger and number of a committed segment's file.
-pub(super) fn parse_any_segment(dir: &Path, path: &Path) -> Option<(SiteId, LedgerId, SegmentNumber)> {
+pub(super) fn parse_segment_path(dir: &Path, path: &Path) -> Option<(SiteId, LedgerId, SegmentNumber)> {
     let parts: Vec<_> =
         path.strip_prefix(dir.join("media")).ok()?.iter().filter_map(|part| part.to_str()).collect();
     let [site, camera, stream, origin, _, _] = parts.as_slice() else { return None };
     let stream = wire::StreamId::new(camera, stream).ok()?;
     let ledger = LedgerId { origin: origin.parse().ok()?, stream };
-    Some((SiteId::new(*site).ok()?, ledger, parse_number(path)?))
+    Some((SiteId::new(*site).ok()?, ledger, parse_segment_number(path)?))
 }
 
 #[cfg(test)]
@@ -218,8 +218,8 @@ mod tests {
     fn open_segments_are_recognised() {
         let dir = Path::new("/a");
         let ledger = LedgerId { origin: OriginId([7; 16]), stream: "till-1/main".parse().unwrap() };
-        let path = open_segment(dir, &ledger, SegmentNumber(12));
-        assert_eq!(parse_open_segment(dir, &path), Some((ledger, SegmentNumber(12))));
-        assert_eq!(parse_open_segment(dir, Path::new("/a/open/x.mp4")), None);
+        let path = open_segment_path(dir, &ledger, SegmentNumber(12));
+        assert_eq!(parse_open_segment_path(dir, &path), Some((ledger, SegmentNumber(12))));
+        assert_eq!(parse_open_segment_path(dir, Path::new("/a/open/x.mp4")), None);
     }
 }

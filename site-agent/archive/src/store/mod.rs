@@ -15,7 +15,7 @@
 
 mod change;
 mod change_group;
-mod changes;
+mod change_tracker;
 mod clock_step;
 mod damage;
 mod deletion;
@@ -23,6 +23,7 @@ mod disk_contents;
 mod disk_number;
 pub mod disk_space;
 pub mod disks;
+mod emergency_deletion;
 pub(crate) mod extent;
 mod extent_backfill;
 #[doc(hidden)]
@@ -35,6 +36,7 @@ mod index;
 pub mod layout;
 mod long_entries;
 mod open_segment;
+mod oversized_entries;
 mod place_files;
 mod query;
 #[doc(hidden)]
@@ -46,11 +48,9 @@ mod restored;
 pub mod segment_files;
 mod settled;
 mod site_ledgers;
-mod space_to_open;
 mod staging;
 #[cfg(test)]
 pub(crate) mod tests;
-mod too_long;
 pub mod transient;
 mod usage;
 pub mod verify;
@@ -68,17 +68,17 @@ use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, V
 
 pub use change::{ArchiveChange, ChangeOutcome, RestoredLedger};
 pub use clock_step::ClockStep;
-pub use damage::{DamageCounts, LedgerSegment};
+pub use damage::{DamageCounts, SegmentEntry};
 pub use deletion::{StoredSegment, TOMBSTONE_SPAN_MAX};
 pub use disk_number::DiskNumber;
 pub use disk_space::{DiskSpace, SpaceReservation};
 pub use disks::{Disk, Disks, WriteOffError, WrittenOffDisk};
+pub use emergency_deletion::{EmergencyDeletion, EmergencyDeletionFilter};
 pub use open_segment::OpenSegment;
 pub use query::StoredEntry;
 pub(crate) use query::in_ranges;
 pub use records::{LedgerRecord, LedgerSender};
 pub use recover::{PreviousRunLeftovers, RecoveredFile, recover, recover_standby_runs};
-pub use space_to_open::{EmergencyDeletion, EmergencyDeletionFilter};
 pub use usage::Usage;
 
 use index::Index;
@@ -245,7 +245,7 @@ pub(crate) struct Inner {
     generation: u64,
     ledgers: RwLock<BTreeMap<LedgerId, LedgerRecord>>,
     ledgers_by_site: Mutex<site_ledgers::LedgersBySite>,
-    changes: Mutex<changes::Changes>,
+    changes: Mutex<change_tracker::ChangeTracker>,
     sites: Mutex<settled::Sites>,
     usages: Mutex<usage::Usages>,
     poison: OnceLock<String>,
@@ -278,14 +278,14 @@ impl Archive {
         layout::create_folders(dir)?;
         let lock = layout::lock(dir)?;
         layout::clear_incoming(dir)?;
-        let emergency_deletions = Mutex::new(space_to_open::make_room(dir, may_delete)?);
+        let emergency_deletions = Mutex::new(emergency_deletion::make_room(dir, may_delete)?);
         let index = rebuild::open_index(dir, places)?;
         let (vault, generation) = index.identity()?;
         let ledgers = index.ledgers()?;
         let away = ledgers.values().any(|record| !record.away_ranges.is_empty());
         let disks = Disks::open(&index, dir, places, away)?;
         let sites = Mutex::new(ledgers.iter().collect());
-        let mut changes = changes::Changes::default();
+        let mut changes = change_tracker::ChangeTracker::default();
         ledgers.keys().for_each(|ledger| changes.note(ledger));
         let mut by_site = site_ledgers::LedgersBySite::default();
         ledgers.iter().for_each(|(ledger, record)| by_site.insert(ledger, record));
@@ -333,9 +333,9 @@ impl Archive {
     }
 
     /// The path for assembling a segment of this size. Fails if no disk has enough space.
-    pub fn incoming(&self, ledger: &LedgerId, number: SegmentNumber, bytes: u64) -> Result<PathBuf> {
+    pub fn incoming_path(&self, ledger: &LedgerId, number: SegmentNumber, bytes: u64) -> Result<PathBuf> {
         let disk = self.inner.disks.choose(ledger, number, bytes)?;
-        Ok(layout::incoming(disk.dir(), ledger, number))
+        Ok(layout::incoming_path(disk.dir(), ledger, number))
     }
 
     /// The number of the disk with a segment's file.
@@ -472,7 +472,7 @@ impl Archive {
     /// The path of a segment's file.
     pub fn segment_path(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<PathBuf> {
         let record = self.ledger(ledger).ok_or_else(|| ArchiveError::UnknownLedger(ledger.clone()))?;
-        Ok(layout::segment(self.disk_of(ledger, number)?.dir(), &record.site()?, ledger, number))
+        Ok(layout::segment_path(self.disk_of(ledger, number)?.dir(), &record.site()?, ledger, number))
     }
 
     /// Opens a segment's file. It can be read completely even if it is deleted meanwhile.
@@ -518,7 +518,7 @@ impl Inner {
         self.ledgers.read().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
-    pub(crate) fn changes(&self) -> std::sync::MutexGuard<'_, changes::Changes> {
+    pub(crate) fn changes(&self) -> std::sync::MutexGuard<'_, change_tracker::ChangeTracker> {
         self.changes.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 

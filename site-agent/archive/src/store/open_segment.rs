@@ -36,7 +36,7 @@ impl OpenSegment {
     /// Creates the file in the folder of an archive or a disk. It must not exist, since a run never writes
     /// a segment twice.
     pub fn create(archive: &Path, ledger: &LedgerId, number: SegmentNumber) -> Result<Self> {
-        let path = layout::open_segment(archive, ledger, number);
+        let path = layout::open_segment_path(archive, ledger, number);
         let folder = path.parent().unwrap_or(archive);
         layout::create_folder_synced(archive, folder)?;
         let made = OpenOptions::new().create_new(true).append(true).open(&path);

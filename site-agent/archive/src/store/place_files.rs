@@ -21,7 +21,7 @@ use super::disks::Disk;
 use super::records::LedgerRecord;
 use super::staging::isolate;
 use super::{ArchiveError, Inner, Result, layout};
-use crate::compare::{CheckResult, check};
+use crate::compare::{FileCheckResult, check};
 
 /// Files that were moved, by their former paths, and their disks.
 pub(super) type PlacedFiles = BTreeMap<PathBuf, DiskNumber>;
@@ -70,7 +70,7 @@ pub(super) fn clear_target(
         return Ok(());
     }
     match check(target, segment, &mut |_, _| true) {
-        CheckResult::Intact => Ok(()),
+        FileCheckResult::Intact => Ok(()),
         _ => move_to_discarded(root, target),
     }
 }
@@ -152,7 +152,7 @@ fn wanted(inner: &Inner, change: &ArchiveChange) -> Result<Option<(Arc<Disk>, Pa
     let Some(site) = inner.read_ledgers().get(ledger).and_then(|record| record.site().ok()) else {
         return Ok(None);
     };
-    let target = layout::segment(disk.dir(), &site, ledger, number);
+    let target = layout::segment_path(disk.dir(), &site, ledger, number);
     Ok(Some((disk, file.clone(), target)))
 }
 
@@ -187,7 +187,7 @@ fn segment_of<'a>(
             }
             let record = inner.read_ledgers().get(ledger).cloned();
             if let Some(record) = record {
-                let target = layout::segment(disk.dir(), &record.site()?, ledger, number);
+                let target = layout::segment_path(disk.dir(), &record.site()?, ledger, number);
                 clear_target(disk.dir(), &target, file, (&record, *seq, segment))?;
             }
             Ok(Some((ledger, number)))

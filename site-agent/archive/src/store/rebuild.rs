@@ -12,11 +12,11 @@ use std::path::{Path, PathBuf};
 
 use wire::{SegmentNumber, SiteId};
 
-use super::damage::LedgerSegment;
+use super::damage::SegmentEntry;
 use super::disks::DiskConfig;
 use super::recover::{RecoveredFile, salvage_or_discard};
 use super::{Archive, ArchiveError, Index, Result, layout};
-use crate::compare::{CheckResult, check};
+use crate::compare::{FileCheckResult, check};
 
 /// The marker file, which exists until the index is complete again.
 const MARK: &str = "index-lost";
@@ -85,16 +85,16 @@ impl Archive {
     }
 
     /// The file for an entry without footage, if one of the disks has a matching file at the expected path.
-    pub fn find_existing_file(&self, placed: &LedgerSegment) -> Result<Option<PathBuf>> {
-        let LedgerSegment { ledger, segment, .. } = placed;
+    pub fn find_existing_file(&self, placed: &SegmentEntry) -> Result<Option<PathBuf>> {
+        let SegmentEntry { ledger, segment, .. } = placed;
         let record = self.ledger(ledger).ok_or_else(|| ArchiveError::UnknownLedger(ledger.clone()))?;
         let site = record.site()?;
         let good = |path: &PathBuf| {
-            path.exists() && matches!(check(path, segment, &mut |_, _| true), CheckResult::Intact)
+            path.exists() && matches!(check(path, segment, &mut |_, _| true), FileCheckResult::Intact)
         };
         let paths = self.disks().in_use().into_iter();
         let mut paths =
-            paths.map(|disk| layout::segment(disk.dir(), &site, ledger, SegmentNumber(segment.number)));
+            paths.map(|disk| layout::segment_path(disk.dir(), &site, ledger, SegmentNumber(segment.number)));
         Ok(paths.find(good))
     }
 
@@ -105,7 +105,7 @@ impl Archive {
         let mut unknown: Vec<RecoveredFile> = Vec::new();
         for disk in self.disks().in_use() {
             for file in layout::list_files(&disk.dir().join("media").join(site.as_str()))? {
-                let Some((_, ledger, number)) = layout::parse_any_segment(disk.dir(), &file) else {
+                let Some((_, ledger, number)) = layout::parse_segment_path(disk.dir(), &file) else {
                     continue;
                 };
                 let goes_on = self.ledger(&ledger).is_some_and(|record| !record.ended);

@@ -239,7 +239,7 @@ impl LedgerRecord {
     }
 
     /// Marks an entry as damaged.
-    pub(super) fn damage(&mut self, seq: Seq) {
+    pub(super) fn mark_damaged(&mut self, seq: Seq) {
         let seqs = RangeSet::from(seq.0..seq.0 + 1);
         self.held_ranges = self.held().difference(&seqs).to_proto();
         self.damaged_ranges = self.damaged().union(&seqs).to_proto();
@@ -253,7 +253,7 @@ impl LedgerRecord {
     }
 
     /// The disk of these entries is missing. Returns those that were held.
-    pub(super) fn go_away(&mut self, seqs: &RangeSet) -> RangeSet {
+    pub(super) fn mark_disk_missing(&mut self, seqs: &RangeSet) -> RangeSet {
         let held = self.held();
         let gone = seqs.difference(&seqs.difference(&held));
         self.held_ranges = held.difference(&gone).to_proto();
@@ -263,7 +263,7 @@ impl LedgerRecord {
     }
 
     /// The disk is back: `whole` are intact, `not` are damaged. Returns the intact ones that were missing.
-    pub(super) fn come_back(&mut self, whole: &RangeSet, not: &RangeSet) -> RangeSet {
+    pub(super) fn mark_disk_returned(&mut self, whole: &RangeSet, not: &RangeSet) -> RangeSet {
         let away = self.away();
         let back = whole.difference(&whole.difference(&away));
         self.held_ranges = self.held().union(&back).to_proto();
@@ -273,7 +273,7 @@ impl LedgerRecord {
     }
 
     /// Marks entries as deleted.
-    pub(super) fn lose(&mut self, seqs: &RangeSet) {
+    pub(super) fn mark_deleted(&mut self, seqs: &RangeSet) {
         self.held_ranges = self.held().difference(seqs).to_proto();
         self.gone_ranges = self.gone().union(seqs).to_proto();
         self.undamage(seqs);

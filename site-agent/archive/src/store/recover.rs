@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};
 
-use media::read::rebuild;
+use media::read::rebuild_entry;
 use wire::proto::{self, entry::Kind};
 use wire::{LedgerId, OriginId, SegmentNumber, UnixMicros};
 
@@ -79,7 +79,7 @@ fn collect(archive: &Archive, own: &dyn Fn(&LedgerId) -> bool) -> Result<Previou
     let mut recovered: Vec<RecoveredFile> = Vec::new();
     for disk in archive.disks().in_use() {
         let mut files = layout::list_files(&disk.dir().join("open"))?;
-        let named = |file: &PathBuf| layout::parse_open_segment(disk.dir(), file);
+        let named = |file: &PathBuf| layout::parse_open_segment_path(disk.dir(), file);
         files.retain(|file| named(file).is_none_or(|(ledger, _)| own(&ledger)));
         for ledger in &ledgers {
             files.extend(files_without_entry(archive, &disk, ledger)?);
@@ -89,7 +89,7 @@ fn collect(archive: &Archive, own: &dyn Fn(&LedgerId) -> bool) -> Result<Previou
             // Files that stay in place are searched for again at the next start.
             if found.is_none()
                 && file.exists()
-                && let Some((_, left, _)) = layout::parse_any_segment(disk.dir(), &file)
+                && let Some((_, left, _)) = layout::parse_segment_path(disk.dir(), &file)
             {
                 ledgers.retain(|ledger| *ledger != left);
             }
@@ -104,13 +104,13 @@ fn collect(archive: &Archive, own: &dyn Fn(&LedgerId) -> bool) -> Result<Previou
 /// of their ledger, so only its last folder on the disk is searched.
 pub(super) fn files_without_entry(archive: &Archive, disk: &Disk, ledger: &LedgerId) -> Result<Vec<PathBuf>> {
     let Some(record) = archive.ledger(ledger) else { return Ok(Vec::new()) };
-    let media = layout::ledger_media(disk.dir(), &record.site()?, ledger);
+    let media = layout::ledger_media_dir(disk.dir(), &record.site()?, ledger);
     let Some(last) = layout::list_names(&media)?.into_iter().max() else { return Ok(Vec::new()) };
     let folder = media.join(last);
     let mut found = Vec::new();
     for name in layout::list_names(&folder)? {
         let file = folder.join(name);
-        if let Some(number) = layout::parse_number(&file)
+        if let Some(number) = layout::parse_segment_number(&file)
             && archive.seq_of(ledger, number)?.is_none()
         {
             found.push(file);
@@ -152,7 +152,7 @@ pub(super) fn salvage_or_discard(disk: &Disk, file: &Path) -> Option<RecoveredFi
 pub(super) fn salvage(file: &Path) -> Result<Option<RecoveredFile>> {
     let io = |what| move |source| ArchiveError::Io { what, path: file.to_owned(), source };
     let bytes = retry_transient(|| fs::read(file)).map_err(io("read open segment"))?;
-    let Ok(rebuilt) = rebuild(SegmentNumber(0), &bytes) else { return Ok(None) };
+    let Ok(rebuilt) = rebuild_entry(SegmentNumber(0), &bytes) else { return Ok(None) };
     let cut = || {
         let open = OpenOptions::new().write(true).open(file)?;
         open.set_len(rebuilt.valid_bytes as u64)?;
@@ -168,7 +168,7 @@ pub(super) fn salvage(file: &Path) -> Result<Option<RecoveredFile>> {
 }
 
 /// Files that the index doesn't know.
-pub(super) fn known_files(dir: &Path, known: &BTreeSet<PathBuf>) -> Result<Vec<PathBuf>> {
+pub(super) fn orphan_files(dir: &Path, known: &BTreeSet<PathBuf>) -> Result<Vec<PathBuf>> {
     let files = layout::list_files(&dir.join("media"))?;
     Ok(files.into_iter().filter(|file| !known.contains(file)).collect())
 }

@@ -14,7 +14,7 @@ use wire::{LedgerId, RangeSet, Seq};
 
 use super::change::{ChangeOutcome, RestoredLedger};
 use super::change_group::ChangeGroup;
-use super::damage::LedgerSegment;
+use super::damage::SegmentEntry;
 use super::records::LedgerRecord;
 use super::{Archive, ArchiveError, ArchiveEvent, Result};
 
@@ -45,7 +45,7 @@ impl Archive {
     }
 
     /// The first missing segments of a ledger, from `from` on, at most `most`.
-    pub fn missing_in(&self, ledger: &LedgerId, from: Seq, most: usize) -> Result<Vec<LedgerSegment>> {
+    pub fn missing_in(&self, ledger: &LedgerId, from: Seq, most: usize) -> Result<Vec<SegmentEntry>> {
         let Some(record) = self.ledger(ledger) else { return Ok(Vec::new()) };
         let mut found = Vec::new();
         let seqs = record.missing().difference(&RangeSet::from(0..from.0));

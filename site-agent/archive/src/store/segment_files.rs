@@ -27,7 +27,7 @@ pub struct SegmentFile {
 }
 
 /// Ledgers with a folder in `media/`.
-pub fn ledgers(dir: &Path) -> Result<Vec<(SiteId, LedgerId)>> {
+pub fn list_ledgers(dir: &Path) -> Result<Vec<(SiteId, LedgerId)>> {
     let media = dir.join("media");
     let mut found = Vec::new();
     for site in layout::list_names(&media)? {
@@ -47,20 +47,20 @@ pub fn ledgers(dir: &Path) -> Result<Vec<(SiteId, LedgerId)>> {
 
 /// The first `most` files of a ledger that `wanted` accepts. Only the folders and the headers of these
 /// files are read, so further files cost nothing.
-pub fn first_files(
+pub fn oldest_files(
     dir: &Path,
     (site, ledger): (&SiteId, &LedgerId),
     most: usize,
     mut wanted: impl FnMut(SegmentNumber) -> Result<bool>,
 ) -> Result<Vec<SegmentFile>> {
-    let media = layout::ledger_media(dir, site, ledger);
+    let media = layout::ledger_media_dir(dir, site, ledger);
     let folders: BTreeSet<_> = layout::list_names(&media)?.into_iter().collect();
     let mut found: Vec<SegmentFile> = Vec::new();
     for folder in folders {
         let folder = media.join(folder);
         let numbers: BTreeSet<_> = layout::list_names(&folder)?
             .iter()
-            .filter_map(|name| layout::parse_number(Path::new(name)))
+            .filter_map(|name| layout::parse_segment_number(Path::new(name)))
             .collect();
         for number in numbers {
             // One more, to know the end of the last one.
@@ -70,7 +70,7 @@ pub fn first_files(
             if !wanted(number)? {
                 continue;
             }
-            let path = layout::segment(dir, site, ledger, number);
+            let path = layout::segment_path(dir, site, ledger, number);
             let (Some(start), Ok(known)) = (start_of(&path), fs::metadata(&path)) else {
                 continue; // unreadable files are left for a person, since their age is unknown
             };

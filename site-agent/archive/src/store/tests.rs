@@ -119,7 +119,7 @@ fn an_unindexed_file_is_recovered() {
     record(&archive, &ledger(1), 0);
     // As if the power had failed between the rename and the batch.
     let (parts, _) = segment(&ledger(1), 1);
-    let path = layout::segment(dir.path(), &site(), &ledger(1), SegmentNumber(1));
+    let path = layout::segment_path(dir.path(), &site(), &ledger(1), SegmentNumber(1));
     std::fs::write(&path, parts.concat()).unwrap();
     let found = recover(&archive).unwrap().files;
     assert_eq!(found.len(), 1);
@@ -177,7 +177,7 @@ fn verify_finds_flipped_bits_missing_files_and_orphans() {
     for number in 0..3 {
         record(&archive, &ledger, number);
     }
-    let path = |number| layout::segment(dir.path(), &site(), &ledger, SegmentNumber(number));
+    let path = |number| layout::segment_path(dir.path(), &site(), &ledger, SegmentNumber(number));
     drop(archive);
     let mut bytes = std::fs::read(path(0)).unwrap();
     let middle = bytes.len() / 2;
@@ -260,7 +260,7 @@ fn restored_entries_are_acked_and_missing_until_fetched_or_unwanted() {
     assert_eq!(archive.missing(), [(ledger(1), 3)]);
     assert!(archive.open_ledgers().is_empty(), "recovery would take it for a run that died here");
 
-    let file = layout::incoming(archive.dir(), &ledger(1), SegmentNumber(1));
+    let file = layout::incoming_path(archive.dir(), &ledger(1), SegmentNumber(1));
     std::fs::copy(hub.segment_path(&ledger(1), SegmentNumber(1)).unwrap(), &file).unwrap();
     archive.submit_blocking(ArchiveChange::Bytes { ledger: ledger(1), seq: Seq(1), file }).unwrap();
     archive
@@ -387,7 +387,7 @@ fn an_unreadable_open_file_is_set_aside_and_the_others_are_recovered() {
         let mut open = OpenSegment::create(dir.path(), &ledger(1), SegmentNumber(number)).unwrap();
         segment(&ledger(1), number).0.iter().for_each(|part| open.append(part).unwrap());
     }
-    let unreadable = layout::open_segment(dir.path(), &ledger(1), SegmentNumber(4));
+    let unreadable = layout::open_segment_path(dir.path(), &ledger(1), SegmentNumber(4));
     std::os::unix::fs::symlink(&unreadable, &unreadable).unwrap();
     let found = recover(&archive).unwrap();
     assert_eq!(found.files.iter().map(|file| file.number.0).collect::<Vec<_>>(), [3, 5]);
@@ -402,13 +402,13 @@ fn recovery_lists_the_last_folder_of_a_run_and_not_all_its_files() {
     let archive = Archive::open(dir.path()).unwrap();
     open_ledger(&archive, &ledger(1));
     record(&archive, &ledger(1), 0);
-    let before = layout::ledger_media(dir.path(), &site(), &ledger(1));
+    let before = layout::ledger_media_dir(dir.path(), &site(), &ledger(1));
     for folder in 1..=5 {
         let folder = before.join(format!("{folder:06}"));
         std::fs::create_dir(&folder).unwrap();
         (0..200).for_each(|number| std::fs::write(folder.join(format!("{number:09}.mp4")), b"").unwrap());
     }
-    let lost = layout::segment(dir.path(), &site(), &ledger(1), SegmentNumber(6000));
+    let lost = layout::segment_path(dir.path(), &site(), &ledger(1), SegmentNumber(6000));
     std::fs::create_dir(lost.parent().unwrap()).unwrap();
     std::fs::write(&lost, segment(&ledger(1), 60).0.concat()).unwrap();
     let (found, work) = read_counts::measure(|| recover(&archive).unwrap());

@@ -51,11 +51,11 @@ pub struct VerifyProgress {
 
 /// Verifies the archive in `dir`, which must not be open. Only the lock file is written.
 pub fn verify(dir: &Path, progress: impl FnMut(VerifyProgress)) -> Result<VerifyReport> {
-    verify_with(dir, &[], progress)
+    verify_with_disks(dir, &[], progress)
 }
 
 /// Like [`verify`], with the folders of additional disks. By default, their last known folders are used.
-pub fn verify_with(
+pub fn verify_with_disks(
     dir: &Path,
     disks: &[PathBuf],
     mut progress: impl FnMut(VerifyProgress),
@@ -79,7 +79,7 @@ pub fn verify_with(
     }
     let mut report = verifier.report;
     for dir in verifier.dirs.values() {
-        report.orphans += recover::known_files(dir, &verifier.files)?.len() as u64;
+        report.orphans += recover::orphan_files(dir, &verifier.files)?.len() as u64;
         report.open += layout::list_files(&dir.join("open"))?.len() as u64;
     }
     report.ok = report.bad.is_empty();
@@ -168,7 +168,7 @@ impl Verifier<'_> {
             }
             return Ok(());
         };
-        let path = layout::segment(dir, &record.site()?, ledger, number);
+        let path = layout::segment_path(dir, &record.site()?, ledger, number);
         match state {
             State::Absent if record.restored => self.report.at_hub += 1,
             State::Absent => self.report.without_bytes += 1,

@@ -361,7 +361,7 @@ impl ChangeGroup<'_> {
         }
         let site = record.site()?;
         if to == FIRST {
-            let target = layout::segment(&self.inner.dir, &site, &ledger, number);
+            let target = layout::segment_path(&self.inner.dir, &site, &ledger, number);
             place_files::clear_target(&self.inner.dir, &target, file, (&record, seq, segment))?;
         }
         let disk = self.place(&site, &ledger, number, file)?;
@@ -422,9 +422,13 @@ impl ChangeGroup<'_> {
         let disk = self.inner.disks.of_path(file);
         if disk.number() != FIRST {
             // Its ledger is created in the same group.
-            return place_files::place_one(&disk, &layout::segment(disk.dir(), site, ledger, number), file);
+            return place_files::place_one(
+                &disk,
+                &layout::segment_path(disk.dir(), site, ledger, number),
+                file,
+            );
         }
-        let target = layout::segment(&self.inner.dir, site, ledger, number);
+        let target = layout::segment_path(&self.inner.dir, site, ledger, number);
         match place_files::move_synced(&self.inner.dir, file, &target) {
             Ok(folder) => self.folders.insert(folder),
             Err(place_files::Failed::Sync(error)) => {

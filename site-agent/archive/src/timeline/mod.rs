@@ -12,8 +12,8 @@ use wire::proto::entry::Kind;
 use wire::{LedgerId, RangeSet, ReplicationMode, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 use crate::coverage::{
-    ArchiveSide, GapEntry, RecordedSegment, RecordingOverlap, Span, SpanKind, StreamHistory, Tombstone,
-    UnfinishedSegment, conflicts, coverage_spans,
+    GapEntry, RecordedSegment, RecordingOverlap, Span, SpanKind, StreamHistory, Tombstone, UnfinishedSegment,
+    Viewpoint, conflicts, coverage_spans,
 };
 use crate::store::{Archive, Result, StoredEntry};
 use crate::unfinished::UnfinishedSegments;
@@ -43,7 +43,7 @@ pub struct TimelineContext {
     pub current: Option<(GapCause, String)>,
     /// See [`StreamHistory::unrecorded`].
     pub unrecorded: Option<(UnixMicros, GapCause, String)>,
-    pub viewpoint: ArchiveSide,
+    pub viewpoint: Viewpoint,
     pub replicate: ReplicationMode,
     /// Is the stream currently supposed to be recorded, according to its site?
     pub configured: bool,
@@ -119,7 +119,7 @@ type Damage = BTreeMap<(LedgerId, Seq), Vec<(UnixMicros, UnixMicros)>>;
 
 fn note_damage(damage: &mut Damage, located: &StoredEntry) {
     let Some(segment) = located.entry.segment() else { return };
-    let lost = proof::frames_lost(segment);
+    let lost = proof::frame_loss_ranges(segment);
     if !lost.is_empty() {
         damage.insert((located.ledger.clone(), located.seq), lost);
     }

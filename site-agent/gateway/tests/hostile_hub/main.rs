@@ -220,7 +220,7 @@ fn certificates_are_checked_by_kind_and_by_the_last_known_time() {
         for impostor in [
             client(None),
             client(Some(transport::forwarder_quic_config(&shop.identity, &settings).unwrap())),
-            client(Some(transport::hub_node_config(&shop.identity, &settings).unwrap())),
+            client(Some(transport::node_quic_config(&shop.identity, &settings).unwrap())),
             transport::bind_gateway_endpoint(&Egress::default(), &of_site, clock::wall(), &quic).unwrap(),
         ] {
             let _connecting = impostor.connect(node.local_addr().unwrap(), transport::HUB_NAME).unwrap();

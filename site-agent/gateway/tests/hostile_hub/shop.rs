@@ -90,7 +90,7 @@ impl Shop {
             identity = { certificate = "gateway.pem", key = "gateway.key" }"#;
         fs::write(folder.path().join("gateway.toml"), config).unwrap();
         let shop = Self { folder, authority, lan, identity, received: Arc::default() };
-        gateway::state::install(&shop.state_dir(), key(1).public()).unwrap();
+        gateway::state::initialize(&shop.state_dir(), key(1).public()).unwrap();
         let listener = shop.lan.inside(|| std::net::TcpListener::bind("0.0.0.0:554")).unwrap().unwrap();
         listener.set_nonblocking(true).unwrap();
         let (listener, received) = (TcpListener::from_std(listener).unwrap(), shop.received.clone());

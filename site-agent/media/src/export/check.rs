@@ -19,7 +19,7 @@ use crate::read::{Header, ReadError, parse_fragment};
 use crate::sample::samples_hash;
 
 /// Checks one file from start to end.
-pub struct ExportCheck {
+pub struct ExportChecker {
     /// `ftyp` and `moov`.
     front: Bytes,
     /// Their content.
@@ -61,7 +61,7 @@ pub struct ExpectedTrailer {
     pub announced_90k: Option<u64>,
 }
 
-impl ExportCheck {
+impl ExportChecker {
     /// Begins with `ftyp` and `moov`.
     pub fn begin(front: Bytes) -> Result<Self, ReadError> {
         let header = Header::parse_export(&front)?;

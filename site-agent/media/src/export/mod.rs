@@ -4,7 +4,7 @@
 //! The file begins at time 0, and gaps are removed. Every keyframe is preceded by its parameter sets, so
 //! that the resolution can change, and playback can start anywhere. Video slices and audio aren't modified.
 //! Everything else that was recorded is also stored ([`source`]), so that the file can be verified
-//! ([`ExportCheck`]).
+//! ([`ExportChecker`]).
 
 mod check;
 mod proof;
@@ -27,8 +27,8 @@ use crate::read::{Header, ReadError, SampleTable, aac_config, parse_fragment};
 use crate::sample::{Sample, samples_hash};
 use crate::timeline::rescale;
 
-pub use check::{ExpectedTrailer, ExportCheck, RecordedFragment};
-pub use proof::{Proof, find_proof, proof_box};
+pub use check::{ExpectedTrailer, ExportChecker, RecordedFragment};
+pub use proof::{ProofLocation, find_proof, proof_box};
 use source::Source;
 pub use verify::{ExportedFragment, ExportedFragments, read_export_fragments};
 

@@ -14,7 +14,7 @@ const OVERHEAD_BYTES: usize = 8 + 16 + 4;
 const MFRO_BYTES: usize = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Proof<'a> {
+pub struct ProofLocation<'a> {
     pub payload: &'a [u8],
     /// The distance from the start of its box to the end of the file.
     pub from_end: usize,
@@ -32,12 +32,12 @@ pub fn proof_box(payload: &[u8]) -> Bytes {
 }
 
 /// Finds the proof at the end of a file. `tail` must include the start of its box.
-pub fn find_proof(tail: &[u8]) -> Option<Proof<'_>> {
+pub fn find_proof(tail: &[u8]) -> Option<ProofLocation<'_>> {
     [Some(tail), without_mfra(tail)].into_iter().flatten().find_map(|before| {
         let boxed = ends_with_box(before, *before.last_chunk::<4>()?)?;
         let payload = boxed.get(8..boxed.len() - 4)?.strip_prefix(&PROOF_BOX)?;
         let starts = before.len() - boxed.len();
-        Some(Proof { payload, from_end: tail.len() - starts })
+        Some(ProofLocation { payload, from_end: tail.len() - starts })
     })
 }
 
@@ -64,12 +64,12 @@ mod tests {
         assert_eq!(find_proof(&file), None);
         assert_eq!(find_proof(&[]), None);
         file.extend(proof_box(b"{}"));
-        assert_eq!(find_proof(&file), Some(Proof { payload: b"{}", from_end: 30 }));
+        assert_eq!(find_proof(&file), Some(ProofLocation { payload: b"{}", from_end: 30 }));
         file.extend([0, 0, 0, 24]);
         file.extend(b"mfra");
         file.extend([0, 0, 0, 16]);
         file.extend(b"mfro");
         file.extend([0, 0, 0, 0, 0, 0, 0, 24]);
-        assert_eq!(find_proof(&file), Some(Proof { payload: b"{}", from_end: 54 }));
+        assert_eq!(find_proof(&file), Some(ProofLocation { payload: b"{}", from_end: 54 }));
     }
 }

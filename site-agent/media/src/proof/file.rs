@@ -4,7 +4,7 @@ use std::io::{self, Read};
 
 use bytes::Bytes;
 
-use crate::export::{ExpectedTrailer, ExportCheck, RecordedFragment, find_proof};
+use crate::export::{ExpectedTrailer, ExportChecker, RecordedFragment, find_proof};
 
 /// The longest box accepted. A fragment has at most 32 MB plus one frame of 64 MB; the proof for a day has
 /// about 15 MB.
@@ -53,7 +53,7 @@ impl<R: Read> Reader<R> {
         let (ftyp, moov) = (self.expect(b"ftyp")?, self.expect(b"moov")?);
         let front = Bytes::from([ftyp, moov].concat());
         self.hasher.update(&front);
-        let mut check = ExportCheck::begin(front).map_err(|error| error.to_string())?;
+        let mut check = ExportChecker::begin(front).map_err(|error| error.to_string())?;
         let proof = loop {
             let first = self.expect(b"uuid")?;
             if let Some(proof) = proof_in(&first) {

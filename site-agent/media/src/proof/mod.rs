@@ -2,7 +2,7 @@
 //!
 //! It contains the original ledger entries of all segments in the export, and the hash chain's heads, which
 //! show their position in the ledger. Each fragment is restored to its recorded form
-//! ([`crate::export::ExportCheck`]). Its hash and that of its header must match the entry. This proves
+//! ([`crate::export::ExportChecker`]). Its hash and that of its header must match the entry. This proves
 //! video, audio, their times and parameters. Entries of early versions contain no hashes of whole
 //! fragments: then frames, start and duration are compared, and the rest is reported as unproven.
 //!
@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use wire::entry::Entry;
 use wire::proto::Segment;
 use wire::proto::entry::Kind;
-use wire::session::site::{recovered_from, segment_name};
+use wire::session::site::{parse_segment_name, recovered_from};
 use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 pub use verify::{Report, verify_export};
@@ -45,10 +45,10 @@ pub struct ProofDocument {
     /// The segments that the fragments come from, in the file's order.
     pub segments: Vec<SegmentProof>,
     /// Parts of the requested range that are not in the file.
-    pub gaps: Vec<ProvenGap>,
+    pub gaps: Vec<DeclaredGap>,
     /// Times for which the site's recorder has two recordings. The file contains the first one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub conflicts: Vec<ProvenConflict>,
+    pub conflicts: Vec<DeclaredConflict>,
     /// BLAKE3 of the file before the proof. It distinguishes damage from manipulation.
     pub file_hash: String,
 }
@@ -73,7 +73,7 @@ pub struct SegmentProof {
 
 /// A part of the requested range that is not in the file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ProvenGap {
+pub struct DeclaredGap {
     pub from_us: i64,
     pub to_us: i64,
     /// The state in the timeline.
@@ -86,7 +86,7 @@ pub struct ProvenGap {
 
 /// A time with two recordings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ProvenConflict {
+pub struct DeclaredConflict {
     pub from_us: i64,
     pub to_us: i64,
     /// The run with the first recording.
@@ -104,7 +104,7 @@ pub fn fragment_times(segment: &Segment) -> Vec<(UnixMicros, UnixMicros)> {
 }
 
 /// The times at which frames of the camera were lost. Adjacent times are merged.
-pub fn frames_lost(segment: &Segment) -> Vec<(UnixMicros, UnixMicros)> {
+pub fn frame_loss_ranges(segment: &Segment) -> Vec<(UnixMicros, UnixMicros)> {
     if !segment.fragments.iter().any(|fragment| fragment.frames_lost) {
         return Vec::new();
     }
@@ -127,14 +127,14 @@ pub const MIN_DURATION: Duration = Duration::from_micros(1);
 pub fn original_segment_name(ledger: &LedgerId, entry: &Entry) -> Option<(LedgerId, SegmentNumber)> {
     let segment = entry.segment()?;
     match entry.kind()? {
-        Kind::Salvage(salvage) => salvage.continues.as_ref().and_then(segment_name),
+        Kind::Salvage(salvage) => salvage.continues.as_ref().and_then(parse_segment_name),
         _ if segment.recovered_from.is_some() => recovered_from(segment),
         _ => Some((ledger.clone(), SegmentNumber(segment.number))),
     }
 }
 
 /// The parts of `range` that `covered` doesn't contain.
-pub fn uncovered(range: (i64, i64), covered: impl IntoIterator<Item = (i64, i64)>) -> Vec<(i64, i64)> {
+pub fn uncovered_ranges(range: (i64, i64), covered: impl IntoIterator<Item = (i64, i64)>) -> Vec<(i64, i64)> {
     let mut covered: Vec<_> = covered.into_iter().collect();
     covered.sort_unstable();
     let (mut at, mut holes) = (range.0, Vec::new());
@@ -227,10 +227,10 @@ mod tests {
 
     #[test]
     fn holes_are_what_nothing_covers() {
-        assert_eq!(uncovered((0, 10), []), [(0, 10)]);
-        assert_eq!(uncovered((0, 10), [(5, 7), (-3, 2), (6, 9)]), [(2, 5), (9, 10)]);
-        assert_eq!(uncovered((0, 10), [(-5, 20), (3, 4)]), []);
-        assert_eq!(uncovered((0, 10), [(20, 30), (-9, -1)]), [(0, 10)]);
-        assert_eq!(uncovered((5, 5), []), []);
+        assert_eq!(uncovered_ranges((0, 10), []), [(0, 10)]);
+        assert_eq!(uncovered_ranges((0, 10), [(5, 7), (-3, 2), (6, 9)]), [(2, 5), (9, 10)]);
+        assert_eq!(uncovered_ranges((0, 10), [(-5, 20), (3, 4)]), []);
+        assert_eq!(uncovered_ranges((0, 10), [(20, 30), (-9, -1)]), [(0, 10)]);
+        assert_eq!(uncovered_ranges((5, 5), []), []);
     }
 }

@@ -11,8 +11,8 @@ use wire::{LedgerId, OriginId, SegmentNumber, Seq, UnixMicros};
 
 use super::file::{ExportContents, read};
 use super::{
-    DAMAGED, ProofDocument, ProvenConflict, ProvenGap, SegmentProof, fragment_times, original_segment_name,
-    rfc3339, uncovered, unhex,
+    DAMAGED, DeclaredConflict, DeclaredGap, ProofDocument, SegmentProof, fragment_times,
+    original_segment_name, rfc3339, uncovered_ranges, unhex,
 };
 use crate::export::RecordedFragment;
 
@@ -37,9 +37,9 @@ pub struct Report {
     /// The number of video frames in the file.
     pub frames: usize,
     /// Parts of the requested range that are not in the file. Their reasons are not proven.
-    pub gaps: Vec<ProvenGap>,
+    pub gaps: Vec<DeclaredGap>,
     /// Times with two recordings, according to the export.
-    pub conflicts: Vec<ProvenConflict>,
+    pub conflicts: Vec<DeclaredConflict>,
     /// The largest deviation of the recording machine's clock from the times in the file. `None` if the
     /// clock was never compared with another.
     pub clock_offset_us: Option<i64>,
@@ -185,7 +185,8 @@ impl Check {
             self.problem("the file's fragments are not in chronological order".to_owned());
         }
         let gaps = document.gaps.iter().map(|gap| (gap.from_us, gap.to_us));
-        for (from, to) in uncovered((document.requested_from_us, document.requested_to_us), shown.chain(gaps))
+        for (from, to) in
+            uncovered_ranges((document.requested_from_us, document.requested_to_us), shown.chain(gaps))
         {
             let (from, to) = (rfc3339(UnixMicros(from)), rfc3339(UnixMicros(to)));
             self.problem(format!("{from} to {to} is missing in the file, and not listed as a gap"));

@@ -1,7 +1,7 @@
 //! Reads all frames of a segment file, to compare recordings.
 
 use bytes::Bytes;
-use wire::entry::{part_count, part_span};
+use wire::entry::{part_count, part_offset_and_length};
 use wire::proto;
 
 use super::{Header, ParsedFragment, ReadError, parse_fragment};
@@ -20,7 +20,7 @@ pub fn segment_frames(segment: &proto::Segment, file: &Bytes) -> Result<SegmentF
     let codec = Header::parse(file)?.video.codec;
     let fragment = |part| {
         let short = ReadError::Fragment("the file is shorter than its entry says");
-        let (offset, length) = part_span(segment, part).ok_or(short)?;
+        let (offset, length) = part_offset_and_length(segment, part).ok_or(short)?;
         let span = usize::try_from(offset).ok().zip(usize::try_from(offset + length).ok());
         let span = span.filter(|(_, end)| *end <= file.len());
         let (from, to) = span.ok_or(ReadError::Fragment("the file is shorter than its entry says"))?;

@@ -16,7 +16,7 @@ pub(crate) use fragment::{SampleTable, movie_fragment};
 pub use frames::{SegmentFrames, picture_hash, segment_frames};
 pub use header::Header;
 pub(crate) use header::aac_config;
-pub use scan::{IntactPrefix, RecoveredSegment, ScannedFragment, SegmentAssembler, rebuild, scan};
+pub use scan::{IntactPrefix, RecoveredSegment, ScannedFragment, SegmentAssembler, rebuild_entry, scan};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {

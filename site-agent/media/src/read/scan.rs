@@ -80,7 +80,7 @@ pub struct RecoveredSegment {
 
 /// Creates the entry of segment `number` from the intact part of a file. It is the same entry that the
 /// segmenter would have created if it had closed the file there.
-pub fn rebuild(number: SegmentNumber, file: &[u8]) -> Result<RecoveredSegment, ReadError> {
+pub fn rebuild_entry(number: SegmentNumber, file: &[u8]) -> Result<RecoveredSegment, ReadError> {
     let scan = scan(file);
     let intact = |to: usize| file.get(..to).unwrap_or_default();
     let header = Header::parse(file)?;

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use media::export::{find_proof, read_export_fragments};
 use media::nal::{coded_slices, parameter_sets};
-use media::read::{Header, SegmentAssembler, parse_fragment, rebuild, scan};
+use media::read::{Header, SegmentAssembler, parse_fragment, rebuild_entry, scan};
 use media::*;
 use proptest::prelude::*;
 use wire::SegmentNumber;
@@ -22,7 +22,7 @@ fn file() -> File {
 fn read_all(bytes: &Bytes) {
     let _ = Header::parse(bytes);
     let _ = parse_fragment(bytes);
-    let _ = rebuild(SegmentNumber(1), bytes);
+    let _ = rebuild_entry(SegmentNumber(1), bytes);
     let _ = find_proof(bytes);
     let _ = read_export_fragments(bytes).map(Iterator::count);
     let _ = parameter_sets(VideoCodec::H264, bytes);
@@ -86,7 +86,7 @@ fn what_lies_behind_a_hole_is_a_segment_of_its_own() {
     assert!(pieces.push(parts[4]).is_err(), "another hole");
     pieces.push(parts[3]).unwrap();
     let segment = pieces.finish().unwrap();
-    let whole = rebuild(SegmentNumber(7), &[parts[0], parts[2], parts[3]].concat()).unwrap();
+    let whole = rebuild_entry(SegmentNumber(7), &[parts[0], parts[2], parts[3]].concat()).unwrap();
     assert_eq!((whole.segment, whole.valid_bytes as u64), (segment.clone(), segment.bytes));
     assert_eq!((segment.codecs.as_str(), segment.video_width), ("avc1.42c01f", 320));
 }

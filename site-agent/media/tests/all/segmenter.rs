@@ -1,6 +1,6 @@
 //! Where things begin and end, and that files say what their entries say.
 
-use media::read::{frames_hash, rebuild, scan};
+use media::read::{frames_hash, rebuild_entry, scan};
 use media::*;
 use proptest::prelude::*;
 use wire::{SegmentNumber, UnixMicros};
@@ -220,7 +220,7 @@ fn a_clock_that_is_set_begins_another_segment_and_loses_no_frame() {
         let second = (2_000_000 + by_us, 2_960_000 + by_us, Some(-by_us));
         assert_eq!(entry_times, [(0, 2_000_000, None), second]);
         for file in &files {
-            let rebuilt = rebuild(SegmentNumber(file.entry.number), &file.bytes()).unwrap().segment;
+            let rebuilt = rebuild_entry(SegmentNumber(file.entry.number), &file.bytes()).unwrap().segment;
             assert_eq!(rebuilt.clock_offset_us, file.entry.clock_offset_us);
         }
     }
@@ -285,7 +285,7 @@ proptest! {
         let mut sound = -1;
         for (number, file) in play(steps).iter().enumerate() {
             let bytes = file.bytes();
-            let rebuilt = rebuild(SegmentNumber(number as u64), &bytes).unwrap();
+            let rebuilt = rebuild_entry(SegmentNumber(number as u64), &bytes).unwrap();
             prop_assert_eq!(&rebuilt.segment, &file.entry);
             prop_assert_eq!(&rebuilt.ledger, &ledger());
             prop_assert_eq!(rebuilt.valid_bytes, bytes.len());
@@ -338,7 +338,7 @@ fn frames_behind_a_lost_one_are_kept_and_their_fragments_say_so() {
     );
     let lost: Vec<_> = fragments.iter().map(|one| one.frames_lost).collect();
     assert_eq!(lost, [false, true, true, false, false, false], "up to the next keyframe");
-    let rebuilt = rebuild(SegmentNumber(0), &files[0].bytes()).unwrap().segment;
+    let rebuilt = rebuild_entry(SegmentNumber(0), &files[0].bytes()).unwrap().segment;
     assert_eq!(rebuilt.fragments, files[0].entry.fragments, "the files say it too");
 }
 

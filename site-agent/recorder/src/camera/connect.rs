@@ -16,7 +16,7 @@ use wire::proto::TunnelKind;
 use super::CameraSessionOptions;
 use super::failure::{Failure, FailureContext, Step};
 use super::track;
-use crate::access::log_ins::LoginAttempt;
+use crate::access::login_limiter::LoginAttempt;
 use crate::access::tunnel::CameraEndpoint;
 
 const RTSP_PORT: u16 = 554;

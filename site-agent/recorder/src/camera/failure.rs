@@ -7,7 +7,7 @@ use wire::proto::GapCause;
 
 use super::backoff::RetryDelay;
 use crate::access::address::AddressError;
-use crate::access::log_ins::{LoginAttempt, LoginDenied};
+use crate::access::login_limiter::{LoginAttempt, LoginDenied};
 use crate::stream::quirks;
 
 /// retina's prefix for failed TCP connections.

@@ -39,7 +39,7 @@ use crate::stream::{Quirks, Stream};
 
 pub use crate::access::OnvifClient;
 #[doc(hidden)]
-pub use crate::access::onvif::parse_all as onvif_answer;
+pub use crate::access::onvif::fuzz_response_parsers as fuzz_onvif_response;
 pub use crate::access::onvif::{Device, DeviceStreams, InspectError, VideoFormat, discover, inspect};
 pub use crate::access::tunnel::{ByteStream, TunnelDialer};
 pub use crate::access::{AddressError, AddressRange, AllowedAddresses, RangeError};

@@ -8,7 +8,7 @@
 
 mod rtsp;
 mod schedule;
-mod trials;
+mod tester;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ use crate::access::tunnel::{ByteStream, CameraEndpoint};
 use crate::settings::Camera;
 
 pub use schedule::StreamTestRecord;
-pub use trials::CameraTester;
+pub use tester::CameraTester;
 
 pub const INTERVAL: Duration = Duration::from_millis(500);
 /// Later responses count as missing, so that a broken network path is noticed within a second.

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use archive::retention::plan::RetentionPolicy;
-use archive::settings::keep;
+use archive::settings::storage_limits;
 use serde::Deserialize;
 use service::config::check::{EnumSetting, Validator};
 use service::config::values::{Flag, Integer, Number, Secret, Text};
@@ -60,7 +60,7 @@ impl EnumSetting for ReplicateChoice {
 }
 
 /// Validates sections; `list` is their key in the configuration.
-pub fn cameras(
+pub fn validate_cameras(
     sections: Vec<CameraSection>,
     list: &str,
     keep: RetentionPolicy,
@@ -119,13 +119,14 @@ fn camera(
     let audio = check.flag(section.audio, defaults::AUDIO);
     let metadata = check.flag(section.metadata, defaults::METADATA);
     let priority = section.priority;
-    let priority = check.whole(&format!("{path}.priority"), priority, defaults::PRIORITY, 0..=255);
+    let priority = check.integer(&format!("{path}.priority"), priority, defaults::PRIORITY, 0..=255);
     let single_session = check.flag(section.single_session, defaults::SINGLE_SESSION);
     let onvif = section.onvif.and_then(|url| {
         let at = format!("{path}.onvif");
         check.parsed(&at, &url.0, |url| onvif_url(url, &streams)).map(|url| Arc::new(OnvifClient::new(url)))
     });
-    let keep = keep::retention_policy(path, (section.keep_days_max, section.keep_gb_max), keep, check);
+    let keep =
+        storage_limits::retention_policy(path, (section.keep_days_max, section.keep_gb_max), keep, check);
     let id = id?;
     let name = section.name.map_or_else(|| id.clone(), |name| name.0);
     let priority = u8::try_from(priority).unwrap_or(u8::MAX);
@@ -251,12 +252,12 @@ fn credentials(
         }
         (Some(password), None) => {
             let file = check.file().to_owned();
-            check.private(&format!("{path}.password"), &file);
+            check.warn_unless_private(&format!("{path}.password"), &file);
             Some(password)
         }
         (None, Some(file)) => {
             let file = check.path(&key, Some(file), "password");
-            check.private(&key, &file);
+            check.warn_unless_private(&key, &file);
             Some(read_password(&file, &key, check)?)
         }
         (None, None) => None,

@@ -81,7 +81,11 @@ pub struct StandbySection {
 }
 
 /// `own` is the site with this section.
-pub fn standby(section: StandbySection, own: Option<&SiteId>, check: &mut Validator) -> StandbySettings {
+pub fn validate_standby(
+    section: StandbySection,
+    own: Option<&SiteId>,
+    check: &mut Validator,
+) -> StandbySettings {
     let tier = check.choice("standby.tier", section.tier);
     let drills = check.choice("standby.drills", section.drills);
     let stream = check.choice("standby.stream", section.stream);

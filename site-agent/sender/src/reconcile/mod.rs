@@ -88,7 +88,7 @@ fn wanted(side: PlannerSide, record: &LedgerRecord) -> RangeSet {
 
 /// How many bytes can be recorded before retention deletes something that the hub hasn't acknowledged. `None` if it never does.
 /// `kept` is the size of footage under a hold, which is never deleted.
-pub fn bytes_until_deletion(
+pub fn retention_headroom_bytes(
     archive: &Archive,
     rules: &DeletionRules,
     kept: u64,
@@ -168,7 +168,7 @@ impl BacklogPlanner {
             .backlog
             .show(&self.archive, (self.side, site), |unsent| waiting(unsent, site, before, by))?;
         let room =
-            rules.and_then(|(rules, kept)| bytes_until_deletion(&self.archive, &rules, kept, &waiting));
+            rules.and_then(|(rules, kept)| retention_headroom_bytes(&self.archive, &rules, kept, &waiting));
         let LinkConditions { carried, mut periods, .. } = link.clone();
         if periods.is_empty() {
             periods = LinkScheduleInterval::always(None, true);

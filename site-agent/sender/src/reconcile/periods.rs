@@ -16,7 +16,7 @@ use crate::settings::TrafficClass;
 const DAYS: i32 = 8;
 
 /// The periods from `now` on. `capacity` is in bytes of UDP payload per second.
-pub fn periods(
+pub fn forecast_link_schedule(
     rules: &ReplicationRules,
     now: UnixMicros,
     capacity: Option<f64>,
@@ -27,7 +27,7 @@ pub fn periods(
     let mut period = |until: UnixMicros| {
         let local = rules.local(std::mem::replace(&mut from, until));
         let backlog_max = rate_limit(&rules.limits, TrafficClass::Backlog, local, capacity);
-        LinkScheduleInterval { until, backlog_max, window: rules.is_open(local) }
+        LinkScheduleInterval { until, backlog_max, window: rules.is_window_open(local) }
     };
     boundaries.into_iter().map(&mut period).collect()
 }
@@ -80,7 +80,7 @@ mod tests {
     #[test]
     fn windows_follow_local_time_across_clock_changes() {
         // The clocks go back on 25 October 2026 in Berlin: 22:00 is 20:00 in UTC, and 21:00 from then on.
-        let periods = periods(&rules(&[(22, 6)], &[]), at("2026-10-24T12:00:00Z"), None);
+        let periods = forecast_link_schedule(&rules(&[(22, 6)], &[]), at("2026-10-24T12:00:00Z"), None);
         let actual: Vec<_> = periods.iter().take(4).map(|period| (period.until, period.window)).collect();
         assert_eq!(
             actual,
@@ -96,7 +96,7 @@ mod tests {
 
     #[test]
     fn future_hourly_limits_are_included() {
-        let periods = periods(&rules(&[], &[(8, 18, 1.0)]), at("2026-06-01T10:00:00Z"), None);
+        let periods = forecast_link_schedule(&rules(&[], &[(8, 18, 1.0)]), at("2026-06-01T10:00:00Z"), None);
         assert!(periods[0].backlog_max.is_some() && periods[1].backlog_max.is_none());
         assert_eq!(periods[0].until, at("2026-06-01T16:00:00Z"));
         assert!(periods.iter().all(|period| !period.window), "there is no window");
@@ -105,7 +105,7 @@ mod tests {
     #[test]
     fn without_a_schedule_current_conditions_persist() {
         assert_eq!(
-            periods(&rules(&[], &[]), at("2026-06-01T10:00:00Z"), None),
+            forecast_link_schedule(&rules(&[], &[]), at("2026-06-01T10:00:00Z"), None),
             LinkScheduleInterval::always(None, false)
         );
     }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anyhow::Context;
 use archive::retention::plan::CameraKey;
 use archive::scrub::record_as_lost;
-use archive::{Archive, ArchiveChange, LedgerSegment};
+use archive::{Archive, ArchiveChange, SegmentEntry};
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 use wire::proto::GapCause;
@@ -142,7 +142,7 @@ async fn missing_batch(
     restorer: &Restorer,
     ledger: &LedgerId,
     from: Seq,
-) -> anyhow::Result<Vec<LedgerSegment>> {
+) -> anyhow::Result<Vec<SegmentEntry>> {
     let (archive, ledger) = (restorer.archive().clone(), ledger.clone());
     let batch = spawn_blocking(move || archive.missing_in(&ledger, from, BATCH_SEGMENTS));
     Ok(batch.await.context("list missing segments")??)
@@ -165,7 +165,7 @@ async fn adopt_existing_files(restorer: &Restorer) -> anyhow::Result<()> {
 }
 
 /// Uses the file if it still exists in the archive, because only the index was lost.
-async fn adopt_existing_file(restorer: &Restorer, placed: &LedgerSegment) -> anyhow::Result<bool> {
+async fn adopt_existing_file(restorer: &Restorer, placed: &SegmentEntry) -> anyhow::Result<bool> {
     let (archive, wanted) = (restorer.archive().clone(), placed.clone());
     let found = spawn_blocking(move || archive.find_existing_file(&wanted));
     let Some(file) = found.await.context("look for the file")?? else { return Ok(false) };
@@ -176,7 +176,7 @@ async fn adopt_existing_file(restorer: &Restorer, placed: &LedgerSegment) -> any
 
 pub(crate) async fn decide_restore(
     restorer: &Restorer,
-    placed: &LedgerSegment,
+    placed: &SegmentEntry,
 ) -> anyhow::Result<RestoreDecision> {
     let source = &restorer.shared.source;
     let backlog = restorer.shared.session().has_backlog();
@@ -216,11 +216,11 @@ fn camera_bytes(archive: &Archive, ledger: &LedgerId) -> u64 {
 /// Fetches a segment. Returns what must be done first if the hub requires an approval.
 async fn fetch_segment(
     restorer: &Restorer,
-    placed: LedgerSegment,
+    placed: SegmentEntry,
     limiter: &mut RateLimiter,
 ) -> anyhow::Result<Option<String>> {
     let archive = restorer.archive();
-    let LedgerSegment { ledger, seq, segment } = &placed;
+    let SegmentEntry { ledger, seq, segment } = &placed;
     match fetch::fetch(&restorer.shared.connection, archive, (&placed, FetchReason::Restore), limiter).await?
     {
         FetchResponse::Received(file) => {

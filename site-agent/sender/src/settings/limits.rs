@@ -60,7 +60,7 @@ impl EnumSetting for ClassWord {
 }
 
 /// `path` is the section's key.
-pub fn limit(section: LimitSection, path: &str, check: &mut Validator) -> Option<TrafficClassLimit> {
+pub fn validate_limit(section: LimitSection, path: &str, check: &mut Validator) -> Option<TrafficClassLimit> {
     let at = |key: &str| format!("{path}.{key}");
     let given = check.required(&at("class"), section.class, "class = \"backlog\"");
     let class = given.map(|word| match check.choice(&at("class"), Some(Text(word))) {

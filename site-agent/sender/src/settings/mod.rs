@@ -7,6 +7,6 @@ mod restore;
 mod time;
 mod windows;
 
-pub use limits::{LimitSection, RateAllowance, TrafficClass, TrafficClassLimit, limit};
+pub use limits::{LimitSection, RateAllowance, TrafficClass, TrafficClassLimit, validate_limit};
 pub use restore::Restore;
-pub use windows::{DailyWindow, WindowSection, length, windows};
+pub use windows::{DailyWindow, WindowSection, validate_windows, window_duration};

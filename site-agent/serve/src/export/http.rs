@@ -15,10 +15,10 @@ use wire::{SiteId, StreamId, UnixMicros};
 
 use super::{Export, ExportError, ExportPlan};
 use crate::app::{ApiState, App, blocking};
-use crate::audit_note::AuditDetails;
+use crate::audit_details::AuditDetails;
 use crate::coverage::Coverage;
 use crate::error::{ApiError, ErrorKind};
-use crate::params::{Flag, Range, StreamQuery, target};
+use crate::params::{Flag, Range, StreamQuery, resolve_stream};
 use crate::stream;
 
 const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
@@ -54,7 +54,7 @@ pub(crate) async fn export(
     let range = range.check(wire::clock::wall(), RANGE_MAX)?;
     let slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
     let plan = blocking(&shared, move |shared| {
-        let (site, stream) = target(shared, &site, &camera, &stream)?;
+        let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
         plan(shared, &site, &stream, range, with_tails)
     })
     .await?;

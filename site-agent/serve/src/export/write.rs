@@ -9,12 +9,12 @@ use archive::{Archive, read_at};
 use bytes::Bytes;
 use media::export::{Exporter, proof_box};
 use media::proof::{
-    DAMAGED, MIN_DURATION, ProofDocument, ProvenConflict, ProvenGap, SegmentProof, fragment_times, hex,
-    original_segment_name, uncovered,
+    DAMAGED, DeclaredConflict, DeclaredGap, MIN_DURATION, ProofDocument, SegmentProof, fragment_times, hex,
+    original_segment_name, uncovered_ranges,
 };
 use media::read::{Header, parse_fragment};
 use wire::UnixMicros;
-use wire::entry::{Entry, part_span};
+use wire::entry::{Entry, part_offset_and_length};
 use wire::proto::{FragmentBox, GapCause};
 
 use super::plan::Piece;
@@ -241,7 +241,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
         let (ledger, number) = (&open.piece.ledger, open.piece.number);
         match open.entry.as_ref().and_then(Entry::segment).zip(open.file.as_ref()) {
             Some((segment, file)) => {
-                let (offset, length) = part_span(segment, fragment)?;
+                let (offset, length) = part_offset_and_length(segment, fragment)?;
                 read_at(file, offset, length).ok().map(Bytes::from)
             }
             None => self.tails.read(ledger, number, fragment),
@@ -300,7 +300,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
     fn document(&mut self) -> ProofDocument {
         self.name_holes();
         self.summary.not_exported.sort_by_key(|part| part.start);
-        let gaps = self.summary.not_exported.iter().map(|part| ProvenGap {
+        let gaps = self.summary.not_exported.iter().map(|part| DeclaredGap {
             from_us: part.start.0,
             to_us: part.end.0,
             state: part.state.to_owned(),
@@ -326,7 +326,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
     fn name_holes(&mut self) {
         let gaps = self.summary.not_exported.iter().map(|part| (part.start.0, part.end.0));
         let shown = self.proven.iter().map(|segment| segment.shown_us);
-        let holes = uncovered((self.plan.asked.0.0, self.plan.asked.1.0), gaps.chain(shown));
+        let holes = uncovered_ranges((self.plan.asked.0.0, self.plan.asked.1.0), gaps.chain(shown));
         self.summary.not_exported.extend(holes.into_iter().map(|(start, end)| ExportGap {
             start: UnixMicros(start),
             end: UnixMicros(end),
@@ -337,8 +337,8 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
     }
 }
 
-fn proven(conflict: &RecordingOverlap) -> ProvenConflict {
-    ProvenConflict {
+fn proven(conflict: &RecordingOverlap) -> DeclaredConflict {
+    DeclaredConflict {
         from_us: conflict.start.0,
         to_us: conflict.end.0,
         first: conflict.first.origin,

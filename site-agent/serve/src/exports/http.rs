@@ -12,11 +12,11 @@ use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{ApiState, App, blocking};
-use crate::audit_note::AuditDetails;
+use crate::audit_details::AuditDetails;
 use crate::dry_run::{DryRun, Outcome};
 use crate::error::{ApiError, ErrorKind};
 use crate::export_jobs::Job;
-use crate::params::{StreamQuery, target};
+use crate::params::{StreamQuery, resolve_stream};
 use crate::rights::may_have_export;
 use crate::{stream, verifier};
 
@@ -78,7 +78,7 @@ pub(crate) async fn create_export(
     }
     blocking(&shared, move |shared| {
         let query = StreamQuery { stream: new.stream.clone() };
-        let streams = new.cameras.iter().map(|camera| Ok(target(shared, &site, camera, &query)?.1));
+        let streams = new.cameras.iter().map(|camera| Ok(resolve_stream(shared, &site, camera, &query)?.1));
         let streams: Vec<StreamId> = streams.collect::<Result<_, ApiError>>()?;
         let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
         let message = describe(shared, &site, &streams, range)?;

@@ -22,10 +22,10 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::app::{ApiState, App, blocking};
-use crate::audit_note::AuditDetails;
+use crate::audit_details::AuditDetails;
 use crate::auth::query_token;
 use crate::error::{ApiError, ErrorKind};
-use crate::params::{Flag, Range, StreamQuery, target};
+use crate::params::{Flag, Range, StreamQuery, resolve_stream};
 use growing::Growing;
 use playlist::Playlist;
 use render::Player;
@@ -78,7 +78,7 @@ async fn play(
     let agent = request.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
     let player = Player { query, is_vlc: agent.is_some_and(|agent| agent.contains("LibVLC")) };
     let text = blocking(&shared, move |shared| {
-        let (site, stream) = target(shared, &site, &camera, &stream)?;
+        let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
         if let Some(text) =
             growing.render(shared, (site.clone(), stream.clone(), range), (caller.name(), &player), now)?
         {

@@ -13,15 +13,15 @@ use media::read::{Header, ParsedFragment, parse_fragment};
 use media::remux::{init_segment, media_segment, playable_audio, truncate};
 use serde::Deserialize;
 use utoipa::IntoParams;
-use wire::entry::part_span;
+use wire::entry::part_offset_and_length;
 use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros, proto};
 
 use super::playlist::SEGMENT_BYTES_MAX;
 use super::{SoundQuery, byte_range, footage};
 use crate::app::{ApiState, App, blocking};
-use crate::audit_note::AuditDetails;
+use crate::audit_details::AuditDetails;
 use crate::error::{ApiError, ErrorKind};
-use crate::params::{StreamQuery, target};
+use crate::params::{StreamQuery, resolve_stream};
 use crate::stream;
 
 const HEADERS: [(header::HeaderName, &str); 2] =
@@ -133,7 +133,7 @@ impl<'a> Stored<'a> {
         stream: &StreamQuery,
         start: &StartQuery,
     ) -> Result<Self, ApiError> {
-        let (site, stream) = target(shared, site, camera, stream)?;
+        let (site, stream) = resolve_stream(shared, site, camera, stream)?;
         let origin = origin.parse().map_err(|error| ApiError::invalid("origin", error))?;
         let number = number.parse().map_err(|error| ApiError::invalid("number", error))?;
         let (ledger, number) = (LedgerId { origin, stream }, SegmentNumber(number));
@@ -204,12 +204,12 @@ impl<'a> Stored<'a> {
     fn read(&self, part: u32) -> Result<Bytes, ApiError> {
         let served = &self.shared.served;
         let span = match &self.entry {
-            Some(entry) => part_span(entry, part),
+            Some(entry) => part_offset_and_length(entry, part),
             None => match served.tails.read(&self.ledger, self.number, part) {
                 Some(data) => return Ok(data),
                 // It may have been committed in the meantime.
                 None => footage::held(self.shared, &self.ledger, self.number)?
-                    .and_then(|entry| part_span(&entry, part)),
+                    .and_then(|entry| part_offset_and_length(&entry, part)),
             },
         };
         let (offset, length) =

@@ -27,7 +27,7 @@ use super::admission::Admission;
 use super::messages::Recorder;
 use crate::app::{ApiState, App, blocking};
 use crate::error::{ApiError, ErrorKind};
-use crate::params::{StreamQuery, target};
+use crate::params::{StreamQuery, resolve_stream};
 use crate::slots::Slots;
 
 /// How long to wait for a segment to start before responding with an error.
@@ -68,7 +68,8 @@ pub(super) async fn watch_live(
     Query(LiveQuery { recorder }): Query<LiveQuery>,
 ) -> Result<Response, ApiError> {
     let slot = slots.take(&caller, Duration::ZERO).await?;
-    let (site, stream) = blocking(&shared, move |shared| target(shared, &site, &camera, &stream)).await?;
+    let (site, stream) =
+        blocking(&shared, move |shared| resolve_stream(shared, &site, &camera, &stream)).await?;
     let waiting =
         tokio::time::timeout(PATIENCE, Viewer::join(&shared, site.clone(), stream.clone(), recorder));
     let Ok(Some((viewer, first))) = waiting.await else {

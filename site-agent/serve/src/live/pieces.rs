@@ -25,7 +25,7 @@ impl Pieces {
 
     pub(super) fn handle_preview(&mut self, preview: &FragmentPreview) -> Option<Bytes> {
         let new = self.cursor.advance(preview)?;
-        let piece = self.muxer.piece(&new.video);
+        let piece = self.muxer.mux_fragment(&new.video);
         if new.first_frame == 0 {
             self.epoch =
                 UnixMicros(new.start.0.saturating_sub(self.muxer.position_us(new.video.first()?.dts)));

@@ -14,10 +14,10 @@ use utoipa::IntoParams;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{ApiState, App, blocking};
-use crate::audit_note::AuditDetails;
+use crate::audit_details::AuditDetails;
 use crate::error::{ApiError, ErrorKind};
 use crate::export::{Export, ExportError, ExportPlan};
-use crate::params::{Instant, StreamQuery, target};
+use crate::params::{StreamQuery, TimeParam, resolve_stream};
 use crate::picture_cache::PictureKey;
 
 const WIDTH_MAX: u32 = 1920;
@@ -34,7 +34,7 @@ const FOOTAGE_BYTES_MAX: usize = 64 << 20;
 pub(crate) struct StillQuery {
     /// RFC 3339 or Unix time. By default now.
     #[param(value_type = Option<String>)]
-    at: Option<Instant>,
+    at: Option<TimeParam>,
     /// In pixels: 16 to 1920, by default 640.
     #[param(minimum = 16, maximum = 1920)]
     width: Option<u32>,
@@ -56,7 +56,8 @@ pub(super) async fn get_still(
 ) -> Result<Response, ApiError> {
     let width = query.width.unwrap_or(WIDTH).clamp(16, WIDTH_MAX) / 2 * 2;
     let at = query.at.as_ref().map_or(wire::clock::wall() - LIVE_DELAY, |at| at.0);
-    let (site, stream) = blocking(&shared, move |shared| target(shared, &site, &camera, &stream)).await?;
+    let (site, stream) =
+        blocking(&shared, move |shared| resolve_stream(shared, &site, &camera, &stream)).await?;
     let key = (site, stream, at, width);
     let picture = match shared.stills.cached(&key) {
         Some(picture) => picture,

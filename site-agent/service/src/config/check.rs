@@ -101,7 +101,7 @@ impl Validator {
         parse(text).map_err(|error| self.problem(key, error.to_string())).ok()
     }
 
-    pub fn whole(
+    pub fn integer(
         &mut self,
         key: &str,
         number: Option<Integer>,
@@ -161,7 +161,7 @@ impl Validator {
     }
 
     /// A file that must exist and be readable.
-    pub fn readable(&mut self, key: &str, file: &Path, how_to_get_it: &str) {
+    pub fn require_readable(&mut self, key: &str, file: &Path, how_to_get_it: &str) {
         let trouble = match File::open(file).and_then(|file| file.metadata()) {
             Ok(found) if found.is_file() => return,
             Ok(_) => "is not a file".to_owned(),
@@ -171,7 +171,7 @@ impl Validator {
     }
 
     /// Warns if other users can read a file that contains a secret.
-    pub fn private(&mut self, key: &str, file: &Path) {
+    pub fn warn_unless_private(&mut self, key: &str, file: &Path) {
         let Ok(found) = file.metadata() else { return };
         let file = file.display();
         let message = format!("other users can read {file}, which holds a secret; run `chmod 600 {file}`");

@@ -75,9 +75,9 @@ impl HttpSection {
         };
         if let Some(tls) = &tls {
             let hint = "it must be readable by this user, in PEM format";
-            check.readable("http.certificate", &tls.certificate, hint);
-            check.readable("http.key", &tls.key, hint);
-            check.private("http.key", &tls.key);
+            check.require_readable("http.certificate", &tls.certificate, hint);
+            check.require_readable("http.key", &tls.key, hint);
+            check.warn_unless_private("http.key", &tls.key);
         }
         let listen = check.listen("http.listen", self.listen, default_listen)?;
         if tls.is_none() && !listen.ip().is_loopback() {

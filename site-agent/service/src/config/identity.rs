@@ -50,10 +50,14 @@ impl IdentitySection {
                 ("identity.key", &identity.key),
             ];
             for (key, file) in files {
-                check.readable(key, file, "`holdfast init` creates it; copy it there, readable by this user");
+                check.require_readable(
+                    key,
+                    file,
+                    "`holdfast init` creates it; copy it there, readable by this user",
+                );
             }
         }
-        check.private("identity.key", &identity.key);
+        check.warn_unless_private("identity.key", &identity.key);
         identity
     }
 }

@@ -10,16 +10,16 @@ use nix::unistd::{Uid, User};
 /// Why this user can't store data in `dir`, if so: the folder, or one of `folders` in it, isn't writable or
 /// can't be created. This happens after an earlier run as another user.
 pub fn why_not_writable(dir: &Path, folders: &[&str]) -> Option<String> {
-    let (path, what, error) = match writable(dir) {
+    let (path, what, error) = match check_writable(dir) {
         Ok(()) => {
             let inside = folders.iter().map(|folder| dir.join(folder)).filter(|folder| folder.exists());
             let inside = inside.chain([dir.to_owned()]);
             let mut inside = inside.flat_map(|folder| files_of_database(&folder).into_iter().chain([folder]));
-            inside.find_map(|path| Some((path.clone(), "written", writable(&path).err()?)))?
+            inside.find_map(|path| Some((path.clone(), "written", check_writable(&path).err()?)))?
         }
         Err(error) if error.kind() == ErrorKind::NotFound => {
             let parent = dir.ancestors().find(|folder| folder.exists())?;
-            (dir.to_owned(), "created", writable(parent).err()?)
+            (dir.to_owned(), "created", check_writable(parent).err()?)
         }
         Err(error) => (dir.to_owned(), "written", error),
     };
@@ -43,7 +43,7 @@ fn files_of_database(folder: &Path) -> Vec<PathBuf> {
 /// Can this user write to a folder or file? The kernel is asked, because it also knows about read-only
 /// disks.
 #[allow(unsafe_code)]
-pub fn writable(path: &Path) -> io::Result<()> {
+pub fn check_writable(path: &Path) -> io::Result<()> {
     let mode = if path.is_dir() { libc::W_OK | libc::X_OK } else { libc::W_OK };
     let path = std::ffi::CString::new(path.as_os_str().as_bytes())?;
     // SAFETY: `path` ends with a zero byte and outlives the call, which only reads it.

@@ -16,8 +16,8 @@ use wire::transport::{Identity, IdentityError};
 use crate::certificates;
 use crate::config::{self, ConfigProblem, IdentityFiles, ValidationResult};
 
-pub use folder::{why_not_writable, writable};
-pub use user::UserArgs;
+pub use folder::{check_writable, why_not_writable};
+pub use user::DaemonUserArgs;
 
 use user::become_user;
 
@@ -65,7 +65,7 @@ fn problems(file: &Path, found: Vec<(&'static str, String)>) -> Vec<ConfigProble
 /// Returns whether there are no problems.
 pub fn report<T>(
     (file, unit): (&Path, &str),
-    (user, json): (&UserArgs, bool),
+    (user, json): (&DaemonUserArgs, bool),
     check: impl FnOnce() -> ValidationResult<T>,
 ) -> bool {
     let outcome = match become_user(user, unit, file) {

@@ -13,7 +13,7 @@ const UNIT_FOLDERS: [&str; 4] =
     ["/etc/systemd/system", "/run/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
 
 #[derive(clap::Args, Clone, Debug)]
-pub struct UserArgs {
+pub struct DaemonUserArgs {
     /// Check file permissions as this user [default: when run as root, the user of the systemd unit
     /// that runs this configuration, or else the owner of the file]
     #[arg(long, value_name = "NAME")]
@@ -22,7 +22,7 @@ pub struct UserArgs {
 
 /// Switches to the user of the daemon for the rest of this process. This needs root; other users check with
 /// their own permissions.
-pub(super) fn become_user(args: &UserArgs, unit: &str, config: &Path) -> anyhow::Result<()> {
+pub(super) fn become_user(args: &DaemonUserArgs, unit: &str, config: &Path) -> anyhow::Result<()> {
     if !Uid::effective().is_root() {
         let own = User::from_uid(Uid::effective())?.map(|user| user.name);
         ensure!(args.user.is_none() || args.user == own, "only root can check as another user");

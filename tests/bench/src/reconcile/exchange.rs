@@ -11,7 +11,7 @@ use dc_hub::vault::Vault;
 use ops::init::{self, HubPlan, InstallationPlan, SitePlan};
 use prost::Message;
 use wire::proto::{hub_message, site_message};
-use wire::session::hub::{self, HubSession, offered_ledgers};
+use wire::session::hub::{self, HubSession, ledgers_in_offer};
 use wire::session::site::{SiteAction, SiteSession, SiteSessionLimits};
 use wire::transport::{
     Egress, Identity, QuicThreads, TransportSettings, bind_hub_endpoint, bind_site_endpoint, connect,
@@ -149,7 +149,7 @@ async fn serve(vault: &Vault, (mut send, mut reader): Control<quinn::RecvStream>
                 frame::write(&mut send, &message).await?;
             }
             Some(site_message::Kind::Offer(offer)) => {
-                let ledgers = offered_ledgers(&offer)?;
+                let ledgers = ledgers_in_offer(&offer)?;
                 for (ledger, state) in ledgers.iter().zip(&offer.ledgers) {
                     vault.claim(&site, ledger, state).await?;
                 }

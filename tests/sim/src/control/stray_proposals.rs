@@ -4,7 +4,7 @@
 //! before they propose, so without this module the checks in `apply()` would rarely be exercised.
 
 use decide::VoteRound;
-use decide::control::{ControlCommand, ControlEvent, RoundFinding, RoundVerdict};
+use decide::control::{ControlCommand, ControlEvent, RoundOutcome, RoundVerdict};
 
 use crate::event::Event;
 use crate::indices::{HubIx, SiteIx};
@@ -58,7 +58,7 @@ impl World {
         let answers = prober.report(now);
         let earlier = self.stage.chance.log.permille(300);
         let round = if earlier { VoteRound(round.0.saturating_sub(1)) } else { round };
-        let finding = RoundFinding::RecorderLost { answers };
+        let finding = RoundOutcome::RecorderLost { answers };
         let proposer = HubIx(leader.0).id();
         self.propose_directly(ControlCommand::Verdict(RoundVerdict {
             site: name,

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use prost::Message;
-use wire::session::site::{LivePart, SiteAction, SiteSession, SiteSessionLimits, reported_ledgers};
+use wire::session::site::{LivePart, SiteAction, SiteSession, SiteSessionLimits, ledgers_in_have};
 use wire::{LedgerId, SegmentNumber, proto};
 
 use crate::event::Event;
@@ -82,7 +82,7 @@ impl World {
         let archive = &place.archive;
         let Some(uplink) = place.run.as_mut().and_then(|run| run.uplink.as_mut()) else { return };
         if let Some(proto::hub_message::Kind::Have(have)) = &message.kind {
-            let reported = reported_ledgers(have).unwrap_or_default();
+            let reported = ledgers_in_have(have).unwrap_or_default();
             let knows_more = reported.iter().zip(&have.ledgers).any(|(ledger, held)| {
                 archive.rows.get(ledger).is_some_and(|row| held.next > row.entries.len() as u64)
             });

@@ -7,7 +7,7 @@ use prost::Message;
 use wire::commit::CommitStep;
 use wire::entry::Entry;
 use wire::proto::{self, hub_message, site_message};
-use wire::session::hub::{AssemblyResult, HubAction, HubSession, offered_ledgers};
+use wire::session::hub::{AssemblyResult, HubAction, HubSession, ledgers_in_offer};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq};
 
 use crate::event::Event;
@@ -98,7 +98,7 @@ impl World {
         }
         let (conn, policies) = (downlink.conn, self.stage.params.policies());
         for offer in std::mem::take(&mut downlink.offers) {
-            let Ok(ledgers) = offered_ledgers(&offer) else { continue };
+            let Ok(ledgers) = ledgers_in_offer(&offer) else { continue };
             for ledger in &ledgers {
                 vault.store.claim(ledger, self.stage.oracle.ledger(ledger, vault.site), place);
             }

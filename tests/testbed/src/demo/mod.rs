@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
-use ops::length;
+use ops::duration;
 use serde::Serialize;
 use serde_json::{Value, json};
 use testbed::rig::{CameraPlan, GatewayLine, Rig, Settings, SiteSpec, wait_until};
@@ -23,7 +23,7 @@ use show::Show;
 #[command(name = "holdfast-demo")]
 pub(super) struct Args {
     /// How long to record, such as 60s or 5m [default: until Ctrl-C]
-    #[arg(long = "for", value_name = "TIME", value_parser = length::parse)]
+    #[arg(long = "for", value_name = "TIME", value_parser = duration::parse)]
     length: Option<Duration>,
     /// Print a link to the web interface, and keep running until Ctrl-C
     #[arg(long, conflicts_with = "length")]

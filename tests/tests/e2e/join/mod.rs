@@ -17,7 +17,7 @@ use enroll::install::https_certificate_path;
 use holdfast_tests::scene::{PATIENCE, Scene, Side};
 use testbed::rig::{Process, programs, wait_until};
 use wire::UnixMicros;
-use wire::transport::names::expires;
+use wire::transport::names::certificate_expiry;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -65,8 +65,8 @@ pub(super) fn age(certificate: &Path, hub_config: &Path, end: UnixMicros) -> any
 /// Whether both certificates of a machine have 90 days left.
 fn is_fresh(certificate: &Path) -> anyhow::Result<bool> {
     let is_fresh = |file: &Path| {
-        let left =
-            expires(&first_certificate_in_pem(&std::fs::read_to_string(file)?)?)?.since(wire::clock::wall());
+        let left = certificate_expiry(&first_certificate_in_pem(&std::fs::read_to_string(file)?)?)?
+            .since(wire::clock::wall());
         anyhow::Ok(left.abs_diff(90 * 24 * 60 * MINUTE) < 60 * MINUTE)
     };
     Ok(is_fresh(certificate)? && is_fresh(&https_certificate_path(certificate))?)

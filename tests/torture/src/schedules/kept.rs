@@ -77,7 +77,7 @@ impl PromiseChecker {
         let site = SiteId::new(SITE)?;
         let files = self.entries.iter().filter(|(place, _)| !self.freeing.contains(place));
         let files = files.filter_map(|((ledger, _), promised)| {
-            Some(layout::segment(dir, &site, ledger, SegmentNumber(promised.segment?)))
+            Some(layout::segment_path(dir, &site, ledger, SegmentNumber(promised.segment?)))
         });
         let files: Vec<_> = files.filter(|file| !self.rotten.contains(file)).collect();
         Ok((!files.is_empty()).then(|| files[chance.random_range(0..files.len())].clone()))
@@ -197,8 +197,8 @@ fn fragments(
 
 /// A segment's paths while open and after commit.
 fn own_files(archive: &Archive, ledger: &LedgerId, number: SegmentNumber) -> anyhow::Result<[PathBuf; 2]> {
-    let moved = layout::segment(archive.dir(), &SiteId::new(SITE)?, ledger, number);
-    Ok([layout::open_segment(archive.dir(), ledger, number), moved])
+    let moved = layout::segment_path(archive.dir(), &SiteId::new(SITE)?, ledger, number);
+    Ok([layout::open_segment_path(archive.dir(), ledger, number), moved])
 }
 
 /// Whether a file starts with the promised bytes. `None` if it is missing or too short.

@@ -196,8 +196,8 @@ fn last_origin(archive: &Archive) -> Option<OriginId> {
 fn free_number(archive: &Archive, site: &SiteId, ledger: &LedgerId) -> anyhow::Result<u64> {
     let mut number = SegmentNumber(0);
     loop {
-        let open = archive::layout::open_segment(archive.dir(), ledger, number);
-        let moved = archive::layout::segment(archive.dir(), site, ledger, number);
+        let open = archive::layout::open_segment_path(archive.dir(), ledger, number);
+        let moved = archive::layout::segment_path(archive.dir(), site, ledger, number);
         if archive.seq_of(ledger, number)?.is_none() && !open.exists() && !moved.exists() {
             return Ok(number.0);
         }

@@ -95,7 +95,7 @@ struct AckInfo<'a> {
 impl PathModel {
     /// Updates the phase after each acknowledgement.
     pub(super) fn step(&mut self, now: f64, batch: &Batch, rtt: f64) {
-        let (near, tolerance) = (self.min_rtt.get() + self.least(), self.tolerance());
+        let (near, tolerance) = (self.min_rtt.get() + self.serialization_delay(), self.tolerance());
         let ack = AckInfo {
             batch,
             rtt,
@@ -133,7 +133,7 @@ impl PathModel {
     }
 
     fn on_drain_ack(&mut self, now: f64, ack: &AckInfo) {
-        let (disputed, newest) = (self.disputed(), ack.batch.newest);
+        let (disputed, newest) = (self.has_rate_dropped(), ack.batch.newest);
         let low = self.in_flight <= self.window;
         let State::Drain { low_since, seen, .. } = &mut self.state else { return };
         if low_since.is_none() && low {
@@ -171,7 +171,7 @@ impl PathModel {
 
     /// Is the rate much lower than it used to be? Either the path has become slower, or other traffic takes
     /// the rest.
-    pub(super) fn disputed(&self) -> bool {
+    pub(super) fn has_rate_dropped(&self) -> bool {
         self.rates.max() < DISPUTED * self.capacity
     }
 
@@ -179,7 +179,7 @@ impl PathModel {
     fn on_settled(&mut self, now: f64, seen: RoundTrips, disputed: bool) {
         let burst = 4.0 * self.packet
             / self.rates.recent(3).max(self.trains.rate().min(self.capacity)).max(self.packet);
-        let near = self.min_rtt.get() + self.tolerance() / 2.0 + self.least();
+        let near = self.min_rtt.get() + self.tolerance() / 2.0 + self.serialization_delay();
         if disputed && seen.mean() <= near + burst {
             // There is no other traffic, so the path has become slower. The estimate is reduced in steps,
             // because BBR empties the queue for a moment every ten seconds.
@@ -211,7 +211,7 @@ impl PathModel {
             self.state = State::Compete(compete);
             return;
         }
-        self.stuck += if self.disputed() { 2.0 } else { 1.0 };
+        self.stuck += if self.has_rate_dropped() { 2.0 } else { 1.0 };
         if self.stuck < 2.0 {
             self.state = State::Cruise { rounds: CRUISE_ROUNDS - 2, rested_at: now };
             return;

@@ -50,7 +50,7 @@ impl PathModel {
         }
         self.remember(elapsed);
         let queued = round.min_rtt > self.min_rtt.get() * 1.25 + 0.005;
-        let bare = self.min_rtt.get() + self.tolerance() / 2.0 + self.least();
+        let bare = self.min_rtt.get() + self.tolerance() / 2.0 + self.serialization_delay();
         let finding = Finding {
             rate,
             loss: round.lost / (round.lost + round.acked),
@@ -65,7 +65,7 @@ impl PathModel {
     /// Updates the best recent rate, which decays over time.
     fn remember(&mut self, elapsed: f64) {
         let kept = match &mut self.state {
-            State::Compete(compete) => compete.hope_after_round(),
+            State::Compete(compete) => compete.rate_factor_after_round(),
             _ => (1.0 - elapsed / MEMORY).max(0.0),
         };
         self.capacity = self.rates.max().max(self.capacity * kept);
@@ -124,7 +124,7 @@ impl PathModel {
             self.losses.forget(now);
             self.limit.clear();
             self.drain(None);
-        } else if self.disputed() && !finding.calm && rounds >= 3 {
+        } else if self.has_rate_dropped() && !finding.calm && rounds >= 3 {
             self.drain(None);
         } else if idle || self.limit.probe_due(rounds, rested, finding.loss) {
             self.state = State::Probe { rounds: 0, base: self.rates.max() };
@@ -140,7 +140,7 @@ impl PathModel {
         self.losses.probed(now);
         let span = self.span();
         let hoped = PROBE.queue(span) / span;
-        if self.limit.believes() && finding.rate >= base * (1.0 + hoped / 2.0) {
+        if self.limit.trusts_probe_rate() && finding.rate >= base * (1.0 + hoped / 2.0) {
             self.limit.clear();
             self.state = State::startup(finding.rate);
         } else {

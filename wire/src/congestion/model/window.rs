@@ -19,15 +19,15 @@ const HELD: f64 = 0.45;
 ///
 /// The limit matters on long paths: 8 % of 600 ms would be a queue of 48 ms.
 #[derive(Clone, Copy)]
-pub(super) struct Excess {
+pub(super) struct WindowHeadroom {
     share: f64,
     seconds: f64,
 }
 
-pub(super) const CRUISE: Excess = Excess { share: 0.08, seconds: 0.008 };
-pub(super) const PROBE: Excess = Excess { share: 0.25, seconds: 0.030 };
+pub(super) const CRUISE: WindowHeadroom = WindowHeadroom { share: 0.08, seconds: 0.008 };
+pub(super) const PROBE: WindowHeadroom = WindowHeadroom { share: 0.25, seconds: 0.030 };
 
-impl Excess {
+impl WindowHeadroom {
     /// The resulting queue in seconds, for a round trip of `span` seconds.
     pub(super) fn queue(self, span: f64) -> f64 {
         (self.share * span).min(self.seconds)
@@ -43,7 +43,7 @@ impl PathModel {
         let (packet, span) = (self.packet, self.span());
         let rate = bdp / span;
         let spare = (SPARE_PACKETS * packet).min((SPARE * rate).max(2.0 * packet));
-        let over = |excess: Excess| bdp + excess.queue(span) * rate + spare;
+        let over = |excess: WindowHeadroom| bdp + excess.queue(span) * rate + spare;
         let window = match &self.state {
             State::Startup { .. } => self.window.min((STARTUP_GAIN * bdp).max(INITIAL_PACKETS * packet)),
             // By the rate of the last rounds, since the best known one may be out of date.

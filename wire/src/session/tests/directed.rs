@@ -10,7 +10,7 @@ use crate::frame::CONTROL_BYTES_MAX;
 use crate::proto::hub_message;
 use crate::session::hub::{self, HubSession, VaultView};
 use crate::session::ledger_summary::LivePart;
-use crate::session::site::{SiteSessionLimits, reported_ledgers};
+use crate::session::site::{SiteSessionLimits, ledgers_in_have};
 use crate::{LedgerId, RangeSet, SegmentNumber, Seq, VaultId, proto};
 
 /// A connected world with one committed segment of three parts on stream 0, everything quiet.
@@ -302,7 +302,7 @@ fn the_answer_to_an_offer_fits_the_frame_limit() {
     while let Some(hub::HubAction::Control(message)) = session.poll_output() {
         assert!(message.encoded_len() <= CONTROL_BYTES_MAX / 2, "{} bytes", message.encoded_len());
         let Some(hub_message::Kind::Have(have)) = message.kind else { panic!("{message:?}") };
-        reported.extend(reported_ledgers(&have).unwrap());
+        reported.extend(ledgers_in_have(&have).unwrap());
         assert_eq!(have.last, reported.len() == ledgers.len());
     }
     assert_eq!(reported, ledgers);

@@ -11,9 +11,9 @@ use super::site_model::{Happened, SiteModel};
 use super::vault_model::VaultModel;
 use crate::entry::Entry;
 use crate::proto::{hub_message, site_message};
-use crate::session::hub::{self, AssemblyResult, HubSession, VaultView, offered_ledgers};
+use crate::session::hub::{self, AssemblyResult, HubSession, VaultView, ledgers_in_offer};
 use crate::session::ledger_summary::LivePart;
-use crate::session::site::{self, SiteSession, SiteSessionLimits, recovered_from, reported_ledgers};
+use crate::session::site::{self, SiteSession, SiteSessionLimits, ledgers_in_have, recovered_from};
 use crate::{LedgerId, RangeSet, ReplicationMode, SegmentNumber, Seq, StreamPolicies, VaultId, proto};
 
 pub(super) const VAULT: VaultId = VaultId([9; 16]);
@@ -245,7 +245,7 @@ impl Link {
                 self.say(hub_message::Kind::Welcome(welcome));
             }
             Some(site_message::Kind::Offer(offer)) => {
-                let ledgers = offered_ledgers(&offer).unwrap();
+                let ledgers = ledgers_in_offer(&offer).unwrap();
                 let claimed: Vec<_> =
                     ledgers.into_iter().filter(|ledger| self.claim(ledger, vault)).collect();
                 let besides = vault.unfinished();
@@ -343,7 +343,7 @@ impl Link {
                     }
                     // Also of ledgers that were not offered: of their tails, or because something of them is wanted.
                     Some(hub_message::Kind::Have(have)) => {
-                        for (ledger, held) in reported_ledgers(have).unwrap().into_iter().zip(&have.ledgers) {
+                        for (ledger, held) in ledgers_in_have(have).unwrap().into_iter().zip(&have.ledgers) {
                             self.entries_next.entry(ledger).or_insert(held.next);
                         }
                     }

@@ -10,7 +10,7 @@ use crate::authority::{AuthorityState, StandbyMode};
 use crate::control::OVERLAP_KEYFRAMES;
 use crate::control::command::{CameraHandoverState, FailbackCompletion, PlannedOutage, TakeoverReason};
 use crate::control::decision::{AuthorityDecision, AuthorityReason};
-use crate::control::person::OperatorName;
+use crate::control::operator::OperatorName;
 use crate::control::spec::FailbackPolicy;
 use crate::control::state::{Failback, SiteRecord};
 use crate::epoch::Epoch;

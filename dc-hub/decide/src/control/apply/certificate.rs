@@ -11,7 +11,7 @@ use super::{
 };
 use crate::authority::AuthorityState;
 use crate::control::RestoreApproval;
-use crate::control::person::OperatorName;
+use crate::control::operator::OperatorName;
 use crate::control::spec::{CameraSpec, HostKind};
 use crate::control::state::{RemovedSite, RevokedHostsWithPasswords};
 use crate::ids::{CameraId, SiteId};

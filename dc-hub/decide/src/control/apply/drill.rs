@@ -5,7 +5,7 @@
 use super::{Applied, CommandRefusal, ControlEvent, ControlState, LogPosition};
 use crate::authority::AuthorityState;
 use crate::control::drill::{DRILL_MAX, DRILL_MIN, Drill, DrillPolicy, DrillSpec, LastDrill};
-use crate::control::person::OperatorName;
+use crate::control::operator::OperatorName;
 use crate::control::spec::StandbyTier;
 use crate::control::state::SiteRecord;
 use crate::ids::{NodeId, SiteId};

@@ -9,7 +9,7 @@ use wire::transport::{CERTIFICATE_BACKDATE, GatewayCertificate};
 use super::{CommandRefusal, ControlState};
 use crate::control::certificate::next_issue_time;
 use crate::control::join::{
-    GATEWAY_NAMES_MAX, GATEWAYS_MAX, GatewayName, GatewayRecord, Invitation, JoinRefusal,
+    GATEWAY_NAMES_MAX, GATEWAYS_MAX, GatewayRecord, Invitation, JoinRefusal, QualifiedGatewayName,
 };
 use crate::ids::SiteId;
 
@@ -31,8 +31,8 @@ impl ControlState {
         ))
     }
 
-    pub(super) fn check_gateway(&self, gateway: &GatewayName) -> Result<(), CommandRefusal> {
-        let GatewayName { site, name } = gateway;
+    pub(super) fn check_gateway(&self, gateway: &QualifiedGatewayName) -> Result<(), CommandRefusal> {
+        let QualifiedGatewayName { site, name } = gateway;
         let known = self.active_site(site)?;
         // Until a new machine has connected, the hub only has the key of the revoked one.
         if !known.trusts(known.certificate) {
@@ -44,7 +44,10 @@ impl ControlState {
         self.check_room_for(gateway)
     }
 
-    fn check_room_for(&self, GatewayName { site, name }: &GatewayName) -> Result<(), CommandRefusal> {
+    fn check_room_for(
+        &self,
+        QualifiedGatewayName { site, name }: &QualifiedGatewayName,
+    ) -> Result<(), CommandRefusal> {
         match self.joins.gateways.get(site) {
             Some(known) if known.len() >= GATEWAY_NAMES_MAX && !known.contains_key(name) => {
                 Err(JoinRefusal::TooManyGatewayNames(site.clone()).into())
@@ -57,7 +60,7 @@ impl ControlState {
     pub(super) fn revoke_gateway(
         &mut self,
         now: UnixMicros,
-        gateway: &GatewayName,
+        gateway: &QualifiedGatewayName,
     ) -> Result<(), CommandRefusal> {
         self.active_site(&gateway.site)?;
         self.check_room_for(gateway)?;
@@ -70,10 +73,10 @@ impl ControlState {
     pub(super) fn replace_gateway(
         &mut self,
         now: UnixMicros,
-        gateway: &GatewayName,
+        gateway: &QualifiedGatewayName,
         token: Option<SecretHash>,
     ) {
-        let GatewayName { site, name } = gateway;
+        let QualifiedGatewayName { site, name } = gateway;
         let earlier = self.joins.gateway(site, name).map(|known| known.certificate);
         let revoked = earlier.max(self.site(site).and_then(|site| site.revoked_until)).unwrap_or_default();
         let certificate = next_issue_time(revoked.max(now - CERTIFICATE_BACKDATE));

@@ -9,7 +9,7 @@ use wire::holds::{Digest, HOLDS_MAX};
 use super::{Applied, CommandRefusal, ControlEvent, ControlState, LogPosition};
 use crate::control::event::HoldChange;
 use crate::control::hold::{Hold, HoldId, HoldRelease, HoldSpec};
-use crate::control::person::OperatorName;
+use crate::control::operator::OperatorName;
 use crate::control::state::SiteRecord;
 use crate::ids::SiteId;
 

@@ -7,7 +7,7 @@ use super::{
     SiteRecord, change_stage, close_round,
 };
 use crate::authority::{AuthorityState, StandbyMode};
-use crate::control::command::{RoundFinding, RoundVerdict};
+use crate::control::command::{RoundOutcome, RoundVerdict};
 use crate::control::decision::{AuthorityDecision, AuthorityReason, VoteRoundRecord};
 use crate::control::state::OpenRound;
 use crate::detector::ObservedSilence;
@@ -95,8 +95,8 @@ impl ControlState {
         let silence = self.round_result(at, site, verdict)?;
         self.expect_epoch(site, verdict.expected)?;
         match &verdict.finding {
-            RoundFinding::RecorderLost { answers } => self.recorder_lost(at, name, answers, silence),
-            RoundFinding::SiteDark { host } => self.site_dark(at, name, host.as_ref(), silence),
+            RoundOutcome::RecorderLost { answers } => self.recorder_lost(at, name, answers, silence),
+            RoundOutcome::SiteDark { host } => self.site_dark(at, name, host.as_ref(), silence),
         }
     }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::{Leader, Proposals, SiteView};
-use crate::control::{ControlCommand, RoundFinding, RoundVerdict, TakeoverReason};
+use crate::control::{ControlCommand, RoundOutcome, RoundVerdict, TakeoverReason};
 use crate::epoch::VoteRound;
 use crate::ids::{CameraId, SiteId};
 use crate::quorum::retry::ProposalKind;
@@ -65,7 +65,7 @@ impl Leader {
         if look.state.check_eligible(look.name, &answers.host).is_err() {
             return;
         }
-        self.verdict(look, round, RoundFinding::RecorderLost { answers }, says);
+        self.verdict(look, round, RoundOutcome::RecorderLost { answers }, says);
     }
 
     /// The site can't be reached: arms the candidate host, unless many sites fell silent at once.
@@ -80,14 +80,14 @@ impl Leader {
         }
         let host =
             look.site.candidate().filter(|host| look.state.check_eligible(look.name, host).is_ok()).cloned();
-        self.verdict(look, round, RoundFinding::SiteDark { host }, says);
+        self.verdict(look, round, RoundOutcome::SiteDark { host }, says);
     }
 
     fn verdict(
         &self,
         look: &SiteView<'_>,
         round: VoteRound,
-        finding: RoundFinding,
+        finding: RoundOutcome,
         says: &mut Proposals<'_>,
     ) {
         says.propose(look.name, ProposalKind::Verdict, || {

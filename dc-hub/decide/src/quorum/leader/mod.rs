@@ -2,22 +2,22 @@
 //!
 //! It exists for one term and keeps no state beyond it.
 
-mod away;
 mod drill;
 mod hand_over;
 mod home;
 mod overlap;
 mod standbys;
+mod taken_over;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rand::RngCore;
 use rand::rngs::SmallRng;
 
+use super::observations::{HeardVote, Observations, SiteObservations};
 use super::output::{LeaderHint, QuorumAction, VerdictReport};
 use super::retry::{ProposalKind, Retry};
 use super::verdict::{HeartbeatHeardBy, SiteVerdict, VerdictInputs};
-use super::watch::{HeardReport, SiteWatch, Watch};
 use crate::control::{ControlCommand, ControlState, HostKind, OpenRound, PlannedOutage, SiteRecord};
 use crate::detector::FailureDetector;
 use crate::epoch::Term;
@@ -54,15 +54,15 @@ struct SiteView<'a> {
     name: &'a SiteId,
     site: &'a SiteRecord,
     state: &'a ControlState,
-    watch: &'a Watch,
-    watched: &'a SiteWatch,
+    watch: &'a Observations,
+    watched: &'a SiteObservations,
     /// The detector of the recorder that has authority.
     holder: &'a FailureDetector,
 }
 
 struct Proposals<'a> {
     now: BootInstant,
-    watch: &'a Watch,
+    watch: &'a Observations,
     retry: &'a mut Retry,
     out: Vec<QuorumAction>,
 }
@@ -102,7 +102,7 @@ impl Leader {
         now: BootInstant,
         from: NodeId,
         hint: &LeaderHint,
-        watch: &mut Watch,
+        watch: &mut Observations,
     ) {
         let LeaderHint::Silent { site, .. } = hint;
         let Some(known) = watch.sites.get_mut(site) else { return };
@@ -120,7 +120,7 @@ impl Leader {
         now: BootInstant,
         (name, site): (&SiteId, &SiteRecord),
         state: &ControlState,
-        watch: &Watch,
+        watch: &Observations,
         retry: &mut Retry,
         out: &mut Vec<QuorumAction>,
     ) {
@@ -139,7 +139,7 @@ impl Leader {
         let facts = self.facts(&look);
         let verdict = super::verdict::site_verdict(&facts);
         if site.is_taken_over() {
-            self.evaluate_away(&look, verdict, &facts, &mut says);
+            self.evaluate_taken_over(&look, verdict, &facts, &mut says);
         } else {
             self.evaluate_home(&look, verdict, &facts, &mut says);
         }
@@ -159,7 +159,7 @@ impl Leader {
         &mut self,
         now: BootInstant,
         state: &ControlState,
-        watch: &Watch,
+        watch: &Observations,
         retry: &mut Retry,
         out: &mut VecDeque<QuorumAction>,
     ) {
@@ -248,7 +248,7 @@ impl Leader {
 
     /// Whether the node that closed the last round still hears the recorder, as far as is known. It would
     /// have reported otherwise. A sign of life received here since then makes that vote irrelevant.
-    fn still_heard(&self, look: &SiteView<'_>, heard: &HeardReport) -> bool {
+    fn still_heard(&self, look: &SiteView<'_>, heard: &HeardVote) -> bool {
         heard.by != self.me
             && !heard.retracted
             && look.now.since(heard.at) < look.watch.settings.ask_again_after_heard

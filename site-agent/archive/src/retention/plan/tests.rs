@@ -23,7 +23,7 @@ fn segment(camera_index: u8, run: u8, seq: u64, ago_s: u64, bytes: u64, acked: b
         end,
         bytes,
         acked,
-        age: DeletionOrder { own: true, current: run == 9, end },
+        age: DeletionSortKey { own: true, current: run == 9, end },
         disk: 0,
         unindexed: None,
         in_order: true,
@@ -59,7 +59,7 @@ fn measured(
 ) -> RetentionInputs {
     let mut state = RetentionInputs { clock_good, ..state(segments, free_bytes) };
     for one in segments {
-        if rules.keeps(state.holds_now(), &one.camera, one.start, one.end) {
+        if rules.keeps(state.hold_expiry_clock(), &one.camera, one.start, one.end) {
             let kept = state.kept.entry(one.camera.clone()).or_insert(Some(0));
             *kept = kept.map(|bytes| bytes + one.bytes);
         }
@@ -281,7 +281,7 @@ proptest! {
         segments in segments(), rules in any_rules(), free in 0u64..500, good in any::<bool>(), most in 1usize..20,
     ) {
         let begin = measured(&segments, &rules, free, good);
-        let now = begin.holds_now();
+        let now = begin.hold_expiry_clock();
         let (plans, end, left) = run(&rules, begin, segments, most);
         let may = |one: &&Segment| !rules.keeps(now, &one.camera, one.start, one.end);
         let may_for_room = |one: &&Segment| may(one) && (rules.unacked == UnackedPolicy::Free || rules.is_safe(one));
@@ -308,7 +308,7 @@ proptest! {
         segments in segments(), rules in any_rules(), free in 0u64..500, good in any::<bool>(), most in 1usize..20,
     ) {
         let mut state = measured(&segments, &rules, free, good);
-        let now = state.holds_now();
+        let now = state.hold_expiry_clock();
         let mut left = segments;
         loop {
             let done = plan(&rules, &state, left.clone(), most);

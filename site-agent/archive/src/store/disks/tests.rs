@@ -13,7 +13,7 @@ use super::{ArchiveOwner, DiskConfig, FIRST};
 use crate::coverage::SpanKind;
 use crate::fixtures::{append, ledger, open_ledger, segment, site};
 use crate::retention::TombstoneDestination;
-use crate::store::verify::{verify, verify_with};
+use crate::store::verify::{verify, verify_with_disks};
 use crate::store::{Archive, ArchiveChange, ArchiveError, ChangeOutcome, layout};
 use crate::timeline::{TimelineContext, timeline};
 use crate::unfinished::NoUnfinishedSegments;
@@ -138,7 +138,7 @@ fn segments_go_to_every_disk_and_are_found_after_a_restart() {
     let report = verify(&scene.path("first"), |_| {}).unwrap();
     assert!(!report.ok && report.bad[0].contains("is missing"), "{:?}", report.bad);
     let disk_dirs = [scene.path("was-second"), scene.path("third")];
-    assert!(verify_with(&scene.path("first"), &disk_dirs, |_| {}).unwrap().ok);
+    assert!(verify_with_disks(&scene.path("first"), &disk_dirs, |_| {}).unwrap().ok);
     let archive = scene.open_at(&["third", "was-second"]);
     assert!(all(&archive));
     assert!((1..=RUNS).all(|run| archive.open_file(&ledger(run), SegmentNumber(1)).is_ok()));
@@ -161,7 +161,7 @@ fn a_disk_that_goes_and_comes_back_costs_nothing_for_good() {
     let away = theirs.len() as u64 * 2;
     assert_eq!(held(&archive), u64::from(RUNS) * 2 - away);
     assert_eq!(archive.damaged(None, 99).unwrap().len() as u64, away, "wanted from the other side");
-    assert_eq!(archive.damage().wanted, 0, "and no damage");
+    assert_eq!(archive.damage_counts().wanted, 0, "and no damage");
     assert!(archive.stored_bytes() < bytes && archive.poisoned().is_none());
     assert!(why(&archive, &scene.path("second")).contains("missing"));
     assert_eq!(archive.disk_status()[second as usize].away, away);
@@ -222,9 +222,9 @@ fn segments_received_again_are_not_stored_twice() {
     checks.run_once().unwrap();
     scene.mv("second", "unplugged");
     checks.run_once().unwrap();
-    let old = layout::segment(&scene.path("second"), &site(), &lost, SegmentNumber(0));
+    let old = layout::segment_path(&scene.path("second"), &site(), &lost, SegmentNumber(0));
     let (parts, _) = segment(&lost, 0);
-    let file = archive.incoming(&lost, SegmentNumber(0), 1).unwrap();
+    let file = archive.incoming_path(&lost, SegmentNumber(0), 1).unwrap();
     fs::write(&file, parts.concat()).unwrap();
     archive.submit_blocking(ArchiveChange::Bytes { ledger: lost.clone(), seq: Seq(0), file }).unwrap();
     assert!(archive.holds(&lost, Seq(0)) && !archive.holds(&lost, Seq(1)));

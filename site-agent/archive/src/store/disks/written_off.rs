@@ -13,7 +13,7 @@ use wire::{LedgerId, RangeSet, SegmentNumber};
 
 use super::{Disk, DiskNumber, Disks, FIRST};
 use crate::store::change_group::ChangeGroup;
-use crate::store::{Archive, ArchiveError, ArchiveEvent, LedgerSegment, Result};
+use crate::store::{Archive, ArchiveError, ArchiveEvent, Result, SegmentEntry};
 
 /// The result of writing off a disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -113,17 +113,17 @@ impl Archive {
     }
 
     /// Is this segment on a missing disk that may come back?
-    pub fn is_temporarily_unavailable(&self, placed: &LedgerSegment) -> bool {
+    pub fn is_temporarily_unavailable(&self, placed: &SegmentEntry) -> bool {
         self.is_on_missing_disk(placed) && !self.is_on_written_off_disk(placed)
     }
 
     /// The cause to record if there is no other copy.
-    pub fn cause_of_loss(&self, placed: &LedgerSegment) -> GapCause {
+    pub fn cause_of_loss(&self, placed: &SegmentEntry) -> GapCause {
         let lost = self.is_on_missing_disk(placed) && self.is_on_written_off_disk(placed);
         if lost { GapCause::DiskLost } else { GapCause::Corrupt }
     }
 
-    fn is_on_written_off_disk(&self, placed: &LedgerSegment) -> bool {
+    fn is_on_written_off_disk(&self, placed: &SegmentEntry) -> bool {
         let number = SegmentNumber(placed.segment.number);
         self.disks().any_written_off()
             && self.disk_number(&placed.ledger, number).is_ok_and(|disk| self.disks().is_written_off(disk))

@@ -6,7 +6,7 @@ use wire::proto::{self, GapCause, RecalledKind};
 use wire::{ReplicationMode, Seq};
 
 use super::*;
-use crate::coverage::{ArchiveSide, CoverageState};
+use crate::coverage::{CoverageState, Viewpoint};
 use crate::fixtures::{append, gap, ledger, open_ledger, site, store_unchecked};
 use crate::store::{ArchiveChange, RestoredLedger, read_counts};
 use crate::timeline::timeline;
@@ -54,7 +54,7 @@ fn states(spans: &[SummarySpan]) -> Vec<(Period, CoverageState, Option<GapCause>
 }
 
 fn assert_matches_timeline(archive: &Archive, range: Period) {
-    let at_hub = TimelineContext { viewpoint: ArchiveSide::Vault { late: Some("away".into()) }, ..at_site() };
+    let at_hub = TimelineContext { viewpoint: Viewpoint::Vault { late: Some("away".into()) }, ..at_site() };
     let on_demand = TimelineContext { replicate: ReplicationMode::OnDemand, ..at_hub.clone() };
     for context in [at_site(), at_hub, on_demand] {
         let plain =
@@ -260,7 +260,7 @@ fn the_time_before_a_takeover_is_a_gap_unless_the_site_was_unreachable_for_long(
             .unwrap();
         append(&archive, &ledger(2), segment(0, takeover_s + 1, takeover_s + 9), None).unwrap();
         for range in [period(10, takeover_s + 1), period(11, 12)] {
-            let viewpoint = ArchiveSide::Vault { late: late.map(str::to_owned) };
+            let viewpoint = Viewpoint::Vault { late: late.map(str::to_owned) };
             let spans = overview_of(&archive, range, TimelineContext { viewpoint, ..at_site() }).spans;
             assert_eq!(states(&spans), [(range, expected.0, expected.1)]);
         }

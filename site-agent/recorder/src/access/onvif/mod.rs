@@ -96,7 +96,7 @@ impl OnvifClient {
     }
 
     /// The address and the URL of the media service, once the camera has listed its profiles there.
-    pub fn answered_at(&self) -> Option<(SocketAddr, Url)> {
+    pub fn media_endpoint(&self) -> Option<(SocketAddr, Url)> {
         self.discovered().and_then(|discovered| Some((discovered.address?, discovered.media)))
     }
 
@@ -137,8 +137,8 @@ impl fmt::Debug for OnvifClient {
 }
 
 /// Runs all parsers; for `tests/fuzz`.
-pub fn parse_all(answer: &str) -> bool {
-    soap::parse_all(answer)
+pub fn fuzz_response_parsers(answer: &str) -> bool {
+    soap::fuzz_response_parsers(answer)
         | discovery::parse_match(answer, [192, 0, 2, 1].into()).is_some()
         | !streams::choose_profiles(answer).is_empty()
         | Device::at("192.0.2.1").is_some_and(|device| streams::stream_url(answer, &device.service).is_some())

@@ -143,7 +143,7 @@ pub(super) fn is_success(answer: &str, request: Request<'_>) -> bool {
     first(answer, &format!("{name}Response")).is_some()
 }
 
-pub(super) fn parse_all(answer: &str) -> bool {
+pub(super) fn fuzz_response_parsers(answer: &str) -> bool {
     let complains = fault_reason(answer).is_some();
     let knows = clock(answer).is_some()
         | !model(answer).is_empty()

@@ -11,7 +11,7 @@ use wire::text::excerpt;
 use super::client::{Client, OnvifError};
 use super::soap::{self, Request, elements, first, text};
 use crate::access::address::AllowedAddresses;
-use crate::access::log_ins::LoginLimiter;
+use crate::access::login_limiter::LoginLimiter;
 use crate::access::tunnel::CameraEndpoint;
 use crate::stream::Credentials;
 

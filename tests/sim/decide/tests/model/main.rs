@@ -75,7 +75,7 @@ fn each_rule_is_missed_when_it_is_off() {
         Mutant::ProposerCounts,
     ] {
         let (found, states) =
-            explore(Fleet { rules: BugInjection::without(mutant), ..Fleet::one_site() }, 11);
+            explore(Fleet { rules: BugInjection::with_mutant(mutant), ..Fleet::one_site() }, 11);
         println!("{mutant:?}: {states} states");
         assert!(found.contains(&fleet::SAFE), "{mutant:?} was not noticed");
     }

@@ -10,7 +10,7 @@ use decide_mutants::authority::AuthorityStage;
 use decide_mutants::control::{
     AuthorityReason, BitsPerSecond, CameraSpec, CommandRefusal, ControlCommand, ControlEvent, ControlState,
     FailbackCompletion, FailbackPolicy, HostKind, HostSpec, LogPosition, Membership, NodeRole, RecordingLoad,
-    RoundFinding, RoundVerdict, SiteSpec, StandbyTier, VoteRoundRecord,
+    RoundOutcome, RoundVerdict, SiteSpec, StandbyTier, VoteRoundRecord,
 };
 use decide_mutants::detector::{ObservedSilence, SilenceEvidence};
 use decide_mutants::epoch::Generation;
@@ -305,11 +305,11 @@ impl World {
             },
             Step::Lost { site: n, round, epoch, to, term: of } => {
                 term -= u64::from(of == Age::Before);
-                let finding = RoundFinding::RecorderLost { answers: answers(n, to) };
+                let finding = RoundOutcome::RecorderLost { answers: answers(n, to) };
                 self.verdict(n, self.round(n, round)?, self.epoch(n, epoch)?, finding)
             }
             Step::Dark(n) => {
-                let finding = RoundFinding::SiteDark { host: Some(hub(1)) };
+                let finding = RoundOutcome::SiteDark { host: Some(hub(1)) };
                 self.verdict(n, self.round(n, Age::Now)?, self.epoch(n, Age::Now)?, finding)
             }
             Step::Heal(n, age) => {
@@ -334,7 +334,7 @@ impl World {
         Some((term, command))
     }
 
-    fn verdict(&self, n: u64, round: VoteRound, expected: Epoch, finding: RoundFinding) -> ControlCommand {
+    fn verdict(&self, n: u64, round: VoteRound, expected: Epoch, finding: RoundOutcome) -> ControlCommand {
         ControlCommand::Verdict(RoundVerdict { site: site(n), round, expected, proposer: NodeId(1), finding })
     }
 

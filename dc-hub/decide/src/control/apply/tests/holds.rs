@@ -224,7 +224,7 @@ proptest! {
             let in_force: Vec<_> = known.holds.iter().filter(|(_, hold)| hold.is_in_force()).map(|(id, _)| id.0).collect();
             prop_assert_eq!(tells.holds.iter().map(|hold| hold.id).collect::<Vec<_>>(), in_force);
             prop_assert!(tells.holds.len() <= HOLDS_MAX && known.holds.len() <= 2 * HOLDS_MAX + 1);
-            prop_assert!(wire::holds::check(&tells).is_ok());
+            prop_assert!(wire::holds::check_limits(&tells).is_ok());
             let after = digest(&log, 1);
             if after != before {
                 prop_assert!(done.is_ok() && tells.revision > revision);

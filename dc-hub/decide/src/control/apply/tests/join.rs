@@ -6,8 +6,8 @@ use wire::transport::GatewayCertificate;
 
 use super::*;
 use crate::control::join::{
-    GATEWAYS_MAX, GatewayName, Invitation, JOIN_TOKENS_MAX, JoinCommand, JoinRefusal, JoinToken,
-    NodeInvitation, SiteInvitation,
+    GATEWAYS_MAX, Invitation, JOIN_TOKENS_MAX, JoinCommand, JoinRefusal, JoinToken, NodeInvitation,
+    QualifiedGatewayName, SiteInvitation,
 };
 use crate::control::{CommandRefusal, NodeRole};
 
@@ -102,8 +102,8 @@ fn a_restored_backup_revives_no_token() {
     assert_eq!(log.apply(redeem("a")), Err(JoinRefusal::Cancelled(site(2).to_string()).into()));
 }
 
-fn gateway(name: &str) -> GatewayName {
-    GatewayName { site: site(1), name: name.to_owned() }
+fn gateway(name: &str) -> QualifiedGatewayName {
+    QualifiedGatewayName { site: site(1), name: name.to_owned() }
 }
 
 fn join_gateway(log: &mut Log, name: &str) -> GatewayCertificate {

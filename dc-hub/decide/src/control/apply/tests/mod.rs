@@ -10,7 +10,7 @@ mod random;
 mod restore;
 mod rounds;
 
-use crate::control::{ControlCommand, ControlEvent, RoundFinding, RoundVerdict, TakeoverReason};
+use crate::control::{ControlCommand, ControlEvent, RoundOutcome, RoundVerdict, TakeoverReason};
 use crate::epoch::{Epoch, VoteRound};
 use crate::fixtures::{Log, answers, home, hub, quiet, site};
 use crate::ids::{HostId, NodeId};
@@ -36,12 +36,12 @@ fn lost(n: u64, round: VoteRound, expected: Epoch) -> ControlCommand {
 }
 
 fn lost_to(n: u64, round: VoteRound, expected: Epoch, to: HostId) -> ControlCommand {
-    let finding = RoundFinding::RecorderLost { answers: answers(n, to) };
+    let finding = RoundOutcome::RecorderLost { answers: answers(n, to) };
     ControlCommand::Verdict(RoundVerdict { site: site(n), round, expected, proposer: NodeId(1), finding })
 }
 
 fn dark(n: u64, round: VoteRound, expected: Epoch, to: Option<HostId>) -> ControlCommand {
-    let finding = RoundFinding::SiteDark { host: to };
+    let finding = RoundOutcome::SiteDark { host: to };
     ControlCommand::Verdict(RoundVerdict { site: site(n), round, expected, proposer: NodeId(1), finding })
 }
 

@@ -171,7 +171,7 @@ fn nothing_is_activated_where_nothing_can_be_recorded() {
     log.must(silent(1, round, 1));
     log.must(silent(1, round, 2));
     for seen in [no_answers(1, hub(1)), answers(2, hub(1))] {
-        let finding = RoundFinding::RecorderLost { answers: seen };
+        let finding = RoundOutcome::RecorderLost { answers: seen };
         let verdict = RoundVerdict { site: site(1), round, expected: epoch, proposer: NodeId(1), finding };
         assert_eq!(
             log.apply(ControlCommand::Verdict(verdict)),

@@ -31,7 +31,7 @@ pub fn retention_policy(
 
 /// The watermarks for free space. The upper one is twice the configured one.
 pub fn watermarks(low: Option<Integer>, check: &mut Validator) -> Watermarks {
-    let low = check.whole("archive.free_low_mb", low, defaults::FREE_LOW_MB, defaults::FREE_MB_RANGE);
+    let low = check.integer("archive.free_low_mb", low, defaults::FREE_LOW_MB, defaults::FREE_MB_RANGE);
     let low = low.saturating_mul(MB);
     Watermarks { low, high: low.saturating_mul(2) }
 }

@@ -21,7 +21,7 @@ use wire::seal::{OpeningKey, SealError, SealingKey};
 use wire::transport::SiteCertificate;
 use wire::{UnixMicros, proto};
 
-use super::{CameraAddresses, SiteStandbySpec, address_map};
+use super::{CameraAddressPolicy, SiteStandbySpec, address_map};
 
 /// Size of the queue to the control log: one item per site after a start.
 const QUEUE_SIZE: usize = 16 * 1024;
@@ -56,7 +56,7 @@ pub struct StandbyConfigStore {
     dir: PathBuf,
     key: OpeningKey,
     /// Addresses of cameras as seen from this node.
-    addresses: Mutex<CameraAddresses>,
+    addresses: Mutex<CameraAddressPolicy>,
     /// Failed and successful logins to cameras.
     log_ins: Arc<LoginLimiter>,
     kept: Mutex<BTreeMap<SiteId, Kept>>,
@@ -71,7 +71,7 @@ impl StandbyConfigStore {
     /// control log, which ignores those that it knows.
     pub fn open(
         dir: &Path,
-        addresses: CameraAddresses,
+        addresses: CameraAddressPolicy,
         key: OpeningKey,
     ) -> Result<(Self, mpsc::Receiver<SiteStandbySpec>), StandbyConfigStoreError> {
         let io = |what| move |source| StandbyConfigStoreError::Io { what, path: dir.to_owned(), source };
@@ -119,12 +119,12 @@ impl StandbyConfigStore {
     }
 
     /// Stores a configuration and queues its facts for the control log. Durable when this returns.
-    pub async fn take(
+    pub async fn store_and_queue(
         &self,
         shown: &SiteCertificate,
         encrypted: &proto::Sealed,
     ) -> Result<(), StandbyConfigStoreError> {
-        let facts = self.keep(shown, encrypted).await?;
+        let facts = self.store(shown, encrypted).await?;
         if self.facts.try_send(facts).is_err() {
             tracing::error!(site = %shown.site, "can't register the site's cameras in the control log");
         }
@@ -133,7 +133,7 @@ impl StandbyConfigStore {
 
     /// Stores a configuration unless it is outdated. Returns the facts of the newest one. Durable when this
     /// returns.
-    pub async fn keep(
+    pub async fn store(
         &self,
         shown: &SiteCertificate,
         encrypted: &proto::Sealed,
@@ -160,7 +160,7 @@ impl StandbyConfigStore {
         })??;
         tracing::info!(%site, revision = new.version.revision, cameras = new.accepted.cameras.len(), "received the site's configuration");
         if !new.accepted.cameras.is_empty() && addresses.allowed(site).is_empty() {
-            let add = address_map::lines_to_add(site);
+            let add = address_map::example_config(site);
             tracing::info!(
                 %site,
                 "no camera addresses are allowed for this site, so this node can be its standby only through \
@@ -175,7 +175,7 @@ impl StandbyConfigStore {
     }
 
     /// Replaces the addresses of cameras, also in stored configurations. Blocks; must not be called on an async thread.
-    pub fn set_addresses(&self, addresses: CameraAddresses) {
+    pub fn set_addresses(&self, addresses: CameraAddressPolicy) {
         let _turn = self.writing.blocking_lock();
         let before = self.addresses();
         if before == addresses {
@@ -194,7 +194,7 @@ impl StandbyConfigStore {
         self.changes.send_modify(|count| *count += 1);
     }
 
-    fn addresses(&self) -> CameraAddresses {
+    fn addresses(&self) -> CameraAddressPolicy {
         self.addresses.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -213,7 +213,7 @@ impl StandbyConfigStore {
         let without = kept
             .iter()
             .filter(|(site, kept)| !kept.accepted.cameras.is_empty() && addresses.allowed(site).is_empty());
-        without.map(|(site, _)| (site.clone(), address_map::lines_to_add(site))).collect()
+        without.map(|(site, _)| (site.clone(), address_map::example_config(site))).collect()
     }
 
     /// Changes with every new configuration.
@@ -230,7 +230,7 @@ impl Kept {
     /// Converts the addresses of its cameras to those seen from this node.
     fn new(
         (certificate, mut accepted): (UnixMicros, StandbyConfig),
-        addresses: &CameraAddresses,
+        addresses: &CameraAddressPolicy,
         log_ins: &Arc<LoginLimiter>,
     ) -> Self {
         accepted.cameras.iter_mut().for_each(|camera| camera.login_limiter = log_ins.clone());
@@ -338,9 +338,9 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let folder = dir.path().join("standby");
         let (configs, mut facts) =
-            StandbyConfigStore::open(&folder, CameraAddresses::default(), key(1)).unwrap();
-        configs.take(&shown(1), &sealed(2, "new")).await.unwrap();
-        configs.take(&shown(1), &sealed(1, "old")).await.unwrap();
+            StandbyConfigStore::open(&folder, CameraAddressPolicy::default(), key(1)).unwrap();
+        configs.store_and_queue(&shown(1), &sealed(2, "new")).await.unwrap();
+        configs.store_and_queue(&shown(1), &sealed(1, "old")).await.unwrap();
         assert_eq!(password(&configs), "new");
         // The receiver of the first one may not have written it to the control log, so known ones are sent
         // again.
@@ -353,7 +353,7 @@ mod tests {
         drop(configs);
 
         let (configs, mut facts) =
-            StandbyConfigStore::open(&folder, CameraAddresses::default(), key(1)).unwrap();
+            StandbyConfigStore::open(&folder, CameraAddressPolicy::default(), key(1)).unwrap();
         assert_eq!(password(&configs), "new");
         let facts = facts.try_recv().unwrap();
         let spec = facts.cameras[&CameraId::new("shop-1/till-1").unwrap()];
@@ -367,17 +367,17 @@ mod tests {
     async fn a_new_certificate_resets_revisions_and_supersedes_the_old_one() {
         let dir = tempfile::tempdir().unwrap();
         let (configs, _facts) =
-            StandbyConfigStore::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
-        configs.take(&shown(5), &sealed(9, "stolen")).await.unwrap();
-        let refused = configs.take(&shown(5), &sealed(u64::MAX, "stolen")).await.unwrap_err();
+            StandbyConfigStore::open(dir.path(), CameraAddressPolicy::default(), key(1)).unwrap();
+        configs.store_and_queue(&shown(5), &sealed(9, "stolen")).await.unwrap();
+        let refused = configs.store_and_queue(&shown(5), &sealed(u64::MAX, "stolen")).await.unwrap_err();
         assert!(refused.to_string().contains("too far above"), "{refused}");
-        configs.take(&shown(6), &sealed(2, "new")).await.unwrap();
-        let refused = configs.take(&shown(5), &sealed(10, "stolen")).await.unwrap_err();
+        configs.store_and_queue(&shown(6), &sealed(2, "new")).await.unwrap();
+        let refused = configs.store_and_queue(&shown(5), &sealed(10, "stolen")).await.unwrap_err();
         assert!(refused.to_string().contains("older certificate"), "{refused}");
         assert_eq!(password(&configs), "new");
         drop(configs);
         let (configs, mut facts) =
-            StandbyConfigStore::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
+            StandbyConfigStore::open(dir.path(), CameraAddressPolicy::default(), key(1)).unwrap();
         assert_eq!(password(&configs), "new");
         assert_eq!(
             facts.try_recv().unwrap().version,
@@ -389,9 +389,9 @@ mod tests {
     async fn only_this_user_can_read_it() {
         let dir = tempfile::tempdir().unwrap();
         let (configs, _facts) =
-            StandbyConfigStore::open(&dir.path().join("standby"), CameraAddresses::default(), key(1))
+            StandbyConfigStore::open(&dir.path().join("standby"), CameraAddressPolicy::default(), key(1))
                 .unwrap();
-        configs.take(&shown(1), &sealed(1, "secret")).await.unwrap();
+        configs.store_and_queue(&shown(1), &sealed(1, "secret")).await.unwrap();
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!(mode(&dir.path().join("standby")), 0o700);
         assert_eq!(mode(&dir.path().join("standby/shop-1")), 0o600);
@@ -402,8 +402,8 @@ mod tests {
     async fn stored_configurations_are_unreadable_without_the_private_key() {
         let dir = tempfile::tempdir().unwrap();
         let (configs, _facts) =
-            StandbyConfigStore::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
-        configs.take(&shown(1), &sealed(1, "secret")).await.unwrap();
+            StandbyConfigStore::open(dir.path(), CameraAddressPolicy::default(), key(1)).unwrap();
+        configs.store_and_queue(&shown(1), &sealed(1, "secret")).await.unwrap();
         let kept = fs::read(dir.path().join("shop-1")).unwrap();
         for name in ["secret", "viewer", "10.0.0.5"] {
             assert!(!kept.windows(name.len()).any(|bytes| bytes == name.as_bytes()), "{name}");
@@ -412,13 +412,13 @@ mod tests {
         // Another key, or another site's file: its site sends it again.
         fs::rename(dir.path().join("shop-1"), dir.path().join("shop-2")).unwrap();
         let (configs, _facts) =
-            StandbyConfigStore::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
+            StandbyConfigStore::open(dir.path(), CameraAddressPolicy::default(), key(1)).unwrap();
         assert!(configs.of(&SiteId::new("shop-2").unwrap()).is_none());
         fs::rename(dir.path().join("shop-2"), dir.path().join("shop-1")).unwrap();
         let (configs, _facts) =
-            StandbyConfigStore::open(dir.path(), CameraAddresses::default(), key(2)).unwrap();
+            StandbyConfigStore::open(dir.path(), CameraAddressPolicy::default(), key(2)).unwrap();
         assert!(configs.of(&site()).is_none());
-        let refused = configs.take(&shown(1), &sealed(2, "new")).await.unwrap_err();
+        let refused = configs.store_and_queue(&shown(1), &sealed(2, "new")).await.unwrap_err();
         assert!(refused.to_string().contains("another key"), "{refused}");
     }
 
@@ -428,9 +428,9 @@ mod tests {
         fs::write(dir.path().join("shop-1.new"), b"half").unwrap();
         fs::write(dir.path().join("shop-2"), [0xff; 9]).unwrap();
         let (configs, _facts) =
-            StandbyConfigStore::open(dir.path(), CameraAddresses::default(), key(1)).unwrap();
+            StandbyConfigStore::open(dir.path(), CameraAddressPolicy::default(), key(1)).unwrap();
         assert!(configs.of(&site()).is_none() && configs.of(&SiteId::new("shop-2").unwrap()).is_none());
-        configs.take(&shown(1), &sealed(1, "secret")).await.unwrap();
+        configs.store_and_queue(&shown(1), &sealed(1, "secret")).await.unwrap();
         assert_eq!(password(&configs), "secret");
     }
 }

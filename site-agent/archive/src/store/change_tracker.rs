@@ -9,13 +9,13 @@ use super::{Archive, read_counts};
 
 /// Ledgers in the order of their last change.
 #[derive(Default)]
-pub(crate) struct Changes {
+pub(crate) struct ChangeTracker {
     revision: u64,
     ledgers: BTreeMap<u64, LedgerId>,
     revisions: BTreeMap<LedgerId, u64>,
 }
 
-impl Changes {
+impl ChangeTracker {
     pub(super) fn note(&mut self, ledger: &LedgerId) {
         self.revision += 1;
         if let Some(before) = self.revisions.insert(ledger.clone(), self.revision) {

@@ -93,9 +93,9 @@ fn oldest(dir: &Path, may_delete: &EmergencyDeletionFilter<'_>) -> Result<Vec<Em
     let index = Index::open_read_only(dir).ok();
     let records = index.as_ref().and_then(|index| index.ledgers().ok()).unwrap_or_default();
     let mut found = Vec::new();
-    for (site, ledger) in segment_files::ledgers(dir)? {
+    for (site, ledger) in segment_files::list_ledgers(dir)? {
         let acked = records.get(&ledger).map(|record| record.acked()).unwrap_or_default();
-        for file in segment_files::first_files(dir, (&site, &ledger), FILES_AT_ONCE, |_| Ok(true))? {
+        for file in segment_files::oldest_files(dir, (&site, &ledger), FILES_AT_ONCE, |_| Ok(true))? {
             let seq = index.as_ref().and_then(|index| index.seq_of(&ledger, file.number).ok()?);
             let acked = seq.is_some_and(|seq| acked.contains(seq.0));
             if may_delete(&file, acked) {

@@ -43,14 +43,14 @@ pub(crate) enum CallError {
 
 /// Sends requests to other nodes.
 #[derive(Clone)]
-pub(crate) struct Calls {
+pub(crate) struct PeerClient {
     peers: Arc<dyn PeerTransport>,
     own: DiskId,
     /// Nodes whose disk was replaced. Each is logged once, not at every heartbeat.
     reported: Arc<Mutex<BTreeSet<NodeId>>>,
 }
 
-impl Calls {
+impl PeerClient {
     pub(crate) fn new(peers: Arc<dyn PeerTransport>, own: DiskId) -> Self {
         Self { peers, own, reported: Arc::default() }
     }

@@ -18,10 +18,10 @@ use crate::ids::{CameraId, HostId, NodeId, PathId, SiteId};
 use crate::time::BootInstant;
 
 #[derive(Clone, Debug)]
-pub(super) struct Watch {
+pub(super) struct Observations {
     pub(super) settings: QuorumSettings,
     pub(super) fitness: VoterHealthTracker,
-    pub(super) sites: BTreeMap<SiteId, SiteWatch>,
+    pub(super) sites: BTreeMap<SiteId, SiteObservations>,
     /// When each host last sent a report about any site.
     pub(super) reports: BTreeMap<HostId, BootInstant>,
     last_stamp: Option<(BootInstant, LogPosition)>,
@@ -29,7 +29,7 @@ pub(super) struct Watch {
 
 /// Observations of one site.
 #[derive(Clone, Debug)]
-pub(super) struct SiteWatch {
+pub(super) struct SiteObservations {
     pub(super) home: FailureDetector,
     home_host: HostId,
     /// The host whose reports about the cameras are used.
@@ -37,9 +37,9 @@ pub(super) struct SiteWatch {
     /// The standby's recorder, while it has authority.
     pub(super) standby: Option<(HostId, FailureDetector)>,
     /// The open round.
-    pub(super) open_round: Option<AskedRound>,
+    pub(super) open_round: Option<ObservedRound>,
     /// The last vote that the recorder was heard.
-    pub(super) last_heard: Option<HeardReport>,
+    pub(super) last_heard: Option<HeardVote>,
     /// An announced end of the recorder, until it is in the log or another run is heard.
     pub(super) goodbye: Option<(OriginId, ShutdownNotice)>,
     /// When the present planned outage was first seen here.
@@ -66,7 +66,7 @@ pub(super) struct ObservedDrill {
 
 /// An open round, as seen by this node.
 #[derive(Clone, Debug)]
-pub(super) struct AskedRound {
+pub(super) struct ObservedRound {
     pub(super) round: VoteRound,
     pub(super) holder: HostId,
     /// When it was applied here.
@@ -77,14 +77,14 @@ pub(super) struct AskedRound {
 
 /// A vote of another node that the recorder was heard.
 #[derive(Clone, Debug)]
-pub(super) struct HeardReport {
+pub(super) struct HeardVote {
     pub(super) by: NodeId,
     pub(super) at: BootInstant,
     /// The node has since reported the recorder as silent.
     pub(super) retracted: bool,
 }
 
-impl SiteWatch {
+impl SiteObservations {
     fn new(now: BootInstant, site: &SiteRecord) -> Self {
         Self {
             home: FailureDetector::new(now),
@@ -155,7 +155,7 @@ impl SiteWatch {
             Some(open) if self.open_round.as_ref().is_some_and(|asked| asked.round == open.round) => {}
             Some(open) => {
                 let (round, holder) = (open.round, open.holder.clone());
-                self.open_round = Some(AskedRound { round, holder, at: now, heard: None });
+                self.open_round = Some(ObservedRound { round, holder, at: now, heard: None });
             }
         }
         if self.foreign_epoch.is_some_and(|shown| shown <= site.epoch) {
@@ -164,7 +164,7 @@ impl SiteWatch {
     }
 }
 
-impl Watch {
+impl Observations {
     pub(super) fn new(settings: QuorumSettings) -> Self {
         let fitness = VoterHealthTracker::new(settings.fitness.clone());
         Self { settings, fitness, sites: BTreeMap::new(), reports: BTreeMap::new(), last_stamp: None }
@@ -248,7 +248,7 @@ impl Watch {
         }
         if self.sites.len() != state.sites().len() {
             for (name, site) in state.sites() {
-                self.sites.entry(name.clone()).or_insert_with(|| SiteWatch::new(now, site));
+                self.sites.entry(name.clone()).or_insert_with(|| SiteObservations::new(now, site));
             }
         }
         for event in events {
@@ -260,7 +260,7 @@ impl Watch {
         if let Some(watch) = self.sites.get_mut(name) {
             watch.follow(now, site);
         } else {
-            let mut watch = SiteWatch::new(now, site);
+            let mut watch = SiteObservations::new(now, site);
             watch.follow(now, site);
             self.sites.insert(name.clone(), watch);
         }
@@ -278,7 +278,7 @@ impl Watch {
     }
 
     /// Returns whether the event loop had hung.
-    pub(super) fn handle_vitals(&mut self, now: BootInstant, vitals: NodeHealth) -> bool {
+    pub(super) fn handle_node_health(&mut self, now: BootInstant, vitals: NodeHealth) -> bool {
         let hung = self.fitness.handle(now, vitals);
         if hung {
             self.ignore_past_silence(now);
@@ -307,7 +307,7 @@ impl Watch {
         match event {
             ControlEvent::RoundClosed { site, outcome: RoundEndReason::Heard { by, .. }, .. } => {
                 if let Some(watch) = self.sites.get_mut(site) {
-                    watch.last_heard = Some(HeardReport { by: *by, at: now, retracted: false });
+                    watch.last_heard = Some(HeardVote { by: *by, at: now, retracted: false });
                 }
             }
             ControlEvent::RoundOpened { site, answers: Some(answers), .. } => {
@@ -325,7 +325,7 @@ impl Watch {
     }
 }
 
-impl SiteWatch {
+impl SiteObservations {
     fn handle_site_recorder_heartbeat(&mut self, beat: &Heartbeat) {
         if self.goodbye.is_some_and(|(origin, _)| origin != beat.origin) {
             self.goodbye = None;

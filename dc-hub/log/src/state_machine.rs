@@ -18,13 +18,13 @@ use wire::UnixMicros;
 
 use crate::disk::Disk;
 use crate::disk_id::DiskId;
-use crate::feed::{AppliedEntry, Feed};
+use crate::feed::{AppliedEntry, AppliedEntryFeed};
 use crate::raft::{
     Entry, LogId, Membership, Outcome, Shared, Snapshot, SnapshotMeta, StoredMembership, Types,
 };
 
 /// One replica of the log.
-pub(crate) type Raft = openraft::Raft<Types, Machine>;
+pub(crate) type Raft = openraft::Raft<Types, StateMachine>;
 
 /// The value stored as `snapshot`.
 #[derive(Serialize, Deserialize)]
@@ -42,10 +42,10 @@ struct AppliedState {
 }
 
 /// The state machine of one node.
-pub(crate) struct Machine {
+pub(crate) struct StateMachine {
     held: AppliedState,
     snapshots: Snapshots,
-    feed: Arc<Feed>,
+    feed: Arc<AppliedEntryFeed>,
 }
 
 /// Writes snapshots, one at a time. Never replaces a newer one.
@@ -56,13 +56,13 @@ struct Snapshots {
 }
 
 /// Creates a snapshot of one state.
-pub(crate) struct Builder {
+pub(crate) struct SnapshotBuilder {
     held: AppliedState,
     snapshots: Snapshots,
 }
 
-impl Machine {
-    pub(crate) fn new(disk: Arc<Disk>, feed: Arc<Feed>) -> Self {
+impl StateMachine {
+    pub(crate) fn new(disk: Arc<Disk>, feed: Arc<AppliedEntryFeed>) -> Self {
         Self { held: AppliedState::default(), snapshots: Snapshots { disk, turn: Arc::default() }, feed }
     }
 
@@ -116,9 +116,9 @@ pub(crate) fn voters(members: &StoredMembership) -> control::Membership {
     control::Membership { sets: members.get_joint_config().iter().map(set).collect() }
 }
 
-impl RaftStateMachine<Types> for Machine {
+impl RaftStateMachine<Types> for StateMachine {
     type SnapshotData = Shared;
-    type SnapshotBuilder = Builder;
+    type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
         Ok((self.held.last, self.held.members.clone()))
@@ -137,8 +137,8 @@ impl RaftStateMachine<Types> for Machine {
         Ok(())
     }
 
-    async fn get_snapshot_builder(&mut self) -> Builder {
-        Builder { held: self.held.clone(), snapshots: self.snapshots.clone() }
+    async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
+        SnapshotBuilder { held: self.held.clone(), snapshots: self.snapshots.clone() }
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, state: Shared) -> io::Result<()> {
@@ -157,7 +157,7 @@ impl RaftStateMachine<Types> for Machine {
     }
 }
 
-impl RaftSnapshotBuilder<Types> for Builder {
+impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
     type SnapshotData = Shared;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {

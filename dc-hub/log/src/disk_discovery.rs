@@ -6,16 +6,16 @@ use decide::NodeId;
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
 
-use crate::calls::{CallError, Calls};
 use crate::disk_id::DiskId;
 use crate::error::MembershipChangeError;
-use crate::machine::Raft;
 use crate::member::Replica;
 use crate::message::{Request, Response};
+use crate::peer_client::{CallError, PeerClient};
+use crate::state_machine::Raft;
 
 /// Asks a node for its disk id, and whether it has log entries. `None` if it can't be reached now.
-pub(crate) async fn introduce(
-    calls: &Calls,
+pub(crate) async fn query_disk_id(
+    calls: &PeerClient,
     node: NodeId,
 ) -> Result<Option<(DiskId, bool)>, MembershipChangeError> {
     match calls.ask(node, None, &Request::Introduce).await {
@@ -27,7 +27,7 @@ pub(crate) async fn introduce(
     }
 }
 
-pub(crate) async fn name_disks(raft: &Raft, calls: &Calls) {
+pub(crate) async fn record_member_disk_ids(raft: &Raft, calls: &PeerClient) {
     let (me, members) = {
         let now = raft.metrics().borrow_watched().clone();
         (now.id, now.membership_config)
@@ -35,7 +35,7 @@ pub(crate) async fn name_disks(raft: &Raft, calls: &Calls) {
     for (id, replica) in members.nodes().filter(|(_, replica)| replica.disk.is_none()) {
         let disk = match *id == me {
             true => calls.own_disk(),
-            false => match introduce(calls, NodeId(*id)).await {
+            false => match query_disk_id(calls, NodeId(*id)).await {
                 Ok(Some((disk, _))) => disk,
                 Ok(None) | Err(_) => continue, // the next leader asks again
             },

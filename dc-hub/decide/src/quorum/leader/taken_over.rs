@@ -12,7 +12,7 @@ use crate::quorum::retry::ProposalKind;
 use crate::quorum::verdict::{SiteVerdict, VerdictInputs};
 
 impl Leader {
-    pub(super) fn evaluate_away(
+    pub(super) fn evaluate_taken_over(
         &mut self,
         look: &SiteView<'_>,
         line: SiteVerdict,
