@@ -31,7 +31,7 @@ programs=(--workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfas
 case ${1:-} in
     --tests)
         tools+=(cargo-nextest@0.9.143)
-        packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium dnsmasq-base python3-venv "${peers[@]}")
+        packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium-headless-shell dnsmasq-base python3-venv "${peers[@]}")
         ;;
     --checks) tools+=(cargo-deny@0.20.2) ;;
     --packages)

@@ -91,8 +91,7 @@ pub fn chromium_plays(file: &Path) -> anyhow::Result<Played> {
     chromium.args([
         "--pdeathsig",
         "KILL",
-        "/usr/bin/chromium",
-        "--headless",
+        "/usr/lib/chromium/chromium-headless-shell",
         "--no-sandbox",
         "--disable-gpu",
     ]);

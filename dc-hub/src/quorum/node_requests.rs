@@ -159,7 +159,10 @@ impl Quorum {
                 draining: true,
             };
             let known = state.hosts().contains_key(&host);
-            debug_assert!(known || role == NodeRole::Witness || dry_run, "a full node tells what it can do");
+            assert!(
+                known || role == NodeRole::Witness || dry_run,
+                "a full node must report its capabilities"
+            );
             let commands = (!known).then(|| ControlCommand::SetHost { host: host.clone(), spec });
             let commands = commands.into_iter().chain([ControlCommand::RevokeHost { host: host.clone() }]);
             if dry_run {

@@ -102,7 +102,7 @@ impl VideoClock {
     }
 
     pub(crate) fn close(&mut self, end: i64) {
-        debug_assert!(end >= self.end, "the timeline goes back from {} to {end}", self.end);
+        assert!(end >= self.end, "the timeline goes back from {} to {end}", self.end);
         self.end = end;
     }
 }

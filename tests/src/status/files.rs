@@ -37,11 +37,13 @@ impl Watched {
 pub(super) struct Files {
     pub(super) watched: Watched,
     sizes: BTreeMap<PathBuf, u64>,
+    /// The daemon's directory in `/proc` when it last ran, which saves searching for it.
+    process: Option<PathBuf>,
 }
 
 impl Files {
     pub(super) fn new(watched: Watched) -> Self {
-        Self { watched, sizes: BTreeMap::new() }
+        Self { watched, sizes: BTreeMap::new(), process: None }
     }
 
     /// Cameras whose recordings have grown since the last call. Empty if the daemon isn't running.
@@ -60,11 +62,11 @@ impl Files {
             }
         }
         self.sizes = sizes;
-        Ok(if self.runs()? { grown } else { Vec::new() })
+        Ok(if !grown.is_empty() && self.runs()? { grown } else { Vec::new() })
     }
 
     /// Whether a process with this configuration exists and is neither stopped nor dead.
-    pub(super) fn runs(&self) -> anyhow::Result<bool> {
+    pub(super) fn runs(&mut self) -> anyhow::Result<bool> {
         let config = self.watched.config.to_str().context("the configuration's name is UTF-8")?;
         let ours = |process: &PathBuf| {
             let line = std::fs::read(process.join("cmdline")).unwrap_or_default();
@@ -73,10 +75,10 @@ impl Files {
             let daemon = program.ends_with(b"site-agent") || program.ends_with(b"dc-hub");
             daemon && arguments.any(|argument| argument == config.as_bytes())
         };
-        Ok(entries(Path::new("/proc"))
-            .iter()
-            .filter(|process| ours(process))
-            .any(|process| is_awake(process)))
+        let is_running = |process: &PathBuf| ours(process) && is_awake(process);
+        let search = || entries(Path::new("/proc")).into_iter().find(is_running);
+        self.process = self.process.take().filter(is_running).or_else(search);
+        Ok(self.process.is_some())
     }
 }
 

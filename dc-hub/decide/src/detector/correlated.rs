@@ -24,7 +24,7 @@ impl CorrelatedSilenceThresholds {
     /// Whether the recorder that fell silent at `pivot` did so together with so many others that it is one
     /// event. `fell` has the times of the last heartbeats of all silent recorders, sorted.
     pub fn is_correlated(&self, pivot: BootInstant, fell: &[BootInstant], of: usize) -> bool {
-        debug_assert!(fell.is_sorted());
+        assert!(fell.is_sorted());
         // The window with the most recorders begins with one of the last heartbeats.
         let mut end = 0;
         fell.iter().enumerate().any(|(begin, from)| {

@@ -60,8 +60,8 @@ fn written(dir: &Path, bytes: &[u8]) -> std::path::PathBuf {
 
 /// Two connections with other parameters, 30 s apart.
 fn two_sizes(codec: VideoCodec) -> (Vec<File>, Clip) {
-    let small = Clip::new(codec, (320, 240), 6, 0).with_aac(6);
-    let large = Clip::new(codec, (640, 480), 5, 0).with_aac(5);
+    let small = Clip::new(codec, (160, 120), 6, 0).with_aac(6);
+    let large = Clip::new(codec, (320, 240), 5, 0).with_aac(5);
     let mut segmenter = segmenter();
     let mut outputs = small.send(&mut segmenter, 0);
     outputs.extend(segmenter.cut());
@@ -82,7 +82,7 @@ fn two_sizes_and_gaps_play_as_one() {
         assert_eq!(count_frames(&name, "v:0"), 17 * 25);
         decode(&name);
         let widths = column(&name, "v:0", "frame=width");
-        assert_eq!(widths, [vec![320; 150], vec![640; 125], vec![320; 150]].concat());
+        assert_eq!(widths, [vec![160; 150], vec![320; 125], vec![160; 150]].concat());
         let seconds = run("ffprobe", &["-show_entries", "format=duration", "-of", "csv=p=0", path(&name)]);
         assert!((seconds.trim().parse::<f64>().unwrap() - 17.0).abs() < 0.2, "{seconds}");
 
@@ -107,7 +107,7 @@ fn two_sizes_and_gaps_play_as_one() {
 
 #[test]
 fn sound_is_kept_only_while_it_is_the_same() {
-    let aac = Clip::new(VideoCodec::H264, (320, 240), 5, 0).with_aac(5);
+    let aac = Clip::new(VideoCodec::H264, (160, 120), 5, 0).with_aac(5);
     let mut alaw = aac.clone();
     alaw.sounds.clear();
     let alaw = alaw.with_g711(AudioCodec::Alaw, 1, 5);

@@ -36,7 +36,7 @@ fn check(clip: &Clip, files: &[File]) {
 
 #[test]
 fn h264_with_aac() {
-    let clip = Clip::new(VideoCodec::H264, (320, 240), 9, 0).with_aac(9);
+    let clip = Clip::new(VideoCodec::H264, (160, 120), 9, 0).with_aac(9);
     let files = record(&clip);
     assert_eq!(files.len(), 3);
     assert_eq!(files[0].header().audio, clip.audio);
@@ -46,7 +46,7 @@ fn h264_with_aac() {
 
 #[test]
 fn h265_with_ulaw() {
-    let clip = Clip::new(VideoCodec::H265, (320, 240), 5, 0).with_g711(AudioCodec::Ulaw, 2, 5);
+    let clip = Clip::new(VideoCodec::H265, (160, 120), 5, 0).with_g711(AudioCodec::Ulaw, 2, 5);
     let files = record(&clip);
     assert_eq!(files[0].header().video, clip.video);
     check(&clip, &files);
@@ -54,14 +54,14 @@ fn h265_with_ulaw() {
 
 #[test]
 fn h264_with_alaw() {
-    let clip = Clip::new(VideoCodec::H264, (320, 240), 5, 0).with_g711(AudioCodec::Alaw, 1, 5);
+    let clip = Clip::new(VideoCodec::H264, (160, 120), 5, 0).with_g711(AudioCodec::Alaw, 1, 5);
     check(&clip, &record(&clip));
 }
 
 #[test]
 fn b_frames() {
     for codec in [VideoCodec::H264, VideoCodec::H265] {
-        let clip = Clip::new(codec, (320, 240), 9, 2);
+        let clip = Clip::new(codec, (160, 120), 9, 2);
         assert!(clip.pictures.windows(2).any(|pair| pair[0].0 > pair[1].0), "there are B-frames");
         // Fragments that end between keyframes, in the middle of reordering.
         let config = SegmenterConfig {

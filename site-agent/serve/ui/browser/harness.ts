@@ -1,6 +1,8 @@
 import { execFileSync } from 'node:child_process';
-import { AxeBuilder } from '@axe-core/playwright';
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { test as base, expect, type Locator, type Page } from '@playwright/test';
+import type Axe from 'axe-core';
 import type { Schemas } from '../src/lib/api';
 import { rig } from './rig';
 
@@ -37,15 +39,25 @@ export async function signIn(
   await expect(await page.request.post('/api/v1/sign-in', { data: { user, password: PASSWORD } })).toBeOK();
 }
 
+/** The page's global, once {@link expectAccessible} has loaded it. */
+declare const axe: typeof Axe;
+const AXE_FILE = createRequire(import.meta.url).resolve('axe-core/axe.min.js');
+
 /** axe-core finds nothing serious in either theme. */
 export async function expectAccessible(page: Page) {
-  for (const colorScheme of ['light', 'dark'] as const) {
+  // Loading takes longer than checking, so it is done once for each document.
+  if (await page.evaluate(() => typeof axe === 'undefined')) await page.evaluate(readFileSync(AXE_FILE, 'utf8'));
+  // The themes differ only in colour.
+  const themes: ['light' | 'dark', Axe.RunOptions][] = [
+    ['light', { runOnly: ['cat.color'], rules: { 'color-contrast-enhanced': { enabled: false } } }],
+    ['dark', {}],
+  ];
+  for (const [colorScheme, options] of themes) {
     await page.emulateMedia({ colorScheme });
-    // The default mode opens a second tab for each run, and is only needed for frames.
-    const axe = new AxeBuilder({ page }).setLegacyMode().options({ resultTypes: ['violations'], preload: false });
-    // The themes differ only in colour.
-    if (colorScheme === 'light') axe.withTags(['cat.color']).disableRules(['color-contrast-enhanced']);
-    const { violations } = await axe.analyze();
+    const violations = await page.evaluate(
+      async (options) => (await axe.run({ ...options, resultTypes: ['violations'], preload: false })).violations,
+      options,
+    );
     const serious = violations.filter(({ impact }) => impact === 'serious' || impact === 'critical');
     const found = serious.flatMap(({ id, nodes }) =>
       nodes.map((node) => `${id}: ${node.html}: ${node.failureSummary}`),

@@ -34,10 +34,7 @@ type Applied = Result<Vec<ControlEvent>, CommandRefusal>;
 impl ControlState {
     /// Applies a committed command. Every replica gets the same result.
     pub fn apply(&mut self, at: LogPosition, command: &ControlCommand) -> Applied {
-        debug_assert!(
-            self.at.is_none_or(|before| before.index < at.index),
-            "the log was applied out of order"
-        );
+        assert!(self.at.is_none_or(|before| before.index < at.index), "the log was applied out of order");
         self.at = Some(at);
         let mut events = self.change(at, command)?;
         let changed = command.site().into_iter().chain(events.iter().filter_map(ControlEvent::site));
