@@ -23,11 +23,17 @@ pub struct AppliedEntry {
 pub(crate) struct AppliedEntryFeed {
     newest: watch::Sender<Option<AppliedEntry>>,
     each: broadcast::Sender<AppliedEntry>,
+    /// The state before the first entry.
+    initial: Arc<ControlState>,
 }
 
 impl AppliedEntryFeed {
     pub(crate) fn new() -> Self {
-        Self { newest: watch::Sender::default(), each: broadcast::Sender::new(LAG_MAX) }
+        Self {
+            newest: watch::Sender::default(),
+            each: broadcast::Sender::new(LAG_MAX),
+            initial: Arc::default(),
+        }
     }
 
     pub(crate) fn publish(&self, applied: AppliedEntry) {
@@ -36,8 +42,8 @@ impl AppliedEntryFeed {
         let _ = self.each.send(applied);
     }
 
-    pub(crate) fn newest(&self) -> Option<AppliedEntry> {
-        self.newest.borrow().clone()
+    pub(crate) fn state(&self) -> Arc<ControlState> {
+        self.newest.borrow().as_ref().map_or(&self.initial, |newest| &newest.state).clone()
     }
 
     pub(crate) fn follow(&self) -> LogSubscription {
@@ -122,5 +128,15 @@ mod tests {
         assert_eq!(follow.latest().await.unwrap().index, 503);
         drop(feed);
         assert!(follow.next().await.is_none());
+    }
+
+    /// Otherwise a subscriber that waits for a change spins until the node's peers have started.
+    #[test]
+    fn the_state_before_the_first_entry_does_not_appear_to_change() {
+        let feed = AppliedEntryFeed::new();
+        let before = feed.state();
+        assert!(Arc::ptr_eq(&before, &feed.state()));
+        feed.publish(applied(1));
+        assert!(!Arc::ptr_eq(&before, &feed.state()));
     }
 }

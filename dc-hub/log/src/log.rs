@@ -92,9 +92,10 @@ impl ControlLog {
         if Self::exists(dir) { Disk::check_owner(dir, me) } else { Ok(()) }
     }
 
-    /// The state as applied here.
+    /// The state as applied here. It is the same allocation until the next entry is applied, so `Arc::ptr_eq` detects
+    /// changes.
     pub fn state(&self) -> Arc<ControlState> {
-        self.0.feed.newest().map(|newest| newest.state).unwrap_or_default()
+        self.0.feed.state()
     }
 
     /// Subscribes to applied entries, beginning with the present state.
