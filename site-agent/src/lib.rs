@@ -19,6 +19,7 @@
 //! | [`startup`] | checks before the start, without changing anything |
 
 pub mod access_codes;
+mod address_cache;
 pub mod agent;
 pub mod arguments;
 pub mod cameras;

@@ -17,7 +17,6 @@ use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 use wire::dial::PathIndex;
 use wire::dial::{self, ATTEMPT_TIMEOUT, AddressBook, DialFailure, DialIdentity, DialledConnection};
-use wire::discover::{Discovery, DnsConfig};
 use wire::transport::{TcpError, peer_node, probe_when_silent};
 use wire::{frame, proto};
 
@@ -26,6 +25,7 @@ use super::paths::{HeartbeatPath, HeartbeatTransport};
 use super::roster::{Member, Roster};
 use super::stream::send_heartbeats;
 use super::{BYTES_MAX, HeartbeatSender};
+use crate::address_cache::cached_discovery;
 use crate::cameras::serve_hub;
 
 /// Timeout for the hub's welcome message.
@@ -105,9 +105,9 @@ impl HeartbeatSender {
         for (place, address) in announced.iter().enumerate() {
             let book = Arc::<AddressBook>::default();
             let cache = self.file.with_file_name(format!("hub-addresses-{node}-{place}"));
-            let discovery = Discovery::new(address.clone(), DnsConfig::System, wire::clock::seed());
+            let discovery = cached_discovery(address, cache);
             books.push(book.clone());
-            keeping.push(async move { book.resolve_on_request(discovery.with_cache(cache)).await });
+            keeping.push(async move { book.resolve_on_request(discovery).await });
         }
         self.put_books(node, books.clone());
         if books.is_empty() {

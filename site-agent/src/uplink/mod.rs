@@ -25,10 +25,10 @@ use service::workers::Worker;
 use tokio_util::sync::CancellationToken;
 use wire::dial::PathIndex;
 use wire::dial::{self, AddressBook, DialFailure, DialIdentity, DialledConnection, ReconnectBackoff};
-use wire::discover::{Discovery, DnsConfig};
 use wire::proto;
 use wire::transport::{Identity, QuicHandle, TcpDialer, TransportSettings};
 
+use crate::address_cache::cached_discovery;
 use crate::cameras::CameraService;
 use crate::config::{RunningConfig, SiteConfig};
 use crate::heartbeats::{Dialling, HeartbeatSender};
@@ -76,8 +76,7 @@ impl Uplink {
         let config = self.config.now();
         let Some(hub) = config.hub.clone() else { return };
         let cache = self.archive.dir().join("hub-addresses");
-        let discovery =
-            Discovery::new(hub.address.clone(), DnsConfig::System, wire::clock::seed()).with_cache(cache);
+        let discovery = cached_discovery(&hub.address, cache);
         let book = Arc::<AddressBook>::default();
         let settings =
             TransportSettings { congestion: config.uplink.congestion, ..TransportSettings::default() };

@@ -1,6 +1,6 @@
 //! Finds the addresses of the hub, in the order in which to dial them.
 //!
-//! `address` parses the configured address, `srv` orders SRV records, `last_good` stores the last answer
+//! `address` parses the configured address, `srv` orders SRV records, `cache` keeps the last answer
 //! for when DNS doesn't work.
 //!
 //! Guarantees: an answer or an error within [`RESOLVE_TIMEOUT`]; at most [`ADDRESSES_MAX`] addresses; callers
@@ -8,17 +8,17 @@
 //! talks to a hub with a certificate of its own authority.
 
 mod address;
-mod last_good;
+mod cache;
 mod srv;
 
 #[cfg(test)]
 mod tests;
 
 pub use address::{AddressError, HubAddress};
+pub use cache::{AddressCache, DnsAnswer};
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
 use std::time::Duration;
 
 use hickory_resolver::config::{
@@ -33,7 +33,6 @@ use rand::SeedableRng;
 use rand::rngs::StdRng;
 
 use crate::time::UnixMicros;
-use last_good::LastGood;
 use srv::{SrvTarget, dial_order};
 
 /// The longest time that [`Discovery::resolve`] takes. It has two steps: SRV records, then the addresses of
@@ -97,11 +96,10 @@ pub enum DiscoverError {
     },
 }
 
-/// The file with the last good answer, and its content.
 #[derive(Debug)]
 struct Cache {
-    path: PathBuf,
-    written: Option<LastGood>,
+    storage: Box<dyn AddressCache>,
+    saved: Option<DnsAnswer>,
 }
 
 /// Resolves the hub's address, repeatedly.
@@ -110,7 +108,7 @@ pub struct Discovery {
     address: HubAddress,
     dns: DnsConfig,
     cache: Option<Cache>,
-    last_good: Option<LastGood>,
+    last_good: Option<DnsAnswer>,
     rng: StdRng,
 }
 
@@ -121,11 +119,12 @@ impl Discovery {
         Self { address, dns, cache: None, last_good: None, rng: StdRng::seed_from_u64(seed) }
     }
 
-    /// Also stores the last good answer in a file, for a site that restarts while DNS doesn't work.
-    pub fn with_cache(mut self, path: PathBuf) -> Self {
-        let written = last_good::load(&path, &self.address);
-        self.last_good = written.clone().or(self.last_good);
-        self.cache = Some(Cache { path, written });
+    /// Also saves the last good answer, for a site that restarts while DNS doesn't work.
+    pub fn with_cache(mut self, storage: impl AddressCache + 'static) -> Self {
+        let is_valid = |answer: &DnsAnswer| (1..=ADDRESSES_MAX).contains(&answer.addresses.len());
+        let saved = storage.load(&self.address).filter(is_valid);
+        self.last_good = saved.clone().or(self.last_good);
+        self.cache = Some(Cache { storage: Box::new(storage), saved });
         self
     }
 
@@ -154,16 +153,16 @@ impl Discovery {
     }
 
     fn remember(&mut self, addresses: &[SocketAddr], now: UnixMicros) {
-        let fresh = LastGood { at: now, addresses: addresses.to_vec() };
+        let fresh = DnsAnswer { at: now, addresses: addresses.to_vec() };
         if let Some(cache) = &mut self.cache
-            && cache.written.as_ref().is_none_or(|written| fresh.needs_saving(written))
+            && cache.saved.as_ref().is_none_or(|saved| fresh.needs_saving(saved))
         {
-            match last_good::save(&cache.path, &self.address, &fresh) {
-                Ok(()) => cache.written = Some(fresh.clone()),
-                // The answer in memory is still used. The file would only be missed after a restart without
+            match cache.storage.save(&self.address, &fresh) {
+                Ok(()) => cache.saved = Some(fresh.clone()),
+                // The answer in memory is still used. The cache would only be missed after a restart without
                 // DNS.
                 Err(error) => {
-                    tracing::warn!(path = %cache.path.display(), %error, "can't store the hub's addresses for the next start");
+                    tracing::warn!(%error, "can't store the hub's addresses for the next start");
                 }
             }
         }

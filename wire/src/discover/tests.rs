@@ -3,6 +3,7 @@
 use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::{Arc, Mutex};
 
 use super::*;
 use crate::clock;
@@ -142,22 +143,39 @@ async fn without_dns_the_last_good_answer_serves_and_a_new_one_replaces_it() {
     assert_eq!(discovery.resolve(clock::wall()).await, Ok(live(&["127.0.0.2:7444"])));
 }
 
+#[derive(Clone, Debug, Default)]
+struct MemoryCache(Arc<Mutex<Option<DnsAnswer>>>);
+
+impl AddressCache for MemoryCache {
+    fn load(&self, _: &HubAddress) -> Option<DnsAnswer> {
+        self.0.lock().unwrap().clone()
+    }
+
+    fn save(&self, _: &HubAddress, answer: &DnsAnswer) -> std::io::Result<()> {
+        *self.0.lock().unwrap() = Some(answer.clone());
+        Ok(())
+    }
+}
+
 #[tokio::test]
 async fn the_last_good_answer_survives_a_restart_and_a_withdrawn_record() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("hub-addresses");
+    let cache = MemoryCache::default();
     let srv = format!("--srv-host={SRV},hub1.example.test,7443,10,5");
     let dns = Dns::start(0, &[&srv, "--host-record=hub1.example.test,127.0.0.1"]).await;
-    let first = dns.discovery(SRV).with_cache(path.clone()).resolve(clock::wall()).await;
+    let first = dns.discovery(SRV).with_cache(cache.clone()).resolve(clock::wall()).await;
     assert_eq!(first, Ok(live(&["127.0.0.1:7443"])));
 
     let dns = Dns::start(dns.stop(), &[]).await;
-    let kept = dns.discovery(SRV).with_cache(path).resolve(clock::wall()).await.unwrap();
+    let kept = dns.discovery(SRV).with_cache(cache).resolve(clock::wall()).await.unwrap();
     assert_eq!(kept.addresses, addresses(&["127.0.0.1:7443"]));
     assert!(matches!(kept.from, AddressSource::LastGood { .. }), "{kept:?}");
 
     let nothing = dns.discovery(SRV).resolve(clock::wall()).await;
     assert!(matches!(nothing, Err(DiscoverError::NotFound { .. })), "{nothing:?}");
+
+    let empty = MemoryCache::default();
+    empty.save(&SRV.parse().unwrap(), &DnsAnswer { at: clock::wall(), addresses: Vec::new() }).unwrap();
+    assert!(dns.discovery(SRV).with_cache(empty).resolve(clock::wall()).await.is_err());
 }
 
 #[tokio::test]
