@@ -82,7 +82,7 @@ enum Command {
     /// Manage API tokens for programs
     Token(account::TokenArgs),
     /// Create an administrator, even if all accounts are locked out
-    Admin(account::AdminArgs),
+    Admin(account::AdminLinkArgs),
     /// Create a code for signing in directly at a site while it can't reach the hub
     AccessCode(account::AccessCodeArgs),
     /// Show the audit log: who did what, and who viewed which footage

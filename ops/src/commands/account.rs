@@ -133,7 +133,7 @@ enum TokenCommand {
 
 /// Arguments of `holdfast admin`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct AdminArgs {
+pub struct AdminLinkArgs {
     #[command(subcommand)]
     what: AdminCommand,
 }
@@ -247,7 +247,7 @@ impl TokenArgs {
     }
 }
 
-impl AdminArgs {
+impl AdminLinkArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         let AdminCommand::Link(common) = &self.what;
         common.run(|hub| {

@@ -30,7 +30,7 @@ mod tests {
     use std::time::Duration;
 
     use jiff::civil::Time;
-    use sender::settings::window_duration;
+    use sender::settings::daily_window_duration;
     use service::config::report::ValidationResult;
 
     use super::super::load_site_with_env;
@@ -93,7 +93,7 @@ mod tests {
         let opened: Vec<_> = (0..100).map(|site| window(&format!("shop-{site}"))).collect();
         assert!(opened.iter().all(|one| one.to == Time::constant(6, 0, 0, 0)));
         let waits: std::collections::BTreeSet<_> =
-            opened.iter().map(|one| window_duration(opens, one.from)).collect();
+            opened.iter().map(|one| daily_window_duration(opens, one.from)).collect();
         assert!(waits.iter().all(|wait| *wait < Duration::from_secs(600)), "{waits:?}");
         // Of 600 seconds a hundred sites take some ninety different ones.
         assert!(waits.len() > 75, "{}", waits.len());
@@ -101,7 +101,7 @@ mod tests {
         // Past midnight.
         let late = load("shop-1", "[[uplink.window]]\nfrom = \"23:59\"\nto = \"23:00\"\n", "");
         let from = late.unwrap().0.uplink.windows[0].from;
-        assert!(window_duration(Time::constant(23, 59, 0, 0), from) < Duration::from_secs(600));
+        assert!(daily_window_duration(Time::constant(23, 59, 0, 0), from) < Duration::from_secs(600));
     }
 
     #[test]

@@ -27,7 +27,7 @@ pub fn digest<'a>(ledgers: impl IntoIterator<Item = (&'a LedgerId, ChainHead)>) 
 }
 
 /// The messages in which a site lists what it has. The last one is marked as such.
-pub fn inventory_messages(ledgers: &[(LedgerId, Seq)]) -> Vec<proto::Recall> {
+pub fn known_ledger_messages(ledgers: &[(LedgerId, Seq)]) -> Vec<proto::Recall> {
     let one = |ledgers: &[(LedgerId, Seq)]| {
         let mut names = Names::default();
         let state = |(ledger, next): &(LedgerId, Seq)| proto::RecallState {
@@ -141,7 +141,7 @@ mod tests {
         let mut recall_sender = RecallSender::default();
         recall_sender.set_ledger_length(ledger(1), Seq(1000));
         recall_sender.set_ledger_length(ledger(2), Seq(3));
-        inventory_messages(&[]).iter().for_each(|recall| recall_sender.handle_inventory(recall).unwrap());
+        known_ledger_messages(&[]).iter().for_each(|recall| recall_sender.handle_inventory(recall).unwrap());
         let step = |run, new, seqs| RecallBatch { ledger: ledger(run), new, seqs };
         assert_eq!(
             steps(&mut recall_sender),
@@ -155,7 +155,7 @@ mod tests {
     fn a_site_that_is_ahead_receives_nothing() {
         let mut recall_sender = RecallSender::default();
         recall_sender.set_ledger_length(ledger(1), Seq(3));
-        inventory_messages(&[(ledger(1), Seq(7)), (ledger(9), Seq(2))])
+        known_ledger_messages(&[(ledger(1), Seq(7)), (ledger(9), Seq(2))])
             .iter()
             .for_each(|r| recall_sender.handle_inventory(r).unwrap());
         assert!(steps(&mut recall_sender).is_empty());
@@ -184,7 +184,7 @@ mod tests {
             let mut recall_sender = RecallSender::default();
             there.iter().for_each(|(run, next)| recall_sender.set_ledger_length(ledger(*run), Seq(*next)));
             let list: Vec<_> = knows.iter().map(|(run, next)| (ledger(*run), Seq(*next))).collect();
-            for recall in inventory_messages(&list) {
+            for recall in known_ledger_messages(&list) {
                 recall_sender.handle_inventory(&recall).unwrap();
             }
             let mut has: BTreeMap<_, u64> = list.iter()

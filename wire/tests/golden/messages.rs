@@ -8,7 +8,7 @@ use wire::frame::PART_BYTES_MAX;
 use wire::proto::entry::Kind;
 use wire::proto::{self, hub_message, site_message};
 use wire::seal::OpeningKey;
-use wire::session::recall::{digest, inventory_messages};
+use wire::session::recall::{digest, known_ledger_messages};
 use wire::session::settled::{LedgerBucket, SettledLedgers};
 use wire::{LedgerId, OriginId, RangeSet, Seq, UnixMicros, holds};
 
@@ -492,7 +492,7 @@ pub(crate) fn recalls() -> [proto::Recall; 3] {
         waits_for: "room on the disk".to_owned(),
     };
     let then = proto::Recall { restoring: Some(restoring), ..Default::default() };
-    [first, inventory_messages(&[(ledger(), Seq(2))]).remove(0), then]
+    [first, known_ledger_messages(&[(ledger(), Seq(2))]).remove(0), then]
 }
 
 /// The hub's messages on a recall stream.

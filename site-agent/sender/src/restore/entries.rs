@@ -8,7 +8,7 @@ use anyhow::{Context, bail};
 use archive::{ArchiveChange, ArchiveError, LedgerRecord, RestoredLedger};
 use tokio::sync::Notify;
 use wire::proto::{Fetch, Recall, RecallScope, Recalled, RecalledKind};
-use wire::session::recall::{digest, inventory_messages};
+use wire::session::recall::{digest, known_ledger_messages};
 use wire::{LedgerId, RangeSet, Seq, UnixMicros, frame};
 
 use crate::batch::unpack;
@@ -35,7 +35,7 @@ pub(super) async fn follow(
     if first.differs {
         let list: Vec<(LedgerId, Seq)> =
             ledgers.into_iter().map(|(ledger, record)| (ledger, record.next())).collect();
-        for message in inventory_messages(&list) {
+        for message in known_ledger_messages(&list) {
             frame::write(&mut send, &message).await.context("send list of ledgers")?;
         }
     }

@@ -43,7 +43,7 @@ pub fn validate_windows(
         let from = from.and_then(|text| check.parsed(&key("from"), &text, time));
         let to = to.and_then(|text| check.parsed(&key("to"), &text, time));
         let (from, to) = (from?, to?);
-        let length = window_duration(from, to);
+        let length = daily_window_duration(from, to);
         if length.is_zero() {
             let message = "is the same as from; for the whole day leave the window out, and replicate = \"live\"";
             check.problem(&key("to"), message);
@@ -57,7 +57,7 @@ pub fn validate_windows(
 }
 
 /// The duration between two times of day, possibly spanning midnight.
-pub fn window_duration(from: Time, to: Time) -> Duration {
+pub fn daily_window_duration(from: Time, to: Time) -> Duration {
     let seconds = |time: Time| {
         let (hour, minute, second) = (time.hour(), time.minute(), time.second());
         u64::try_from(i64::from(hour) * 3600 + i64::from(minute) * 60 + i64::from(second)).unwrap_or(0)
