@@ -92,7 +92,7 @@ pub async fn start(
         live,
         tails,
         status: Arc::new(move || Ok(Status::Hub(Box::new(status.status()?)))),
-        unhealthy: Arc::new(move || health.unhealthy()),
+        unhealthy: Arc::new(move || health.unhealthy_reason()),
         metrics: Metrics::new(move |encoder| metrics.encode_metrics(encoder)),
         scrub,
         cameras: Arc::new(cameras),
@@ -368,7 +368,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hole_is_not_shown_as_recorded_and_what_lies_behind_it_is() {
+    fn missing_parts_split_an_unfinished_segment_into_spans() {
         let at = |part: u32| UnixMicros(i64::from(part) * 1_000_000);
         let fragment = |part: u32| JournaledFragment { part, start: at(part), end: at(part + 1), key: true };
         let tail = JournaledSegment {

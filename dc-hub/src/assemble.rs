@@ -33,7 +33,12 @@ enum Assembled {
 
 impl Vault {
     /// Assembles a segment from its parts and verifies it against its entry.
-    pub async fn complete(&self, ledger: &LedgerId, number: SegmentNumber, seq: Seq) -> AssemblyResult {
+    pub async fn assemble_segment(
+        &self,
+        ledger: &LedgerId,
+        number: SegmentNumber,
+        seq: Seq,
+    ) -> AssemblyResult {
         loop {
             match self.try_complete(ledger, number, seq).await {
                 Ok(completion) => return completion,
@@ -174,7 +179,7 @@ impl Vault {
         let Some(before) = self.name_before_recovery(ledger, &segment) else { return };
         let (vault, id) = (self.clone(), ledger.clone());
         let compare = tokio::task::spawn_blocking(move || {
-            if vault.first_beyond(&id, &segment, &before).is_none() {
+            if vault.first_missing_from_segment(&id, &segment, &before).is_none() {
                 vault.journal().forget(&before.0, before.1);
             }
         });
@@ -182,7 +187,7 @@ impl Vault {
     }
 
     /// The first stored part of an unfinished segment that a complete segment doesn't contain.
-    pub(crate) fn first_beyond(
+    pub(crate) fn first_missing_from_segment(
         &self,
         ledger: &LedgerId,
         segment: &proto::Segment,

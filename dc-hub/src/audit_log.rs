@@ -26,20 +26,20 @@ const BATCH_BYTES: usize = 128 << 10;
 pub fn start(config: &HubConfig, peers: &HubPeers, workers: &Workers) -> anyhow::Result<AuditLog> {
     let dir = config.vault.dir.join(DIR);
     let log = AuditLog::open(dir, &config.hub.name, config.audit_keep).context("open the audit log")?;
-    let copier = Copier { log: log.clone(), peers: peers.clone(), heads: BTreeMap::new() };
+    let copier = AuditLogReplicator { log: log.clone(), peers: peers.clone(), heads: BTreeMap::new() };
     let messages = peers.audit_messages();
     workers.spawn_until_shutdown("audit log copies", |worker| copier.run(messages, worker));
     Ok(log)
 }
 
-struct Copier {
+struct AuditLogReplicator {
     log: AuditLog,
     peers: HubPeers,
     /// How far the logs of the other nodes go.
     heads: BTreeMap<NodeId, LogHead>,
 }
 
-impl Copier {
+impl AuditLogReplicator {
     async fn run(mut self, mut messages: mpsc::Receiver<(NodeId, AuditMessage)>, worker: Worker) {
         let mut announce = tokio::time::interval(ANNOUNCE_INTERVAL);
         let mut prune = tokio::time::interval(PRUNE_INTERVAL);

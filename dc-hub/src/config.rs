@@ -39,7 +39,7 @@ pub use service::config::{ConfigProblem, report};
 use control::ControlSection;
 use drill::DrillSection;
 use openid::OpenIdSection;
-use policy::{FailbackSection, Rooms};
+use policy::{CapacitySettings, FailbackSection};
 
 /// The configuration of a hub node. A value that is read only at the start must be listed in `reload::merge`.
 #[derive(Clone, Debug)]
@@ -251,7 +251,7 @@ fn check(file: HubFile, mut check: Validator) -> ValidationResult<HubConfig> {
     let http = file.http.unwrap_or_default().check(defaults::HUB_HTTP_LISTEN, &mut check);
     let limits = limits(file.limits.unwrap_or_default(), &mut check);
     let mut section = file.standby.unwrap_or_default();
-    let rooms = Rooms {
+    let rooms = CapacitySettings {
         streams_max: section.streams_max.take(),
         rate_mbit_max: section.rate_mbit_max.take(),
         domain: section.domain.take(),
@@ -404,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn the_environment_wins_and_open_keys_are_a_warning() {
+    fn environment_overrides_the_file_and_readable_key_files_warn() {
         let (folder, outcome) = load("[hub]\nname = \"a\"\n", &[("HOLDFAST__HUB__NAME", "b")]);
         assert_eq!(outcome.unwrap().0.hub.name, "b");
         let key = folder.path().join(defaults::HUB_KEY);

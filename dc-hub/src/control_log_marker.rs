@@ -174,9 +174,9 @@ mod tests {
     use crate::heartbeats::SiteAuthoritySource;
 
     /// A node with a vault and a folder for its log.
-    struct Place(tempfile::TempDir);
+    struct NodeDirs(tempfile::TempDir);
 
-    impl Place {
+    impl NodeDirs {
         fn vault(&self) -> PathBuf {
             self.0.path().join("vault")
         }
@@ -227,7 +227,7 @@ mod tests {
 
     #[test]
     fn sites_are_accepted_once_the_log_is_known_and_the_vault_names_it() {
-        let place = Place::new();
+        let place = NodeDirs::new();
         let (mut admission, site_authority) = place.start(1, &[]).unwrap();
         assert!(admission.may_create_log());
         assert!(!admission.update(&ControlState::default()).unwrap());
@@ -241,8 +241,8 @@ mod tests {
     }
 
     #[test]
-    fn a_node_without_the_log_of_its_vault_starts_under_a_new_id_only() {
-        let place = Place::new();
+    fn a_node_that_lost_its_control_log_needs_a_new_id_to_start() {
+        let place = NodeDirs::new();
         place.log_is_there(true);
         place.start(1, &[2, 3]).unwrap().0.update(&known(7)).unwrap();
         place.log_is_there(false);
@@ -257,7 +257,7 @@ mod tests {
 
     #[test]
     fn a_vault_is_bound_to_one_log_until_an_operator_overrides_it() {
-        let place = Place::new();
+        let place = NodeDirs::new();
         place.log_is_there(true);
         place.start(1, &[]).unwrap().0.update(&known(7)).unwrap();
         let (mut other, site_authority) = place.start(1, &[]).unwrap();

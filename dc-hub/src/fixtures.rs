@@ -11,9 +11,9 @@ use control_log::{
 use decide::NodeId;
 use decide::control::NodeRole;
 
-struct Nobody;
+struct UnreachablePeers;
 
-impl PeerTransport for Nobody {
+impl PeerTransport for UnreachablePeers {
     fn call(&self, node: NodeId, _: Bytes) -> PeerResponseFuture<'_> {
         Box::pin(async move { Err(PeerError::NotSent { node, why: "there is nobody".to_owned() }) })
     }
@@ -22,7 +22,7 @@ impl PeerTransport for Nobody {
 /// A real control log of one node, which leads.
 pub(crate) async fn log_of_one_node(dir: &Path) -> ControlLog {
     let options = LogOptions { me: NodeId(1), dir: dir.to_owned(), timing: RaftTimeouts::default() };
-    let log = ControlLog::open(options, Arc::new(Nobody)).await.unwrap();
+    let log = ControlLog::open(options, Arc::new(UnreachablePeers)).await.unwrap();
     let member = Member { role: NodeRole::Full, name: "hub-1".to_owned(), address: "hub-1:7443".to_owned() };
     log.bootstrap([(NodeId(1), member)].into(), TwoVoterPolicy::Refuse).await.unwrap();
     log

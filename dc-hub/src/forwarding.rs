@@ -87,7 +87,7 @@ impl FootageForwarder {
         Ok(Self { shared, task })
     }
 
-    pub fn watched(&self) -> ForwarderStatus {
+    pub fn status(&self) -> ForwarderStatus {
         ForwarderStatus(self.shared.clone())
     }
 

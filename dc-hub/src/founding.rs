@@ -35,7 +35,7 @@ pub(crate) async fn open(
 
 /// Creates the control log if there is none yet. With other nodes this happens in the background, because they may not be
 /// running yet; dropping the handle ends the attempts.
-pub(crate) async fn found_if_new(
+pub(crate) async fn bootstrap_if_new(
     control: &ControlLogConfig,
     log: &ControlLog,
     admission: &VaultLogBinding,

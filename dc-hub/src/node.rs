@@ -73,7 +73,7 @@ pub async fn run(
     quic: &QuicHandle,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
-    crate::startup::is_of_node(&config, identity).map_err(anyhow::Error::msg)?;
+    crate::startup::check_node_identity(&config, identity).map_err(anyhow::Error::msg)?;
     let site_authority = Arc::new(SiteAuthorityView::new(&config.hub.name));
     // Before anything is created in `control.dir`.
     let mut admission = VaultLogBinding::new(&config.vault.dir, &config.control, site_authority.clone())?;
@@ -93,7 +93,7 @@ pub async fn run(
 
     let log = founding::open(&config.control, &peers, workers).await?;
     let restart = node.restart_after_disk_recovery(&log);
-    let founding = founding::found_if_new(&config.control, &log, &admission, workers).await?;
+    let founding = founding::bootstrap_if_new(&config.control, &log, &admission, workers).await?;
     node.site_authority.load(&log);
     let is_known = admission.update(&log.state())?;
     let admitting =
@@ -137,7 +137,7 @@ pub async fn run(
         node.camera_lists.clone(),
     ));
     joining::start(&registrar, identity, quic, workers);
-    let parts = (quorum, drills, forwarder.watched(), registrar.clone());
+    let parts = (quorum, drills, forwarder.status(), registrar.clone());
     let statuses = (node.retention.clone(), node.retention_rules(), node.scrub.clone());
     let audit = audit_log::start(config, &peers, workers)?;
     let mut http = api::start(config, &downlink, parts, statuses, certificates, audit, workers).await?;

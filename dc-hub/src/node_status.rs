@@ -161,7 +161,7 @@ impl NodeStatus {
         quarantined
     }
 
-    pub(crate) fn unhealthy(&self) -> Option<String> {
+    pub(crate) fn unhealthy_reason(&self) -> Option<String> {
         let Downlink { vault, intake, .. } = &self.downlink;
         let stopped = vault.poisoned().map(str::to_owned);
         stopped.or_else(|| trouble(self.quorum.log(), &*intake.site_authority))

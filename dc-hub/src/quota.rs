@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_quota_ends_media_first_and_entries_a_little_later() {
+    fn a_quota_rejects_media_before_it_rejects_entries() {
         let at = |site| SpaceUsage { site, all: 1000, sites: 2, free: 1_000_000 };
         let refuses = |site, incoming| rejection_reason(Some(160), &at(site), incoming).is_some();
         assert!(!refuses(159, IncomingDataKind::Media) && refuses(160, IncomingDataKind::Media));
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_quota_the_last_room_is_for_those_who_use_least() {
+    fn without_a_quota_the_last_free_space_is_reserved_for_small_sites() {
         let space = |site, free| SpaceUsage { site, all: 10_000, sites: 4, free };
         let refuses =
             |site, free| rejection_reason(None, &space(site, free), IncomingDataKind::Media).is_some();

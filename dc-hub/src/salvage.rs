@@ -101,7 +101,7 @@ fn fate(vault: &Vault, by: &LedgerSender, tail: &JournaledSegment) -> TailFate {
                 return TailFate::Keep;
             }
             // It may contain more than what the site found after its crash.
-            return match vault.first_beyond(&ledger, &segment, &name) {
+            return match vault.first_missing_from_segment(&ledger, &segment, &name) {
                 Some(from) => TailFate::Enter { from },
                 None => TailFate::Forget,
             };
@@ -182,7 +182,7 @@ fn name(tail: &JournaledSegment) -> proto::SegmentName {
 }
 
 /// Consecutive fragments, as a segment.
-struct Piece {
+struct SalvagedSegment {
     segment: proto::Segment,
     file: PathBuf,
     /// The next part after a gap, if there is one.
@@ -195,7 +195,7 @@ fn piece(
     tail: &JournaledSegment,
     from: u32,
     number: SegmentNumber,
-) -> Result<Option<Piece>, VaultError> {
+) -> Result<Option<SalvagedSegment>, VaultError> {
     let journal = vault.journal();
     let Some(header) = header(vault, tail)? else { return Ok(None) };
     let Ok(mut making) = SegmentAssembler::begin(number, &header) else { return Ok(None) };
@@ -225,7 +225,7 @@ fn piece(
     if segment.site.is_empty() {
         segment.site = tail.site.as_str().to_owned(); // only a first fragment tells of it
     }
-    Ok(Some(Piece { segment, file: path, left }))
+    Ok(Some(SalvagedSegment { segment, file: path, left }))
 }
 
 /// The header of the segment. If it is lost, the header of the nearest segment of the same run is used.

@@ -26,7 +26,7 @@ const ANSWER: Duration = Duration::from_secs(10);
 
 /// A request to a site.
 #[derive(Debug)]
-pub(crate) struct ScrubQuestion {
+pub(crate) struct ScrubCall {
     /// Whether to start a scrub; otherwise only its progress is requested.
     pub(crate) begin: bool,
     pub(crate) reply: oneshot::Sender<proto::ScrubReport>,
@@ -42,11 +42,11 @@ enum ScrubError {
 
 /// Sessions of sites that accept requests.
 #[derive(Debug, Default)]
-pub struct ScrubRequestSenders(Mutex<BTreeMap<SiteId, mpsc::Sender<ScrubQuestion>>>);
+pub struct ScrubRequestSenders(Mutex<BTreeMap<SiteId, mpsc::Sender<ScrubCall>>>);
 
 impl ScrubRequestSenders {
     /// Registers a site's session, replacing the previous one.
-    pub(crate) fn listen(&self, site: &SiteId) -> mpsc::Receiver<ScrubQuestion> {
+    pub(crate) fn listen(&self, site: &SiteId) -> mpsc::Receiver<ScrubCall> {
         let (questions, heard) = mpsc::channel(WAITING_MAX);
         self.lock().insert(site.clone(), questions);
         heard
@@ -55,7 +55,7 @@ impl ScrubRequestSenders {
     async fn ask(&self, site: &SiteId, begin: bool) -> Result<proto::ScrubReport, ScrubError> {
         let questions = self.lock().get(site).cloned().ok_or(ScrubError::NotConnected)?;
         let (reply, answer) = oneshot::channel();
-        questions.try_send(ScrubQuestion { begin, reply }).map_err(|refused| match refused {
+        questions.try_send(ScrubCall { begin, reply }).map_err(|refused| match refused {
             mpsc::error::TrySendError::Full(_) => ScrubError::Busy,
             mpsc::error::TrySendError::Closed(_) => ScrubError::NotConnected,
         })?;
@@ -66,21 +66,21 @@ impl ScrubRequestSenders {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<SiteId, mpsc::Sender<ScrubQuestion>>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<SiteId, mpsc::Sender<ScrubCall>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Requests that a site has not answered yet.
 #[derive(Debug, Default)]
-pub(crate) struct PendingQuestions {
+pub(crate) struct PendingScrubCalls {
     last: u64,
     waiting: BTreeMap<u64, oneshot::Sender<proto::ScrubReport>>,
 }
 
-impl PendingQuestions {
+impl PendingScrubCalls {
     /// Registers a request and returns the message for the site.
-    pub(crate) fn put(&mut self, question: ScrubQuestion) -> proto::ScrubRequest {
+    pub(crate) fn put(&mut self, question: ScrubCall) -> proto::ScrubRequest {
         self.waiting.retain(|_, reply| !reply.is_closed());
         self.last += 1;
         self.waiting.insert(self.last, question.reply);
@@ -88,7 +88,7 @@ impl PendingQuestions {
     }
 
     /// Passes on an answer. Unexpected answers are ignored.
-    pub(crate) fn answered(&mut self, scrubbed: proto::ScrubReport) {
+    pub(crate) fn handle_report(&mut self, scrubbed: proto::ScrubReport) {
         if let Some(reply) = self.waiting.remove(&scrubbed.number) {
             let _ = reply.send(scrubbed); // whoever asked may be gone
         }
@@ -222,12 +222,16 @@ mod tests {
 
     #[tokio::test]
     async fn responses_reach_the_requester() {
-        let (scrubs, mut unanswered) = (ScrubRequestSenders::default(), PendingQuestions::default());
+        let (scrubs, mut unanswered) = (ScrubRequestSenders::default(), PendingScrubCalls::default());
         let mut heard = scrubs.listen(&site());
         let answering = async {
             let request = unanswered.put(heard.recv().await.unwrap());
-            unanswered.answered(proto::ScrubReport { number: request.number + 1, ..Default::default() });
-            unanswered.answered(proto::ScrubReport { number: request.number, bad: 3, ..Default::default() });
+            unanswered.handle_report(proto::ScrubReport { number: request.number + 1, ..Default::default() });
+            unanswered.handle_report(proto::ScrubReport {
+                number: request.number,
+                bad: 3,
+                ..Default::default()
+            });
             request.begin
         };
         let (site, asking) = (site(), &scrubs);
@@ -243,7 +247,7 @@ mod tests {
         let questions = scrubs.lock().get(&site()).cloned().unwrap();
         for _ in 0..WAITING_MAX {
             let (reply, _) = oneshot::channel();
-            questions.try_send(ScrubQuestion { begin: false, reply }).unwrap();
+            questions.try_send(ScrubCall { begin: false, reply }).unwrap();
         }
         assert_eq!(scrubs.ask(&site(), true).await.unwrap_err(), ScrubError::Busy);
         drop(heard);

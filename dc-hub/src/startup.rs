@@ -14,7 +14,7 @@ const VAULT_FOLDERS: &[&str] = &["tails", "cameras", "drills", "replicate"];
 /// Checks what a hub node needs.
 pub fn check(config: &HubConfig) -> StartupProblems {
     let mut found = StartupProblems::default();
-    check_identity(&config.identity, |identity| is_of_node(config, identity), &mut found);
+    check_identity(&config.identity, |identity| check_node_identity(config, identity), &mut found);
     let (vault, control) = (&config.vault.dir, &config.control.dir);
     let folders = [FOLDERS, VAULT_FOLDERS].concat();
     found.fatal.extend(why_not_writable(vault, &folders).map(|why| ("vault.dir", why)));
@@ -35,11 +35,11 @@ pub fn check(config: &HubConfig) -> StartupProblems {
 /// The node's certificate, if it is this node's.
 pub fn node_identity(config: &HubConfig) -> Result<Identity, String> {
     let identity = load_identity(&config.identity).map_err(|error| error.to_string())?;
-    is_of_node(config, &identity)?;
+    check_node_identity(config, &identity)?;
     Ok(identity)
 }
 
-pub(crate) fn is_of_node(config: &HubConfig, identity: &Identity) -> Result<(), String> {
+pub(crate) fn check_node_identity(config: &HubConfig, identity: &Identity) -> Result<(), String> {
     let (own, name) = (&config.hub.name, identity.node().map_err(|error| error.to_string())?);
     if name == own {
         return Ok(());

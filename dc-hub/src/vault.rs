@@ -205,7 +205,7 @@ impl Vault {
     }
 
     /// Ledgers of a sender with unfinished segments, except quarantined ones.
-    pub fn unfinished(&self, by: &LedgerSender) -> BTreeSet<LedgerId> {
+    pub fn unfinished_ledgers(&self, by: &LedgerSender) -> BTreeSet<LedgerId> {
         let ledgers: BTreeSet<_> = self.unfinished_segments_of(by).map(|tail| tail.ledger).collect();
         ledgers.into_iter().filter(|ledger| !self.is_quarantined(ledger)).collect()
     }

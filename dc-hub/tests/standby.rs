@@ -21,8 +21,8 @@ use decide::CameraId;
 use decide::evidence::CameraProbeResult;
 use decide::heartbeat::CameraState;
 use decide::standby::{StandbyReadiness, UnprotectedReason};
-use fleet::Fleet;
-use host::{Host, verified};
+use fleet::FakeControlLog;
+use host::{Host, verify_vault};
 
 /// Timeout for a single event, long enough for a busy machine.
 const SOON: Duration = Duration::from_secs(20);
@@ -35,23 +35,23 @@ fn camera(id: &str) -> CameraId {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_standby_records_is_in_the_vault_at_once() {
+async fn standby_footage_reaches_the_vault_immediately() {
     let cameras = CameraServer::start(&["one=gop=12", "two=gop=12"]);
     let mut host = Host::start().await;
     host.accept(&[("one", cameras.url("one")), ("two", cameras.url("two"))]).await;
-    let mut fleet = Fleet::placed(&["one", "two"]);
+    let mut fleet = FakeControlLog::placed(&["one", "two"]);
     host.apply(&fleet);
     host.answering(2).await;
-    host.nothing_recorded();
+    host.assert_nothing_recorded();
 
     let asked = wire::clock::wall();
     fleet.take_over();
     host.apply(&fleet);
-    let first = host.first_parts(2).await;
+    let first = host.first_frame_times(2).await;
     let began = first.into_iter().max().unwrap().since(asked);
     println!("first frames of both cameras {began:?} after authority");
     assert!(began < FIRST_FRAME, "first frames came {began:?} after authority");
-    let beat = host.beat(|beat| beat.cameras.iter().all(|camera| camera.keyframes >= 2)).await;
+    let beat = host.wait_for_heartbeat(|beat| beat.cameras.iter().all(|camera| camera.keyframes >= 2)).await;
     assert_eq!(beat.cameras.len(), 2);
     assert!(
         beat.cameras.iter().all(|camera| camera.state == CameraState::Recording && camera.durable.is_some())
@@ -61,9 +61,9 @@ async fn what_a_standby_records_is_in_the_vault_at_once() {
     fleet.heal();
     fleet.fail_back();
     host.apply(&fleet);
-    fleet.go_home();
+    fleet.finish_failback();
     host.apply(&fleet);
-    host.run_ended().await;
+    host.wait_for_run_end().await;
     for id in ["one", "two"] {
         let spans = host.timeline(id, asked);
         let recorded = spans.iter().any(
@@ -79,25 +79,25 @@ async fn what_a_standby_records_is_in_the_vault_at_once() {
         assert!(!gap(GapCause::Unspecified), "{spans:?}");
     }
     let dir = host.stop().await;
-    let report = verified(&dir);
+    let report = verify_vault(&dir);
     assert!(report.ok && report.open == 0 && report.segments >= 2, "{report:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn both_recorders_stand_side_by_side_in_the_timeline() {
+async fn the_timeline_shows_site_and_standby_footage_without_a_gap() {
     let cameras = CameraServer::start(&["one=gop=12"]);
     let mut host = Host::start().await;
     let began = wire::clock::wall();
     let site = recorder::Recorder::start(&cameras.url("one")).await;
     host.accept(&[("one", cameras.url("one"))]).await;
-    let mut fleet = Fleet::placed(&["one"]);
+    let mut fleet = FakeControlLog::placed(&["one"]);
     host.apply(&fleet);
     host.answering(1).await;
     fleet.take_over();
     host.apply(&fleet);
-    let beat = host.beat(|beat| beat.cameras[0].keyframes >= 4).await;
+    let beat = host.wait_for_heartbeat(|beat| beat.cameras[0].keyframes >= 4).await;
     let home = site.stop_into(&host.vault).await;
-    host.beat(|beat| beat.cameras[0].keyframes >= 8).await;
+    host.wait_for_heartbeat(|beat| beat.cameras[0].keyframes >= 8).await;
     let claimed = wire::proto::LedgerState { ended: true, ..Default::default() };
     let own = wire::LedgerId { origin: beat.origin, stream: "one/main".parse().unwrap() };
     host.vault
@@ -106,9 +106,9 @@ async fn both_recorders_stand_side_by_side_in_the_timeline() {
         .expect_err("a site can't end its standby's ledger");
     fleet.heal();
     fleet.fail_back();
-    fleet.go_home();
+    fleet.finish_failback();
     host.apply(&fleet);
-    host.run_ended().await;
+    host.wait_for_run_end().await;
     let spans = host.timeline("one", began);
     let from = |origin| {
         let by = |span: &&archive::coverage::Span| matches!(&span.what, SpanKind::Recorded { ledger, .. } if ledger.origin == origin);
@@ -120,7 +120,7 @@ async fn both_recorders_stand_side_by_side_in_the_timeline() {
         span.start > spans[0].end && span.end < away_until && !matches!(span.what, SpanKind::Recorded { .. })
     };
     assert!(!spans.iter().any(hole), "the standby goes on where the site ends: {spans:?}");
-    assert!(verified(&host.stop().await).ok);
+    assert!(verify_vault(&host.stop().await).ok);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -128,29 +128,31 @@ async fn a_camera_with_one_session_is_handed_over() {
     let cameras = CameraServer::start(&["one=gop=12", "two=gop=12"]);
     let mut host = Host::start().await;
     host.accept(&[("one", cameras.url("one")), ("two", cameras.url("two"))]).await;
-    let mut fleet = Fleet::placed(&["one", "two"]);
+    let mut fleet = FakeControlLog::placed(&["one", "two"]);
     fleet.configure(2, [(camera("one"), true), (camera("two"), false)].into());
     host.apply(&fleet);
     host.answering(2).await;
     let asked = wire::clock::wall();
     fleet.take_over();
     host.apply(&fleet);
-    host.beat(|beat| beat.cameras.len() == 2 && beat.cameras.iter().all(|camera| camera.keyframes >= 2))
-        .await;
+    host.wait_for_heartbeat(|beat| {
+        beat.cameras.len() == 2 && beat.cameras.iter().all(|camera| camera.keyframes >= 2)
+    })
+    .await;
     fleet.heal();
     fleet.fail_back();
     host.apply(&fleet);
     let log = fleet.index();
-    let beat = host.beat(|beat| beat.applied_index == log).await;
+    let beat = host.wait_for_heartbeat(|beat| beat.applied_index == log).await;
     let state = |id: &str| beat.cameras.iter().find(|one| one.camera == camera(id)).unwrap().state;
     assert_eq!((state("one"), state("two")), (CameraState::Idle, CameraState::Recording));
     let handed_over = |span: &archive::coverage::Span| {
         matches!(&span.what, SpanKind::Gap { cause: GapCause::HandOver, .. })
     };
     host.timeline_with("one", asked, |spans| spans.iter().any(handed_over)).await;
-    fleet.go_home();
+    fleet.finish_failback();
     host.apply(&fleet);
-    host.run_ended().await;
+    host.wait_for_run_end().await;
     assert!(!host.timeline("two", asked).iter().any(handed_over));
     host.stop().await;
 }
@@ -161,7 +163,7 @@ async fn a_standby_prepares_for_a_suspected_site() {
     let proxy = common::proxy::Proxy::start(cameras.port(), Default::default()).await;
     let mut host = Host::start().await;
     host.accept(&[("one", common::camera::url(proxy.port(), "one"))]).await;
-    let mut fleet = Fleet::placed(&["one"]);
+    let mut fleet = FakeControlLog::placed(&["one"]);
     host.apply(&fleet);
     host.answering(1).await;
     host.protection(&camera("one"), StandbyReadiness::Protected).await;
@@ -177,7 +179,7 @@ async fn a_standby_prepares_for_a_suspected_site() {
     let asked = wire::clock::wall();
     fleet.take_over();
     host.apply(&fleet);
-    let began = host.first_parts(1).await[0].since(asked);
+    let began = host.first_frame_times(1).await[0].since(asked);
     println!("first frame {began:?} after authority, prepared");
     assert!(began < FIRST_FRAME, "the first frame came {began:?} after authority");
     assert_eq!(proxy.seen().methods.iter().filter(described).count(), 2, "what was prepared is used");
@@ -203,7 +205,7 @@ async fn any_rtsp_answer_counts_and_none_delays_the_others() {
         ("web", web.url()),
     ])
     .await;
-    host.apply(&Fleet::placed(&["busy", "hanging-up", "nowhere", "refusing", "silent", "web"]));
+    host.apply(&FakeControlLog::placed(&["busy", "hanging-up", "nowhere", "refusing", "silent", "web"]));
     let answers = host.answering(3).await;
     let expected = [
         ("busy", CameraProbeResult::Busy),
@@ -227,7 +229,7 @@ async fn any_rtsp_answer_counts_and_none_delays_the_others() {
 
 /// An attacker with a site's certificate declares addresses in the hub's network as cameras.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_site_can_not_have_the_hub_connect_to_what_is_not_its_own() {
+async fn a_site_cannot_make_the_hub_connect_outside_its_allowed_ranges() {
     let inside = faulty_servers::answering("RTSP/1.0 200 OK\r\nCSeq: 1\r\n\r\n").await;
     let named = |host: &str| {
         let mut url = inside.url();
@@ -242,7 +244,7 @@ async fn a_site_can_not_have_the_hub_connect_to_what_is_not_its_own() {
         let mut host = Host::with_addresses(dir, ranges).await;
         let configured: Vec<_> = ids.into_iter().zip(cameras.map(named)).collect();
         host.accept(&configured).await;
-        let mut fleet = Fleet::placed(&ids);
+        let mut fleet = FakeControlLog::placed(&ids);
         host.apply(&fleet);
         host.report(|_| true).await;
         fleet.suspect();
@@ -268,21 +270,21 @@ async fn a_hub_that_will_be_killed() {
     let url = url.parse().unwrap();
     let mut host = Host::restart(host::Dir::Given(std::env::var("STANDBY_DIR").unwrap().into())).await;
     host.accept(&[("one", url)]).await;
-    let mut fleet = Fleet::placed(&["one"]);
+    let mut fleet = FakeControlLog::placed(&["one"]);
     host.apply(&fleet);
     host.answering(1).await;
     fleet.take_over();
     host.apply(&fleet);
     // More than a segment, so that one is closed and one is open.
-    let beat = host.beat(|beat| beat.cameras[0].keyframes >= 14).await;
+    let beat = host.wait_for_heartbeat(|beat| beat.cameras[0].keyframes >= 14).await;
     println!("\norigin {}", beat.origin);
     loop {
-        host.beat(|_| true).await;
+        host.wait_for_heartbeat(|_| true).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hub_that_is_killed_goes_on_with_another_origin() {
+async fn a_killed_hub_recovers_its_footage_and_resumes_with_a_new_origin() {
     let cameras = CameraServer::start(&["one=gop=12"]);
     let dir = tempfile::tempdir().unwrap();
     let mut child = Command::new(std::env::current_exe().unwrap())
@@ -304,18 +306,18 @@ async fn a_hub_that_is_killed_goes_on_with_another_origin() {
         printed.expect("it records in time").unwrap().expect("it records").parse().unwrap();
 
     let mut host = Host::restart(host::Dir::Made(dir)).await;
-    host.run_ended().await;
+    host.wait_for_run_end().await;
     let recovered = host.timeline("one", began);
-    let mut fleet = Fleet::placed(&["one"]);
+    let mut fleet = FakeControlLog::placed(&["one"]);
     fleet.take_over();
     host.apply(&fleet);
-    let beat = host.beat(|beat| beat.cameras[0].keyframes >= 2).await;
+    let beat = host.wait_for_heartbeat(|beat| beat.cameras[0].keyframes >= 2).await;
     assert_ne!(beat.origin, first);
     let recorded = |span: &&archive::coverage::Span| matches!(span.what, SpanKind::Recorded { .. });
     let until = recovered.iter().filter(recorded).map(|span| span.end).max().unwrap();
     let killed_at = recovered.iter().filter(recorded).map(|span| span.start).min().unwrap();
     assert!(until.since(killed_at) >= Duration::from_secs(6), "what was open is taken in: {recovered:?}");
     let dir = host.stop().await;
-    let report = verified(&dir);
+    let report = verify_vault(&dir);
     assert!(report.ok && report.open == 0 && report.orphans == 0, "{report:?}");
 }

@@ -134,11 +134,11 @@ impl Client {
 
     /// GET of JSON below `/api/v1`, with the daemon's time.
     pub(crate) fn ask(&self, path: &str) -> anyhow::Result<Answer> {
-        self.ask_for("JSON", path)
+        self.get_typed("JSON", path)
     }
 
     /// Like [`Self::ask`], for a typed answer. `what` names it in the error.
-    pub(crate) fn ask_for<T: DeserializeOwned>(&self, what: &str, path: &str) -> anyhow::Result<Answer<T>> {
+    pub(crate) fn get_typed<T: DeserializeOwned>(&self, what: &str, path: &str) -> anyhow::Result<Answer<T>> {
         let (headers, mut body) = self.download(path)?;
         let mut text = String::new();
         body.read_to_string(&mut text).with_context(|| format!("read the answer of {}", self.base))?;

@@ -34,13 +34,13 @@ use wire::SiteId;
 use scene::{BEGIN_S, Scene, site, stream};
 
 /// The result of running `holdfast`.
-struct Ran {
+struct CommandOutput {
     ok: bool,
     out: String,
     err: String,
 }
 
-impl Ran {
+impl CommandOutput {
     /// The last line of the output.
     fn json(&self) -> Value {
         let last = self.out.lines().last().unwrap_or_default();
@@ -54,10 +54,11 @@ fn holdfast(arguments: &[&str]) -> Command {
     command
 }
 
-async fn run(arguments: &[&str]) -> Ran {
+async fn run(arguments: &[&str]) -> CommandOutput {
     let output = holdfast(arguments).output().await.unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
-    let ran = Ran { ok: output.status.success(), out: text(output.stdout), err: text(output.stderr) };
+    let ran =
+        CommandOutput { ok: output.status.success(), out: text(output.stdout), err: text(output.stderr) };
     assert!(!ran.err.contains("panicked"), "{}", ran.err);
     ran
 }
@@ -138,13 +139,13 @@ impl Hub {
         Self { scene, at, token, stop, workers, _scrub: scrub }
     }
 
-    async fn run(&self, arguments: &[&str]) -> Ran {
+    async fn run(&self, arguments: &[&str]) -> CommandOutput {
         let target = ["--at", &self.at, "--token-file", self.token.to_str().unwrap()];
         run(&[arguments, &target].concat()).await
     }
 
     /// Runs `coverage` or `export` for the scene's camera.
-    async fn ask(&self, what: &str, from: i64, to: i64, more: &[&str]) -> Ran {
+    async fn ask(&self, what: &str, from: i64, to: i64, more: &[&str]) -> CommandOutput {
         let time = |seconds| jiff::Timestamp::from_second(BEGIN_S + seconds).unwrap().to_string();
         self.run(&[&[what, "till-1", "--from", &time(from), "--to", &time(to)], more].concat()).await
     }
@@ -339,7 +340,7 @@ async fn ambiguous_arguments_are_refused_with_suggestions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_export_is_saved_and_proves_itself() {
+async fn an_export_is_saved_and_passes_verification() {
     let hub = Hub::new().await;
     let file = hub.file("a.mp4");
     let ran = hub.ask("export", -5, 60, &["-o", text(&file), "--json"]).await;
@@ -392,7 +393,7 @@ async fn a_flipped_byte_is_found_and_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_recorded_is_explained_and_leaves_no_file() {
+async fn exporting_a_gap_names_its_cause_and_leaves_no_file() {
     let hub = Hub::new().await;
     let file = hub.file("a.mp4");
     let ran = hub.ask("export", 12, 16, &["-o", text(&file)]).await;
@@ -438,7 +439,7 @@ async fn a_download_that_breaks_off_leaves_no_file() {
 }
 
 #[test]
-fn the_units_keep_what_the_daemons_keep() {
+fn systemd_units_match_the_default_paths_of_the_daemons() {
     let units = Path::new(env!("CARGO_MANIFEST_DIR")).join("systemd");
     for (daemon, config, dir) in
         [("dc-hub", "hub.toml", hub_defaults::VAULT_DIR), ("site-agent", "site.toml", defaults::ARCHIVE_DIR)]
@@ -451,7 +452,7 @@ fn the_units_keep_what_the_daemons_keep() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn scrub_re_reads_everything_and_tells_what_is_lost() {
+async fn scrub_reads_all_segments_and_reports_lost_ones() {
     let hub = Hub::new().await;
     let response = hub.run(&["scrub", "--json"]).await;
     let good = response.json();

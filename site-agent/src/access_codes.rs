@@ -120,7 +120,7 @@ impl SiteAuthenticator {
             let detail = format!("too many wrong codes: try again in {minutes} minutes");
             return Err(ApiError::new(ErrorKind::TooManyAttempts, detail));
         }
-        let code = AccessCode::typed(typed).hash();
+        let code = AccessCode::from_user_input(typed).hash();
         if self.codes.of(user).is_none_or(|access| access.hash != code) {
             attempts.fail(&keys, now);
             tracing::warn!(%user, address = %client.address(), "failed to sign in: wrong user name or access code");

@@ -41,7 +41,7 @@ pub struct CameraAccount {
 
 /// Stops everything and checks the invariants: the archives verify and are equal, no frame is altered, and every missing
 /// frame and every gap has an explanation.
-pub fn settle(scene: &mut Scene) -> anyhow::Result<Vec<CameraAccount>> {
+pub fn stop_and_verify(scene: &mut Scene) -> anyhow::Result<Vec<CameraAccount>> {
     each(scene, |camera, log, site, archive, vault| {
         let account = CameraAccount::take(camera, log, site, archive, vault)?;
         account.check().with_context(|| format!("camera {camera} of {site}"))?;
@@ -52,7 +52,7 @@ pub fn settle(scene: &mut Scene) -> anyhow::Result<Vec<CameraAccount>> {
 /// Stops everything and checks the invariants after a power cut: the archives verify, the hub has everything that the site
 /// has, and no frame is altered or missing without an explanation. The hub may have more, because it salvages footage that
 /// was sent live and then lost from the site's disk.
-pub fn settle_with_more_at_hub(scene: &mut Scene) -> anyhow::Result<()> {
+pub fn stop_and_verify_after_power_cut(scene: &mut Scene) -> anyhow::Result<()> {
     let frames = each(scene, |camera, log, site, archive, vault| {
         let stream = StreamId::new(camera, "main")?;
         let at_site = oracle::read_open_archive(archive, site, &stream)?;
@@ -109,7 +109,7 @@ pub struct MergedAccount {
 
 /// Stops everything and checks the invariants with standbys: the archives verify, the hub has everything that the site has,
 /// and no frame is altered, or missing outside the timeline's holes.
-pub fn merged(scene: &mut Scene) -> anyhow::Result<Vec<MergedAccount>> {
+pub fn stop_and_verify_merged(scene: &mut Scene) -> anyhow::Result<Vec<MergedAccount>> {
     each(scene, |camera, log, site, _, vault| {
         let recorded = oracle::read_merged(&[vault], site, &StreamId::new(camera, "main")?)?;
         let found = oracle::compare(&log, &recorded, &recorded)?;
@@ -135,7 +135,7 @@ impl MergedAccount {
 fn verify(rig: &Rig) -> anyhow::Result<()> {
     let sites = rig.sites.iter().map(|site| ("site-agent", &site.archive));
     for (daemon, archive) in sites.chain([("dc-hub", &rig.vault)]) {
-        let mut command = Command::new(programs::beside_this(daemon)?);
+        let mut command = Command::new(programs::sibling_binary(daemon)?);
         let output = command.args(["verify", "--json"]).arg(archive).output().context("start verify")?;
         let text = String::from_utf8_lossy(&output.stdout);
         let last = text.lines().last().context("verify says something")?;
@@ -190,7 +190,7 @@ fn equal(site: &Archive, vault: &Archive) -> anyhow::Result<()> {
 }
 
 /// Checks that the hub still has the acked entries, exactly as the site wrote them.
-pub fn still_held(rig: &Rig, site: usize, acked: &BTreeSet<EntryName>) -> anyhow::Result<()> {
+pub fn ensure_still_held(rig: &Rig, site: usize, acked: &BTreeSet<EntryName>) -> anyhow::Result<()> {
     ensure!(!acked.is_empty(), "nothing had been acked");
     let (ours, vault) = (open(&rig.sites[site].archive)?, open(&rig.vault)?);
     for name in acked {
@@ -241,7 +241,7 @@ impl CameraAccount {
     }
 
     /// Checks that something was recorded, and that no frame between the first and the last is missing.
-    pub fn without_gap(&self) -> anyhow::Result<()> {
+    pub fn ensure_no_gap(&self) -> anyhow::Result<()> {
         ensure!(self.site.sent > 0, "{}: nothing was recorded", self.camera);
         let missing = self.site.explained + self.hub.explained;
         ensure!(missing == 0, "{}: at the site {:?}, at the hub {:?}", self.camera, self.site, self.hub);

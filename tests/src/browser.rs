@@ -103,7 +103,7 @@ fn describe(scene: &Scene) -> anyhow::Result<Value> {
         })
     };
     Ok(json!({
-        "programs": programs::beside_this("holdfast")?.parent(),
+        "programs": programs::sibling_binary("holdfast")?.parent(),
         "hub": format!("http://{}", rig.hub_http),
         "hubLog": rig.hub_log(),
         "tokenFile": rig.vault.join("http-token"),

@@ -32,7 +32,7 @@ const BACK_S: u64 = 2;
 
 /// The layout of a cluster.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Parts {
+pub struct Layout {
     /// Hub nodes, which all vote.
     pub hubs: u8,
     /// Sites with a camera each.
@@ -79,7 +79,7 @@ pub struct Account {
 
 impl Cluster {
     /// Creates the cluster without starting it.
-    pub fn new(parts: Parts) -> anyhow::Result<Self> {
+    pub fn new(parts: Layout) -> anyhow::Result<Self> {
         netns::sweep()?;
         let dir = tempfile::Builder::new().prefix("holdfast-cluster-").tempdir().context("make a folder")?;
         let mut switches = vec![Switch::new("lan", LAN)?];
@@ -223,14 +223,14 @@ impl Cluster {
     }
 
     /// The node that keeps a site's vault.
-    pub fn keeper(&self, site: usize) -> anyhow::Result<usize> {
+    pub fn vault_node(&self, site: usize) -> anyhow::Result<usize> {
         let vault = self.why(0, site)?["known"]["vault"].as_u64().context("a node keeps the vault")?;
         Ok(usize::try_from(vault)? - 1)
     }
 
     /// The node on which a site's standby is placed.
-    pub fn placed(&self, site: usize) -> anyhow::Result<usize> {
-        self.await_known((0, site), "a node has the place", |known| known["placement"].is_string())?;
+    pub fn standby_node(&self, site: usize) -> anyhow::Result<usize> {
+        self.await_node_view((0, site), "a node has the place", |known| known["placement"].is_string())?;
         let why = self.why(0, site)?;
         let host = why["known"]["placement"].as_str().context("a node has the place")?;
         self.hubs.iter().position(|hub| hub.name == host).context("a host is a node here")
@@ -271,7 +271,7 @@ impl Cluster {
     }
 
     /// Waits until a node's view of a site's virtual server satisfies a condition.
-    pub fn await_known(
+    pub fn await_node_view(
         &self,
         (hub, site): (usize, usize),
         what: &str,
@@ -282,7 +282,7 @@ impl Cluster {
 
     /// Waits until a node reports that a standby has authority. Returns the standby's index.
     pub fn await_standby(&self, (hub, site): (usize, usize)) -> anyhow::Result<usize> {
-        self.await_known((hub, site), "a standby has authority", |known| recorder(known).is_some())?;
+        self.await_node_view((hub, site), "a standby has authority", |known| recorder(known).is_some())?;
         let why = self.why(hub, site)?;
         let host = recorder(&why["known"]).context("a standby has authority")?;
         self.hubs.iter().position(|hub| hub.name == host).context("a host is a node here")
@@ -333,7 +333,7 @@ impl Cluster {
     }
 
     /// The number of authority changes that a node has seen for a site since it started.
-    pub fn moves(&self, hub: usize, site: usize) -> anyhow::Result<usize> {
+    pub fn authority_changes(&self, hub: usize, site: usize) -> anyhow::Result<usize> {
         let why = self.why(hub, site)?;
         let decided = why["decided"].as_array().cloned().unwrap_or_default();
         Ok(decided.iter().filter(|was| was["event"].get("Authority").is_some()).count())
@@ -430,11 +430,11 @@ impl Cluster {
 
 /// Creates a cluster and runs `story` in it. Panics on error.
 pub fn play(hubs: u8, sites: u8, story: impl FnOnce(&mut Cluster) -> anyhow::Result<()>) {
-    play_with(Parts { hubs, sites, ..Parts::default() }, story);
+    play_with(Layout { hubs, sites, ..Layout::default() }, story);
 }
 
 /// Like `play`, with a custom layout.
-pub fn play_with(parts: Parts, story: impl FnOnce(&mut Cluster) -> anyhow::Result<()>) {
+pub fn play_with(parts: Layout, story: impl FnOnce(&mut Cluster) -> anyhow::Result<()>) {
     play_in(Cluster::new(parts).unwrap_or_else(|error| panic!("make a cluster: {error:#}")), story);
 }
 

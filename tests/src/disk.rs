@@ -31,7 +31,7 @@ impl Disk {
     }
 
     /// Lets blocked writes complete.
-    pub fn go_on(&self) -> anyhow::Result<()> {
+    pub fn resume(&self) -> anyhow::Result<()> {
         run("fsfreeze", &["-u".as_ref(), self.at.as_ref()])
     }
 }
@@ -39,7 +39,7 @@ impl Disk {
 impl Drop for Disk {
     fn drop(&mut self) {
         // A process that is blocked on a hung disk can't even be killed.
-        let _ = self.go_on();
+        let _ = self.resume();
         let _ = run("umount", &["-l".as_ref(), self.at.as_ref()]);
     }
 }

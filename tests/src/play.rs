@@ -74,7 +74,7 @@ pub fn vlc_plays_address(address: &str, seconds: f64) -> anyhow::Result<()> {
 
 /// A browser's report after playing a video.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Played {
+pub struct PlaybackReport {
     /// The duration according to the browser.
     pub duration_s: f64,
     /// The width at the end of playback.
@@ -84,7 +84,7 @@ pub struct Played {
 }
 
 /// Chromium plays a file: from the start to its end, and again from the middle after seeking.
-pub fn chromium_plays(file: &Path) -> anyhow::Result<Played> {
+pub fn chromium_plays(file: &Path) -> anyhow::Result<PlaybackReport> {
     let server = Server::start(PAGE, file)?;
     let profile = tempfile::tempdir().context("make a profile for Chromium")?;
     let mut chromium = Command::new("setpriv");
@@ -101,7 +101,7 @@ pub fn chromium_plays(file: &Path) -> anyhow::Result<Played> {
     chromium.arg(format!("--user-data-dir={}", profile.path().display()));
     chromium.arg(format!("http://{}/", server.address));
     chromium.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    let _browser = Running(chromium.spawn().context("start Chromium: run ops/setup.sh --tests")?);
+    let _browser = ChildGuard(chromium.spawn().context("start Chromium: run ops/setup.sh --tests")?);
     match server.received.recv_timeout(PATIENCE) {
         Ok(printed) => played(&printed),
         Err(RecvTimeoutError::Timeout) => bail!("Chromium played nothing to its end within {PATIENCE:?}"),
@@ -127,8 +127,8 @@ v.onended = () => {
 v.onloadedmetadata = () => { v.playbackRate = 4; v.play().catch((error) => say({ error })); };
 </script>"#;
 
-fn played(printed: &str) -> anyhow::Result<Played> {
-    let mut played = Played::default();
+fn played(printed: &str) -> anyhow::Result<PlaybackReport> {
+    let mut played = PlaybackReport::default();
     for (key, value) in printed.split('&').filter_map(|pair| pair.split_once('=')) {
         let context = || format!("Chromium said {printed}");
         match key {
@@ -142,9 +142,9 @@ fn played(printed: &str) -> anyhow::Result<Played> {
 }
 
 /// A child process that is killed on drop.
-struct Running(Child);
+struct ChildGuard(Child);
 
-impl Drop for Running {
+impl Drop for ChildGuard {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
@@ -163,7 +163,7 @@ fn finish(mut command: Command, name: &str, limit: Duration) -> anyhow::Result<O
     let (out, err) = (tempfile::NamedTempFile::new()?, tempfile::NamedTempFile::new()?);
     command.stdin(Stdio::null()).stdout(out.reopen()?).stderr(err.reopen()?);
     let child = command.spawn().with_context(|| format!("start {name}: run ops/setup.sh --tests"))?;
-    let mut child = Running(child);
+    let mut child = ChildGuard(child);
     let mut ended = None;
     let over = || {
         ended = child.0.try_wait().with_context(|| format!("wait for {name}"))?;

@@ -223,7 +223,7 @@ impl Scene {
     }
 
     /// How often authority over a site has moved since the hub started.
-    pub fn moves(&self, site: usize) -> anyhow::Result<usize> {
+    pub fn authority_changes(&self, site: usize) -> anyhow::Result<usize> {
         let why = self.why(site)?;
         let decided = why["decided"].as_array().map(Vec::as_slice).unwrap_or_default();
         Ok(decided.iter().filter(|was| was["event"].get("Authority").is_some()).count())
@@ -289,7 +289,7 @@ impl Scene {
             Side::Site => (self.rig.site_http(site), &self.rig.sites[site].archive),
             Side::Hub => (format!("http://{}", self.rig.hub_http), &self.rig.vault),
         };
-        let mut command = Command::new(programs::beside_this("holdfast")?);
+        let mut command = Command::new(programs::sibling_binary("holdfast")?);
         command
             .env("HOLDFAST_CA", self.rig.authority())
             .args(arguments)

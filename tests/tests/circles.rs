@@ -22,7 +22,7 @@ struct Module {
 struct Crate(BTreeMap<Name, Module>);
 
 #[test]
-fn no_modules_use_each_other_in_a_circle() {
+fn modules_have_no_dependency_cycles() {
     let mut circles = Vec::new();
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let manifest = std::fs::read_to_string(workspace.join("Cargo.toml")).unwrap();

@@ -106,7 +106,7 @@ fn anchor(heading: &str) -> String {
 }
 
 #[test]
-fn links_between_the_documents_lead_somewhere() {
+fn links_between_the_documents_resolve() {
     let mut links = 0;
     for (page, text) in pages() {
         let targets = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());

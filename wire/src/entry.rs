@@ -195,14 +195,14 @@ mod tests {
     }
 
     #[test]
-    fn parts_lie_one_after_the_other() {
+    fn part_offsets_are_contiguous() {
         let segment = segment();
         let spans: Vec<_> = (0..4).map(|part| part_offset_and_length(&segment, part)).collect();
         assert_eq!(spans, [Some((0, 10)), Some((10, 20)), Some((30, 30)), None]);
     }
 
     #[test]
-    fn senseless_entries_are_refused() {
+    fn invalid_entries_are_refused() {
         let refused = |change: fn(&mut proto::Segment)| {
             let mut bad = segment();
             change(&mut bad);

@@ -164,7 +164,7 @@ pub struct Decoder {
 }
 
 /// What is missing to complete a frame.
-enum Needed {
+enum NextRead {
     /// This many bytes of the header.
     Head(usize),
     /// This many bytes of the message.
@@ -184,14 +184,14 @@ impl Decoder {
     pub fn feed<M: Message + Default>(&mut self, input: &mut impl Buf) -> Result<Option<M>, FrameError> {
         loop {
             match self.needed()? {
-                Needed::Nothing(body) => return self.decode(body).map(Some),
+                NextRead::Nothing(body) => return self.decode(body).map(Some),
                 _ if !input.has_remaining() => return Ok(None),
-                Needed::Head(bytes) => {
+                NextRead::Head(bytes) => {
                     let bytes = bytes.min(input.remaining());
                     input.copy_to_slice(&mut self.head[self.head_got..self.head_got + bytes]);
                     self.head_got += bytes;
                 }
-                Needed::Body(bytes) => {
+                NextRead::Body(bytes) => {
                     let bytes = bytes.min(input.remaining());
                     self.body.put(input.take(bytes));
                 }
@@ -242,14 +242,14 @@ impl Decoder {
     {
         loop {
             let got = match self.needed()? {
-                Needed::Nothing(body) => return self.decode(body).map(Some),
-                Needed::Head(_) => {
+                NextRead::Nothing(body) => return self.decode(body).map(Some),
+                NextRead::Head(_) => {
                     let got = stream.read(&mut self.head[self.head_got..]).await?;
                     self.head_got += got;
                     got
                 }
                 // Never reads beyond the frame: what follows may be for another reader.
-                Needed::Body(bytes) => stream.read_buf(&mut (&mut self.body).limit(bytes)).await?,
+                NextRead::Body(bytes) => stream.read_buf(&mut (&mut self.body).limit(bytes)).await?,
             };
             if got == 0 {
                 return self.finish().map(|()| None);
@@ -258,21 +258,21 @@ impl Decoder {
     }
 
     /// What to read next. Allocates memory for it, and takes out a complete message.
-    fn needed(&mut self) -> Result<Needed, FrameError> {
+    fn needed(&mut self) -> Result<NextRead, FrameError> {
         if self.head_got < HEAD_BYTES {
-            return Ok(Needed::Head(HEAD_BYTES - self.head_got));
+            return Ok(NextRead::Head(HEAD_BYTES - self.head_got));
         }
         let whole = self.length()?;
         if self.body.len() == whole {
             self.head_got = 0;
-            return Ok(Needed::Nothing(Bytes::from(std::mem::take(&mut self.body))));
+            return Ok(NextRead::Nothing(Bytes::from(std::mem::take(&mut self.body))));
         }
         let lacking = whole - self.body.len();
         if self.body.len() == self.body.capacity() {
             // Exact, so that a complete message doesn't keep more memory than its own length.
             self.body.reserve_exact(lacking.min(self.body.len().max(STEP_BYTES)));
         }
-        Ok(Needed::Body(lacking.min(self.body.capacity() - self.body.len())))
+        Ok(NextRead::Body(lacking.min(self.body.capacity() - self.body.len())))
     }
 }
 
@@ -384,7 +384,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_message_is_a_message() {
+    fn an_empty_frame_decodes_to_the_default_message() {
         let mut stream: &[u8] = &[0, 0, 0, 0];
         assert_eq!(run(read(&mut stream, 0)).unwrap(), Some(proto::Bye::default()));
         assert_eq!(run(read::<proto::Bye, _>(&mut stream, 0)).unwrap(), None);
@@ -464,7 +464,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_dropped_half_way_goes_on_where_it_was() {
+    fn reading_a_frame_is_cancel_safe() {
         run(async {
             let (mut near, far) = tokio::io::duplex(64);
             let mut reader = Reader::new(far, 1000);

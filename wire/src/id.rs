@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_read_back_what_they_print() {
+    fn ids_round_trip_through_text() {
         let id = OriginId([0xa5; 16]);
         assert_eq!(id.to_string().parse(), Ok(id));
         assert!("a5".parse::<OriginId>().is_err());

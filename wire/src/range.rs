@@ -195,7 +195,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_is_a_set(steps in steps()) {
+        fn a_range_set_behaves_like_a_btree_set(steps in steps()) {
             let (set, model) = build(&steps);
             prop_assert_eq!(set.values().collect::<BTreeSet<_>>(), model.clone());
             prop_assert_eq!(set.len(), model.len() as u64);
@@ -212,21 +212,21 @@ mod tests {
         }
 
         #[test]
-        fn union_and_minus_are_those_of_sets(left in steps(), right in steps()) {
+        fn union_and_difference_match_btree_set(left in steps(), right in steps()) {
             let ((a, model_a), (b, model_b)) = (build(&left), build(&right));
             prop_assert_eq!(a.union(&b).values().collect::<BTreeSet<_>>(), &model_a | &model_b);
             prop_assert_eq!(a.difference(&b).values().collect::<BTreeSet<_>>(), &model_a - &model_b);
         }
 
         #[test]
-        fn contains_all_means_each(steps in steps(), start in 0u64..60, length in 0u64..12) {
+        fn contains_all_agrees_with_contains(steps in steps(), start in 0u64..60, length in 0u64..12) {
             let (set, model) = build(&steps);
             let range = start..start + length;
             prop_assert_eq!(set.contains_all(range.clone()), range.into_iter().all(|v| model.contains(&v)));
         }
 
         #[test]
-        fn it_survives_the_wire(steps in steps()) {
+        fn a_range_set_round_trips_through_protobuf(steps in steps()) {
             let set = build(&steps).0;
             prop_assert_eq!(RangeSet::from_proto(&set.to_proto()), set);
         }

@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_left_is_entered_under_a_new_origin_before_its_ledger_ends() {
+    fn open_files_are_recovered_under_a_new_origin_before_old_ledgers_end() {
         let stream = |camera: &str| StreamId::new(camera, "main").unwrap();
         let ledger = |n, camera| LedgerId { origin: OriginId([n; 16]), stream: stream(camera) };
         let files = vec![(stream("b"), "b-1"), (stream("b"), "b-2")];

@@ -154,7 +154,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_was_altered_is_not_opened(at in 0usize..92, bit in 0u8..8) {
+        fn tampered_messages_fail_to_open(at in 0usize..92, bit in 0u8..8) {
             let own = OpeningKey::derive(&[1; 32]);
             let mut sealed = own.sealing_key().seal(&site(1), &[9; 12]).unwrap();
             let mut all = [&sealed.to[..], &sealed.key, &sealed.text].concat();
@@ -170,7 +170,7 @@ mod tests {
         }
 
         #[test]
-        fn rubbish_is_refused(to in any::<bool>(), key: Vec<u8>, text: Vec<u8>) {
+        fn random_bytes_fail_to_open(to in any::<bool>(), key: Vec<u8>, text: Vec<u8>) {
             let own = OpeningKey::derive(&[1; 32]);
             let to = if to { own.sealing_key().to_bytes() } else { Bytes::new() };
             let sealed = proto::Sealed { to, key: key.into(), text: text.into(), issued_us: 0 };

@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_stays_as_it_is() {
+    fn an_excerpt_leaves_ordinary_names_unchanged() {
         for name in ["", "Till 1, Käthe’s side", "門"] {
             assert_eq!(excerpt(name), name);
         }
@@ -61,15 +61,16 @@ mod tests {
 
     #[derive(Debug, thiserror::Error)]
     #[error("make folder /a: {source}")]
-    struct NamesItsCause {
+    struct ErrorWithInlineCause {
         source: std::io::Error,
     }
 
     #[test]
     fn an_error_cause_is_not_repeated() {
         let source = std::io::Error::from(std::io::ErrorKind::PermissionDenied);
-        assert_eq!(format_error_chain(&NamesItsCause { source }), "make folder /a: permission denied");
-        let hidden = std::io::Error::other(NamesItsCause { source: std::io::Error::other("disk on fire") });
+        assert_eq!(format_error_chain(&ErrorWithInlineCause { source }), "make folder /a: permission denied");
+        let hidden =
+            std::io::Error::other(ErrorWithInlineCause { source: std::io::Error::other("disk on fire") });
         assert_eq!(format_error_chain(&hidden), "make folder /a: disk on fire");
     }
 

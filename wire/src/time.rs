@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clocks_are_ahead_or_behind() {
+    fn clock_offsets_display_as_ahead_or_behind() {
         let offsets =
             [2_340_000, -59_960_000, 7_200_000_000, -8_040_000_000, 1_000_000_000_000_000, -3_599_900_000];
         let offsets = offsets.map(|offset| ClockOffset(offset).to_string());
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn clocks_may_be_wrong_by_decades_and_not_by_ages() {
+    fn only_times_within_a_few_centuries_are_plausible() {
         let year = |year: i64| UnixMicros((year - 1970) * 31_556_952 * 1_000_000);
         assert!([1969, 1970, 2038, 2100, 2232].map(year).iter().all(|at| at.is_plausible()));
         assert!(

@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_later_history_is_above_every_epoch_of_an_earlier_one() {
+    fn a_later_generation_orders_after_all_earlier_epochs() {
         let old = Epoch { generation: Generation { count: 1, salt: u64::MAX }, n: 1_000_000 };
         let new = Epoch { generation: old.generation.successor(0), n: 0 };
         assert!(new > old && old.next() > old && old.next() < new);

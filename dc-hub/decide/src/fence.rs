@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_frozen_and_revived_standby_changes_nothing() {
+    fn stale_epochs_and_conflicting_hosts_are_rejected() {
         let (old, new) = (HostId::new("hub-1").unwrap(), HostId::new("hub-2").unwrap());
         let first = Epoch::default().next();
         let mut gate = EpochFence::default();

@@ -125,7 +125,7 @@ impl Disk {
         let mut change = self.change();
         change.put("format", &FORMAT);
         change.put("node", &me);
-        self.write_now(change.finish().map_err(unreadable)?, true).map_err(unreadable)
+        self.write_blocking(change.finish().map_err(unreadable)?, true).map_err(unreadable)
     }
 
     /// The id of this disk, created by the first call.
@@ -136,7 +136,7 @@ impl Disk {
         let drawn = DiskId(wire::clock::seed());
         let mut change = self.change();
         change.put("store", &drawn);
-        self.write_now(change.finish()?, true)?;
+        self.write_blocking(change.finish()?, true)?;
         Ok(drawn)
     }
 
@@ -150,18 +150,18 @@ impl Disk {
     }
 
     /// Writes a change without syncing it. The last such changes may be lost in a power failure.
-    pub(crate) async fn write_lazily(self: &Arc<Self>, rows: WriteBatch) -> io::Result<()> {
+    pub(crate) async fn write_unsynced(self: &Arc<Self>, rows: WriteBatch) -> io::Result<()> {
         self.write_elsewhere(rows, false).await
     }
 
     /// A sync may take long, so it must not block an async thread.
     async fn write_elsewhere(self: &Arc<Self>, rows: WriteBatch, sync: bool) -> io::Result<()> {
         let disk = self.clone();
-        let written = tokio::task::spawn_blocking(move || disk.write_now(rows, sync)).await;
+        let written = tokio::task::spawn_blocking(move || disk.write_blocking(rows, sync)).await;
         written.map_err(io::Error::other)?
     }
 
-    pub(crate) fn write_now(&self, rows: WriteBatch, sync: bool) -> io::Result<()> {
+    pub(crate) fn write_blocking(&self, rows: WriteBatch, sync: bool) -> io::Result<()> {
         if let Some(why) = &*self.failed.borrow() {
             return Err(io::Error::other(why.clone()));
         }

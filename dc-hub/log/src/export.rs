@@ -142,5 +142,5 @@ fn write(
     change.put("purged", &last);
     change.put("committed", &Some(last));
     change.put("vote", &RaftVote::<leader_id_std::LeaderId<u64, u64>>::new(term, me.0));
-    disk.write_now(change.finish()?, true)
+    disk.write_blocking(change.finish()?, true)
 }

@@ -7,29 +7,29 @@ use openraft::errors::Fatal;
 use crate::log::ControlLog;
 use crate::message::{Request, Response};
 use crate::peer_client::{DiskReplaced, Envelope, open};
-use crate::propose::admissible;
+use crate::propose::check_proposal;
 use crate::raft::{Snapshot, Types, Vote};
 
 impl ControlLog {
     /// Answers a request. The caller must have authenticated `from`.
     pub async fn handle(&self, from: NodeId, request: Bytes) -> Bytes {
-        let named = self.named_disk(from);
+        let named = self.member_disk_id(from);
         let response = match self.admit(from, &request) {
             Ok(request) => self.answer(from, request).await,
             Err(why) => Response::NotDone(why),
         };
-        let calls = self.calls();
+        let calls = self.peer_client();
         calls
-            .seal(named, &response)
-            .or_else(|why| calls.seal(named, Response::Unknown(why)))
+            .encode_envelope(named, &response)
+            .or_else(|why| calls.encode_envelope(named, Response::Unknown(why)))
             .unwrap_or_default()
     }
 
     /// Decodes a request and checks the disk ids of both ends.
     fn admit(&self, from: NodeId, request: &[u8]) -> Result<Request, String> {
         let Envelope { from: disk, to, message } = open(request)?;
-        self.calls().check(from, self.named_disk(from), disk)?;
-        if to.is_some_and(|to| to != self.calls().own_disk()) {
+        self.peer_client().check(from, self.member_disk_id(from), disk)?;
+        if to.is_some_and(|to| to != self.peer_client().own_disk()) {
             let why = DiskReplaced(self.me()).to_string();
             self.exclude(&why);
             return Err(why);
@@ -66,13 +66,13 @@ impl ControlLog {
             Request::Transfer(rpc) => {
                 raft.handle_transfer_leader(rpc).await.map_or_else(stopped, Response::Transfer)
             }
-            Request::Propose(command) => match admissible(from, &command) {
-                Ok(()) => self.propose_here(command).await,
+            Request::Propose(command) => match check_proposal(from, &command) {
+                Ok(()) => self.propose_if_leader(command).await,
                 Err(error) => Response::NotDone(error.to_string()),
             },
-            Request::Change(change) => self.change_here(change).await,
+            Request::Change(change) => self.change_if_leader(change).await,
             Request::Introduce => {
-                Response::Introduced { disk: self.calls().own_disk(), begun: self.has_entries() }
+                Response::Introduced { disk: self.peer_client().own_disk(), begun: self.has_entries() }
             }
         }
     }

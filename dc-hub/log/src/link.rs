@@ -24,9 +24,9 @@ use crate::raft::{RpcError, Snapshot, Types, Vote};
 const APPEND_MIN: Duration = Duration::from_secs(1);
 
 /// Creates connections for openraft.
-pub(crate) struct Links(pub(crate) PeerClient);
+pub(crate) struct NetworkFactory(pub(crate) PeerClient);
 
-impl RaftNetworkFactory<Types> for Links {
+impl RaftNetworkFactory<Types> for NetworkFactory {
     type Network = Link;
 
     async fn new_client(&mut self, target: u64, replica: &Replica) -> Link {

@@ -19,7 +19,7 @@ use crate::disk_id::DiskId;
 use crate::error::OpenError;
 use crate::feed::{AppliedEntryFeed, LogSubscription};
 use crate::leadership::{Leadership, WatchChannels, watch};
-use crate::link::Links;
+use crate::link::NetworkFactory;
 use crate::member::Member;
 use crate::options::{LogOptions, RaftTimeouts};
 use crate::peer_client::PeerClient;
@@ -68,7 +68,7 @@ impl ControlLog {
         let calls = PeerClient::new(peers, disk.id().map_err(|error| unreadable(error.to_string()))?);
         let mut store = Store { disk: disk.clone() };
         let last = store.get_log_state().await.map_err(|error| unreadable(error.to_string()))?.last_log_id;
-        let raft = Raft::new(me.0, config, Links(calls.clone()), store, machine).await;
+        let raft = Raft::new(me.0, config, NetworkFactory(calls.clone()), store, machine).await;
         let raft = raft.map_err(|error| unreadable(error.to_string()))?;
         // Wait until Raft's metrics include the log on disk: before that there are no members.
         let found = |now: &RaftMetrics<Types>| now.last_log_index >= last.map(|last| last.index);
@@ -150,12 +150,12 @@ impl ControlLog {
         &self.0.options.timing
     }
 
-    pub(crate) fn calls(&self) -> &PeerClient {
+    pub(crate) fn peer_client(&self) -> &PeerClient {
         &self.0.calls
     }
 
     /// The disk that the membership names for a node.
-    pub(crate) fn named_disk(&self, node: NodeId) -> Option<DiskId> {
+    pub(crate) fn member_disk_id(&self, node: NodeId) -> Option<DiskId> {
         self.0.raft.metrics().borrow_watched().membership_config.get_node(&node.0)?.disk
     }
 
@@ -167,7 +167,7 @@ impl ControlLog {
         &self.0.raft
     }
 
-    pub(crate) fn changing(&self) -> &Mutex<()> {
+    pub(crate) fn membership_lock(&self) -> &Mutex<()> {
         &self.0.changing
     }
 

@@ -46,7 +46,8 @@ impl ControlLog {
         }
         let mut replicas = BTreeMap::new();
         for (id, member) in members {
-            let disk = if id == self.me() { self.calls().own_disk() } else { self.await_founder(id).await? };
+            let disk =
+                if id == self.me() { self.peer_client().own_disk() } else { self.await_founder(id).await? };
             replicas.insert(id.0, Replica { member, disk: Some(disk) });
         }
         match self.raft().initialize(replicas).await {
@@ -60,7 +61,7 @@ impl ControlLog {
     async fn await_founder(&self, node: NodeId) -> Result<DiskId, MembershipChangeError> {
         let mut waiting = false;
         loop {
-            match query_disk_id(self.calls(), node).await? {
+            match query_disk_id(self.peer_client(), node).await? {
                 Some((_, true)) => return Err(MembershipChangeError::OtherLog(node)),
                 Some((disk, false)) => return Ok(disk),
                 None if !std::mem::replace(&mut waiting, true) => {
@@ -89,7 +90,7 @@ impl ControlLog {
         let leader =
             self.leader().ok_or_else(|| MembershipChangeError::NotDone("nobody leads".to_owned()))?;
         let answer = match leader == self.me() {
-            true => self.change_here(change).await,
+            true => self.change_if_leader(change).await,
             false => self.ask(leader, &Request::Change(change)).await?,
         };
         match answer {
@@ -103,8 +104,8 @@ impl ControlLog {
     }
 
     /// Changes the nodes if this node is the leader.
-    pub(crate) async fn change_here(&self, change: MembershipChange) -> Response {
-        let Ok(_alone) = self.changing().try_lock() else {
+    pub(crate) async fn change_if_leader(&self, change: MembershipChange) -> Response {
+        let Ok(_alone) = self.membership_lock().try_lock() else {
             return Response::Changed(Err(MembershipChangeError::Busy));
         };
         Response::Changed(match change {
@@ -153,7 +154,7 @@ impl ControlLog {
     async fn disk_of(&self, node: NodeId) -> Result<DiskId, MembershipChangeError> {
         let answered = async {
             loop {
-                if let Some((disk, _)) = query_disk_id(self.calls(), node).await? {
+                if let Some((disk, _)) = query_disk_id(self.peer_client(), node).await? {
                     return Ok(disk);
                 }
                 tokio::time::sleep(RETRY_INTERVAL).await;

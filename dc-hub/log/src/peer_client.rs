@@ -68,14 +68,18 @@ impl PeerClient {
         named: Option<DiskId>,
         request: &Request,
     ) -> Result<(DiskId, Response), CallError> {
-        let request = self.seal(named, request).map_err(CallError::Encode)?;
+        let request = self.encode_envelope(named, request).map_err(CallError::Encode)?;
         let answer = self.peers.call(node, request).await?;
         let answer: Envelope<Response> = open(&answer).map_err(CallError::Answer)?;
         self.check(node, named, answer.from).map_err(CallError::Answer)?;
         Ok((answer.from, answer.message))
     }
 
-    pub(crate) fn seal(&self, to: Option<DiskId>, message: impl Serialize) -> Result<Bytes, String> {
+    pub(crate) fn encode_envelope(
+        &self,
+        to: Option<DiskId>,
+        message: impl Serialize,
+    ) -> Result<Bytes, String> {
         let envelope = Envelope { from: self.own, to, message };
         serde_json::to_vec(&envelope).map(Bytes::from).map_err(|error| error.to_string())
     }

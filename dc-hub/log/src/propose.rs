@@ -12,12 +12,12 @@ use crate::log::ControlLog;
 use crate::message::{CommittedProposal, Request, Response};
 use crate::peer_client::CallError;
 use crate::peers::PeerError;
-use crate::raft::Stamped;
+use crate::raft::TimestampedCommand;
 
 impl ControlLog {
     /// Proposes a command and waits until the leader has applied it.
     pub async fn propose(&self, command: ControlCommand) -> Result<CommittedProposal, ProposeError> {
-        admissible(self.me(), &command)?;
+        check_proposal(self.me(), &command)?;
         let within = self.timing().propose;
         match tokio::time::timeout(within, self.propose_somewhere(command)).await {
             Ok(done) => done,
@@ -42,14 +42,14 @@ impl ControlLog {
 
     async fn propose_at(&self, leader: NodeId, command: ControlCommand) -> Result<Response, ProposeError> {
         if leader == self.me() {
-            return Ok(self.propose_here(command).await);
+            return Ok(self.propose_if_leader(command).await);
         }
         self.ask(leader, &Request::Propose(command)).await
     }
 
     /// Sends a request that must not be repeated if its outcome is unknown.
     pub(crate) async fn ask(&self, node: NodeId, request: &Request) -> Result<Response, ProposeError> {
-        match self.calls().ask(node, self.named_disk(node), request).await {
+        match self.peer_client().ask(node, self.member_disk_id(node), request).await {
             Ok((_, answer)) => Ok(answer),
             Err(CallError::Encode(why)) => Err(ProposeError::NotTaken(why)),
             Err(CallError::Peer(error @ PeerError::NotSent { .. })) => Err(ProposeError::Unreachable(error)),
@@ -58,8 +58,8 @@ impl ControlLog {
     }
 
     /// Proposes a command if this node is the leader.
-    pub(crate) async fn propose_here(&self, command: ControlCommand) -> Response {
-        let stamped = Stamped { time: wire::clock::wall(), command };
+    pub(crate) async fn propose_if_leader(&self, command: ControlCommand) -> Response {
+        let stamped = TimestampedCommand { time: wire::clock::wall(), command };
         match self.raft().client_write(stamped).await {
             Ok(written) => {
                 Response::Proposed(CommittedProposal { index: written.log_id.index, outcome: written.data })
@@ -82,6 +82,6 @@ fn proposed(answer: Response) -> Result<CommittedProposal, ProposeError> {
     }
 }
 
-pub(crate) fn admissible(from: NodeId, command: &ControlCommand) -> Result<(), ProposeError> {
+pub(crate) fn check_proposal(from: NodeId, command: &ControlCommand) -> Result<(), ProposeError> {
     command.check_proposer(from).map_err(|why| ProposeError::NotYours { from, why })
 }

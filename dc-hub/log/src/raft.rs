@@ -14,7 +14,7 @@ use crate::member::Replica;
 
 openraft::declare_raft_types!(
     pub(crate) Types:
-        D = Stamped,
+        D = TimestampedCommand,
         R = Outcome,
         NodeId = u64,
         Node = Replica,
@@ -38,12 +38,12 @@ pub(crate) type Outcome = Result<Vec<ControlEvent>, CommandRefusal>;
 
 /// A command with the timestamp of the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Stamped {
+pub(crate) struct TimestampedCommand {
     pub(crate) time: UnixMicros,
     pub(crate) command: ControlCommand,
 }
 
-impl fmt::Display for Stamped {
+impl fmt::Display for TimestampedCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}", self.command)
     }

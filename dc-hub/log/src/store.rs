@@ -86,7 +86,7 @@ impl RaftLogStorage<Types> for Store {
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         let mut change = self.disk.change();
         change.put("committed", &committed);
-        self.disk.write_lazily(change.finish()?).await
+        self.disk.write_unsynced(change.finish()?).await
     }
 
     /// All entries if this node is the only voter: they were committed when they were written.

@@ -59,7 +59,7 @@ mod tests {
     const S: Duration = Duration::from_secs(1);
 
     #[test]
-    fn a_write_counts_while_it_lasts_and_once_when_it_is_done() {
+    fn the_slowest_write_includes_pending_writes_and_finished_ones_once() {
         let began = wire::clock::now();
         let mut writes = Writes::default();
         let slow = writes.begin(began);

@@ -49,7 +49,7 @@ pub fn routes() -> OpenApiRouter<Arc<AccountService>> {
 
 /// The operations that work without signing in.
 pub fn public_routes() -> OpenApiRouter<Arc<AccountService>> {
-    sessions::public_routes().merge(openid::open_operations())
+    sessions::public_routes().merge(openid::public_routes())
 }
 
 /// Why somebody can't sign in, or an account can't be changed.

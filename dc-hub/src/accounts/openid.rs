@@ -48,13 +48,13 @@ pub(super) struct OpenId {
 
 /// State that the browser keeps until the provider responds.
 #[derive(Serialize, Deserialize)]
-struct Pending {
+struct PendingSignIn {
     state: String,
     nonce: String,
     verifier: String,
 }
 
-pub(super) fn open_operations() -> OpenApiRouter<Arc<AccountService>> {
+pub(super) fn public_routes() -> OpenApiRouter<Arc<AccountService>> {
     OpenApiRouter::default().routes(routes!(start_openid)).routes(routes!(finish_openid))
 }
 
@@ -79,7 +79,7 @@ async fn start_openid(
 /// The provider's answer.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(super) struct Answer {
+pub(super) struct CallbackQuery {
     code: Option<String>,
     #[serde(default)]
     state: String,
@@ -92,13 +92,13 @@ pub(super) struct Answer {
     get,
     path = "/openid/callback",
     tag = "accounts",
-    params(Answer),
+    params(CallbackQuery),
     responses((status = 200, body = String, content_type = "text/html")),
 )]
 async fn finish_openid(
     State(service): App,
     Extension(client): Extension<RemoteClient>,
-    Query(answer): Query<Answer>,
+    Query(answer): Query<CallbackQuery>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let openid = service.openid()?;
@@ -106,7 +106,7 @@ async fn finish_openid(
         let why = answer.error_description.unwrap_or(error);
         return Err(ApiError::new(ErrorKind::WrongPassword, format!("the provider refused: {why}")));
     }
-    let pending = find_cookie(&headers, &[COOKIE]).and_then(|text| Pending::decode(&text));
+    let pending = find_cookie(&headers, &[COOKIE]).and_then(|text| PendingSignIn::decode(&text));
     let pending = pending.filter(|pending| pending.state == answer.state);
     let (Some(pending), Some(code)) = (pending, answer.code) else {
         let detail = "the sign-in was not started in this browser, or took longer than 10 minutes: try again";
@@ -162,7 +162,7 @@ impl AccountService {
     }
 }
 
-impl Pending {
+impl PendingSignIn {
     fn encode(&self) -> String {
         // It consists of strings, so this can't fail.
         URL_SAFE_NO_PAD.encode(serde_json::to_vec(self).unwrap_or_default())
@@ -203,7 +203,7 @@ impl OpenId {
     }
 
     /// Where the browser has to go. Blocks.
-    fn start(&self) -> anyhow::Result<(String, Pending)> {
+    fn start(&self) -> anyhow::Result<(String, PendingSignIn)> {
         let (challenge, verifier) = PkceCodeChallenge::new_random_sha256();
         let metadata = self.metadata()?;
         let client = CoreClient::from_provider_metadata(metadata, self.client_id(), None);
@@ -220,12 +220,12 @@ impl OpenId {
             .set_pkce_challenge(challenge)
             .url();
         let verifier = verifier.into_secret();
-        let pending = Pending { state: state.into_secret(), nonce: nonce.secret().clone(), verifier };
+        let pending = PendingSignIn { state: state.into_secret(), nonce: nonce.secret().clone(), verifier };
         Ok((url.to_string(), pending))
     }
 
     /// The user name that the provider vouches for, and the roles of its groups if any are configured. Blocks.
-    fn finish(&self, code: String, pending: Pending) -> anyhow::Result<(String, Option<Vec<Grant>>)> {
+    fn finish(&self, code: String, pending: PendingSignIn) -> anyhow::Result<(String, Option<Vec<Grant>>)> {
         let file = &self.config.secret_file;
         let secret = std::fs::read_to_string(file).with_context(|| format!("read {}", file.display()))?;
         let secret = ClientSecret::new(secret.trim().to_owned());

@@ -41,7 +41,7 @@ fn site() -> SiteId {
 }
 
 #[test]
-fn a_camera_is_shown_with_what_its_recorder_says_of_it() {
+fn camera_status_includes_the_recorders_report() {
     let refused = StreamState {
         stream: "c/main".to_owned(),
         state: "refused",
@@ -68,7 +68,7 @@ fn a_camera_is_shown_with_what_its_recorder_says_of_it() {
 }
 
 #[test]
-fn one_rule_finds_every_camera_of_which_nothing_new_is_recorded() {
+fn metrics_give_every_camera_a_last_recorded_timestamp() {
     let unrecorded = UnrecordedTime::from([("camera_refused", Duration::from_secs(90))]);
     let unrecorded = BTreeMap::from([(CameraId::new("shop-1/c").unwrap(), unrecorded)]);
     let held = stored_footage::StoredFootage { newest: Some(UnixMicros(1_699_999_999_500_000)), bytes: 77 };

@@ -52,21 +52,21 @@ struct MemberSection {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum RoleWord {
+enum RoleSetting {
     #[default]
     Full,
     Witness,
 }
 
-impl EnumSetting for RoleWord {
+impl EnumSetting for RoleSetting {
     const NAMES: &'static [(&'static str, Self)] = &[("full", Self::Full), ("witness", Self::Witness)];
 }
 
-impl From<RoleWord> for NodeRole {
-    fn from(word: RoleWord) -> Self {
+impl From<RoleSetting> for NodeRole {
+    fn from(word: RoleSetting) -> Self {
         match word {
-            RoleWord::Full => Self::Full,
-            RoleWord::Witness => Self::Witness,
+            RoleSetting::Full => Self::Full,
+            RoleSetting::Witness => Self::Witness,
         }
     }
 }
@@ -75,7 +75,7 @@ impl ControlSection {
     /// Checks the section for the node with this name.
     pub(super) fn check(self, name: &str, check: &mut Validator) -> Option<ControlLogConfig> {
         let node = NodeId(check.integer("control.node", self.node, NODE, NODE_RANGE));
-        let role = check.choice::<RoleWord>("control.role", self.role).into();
+        let role = check.choice::<RoleSetting>("control.role", self.role).into();
         let dir = check.folder("control.dir", self.dir, defaults::CONTROL_DIR);
         let two_voters =
             if check.flag(self.two_voters, false) { TwoVoterPolicy::Accept } else { TwoVoterPolicy::Refuse };
@@ -112,7 +112,7 @@ fn others(
         let address =
             check.required(&key("address"), section.address, "address = \"hub-2.example.com:7443\"");
         let address = address.and_then(|address| check.parsed(&key("address"), &address, host_and_port));
-        let role = check.choice::<RoleWord>(&key("role"), section.role).into();
+        let role = check.choice::<RoleSetting>(&key("role"), section.role).into();
         let (Some(name), Some(address)) = (name, address) else { continue };
         if members.insert(node, Member { role, name, address }).is_some() {
             check.problem(

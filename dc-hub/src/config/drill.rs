@@ -29,24 +29,24 @@ pub(super) struct DrillSection {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum KindWord {
+enum DrillKindSetting {
     #[default]
     Recorder,
     Wan,
     Site,
 }
 
-impl EnumSetting for KindWord {
+impl EnumSetting for DrillKindSetting {
     const NAMES: &'static [(&'static str, Self)] =
         &[("recorder", Self::Recorder), ("wan", Self::Wan), ("site", Self::Site)];
 }
 
-impl From<KindWord> for DrillKind {
-    fn from(word: KindWord) -> Self {
+impl From<DrillKindSetting> for DrillKind {
+    fn from(word: DrillKindSetting) -> Self {
         match word {
-            KindWord::Recorder => Self::Recorder,
-            KindWord::Wan => Self::Wan,
-            KindWord::Site => Self::Site,
+            DrillKindSetting::Recorder => Self::Recorder,
+            DrillKindSetting::Wan => Self::Wan,
+            DrillKindSetting::Site => Self::Site,
         }
     }
 }
@@ -62,7 +62,7 @@ fn one(section: DrillSection, path: &str, check: &mut Validator) -> Option<Sched
     let sites = section.sites.unwrap_or_default();
     let sites = sites.iter().map(|site| check.parsed(&key("sites"), &site.0, |site| SiteId::new(site)));
     let sites: Option<Vec<SiteId>> = sites.collect();
-    let kind: DrillKind = check.choice::<KindWord>(&key("kind"), section.kind).into();
+    let kind: DrillKind = check.choice::<DrillKindSetting>(&key("kind"), section.kind).into();
     let shadow = check.flag(section.shadow, true);
     if kind == DrillKind::Site && !shadow {
         let message =

@@ -33,14 +33,14 @@ pub struct StandbyPolicy {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Word {
+enum FailbackSetting {
     #[default]
     Automatic,
     Manual,
     Never,
 }
 
-impl EnumSetting for Word {
+impl EnumSetting for FailbackSetting {
     const NAMES: &'static [(&'static str, Self)] =
         &[("automatic", Self::Automatic), ("manual", Self::Manual), ("never", Self::Never)];
 }
@@ -54,19 +54,21 @@ pub(super) struct FailbackSection {
 
 impl FailbackSection {
     fn check(self, check: &mut Validator) -> FailbackPolicy {
-        let word = check.choice::<Word>("failback.policy", self.policy);
+        let word = check.choice::<FailbackSetting>("failback.policy", self.policy);
         let stable_s =
             check.integer("failback.stable_min_s", self.stable_min_s, defaults::STABLE_MIN_S, WAIT_RANGE);
         match word {
-            Word::Automatic => FailbackPolicy::Automatic { stable_min: Duration::from_secs(stable_s) },
-            Word::Manual => FailbackPolicy::Manual,
-            Word::Never => FailbackPolicy::Never,
+            FailbackSetting::Automatic => {
+                FailbackPolicy::Automatic { stable_min: Duration::from_secs(stable_s) }
+            }
+            FailbackSetting::Manual => FailbackPolicy::Manual,
+            FailbackSetting::Never => FailbackPolicy::Never,
         }
     }
 }
 
 /// The capacity settings of `[standby]`.
-pub(super) struct Rooms {
+pub(super) struct CapacitySettings {
     pub(super) streams_max: Option<Integer>,
     pub(super) rate_mbit_max: Option<Number>,
     pub(super) domain: Option<Text>,
@@ -75,7 +77,7 @@ pub(super) struct Rooms {
 
 /// Checks both sections for the node with this name.
 pub(super) fn check(
-    rooms: Rooms,
+    rooms: CapacitySettings,
     failback: FailbackSection,
     name: &str,
     check: &mut Validator,

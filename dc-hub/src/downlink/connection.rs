@@ -18,7 +18,7 @@ use super::connection_limits::Handshake;
 use super::greeting::{HELLO_TIMEOUT, greet, refuse, welcome};
 use super::session::Session;
 use super::site_connection::SiteConnection;
-use super::{Downlink, fetch, gateway, hosted, recall};
+use super::{Downlink, fetch, forwarding_hosts, gateway, recall};
 use crate::heartbeats::{self, HeartbeatDecoder};
 use crate::joining::JoinService;
 use crate::peers::HubPeers;
@@ -56,7 +56,7 @@ pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, 
         return gateway::serve(downlink, connection).await;
     }
     if is_forwarder_connection(&connection) {
-        return hosted::serve(downlink, connection).await;
+        return forwarding_hosts::serve(downlink, connection).await;
     }
     // The handshake only accepts this certificate for the protocol between hub nodes.
     if let (Some(others), Ok(node)) = (others, peer_node(&connection)) {
@@ -142,7 +142,7 @@ async fn session(
     served.tasks.spawn(peer.downlink.provisioning.clone().serve_session(site.clone(), connection.clone()));
     served.tasks.spawn(serve_streams(peer.clone(), speaker, standing));
     served.tasks.spawn(async move { peer.downlink.intake.until_revoked(&shown).await });
-    served.ended().await
+    served.wait_for_end().await
 }
 
 /// A connection for heartbeats only.

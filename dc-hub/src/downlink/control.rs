@@ -18,7 +18,7 @@ use super::session_locks::SessionLock;
 use super::site_connection::{SiteConnection, StoredPart};
 use crate::heartbeats;
 use crate::salvage::salvage_unfinished_segments;
-use crate::scrubs::{PendingQuestions, ScrubQuestion};
+use crate::scrubs::{PendingScrubCalls, ScrubCall};
 use crate::vault::VaultError;
 
 /// Number of refused ledgers in one connection. The site is disconnected if it offers more.
@@ -38,7 +38,7 @@ pub(super) async fn run(
     let mut asked = peer.downlink.fetch_requests.changes();
     // A forwarding host doesn't have the site's archive.
     let mut questions = peer.sender.host.is_none().then(|| peer.downlink.scrubs.listen(&peer.site));
-    let mut control = Control {
+    let mut control = ControlStreamTask {
         peer,
         turn,
         send,
@@ -47,7 +47,7 @@ pub(super) async fn run(
         missing_entries: Some(BTreeMap::new()),
         lost: Vec::new(),
         offered: false,
-        unanswered: PendingQuestions::default(),
+        unanswered: PendingScrubCalls::default(),
         has_too_many: false,
     };
     loop {
@@ -75,24 +75,24 @@ pub(super) async fn run(
             Ok(()) = asked.changed() => control.request_fetches().await?,
             Some(question) = next(&mut questions) => control.ask_scrub(question).await?,
             Some(done) = control.completing.next() => {
-                let Completed { ledger, number, seq, completion } = done.context("can't assemble segment")?;
-                control.session.completed(&ledger, number, seq, completion);
+                let AssemblyOutcome { ledger, number, seq, completion } = done.context("can't assemble segment")?;
+                control.session.handle_assembly_result(&ledger, number, seq, completion);
             }
         }
     }
 }
 
 /// The next scrub request; waits forever if there can't be any.
-async fn next(questions: &mut Option<mpsc::Receiver<ScrubQuestion>>) -> Option<ScrubQuestion> {
+async fn next(questions: &mut Option<mpsc::Receiver<ScrubCall>>) -> Option<ScrubCall> {
     questions.as_mut()?.recv().await
 }
 
-struct Control {
+struct ControlStreamTask {
     peer: Arc<SiteConnection>,
     turn: SessionLock,
     send: quinn::SendStream,
     session: HubSession,
-    completing: FuturesUnordered<JoinHandle<Completed>>,
+    completing: FuturesUnordered<JoinHandle<AssemblyOutcome>>,
     /// Offered ledgers with missing entries, and the sequence numbers that they reach; `None` once all
     /// entries have arrived.
     missing_entries: Option<BTreeMap<LedgerId, Seq>>,
@@ -101,20 +101,20 @@ struct Control {
     /// Whether the offer is complete.
     offered: bool,
     /// Scrub requests that the site has not answered yet.
-    unanswered: PendingQuestions,
+    unanswered: PendingScrubCalls,
     /// Whether it was logged that the site has too many ledgers.
     has_too_many: bool,
 }
 
 /// The result of assembling a segment.
-struct Completed {
+struct AssemblyOutcome {
     ledger: LedgerId,
     number: SegmentNumber,
     seq: Seq,
     completion: AssemblyResult,
 }
 
-impl Control {
+impl ControlStreamTask {
     /// Handles a message. Returns `true` if it was the last one.
     async fn message(&mut self, message: proto::SiteMessage) -> anyhow::Result<bool> {
         use proto::site_message::Kind;
@@ -126,7 +126,7 @@ impl Control {
             Some(Kind::Beat(_) | Kind::Configuration(_) | Kind::CameraList(_)) => {
                 bail!("received a heartbeat message on the control stream")
             }
-            Some(Kind::ScrubReport(scrubbed)) => self.unanswered.answered(scrubbed),
+            Some(Kind::ScrubReport(scrubbed)) => self.unanswered.handle_report(scrubbed),
             Some(Kind::Bye(_)) => return Ok(true),
             None => {} // of a later version; what matters is announced by the protocol number
         }
@@ -149,7 +149,7 @@ impl Control {
         let offered = peer.ledgers.accepted();
         let besides = self.partially_held(offer);
         self.session
-            .offered((vault, &vault.sender_view(by)), claimed, besides, offer)
+            .handle_offer((vault, &vault.sender_view(by)), claimed, besides, offer)
             .with_context(|| format!("offer of {site}"))?;
         if offer.settled.is_some() {
             vault.end_earlier_ledgers(by, peer.origin, &offered).await.context("end ledgers")?;
@@ -178,7 +178,7 @@ impl Control {
         Ok(())
     }
 
-    async fn ask_scrub(&mut self, question: ScrubQuestion) -> anyhow::Result<()> {
+    async fn ask_scrub(&mut self, question: ScrubCall) -> anyhow::Result<()> {
         let request = self.unanswered.put(question);
         heartbeats::write_message(&mut self.send, proto::hub_message::Kind::ScrubRequest(request)).await
     }
@@ -199,7 +199,7 @@ impl Control {
         if offer.settled.is_none() {
             return Vec::new();
         }
-        let unfinished = self.peer.downlink.vault.unfinished(&self.peer.sender);
+        let unfinished = self.peer.downlink.vault.unfinished_ledgers(&self.peer.sender);
         self.peer.ledgers.accept(unfinished.iter().cloned());
         unfinished.into_iter().collect()
     }
@@ -361,22 +361,22 @@ impl Control {
                 HubAction::Control(message) => {
                     frame::write(&mut self.send, &message).await.context("write control stream")?;
                 }
-                HubAction::Assemble { ledger, number, seq } => self.complete(ledger, number, seq),
+                HubAction::Assemble { ledger, number, seq } => self.assemble_segment(ledger, number, seq),
             }
         }
         Ok(())
     }
 
     /// Assembles a segment in the background, even if the connection ends meanwhile.
-    fn complete(&self, ledger: LedgerId, number: SegmentNumber, seq: Seq) {
+    fn assemble_segment(&self, ledger: LedgerId, number: SegmentNumber, seq: Seq) {
         let (peer, turn) = (Arc::clone(&self.peer), self.turn.clone());
         self.completing.push(tokio::spawn(async move {
-            let completion = peer.downlink.vault.complete(&ledger, number, seq).await;
+            let completion = peer.downlink.vault.assemble_segment(&ledger, number, seq).await;
             if completion == AssemblyResult::Held {
                 peer.downlink.live.closed(&peer.site, &ledger, number);
             }
             drop(turn);
-            Completed { ledger, number, seq, completion }
+            AssemblyOutcome { ledger, number, seq, completion }
         }));
     }
 

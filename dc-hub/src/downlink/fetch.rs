@@ -51,7 +51,7 @@ impl Default for FetchLimiter {
 }
 
 /// A request for a list of what the hub has, which stays open.
-pub(super) struct Asked {
+pub(super) struct RecallRequest {
     pub(super) recall: Recall,
     pub(super) send: quinn::SendStream,
     pub(super) reader: frame::Reader<quinn::RecvStream>,
@@ -68,7 +68,7 @@ pub(super) async fn answer(
     peer: &SiteConnection,
     certificate: &SiteCertificate,
     stream: (quinn::SendStream, quinn::RecvStream),
-) -> Option<Asked> {
+) -> Option<RecallRequest> {
     let answered = try_answer(peer, certificate, stream).await;
     if let Err(error) = &answered {
         tracing::debug!(site = %peer.site, error = wire::text::format_error_chain(&**error), "answer a fetch");
@@ -80,13 +80,13 @@ async fn try_answer(
     peer: &SiteConnection,
     certificate: &SiteCertificate,
     (mut send, receive): (quinn::SendStream, quinn::RecvStream),
-) -> anyhow::Result<Option<Asked>> {
+) -> anyhow::Result<Option<RecallRequest>> {
     send.set_priority(PRIORITY).context("set priority")?;
     let mut reader = frame::Reader::new(receive, REQUEST_BYTES_MAX);
     let request = tokio::time::timeout(REQUEST, reader.next::<Fetch>()).await.context("no request came")?;
     let Some(request) = request.context("read request")? else { return Ok(None) };
     if let Some(recall) = request.recall {
-        return Ok(Some(Asked { recall, send, reader }));
+        return Ok(Some(RecallRequest { recall, send, reader }));
     }
     let _turn = peer.downlink.fetches.turns.acquire().await.context("wait for a turn")?;
     let (downlink, certificate) = (peer.downlink.clone(), certificate.clone());
@@ -155,13 +155,13 @@ fn check_approval(
 ) -> Result<(), String> {
     let site = &certificate.site;
     if downlink.intake.site_authority.may_restore(certificate, wire::clock::wall()) {
-        downlink.sites.needs_restore_approval(site, false);
+        downlink.sites.set_needs_restore_approval(site, false);
         return Ok(());
     }
     if repair && downlink.fetches.repairs.take(wire::clock::now(), site, bytes) {
         return Ok(());
     }
-    downlink.sites.needs_restore_approval(site, true);
+    downlink.sites.set_needs_restore_approval(site, true);
     let what = match repair {
         true => format!("more than {} MB a day for repairs", REPAIR_BYTES_PER_DAY >> 20),
         false => "what earlier machines of this site recorded".to_owned(),

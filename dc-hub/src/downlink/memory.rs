@@ -148,10 +148,10 @@ impl SenderMemory {
     /// Waits for memory for a part.
     pub(super) async fn reserve(self: &Arc<Self>, bytes: usize) -> Result<Reservation, AcquireError> {
         let kib = kib(bytes);
-        let _waits = Queued::new(&self.queue);
+        let _waits = QueuedPartGuard::new(&self.queue);
         let common = async {
             let allowed = self.common.clone().acquire_many_owned(kib).await?;
-            let _waits = Queued::new(&self.pools.queue);
+            let _waits = QueuedPartGuard::new(&self.pools.queue);
             let common = self.pools.common.clone().acquire_many_owned(kib).await?;
             Ok::<_, AcquireError>(self.reservation(allowed, Some(common)))
         };
@@ -192,16 +192,16 @@ impl Reservation {
 }
 
 /// Counts a waiting part until it is dropped.
-struct Queued<'a>(&'a watch::Sender<usize>);
+struct QueuedPartGuard<'a>(&'a watch::Sender<usize>);
 
-impl<'a> Queued<'a> {
+impl<'a> QueuedPartGuard<'a> {
     fn new(queue: &'a watch::Sender<usize>) -> Self {
         queue.send_modify(|waiting| *waiting += 1);
         Self(queue)
     }
 }
 
-impl Drop for Queued<'_> {
+impl Drop for QueuedPartGuard<'_> {
     fn drop(&mut self) {
         self.0.send_modify(|waiting| *waiting -= 1);
     }

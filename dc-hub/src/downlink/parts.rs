@@ -66,7 +66,7 @@ type Reader = frame::Reader<quinn::RecvStream>;
 async fn receive(
     peer: &SiteConnection,
     mut reader: Reader,
-) -> anyhow::Result<Option<(Reader, Option<Checked>)>> {
+) -> anyhow::Result<Option<(Reader, Option<VerifiedPart>)>> {
     let Some(bytes) = reader.next_len().await.context("read part")? else { return Ok(None) };
     let memory = reserve(peer, bytes).await?;
     let message = tokio::select! {
@@ -94,7 +94,7 @@ async fn reserve(peer: &SiteConnection, bytes: usize) -> anyhow::Result<Reservat
 }
 
 /// A verified part.
-struct Checked {
+struct VerifiedPart {
     tail: NewJournalPart,
     live: bool,
     running_hash: [u8; 32],
@@ -106,7 +106,7 @@ async fn check(
     peer: &SiteConnection,
     message: proto::Part,
     memory: Reservation,
-) -> anyhow::Result<Option<Checked>> {
+) -> anyhow::Result<Option<VerifiedPart>> {
     let ledger = LedgerId::from_proto(message.ledger.as_ref()).context("part")?;
     match tokio::time::timeout(LEDGER_TIMEOUT, peer.ledgers.wait_decided(&ledger)).await {
         Ok(true) => {}
@@ -121,7 +121,7 @@ async fn check(
         bail!("the site has reached its limit for unfinished segments on this node ({kept} bytes)");
     }
     let (start, end, key) = times(&message);
-    Ok(Some(Checked {
+    Ok(Some(VerifiedPart {
         _memory: memory,
         live: message.live,
         running_hash: message.running_hash.as_ref().try_into().unwrap_or_default(),
@@ -152,7 +152,7 @@ fn times(part: &proto::Part) -> (UnixMicros, UnixMicros, bool) {
     (UnixMicros::MAX, UnixMicros::MIN, false)
 }
 
-async fn keep(peer: &SiteConnection, part: Checked) -> anyhow::Result<()> {
+async fn keep(peer: &SiteConnection, part: VerifiedPart) -> anyhow::Result<()> {
     let NewJournalPart { ledger, segment, part: number, .. } = &part.tail;
     let stored = StoredPart { ledger: ledger.clone(), segment: *segment, part: *number };
     let bytes = part.tail.data.len() as u64;
@@ -169,7 +169,7 @@ async fn keep(peer: &SiteConnection, part: Checked) -> anyhow::Result<()> {
     peer.stored.send(stored).await.context("session is gone")
 }
 
-fn publish(peer: &SiteConnection, part: Checked) {
+fn publish(peer: &SiteConnection, part: VerifiedPart) {
     peer.downlink.live.publish(LivePart {
         site: part.tail.site,
         ledger: part.tail.ledger,

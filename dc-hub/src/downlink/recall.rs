@@ -15,14 +15,14 @@ use wire::session::recall::{RecallBatch, RecallSender, digest};
 use wire::session::settled::LedgerSetDigest;
 use wire::{LedgerId, OriginId, SiteId, frame};
 
-use super::fetch::Asked;
+use super::fetch::RecallRequest;
 use super::site_connection::SiteConnection;
 
 /// Timeout for the site's list of what it has.
 const LIST: Duration = Duration::from_secs(60);
 
 /// Answers until the stream ends. An error only affects this stream.
-pub(super) async fn answer(peer: Arc<SiteConnection>, asked: Asked) {
+pub(super) async fn answer(peer: Arc<SiteConnection>, asked: RecallRequest) {
     if let Err(error) = try_answer(&peer, asked).await {
         tracing::debug!(site = %peer.site, error = wire::text::format_error_chain(&*error), "can't tell a site what the hub has");
     }
@@ -30,7 +30,7 @@ pub(super) async fn answer(peer: Arc<SiteConnection>, asked: Asked) {
 
 async fn try_answer(
     peer: &SiteConnection,
-    Asked { recall, mut send, mut reader }: Asked,
+    RecallRequest { recall, mut send, mut reader }: RecallRequest,
 ) -> anyhow::Result<()> {
     let scope = recall.scope();
     let view =

@@ -55,7 +55,7 @@ impl Session {
     }
 
     /// Waits until one of the tasks ends, then stops the others.
-    pub(super) async fn ended(mut self) -> anyhow::Result<()> {
+    pub(super) async fn wait_for_end(mut self) -> anyhow::Result<()> {
         let ended = self.tasks.join_next().await;
         self.tasks.shutdown().await;
         match ended {

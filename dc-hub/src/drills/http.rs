@@ -16,7 +16,7 @@ use utoipa_axum::routes;
 
 use super::requests::DrillOutcome;
 use super::steps::SiteDrill;
-use super::summary::{DrillSummary, Known, total};
+use super::summary::{DrillSummary, KnownDrills, summarize};
 use super::{DrillRequest, DrillService, Report, requests};
 
 /// Number of drills on a page of the list.
@@ -134,9 +134,9 @@ async fn list_drills(
         let is_visible = |site: &SiteId| {
             filter.site.as_ref().is_none_or(|only| only == site) && caller.may(Right::View, site)
         };
-        let known = Known::all(drills.log());
+        let known = KnownDrills::all(drills.log());
         let mut ids: BTreeSet<String> = drills.store().ids().into_iter().collect();
-        ids.extend(known.orders().map(|order| order.id.clone()));
+        ids.extend(known.drill_specs().map(|order| order.id.clone()));
         let ids = ids.iter().rev().filter(|id| filter.cursor.as_ref().is_none_or(|cursor| *id < cursor));
         let found = ids.filter_map(|id| Some((id, results(&drills, &known, id, &is_visible)?.0)));
         let (ids, drills): (Vec<&String>, Vec<_>) = found.take(LISTED_MAX).unzip();
@@ -148,15 +148,15 @@ async fn list_drills(
 /// `None` if the drill involved no visible site.
 fn results(
     drills: &DrillService,
-    known: &Known,
+    known: &KnownDrills,
     id: &str,
     is_visible: &dyn Fn(&SiteId) -> bool,
 ) -> Option<(DrillSummary, Vec<Report>)> {
     let is_visible = |name: &str| SiteId::new(name).is_ok_and(|site| is_visible(&site));
     let reports = drills.store().reports_of(id, is_visible);
-    let mut elsewhere = known.elsewhere(id, &reports);
+    let mut elsewhere = known.remote_reports(id, &reports);
     elsewhere.retain(|site, _| is_visible(site));
-    (!reports.is_empty() || !elsewhere.is_empty()).then(|| (total(id, &reports, &elsewhere), reports))
+    (!reports.is_empty() || !elsewhere.is_empty()).then(|| (summarize(id, &reports, &elsewhere), reports))
 }
 
 #[derive(Serialize, ToSchema)]
@@ -184,7 +184,7 @@ async fn get_drill(
         let running = requests::running(&drills.log().state(), &id).into_keys().filter(is_visible).collect();
         let measured = drills.measured().clone().into_iter().filter(|(_, of)| *of == id);
         let measured = measured.map(|(site, _)| site).filter(is_visible).collect();
-        let (summary, reports) = results(&drills, &Known::all(drills.log()), &id, &is_visible)?;
+        let (summary, reports) = results(&drills, &KnownDrills::all(drills.log()), &id, &is_visible)?;
         Some(DrillDetails {
             summary,
             running,

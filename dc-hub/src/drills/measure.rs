@@ -30,7 +30,7 @@ pub struct RecordedSpans {
 impl RecordedSpans {
     /// Removes what the standby recorded before its last pause before `at`: that had another reason. Returns
     /// when that pause began.
-    pub(super) fn leave_out_earlier(&mut self, at: UnixMicros) -> Option<UnixMicros> {
+    pub(super) fn drop_earlier_takeover(&mut self, at: UnixMicros) -> Option<UnixMicros> {
         let paused = |index: usize| {
             let (end, next) = (self.standby[index].1, self.standby.get(index + 1));
             end <= at && next.is_none_or(|next| next.0.since(end) > SEGMENT_GAP_MAX)
@@ -65,7 +65,7 @@ pub(super) fn recorded(
             let spans = if standby { &mut recorded.standby } else { &mut recorded.site };
             spans.push((located.start, located.end));
         }
-        (recorded.site, recorded.standby) = (joined(recorded.site), joined(recorded.standby));
+        (recorded.site, recorded.standby) = (merge_spans(recorded.site), merge_spans(recorded.standby));
         found.insert(stream, recorded);
     }
     Ok(found)
@@ -155,7 +155,7 @@ fn segments(
 }
 
 /// Merges adjacent spans.
-pub(super) fn joined(mut spans: Vec<Span>) -> Vec<Span> {
+pub(super) fn merge_spans(mut spans: Vec<Span>) -> Vec<Span> {
     spans.sort_unstable();
     let mut joined: Vec<Span> = Vec::with_capacity(spans.len());
     for (from, to) in spans {
@@ -168,8 +168,8 @@ pub(super) fn joined(mut spans: Vec<Span>) -> Vec<Span> {
 }
 
 /// The longest gap between spans that begins or ends within a time.
-pub(super) fn longest_hole(spans: Vec<Span>, (from, to): Span) -> Option<Span> {
-    let joined = joined(spans);
+pub(super) fn longest_gap(spans: Vec<Span>, (from, to): Span) -> Option<Span> {
+    let joined = merge_spans(spans);
     let holes = joined.windows(2).map(|pair| (pair[0].1, pair[1].0));
     holes.filter(|hole| hole.0 < to && hole.1 > from).max_by_key(|hole| hole.1.since(hole.0))
 }
@@ -198,11 +198,11 @@ mod tests {
     }
 
     #[test]
-    fn an_earlier_takeover_is_left_out_and_a_standby_that_always_records_is_not() {
+    fn earlier_takeovers_are_excluded_but_hot_standby_footage_is_kept() {
         let left = |standby: &[(i64, i64)], drill| {
             let standby = standby.iter().map(|(from, to)| (at(*from), at(*to))).collect();
             let mut recorded = RecordedSpans { site: Vec::new(), standby };
-            let earlier = recorded.leave_out_earlier(at(drill));
+            let earlier = recorded.drop_earlier_takeover(at(drill));
             (earlier, recorded.standby.first().map(|span| span.0))
         };
         assert_eq!(left(&[(0, 4), (4, 9), (15, 30)], 13), (Some(at(9)), Some(at(15))));
@@ -213,10 +213,10 @@ mod tests {
     }
 
     #[test]
-    fn the_gap_is_what_neither_has() {
+    fn spans_are_merged_and_the_longest_gap_is_found() {
         let spans = vec![(at(20), at(30)), (at(0), at(10)), (at(8), at(12)), (at(30), at(40))];
-        assert_eq!(joined(spans.clone()), [(at(0), at(12)), (at(20), at(40))]);
-        assert_eq!(longest_hole(spans.clone(), (at(5), at(35))), Some((at(12), at(20))));
-        assert_eq!(longest_hole(spans, (at(25), at(35))), None);
+        assert_eq!(merge_spans(spans.clone()), [(at(0), at(12)), (at(20), at(40))]);
+        assert_eq!(longest_gap(spans.clone(), (at(5), at(35))), Some((at(12), at(20))));
+        assert_eq!(longest_gap(spans, (at(25), at(35))), None);
     }
 }

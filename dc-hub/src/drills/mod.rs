@@ -99,7 +99,7 @@ struct Inner {
 }
 
 /// A running drill.
-struct Running {
+struct ActiveDrill {
     drill: Drill,
     course: DrillTimeline,
     cameras: Vec<CameraId>,
@@ -141,13 +141,13 @@ impl DrillService {
         }
     }
 
-    fn handle_update(&self, running: &mut BTreeMap<SiteId, Running>, mark: &DrillUpdate) {
-        let goes_on = |name: &SiteId, running: &Running| {
+    fn handle_update(&self, running: &mut BTreeMap<SiteId, ActiveDrill>, mark: &DrillUpdate) {
+        let goes_on = |name: &SiteId, running: &ActiveDrill| {
             let drill = mark.state.site(name).and_then(|site| site.drill.as_ref());
             drill.is_some_and(|drill| drill.index == running.drill.index)
         };
         let ended: Vec<_> = running.extract_if(.., |name, running| !goes_on(name, running)).collect();
-        ended.into_iter().for_each(|ended| self.ended(ended, mark));
+        ended.into_iter().for_each(|ended| self.handle_drill_end(ended, mark));
         // The node that keeps the vault now writes the report.
         running.retain(|name, _| mark.state.site(name).is_some_and(|site| site.vault == Some(self.inner.me)));
         for (name, site) in mark.state.sites().iter().filter(|(_, site)| site.vault == Some(self.inner.me)) {
@@ -157,7 +157,7 @@ impl DrillService {
                 let begins = |event: &ControlEvent| matches!(event, ControlEvent::DrillChanged { drill: Some(of), .. } if of.index == drill.index && !of.failure_over);
                 let begins = mark.events.iter().filter(about).any(begins);
                 let cameras = site.cameras.keys().cloned().collect();
-                Running { course: self.course(drill, begins.then_some(mark.at)), drill: drill.clone(), cameras }
+                ActiveDrill { course: self.course(drill, begins.then_some(mark.at)), drill: drill.clone(), cameras }
             });
             let last_beat = mark.last_beats.get(name).copied();
             known.course.note_leader_change(drill, &mark.state);
@@ -170,7 +170,7 @@ impl DrillService {
         }
     }
 
-    fn ended(&self, (site, mut running): (SiteId, Running), mark: &DrillUpdate) {
+    fn handle_drill_end(&self, (site, mut running): (SiteId, ActiveDrill), mark: &DrillUpdate) {
         let about = |event: &&ControlEvent| event.site() == Some(&site);
         mark.events.iter().filter(about).for_each(|event| running.course.handle_event(mark.at, event, None));
         running.course.drill(mark.at, None);
@@ -189,7 +189,7 @@ impl DrillService {
     }
 
     /// Measures an ended drill and reports it, in the background.
-    fn report_on(&self, site: SiteId, running: Running) {
+    fn report_on(&self, site: SiteId, running: ActiveDrill) {
         self.measured().insert(site.clone(), running.drill.order.id.clone());
         let drills = self.clone();
         tokio::spawn(async move {
@@ -204,7 +204,7 @@ impl DrillService {
     }
 
     /// Measures an ended drill and reports it.
-    async fn finish(&self, site: &SiteId, running: Running) -> anyhow::Result<()> {
+    async fn finish(&self, site: &SiteId, running: ActiveDrill) -> anyhow::Result<()> {
         let ended = running.course.ended_us.unwrap_or(running.course.begun_us + running.drill.order.length);
         let within = (running.course.begun_us - Duration::from_secs(5), ended + Duration::from_secs(3));
         self.until_settled(site, ended, within).await;
@@ -271,8 +271,8 @@ impl DrillService {
 
 impl Inner {
     /// Creates and stores the report.
-    fn report(&self, site: &SiteId, running: Running, within: Span) -> anyhow::Result<Report> {
-        let Running { drill, course, cameras } = running;
+    fn report(&self, site: &SiteId, running: ActiveDrill, within: Span) -> anyhow::Result<Report> {
+        let ActiveDrill { drill, course, cameras } = running;
         // After a restart the log may show a drill again that was already reported.
         if let Some(kept) = self.store.report(&drill.order.id, site).filter(|_| course.interrupted.is_some())
         {
@@ -283,7 +283,7 @@ impl Inner {
         let doubted = course.suspect_us.unwrap_or(course.begun_us);
         let earlier: BTreeMap<_, _> = recorded
             .iter_mut()
-            .filter_map(|(stream, recorded)| Some((stream.clone(), recorded.leave_out_earlier(doubted)?)))
+            .filter_map(|(stream, recorded)| Some((stream.clone(), recorded.drop_earlier_takeover(doubted)?)))
             .collect();
         let mut compared = BTreeMap::new();
         if drill.order.kind == DrillKind::Recorder {

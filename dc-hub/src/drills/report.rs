@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
-use super::measure::{FrameComparison, RecordedSpans, SEGMENT_GAP_MAX, Span, longest_hole};
+use super::measure::{FrameComparison, RecordedSpans, SEGMENT_GAP_MAX, Span, longest_gap};
 use super::timeline::{DrillTimeline, TakeoverDecision};
 
 /// The allowed time from the last heartbeat of a failed recorder until a standby has taken over
@@ -252,7 +252,7 @@ fn camera_report(
         // In a shadow drill the recorder counts as failed from its last heartbeat on.
         Some(first) => Some((silent, first)),
         None => {
-            longest_hole([recorded.site.clone(), recorded.standby.clone()].concat(), (course.begun_us, ended))
+            longest_gap([recorded.site.clone(), recorded.standby.clone()].concat(), (course.begun_us, ended))
         }
     };
     let gap = gap.filter(|(from, to)| shadow && first.is_some() || to.since(*from) > SEGMENT_GAP_MAX);
@@ -340,13 +340,13 @@ pub(super) mod tests {
 
     const FRAMES: FrameComparison = FrameComparison { compared: 750, lost: 0, altered: 0 };
 
-    pub(in crate::drills) fn good() -> Report {
+    pub(in crate::drills) fn passing_report() -> Report {
         drawn_up((DrillKind::Recorder, true), course(), beside(), FRAMES)
     }
 
     #[test]
     fn a_successful_shadow_drill_reports_the_hypothetical_outcome() {
-        let report = good();
+        let report = passing_report();
         assert!(report.ok, "{:?}", report.problems);
         let figures =
             (report.detect_ms, report.decide_ms, report.record_ms, report.gap_ms, report.failback_ms);

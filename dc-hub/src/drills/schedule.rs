@@ -136,7 +136,7 @@ pub(super) mod tests {
     }
 
     /// Two sites, of which the first was drilled at `at`.
-    pub(in crate::drills) fn drilled(at: UnixMicros) -> ControlState {
+    pub(in crate::drills) fn state_with_drill(at: UnixMicros) -> ControlState {
         let mut state = ControlState::default();
         let mut index = 0;
         let mut apply = |command: ControlCommand| {
@@ -195,7 +195,7 @@ pub(super) mod tests {
     #[test]
     fn a_drill_is_due_at_first_and_again_after_a_day() {
         let begun = UnixMicros(1_750_000_000_000_000);
-        let (state, plan) = (drilled(begun), planned(None));
+        let (state, plan) = (state_with_drill(begun), planned(None));
         let soon = begun + Duration::from_secs(60);
         assert_eq!(plan.due(&state, soon), BTreeSet::from([site(2)]));
         let later = begun + Duration::from_secs(DAY_S);
@@ -212,9 +212,9 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn it_begins_at_its_time_of_the_day() {
+    fn a_scheduled_drill_starts_at_its_time_of_day() {
         let begun = UnixMicros(1_750_000_000_000_000); // 15:06:40
-        let state = drilled(begun);
+        let state = state_with_drill(begun);
         let plan = planned(Some(15 * 3600));
         assert!(plan.is_time(begun));
         assert!(!plan.is_time(begun - Duration::from_secs(600)));

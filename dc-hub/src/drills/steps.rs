@@ -73,17 +73,20 @@ impl From<Report> for SiteDrill {
 
 #[cfg(test)]
 mod tests {
-    use super::super::report::tests::good;
+    use super::super::report::tests::passing_report;
     use super::DrillStepName::*;
     use super::*;
 
     #[test]
-    fn steps_have_the_lengths_of_the_report() {
+    fn step_durations_match_the_report() {
         let lengths = |report: Report| -> Vec<_> {
             let steps = SiteDrill::from(report).steps.into_iter();
             steps.map(|step| (step.name, step.to_us.since(step.from_us).as_millis())).collect()
         };
-        assert_eq!(lengths(good()), [(Detect, 2000), (Agree, 200), (Record, 500), (Failback, 3000)]);
-        assert_eq!(lengths(Report { course: Default::default(), ..good() }), []);
+        assert_eq!(
+            lengths(passing_report()),
+            [(Detect, 2000), (Agree, 200), (Record, 500), (Failback, 3000)]
+        );
+        assert_eq!(lengths(Report { course: Default::default(), ..passing_report() }), []);
     }
 }

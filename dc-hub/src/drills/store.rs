@@ -76,7 +76,7 @@ impl ReportStore {
 
 #[cfg(test)]
 mod tests {
-    use super::super::report::tests::good;
+    use super::super::report::tests::passing_report;
     use super::*;
 
     #[test]
@@ -84,7 +84,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let store = ReportStore::new(dir.path().join("drills"));
         assert!(store.ids().is_empty() && store.reports("drill-1").is_empty());
-        let report = good();
+        let report = passing_report();
         let report_site = report.site.clone();
         store.save(&report).unwrap();
         store.save(&report).unwrap();

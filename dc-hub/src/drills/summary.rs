@@ -46,7 +46,7 @@ pub(super) struct Spread {
 }
 
 /// Combines the reports of all sites of a drill.
-pub(super) fn total(
+pub(super) fn summarize(
     id: &str,
     reports: &[Report],
     elsewhere: &BTreeMap<String, RemoteReport>,
@@ -108,12 +108,12 @@ pub(super) struct RemoteReport {
 }
 
 /// What every node knows about drills: the last one of each kind and site.
-pub(super) struct Known {
+pub(super) struct KnownDrills {
     state: Arc<control::ControlState>,
     nodes: BTreeMap<NodeId, String>,
 }
 
-impl Known {
+impl KnownDrills {
     pub(super) fn all(log: &ControlLog) -> Self {
         let members = log.members();
         let nodes = members.borrow().iter().map(|(id, member)| (*id, member.name.clone())).collect();
@@ -121,7 +121,7 @@ impl Known {
     }
 
     /// Drills with a result for at least one site.
-    pub(super) fn orders(&self) -> impl Iterator<Item = &DrillSpec> {
+    pub(super) fn drill_specs(&self) -> impl Iterator<Item = &DrillSpec> {
         self.state
             .sites()
             .values()
@@ -131,7 +131,7 @@ impl Known {
     }
 
     /// Sites of a drill whose reports are not among `here`.
-    pub(super) fn elsewhere(&self, id: &str, here: &[Report]) -> BTreeMap<String, RemoteReport> {
+    pub(super) fn remote_reports(&self, id: &str, here: &[Report]) -> BTreeMap<String, RemoteReport> {
         let missing = |site: &SiteId| here.iter().all(|report| report.site != *site);
         let sites = self.state.sites().iter().filter(|(name, _)| missing(name));
         let last =
@@ -158,21 +158,23 @@ fn spread(mut values: Vec<u64>) -> Option<Spread> {
 mod tests {
     use serde_json::json;
 
-    use super::super::schedule::tests::{drilled, site};
+    use super::super::schedule::tests::{site, state_with_drill};
     use super::*;
 
     #[test]
-    fn a_node_without_the_report_knows_who_has_it_and_how_it_went() {
-        let mut state = drilled(UnixMicros(7));
+    fn a_remote_reports_node_and_result_come_from_the_control_log() {
+        let mut state = state_with_drill(UnixMicros(7));
         let index = state.at().unwrap().index;
         let nodes = BTreeMap::from([(NodeId(1), "hub-1".to_owned())]);
-        let known =
-            |state: &control::ControlState| Known { state: Arc::new(state.clone()), nodes: nodes.clone() };
-        let results = known(&state).elsewhere("x", &[]);
+        let known = |state: &control::ControlState| KnownDrills {
+            state: Arc::new(state.clone()),
+            nodes: nodes.clone(),
+        };
+        let results = known(&state).remote_reports("x", &[]);
         assert_eq!((results.len(), results["shop-1"].ok, results["shop-1"].unreported), (1, None, false));
-        assert_eq!(total("x", &[], &results).ok, None, "nobody knows yet");
+        assert_eq!(summarize("x", &[], &results).ok, None, "nobody knows yet");
         assert_eq!(passed(&[None, Some(false)]), Some(false));
-        assert_eq!(known(&state).orders().count(), 0, "nor is it listed");
+        assert_eq!(known(&state).drill_specs().count(), 0, "nor is it listed");
         let drill = state.site(&site(1)).unwrap().last_drills.values().next().unwrap().index;
         let at = control::LogPosition { index: index + 1, ..state.at().unwrap() };
         let good = control::ControlCommand::RecordDrillResult {
@@ -182,14 +184,14 @@ mod tests {
             node: Some(NodeId(1)),
         };
         state.apply(at, &good).unwrap();
-        let results = known(&state).elsewhere("x", &[]);
+        let results = known(&state).remote_reports("x", &[]);
         assert_eq!((results["shop-1"].node.as_deref(), results["shop-1"].ok), (Some("hub-1"), Some(true)));
-        let shown = json!(total("x", &[], &results));
+        let shown = json!(summarize("x", &[], &results));
         assert_eq!(
             (&shown["ok"], &shown["by"], &shown["sites"]["shop-1"]),
             (&json!(true), &json!("ada"), &json!(true))
         );
-        assert!(known(&state).elsewhere("y", &[]).is_empty());
-        assert_eq!(known(&state).orders().count(), 1);
+        assert!(known(&state).remote_reports("y", &[]).is_empty());
+        assert_eq!(known(&state).drill_specs().count(), 1);
     }
 }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use decide::SiteId;
 use decide::control::{ControlCommand, ControlState, Drill, LastDrill};
 
-use super::{DrillService, Running};
+use super::{ActiveDrill, DrillService};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Longer than it takes to measure a drill, which includes a wait of 90 s for the site's footage.
@@ -19,7 +19,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(150);
 const ATTEMPTS_MAX: u32 = 3;
 
 /// A drill without a result, as seen by this node.
-struct Unreported {
+struct UnreportedDrill {
     since: Instant,
     tries: u32,
 }
@@ -27,7 +27,7 @@ struct Unreported {
 impl DrillService {
     /// Regularly checks for drills without a result.
     pub(super) async fn report_missed(self) {
-        let mut known: BTreeMap<u64, Unreported> = BTreeMap::new();
+        let mut known: BTreeMap<u64, UnreportedDrill> = BTreeMap::new();
         let mut looks = tokio::time::interval(POLL_INTERVAL);
         looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
@@ -37,7 +37,7 @@ impl DrillService {
             known.retain(|index, _| pending.iter().any(|(_, last)| last.index == *index));
             let leads = self.inner.log.leadership().borrow().own_term.is_some();
             for (site, last) in pending {
-                let known = known.entry(last.index).or_insert(Unreported { since: now, tries: 0 });
+                let known = known.entry(last.index).or_insert(UnreportedDrill { since: now, tries: 0 });
                 let waited = now.saturating_duration_since(known.since);
                 let here = state.site(site).is_some_and(|site| site.vault == Some(self.inner.me));
                 // Drills that ended just now are still being measured.
@@ -63,7 +63,7 @@ impl DrillService {
         let mut course = self.course(&drill, None);
         course.begun_us = last.begun;
         let cameras = state.site(site).into_iter().flat_map(|site| site.cameras.keys().cloned()).collect();
-        self.report_on(site.clone(), Running { drill, course, cameras });
+        self.report_on(site.clone(), ActiveDrill { drill, course, cameras });
     }
 
     async fn give_up(&self, site: &SiteId, last: &LastDrill) {
@@ -101,13 +101,13 @@ mod tests {
     use decide::control::{DrillKind, DrillSpec};
     use wire::UnixMicros;
 
-    use super::super::schedule::tests::{drilled, site};
+    use super::super::schedule::tests::{site, state_with_drill};
     use super::*;
 
     #[test]
     fn a_drill_is_unreported_until_the_measuring_node_reports() {
         let begun = UnixMicros(1_750_000_000_000_000);
-        let mut state = drilled(begun);
+        let mut state = state_with_drill(begun);
         let (name, mut index) = (site(1), state.at().unwrap().index);
         let drill = unreported(&state)[0].1.index;
         assert_eq!(unreported(&state).iter().map(|(site, _)| *site).collect::<Vec<_>>(), [&name]);

@@ -207,12 +207,12 @@ impl FetchRequests {
         let replicate = self.policies.replicate(&fetch.site, &fetch.stream);
         let look = progress::measure(&self.archive, &*self.tails, fetch, (replicate, late))?;
         if look.is_over() {
-            self.is_over(fetch.id);
+            self.mark_done(fetch.id);
         }
         Ok(look)
     }
 
-    fn is_over(&self, id: u64) {
+    fn mark_done(&self, id: u64) {
         let mut known = self.lock();
         let news = known.fetches.get_mut(&id).is_some_and(|fetch| !std::mem::replace(&mut fetch.done, true));
         if news {

@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_for_people_are_short_and_in_one_line() {
+    fn hello_texts_are_truncated_to_one_short_line() {
         let long = "1.0\n".repeat(1 << 18);
         let mut hello = hello();
         (hello.software, hello.cameras[0].name) = (long.clone(), long);
@@ -408,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn a_goodbye_without_a_word_of_coming_back_is_a_shutdown() {
+    fn a_goodbye_is_a_shutdown_unless_it_announces_a_restart() {
         let say = |reason: proto::ByeReason, back_in_s| {
             speaker().goodbye(&proto::Bye { reason: reason.into(), back_in_s, number: 1 })
         };

@@ -15,11 +15,11 @@ use utoipa_axum::routes;
 use wire::transport::GatewayId;
 
 use super::bodies::{CreatedJoinToken, JoinTokenOptions};
+use super::join_service::{App, JoinService, refused};
 use super::networks::site_id;
-use super::registrar::{App, JoinService, refused};
-use super::tokens::{Done, Draft, Origin};
+use super::tokens::{Done, Origin, TokenDraft};
 
-pub(super) fn operations() -> OpenApiRouter<Arc<JoinService>> {
+pub(super) fn routes() -> OpenApiRouter<Arc<JoinService>> {
     OpenApiRouter::default().routes(routes!(create_gateway_token)).routes(routes!(revoke_gateway))
 }
 
@@ -70,7 +70,7 @@ async fn create_gateway_token(
     if state.joins().gateways_of(site).any(|joined| joined == name) {
         notes.push(format!("The current gateway {name} is revoked when the new one joins."));
     }
-    let draft = Draft::new(&registrar, &request.options, &caller, &origin)?;
+    let draft = TokenDraft::new(&registrar, &request.options, &caller, &origin)?;
     let (note, mut created) = draft.commit(&registrar, dry_run, Invitation::Gateway(gateway), notes).await?;
     created.command = format!("{} --recorder-key {}", created.command, list.key);
     Ok((note, created))
@@ -96,7 +96,7 @@ async fn revoke_gateway(
         let why = format!("site {site} has no gateway {name}: `holdfast why {site}` lists its gateways");
         return Err(ApiError::new(ErrorKind::NotFound, why));
     }
-    let state = registrar.commit_unless(dry_run, JoinCommand::RevokeGateway(gateway.clone())).await?;
+    let state = registrar.commit_or_dry_run(dry_run, JoinCommand::RevokeGateway(gateway.clone())).await?;
     let gateways = state.joins().gateways_of(&gateway.site).map(str::to_owned).collect();
     Ok(dry_run.outcome(RemainingGateways { gateways }, format!("gateway {name} of site {site} is revoked")))
 }

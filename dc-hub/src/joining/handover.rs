@@ -11,7 +11,7 @@ use service::config::Secret;
 use wire::SiteId;
 use wire::text::excerpt;
 
-use super::registrar::JoinService;
+use super::join_service::JoinService;
 
 pub(super) struct Handover {
     site: SiteId,

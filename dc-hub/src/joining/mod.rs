@@ -2,7 +2,7 @@
 //!
 //! | module | content |
 //! |---|---|
-//! | `registrar` | what the others share: the issuing authority and the control log |
+//! | `join_service` | what the others share: the issuing authority and the control log |
 //! | `tokens` | the API with which administrators create tokens |
 //! | `gateways` | the same for camera gateways, and their revocation |
 //! | `redeem` | the API with which machines use them |
@@ -15,9 +15,9 @@ mod address;
 mod bodies;
 mod gateways;
 mod handover;
+mod join_service;
 pub mod networks;
 mod redeem;
-mod registrar;
 mod renewal;
 mod tokens;
 mod voters;
@@ -29,16 +29,16 @@ use utoipa_axum::router::OpenApiRouter;
 use wire::transport::{Identity, QuicHandle};
 
 pub use address::NodeAddress;
+pub use join_service::JoinService;
 pub use redeem::public_routes;
-pub use registrar::JoinService;
 
 pub fn routes() -> OpenApiRouter<Arc<JoinService>> {
-    tokens::operations().merge(networks::operations()).merge(gateways::operations())
+    tokens::routes().merge(networks::routes()).merge(gateways::routes())
 }
 
 pub fn start(registrar: &Arc<JoinService>, identity: &Identity, quic: &QuicHandle, workers: &Workers) {
     workers.spawn_until_shutdown("certificate renewal", |worker| {
-        registrar.clone().renew_own(identity.clone(), quic.clone(), worker)
+        registrar.clone().renew_own_certificates(identity.clone(), quic.clone(), worker)
     });
     workers.spawn_until_shutdown("new hub nodes", |worker| voters::promote(registrar.log().clone(), worker));
 }

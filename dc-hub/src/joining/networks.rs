@@ -14,13 +14,13 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::SiteId;
 
-use super::registrar::{App, JoinService};
+use super::join_service::{App, JoinService};
 use crate::config::RunningConfig;
 use crate::standby::{CameraAddressPolicy, StandbyConfigStore};
 
 const NETWORKS_MAX: usize = 32;
 
-pub(super) fn operations() -> OpenApiRouter<Arc<JoinService>> {
+pub(super) fn routes() -> OpenApiRouter<Arc<JoinService>> {
     OpenApiRouter::default().routes(routes!(get_camera_networks, set_camera_networks))
 }
 
@@ -55,7 +55,7 @@ async fn set_camera_networks(
     Query(dry_run): Query<DryRun>,
     Json(body): Json<CameraNetworks>,
 ) -> Result<Outcome<CameraNetworks>, ApiError> {
-    registrar.commit_unless(dry_run, set_command(site_id(&site)?, &body.networks)?).await?;
+    registrar.commit_or_dry_run(dry_run, set_command(site_id(&site)?, &body.networks)?).await?;
     let message = format!("the camera networks of {site} become [{}]", body.networks.join(", "));
     Ok(dry_run.outcome(body, message))
 }

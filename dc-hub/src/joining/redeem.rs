@@ -20,7 +20,7 @@ use wire::transport::{CertificateSubject, GatewayId};
 use super::address::NodeAddress;
 use super::bodies::machine_kind;
 use super::handover::Handover;
-use super::registrar::{App, JoinService, refused};
+use super::join_service::{App, JoinService, refused};
 
 /// Operations for which nobody has to be signed in.
 pub fn public_routes() -> OpenApiRouter<Arc<JoinService>> {

@@ -14,7 +14,7 @@ use wire::transport::{
 };
 
 use super::address::NodeAddress;
-use super::registrar::JoinService;
+use super::join_service::JoinService;
 use crate::heartbeats::SiteAuthoritySource;
 
 impl JoinService {
@@ -97,7 +97,12 @@ impl JoinService {
     }
 
     /// Keeps this node's certificates valid.
-    pub(super) async fn renew_own(self: Arc<Self>, identity: Identity, quic: QuicHandle, worker: Worker) {
+    pub(super) async fn renew_own_certificates(
+        self: Arc<Self>,
+        identity: Identity,
+        quic: QuicHandle,
+        worker: Worker,
+    ) {
         let ask = |own| self.ask_for_own(own, &identity, &quic);
         keep_renewed(&identity, || self.config.now().identity.clone(), ask, &worker).await;
     }

@@ -27,8 +27,8 @@ use super::bodies::{
     CreatedJoinToken, JoinTokenList, JoinTokenOptions, NodeTokenRequest, SiteTokenRequest, machine_kind,
 };
 use super::handover::Handover;
+use super::join_service::{App, JoinService, refused};
 use super::networks::{self, site_id};
-use super::registrar::{App, JoinService, refused};
 use crate::quorum::{SiteRequest, SiteRequestBody};
 
 const VALID_S: u64 = 24 * 3600;
@@ -37,7 +37,7 @@ const HTTPS_NAMES_MAX: usize = 8;
 
 pub(super) type Done<T> = Result<(Extension<AuditDetails>, Json<T>), ApiError>;
 
-pub(super) fn operations() -> OpenApiRouter<Arc<JoinService>> {
+pub(super) fn routes() -> OpenApiRouter<Arc<JoinService>> {
     OpenApiRouter::default()
         .routes(routes!(list_join_tokens, create_site_token))
         .routes(routes!(cancel_join_token))
@@ -65,7 +65,7 @@ async fn cancel_join_token(
 ) -> Result<Outcome<JoinTokenList>, ApiError> {
     check_slug(&name).map_err(|error| ApiError::invalid("name", error))?;
     let message = format!("the join token of {name} stops working");
-    let state = registrar.commit_unless(dry_run, JoinCommand::CancelToken { name }).await?;
+    let state = registrar.commit_or_dry_run(dry_run, JoinCommand::CancelToken { name }).await?;
     Ok(dry_run.outcome(JoinTokenList::of(state.joins()), message))
 }
 
@@ -90,7 +90,7 @@ async fn create_site_token(
     let invitation = site_invitation(&registrar, &request)?;
     let site = invitation.site.clone();
     let set_networks = networks::set_command(site.clone(), &request.camera_networks)?;
-    let draft = Draft::new(&registrar, &request.options, &caller, &origin)?;
+    let draft = TokenDraft::new(&registrar, &request.options, &caller, &origin)?;
     let mut notes = Vec::new();
     if request.stolen {
         notes.push(revoke(&registrar, &site, &draft.by, dry_run).await?);
@@ -115,7 +115,7 @@ async fn create_site_token(
     }
     let created = draft.commit(&registrar, dry_run, Invitation::Site(invitation), notes).await?;
     if !request.camera_networks.is_empty() {
-        registrar.commit_unless(dry_run, set_networks).await?;
+        registrar.commit_or_dry_run(dry_run, set_networks).await?;
     }
     Ok(created)
 }
@@ -193,7 +193,7 @@ async fn create_node_token(
     }
     let role = if request.witness { NodeRole::Witness } else { NodeRole::Full };
     let invitation = Invitation::Node(NodeInvitation { name, address: address.to_string(), role });
-    Draft::new(&registrar, &request.options, &caller, &origin)?
+    TokenDraft::new(&registrar, &request.options, &caller, &origin)?
         .commit(&registrar, dry_run, invitation, Vec::new())
         .await
 }
@@ -202,14 +202,14 @@ async fn create_node_token(
 pub(super) type Origin = (Extension<RemoteClient>, Uri, HeaderMap);
 
 /// A token that isn't in the control log yet.
-pub(super) struct Draft {
+pub(super) struct TokenDraft {
     token: Token,
     url: HubUrl,
     expires: UnixMicros,
     by: String,
 }
 
-impl Draft {
+impl TokenDraft {
     pub(super) fn new(
         registrar: &JoinService,
         options: &JoinTokenOptions,
@@ -240,7 +240,7 @@ impl Draft {
         let name = invitation.name().into_owned();
         let program = machine_kind(&invitation).program();
         let stored = JoinToken { hash: token.hash(), invitation, expires, by, used: None, cancelled: false };
-        registrar.commit_unless(dry_run, JoinCommand::CreateToken(Box::new(stored))).await?;
+        registrar.commit_or_dry_run(dry_run, JoinCommand::CreateToken(Box::new(stored))).await?;
         if dry_run.is_set() {
             notes.insert(0, format!("would: create a join token for {name}."));
         }

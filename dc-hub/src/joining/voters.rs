@@ -13,7 +13,10 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Nodes that have joined, and have neither become voters nor been removed.
-pub(super) fn waiting(state: &ControlState, members: &BTreeMap<NodeId, Member>) -> Vec<(NodeId, Member)> {
+pub(super) fn pending_voters(
+    state: &ControlState,
+    members: &BTreeMap<NodeId, Member>,
+) -> Vec<(NodeId, Member)> {
     let (voters, highest) = (state.membership().voters(), state.nodes().keys().next_back());
     let waits = |id: &NodeId, name: &str| match members.get(id) {
         // An operator has given its id to another node.
@@ -34,7 +37,7 @@ pub(super) async fn promote(log: ControlLog, worker: Worker) {
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let state = log.state();
-        let waiting = waiting(&state, &log.members().borrow());
+        let waiting = pending_voters(&state, &log.members().borrow());
         let leads = log.leadership().borrow().own_term.is_some();
         if !leads || state.membership().voters().len() + waiting.len() == 2 {
             continue;

@@ -31,7 +31,7 @@ pub(super) type Marker = [u8; 8];
 
 /// The position of a record's payload in its file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct PayloadLocation {
     pub(super) offset: u64,
     pub(super) length: u32,
     pub(super) checksum: u32,
@@ -63,7 +63,7 @@ pub(super) fn begin(marker: Marker) -> Vec<u8> {
 }
 
 /// Encodes the record of a part. Returns it with its position if it is written at `at`.
-pub(super) fn encode(part: &NewJournalPart, marker: Marker, at: u64) -> (Vec<u8>, Place) {
+pub(super) fn encode(part: &NewJournalPart, marker: Marker, at: u64) -> (Vec<u8>, PayloadLocation) {
     let record = Record {
         site: part.site.as_str().to_owned(),
         ledger: Some(part.ledger.to_proto()),
@@ -83,7 +83,7 @@ pub(super) fn encode(part: &NewJournalPart, marker: Marker, at: u64) -> (Vec<u8>
     bytes[..8].copy_from_slice(&marker);
     bytes[8..12].copy_from_slice(&length.to_le_bytes());
     bytes[12..HEAD_BYTES].copy_from_slice(&checksum.to_le_bytes());
-    (bytes, Place { offset: at + HEAD_BYTES as u64, length, checksum })
+    (bytes, PayloadLocation { offset: at + HEAD_BYTES as u64, length, checksum })
 }
 
 pub(super) fn path(dir: &Path, number: u64) -> PathBuf {
@@ -102,7 +102,10 @@ pub(super) fn list(dir: &Path) -> Result<Vec<(u64, PathBuf)>, JournalError> {
 
 /// Reads all intact records of a file. Returns the number of damaged bytes, not counting an incomplete record
 /// at the end.
-pub(super) fn replay(path: &Path, mut visit: impl FnMut(NewJournalPart, Place)) -> Result<u64, JournalError> {
+pub(super) fn replay(
+    path: &Path,
+    mut visit: impl FnMut(NewJournalPart, PayloadLocation),
+) -> Result<u64, JournalError> {
     let file = retry_transient(|| File::open(path)).map_err(|error| io("open journal file", path, error))?;
     let Some(marker) = marker(&file) else { return replay_unmarked(path, &file, visit) };
     let (mut at, mut holes) = (FILE_HEAD_BYTES, 0);
@@ -145,7 +148,7 @@ pub(super) fn set_aside(path: &Path) {
 
 /// Reads the data of one record. Returns [`JournalError::Damaged`] if it is lost permanently; other errors
 /// may be temporary.
-pub(super) fn read(path: &Path, place: Place) -> Result<Bytes, JournalError> {
+pub(super) fn read(path: &Path, place: PayloadLocation) -> Result<Bytes, JournalError> {
     let mut payload = vec![0; place.length as usize];
     let read =
         retry_transient(|| File::open(path)).and_then(|file| file.read_exact_at(&mut payload, place.offset));
@@ -174,14 +177,14 @@ fn marker(file: &File) -> Option<Marker> {
 }
 
 /// The record at `at`, if it is intact.
-fn record(file: &File, at: u64, marker: &Marker) -> Option<(Bytes, Place)> {
+fn record(file: &File, at: u64, marker: &Marker) -> Option<(Bytes, PayloadLocation)> {
     let mut head = [0; HEAD_BYTES];
     file.read_exact_at(&mut head, at).ok()?;
     payload(file, at + HEAD_BYTES as u64, head.strip_prefix(marker)?)
 }
 
 /// The payload of a record, if it is intact.
-fn payload(file: &File, offset: u64, head: &[u8]) -> Option<(Bytes, Place)> {
+fn payload(file: &File, offset: u64, head: &[u8]) -> Option<(Bytes, PayloadLocation)> {
     let (length, checksum) = head.split_first_chunk()?;
     let (length, checksum) = (u32::from_le_bytes(*length), u32::from_le_bytes(checksum.try_into().ok()?));
     // A damaged length must not cause a huge allocation.
@@ -191,7 +194,7 @@ fn payload(file: &File, offset: u64, head: &[u8]) -> Option<(Bytes, Place)> {
     }
     let mut payload = vec![0; length as usize];
     file.read_exact_at(&mut payload, offset).ok()?;
-    let place = Place { offset, length, checksum };
+    let place = PayloadLocation { offset, length, checksum };
     (crc32c::crc32c(&payload) == checksum).then(|| (payload.into(), place))
 }
 
@@ -219,7 +222,7 @@ fn find_marker(file: &File, mut at: u64, marker: &Marker) -> Option<u64> {
 fn replay_unmarked(
     path: &Path,
     file: &File,
-    mut visit: impl FnMut(NewJournalPart, Place),
+    mut visit: impl FnMut(NewJournalPart, PayloadLocation),
 ) -> Result<u64, JournalError> {
     const HEAD: u64 = 8;
     let (mut at, mut head) = (0, [0; HEAD as usize]);

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use wire::{LedgerId, RangeSet, SegmentNumber, SiteId, UnixMicros};
 
-use super::file::Place;
+use super::file::PayloadLocation;
 use super::{JournaledFragment, JournaledSegment, NewJournalPart};
 
 /// The least size to count for a part, since small parts use memory in this index.
@@ -15,9 +15,9 @@ pub(super) type Key = (LedgerId, SegmentNumber);
 
 /// A stored part.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Kept {
+pub(super) struct PartLocation {
     pub(super) file: u64,
-    pub(super) place: Place,
+    pub(super) place: PayloadLocation,
     pub(super) start: UnixMicros,
     pub(super) end: UnixMicros,
     pub(super) key: bool,
@@ -26,7 +26,7 @@ pub(super) struct Kept {
 #[derive(Debug)]
 struct Entry {
     site: SiteId,
-    parts: BTreeMap<u32, Kept>,
+    parts: BTreeMap<u32, PartLocation>,
     start: UnixMicros,
     end: UnixMicros,
 }
@@ -42,7 +42,7 @@ pub(super) struct Index {
 }
 
 impl Index {
-    pub(super) fn insert(&mut self, part: &NewJournalPart, file: u64, place: Place) {
+    pub(super) fn insert(&mut self, part: &NewJournalPart, file: u64, place: PayloadLocation) {
         let key = (part.ledger.clone(), part.segment);
         let entry = self.tails.entry(key).or_insert_with(|| Entry {
             site: part.site.clone(),
@@ -55,7 +55,7 @@ impl Index {
         if entry.parts.contains_key(&part.part) {
             return; // the first is as good
         }
-        let kept = Kept { file, place, start: part.start, end: part.end, key: part.key };
+        let kept = PartLocation { file, place, start: part.start, end: part.end, key: part.key };
         entry.parts.insert(part.part, kept);
         *self.used.entry(file).or_default() += 1;
         *self.bytes.entry(part.site.clone()).or_default() += cost(place.length);
@@ -78,7 +78,7 @@ impl Index {
         removed.iter().filter_map(|kept| self.release(&site, kept)).collect()
     }
 
-    fn release(&mut self, site: &SiteId, kept: &Kept) -> Option<u64> {
+    fn release(&mut self, site: &SiteId, kept: &PartLocation) -> Option<u64> {
         if let Some(bytes) = self.bytes.get_mut(site) {
             *bytes = bytes.saturating_sub(cost(kept.place.length));
         }
@@ -108,7 +108,7 @@ impl Index {
         self.tails.get(key).map(parts).unwrap_or_default()
     }
 
-    pub(super) fn part(&self, key: &Key, part: u32) -> Option<Kept> {
+    pub(super) fn part(&self, key: &Key, part: u32) -> Option<PartLocation> {
         self.tails.get(key)?.parts.get(&part).copied()
     }
 
@@ -162,7 +162,7 @@ fn tail(((ledger, segment), entry): (&Key, &Entry)) -> JournaledSegment {
     }
 }
 
-fn fragment((&part, kept): (&u32, &Kept)) -> JournaledFragment {
-    let &Kept { start, end, key, .. } = kept;
+fn fragment((&part, kept): (&u32, &PartLocation)) -> JournaledFragment {
+    let &PartLocation { start, end, key, .. } = kept;
     JournaledFragment { part, start, end, key }
 }

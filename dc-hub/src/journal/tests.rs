@@ -18,7 +18,7 @@ fn open(dir: &Path) -> SegmentJournal {
 }
 
 #[tokio::test]
-async fn what_was_appended_is_there_after_a_restart() {
+async fn appended_parts_survive_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = part(0, 0, b"").ledger;
     let journal = open(dir.path());
@@ -34,7 +34,7 @@ async fn what_was_appended_is_there_after_a_restart() {
 }
 
 #[tokio::test]
-async fn a_torn_record_ends_its_file_and_no_more() {
+async fn replay_stops_at_a_torn_record_without_reporting_damage() {
     let dir = tempfile::tempdir().unwrap();
     let journal = open(dir.path());
     journal.append(part(1, 0, b"first")).await.unwrap();
@@ -68,7 +68,7 @@ async fn a_flipped_bit_is_noticed() {
 }
 
 #[tokio::test]
-async fn a_damaged_record_costs_itself_and_no_other() {
+async fn a_damaged_record_does_not_affect_other_records() {
     let dir = tempfile::tempdir().unwrap();
     let journal = open(dir.path());
     for n in 0..5 {
@@ -91,7 +91,7 @@ async fn a_damaged_record_costs_itself_and_no_other() {
 }
 
 #[tokio::test]
-async fn a_part_that_decays_is_asked_for_again_and_the_others_stay() {
+async fn reading_a_corrupted_part_forgets_only_that_part() {
     let dir = tempfile::tempdir().unwrap();
     let journal = open(dir.path());
     for n in 0..3 {
@@ -108,7 +108,7 @@ async fn a_part_that_decays_is_asked_for_again_and_the_others_stay() {
 }
 
 #[tokio::test]
-async fn a_journal_of_the_version_before_is_read() {
+async fn the_previous_journal_format_is_readable() {
     let dir = tempfile::tempdir().unwrap();
     let (record, _) = file::encode(&part(1, 0, b"evidence"), [0; 8], 0);
     std::fs::write(file::path(dir.path(), 1), &record[8..]).unwrap(); // it had no markers
@@ -117,7 +117,7 @@ async fn a_journal_of_the_version_before_is_read() {
 }
 
 #[tokio::test]
-async fn files_go_when_nothing_in_them_is_needed() {
+async fn unused_journal_files_are_deleted() {
     let dir = tempfile::tempdir().unwrap();
     let journal = SegmentJournal::open(dir.path(), 1, |_, _, _| false).unwrap(); // a file per group
     let ledger = part(0, 0, b"").ledger;
@@ -134,7 +134,7 @@ async fn files_go_when_nothing_in_them_is_needed() {
 }
 
 #[tokio::test]
-async fn segments_that_are_held_are_not_taken_back_in() {
+async fn replay_skips_segments_that_are_already_archived() {
     let dir = tempfile::tempdir().unwrap();
     let journal = open(dir.path());
     journal.append(part(1, 0, b"x")).await.unwrap();

@@ -49,7 +49,7 @@ impl Link {
         Self { address, current, outbox, dial_task: tokio::spawn(dialler.run()) }
     }
 
-    pub(super) fn neighbour(&self) -> &PeerAddress {
+    pub(super) fn peer(&self) -> &PeerAddress {
         &self.address
     }
 
@@ -62,7 +62,7 @@ impl Link {
         self.current.borrow().as_ref().err().cloned().unwrap_or_default()
     }
 
-    pub(super) fn cast(&self, cast: Bytes) {
+    pub(super) fn send(&self, cast: Bytes) {
         self.outbox.put(wire::clock::now(), cast);
     }
 }

@@ -157,7 +157,7 @@ impl HubPeers {
     /// Sets the revoked nodes and closes all connections with them.
     pub fn revoke(&self, names: BTreeSet<String>) {
         let mut state = self.lock();
-        state.links.retain(|_, link| !names.contains(&link.neighbour().name));
+        state.links.retain(|_, link| !names.contains(&link.peer().name));
         state.callers.retain(|name, (_, connection)| {
             let revoked = names.contains(name);
             if revoked {
@@ -173,7 +173,7 @@ impl HubPeers {
         nodes.remove(&self.0.me);
         let mut state = self.lock();
         nodes.retain(|_, node| !state.revoked.contains(&node.name));
-        state.links.retain(|id, link| nodes.get(id) == Some(link.neighbour()));
+        state.links.retain(|id, link| nodes.get(id) == Some(link.peer()));
         state.callers.retain(|name, (id, connection)| {
             let known = nodes.get(id).is_some_and(|node| node.name == *name);
             if !known {
@@ -193,9 +193,9 @@ impl HubPeers {
         let state = self.lock();
         match to {
             Recipients::One(node) => {
-                state.links.get(&node).into_iter().for_each(|link| link.cast(line.clone()))
+                state.links.get(&node).into_iter().for_each(|link| link.send(line.clone()))
             }
-            Recipients::All => state.links.values().for_each(|link| link.cast(line.clone())),
+            Recipients::All => state.links.values().for_each(|link| link.send(line.clone())),
         }
     }
 
@@ -207,7 +207,7 @@ impl HubPeers {
 
     /// The name of another node.
     pub fn name_of(&self, node: NodeId) -> Option<String> {
-        self.lock().links.get(&node).map(|link| link.neighbour().name.clone())
+        self.lock().links.get(&node).map(|link| link.peer().name.clone())
     }
 
     /// Received messages about audit logs. They are kept apart from the others, which can't wait. Must be called only once.

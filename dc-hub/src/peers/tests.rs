@@ -24,7 +24,7 @@ use wire::transport::{Identity, QuicHandle, TransportSettings, bind_hub_endpoint
 use super::{HubPeers, PeerAddress, PeerMessage, Recipients};
 
 /// For whatever must happen at all: far longer than it takes on a busy machine.
-async fn soon<T>(what: &str, happens: impl Future<Output = T>) -> T {
+async fn with_timeout<T>(what: &str, happens: impl Future<Output = T>) -> T {
     tokio::time::timeout(Duration::from_secs(60), happens)
         .await
         .unwrap_or_else(|_| panic!("{what}: not in 60 s"))
@@ -60,7 +60,7 @@ impl Authority {
 }
 
 /// One hub node, as far as this goes.
-struct Running {
+struct RunningNode {
     peers: HubPeers,
     peer_messages: mpsc::Receiver<(NodeId, PeerMessage)>,
     log: ControlLog,
@@ -68,7 +68,7 @@ struct Running {
     accepting: JoinHandle<()>,
 }
 
-struct Site {
+struct TestCluster {
     authority: Authority,
     addresses: BTreeMap<u64, SocketAddr>,
 }
@@ -77,7 +77,7 @@ fn name(id: u64) -> String {
     format!("hub-{id}")
 }
 
-impl Site {
+impl TestCluster {
     /// Finds ports for so many nodes.
     fn new(nodes: u64) -> Self {
         let port = |id| {
@@ -101,7 +101,7 @@ impl Site {
         self.members().iter().map(super::peer_address).collect()
     }
 
-    async fn start(&self, id: u64) -> Running {
+    async fn start(&self, id: u64) -> RunningNode {
         let identity = self.authority.hub(&name(id));
         let here = QuicHandle::from(tokio::runtime::Handle::current());
         let endpoint =
@@ -114,16 +114,16 @@ impl Site {
             .unwrap();
         peers.attach(&log, self.configured(), &Workers::default());
         let accepting = tokio::spawn(accept(endpoint.clone(), peers.clone()));
-        Running { peers, peer_messages, log, endpoint, accepting }
+        RunningNode { peers, peer_messages, log, endpoint, accepting }
     }
 
-    async fn three(&self) -> (BTreeMap<u64, Running>, u64) {
+    async fn start_three(&self) -> (BTreeMap<u64, RunningNode>, u64) {
         let mut nodes = BTreeMap::new();
         for id in 1..=3 {
             nodes.insert(id, self.start(id).await);
         }
         nodes[&1].log.bootstrap(self.members(), TwoVoterPolicy::Refuse).await.unwrap();
-        let leader = leads(nodes.values()).await;
+        let leader = wait_for_leader(nodes.values()).await;
         (nodes, leader)
     }
 }
@@ -140,7 +140,7 @@ async fn accept(endpoint: quinn::Endpoint, peers: HubPeers) {
     }
 }
 
-impl Running {
+impl RunningNode {
     /// Ends at once, as far as the others can see.
     fn cut(&self) {
         self.accepting.abort();
@@ -158,10 +158,10 @@ impl Running {
 }
 
 async fn leadership(log: &ControlLog, want: impl FnMut(&Leadership) -> bool) -> Leadership {
-    *soon("leadership", log.leadership().wait_for(want)).await.unwrap()
+    *with_timeout("leadership", log.leadership().wait_for(want)).await.unwrap()
 }
 
-async fn leads<'a>(nodes: impl IntoIterator<Item = &'a Running>) -> u64 {
+async fn wait_for_leader<'a>(nodes: impl IntoIterator<Item = &'a RunningNode>) -> u64 {
     let waits = nodes.into_iter().map(|node| Box::pin(leadership(&node.log, |now| now.own_term.is_some())));
     futures::future::select_all(waits).await.0.leader.unwrap().0
 }
@@ -173,40 +173,40 @@ fn host(name: &str) -> ControlCommand {
 }
 
 /// Proposes until it is in: on a busy machine a leader may change at any moment, and this command may be repeated.
-async fn agree(log: &ControlLog, name: &str) {
+async fn commit_host(log: &ControlLog, name: &str) {
     let proposing = async {
         while log.propose(host(name)).await.is_err() {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
-    soon("the proposal is in", proposing).await;
+    with_timeout("the proposal is in", proposing).await;
 }
 
-async fn host_arrives(log: &ControlLog, name: &str) {
+async fn wait_for_host(log: &ControlLog, name: &str) {
     let (mut follow, host) = (log.follow(), HostId::new(name).unwrap());
     let arrival = async { while !follow.next().await.unwrap().state.hosts().contains_key(&host) {} };
-    soon("the entry arrives", arrival).await;
+    with_timeout("the entry arrives", arrival).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn three_nodes_agree_lose_their_leader_and_get_it_back() {
-    let site = Site::new(3);
-    let (mut nodes, leader) = site.three().await;
+async fn three_nodes_replace_a_killed_leader_which_then_catches_up() {
+    let site = TestCluster::new(3);
+    let (mut nodes, leader) = site.start_three().await;
     let follower = (1..=3).find(|id| *id != leader).unwrap();
     leadership(&nodes[&follower].log, |now| now.leader == Some(NodeId(leader))).await;
-    agree(&nodes[&follower].log, "first").await;
+    commit_host(&nodes[&follower].log, "first").await;
 
     nodes.remove(&leader).unwrap().kill().await;
-    let next = leads(nodes.values()).await;
-    agree(&nodes[&next].log, "second").await;
+    let next = wait_for_leader(nodes.values()).await;
+    commit_host(&nodes[&next].log, "second").await;
 
     nodes.insert(leader, site.start(leader).await);
     for node in nodes.values() {
-        host_arrives(&node.log, "second").await;
+        wait_for_host(&node.log, "second").await;
     }
-    agree(&nodes[&leader].log, "third").await;
+    commit_host(&nodes[&leader].log, "third").await;
     for node in nodes.values() {
-        host_arrives(&node.log, "third").await;
+        wait_for_host(&node.log, "third").await;
         assert_eq!(node.log.state(), nodes[&next].log.state());
     }
     for node in nodes.into_values() {
@@ -215,9 +215,9 @@ async fn three_nodes_agree_lose_their_leader_and_get_it_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_minority_proposes_nothing_and_a_cut_leader_does_not_know() {
-    let site = Site::new(3);
-    let (mut nodes, leader) = site.three().await;
+async fn an_isolated_leader_reports_an_unknown_outcome_then_refuses_proposals() {
+    let site = TestCluster::new(3);
+    let (mut nodes, leader) = site.start_three().await;
     let followers: Vec<u64> = (1..=3).filter(|id| *id != leader).collect();
     let log = nodes[&leader].log.clone();
     // Within its lease it believes that it leads.
@@ -237,8 +237,8 @@ async fn a_minority_proposes_nothing_and_a_cut_leader_does_not_know() {
     }
     // With one of the others it is a majority again, and what was unknown is decided: here it comes to be.
     let back = site.start(followers[0]).await;
-    leads([&nodes[&leader], &back]).await;
-    host_arrives(&log, "alone").await;
+    wait_for_leader([&nodes[&leader], &back]).await;
+    wait_for_host(&log, "alone").await;
     nodes.insert(followers[0], back);
     for node in nodes.into_values() {
         node.kill().await;
@@ -247,7 +247,7 @@ async fn a_minority_proposes_nothing_and_a_cut_leader_does_not_know() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn broadcasts_arrive_and_unknown_peers_are_refused() {
-    let site = Site::new(3);
+    let site = TestCluster::new(3);
     let mut two = (site.start(1).await, site.start(2).await);
     let hint = |site: &str| {
         let site = SiteId::new(site).unwrap();
@@ -263,12 +263,12 @@ async fn broadcasts_arrive_and_unknown_peers_are_refused() {
             }
         }
     };
-    assert_eq!(soon("a cast", heard).await, (NodeId(1), hint("shop")));
+    assert_eq!(with_timeout("a cast", heard).await, (NodeId(1), hint("shop")));
     two.1.peers.send(Recipients::One(NodeId(1)), &hint("kiosk"));
-    assert_eq!(soon("a cast", two.0.peer_messages.recv()).await.unwrap(), (NodeId(2), hint("kiosk")));
+    assert_eq!(with_timeout("a cast", two.0.peer_messages.recv()).await.unwrap(), (NodeId(2), hint("kiosk")));
 
     // A node of the same authority that nobody named.
-    let stranger = Site { authority: site.authority, addresses: site.addresses.clone() };
+    let stranger = TestCluster { authority: site.authority, addresses: site.addresses.clone() };
     let identity = stranger.authority.hub("hub-9");
     let here = QuicHandle::from(tokio::runtime::Handle::current());
     let loopback = (Ipv4Addr::LOCALHOST, 0).into();
@@ -277,7 +277,7 @@ async fn broadcasts_arrive_and_unknown_peers_are_refused() {
     let address = stranger.addresses[&1];
     let dialled =
         wire::transport::connect_node(&endpoint, config, ("hub-1", address), Duration::from_secs(10)).await;
-    let ended = soon("it is turned away", dialled.unwrap().closed()).await;
+    let ended = with_timeout("it is turned away", dialled.unwrap().closed()).await;
     assert!(wire::transport::explain(&ended).contains("hub-9"), "{ended}");
 
     let error = two.0.peers.call(NodeId(7), "?".into()).await.unwrap_err();

@@ -13,7 +13,7 @@ use wire::SiteId;
 use wire::text::excerpt;
 
 use super::links::{Links, call};
-use super::mirrors::Mirrors;
+use super::mirrors::CatalogMirrors;
 
 /// For a site that has just connected for the first time.
 const FIRST_REPORT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -24,7 +24,7 @@ const OUTCOME_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) struct HubProvisioner {
     pub(super) links: Arc<Links>,
-    pub(super) mirrors: Mirrors,
+    pub(super) mirrors: CatalogMirrors,
 }
 
 impl HubProvisioner {

@@ -11,12 +11,12 @@ use wire::SiteId;
 use wire::text::excerpt;
 
 use super::links::call;
-use super::mirrors::Mirrors;
+use super::mirrors::CatalogMirrors;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Returns when the connection or the control log is closed.
-pub(super) async fn run(mirrors: &Mirrors, site: &SiteId, connection: &Connection) {
+pub(super) async fn run(mirrors: &CatalogMirrors, site: &SiteId, connection: &Connection) {
     if !await_registration(mirrors, site).await {
         return;
     }
@@ -37,7 +37,7 @@ pub(super) async fn run(mirrors: &Mirrors, site: &SiteId, connection: &Connectio
 }
 
 /// A new site is registered after its first connection. Returns false if the control log closes first.
-async fn await_registration(mirrors: &Mirrors, site: &SiteId) -> bool {
+async fn await_registration(mirrors: &CatalogMirrors, site: &SiteId) -> bool {
     let mut entries = mirrors.log.follow();
     while let Some(applied) = entries.latest().await {
         if applied.state.site(site).is_some_and(|known| !known.revoked) {
@@ -48,7 +48,7 @@ async fn await_registration(mirrors: &Mirrors, site: &SiteId) -> bool {
 }
 
 struct Delivery<'a> {
-    mirrors: &'a Mirrors,
+    mirrors: &'a CatalogMirrors,
     site: &'a SiteId,
     connection: &'a Connection,
 }

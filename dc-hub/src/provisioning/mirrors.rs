@@ -18,14 +18,14 @@ const REPORT_BYTES_PER_S: f64 = 16_384.0;
 const REPORT_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
-pub(super) struct Mirrors {
+pub(super) struct CatalogMirrors {
     pub(super) log: ControlLog,
     /// Unlike the log itself, this wakes the sessions only when cameras have changed.
     changes: watch::Sender<()>,
     next_report: Arc<Mutex<BTreeMap<SiteId, Instant>>>,
 }
 
-impl Mirrors {
+impl CatalogMirrors {
     pub(super) fn follow(log: &ControlLog, workers: &Workers) -> Self {
         let mirrors =
             Self { log: log.clone(), changes: watch::Sender::default(), next_report: Arc::default() };

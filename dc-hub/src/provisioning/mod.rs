@@ -17,18 +17,18 @@ use service::workers::Workers;
 use wire::SiteId;
 
 use links::{Link, Links};
-use mirrors::Mirrors;
+use mirrors::CatalogMirrors;
 
 #[derive(Default)]
 pub struct ProvisioningService {
     links: Arc<Links>,
-    mirrors: OnceLock<Mirrors>,
+    mirrors: OnceLock<CatalogMirrors>,
 }
 
 impl ProvisioningService {
     /// Must be called before sites connect. Returns what serves the API.
     pub fn start(&self, log: &ControlLog, workers: &Workers) -> Arc<dyn provision::Provisioner> {
-        let mirrors = self.mirrors.get_or_init(|| Mirrors::follow(log, workers)).clone();
+        let mirrors = self.mirrors.get_or_init(|| CatalogMirrors::follow(log, workers)).clone();
         Arc::new(api::HubProvisioner { links: self.links.clone(), mirrors })
     }
 

@@ -34,7 +34,7 @@ pub(super) struct ColocatedHosts {
 
 impl ColocatedHosts {
     /// Returns the path of the heartbeat, and since when they have arrived over it without interruption.
-    pub(super) fn heard(
+    pub(super) fn handle_heartbeat(
         &mut self,
         now: BootInstant,
         host: &HostId,
@@ -53,7 +53,7 @@ impl ColocatedHosts {
     }
 
     /// Converts a host's report about the cameras of another site.
-    pub(super) fn answers(
+    pub(super) fn probe_results(
         &mut self,
         now: BootInstant,
         (name, site): (&SiteId, &SiteRecord),
@@ -86,7 +86,7 @@ impl ColocatedHosts {
     }
 
     /// Forgets hosts and sites that don't need it any more.
-    pub(super) fn applied(&mut self, state: &ControlState) {
+    pub(super) fn handle_applied(&mut self, state: &ControlState) {
         let stands_by = |name: &SiteId| {
             let beside = |site: &SiteRecord| {
                 site.placement.as_ref().is_some_and(|host| site.colocated_hosts.contains(host))
@@ -174,8 +174,8 @@ pub(super) mod tests {
         let (mut besides, began) = (ColocatedHosts::default(), BootInstant(1_000_000_000));
         let mut unbroken = |ms: u64| {
             let now = began + Duration::from_millis(ms);
-            let heard = besides.heard(now, &host, &way).unwrap();
-            besides.answers(now, (&name, &site), &host, &heard, &report()).path_up_for
+            let heard = besides.handle_heartbeat(now, &host, &way).unwrap();
+            besides.probe_results(now, (&name, &site), &host, &heard, &report()).path_up_for
         };
         assert_eq!(unbroken(0), Some(Duration::ZERO));
         assert_eq!((unbroken(1_000), unbroken(2_250)), (Some(S), Some(Duration::from_millis(2_250))));
@@ -204,8 +204,8 @@ pub(super) mod tests {
         let (mut besides, began) = (ColocatedHosts::default(), BootInstant(1_000_000_000));
         let mut at = |s: u32, site: &SiteRecord| {
             let now = began + s * S;
-            let heard = besides.heard(now, &host, &way).unwrap();
-            besides.answers(now, (&name, site), &host, &heard, &report())
+            let heard = besides.handle_heartbeat(now, &host, &way).unwrap();
+            besides.probe_results(now, (&name, site), &host, &heard, &report())
         };
         let (before, during, after) = (at(0, &home), at(1, &drilled), at(2, &home));
         assert_eq!((before.cameras.len(), during.cameras.len(), after.cameras.len()), (1, 0, 1));

@@ -71,7 +71,7 @@ impl DecisionHistory {
         inner.verdicts.insert(report.site.clone(), (wire::clock::wall(), report));
     }
 
-    pub(super) fn applied(&self, index: u64, events: &[ControlEvent]) {
+    pub(super) fn handle_applied(&self, index: u64, events: &[ControlEvent]) {
         let at_us = wire::clock::wall();
         let mut inner = self.lock();
         for event in events {

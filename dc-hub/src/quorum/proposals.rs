@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_thousand_recorders_that_die_at_once_are_all_asked_about() {
+    async fn a_burst_of_a_thousand_suspicions_is_proposed_without_loss() {
         let dir = tempfile::tempdir().unwrap();
         let log = log_of_one_node(dir.path()).await;
         let mut follow = log.follow();

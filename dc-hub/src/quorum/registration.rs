@@ -170,7 +170,7 @@ impl Registration {
     /// The first missing step of a site's registration. Each step depends on the one before.
     fn site(&self, state: &ControlState, facts: &SiteStandbySpec) -> Option<ControlCommand> {
         let site = facts.site.clone();
-        let home = home(&site)?;
+        let home = home_host_id(&site)?;
         let own = home == self.own.host;
         match state.hosts().get(&home).map(|known| &known.spec.kind) {
             None if own => return self.host(state),
@@ -251,7 +251,7 @@ fn confirmed(state: &ControlState, site: SiteId, digest: Digest) -> Option<Contr
 }
 
 /// The host id of a site's own machine.
-pub(super) fn home(site: &SiteId) -> Option<HostId> {
+pub(super) fn home_host_id(site: &SiteId) -> Option<HostId> {
     HostId::new(site.as_str()).ok() // both are slugs: it always fits
 }
 

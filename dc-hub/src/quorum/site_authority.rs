@@ -59,8 +59,8 @@ impl SiteAuthorityView {
 
     /// Loads the present state of the control log.
     pub fn load(&self, log: &ControlLog) {
-        self.members(log.members().borrow().clone());
-        self.applied(log.state());
+        self.set_members(log.members().borrow().clone());
+        self.handle_applied(log.state());
     }
 
     /// Accepts sites from now on.
@@ -75,7 +75,7 @@ impl SiteAuthorityView {
 
     /// Takes in a new state of the log. Only the connections that it may concern are notified: there are thousands
     /// of them, and as many log entries when they register.
-    pub(super) fn applied(&self, state: Arc<ControlState>) {
+    pub(super) fn handle_applied(&self, state: Arc<ControlState>) {
         let mut known = self.lock();
         let earlier = std::mem::replace(&mut known.state, state.clone());
         known.recorded.retain(|site, _| state.site(site).is_some_and(SiteRecord::is_taken_over));
@@ -97,7 +97,7 @@ impl SiteAuthorityView {
     }
 
     /// Sets the cameras that the standby of this site records.
-    pub(super) fn recorded(&self, site: &SiteId, cameras: BTreeSet<CameraId>) {
+    pub(super) fn set_recorded_cameras(&self, site: &SiteId, cameras: BTreeSet<CameraId>) {
         let mut known = self.lock();
         let before = match cameras.is_empty() {
             true => known.recorded.remove(site).unwrap_or_default(),
@@ -108,7 +108,7 @@ impl SiteAuthorityView {
         }
     }
 
-    pub(super) fn members(&self, members: BTreeMap<NodeId, Member>) {
+    pub(super) fn set_members(&self, members: BTreeMap<NodeId, Member>) {
         let mut known = self.lock();
         known.members = members;
         known.notify_all();
@@ -364,7 +364,7 @@ mod tests {
         let mut woken_by = |command| {
             index += 1;
             state.apply(LogPosition { index, term: Term(1), time: UnixMicros(0) }, &command).unwrap();
-            view.applied(Arc::new(state.clone()));
+            view.handle_applied(Arc::new(state.clone()));
             changes.each_mut().map(|changes| changes.borrow_and_update().has_changed())
         };
         assert_eq!(woken_by(ControlCommand::AddNode { node: NodeId(1), role: NodeRole::Full }), [true; 3]);
@@ -396,10 +396,10 @@ mod tests {
                 .map(|id| ControlCommand::AddNode { node: NodeId(*id), role: NodeRole::Full })
                 .collect();
             commands.push(ControlCommand::Membership(Membership::of([NodeId(2)])));
-            site_authority.applied(applied(commands));
+            site_authority.handle_applied(applied(commands));
             let left =
                 Member { role: NodeRole::Full, name: "hub-2".to_owned(), address: "hub-2:7443".to_owned() };
-            site_authority.members(BTreeMap::from([(NodeId(2), left)]));
+            site_authority.set_members(BTreeMap::from([(NodeId(2), left)]));
             site_authority.standing(&site).voters[0].addresses.clone()
         };
         assert_eq!(published(&[1, 2]), ["hub-2:7443"]);
@@ -430,8 +430,8 @@ mod tests {
                 let (name, address) = (format!("hub-{n}"), format!("hub-{n}:7443"));
                 (NodeId(n), Member { role: NodeRole::Full, name, address })
             };
-            site_authority.members((1..=3).map(member).collect());
-            site_authority.applied(state.clone());
+            site_authority.set_members((1..=3).map(member).collect());
+            site_authority.handle_applied(state.clone());
             site_authority
         };
         let keeper = site_authority("hub-1");

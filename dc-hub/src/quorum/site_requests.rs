@@ -427,7 +427,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_is_revoked_that_got_its_certificate_a_moment_ago() {
+    fn a_revocation_covers_a_certificate_that_was_just_issued() {
         let new = issued(5);
         assert_eq!(revoked_until(new), new, "the control log may not know its certificate yet");
     }

@@ -22,7 +22,7 @@ use super::colocated::ColocatedHosts;
 use super::footage::FootageClaims;
 use super::history::DecisionHistory;
 use super::proposals::Proposals;
-use super::registration::{LocalNode, Registration, home};
+use super::registration::{LocalNode, Registration, home_host_id};
 use super::{QuorumDependencies, SiteAuthorityView, StandbyProtection};
 use crate::cameras::RecordingSnapshots;
 use crate::drills::DrillUpdate;
@@ -121,9 +121,9 @@ pub(super) async fn run(
         task.carry_out();
         tokio::select! {
             first = gathered(&mut heard, looked_at + BATCH_DELAY) => {
-                task.heard(&first);
+                task.handle_site_message(&first);
                 while let Some(more) = heard.try_recv() {
-                    task.heard(&more);
+                    task.handle_site_message(&more);
                 }
                 looked_at = wire::clock::now();
             }
@@ -132,7 +132,7 @@ pub(super) async fn run(
             (site, beat) = next(&mut beats) => task.handle_own_heartbeat(site, beat),
             Some(known) = facts.recv() => task.handle_site_facts(known),
             applied = follow.next() => match applied {
-                Some(applied) => task.applied(applied),
+                Some(applied) => task.handle_applied(applied),
                 None => break,
             },
             Ok(()) = leadership.changed() => {
@@ -140,7 +140,7 @@ pub(super) async fn run(
                 task.leader = now.leader;
                 task.node.handle_leadership(boot(), now.own_term);
             }
-            Ok(()) = members.changed() => task.site_authority.members(members.borrow_and_update().clone()),
+            Ok(()) = members.changed() => task.site_authority.set_members(members.borrow_and_update().clone()),
             _ = looks.tick() => {
                 task.check_disk(&log);
                 task.update_cameras();
@@ -204,7 +204,7 @@ struct Task {
 }
 
 impl Task {
-    fn heard(&mut self, heard: &SiteMessage) {
+    fn handle_site_message(&mut self, heard: &SiteMessage) {
         let now = boot();
         match heard {
             SiteMessage::Heartbeat { site, path, heartbeat } => {
@@ -253,7 +253,7 @@ impl Task {
         path: &PathId,
         reported: &[ColocatedSiteReport],
     ) {
-        let Some(host) = home(machine) else { return };
+        let Some(host) = home_host_id(machine) else { return };
         let state = self.state.clone();
         let named = |one| -> Option<(&ColocatedSiteReport, &SiteRecord)> {
             let one: &ColocatedSiteReport = one;
@@ -263,10 +263,10 @@ impl Task {
         if reported.is_empty() {
             return;
         }
-        let Some(way) = self.besides.heard(now, &host, path) else { return };
+        let Some(way) = self.besides.handle_heartbeat(now, &host, path) else { return };
         for (one, site) in reported {
             if state.probes_cameras_of(&one.site, &host) {
-                let answers = self.besides.answers(now, (&one.site, site), &host, &way, one);
+                let answers = self.besides.probe_results(now, (&one.site, site), &host, &way, one);
                 self.node.handle_probe_results(now, &answers);
                 self.publish_protection(now);
             }
@@ -280,7 +280,7 @@ impl Task {
             if let Some(beat) = one.heartbeat.as_ref().filter(|_| !site.hosts_without_footage.contains(&host))
             {
                 self.node.handle_heartbeat(now, &one.site, &host, path, beat);
-                self.site_authority.recorded(&one.site, self.node.recorded_by_standby(&one.site));
+                self.site_authority.set_recorded_cameras(&one.site, self.node.recorded_by_standby(&one.site));
             }
         }
     }
@@ -360,17 +360,17 @@ impl Task {
 
     fn handle_standby_heartbeat(&mut self, site: &SiteId, host: &HostId, beat: &Heartbeat) {
         self.node.handle_heartbeat(boot(), site, host, &hub_path(), beat);
-        self.site_authority.recorded(site, self.node.recorded_by_standby(site));
+        self.site_authority.set_recorded_cameras(site, self.node.recorded_by_standby(site));
     }
 
-    fn applied(&mut self, applied: AppliedEntry) {
+    fn handle_applied(&mut self, applied: AppliedEntry) {
         let AppliedEntry { index, state, events } = applied;
-        self.decisions.applied(index, &events);
-        self.site_authority.applied(state.clone());
+        self.decisions.handle_applied(index, &events);
+        self.site_authority.handle_applied(state.clone());
         if let Some(standby) = &self.standby {
             standby.handle_state(state.clone());
         }
-        self.besides.applied(&state);
+        self.besides.handle_applied(&state);
         self.report_to_drills(&state, &events);
         self.node.handle_applied(boot(), &state, &events);
         self.state = state;

@@ -94,7 +94,7 @@ async fn a_tail_of_a_lost_run_becomes_an_entry_of_the_vault() {
 }
 
 #[tokio::test]
-async fn what_was_salvaged_is_exported_and_proven() {
+async fn salvaged_footage_exports_with_a_valid_proof() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     // The vault gives it another number than the run that recorded it.
@@ -124,7 +124,7 @@ async fn a_tail_is_salvaged_once_however_often_the_hub_restarts() {
 }
 
 #[tokio::test]
-async fn a_tail_that_a_later_run_recovered_is_left_to_it() {
+async fn a_tail_recovered_by_a_later_run_is_not_salvaged() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     let parts = parts(&ledger(OLD));
@@ -166,7 +166,7 @@ async fn recovered_by(vault: &Vault, by: &LedgerSender, parts: Vec<NewJournalPar
 }
 
 #[tokio::test]
-async fn a_segment_that_names_another_sites_tail_takes_nothing_of_it() {
+async fn a_segment_cannot_claim_another_sites_tail() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     vault.claim(&agent(), &ledger(OLD), &proto::LedgerState::default()).await.unwrap();
@@ -177,13 +177,13 @@ async fn a_segment_that_names_another_sites_tail_takes_nothing_of_it() {
     let forged = recovered_by(&vault, &thief, parts(&ledger(NEW))).await;
     let known = wire::session::hub::VaultView::segment(&vault, &forged, SegmentNumber(0)).unwrap();
     assert_eq!(known.recovered_from, None, "all parts are asked for");
-    assert_eq!(vault.complete(&forged, SegmentNumber(0), Seq(0)).await, AssemblyResult::Held);
+    assert_eq!(vault.assemble_segment(&forged, SegmentNumber(0), Seq(0)).await, AssemblyResult::Held);
     assert_eq!(vault.journal().of_ledger(&ledger(OLD)).len(), 1, "it is still there");
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
 }
 
 #[tokio::test]
-async fn a_tail_outlives_a_segment_that_was_not_made_of_it() {
+async fn a_tail_is_salvaged_if_the_recovered_segment_has_other_content() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     vault.claim(&agent(), &ledger(OLD), &proto::LedgerState::default()).await.unwrap();
@@ -193,7 +193,7 @@ async fn a_tail_outlives_a_segment_that_was_not_made_of_it() {
     // Of the same site, but what it has is something else.
     let forged = recovered_by(&vault, &agent(), parts(&ledger(NEW))).await;
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 0, "it may be made of it");
-    assert_eq!(vault.complete(&forged, SegmentNumber(0), Seq(0)).await, AssemblyResult::Held);
+    assert_eq!(vault.assemble_segment(&forged, SegmentNumber(0), Seq(0)).await, AssemblyResult::Held);
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
     assert!(vault.journal().all().is_empty());
 }
@@ -214,7 +214,7 @@ fn damage(vault_dir: &std::path::Path, part: &NewJournalPart) {
 }
 
 #[tokio::test]
-async fn what_is_left_on_both_sides_of_a_damaged_record_is_salvaged() {
+async fn parts_before_and_after_a_damaged_record_are_salvaged() {
     for restarted in [true, false] {
         let dir = tempfile::tempdir().unwrap();
         let mut vault = Vault::open(dir.path(), 1 << 20).unwrap();
@@ -250,12 +250,12 @@ async fn what_is_left_on_both_sides_of_a_damaged_record_is_salvaged() {
 }
 
 #[tokio::test]
-async fn a_tail_without_its_header_gets_that_of_another_segment_of_the_run() {
+async fn a_tail_without_a_header_borrows_one_from_the_same_run() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     let parts = parts(&ledger(OLD));
     let whole = recovered_by(&vault, &agent(), parts.clone()).await;
-    assert_eq!(vault.complete(&whole, SegmentNumber(0), Seq(0)).await, AssemblyResult::Held);
+    assert_eq!(vault.assemble_segment(&whole, SegmentNumber(0), Seq(0)).await, AssemblyResult::Held);
     for part in &parts[1..] {
         vault.store_part(&NewJournalPart { segment: SegmentNumber(1), ..part.clone() }).await.unwrap();
     }
@@ -263,7 +263,7 @@ async fn a_tail_without_its_header_gets_that_of_another_segment_of_the_run() {
 }
 
 #[tokio::test]
-async fn a_damaged_part_is_asked_for_and_the_segment_becomes_whole() {
+async fn a_damaged_part_is_requested_again_and_completes_the_segment() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     let parts = parts(&ledger(NEW));
@@ -277,7 +277,7 @@ async fn a_damaged_part_is_asked_for_and_the_segment_becomes_whole() {
     }
     damage(dir.path(), &parts[3]);
     let of = ledger(NEW);
-    let complete = || vault.complete(&of, SegmentNumber(0), Seq(0));
+    let complete = || vault.assemble_segment(&of, SegmentNumber(0), Seq(0));
     assert_eq!(complete().await, AssemblyResult::Mismatch, "the site is asked");
     let kept = vault.journal().parts(&ledger(NEW), SegmentNumber(0));
     assert_eq!(kept.len(), parts.len() as u64 - 1, "the others stay, should it not have them any more");
@@ -332,11 +332,14 @@ async fn only_the_recording_host_closes_its_tail() {
     }
     // The site comes back under another run, while the standby goes on.
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 0);
-    assert!(vault.unfinished(&agent()).is_empty(), "the site is not told of parts that are not its own");
+    assert!(
+        vault.unfinished_ledgers(&agent()).is_empty(),
+        "the site is not told of parts that are not its own"
+    );
     vault.end_earlier_ledgers(&agent(), NEW, &Default::default()).await.unwrap();
     assert!(!vault.archive().ledger(&ledger(OLD)).unwrap().ended, "nor does it end the run");
     assert_eq!(salvage_unfinished_segments(&vault, &host, NEW).await.unwrap(), 0, "it goes on");
-    assert_eq!(vault.unfinished(&host).len(), 1);
+    assert_eq!(vault.unfinished_ledgers(&host).len(), 1);
     // The ledger has one writer: neither the site nor another host continues it.
     let other = LedgerSender { host: Some("hub-3".to_owned()), ..host.clone() };
     for by in [&agent(), &other] {
@@ -350,7 +353,7 @@ async fn only_the_recording_host_closes_its_tail() {
 }
 
 #[tokio::test]
-async fn footage_lost_by_its_host_before_forwarding_is_gone_with_a_cause() {
+async fn footage_lost_before_forwarding_gets_a_tombstone_with_its_cause() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     let host = LedgerSender { site: site(), host: Some("hub-2".to_owned()) };
@@ -379,7 +382,7 @@ async fn footage_lost_by_its_host_before_forwarding_is_gone_with_a_cause() {
 }
 
 #[tokio::test]
-async fn what_the_vault_freed_itself_does_not_come_back_from_the_journal() {
+async fn freed_segments_are_not_restored_from_the_journal() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     let (of, parts) = (ledger(NEW), parts(&ledger(NEW)));
@@ -391,7 +394,7 @@ async fn what_the_vault_freed_itself_does_not_come_back_from_the_journal() {
     vault.claim(&agent(), &of, &proto::LedgerState::default()).await.unwrap();
     let entry = wire::entry::Entry::new(UnixMicros(9), Kind::Segment(segment));
     vault.store_entries(&site(), &of, wire::Seq(0), vec![entry]).await.unwrap();
-    let completed = vault.complete(&of, SegmentNumber(0), wire::Seq(0)).await;
+    let completed = vault.assemble_segment(&of, SegmentNumber(0), wire::Seq(0)).await;
     assert_eq!(completed, wire::session::hub::AssemblyResult::Held);
     let own = LedgerId { origin: vault.origin(), stream: of.stream.clone() };
     let (archive, at) = (vault.archive().clone(), UnixMicros(9));
@@ -422,7 +425,7 @@ async fn recorded_by_a_standby(vault: &Vault, site: &SiteId, ledger: &LedgerId) 
 }
 
 #[tokio::test]
-async fn what_standbys_recorded_is_entered_again_after_the_index_was_lost() {
+async fn standby_footage_is_reindexed_after_the_index_was_lost() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
     let other = SiteId::new("shop-2").unwrap();

@@ -46,13 +46,13 @@ impl RecentRuns {
             self.seen.pop_front();
         }
         let Some(other) = other.filter(|_| before.is_some()) else { return false };
-        let news = self.twins(now).is_none();
+        let news = self.duplicates(now).is_none();
         self.twins = Some((now, [other, own]));
         news
     }
 
     /// The two, while there are two.
-    pub(super) fn twins(&self, now: BootInstant) -> Option<&[DuplicateAgent; 2]> {
+    pub(super) fn duplicates(&self, now: BootInstant) -> Option<&[DuplicateAgent; 2]> {
         self.twins.as_ref().filter(|(at, _)| now.since(*at) < RECONNECT_TIMEOUT).map(|(_, twins)| twins)
     }
 }
@@ -73,7 +73,7 @@ mod tests {
         for n in [1, 1, 2, 2, 3] {
             assert!(!runs.handle_run(origin(n), "a", NOW));
         }
-        assert_eq!(runs.twins(NOW), None);
+        assert_eq!(runs.duplicates(NOW), None);
     }
 
     #[test]
@@ -83,8 +83,8 @@ mod tests {
         assert!(!runs.handle_run(origin(2), "b", NOW));
         assert!(runs.handle_run(origin(1), "a", NOW));
         assert!(!runs.handle_run(origin(2), "b", NOW), "it was said");
-        let addresses: Vec<_> = runs.twins(NOW).unwrap().iter().map(|twin| &*twin.address).collect();
+        let addresses: Vec<_> = runs.duplicates(NOW).unwrap().iter().map(|twin| &*twin.address).collect();
         assert_eq!(addresses, ["a", "b"]);
-        assert_eq!(runs.twins(NOW + RECONNECT_TIMEOUT), None);
+        assert_eq!(runs.duplicates(NOW + RECONNECT_TIMEOUT), None);
     }
 }

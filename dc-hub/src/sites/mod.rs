@@ -1,8 +1,8 @@
 //! The state of each site, from its connection and its last heartbeat.
 
 mod duplicate_agents;
-mod link;
 pub mod metrics;
+mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -121,7 +121,7 @@ impl SiteRegistry {
         let (mut sites, now) = (self.lock().sites.clone(), wire::clock::wall());
         let boot = BootInstant(wire::clock::boot_us());
         for state in sites.values_mut() {
-            state.twins = state.runs.twins(boot).cloned();
+            state.twins = state.runs.duplicates(boot).cloned();
             state.needs_restore_approval = now.since(state.restore_refused_us) < RESTORE_REQUEST_VALIDITY;
         }
         sites
@@ -171,7 +171,7 @@ impl SiteRegistry {
         if let Ok(origin) = OriginId::from_bytes(&hello.origin)
             && state.runs.handle_run(origin, &state.address.clone(), now)
         {
-            tracing::error!(%site, twins = ?state.runs.twins(now), "two agents are running with the identity of this site: stop one of them");
+            tracing::error!(%site, twins = ?state.runs.duplicates(now), "two agents are running with the identity of this site: stop one of them");
         }
         (ConnectionTicket(ticket), inner.connections.insert(site.clone(), connection.clone()))
     }
@@ -199,7 +199,7 @@ impl SiteRegistry {
 
     /// Applies a heartbeat from the machine with this certificate. `streams` are the names of its streams.
     pub(crate) fn handle_heartbeat(&self, shown: &SiteCertificate, streams: &[String], heartbeat: &Beat) {
-        let outlook = heartbeat.outlook.as_ref().map(link::outlook);
+        let outlook = heartbeat.outlook.as_ref().map(view::outlook);
         let (mut inner, now, site) = (self.lock(), wire::clock::wall(), &shown.site);
         if inner.certificates.get(site) != Some(&shown.issued) {
             inner.certificates.insert(site.clone(), shown.issued);
@@ -252,7 +252,7 @@ impl SiteRegistry {
     }
 
     /// Notes whether the site needs an approval for the footage that it asks for.
-    pub(super) fn needs_restore_approval(&self, site: &SiteId, needed: bool) {
+    pub(super) fn set_needs_restore_approval(&self, site: &SiteId, needed: bool) {
         let (mut inner, now) = (self.lock(), wire::clock::wall());
         let Some(state) = inner.sites.get_mut(site) else { return };
         if needed && now.since(state.restore_refused_us) >= RESTORE_REQUEST_VALIDITY {

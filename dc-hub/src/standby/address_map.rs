@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_site_has_its_own_ranges_and_those_that_it_is_mapped_to() {
+    fn allowed_ranges_include_a_sites_configured_and_mapped_ranges() {
         let addresses = CameraAddressPolicy {
             map: vec![rule("shop-1", "192.168.1.0/24", "10.7.1.0/24").unwrap()],
             allow: vec![(site("shop-1"), "10.8.0.0/16".parse().unwrap())],

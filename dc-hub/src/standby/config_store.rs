@@ -46,7 +46,7 @@ pub enum StandbyConfigStoreError {
 
 /// A stored configuration.
 #[derive(Clone)]
-struct Kept {
+struct StoredConfig {
     version: ConfigVersion,
     accepted: Arc<StandbyConfig>,
     unmapped: Arc<StandbyConfig>,
@@ -59,7 +59,7 @@ pub struct StandbyConfigStore {
     addresses: Mutex<CameraAddressPolicy>,
     /// Failed and successful logins to cameras.
     log_ins: Arc<LoginLimiter>,
-    kept: Mutex<BTreeMap<SiteId, Kept>>,
+    kept: Mutex<BTreeMap<SiteId, StoredConfig>>,
     /// One writer at a time, so that the newest revision remains on disk.
     writing: tokio::sync::Mutex<()>,
     changes: watch::Sender<u64>,
@@ -91,7 +91,7 @@ impl StandbyConfigStore {
             };
             match read(&key, &site, &path) {
                 Ok(one) => {
-                    let one = Kept::new(one, &addresses, &log_ins);
+                    let one = StoredConfig::new(one, &addresses, &log_ins);
                     let _ = facts.try_send(one.facts()); // a site that is too many tells again
                     kept.insert(site, one);
                 }
@@ -142,7 +142,7 @@ impl StandbyConfigStore {
         let encrypted = proto::Sealed { issued_us: shown.issued.0, ..encrypted.clone() };
         let _turn = self.writing.lock().await;
         let addresses = self.addresses();
-        let new = Kept::new(opened(&self.key, site, &encrypted)?, &addresses, &self.log_ins);
+        let new = StoredConfig::new(opened(&self.key, site, &encrypted)?, &addresses, &self.log_ins);
         let known = self.lock().get(site).cloned();
         let have = known.as_ref().map(|known| known.version).unwrap_or_default();
         if let Err(why) = have.check_next(new.version) {
@@ -187,7 +187,7 @@ impl StandbyConfigStore {
         sites.retain(|site| before.map != addresses.map || before.allowed(site) != addresses.allowed(site));
         for site in sites {
             match read(&self.key, &site, &self.dir.join(site.as_str())) {
-                Ok(one) => drop(self.lock().insert(site, Kept::new(one, &addresses, &self.log_ins))),
+                Ok(one) => drop(self.lock().insert(site, StoredConfig::new(one, &addresses, &self.log_ins))),
                 Err(error) => tracing::error!(%error, "can't update the addresses of a site's cameras"),
             }
         }
@@ -221,12 +221,12 @@ impl StandbyConfigStore {
         self.changes.subscribe()
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<SiteId, Kept>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<SiteId, StoredConfig>> {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Kept {
+impl StoredConfig {
     /// Converts the addresses of its cameras to those seen from this node.
     fn new(
         (certificate, mut accepted): (UnixMicros, StandbyConfig),
@@ -386,7 +386,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_this_user_can_read_it() {
+    async fn stored_configurations_are_readable_only_by_their_owner() {
         let dir = tempfile::tempdir().unwrap();
         let (configs, _facts) =
             StandbyConfigStore::open(&dir.path().join("standby"), CameraAddressPolicy::default(), key(1))
@@ -423,7 +423,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_cut_short_or_damaged_is_not_taken_for_a_configuration() {
+    async fn truncated_or_damaged_configuration_files_are_ignored() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join("shop-1.new"), b"half").unwrap();
         fs::write(dir.path().join("shop-2"), [0xff; 9]).unwrap();

@@ -40,20 +40,20 @@ pub(super) struct Recorders {
     server: Option<VirtualServer>,
     beats: u64,
     /// Cameras of the run, including those that were stopped, so that heartbeats mention them.
-    cameras: BTreeMap<CameraId, Recorded>,
-    prepared: BTreeMap<CameraId, Preparing>,
+    cameras: BTreeMap<CameraId, CameraRecording>,
+    prepared: BTreeMap<CameraId, PreparedConnection>,
     /// Runs that are closing their segments.
     closing: JoinSet<()>,
 }
 
-struct Recorded {
+struct CameraRecording {
     stream: StreamId,
     on: bool,
     /// The sub stream is recorded only because a gateway's uplink was full.
     is_reduced: bool,
 }
 
-struct Preparing {
+struct PreparedConnection {
     stream: StreamId,
     addresses: AllowedAddresses,
     task: AbortOnDropHandle<Option<DescribedSession>>,
@@ -74,7 +74,7 @@ impl Recorders {
     }
 
     /// Is anything being recorded?
-    pub(super) fn any(&self) -> bool {
+    pub(super) fn is_recording(&self) -> bool {
         self.cameras.values().any(|recorded| recorded.on)
     }
 
@@ -85,7 +85,7 @@ impl Recorders {
             AbortOnDropHandle::new(tokio::spawn(camera::prepare(CameraSessionOptions::of(camera, stream))));
         self.prepared.insert(
             id.clone(),
-            Preparing { stream: stream.id.clone(), addresses: camera.addresses.clone(), task },
+            PreparedConnection { stream: stream.id.clone(), addresses: camera.addresses.clone(), task },
         );
     }
 
@@ -107,7 +107,8 @@ impl Recorders {
         let camera = self.with_budget(accepted, camera);
         let server = self.server(accepted);
         server.start_stream(&camera, stream, prepared).await?;
-        self.cameras.insert(id.clone(), Recorded { stream: stream.id.clone(), on: true, is_reduced: false });
+        self.cameras
+            .insert(id.clone(), CameraRecording { stream: stream.id.clone(), on: true, is_reduced: false });
         Ok(())
     }
 
@@ -132,7 +133,7 @@ impl Recorders {
         adjustment: UplinkAdjustment,
         uses_uplink: impl Fn(&CameraId) -> bool,
     ) -> Vec<CameraId> {
-        let is_eligible = |id: &CameraId, recorded: &Recorded| match adjustment {
+        let is_eligible = |id: &CameraId, recorded: &CameraRecording| match adjustment {
             UplinkAdjustment::Restore => recorded.is_reduced,
             UplinkAdjustment::Reduce => {
                 find(accepted, id, StreamRole::Sub).is_some_and(|(_, sub)| sub.id != recorded.stream)
@@ -250,7 +251,7 @@ impl Recorders {
         let server = self.server.as_ref()?;
         self.beats += 1;
         let statuses = server.statuses().snapshot();
-        let camera = |(id, recorded): (&CameraId, &Recorded)| {
+        let camera = |(id, recorded): (&CameraId, &CameraRecording)| {
             camera_beat(id, recorded, statuses.get(&recorded.stream))
         };
         Some(Heartbeat {
@@ -263,7 +264,7 @@ impl Recorders {
     }
 }
 
-fn camera_beat(id: &CameraId, recorded: &Recorded, status: Option<&StreamStatus>) -> CameraReport {
+fn camera_beat(id: &CameraId, recorded: &CameraRecording, status: Option<&StreamStatus>) -> CameraReport {
     let state = match status.map(|status| status.state) {
         _ if !recorded.on => CameraState::Idle,
         Some(RecordingState::Down) | None => CameraState::Down,

@@ -104,7 +104,7 @@ impl SiteRoutes {
     }
 
     /// Waits until a camera's answer changes. Returns the camera if it has just become reachable. Cancel safe.
-    pub(super) async fn answer_changed(&mut self) -> Option<CameraId> {
+    pub(super) async fn wait_for_probe_change(&mut self) -> Option<CameraId> {
         let camera = std::future::poll_fn(|cx| {
             self.routes
                 .values_mut()

@@ -50,7 +50,7 @@ pub(super) async fn run(
     };
     task.routes.configure();
     let state = states.borrow_and_update().clone();
-    task.applied(&state);
+    task.handle_applied(&state);
     loop {
         task.follow_routes();
         task.run_actions().await;
@@ -61,12 +61,12 @@ pub(super) async fn run(
                     break;
                 }
                 let state = states.borrow_and_update().clone();
-                task.applied(&state);
+                task.handle_applied(&state);
                 if !state.probes_cameras_of(&task.site, &task.shared.options.host) {
                     break;
                 }
             }
-            reachable = task.routes.answer_changed() => {
+            reachable = task.routes.wait_for_probe_change() => {
                 if let Some(camera) = reachable.filter(|camera| task.routes.gateway_of(camera).is_some()) {
                     task.recorders.connect_now(&camera);
                 }
@@ -108,7 +108,7 @@ struct Task {
 
 impl Task {
     /// Applies the control log's present state.
-    fn applied(&mut self, state: &ControlState) {
+    fn handle_applied(&mut self, state: &ControlState) {
         self.routes.simulate_path_failure(
             state.site(&self.site).is_some_and(SiteRecord::simulates_unreachable_cameras),
         );
@@ -148,7 +148,7 @@ impl Task {
 
     /// Ends the run if it has neither authority nor cameras.
     fn end_idle_run(&mut self) {
-        if self.runner.authority().is_none() && !self.recorders.any() {
+        if self.runner.authority().is_none() && !self.recorders.is_recording() {
             self.recorders.end_run();
         }
     }
@@ -171,7 +171,7 @@ impl Task {
         self.routes.set_gateways(&links);
         self.routes.handle_progress(&self.recorders.frames());
         self.follow_routes();
-        if !self.recorders.any() {
+        if !self.recorders.is_recording() {
             return self.uplinks.clear();
         }
         for link in links {

@@ -18,7 +18,7 @@ async fn a_recorder_drill_suppresses_heartbeats_and_keeps_connections() {
     let agent = Agent::start(&authority, "shop-1", first.address).await;
     let mut heard = Vec::new();
     for hub in [&mut first, &mut second] {
-        heard.push(hub.hear(beat).await.1.number);
+        heard.push(hub.wait_for_message(beat).await.1.number);
     }
     until("the session is there", || first.has_session()).await;
     let since = |hub: &super::fixture::Hub| hub.sites.snapshot().values().map(|site| site.since_us).max();
@@ -29,7 +29,7 @@ async fn a_recorder_drill_suppresses_heartbeats_and_keeps_connections() {
     });
     for (hub, mut last) in [&mut first, &mut second].into_iter().zip(heard) {
         // Heartbeats are numbered, so missing ones show: ten fit into the drill, one every 500 ms.
-        let missed = hub.hear(|heard| {
+        let missed = hub.wait_for_message(|heard| {
             let (_, beat) = beat(heard)?;
             let missed = beat.number.saturating_sub(std::mem::replace(&mut last, beat.number));
             (missed > 5).then_some(missed)
@@ -41,7 +41,7 @@ async fn a_recorder_drill_suppresses_heartbeats_and_keeps_connections() {
     site_state.change(|standing| standing.covered = false);
     let mut last = None;
     for _ in 0..10 {
-        let (_, heard) = first.hear(beat).await;
+        let (_, heard) = first.wait_for_message(beat).await;
         let next = last.replace(heard.number).is_none_or(|last| heard.number <= last + 3);
         assert!(next, "beats are missing again");
     }
@@ -56,7 +56,7 @@ async fn a_link_drill_disconnects_and_reconnects_without_the_hub() {
     let (mut first, mut second, site_state) = two_nodes(&authority);
     let agent = Agent::start(&authority, "shop-1", first.address).await;
     for hub in [&mut first, &mut second] {
-        hub.hear(beat).await;
+        hub.wait_for_message(beat).await;
     }
     until("the session is there", || first.has_session()).await;
     site_state.change(|standing| {
@@ -66,7 +66,7 @@ async fn a_link_drill_disconnects_and_reconnects_without_the_hub() {
     until("the site is back", || first.has_session()).await;
     for hub in [&mut first, &mut second] {
         while hub.heard.try_recv().is_some() {}
-        hub.hear(beat).await;
+        hub.wait_for_message(beat).await;
     }
     agent.stop().await;
     first.stop().await;

@@ -105,7 +105,13 @@ impl Hub {
     /// Starts a single node with a vault quota of `quota` bytes per site.
     pub(crate) fn start_with_quota(authority: &Authority, quota: u64) -> Self {
         let alone = Arc::new(SingleNodeAuthority::new("hub-1"));
-        Self::start_with(authority, "hub-1", anywhere(), alone, (MemoryPools::new(MEMORY, 10), Some(quota)))
+        Self::start_with(
+            authority,
+            "hub-1",
+            any_loopback_address(),
+            alone,
+            (MemoryPools::new(MEMORY, 10), Some(quota)),
+        )
     }
 
     /// Like [`Self::start`], with a memory budget and a vault quota per site.
@@ -196,7 +202,7 @@ impl Hub {
     }
 
     /// Waits for the next message for which `of` returns `Some`.
-    pub(crate) async fn hear<T>(&mut self, mut of: impl FnMut(SiteMessage) -> Option<T>) -> T {
+    pub(crate) async fn wait_for_message<T>(&mut self, mut of: impl FnMut(SiteMessage) -> Option<T>) -> T {
         let next = async {
             loop {
                 if let Some(found) = of(self.heard.recv().await) {
@@ -318,6 +324,6 @@ pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
 }
 
 /// A loopback address with an ephemeral port.
-pub(crate) fn anywhere() -> SocketAddr {
+pub(crate) fn any_loopback_address() -> SocketAddr {
     ([127, 0, 0, 1], 0).into()
 }

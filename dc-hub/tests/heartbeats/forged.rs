@@ -125,7 +125,7 @@ impl Thief {
     }
 
     /// Waits for the next message for which `of` returns `Some`. Fails if the hub disconnects.
-    async fn hear<T>(&mut self, mut of: impl FnMut(hub_message::Kind) -> Option<T>) -> T {
+    async fn wait_for_message<T>(&mut self, mut of: impl FnMut(hub_message::Kind) -> Option<T>) -> T {
         let next = async {
             loop {
                 let message: proto::HubMessage = self.reader.next().await.unwrap().expect("the hub goes on");
@@ -138,7 +138,7 @@ impl Thief {
     }
 
     async fn acked(&mut self, ledger: &LedgerId, seq: u64) {
-        self.hear(|kind| match kind {
+        self.wait_for_message(|kind| match kind {
             hub_message::Kind::Ack(ack) => {
                 let same = ack.ledger == Some(ledger.to_proto());
                 (same && RangeSet::from_proto(&ack.seqs).contains(seq)).then_some(())
@@ -149,7 +149,7 @@ impl Thief {
     }
 
     async fn refused(&mut self) -> (RefuseCode, LedgerId) {
-        self.hear(|kind| match kind {
+        self.wait_for_message(|kind| match kind {
             hub_message::Kind::Refuse(refuse) => {
                 Some((refuse.code(), LedgerId::from_proto(refuse.ledger.as_ref()).unwrap()))
             }
@@ -221,7 +221,9 @@ async fn the_ledger_limit_is_per_site_not_per_connection() {
         let mut thief = Thief::connect(&authority, &hub, "shop-1", 100 + run).await;
         let offered = (2 + run * each..2 + (run + 1) * each).map(ledger);
         thief.offer(offered.clone()).await;
-        thief.hear(|kind| matches!(kind, hub_message::Kind::Have(have) if have.last).then_some(())).await;
+        thief
+            .wait_for_message(|kind| matches!(kind, hub_message::Kind::Have(have) if have.last).then_some(()))
+            .await;
         // Give each ledger an entry, since empty ones are removed at the next connection.
         for ledger in offered {
             thief.entries(&ledger, 0, &[event(1)]).await;

@@ -5,7 +5,7 @@
 mod drill;
 mod fixture;
 mod forged;
-mod stolen;
+mod memory_exhaustion;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use decide::heartbeat::{CameraState, Heartbeat, ShutdownNotice};
 use decide::{CameraId, PathId};
 use wire::proto;
 
-use fixture::{Agent, Authority, FixedAuthority, Hub, anywhere, until, voter};
+use fixture::{Agent, Authority, FixedAuthority, Hub, any_loopback_address, until, voter};
 
 fn beat(heard: SiteMessage) -> Option<(PathId, Heartbeat)> {
     match heard {
@@ -29,22 +29,23 @@ fn beat(heard: SiteMessage) -> Option<(PathId, Heartbeat)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn beats_arrive_typed_and_numbered() {
+async fn heartbeats_arrive_decoded_with_increasing_numbers() {
     let authority = Authority::new();
-    let mut hub = Hub::start(&authority, "hub-1", anywhere(), Arc::new(SingleNodeAuthority::new("hub-1")));
+    let mut hub =
+        Hub::start(&authority, "hub-1", any_loopback_address(), Arc::new(SingleNodeAuthority::new("hub-1")));
     let agent = Agent::start(&authority, "shop-1", hub.address).await;
-    let (path, first) = hub.hear(beat).await;
+    let (path, first) = hub.wait_for_message(beat).await;
     assert_eq!(path, PathId::new("wan").unwrap());
     assert_eq!(first.origin, agent.origin);
     assert_eq!(first.cameras.len(), 1);
     assert_eq!(first.cameras[0].camera, CameraId::new("shop-1/till-1").unwrap());
     // The first heartbeat may arrive on both transports, before QUIC is known to work.
     let later = |heard| beat(heard).filter(|(_, beat)| beat.number != first.number);
-    let (_, next) = hub.hear(later).await;
+    let (_, next) = hub.wait_for_message(later).await;
     assert!(next.number > first.number, "{} after {}", next.number, first.number);
     // Nobody answers at the camera's address.
     let down = |heard| beat(heard).filter(|(_, beat)| beat.cameras[0].state == CameraState::Down);
-    let (_, down) = hub.hear(down).await;
+    let (_, down) = hub.wait_for_message(down).await;
     assert_eq!((down.cameras[0].durable, down.cameras[0].keyframes), (None, 0));
     until("the status tells of the camera", || {
         let sites = hub.sites.snapshot();
@@ -57,17 +58,18 @@ async fn beats_arrive_typed_and_numbered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn beats_go_on_where_they_were_after_a_restart_of_the_hub() {
+async fn heartbeat_numbering_continues_after_a_hub_restart() {
     let authority = Authority::new();
     let alone = || Arc::new(SingleNodeAuthority::new("hub-1"));
-    let mut hub = Hub::start(&authority, "hub-1", anywhere(), alone());
+    let mut hub = Hub::start(&authority, "hub-1", any_loopback_address(), alone());
     let address = hub.address;
     let agent = Agent::start(&authority, "shop-1", address).await;
-    let (_, before) = hub.hear(beat).await;
+    let (_, before) = hub.wait_for_message(beat).await;
     hub.stop().await;
     let mut hub = Hub::start(&authority, "hub-1", address, alone());
     // A new connection gets the latest heartbeat, even if that was sent before.
-    let (_, after) = hub.hear(|heard| beat(heard).filter(|(_, beat)| beat.number > before.number)).await;
+    let (_, after) =
+        hub.wait_for_message(|heard| beat(heard).filter(|(_, beat)| beat.number > before.number)).await;
     assert_eq!(after.origin, before.origin);
     agent.stop().await;
     hub.stop().await;
@@ -76,7 +78,8 @@ async fn beats_go_on_where_they_were_after_a_restart_of_the_hub() {
 /// Two nodes that are announced as voters. The first keeps the site's vault.
 fn two_nodes(authority: &Authority) -> (Hub, Hub, Arc<FixedAuthority>) {
     let site_state = FixedAuthority::new(proto::Standing { owner: "hub-1".to_owned(), ..Default::default() });
-    let hubs = [1, 2].map(|id| Hub::start(authority, &format!("hub-{id}"), anywhere(), site_state.clone()));
+    let hubs = [1, 2]
+        .map(|id| Hub::start(authority, &format!("hub-{id}"), any_loopback_address(), site_state.clone()));
     site_state.change(|standing| {
         let voter = |(id, hub): (u64, &Hub)| voter(&format!("hub-{id}"), id, hub.address);
         standing.voters = (1..).zip(&hubs).map(voter).collect();
@@ -94,7 +97,7 @@ async fn every_voter_gets_the_same_heartbeats_and_replies_with_the_standing() {
     // The site is configured with the node that doesn't keep its vault.
     let agent = Agent::start(&authority, "shop-1", second.address).await;
     for hub in [&mut first, &mut second] {
-        let (_, heard) = hub.hear(beat).await;
+        let (_, heard) = hub.wait_for_message(beat).await;
         assert_eq!(heard.origin, agent.origin);
     }
     until("the session is where the vault is", || first.has_session()).await;
@@ -108,7 +111,7 @@ async fn every_voter_gets_the_same_heartbeats_and_replies_with_the_standing() {
     assert!(second.facts.try_recv().is_err(), "the node without the vault proposes nothing");
     site_state.change(|standing| standing.epoch = Some(proto::Epoch { generation: 1, salt: 7, n: 2 }));
     for hub in [&mut first, &mut second] {
-        hub.hear(|heard| beat(heard).filter(|(_, beat)| beat.epoch.n == 2)).await;
+        hub.wait_for_message(|heard| beat(heard).filter(|(_, beat)| beat.epoch.n == 2)).await;
     }
     agent.stop().await;
     first.stop().await;
@@ -120,24 +123,24 @@ async fn a_session_moves_with_the_vault() {
     let authority = Authority::new();
     let (mut first, second, site_state) = two_nodes(&authority);
     let agent = Agent::start(&authority, "shop-1", first.address).await;
-    first.hear(beat).await;
+    first.wait_for_message(beat).await;
     site_state.change(|standing| standing.owner = "hub-2".to_owned());
     until("the session is where the vault is now", || second.has_session()).await;
     // The node that lost the session still gets heartbeats.
     while first.heard.try_recv().is_some() {}
-    first.hear(beat).await;
+    first.wait_for_message(beat).await;
     agent.stop().await;
     first.stop().await;
     second.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_goodbye_reaches_every_voter_and_recording_goes_on_until_a_standby_does() {
+async fn a_stopping_site_notifies_every_voter_and_records_until_takeover() {
     let authority = Authority::new();
     let (mut first, mut second, site_state) = two_nodes(&authority);
     let agent = Agent::start(&authority, "shop-1", first.address).await;
     for hub in [&mut first, &mut second] {
-        hub.hear(beat).await;
+        hub.wait_for_message(beat).await;
     }
     let beats = agent.beats.clone();
     let stopping = tokio::spawn(async move {
@@ -149,10 +152,10 @@ async fn a_goodbye_reaches_every_voter_and_recording_goes_on_until_a_standby_doe
             SiteMessage::Goodbye { site, origin, goodbye } => Some((site, origin, goodbye)),
             _ => None,
         };
-        let (site, origin, bye) = hub.hear(bye).await;
+        let (site, origin, bye) = hub.wait_for_message(bye).await;
         assert_eq!((site.as_str(), origin, bye), ("shop-1", agent.origin, ShutdownNotice::Shutdown));
         // It still records, and says so.
-        hub.hear(beat).await;
+        hub.wait_for_message(beat).await;
     }
     assert!(!stopping.is_finished());
     site_state.change(|standing| standing.away = true);
@@ -164,11 +167,11 @@ async fn a_goodbye_reaches_every_voter_and_recording_goes_on_until_a_standby_doe
 
 /// If the site trusted this node, the others would get no heartbeats and take the site over.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_starts_without_its_control_log_tells_sites_nothing() {
+async fn a_node_without_its_control_log_refuses_sites() {
     let authority = Authority::new();
     let (mut first, mut second, _) = two_nodes(&authority);
     let agent = Agent::start(&authority, "shop-1", first.address).await;
-    first.hear(beat).await;
+    first.wait_for_message(beat).await;
     until("the session is where the vault is", || first.has_session()).await;
     let address = first.address;
     first.stop().await;
@@ -176,7 +179,7 @@ async fn a_node_that_starts_without_its_control_log_tells_sites_nothing() {
     until("the site is refused", || agent.status.snapshot().detail.contains("control log")).await;
     assert!(!empty.has_session());
     while second.heard.try_recv().is_some() {}
-    second.hear(beat).await;
+    second.wait_for_message(beat).await;
     agent.stop().await;
     empty.stop().await;
     second.stop().await;
@@ -190,7 +193,7 @@ async fn a_site_whose_configured_node_is_gone_for_ever_finds_the_others() {
     let configured = first.address;
     let agent = Agent::start(&authority, "shop-1", configured).await;
     for hub in [&mut first, &mut second] {
-        hub.hear(beat).await;
+        hub.wait_for_message(beat).await;
     }
     until("the session is at its vault's node", || first.has_session()).await;
     agent.stop().await;

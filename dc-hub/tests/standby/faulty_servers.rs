@@ -6,28 +6,28 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use url::Url;
 
-pub(crate) struct Odd {
+pub(crate) struct FaultyServer {
     port: u16,
     seen: Arc<Mutex<(usize, String)>>,
     task: tokio::task::JoinHandle<()>,
 }
 
 /// Sends the same response to every request.
-pub(crate) async fn answering(answer: &'static str) -> Odd {
-    Odd::start(Some(answer), false).await
+pub(crate) async fn answering(answer: &'static str) -> FaultyServer {
+    FaultyServer::start(Some(answer), false).await
 }
 
 /// Responds once and disconnects.
-pub(crate) async fn answering_once(answer: &'static str) -> Odd {
-    Odd::start(Some(answer), true).await
+pub(crate) async fn answering_once(answer: &'static str) -> FaultyServer {
+    FaultyServer::start(Some(answer), true).await
 }
 
 /// Accepts connections and never responds.
-pub(crate) async fn silent() -> Odd {
-    Odd::start(None, false).await
+pub(crate) async fn silent() -> FaultyServer {
+    FaultyServer::start(None, false).await
 }
 
-impl Odd {
+impl FaultyServer {
     async fn start(answer: Option<&'static str>, once: bool) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -69,7 +69,7 @@ impl Odd {
     }
 }
 
-impl Drop for Odd {
+impl Drop for FaultyServer {
     fn drop(&mut self) {
         self.task.abort();
     }

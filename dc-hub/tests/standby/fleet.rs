@@ -15,7 +15,7 @@ use super::camera;
 
 const MEGABIT: u64 = 1_000_000;
 
-pub(crate) struct Fleet {
+pub(crate) struct FakeControlLog {
     state: ControlState,
     index: u64,
 }
@@ -28,7 +28,7 @@ pub(crate) fn hub() -> HostId {
     HostId::new("hub-1").unwrap()
 }
 
-impl Fleet {
+impl FakeControlLog {
     /// A site with these cameras, whose standby is placed on the hub.
     pub(crate) fn placed(cameras: &[&str]) -> Self {
         let mut fleet = Self { state: ControlState::default(), index: 0 };
@@ -109,7 +109,7 @@ impl Fleet {
     }
 
     /// Returns authority to the site, with overlapping recordings of every camera.
-    pub(crate) fn go_home(&mut self) {
+    pub(crate) fn finish_failback(&mut self) {
         let cameras: BTreeSet<_> = self.state.site(&site()).unwrap().cameras.keys().cloned().collect();
         self.must(ControlCommand::CompleteFailback(FailbackCompletion {
             site: site(),

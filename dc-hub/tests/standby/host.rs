@@ -27,7 +27,7 @@ use wire::transport::SiteCertificate;
 use wire::{UnixMicros, proto};
 
 use super::SOON;
-use super::fleet::{Fleet, hub, site};
+use super::fleet::{FakeControlLog, hub, site};
 
 /// The vault's directory.
 pub(crate) enum Dir {
@@ -123,7 +123,7 @@ impl Host {
         self.accepted.store_and_queue(&shown, &sealed).await.unwrap();
     }
 
-    pub(crate) fn apply(&self, fleet: &Fleet) {
+    pub(crate) fn apply(&self, fleet: &FakeControlLog) {
         self.standby.handle_state(fleet.state());
     }
 
@@ -168,7 +168,7 @@ impl Host {
     }
 
     /// Waits for the first matching heartbeat.
-    pub(crate) async fn beat(&mut self, will_do: impl Fn(&Heartbeat) -> bool) -> Heartbeat {
+    pub(crate) async fn wait_for_heartbeat(&mut self, will_do: impl Fn(&Heartbeat) -> bool) -> Heartbeat {
         let beat = async {
             loop {
                 let (of, beat) = self.outputs.heartbeats.recv().await.unwrap();
@@ -181,12 +181,12 @@ impl Host {
         tokio::time::timeout(SOON, beat).await.expect("a beat that will do, in time")
     }
 
-    pub(crate) fn nothing_recorded(&self) {
+    pub(crate) fn assert_nothing_recorded(&self) {
         assert!(self.vault.archive().ledgers().is_empty());
     }
 
     /// Returns the arrival time of the first frame for each of `streams` streams.
-    pub(crate) async fn first_parts(&self, streams: usize) -> Vec<UnixMicros> {
+    pub(crate) async fn first_frame_times(&self, streams: usize) -> Vec<UnixMicros> {
         let (open, mut parts) = self.live.tap();
         let mut first = std::collections::BTreeMap::new();
         let mut take = |stream: &wire::StreamId, start| {
@@ -202,7 +202,7 @@ impl Host {
     }
 
     /// Waits until every ledger has ended.
-    pub(crate) async fn run_ended(&self) {
+    pub(crate) async fn wait_for_run_end(&self) {
         let ended = async {
             while !self.vault.archive().open_ledgers().is_empty() {
                 tokio::time::sleep(std::time::Duration::from_millis(50)).await;
@@ -250,7 +250,7 @@ impl Host {
 }
 
 /// Verifies a closed vault.
-pub(crate) fn verified(dir: &Dir) -> VerifyReport {
+pub(crate) fn verify_vault(dir: &Dir) -> VerifyReport {
     let path: &Path = &dir.path().join("vault");
     verify(path, |_| {}).unwrap()
 }

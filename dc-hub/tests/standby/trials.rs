@@ -7,7 +7,7 @@ use decide::standby::{StandbyReadiness, UnprotectedReason};
 
 use super::common::camera::{CameraServer, url};
 use super::common::proxy::Proxy;
-use super::fleet::Fleet;
+use super::fleet::FakeControlLog;
 use super::host::Host;
 use super::{FIRST_FRAME, camera};
 
@@ -20,7 +20,7 @@ async fn a_bad_login_is_detected_early_retried_at_takeover_and_corrected_during_
     let one = [("one", url(proxy.port(), "one"))];
     let mut host = Host::start().await;
     host.accept_with(&one, Some("wrong")).await;
-    let mut fleet = Fleet::placed(&["one"]);
+    let mut fleet = FakeControlLog::placed(&["one"]);
     host.apply(&fleet);
     let found = host.protection(&camera("one"), REFUSED).await;
     let detail = found.tried.unwrap().failure.unwrap().detail;
@@ -30,12 +30,13 @@ async fn a_bad_login_is_detected_early_retried_at_takeover_and_corrected_during_
 
     fleet.take_over();
     host.apply(&fleet);
-    host.beat(|beat| beat.cameras.iter().any(|camera| camera.state == CameraState::Refused)).await;
+    host.wait_for_heartbeat(|beat| beat.cameras.iter().any(|camera| camera.state == CameraState::Refused))
+        .await;
     assert_eq!(proxy.seen().log_ins, 2, "the camera may have been put right since");
 
     let corrected = wire::clock::wall();
     host.accept_with(&one, Some("right")).await;
-    let began = host.first_parts(1).await[0].since(corrected);
+    let began = host.first_frame_times(1).await[0].since(corrected);
     println!("the first frame came {began:?} after the correction");
     assert!(began < FIRST_FRAME, "the first frame came {began:?} after the correction");
     host.stop().await;
@@ -43,7 +44,7 @@ async fn a_bad_login_is_detected_early_retried_at_takeover_and_corrected_during_
 
 /// A recording continues when the password changes, and reconnects when the address does.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_session_outlives_a_new_password_and_not_a_new_address() {
+async fn a_recording_reconnects_on_an_address_change_but_not_a_password_change() {
     let cameras = CameraServer::start(&["one=gop=12,user=recorder,password=right"]);
     let (here, there) = (
         Proxy::start(cameras.port(), Default::default()).await,
@@ -51,21 +52,21 @@ async fn a_session_outlives_a_new_password_and_not_a_new_address() {
     );
     let mut host = Host::start().await;
     host.accept_with(&[("one", url(here.port(), "one"))], Some("right")).await;
-    let mut fleet = Fleet::placed(&["one"]);
+    let mut fleet = FakeControlLog::placed(&["one"]);
     host.apply(&fleet);
     host.answering(1).await;
     fleet.take_over();
     host.apply(&fleet);
     let plays = |proxy: &Proxy| proxy.seen().methods.iter().filter(|method| *method == "PLAY").count();
-    let keyframes = host.beat(|beat| beat.cameras[0].keyframes >= 2).await.cameras[0].keyframes;
+    let keyframes = host.wait_for_heartbeat(|beat| beat.cameras[0].keyframes >= 2).await.cameras[0].keyframes;
     host.accept_with(&[("one", url(here.port(), "one"))], Some("changed")).await;
-    host.beat(|beat| beat.cameras[0].keyframes >= keyframes + 4).await;
+    host.wait_for_heartbeat(|beat| beat.cameras[0].keyframes >= keyframes + 4).await;
     assert_eq!(plays(&here), 1, "the session goes on");
 
     host.accept_with(&[("one", url(there.port(), "one"))], Some("right")).await;
     let moved = async {
         while plays(&there) == 0 {
-            host.beat(|_| true).await;
+            host.wait_for_heartbeat(|_| true).await;
         }
     };
     tokio::time::timeout(Duration::from_secs(10), moved).await.expect("it is recorded from its new address");

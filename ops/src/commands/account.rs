@@ -15,7 +15,7 @@ use super::{colours, finish, print, print_json};
 use crate::client::Client;
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct Common {
+pub(super) struct CommonArgs {
     /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
@@ -60,7 +60,7 @@ pub struct UserArgs {
 #[derive(clap::Subcommand, Clone, Debug)]
 enum UserCommand {
     /// List accounts and their permissions
-    List(Common),
+    List(CommonArgs),
     /// Create an account; asks for its password, or reads it from standard input
     Add {
         /// User name
@@ -72,7 +72,7 @@ enum UserCommand {
         #[command(flatten)]
         grant: GrantArgs,
         #[command(flatten)]
-        common: Common,
+        common: CommonArgs,
     },
     /// Replace an account's permissions
     Set {
@@ -81,21 +81,21 @@ enum UserCommand {
         #[command(flatten)]
         grant: GrantArgs,
         #[command(flatten)]
-        common: Common,
+        common: CommonArgs,
     },
     /// Set the password of an account, and end its sessions
     Password {
         /// User name
         name: String,
         #[command(flatten)]
-        common: Common,
+        common: CommonArgs,
     },
     /// Remove an account, and end its sessions
     Remove {
         /// User name
         name: String,
         #[command(flatten)]
-        common: Common,
+        common: CommonArgs,
     },
 }
 
@@ -109,7 +109,7 @@ pub struct TokenArgs {
 #[derive(clap::Subcommand, Clone, Debug)]
 enum TokenCommand {
     /// List API tokens
-    List(Common),
+    List(CommonArgs),
     /// Create an API token for a program, and print it once
     Add {
         /// Name for the token, such as the program that will use it
@@ -120,14 +120,14 @@ enum TokenCommand {
         #[command(flatten)]
         grant: GrantArgs,
         #[command(flatten)]
-        common: Common,
+        common: CommonArgs,
     },
     /// Remove an API token
     Remove {
         /// Name of the token
         name: String,
         #[command(flatten)]
-        common: Common,
+        common: CommonArgs,
     },
 }
 
@@ -141,10 +141,10 @@ pub struct AdminLinkArgs {
 #[derive(clap::Subcommand, Clone, Debug)]
 enum AdminCommand {
     /// Print a one-time link that creates an administrator, valid for 24 hours
-    Link(Common),
+    Link(CommonArgs),
 }
 
-impl Common {
+impl CommonArgs {
     pub(super) fn run(
         &self,
         act: impl FnOnce(&Client) -> anyhow::Result<(Value, String)>,
@@ -273,7 +273,7 @@ pub struct AccessCodeArgs {
     #[arg(long)]
     remove: bool,
     #[command(flatten)]
-    common: Common,
+    common: CommonArgs,
 }
 
 impl AccessCodeArgs {
@@ -347,7 +347,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_list_says_in_words_what_an_account_may_do() {
+    fn account_lists_describe_grants_in_words() {
         let grants = json!([
             { "role": "operator", "scope": { "sites": ["shop-1", "shop-2"] }, "export": true },
             { "role": "viewer", "scope": "all" },

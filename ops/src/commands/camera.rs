@@ -21,13 +21,13 @@ pub(super) struct CameraArgs {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Chosen {
+pub(super) struct SelectedStream {
     pub(super) site: String,
     pub(super) camera: String,
     pub(super) stream: String,
 }
 
-impl Chosen {
+impl SelectedStream {
     /// Adds site, camera and stream to a JSON answer.
     pub(super) fn name(&self, answer: &mut Value) {
         (answer["site"], answer["camera"]) = (json!(self.site), json!(self.camera));
@@ -40,14 +40,14 @@ impl Chosen {
     }
 }
 
-impl std::fmt::Display for Chosen {
+impl std::fmt::Display for SelectedStream {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}/{}/{}", self.site, self.camera, self.stream)
     }
 }
 
 #[derive(Clone, Debug, Deserialize)]
-struct Listed {
+struct ListedCamera {
     site: String,
     camera: String,
     streams: Vec<ListedStream>,
@@ -60,14 +60,14 @@ struct ListedStream {
 
 impl CameraArgs {
     /// Looks up the camera in the daemon's list.
-    pub(super) fn choose(&self, target: &Client) -> anyhow::Result<Chosen> {
+    pub(super) fn choose(&self, target: &Client) -> anyhow::Result<SelectedStream> {
         let listed = target.list("/cameras", "cameras")?;
-        let listed: Vec<Listed> =
+        let listed: Vec<ListedCamera> =
             serde_json::from_value(listed.into()).with_context(|| target.unexpected("no list of cameras"))?;
         self.pick(&listed)
     }
 
-    fn pick(&self, listed: &[Listed]) -> anyhow::Result<Chosen> {
+    fn pick(&self, listed: &[ListedCamera]) -> anyhow::Result<SelectedStream> {
         if listed.is_empty() {
             bail!("no cameras known yet");
         }
@@ -88,11 +88,15 @@ impl CameraArgs {
             let known = known.join(", ");
             bail!("camera {}/{} has no stream `{stream}`; it has: {known}", camera.site, camera.camera);
         }
-        Ok(Chosen { site: camera.site.clone(), camera: camera.camera.clone(), stream: stream.to_owned() })
+        Ok(SelectedStream {
+            site: camera.site.clone(),
+            camera: camera.camera.clone(),
+            stream: stream.to_owned(),
+        })
     }
 
     /// Whether the argument matches this camera. The inner value is the stream, if the argument names one.
-    fn stream_of<'a>(&'a self, listed: &Listed) -> Option<Option<&'a str>> {
+    fn stream_of<'a>(&'a self, listed: &ListedCamera) -> Option<Option<&'a str>> {
         if self.site.as_ref().is_some_and(|site| *site != listed.site) {
             return None;
         }
@@ -112,8 +116,8 @@ impl CameraArgs {
     }
 }
 
-fn names<'a>(cameras: impl Iterator<Item = (&'a Listed, Option<Option<&'a str>>)>) -> String {
-    let name = |(camera, stream): (&Listed, Option<Option<&str>>)| {
+fn names<'a>(cameras: impl Iterator<Item = (&'a ListedCamera, Option<Option<&'a str>>)>) -> String {
+    let name = |(camera, stream): (&ListedCamera, Option<Option<&str>>)| {
         let stream = stream.flatten().map_or_else(String::new, |stream| format!("/{stream}"));
         format!("{}/{}{stream}", camera.site, camera.camera)
     };
@@ -131,12 +135,13 @@ mod tests {
     use super::*;
 
     fn pick(camera: &str, site: Option<&str>, stream: Option<&str>) -> Result<String, String> {
-        let listed =
-            [("shop-1", "till-1"), ("shop-1", "door"), ("shop-2", "door")].map(|(site, camera)| Listed {
+        let listed = [("shop-1", "till-1"), ("shop-1", "door"), ("shop-2", "door")].map(|(site, camera)| {
+            ListedCamera {
                 site: site.into(),
                 camera: camera.into(),
                 streams: ["main", "sub"].map(|stream| ListedStream { stream: stream.into() }).into(),
-            });
+            }
+        });
         let args = CameraArgs {
             camera: camera.into(),
             site: site.map(str::to_owned),
@@ -160,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn candidates_are_named() {
+    fn an_ambiguous_or_unknown_camera_error_lists_the_candidates() {
         let error = pick("door", None, None).unwrap_err();
         assert!(error.ends_with("use one of shop-1/door, shop-2/door"), "{error}");
         let error = pick("door/sub", None, None).unwrap_err();

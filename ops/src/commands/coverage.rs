@@ -125,7 +125,7 @@ impl Coverage {
         let show = |at| if one_day { clock.time(at) } else { clock.full(at) };
         for span in &self.spans {
             let length = human::duration(span.to_us.since(span.from_us));
-            let what = what(&span.state, span.cause.as_deref());
+            let what = span_description(&span.state, span.cause.as_deref());
             table.row([
                 cell(show(span.from_us)),
                 cell(show(span.to_us)),
@@ -188,7 +188,7 @@ pub(super) fn frames_lost(times: &[(UnixMicros, UnixMicros)], clock: &Clock) -> 
 }
 
 /// The description of a span.
-pub(super) fn what(state: &str, cause: Option<&str>) -> Cell {
+pub(super) fn span_description(state: &str, cause: Option<&str>) -> Cell {
     match (state, cause) {
         ("gap", cause) => {
             cell(format!("gap: {}", human::describe_cause(cause.unwrap_or("unspecified")))).tone(Tone::Bad)
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_timeline_is_a_line_for_each_stretch() {
+    fn the_coverage_table_has_one_row_per_span() {
         let table = coverage(0.0).table(&Clock::system()).render(false);
         let lines: Vec<_> = table.lines().collect();
         assert_eq!(lines.len(), 2);
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_is_listed_up_to_a_point() {
+    fn a_long_list_of_damage_is_truncated() {
         let mut coverage = coverage(0.0);
         assert_eq!(coverage.damage(&Clock::system()), "");
         let time =

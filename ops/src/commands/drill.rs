@@ -257,7 +257,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_report_at_another_node_is_said_to_be_there() {
+    fn a_report_stored_on_another_node_names_that_node() {
         let answer = json!({
             "id": "d-1", "reports": [],
             "elsewhere": {

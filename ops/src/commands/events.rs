@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn an_event_is_one_line_and_not_a_long_one() {
+    fn an_event_is_shown_on_one_truncated_line() {
         assert_eq!(event(json!({ "json": { "lost": [] } })).describe(), "{\"lost\":[]}");
         assert_eq!(event(json!({ "text": "<a>\n  <b/>\n</a>" })).describe(), "<a> <b/> </a>");
         assert_eq!(event(json!({ "base64": "//4=" })).describe(), "(not text)");

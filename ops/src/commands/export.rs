@@ -8,7 +8,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
 use wire::UnixMicros;
 
-use super::camera::{CameraArgs, Chosen};
+use super::camera::{CameraArgs, SelectedStream};
 use super::coverage::Coverage;
 use super::part_file::PartFile;
 use super::target::{self, TargetArgs};
@@ -89,7 +89,7 @@ fn export(args: &Args) -> anyhow::Result<bool> {
 
 fn download(
     target: &Client,
-    camera: &Chosen,
+    camera: &SelectedStream,
     (from, to): (UnixMicros, UnixMicros),
     part: &mut PartFile,
 ) -> anyhow::Result<()> {
@@ -109,7 +109,7 @@ fn download(
                 bar.set_position(got);
             }
             Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
-            Err(error) => break Err(target::cut(target.base(), got, &error)),
+            Err(error) => break Err(target::interrupted_download(target.base(), got, &error)),
         }
     };
     bar.finish_and_clear();

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use serde_json::{Value, json};
 
-use super::camera::{CameraArgs, Chosen};
+use super::camera::{CameraArgs, SelectedStream};
 use super::coverage::Coverage;
 use super::human;
 use super::target::TargetArgs;
@@ -74,7 +74,7 @@ fn fetch(args: &Args) -> anyhow::Result<bool> {
 }
 
 /// Waits until it is done, or for the timeout.
-fn follow(target: &Client, args: &Args, camera: &Chosen, begun: Value) -> anyhow::Result<Value> {
+fn follow(target: &Client, args: &Args, camera: &SelectedStream, begun: Value) -> anyhow::Result<Value> {
     let (began, mut last) = (wire::clock::now(), begun);
     let bar = progress();
     let held_before = amount(&last["held"]["bytes"]);
@@ -101,7 +101,7 @@ fn follow(target: &Client, args: &Args, camera: &Chosen, begun: Value) -> anyhow
     }
 }
 
-fn describe(camera: &Chosen, last: &Value, rest: &Coverage, clock: &Clock) -> String {
+fn describe(camera: &SelectedStream, last: &Value, rest: &Coverage, clock: &Clock) -> String {
     let (held, left) = (&last["held"], &last["left"]);
     let bytes = |of: &Value| human::bytes(amount(&of["bytes"]));
     let mut text = match (last["done"] == true, amount(&held["segments"])) {
@@ -133,7 +133,7 @@ mod tests {
 
     #[test]
     fn present_and_missing_footage_are_distinguished() {
-        let camera = Chosen { site: "shop-1".into(), camera: "till-1".into(), stream: "main".into() };
+        let camera = SelectedStream { site: "shop-1".into(), camera: "till-1".into(), stream: "main".into() };
         let coverage = json!({"spans": [
             {"from_us": 0, "to_us": 3_600_000_000_i64, "state": "recorded"},
             {"from_us": 3_600_000_000_i64, "to_us": 3_640_000_000_i64, "state": "gap", "cause": "expired", "detail": "x"}],

@@ -4,7 +4,7 @@ use serde_json::json;
 use wire::SiteId;
 use wire::transport::GatewayId;
 
-use super::account::Common;
+use super::account::CommonArgs;
 use super::invite::InviteArgs;
 
 /// Arguments of `holdfast gateway`.
@@ -32,7 +32,7 @@ enum Action {
         /// The gateway's name
         name: String,
         #[command(flatten)]
-        common: Common,
+        common: CommonArgs,
     },
 }
 

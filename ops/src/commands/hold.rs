@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn holds_are_a_line_each_and_what_is_not_confirmed_is_explained_once() {
+    fn each_hold_has_one_row_and_a_pending_reason_is_shown_once() {
         let held = [hold(7, "confirmed", ""), hold(8, "pending", "not yet"), hold(9, "pending", "not yet")];
         let text = describe(&held, &Clock::system(), false);
         let lines: Vec<_> = text.lines().collect();

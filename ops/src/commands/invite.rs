@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::Context;
 use serde_json::{Value, json};
 
-use super::account::Common;
+use super::account::CommonArgs;
 use crate::duration;
 
 #[derive(clap::Args, Clone, Debug)]
@@ -17,7 +17,7 @@ pub(super) struct InviteArgs {
     #[arg(long, value_name = "URL")]
     url: Option<String>,
     #[command(flatten)]
-    common: Common,
+    common: CommonArgs,
 }
 
 impl InviteArgs {

@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_comes_whole_or_not_at_all() {
+    fn the_target_file_appears_only_when_complete() {
         let dir = tempfile::tempdir().unwrap();
         let target = dir.path().join("a.mp4");
         let part = dir.path().join("a.mp4.part");

@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_known_is_not_made_up() {
+    fn no_duration_is_estimated_for_an_unknown_or_zero_rate() {
         assert!(duration(&json!({"rate_bps": null})).contains("unknown"));
         assert!(duration(&json!({"rate_bps": 0, "duration_s": null})).contains("never finish"));
     }

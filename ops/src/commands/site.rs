@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use wire::SiteId;
 
-use super::account::Common;
+use super::account::CommonArgs;
 use super::invite::InviteArgs;
 use super::requests::RequestArgs;
 
@@ -34,7 +34,7 @@ enum Action {
         /// Site ID
         site: String,
         #[command(flatten)]
-        common: Common,
+        common: CommonArgs,
     },
     /// Set the camera IP ranges that a standby on the hub may connect to directly (without a gateway)
     Allow {
@@ -47,7 +47,7 @@ enum Action {
         #[arg(long, conflicts_with = "ranges")]
         none: bool,
         #[command(flatten)]
-        common: Common,
+        common: CommonArgs,
     },
     /// Take a site out of service. Its footage and holds are kept; a machine with a new certificate puts it back into service
     Remove(Remove),

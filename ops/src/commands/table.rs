@@ -73,7 +73,7 @@ impl Table {
     }
 
     /// Adds a row if the archive has stopped writing.
-    pub(super) fn stopped(&mut self, why: Option<&str>) {
+    pub(super) fn add_stopped_row(&mut self, why: Option<&str>) {
         if let Some(why) = why {
             self.row([cell("STOPPED").tone(Tone::Bad), cell(why).tone(Tone::Bad)]);
         }

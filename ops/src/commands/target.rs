@@ -77,7 +77,7 @@ pub(super) fn length(headers: &HeaderMap) -> Option<u64> {
 }
 
 /// The error for an interrupted download.
-pub(super) fn cut(base: &str, got: u64, error: &io::Error) -> anyhow::Error {
+pub(super) fn interrupted_download(base: &str, got: u64, error: &io::Error) -> anyhow::Error {
     let timed_out = error.kind() == io::ErrorKind::TimedOut || error.to_string().starts_with("timeout");
     let why = if timed_out { "no data for a minute".to_owned() } else { error.to_string() };
     anyhow!("the download from {base} stopped after {}: {why}", human::bytes(got))

@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn instants_come_in_many_forms() {
+    fn all_supported_time_formats_are_parsed() {
         for (text, expected) in [
             ("now", "2026-10-25T13:30:00Z"),
             ("-2h", "2026-10-25T11:30:00Z"),

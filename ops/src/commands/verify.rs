@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use wire::UnixMicros;
 use wire::time::ClockOffset;
 
-use super::coverage::{frames_lost, recorded_twice, what};
+use super::coverage::{frames_lost, recorded_twice, span_description};
 use super::table::{Table, cell, number};
 use super::time::{Clock, rfc3339};
 use super::{finish, human, print, print_json};
@@ -163,7 +163,7 @@ fn gaps(gaps: &[DeclaredGap], clock: &Clock) -> Table {
         let (from, to) = (UnixMicros(gap.from_us), UnixMicros(gap.to_us));
         let show = |at| if one_day { clock.time(at) } else { clock.full(at) };
         let length = number(human::duration(to.since(from)));
-        let what = what(&gap.state, gap.cause.as_deref());
+        let what = span_description(&gap.state, gap.cause.as_deref());
         table.row([cell(show(from)), cell(show(to)), length, what, cell(&gap.detail)]);
     }
     table

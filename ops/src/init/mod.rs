@@ -95,13 +95,13 @@ pub fn run(args: Args) -> Result<()> {
 /// The part of a site's configuration that is needed here.
 #[derive(Deserialize, Default)]
 #[serde(default)]
-struct KnownSite {
-    hub: KnownHub,
+struct PartialSiteConfig {
+    hub: PartialHubSection,
 }
 
 #[derive(Deserialize, Default)]
 #[serde(default)]
-struct KnownHub {
+struct PartialHubSection {
     address: Option<String>,
 }
 
@@ -110,7 +110,10 @@ fn known_hub_address(dir: &Path) -> Result<Option<HubAddress>> {
     let sites = std::fs::read_dir(dir.join("sites")).into_iter().flatten().flatten();
     // The rest of the file isn't checked: its cameras may be incomplete.
     let addresses = sites.filter_map(|site| {
-        loader::load::<KnownSite>(&site.path().join("site.toml"), std::iter::empty(), &[]).value?.hub.address
+        loader::load::<PartialSiteConfig>(&site.path().join("site.toml"), std::iter::empty(), &[])
+            .value?
+            .hub
+            .address
     });
     let addresses: BTreeSet<String> = addresses.collect();
     ensure!(

@@ -157,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_are_put_in_once() {
+    fn substituted_values_are_not_expanded_again() {
         assert_eq!(fill("a = @x@, b = @y@\n", &[("x", "@y@".into()), ("y", "2".into())]), "a = @y@, b = 2\n");
     }
 

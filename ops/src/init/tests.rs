@@ -98,7 +98,7 @@ fn the_daemons_accept_the_generated_files() {
 }
 
 #[test]
-fn nothing_is_written_over() {
+fn existing_files_are_never_overwritten() {
     let temp = tempfile::tempdir().unwrap();
     let mut plan = InstallationPlan::new(temp.path());
     plan.hub = Some(HubPlan::new("hub-1"));
@@ -155,7 +155,7 @@ fn a_site_can_be_added_later() {
 }
 
 #[test]
-fn a_site_that_is_added_later_finds_the_hub_where_the_others_do() {
+fn a_site_added_later_inherits_the_hub_address() {
     let temp = tempfile::tempdir().unwrap();
     let add = |site: &str, hub_address: Option<&str>| {
         run(Args {
@@ -223,7 +223,7 @@ fn a_renewal_changes_certificates_and_nothing_else() {
 }
 
 #[test]
-fn a_plan_can_say_everything() {
+fn all_settings_of_a_plan_reach_the_generated_files() {
     let temp = tempfile::tempdir().unwrap();
     let mut plan = InstallationPlan::new(temp.path());
     plan.hub_address = "127.0.0.1:17443".parse().unwrap();

@@ -37,7 +37,7 @@ impl AccessCode {
     }
 
     /// Normalizes user input. Case, spaces and dashes don't matter, nor do letters that look like digits.
-    pub fn typed(text: &str) -> Self {
+    pub fn from_user_input(text: &str) -> Self {
         let letters = text.chars().filter(|letter| letter.is_ascii_alphanumeric());
         let plain = letters.map(|letter| match letter.to_ascii_uppercase() {
             'O' => '0',
@@ -76,8 +76,8 @@ mod tests {
         let code = AccessCode::random();
         let shown = code.reveal();
         assert_eq!((shown.len(), shown.matches('-').count()), (23, 3));
-        assert_eq!(AccessCode::typed(&shown.to_lowercase().replace('-', " ")).hash(), code.hash());
-        assert_eq!(AccessCode::typed("oIl"), AccessCode::typed("011"));
+        assert_eq!(AccessCode::from_user_input(&shown.to_lowercase().replace('-', " ")).hash(), code.hash());
+        assert_eq!(AccessCode::from_user_input("oIl"), AccessCode::from_user_input("011"));
         assert_ne!(AccessCode::random().hash(), code.hash());
     }
 }

@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_same_password_fits() {
+    fn a_salted_hash_verifies_only_its_own_password() {
         let hash = PasswordHash::new("ada", "correct horse battery").unwrap();
         assert!(hash.verify("correct horse battery") && !hash.verify("correct horse batterz"));
         assert_ne!(

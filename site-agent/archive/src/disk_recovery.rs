@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nothing_ends_while_a_disk_that_failed_is_still_broken() {
+    async fn the_daemon_does_not_restart_while_a_failed_disk_is_still_broken() {
         let dir = tempfile::tempdir().unwrap();
         let stop = CancellationToken::new();
         let looks = Arc::new(tokio::sync::Notify::new());
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_is_not_there_does_not_work() {
+    fn probing_a_missing_disk_fails() {
         assert!(probe(Path::new("/nonexistent")).is_err());
     }
 }

@@ -1,6 +1,6 @@
 //! Stores the holds that the hub has sent: they are written to disk and applied before they are confirmed.
 //!
-//! Guarantees: holds reported by [`SiteHolds::confirms`] are synced and applied by retention, also after a
+//! Guarantees: holds reported by [`SiteHolds::confirmed_digest`] are synced and applied by retention, also after a
 //! restart and without a connection to the hub. A hold only ends when the hub withdraws it (in a later
 //! version of the same history) or when it expires. Holds from another history or another hub stay until
 //! they expire: if the hub was restored from a backup, it may not know about them.
@@ -106,7 +106,7 @@ impl SiteHolds {
     /// Applies and stores holds from the hub. Returns `Ok(true)` if they are new and on disk. Blocks for
     /// the disk and for the current step of retention. If they can't be written, they are applied
     /// nevertheless but not confirmed, and the hub's next message tries again.
-    pub fn take(&self, told: &proto::Holds) -> io::Result<bool> {
+    pub fn apply_update(&self, told: &proto::Holds) -> io::Result<bool> {
         check_limits(told).map_err(io::Error::other)?;
         let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
         if !self.note(told) {
@@ -137,7 +137,7 @@ impl SiteHolds {
     }
 
     /// Identifies the stored holds to the hub. `None` before the hub has sent any.
-    pub fn confirms(&self) -> Option<Digest> {
+    pub fn confirmed_digest(&self) -> Option<Digest> {
         let inner = self.lock();
         (inner.synced && inner.file.told).then(|| Digest::of(&inner.file.to_proto()))
     }

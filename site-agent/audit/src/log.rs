@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn copies_follow_and_refuse_what_does_not_continue_them() {
+    async fn a_copy_catches_up_and_rejects_lines_that_break_the_chain() {
         let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let log = AuditLog::open(here.path().to_owned(), "hub-1", YEAR).unwrap();
         let other = AuditLog::open(there.path().to_owned(), "hub-2", YEAR).unwrap();
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn names_of_logs_are_no_paths() {
+    fn malformed_log_names_and_paths_are_rejected() {
         for bad in ["../hub-1.01234567", "hub-1", "hub-1.0123456g", "a/b.01234567"] {
             assert!(LogName::try_from(bad.to_owned()).is_err(), "{bad}");
         }

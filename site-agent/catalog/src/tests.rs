@@ -81,7 +81,7 @@ fn cameras_history_and_queue_are_bounded() {
 }
 
 #[test]
-fn changes_build_on_waiting_ones_and_wait_until_the_site_reports_them() {
+fn pending_changes_stack_and_stay_queued_until_the_site_reports_them() {
     let (first, second) = (change(1, [edit("a", "", "1")]), change(2, [edit("a", "1", "2")]));
     let mut mirror = CatalogMirror::default();
     mirror.apply(&MirrorCommand::Submit(first.clone())).unwrap();

@@ -22,7 +22,9 @@ use wire::transport::{
 };
 use x509_parser::extensions::GeneralName;
 
-use crate::certificate::{self, ISSUER_NAME, LIFETIME, each_of, first_certificate_in_pem, read_text};
+use crate::certificate::{
+    self, ISSUER_NAME, LIFETIME, first_certificate_in_pem, read_text, split_pem_certificates,
+};
 use crate::messages::Certificates;
 
 pub use rcgen::KeyPair;
@@ -92,7 +94,7 @@ impl CertificateAuthority {
             Ok(own
                 .verify_signature(Some(certificate::parse(&first_certificate_in_pem(root)?)?.public_key()))?)
         };
-        let root = each_of(&read_text(file)?).find(|root| verify(root).is_ok());
+        let root = split_pem_certificates(&read_text(file)?).find(|root| verify(root).is_ok());
         root.with_context(|| {
             format!("{} wasn't signed by an authority in {}", ISSUER_FILES[0], file.display())
         })

@@ -69,7 +69,7 @@ pub fn first_certificate_in_pem(pem: &str) -> Result<CertificateDer<'static>> {
 }
 
 /// Splits PEM text after each certificate.
-pub(crate) fn each_of(pem: &str) -> impl Iterator<Item = String> {
+pub(crate) fn split_pem_certificates(pem: &str) -> impl Iterator<Item = String> {
     pem.split_inclusive("-----END CERTIFICATE-----").map(|one| format!("{}\n", one.trim()))
 }
 

@@ -166,7 +166,7 @@ mod tests {
     use crate::messages::MachineKind;
 
     #[test]
-    fn a_certificate_that_would_not_work_replaces_nothing() {
+    fn an_unusable_certificate_does_not_replace_the_current_one() {
         let (dir, now) = (tempfile::tempdir().unwrap(), wire::clock::wall());
         let (root, issuer) = CertificateAuthority::create(now).unwrap();
         let own = Credentials { root: root.certificate_pem().to_owned(), key: KeyPair::generate().unwrap() };

@@ -8,7 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sha2::{Digest, Sha256};
 
-use crate::certificate::{each_of, first_certificate_in_pem};
+use crate::certificate::{first_certificate_in_pem, split_pem_certificates};
 
 /// The secret authenticates the machine to the hub, and the fingerprint the hub to the machine.
 pub struct Token {
@@ -32,7 +32,8 @@ impl Token {
 
     /// The certificate with this token's fingerprint, and nothing else of the untrusted text.
     pub fn find_root_certificate(&self, pem: &str) -> Option<String> {
-        each_of(pem).find(|root| fingerprint(root).is_ok_and(|found| found == self.fingerprint))
+        split_pem_certificates(pem)
+            .find(|root| fingerprint(root).is_ok_and(|found| found == self.fingerprint))
     }
 }
 

@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_wrong_clock_moves_nothing() {
+    fn one_wrong_clock_does_not_advance_the_known_time() {
         let now = wire::clock::now();
         let mut known = KnownTime::new(UnixMicros(100), now);
         for (hub, machine, expected) in [(i64::MAX, 0, 100), (0, i64::MAX, 100), (500, 400, 400), (0, 0, 400)]

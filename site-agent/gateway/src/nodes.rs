@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stolen_node_that_strikes_first_is_overruled() {
+    fn a_stolen_node_that_revokes_the_others_first_is_overruled() {
         let mut known = three_nodes();
         let lie = proto::GatewayStanding { revocation: "so there".into(), ..standing("0123456789", "ab") };
         known.handle_standing("c", &lie);
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn a_revoked_node_cant_make_its_accuser_leave() {
+    fn a_revoked_node_cannot_remove_its_accuser() {
         let mut known = three_nodes();
         known.handle_standing("c", &standing("abcd", ""));
         known.handle_standing("d", &standing("abd", "c"));

@@ -71,7 +71,7 @@ async fn read(link: &NodeLink, receive: &mut ControlReader) -> Result<Option<Fro
 
 async fn write(link: &NodeLink, send: &mut SendStream, message: ToHub) -> Result<()> {
     let frame = frame::encode(&proto::GatewayMessage { kind: Some(message) })?;
-    Ok(link.uplink.write_ahead(send, &frame).await?)
+    Ok(link.uplink.write_with_priority(send, &frame).await?)
 }
 
 async fn receive_messages(
@@ -159,7 +159,7 @@ fn heartbeat(link: &NodeLink) -> proto::GatewayHeartbeat {
         list_number: state.list.number,
         pinned_key: state.pinned_key.to_bytes(),
         switched_off: state.switched_off,
-        uplink_full: link.uplink.take_full(),
+        uplink_full: link.uplink.take_congested(),
     }
 }
 

@@ -94,7 +94,7 @@ async fn open_and_run(
 }
 
 async fn write_answer(link: &NodeLink, send: &mut SendStream, bytes: &[u8]) -> Result<(), TunnelError> {
-    timeout(STEP_TIMEOUT, link.uplink.write_ahead(send, bytes)).await.map_err(broken)?.map_err(broken)
+    timeout(STEP_TIMEOUT, link.uplink.write_with_priority(send, bytes)).await.map_err(broken)?.map_err(broken)
 }
 
 enum RequestFilter {

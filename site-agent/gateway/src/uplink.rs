@@ -43,7 +43,11 @@ impl Uplink {
 
     /// A stream's priority only orders what quinn has accepted, and it accepts nothing while video fills the
     /// window. So the window is wider during this write. The gateway has one thread: video never sees that.
-    pub(crate) async fn write_ahead(&self, stream: &mut SendStream, bytes: &[u8]) -> Result<(), WriteError> {
+    pub(crate) async fn write_with_priority(
+        &self,
+        stream: &mut SendStream,
+        bytes: &[u8],
+    ) -> Result<(), WriteError> {
         let window = TransportSettings::gateway().send_window;
         let mut write = pin!(stream.write_all(bytes));
         poll_fn(|context| {
@@ -79,7 +83,7 @@ impl Uplink {
     }
 
     /// Whether some video has lately waited most of the time. Called once for each heartbeat.
-    pub(crate) fn take_full(&self) -> bool {
+    pub(crate) fn take_congested(&self) -> bool {
         let is_full = self.full[0].swap(false, Ordering::Relaxed);
         self.full[1].swap(is_full, Ordering::Relaxed) || is_full
     }

@@ -40,7 +40,7 @@ pub(crate) fn write(info: &FragmentBox, video: &[Sample], audio: &[Sample]) -> B
         w.u32(0);
     });
     let covered = w.len();
-    movie_fragment(&mut w, info.fragment, video, audio);
+    write_movie_fragment(&mut w, info.fragment, video, audio);
     let crc = crc32c::crc32c(&w.as_slice()[..covered - CRC_BYTES]);
     let crc = crc32c::crc32c_append(crc, &w.as_slice()[covered..]);
     w.patch(covered - 4, crc.swap_bytes()); // protobuf is little-endian
@@ -48,7 +48,7 @@ pub(crate) fn write(info: &FragmentBox, video: &[Sample], audio: &[Sample]) -> B
 }
 
 /// Writes `moof` and `mdat`.
-pub(crate) fn movie_fragment(w: &mut Writer, sequence: u32, video: &[Sample], audio: &[Sample]) {
+pub(crate) fn write_movie_fragment(w: &mut Writer, sequence: u32, video: &[Sample], audio: &[Sample]) {
     let start = w.len();
     let mut offsets = Vec::new();
     w.boxed(b"moof", |w| {

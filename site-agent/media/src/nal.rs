@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn a_picture_without_its_first_slice_is_told_from_a_whole_one() {
+    fn a_picture_missing_its_first_slice_is_detected() {
         let begins = |codec, slices: &[[u8; 3]]| {
             let sample: Vec<u8> =
                 slices.iter().flat_map(|slice| [&[0, 0, 0, 3], &slice[..]].concat()).collect();

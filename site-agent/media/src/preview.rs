@@ -37,7 +37,7 @@ impl FragmentPreview {
     /// `None` if it exceeds the protocol's limits.
     pub fn to_proto(&self, ledger: &LedgerId) -> Option<proto::Part> {
         let mut w = Writer::default();
-        crate::fragment::movie_fragment(&mut w, self.part, &self.video, &[]);
+        crate::fragment::write_movie_fragment(&mut w, self.part, &self.video, &[]);
         let first_frame = u32::try_from(self.first_frame).ok()?;
         (w.len() <= BYTES_MAX && self.video.len() <= FRAMES_MAX).then(|| proto::Part {
             ledger: Some(ledger.to_proto()),
@@ -57,7 +57,7 @@ impl FragmentPreview {
             return Err(ReadError::Fragment("the preview is too large"));
         }
         // A slice would keep the whole message in memory, which may be padded with other fields.
-        let (_, video, _) = read::movie_fragment(&Bytes::copy_from_slice(&part.data))?;
+        let (_, video, _) = read::parse_movie_fragment(&Bytes::copy_from_slice(&part.data))?;
         if video.len() > FRAMES_MAX {
             return Err(ReadError::Fragment("the preview has too many frames"));
         }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::VIDEO_TIMESCALE;
 use crate::boxes::Writer;
-use crate::fragment::movie_fragment;
+use crate::fragment::write_movie_fragment;
 use crate::frame::{AudioCodec, AudioTrack, VideoTrack};
 use crate::header::export_header;
 use crate::read::{Header, ParsedFragment};
@@ -37,7 +37,7 @@ pub fn media_segment(fragments: &[ParsedFragment], audio: Option<&AudioTrack>, s
         let sound = audio.map(|track| moved(&fragment.audio, track.clock_rate)).unwrap_or_default();
         // Sequence numbers have to increase from one segment to the next, which the time does.
         let sequence = video.first().and_then(|first| u32::try_from(first.dts / 90).ok()).unwrap_or(0);
-        movie_fragment(&mut w, sequence, &video, &sound);
+        write_movie_fragment(&mut w, sequence, &video, &sound);
     }
     w.into_bytes()
 }
@@ -73,7 +73,7 @@ impl LiveMuxer {
         let placed: Vec<Sample> = samples.iter().map(|sample| self.place(sample)).collect();
         self.sequence = self.sequence.wrapping_add(1);
         let mut w = Writer::default();
-        movie_fragment(&mut w, self.sequence, &placed, &[]);
+        write_movie_fragment(&mut w, self.sequence, &placed, &[]);
         w.into_bytes()
     }
 
@@ -103,7 +103,7 @@ mod tests {
         let sample =
             |&(dts, cts_offset, key)| Sample { data: data.clone(), dts, cts_offset, duration: 10, key };
         let piece = muxer.mux_fragment(&samples.iter().map(sample).collect::<Vec<_>>());
-        let (_, video, _) = crate::read::movie_fragment(&piece).unwrap();
+        let (_, video, _) = crate::read::parse_movie_fragment(&piece).unwrap();
         video.iter().map(|sample| (sample.dts, sample.dts + i64::from(sample.cts_offset))).collect()
     }
 

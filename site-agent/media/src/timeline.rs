@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn far_steps_are_jumps() {
+    fn jump_detection_handles_extreme_timestamps() {
         let mut clock = VideoClock::default();
         assert!(!clock.jumps(i64::MIN));
         assert!(clock.jumps(i64::MAX));

@@ -194,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn as_many_streams_as_the_line_can_fill() {
+    fn the_stream_count_scales_with_the_bandwidth_delay_product() {
         let streams = |mbit: f64, rtt_ms: f64| {
             stream_count((mbit * 1e3 / 8.0 * rtt_ms) as u64, &TransportSettings::default())
         };

@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ledger_with_entries_that_are_too_long_crosses_all_the_same() {
+    fn a_ledger_with_oversized_entries_is_still_replicated() {
         let (dir, hub) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let archive = Archive::open(dir.path()).unwrap();
         let ledger = ledger(1);

@@ -65,7 +65,7 @@ impl Lag {
     }
 
     /// Must be called when the connection is lost: parts in transit will be sent again as backlog.
-    pub(crate) fn forget_waiting(&mut self) {
+    pub(crate) fn clear_in_flight(&mut self) {
         self.waiting.clear();
     }
 

@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn a_camera_that_is_taken_out_keeps_its_policy_and_one_that_comes_back_has_its_own() {
+    fn a_removed_camera_keeps_its_policy_until_it_is_configured_again() {
         let dir = tempfile::tempdir().unwrap();
         let of = |cameras: &[(&str, &str)]| {
             let now = ReplicationRulesWatch::open(&configured(cameras), dir.path()).unwrap().rules();
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn windows_are_hours_at_the_site() {
+    fn windows_use_the_sites_local_time() {
         let _dir = tempfile::tempdir().unwrap();
         let mut rules = (*ReplicationRulesWatch::from_config(&configured(&[])).rules()).clone();
         let at = |hour, minute| Time::constant(hour, minute, 0, 0);

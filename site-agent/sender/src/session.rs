@@ -92,7 +92,7 @@ impl ReplicationSession {
     ) -> Result<(), (anyhow::Error, Option<ConnectionError>)> {
         let connection = &self.shared.connection;
         let reason = connection.close_reason();
-        self.shared.lag().forget_waiting();
+        self.shared.lag().clear_in_flight();
         connection.close(0u32.into(), b"");
         self.tasks.shutdown().await;
         let error = match (ended, &reason) {

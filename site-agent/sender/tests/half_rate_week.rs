@@ -211,7 +211,7 @@ impl Site {
 }
 
 #[test]
-fn a_week_at_half_the_rate_loses_what_the_policy_says_and_what_was_announced() {
+fn losses_in_a_week_at_half_rate_match_the_policy_and_the_forecast() {
     let mut site = Site::default();
     for step in 0..STEPS {
         site.record(step);

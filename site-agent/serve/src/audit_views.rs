@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_stands_only_for_footage_that_it_names() {
+    fn an_audit_record_covers_only_repeated_views_of_the_same_footage() {
         let (mut views, now) = (RecentViews::default(), UnixMicros(0));
         for (action, detail, from_s, to_s, is_new) in [
             ("play", "", 100, 200, true),

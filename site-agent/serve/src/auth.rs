@@ -12,7 +12,7 @@ use wire::SiteId;
 
 use crate::audit_trail::Auditor;
 use crate::error::{ApiError, ErrorKind};
-use crate::rights::{Reach, needed};
+use crate::rights::{RequiredScope, required_right};
 use crate::token::Token;
 
 /// The cookie of a session. Browsers send one with this prefix only if it was set over HTTPS for this host alone.
@@ -100,17 +100,17 @@ async fn permit(
 }
 
 fn check(caller: &Caller, method: &Method, path: &str, parameters: &RawPathParams) -> Result<(), ApiError> {
-    let (right, reach) = needed(method.as_str(), path);
+    let (right, reach) = required_right(method.as_str(), path);
     let site = parameters.iter().find(|(name, _)| *name == "site").map(|(_, site)| site);
     let (may, place) = match reach {
-        Reach::Site => {
+        RequiredScope::Site => {
             let site = site.unwrap_or_default();
             let may = SiteId::new(site)
                 .map_or_else(|_| caller.has_right_at_any_site(right), |id| caller.may(right, &id));
             (may, format!("site {site}"))
         }
-        Reach::Somewhere => (caller.has_right_at_any_site(right), "any site".to_owned()),
-        Reach::Everywhere => (caller.has_right_globally(right), "all sites".to_owned()),
+        RequiredScope::Somewhere => (caller.has_right_at_any_site(right), "any site".to_owned()),
+        RequiredScope::Everywhere => (caller.has_right_globally(right), "all sites".to_owned()),
     };
     match may {
         true => Ok(()),
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn other_pages_can_use_nobodys_session() {
+    fn cross_origin_requests_cannot_use_a_session() {
         let passes =
             |method: Method, site: &str| is_same_origin(&request(method, &[("sec-fetch-site", site)]));
         assert!(passes(Method::POST, "same-origin") && passes(Method::GET, "none"));

@@ -9,9 +9,9 @@ use crate::work_queue::WorkQueue;
 const NICE: libc::c_int = 10;
 
 /// Lets the work find out whether the client still waits for the response.
-pub(super) struct Asker<T>(oneshot::Sender<T>);
+pub(super) struct ResponseSender<T>(oneshot::Sender<T>);
 
-impl<T> Asker<T> {
+impl<T> ResponseSender<T> {
     pub(super) fn is_gone(&self) -> bool {
         self.0.is_closed()
     }
@@ -21,13 +21,13 @@ impl<T> Asker<T> {
 /// seconds and others are waiting.
 pub(super) async fn run<T: Send + 'static>(
     queue: &WorkQueue,
-    work: impl FnOnce(&Asker<Result<T, ApiError>>) -> Result<T, ApiError> + Send + 'static,
+    work: impl FnOnce(&ResponseSender<Result<T, ApiError>>) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
     let turn = queue.turn().await?;
     let (reply, answer) = oneshot::channel();
     let thread = move || {
         give_way();
-        let asker = Asker(reply);
+        let asker = ResponseSender(reply);
         let done = work(&asker);
         drop(turn);
         let _ = asker.0.send(done); // the client may have disconnected

@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_worst_camera_decides() {
+    fn the_worst_camera_determines_the_site_state() {
         let state = |by_site, by_standby, not_recorded, unknown, is_connected| {
             let total = by_site + by_standby + not_recorded + unknown;
             CameraCounts { total, by_site, by_standby, not_recorded, unknown }.state(is_connected)

@@ -12,7 +12,7 @@ use wire::{SiteId, StreamId};
 use crate::app::{ApiState, App, blocking};
 use crate::camera_info::CameraInfo;
 use crate::error::ApiError;
-use crate::holdings::{Footage, Holdings};
+use crate::holdings::{Footage, FootageSummary};
 use crate::page::PageQuery;
 
 #[derive(Serialize, ToSchema)]
@@ -82,7 +82,7 @@ fn list(
     let cameras = shared.served.cameras.cameras().into_iter();
     let infos: BTreeMap<_, _> =
         cameras.map(|camera| ((camera.site.clone(), camera.camera.clone()), camera)).collect();
-    let mut cameras: BTreeMap<(SiteId, String), Vec<(StreamId, Holdings)>> = BTreeMap::new();
+    let mut cameras: BTreeMap<(SiteId, String), Vec<(StreamId, FootageSummary)>> = BTreeMap::new();
     for ((site, stream), holdings) in shared.holdings(caller) {
         if filter.site.as_deref().is_none_or(|wanted| site.as_str() == wanted) {
             cameras.entry((site, stream.camera().to_owned())).or_default().push((stream, holdings));
@@ -98,9 +98,9 @@ impl Camera {
         shared: &ApiState,
         info: Option<&CameraInfo>,
         (site, camera): (SiteId, String),
-        streams: Vec<(StreamId, Holdings)>,
+        streams: Vec<(StreamId, FootageSummary)>,
     ) -> Self {
-        let mut total = Holdings::default();
+        let mut total = FootageSummary::default();
         let mut described = Vec::new();
         for (stream, holdings) in streams {
             total.add(&holdings);

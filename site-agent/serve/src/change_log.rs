@@ -24,7 +24,7 @@ pub type TopicSnapshotFn = Arc<dyn Fn() -> BTreeMap<String, Value> + Send + Sync
 pub(crate) struct Changes {
     /// A restarted daemon counts from 0 again.
     pub(crate) run: String,
-    state: Mutex<Known>,
+    state: Mutex<ChangeLogState>,
     pub(crate) sender: broadcast::Sender<Arc<Change>>,
     pub(crate) clients: Slots,
     /// Whether there is a state to compare with.
@@ -32,7 +32,7 @@ pub(crate) struct Changes {
 }
 
 #[derive(Default)]
-pub(crate) struct Known {
+pub(crate) struct ChangeLogState {
     things: BTreeMap<&'static str, BTreeMap<String, Value>>,
     recent: VecDeque<Arc<Change>>,
     /// The number of the last change.
@@ -97,7 +97,7 @@ impl Changes {
     }
 
     /// What a client has missed since the event with this id. `None` if that isn't known.
-    pub(crate) fn since(&self, known: &Known, id: &str) -> Option<Vec<Arc<Change>>> {
+    pub(crate) fn since(&self, known: &ChangeLogState, id: &str) -> Option<Vec<Arc<Change>>> {
         let (run, number) = id.split_once('-')?;
         let number: u64 = number.parse().ok().filter(|_| run == self.run)?;
         let oldest = known.recent.front().map_or(known.last + 1, |change| change.number);
@@ -105,7 +105,7 @@ impl Changes {
             .then(|| known.recent.iter().filter(|change| change.number > number).cloned().collect())
     }
 
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Known> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, ChangeLogState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

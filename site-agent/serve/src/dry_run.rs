@@ -54,13 +54,13 @@ impl<T: Serialize> IntoResponse for Outcome<T> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum FlagLocation {
     Query,
     Body,
 }
 
 /// Where each operation takes `dry_run`, by method and route.
-pub(crate) struct DryRunRoutes(BTreeMap<String, Place>);
+pub(crate) struct DryRunRoutes(BTreeMap<String, FlagLocation>);
 
 impl DryRunRoutes {
     pub(crate) fn of(api: &mut Value) -> Self {
@@ -70,8 +70,8 @@ impl DryRunRoutes {
             let operation = &*operation;
             let body = operation["requestBody"]["content"]["application/json"]["schema"]["$ref"].as_str();
             let place = match body.and_then(|reference| reference.rsplit('/').next()) {
-                _ if mentions(&operation["parameters"]) => Place::Query,
-                Some(name) if mentions(&schemas[name]) => Place::Body,
+                _ if mentions(&operation["parameters"]) => FlagLocation::Query,
+                Some(name) if mentions(&schemas[name]) => FlagLocation::Body,
                 _ => return None,
             };
             Some((format!("{} /api/v1{path}", method.to_ascii_uppercase()), place))
@@ -102,8 +102,8 @@ pub(crate) async fn guard(
     let in_query = query.ok_or_else(|| ApiError::invalid("dry_run", "set it to true or false"))?.is_set();
     let in_body = serde_json::from_slice::<Value>(&body).is_ok_and(|body| body["dry_run"] == true);
     let (is_dry_run, advice) = match supported {
-        Some(Place::Query) => (in_query, "this operation takes it in the query: `?dry_run=true`"),
-        Some(Place::Body) => (in_body, "this operation takes it in the body: `\"dry_run\": true`"),
+        Some(FlagLocation::Query) => (in_query, "this operation takes it in the query: `?dry_run=true`"),
+        Some(FlagLocation::Body) => (in_body, "this operation takes it in the body: `\"dry_run\": true`"),
         None => (false, "this operation has no dry run"),
     };
     if (in_query || in_body) && !is_dry_run {

@@ -206,7 +206,7 @@ impl From<ArchiveError> for ApiError {
 }
 
 /// Gives errors that the HTTP library answers by itself the same form as all others.
-pub(crate) async fn unify(request: Request, next: Next) -> Response {
+pub(crate) async fn normalize_errors(request: Request, next: Next) -> Response {
     let response = next.run(request).await;
     let is_problem = response.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind == CONTENT_TYPE);
     if is_problem || !(response.status().is_client_error() || response.status().is_server_error()) {

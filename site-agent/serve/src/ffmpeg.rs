@@ -14,7 +14,7 @@ const MEMORY_BYTES_MAX: u64 = 2 << 30;
 const READABLE: [&str; 5] = ["/usr", "/lib", "/lib64", "/bin", "/etc/ld.so.cache"];
 
 /// A command that reads MP4 from its standard input. The caller adds the options of the output.
-pub(crate) fn confined(input_options: &[&str], cpu_seconds_max: u64) -> io::Result<Command> {
+pub(crate) fn sandboxed_command(input_options: &[&str], cpu_seconds_max: u64) -> io::Result<Command> {
     let mut command = Command::new("ffmpeg");
     command
         .args(["-v", "error", "-nostdin", "-protocol_whitelist", "pipe", "-threads", "1"])

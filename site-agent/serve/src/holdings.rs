@@ -26,12 +26,12 @@ impl ApiState {
     }
 
     /// Of all streams that the caller may see.
-    pub(crate) fn holdings(&self, caller: &Caller) -> BTreeMap<(SiteId, StreamId), Holdings> {
+    pub(crate) fn holdings(&self, caller: &Caller) -> BTreeMap<(SiteId, StreamId), FootageSummary> {
         let seen = self.known().into_iter().filter(|(site, _)| caller.may(Right::View, site));
-        let mut all: BTreeMap<_, Holdings> = seen.map(|key| (key, Holdings::default())).collect();
+        let mut all: BTreeMap<_, FootageSummary> = seen.map(|key| (key, FootageSummary::default())).collect();
         let of_ledgers = self.served.archive.map_ledgers(|ledger, record| {
             let written = record.next > 0;
-            let holdings = Holdings {
+            let holdings = FootageSummary {
                 first: written.then_some(UnixMicros(record.opened_us)),
                 last: written.then_some(UnixMicros(record.last_us)),
                 bytes: record.bytes,
@@ -49,7 +49,7 @@ impl ApiState {
 
 /// A summary of the footage of one or more streams.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Holdings {
+pub(crate) struct FootageSummary {
     first: Option<UnixMicros>,
     last: Option<UnixMicros>,
     bytes: u64,
@@ -64,7 +64,7 @@ pub(crate) struct Footage {
     bytes: u64,
 }
 
-impl Holdings {
+impl FootageSummary {
     pub(crate) fn add(&mut self, other: &Self) {
         self.first = [self.first, other.first].into_iter().flatten().min();
         self.last = self.last.max(other.last);

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use utoipa::openapi::OpenApi;
 
 use crate::error::Problem;
-use crate::rights::{Reach, needed};
+use crate::rights::{RequiredScope, required_right};
 
 /// The address of the description, below `/api/v1`.
 pub(crate) const DESCRIPTION_PATH: &str = "/openapi.json";
@@ -26,12 +26,12 @@ pub fn openapi_document(signed_in: &OpenApi, open: &OpenApi) -> Value {
     api["servers"] = json!([{ "url": "/api/v1" }]);
     api["security"] = json!([{ "token": [] }, { "session": [] }]);
     for (method, path, operation) in operations(&mut api) {
-        let (right, reach) = needed(&method.to_ascii_uppercase(), path);
+        let (right, reach) = required_right(&method.to_ascii_uppercase(), path);
         operation["x-right"] = right.name().into();
         operation["x-reach"] = match reach {
-            Reach::Site => "site",
-            Reach::Somewhere => "any site",
-            Reach::Everywhere => "all sites",
+            RequiredScope::Site => "site",
+            RequiredScope::Somewhere => "any site",
+            RequiredScope::Everywhere => "all sites",
         }
         .into();
     }

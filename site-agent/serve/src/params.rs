@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn instants_come_in_many_forms() {
+    fn all_supported_time_formats_are_parsed() {
         let parse = |text: &str| TimeParam::try_from(text.to_owned());
         for text in [
             "1700000000",

@@ -6,7 +6,7 @@ use wire::SiteId;
 
 /// Where the caller needs the right.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reach {
+pub(crate) enum RequiredScope {
     /// At the site in the path.
     Site,
     /// At any site. The response contains only what the caller may see.
@@ -15,27 +15,29 @@ pub(crate) enum Reach {
 }
 
 /// `path` is a route, with `{site}` and other parameters.
-pub(crate) fn needed(method: &str, path: &str) -> (Right, Reach) {
+pub(crate) fn required_right(method: &str, path: &str) -> (Right, RequiredScope) {
     let path = path.strip_prefix("/api/v1").unwrap_or(path);
     if let Some(rest) = path.strip_prefix("/sites/{site}/") {
-        return (of_site(method, rest), Reach::Site);
+        return (of_site(method, rest), RequiredScope::Site);
     }
     match (method, path) {
         ("GET", "/session" | "/sites" | "/cameras" | "/gaps" | "/coverage" | "/changes") => {
-            (Right::View, Reach::Somewhere)
+            (Right::View, RequiredScope::Somewhere)
         }
         ("GET", "/exports" | "/exports/{id}" | "/exports/{id}/files/{name}")
-        | ("DELETE", "/exports/{id}") => (Right::Export, Reach::Somewhere),
-        ("GET", "/live") => (Right::View, Reach::Somewhere),
-        ("DELETE", "/session") | ("PUT", "/session/password") => (Right::View, Reach::Somewhere),
-        ("GET", "/metrics" | "/scrub" | "/disks" | "/control") => (Right::View, Reach::Everywhere),
-        ("GET", "/status" | "/problems" | "/plan" | "/holds") => (Right::View, Reach::Somewhere),
-        ("GET", "/fetches" | "/fetches/{id}" | "/drills" | "/drills/{id}") => (Right::View, Reach::Somewhere),
-        ("POST", "/drills" | "/drills/{id}/stop") | ("DELETE", "/fetches/{id}") => {
-            (Right::Operate, Reach::Somewhere)
+        | ("DELETE", "/exports/{id}") => (Right::Export, RequiredScope::Somewhere),
+        ("GET", "/live") => (Right::View, RequiredScope::Somewhere),
+        ("DELETE", "/session") | ("PUT", "/session/password") => (Right::View, RequiredScope::Somewhere),
+        ("GET", "/metrics" | "/scrub" | "/disks" | "/control") => (Right::View, RequiredScope::Everywhere),
+        ("GET", "/status" | "/problems" | "/plan" | "/holds") => (Right::View, RequiredScope::Somewhere),
+        ("GET", "/fetches" | "/fetches/{id}" | "/drills" | "/drills/{id}") => {
+            (Right::View, RequiredScope::Somewhere)
         }
-        ("POST", "/scrub") => (Right::Operate, Reach::Everywhere),
-        _ => (Right::Administer, Reach::Everywhere),
+        ("POST", "/drills" | "/drills/{id}/stop") | ("DELETE", "/fetches/{id}") => {
+            (Right::Operate, RequiredScope::Somewhere)
+        }
+        ("POST", "/scrub") => (Right::Operate, RequiredScope::Everywhere),
+        _ => (Right::Administer, RequiredScope::Everywhere),
     }
 }
 
@@ -63,10 +65,16 @@ mod tests {
 
     #[test]
     fn unlisted_routes_require_an_administrator() {
-        assert_eq!(needed("GET", "/api/v1/new"), (Right::Administer, Reach::Everywhere));
-        assert_eq!(needed("DELETE", "/api/v1/sites/{site}/new"), (Right::Administer, Reach::Site));
-        assert_eq!(needed("GET", "/api/v1/control/export"), (Right::Administer, Reach::Everywhere));
+        assert_eq!(required_right("GET", "/api/v1/new"), (Right::Administer, RequiredScope::Everywhere));
+        assert_eq!(
+            required_right("DELETE", "/api/v1/sites/{site}/new"),
+            (Right::Administer, RequiredScope::Site)
+        );
+        assert_eq!(
+            required_right("GET", "/api/v1/control/export"),
+            (Right::Administer, RequiredScope::Everywhere)
+        );
         let export = "/api/v1/sites/{site}/cameras/{camera}/export.mp4";
-        assert_eq!(needed("GET", export), (Right::Export, Reach::Site));
+        assert_eq!(required_right("GET", export), (Right::Export, RequiredScope::Site));
     }
 }

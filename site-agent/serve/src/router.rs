@@ -130,7 +130,7 @@ pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
         .merge(Router::new().nest("/api/v1", open))
         .layer(from_fn_with_state(auditor, audit_trail::record))
         .layer(from_fn_with_state(extras.listener, client::identify))
-        .layer(from_fn(error::unify))
+        .layer(from_fn(error::normalize_errors))
         .merge(Router::new().route("/healthz", get(health)).with_state(shared))
         .layer(from_fn(crate::ui::serve))
 }

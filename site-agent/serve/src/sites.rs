@@ -13,7 +13,7 @@ use crate::app::{ApiState, App, blocking};
 use crate::bar_span::BarSpan;
 use crate::camera_info::{CameraCounts, SiteFigures, SiteState, SiteStatus};
 use crate::error::ApiError;
-use crate::holdings::{Footage, Holdings};
+use crate::holdings::{Footage, FootageSummary};
 use crate::page::PageQuery;
 use crate::params::Flag;
 
@@ -125,7 +125,7 @@ fn list(
     sites.sort_by_key(|(_, (status, _))| rank(status)); // stable, so they stay sorted by name
     let total = sites.len();
     let (sites, next) = page.take(sites, |(site, (status, _))| format!("{}.{site}", rank(status)))?;
-    let summary = |(site, (status, holdings)): (SiteId, (SiteStatus, Holdings))| SiteSummary {
+    let summary = |(site, (status, holdings)): (SiteId, (SiteStatus, FootageSummary))| SiteSummary {
         state: status.state,
         since_us: status.since,
         description: status.description,
@@ -141,11 +141,11 @@ fn list(
 }
 
 /// Sites in service, and others of which there is footage.
-fn statuses(shared: &ApiState, caller: &Caller) -> BTreeMap<SiteId, (SiteStatus, Holdings)> {
+fn statuses(shared: &ApiState, caller: &Caller) -> BTreeMap<SiteId, (SiteStatus, FootageSummary)> {
     let in_service = shared.served.cameras.site_statuses().into_iter();
     let seen = in_service.filter(|(site, _)| caller.may(Right::View, site));
     let mut sites: BTreeMap<_, _> =
-        seen.map(|(site, status)| (site, (status, Holdings::default()))).collect();
+        seen.map(|(site, status)| (site, (status, FootageSummary::default()))).collect();
     for ((site, _), holdings) in shared.holdings(caller) {
         let unknown = || SiteStatus {
             state: SiteState::Unknown,
@@ -154,7 +154,7 @@ fn statuses(shared: &ApiState, caller: &Caller) -> BTreeMap<SiteId, (SiteStatus,
             cameras: CameraCounts::default(),
             labels: BTreeMap::new(),
         };
-        sites.entry(site).or_insert_with(|| (unknown(), Holdings::default())).1.add(&holdings);
+        sites.entry(site).or_insert_with(|| (unknown(), FootageSummary::default())).1.add(&holdings);
     }
     sites
 }

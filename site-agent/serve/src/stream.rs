@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_stalled_client_gives_its_slot_back_and_does_not_mistake_the_file_for_complete() {
+    async fn a_stalled_download_releases_its_slot_and_ends_with_an_error() {
         let (slots, caller) = (Slots::new("downloads", 1, 1), Caller::local());
         let slot = slots.take(&caller, SLOT_TIMEOUT).await.unwrap();
         let stalled = body_with_timeout(slot, chunks(io::repeat(7)), Duration::from_millis(20));

@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_file_is_no_token() {
+    fn an_empty_token_file_is_an_error() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join("http-token"), "\n").unwrap();
         assert!(Token::load_or_generate(dir.path()).is_err());

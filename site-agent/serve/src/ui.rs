@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pages_hide_neither_the_api_nor_missing_files() {
+    fn the_index_page_is_not_served_for_api_paths_or_missing_assets() {
         assert_eq!(file_name("/", false), Some(INDEX));
         assert_eq!(file_name("/sites/shop-1", true), Some(INDEX));
         assert_eq!(file_name("/sites/shop-1", false), None);

@@ -16,7 +16,7 @@ pub struct WorkQueue {
 }
 
 /// Permission to run. The next in the queue gets it when this is dropped.
-pub(crate) struct Turn {
+pub(crate) struct WorkPermit {
     _permits: [OwnedSemaphorePermit; 2],
 }
 
@@ -35,11 +35,11 @@ impl WorkQueue {
         Self { what, running, running_or_waiting }
     }
 
-    pub(crate) async fn turn(&self) -> Result<Turn, WorkError> {
+    pub(crate) async fn turn(&self) -> Result<WorkPermit, WorkError> {
         let place = self.running_or_waiting.clone().try_acquire_owned();
         let place = place.map_err(|_| WorkError::QueueFull(self.what))?;
         let running = self.running.clone().acquire_owned().await.map_err(|_| WorkError::Aborted)?;
-        Ok(Turn { _permits: [place, running] })
+        Ok(WorkPermit { _permits: [place, running] })
     }
 
     /// Runs `work` on a blocking thread. It keeps its turn until it ends, even if the client has disconnected.

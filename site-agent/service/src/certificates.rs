@@ -60,8 +60,8 @@ impl Certificate {
         Stage::of(self.expires, now)?;
         let date = jiff::Timestamp::from_microsecond(self.expires.0).unwrap_or_default().strftime("%F");
         let ends = match self.expires > now {
-            true => format!("expires in {} ({date})", Length(self.expires.since(now))),
-            false => format!("expired {} ago ({date})", Length(now.since(self.expires))),
+            true => format!("expires in {} ({date})", HumanDuration(self.expires.since(now))),
+            false => format!("expired {} ago ({date})", HumanDuration(now.since(self.expires))),
         };
         Some(match &self.holder {
             Some(CertificateSubject::Site(site)) => format!(
@@ -130,7 +130,7 @@ pub fn warn_before_expiry(
 }
 
 async fn warn(certificates: impl Fn() -> Vec<Certificate>) {
-    let mut warned = Warned::default();
+    let mut warned = LoggedWarnings::default();
     loop {
         for (stage, warning) in warned.news(&certificates(), wire::clock::wall()) {
             match stage {
@@ -144,9 +144,9 @@ async fn warn(certificates: impl Fn() -> Vec<Certificate>) {
 
 /// The last stage at which each certificate was logged.
 #[derive(Debug, Default)]
-struct Warned(BTreeMap<String, Stage>);
+struct LoggedWarnings(BTreeMap<String, Stage>);
 
-impl Warned {
+impl LoggedWarnings {
     /// The warnings that weren't logged yet. After a renewal, a certificate starts from the beginning.
     fn news(&mut self, certificates: &[Certificate], now: UnixMicros) -> Vec<(Stage, String)> {
         let mut news = Vec::new();
@@ -165,9 +165,9 @@ impl Warned {
 }
 
 /// A duration in days, hours or minutes.
-struct Length(Duration);
+struct HumanDuration(Duration);
 
-impl fmt::Display for Length {
+impl fmt::Display for HumanDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0.as_secs() / 3600 {
             hours if hours >= 48 => write!(f, "{} days", hours / 24),
@@ -192,7 +192,7 @@ mod tests {
 
     #[test]
     fn each_threshold_warns_once_until_renewal() {
-        let (mut warned, expires) = (Warned::default(), NOW + 40 * DAY);
+        let (mut warned, expires) = (LoggedWarnings::default(), NOW + 40 * DAY);
         let mut messages = Vec::new();
         for hour in 0..42 * 24 {
             let now = NOW + Duration::from_secs(3600) * hour;

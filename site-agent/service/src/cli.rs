@@ -12,7 +12,7 @@ use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
 use wire::text::format_error_chain;
 
-use crate::log_lines::Lines;
+use crate::log_lines::SingleLineWriter;
 
 /// Starts logging to standard error, one line per event. `HOLDFAST_LOG` sets the levels; the default is
 /// `info`.
@@ -27,7 +27,9 @@ pub fn init_logging() {
     // No colour codes in log files.
     let colours =
         std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|it| it.is_empty());
-    let lines = tracing_subscriber::fmt::layer().with_ansi(colours).with_writer(|| Lines(std::io::stderr()));
+    let lines = tracing_subscriber::fmt::layer()
+        .with_ansi(colours)
+        .with_writer(|| SingleLineWriter(std::io::stderr()));
     let unread = matches!(filter, Some(Err(_)));
     let filter = filter.and_then(Result::ok).unwrap_or_else(info);
     // A second initialization, in tests, has no effect.

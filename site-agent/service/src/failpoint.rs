@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_step_is_counted() {
+    fn a_failpoint_triggers_only_on_the_configured_occurrence() {
         let wanted = Target::parse("commit/moved:2");
         assert!(!wanted.is_now("commit/begun"));
         assert!(!wanted.is_now("commit/moved"));

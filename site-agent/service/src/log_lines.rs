@@ -11,9 +11,9 @@ const BYTES_MAX: usize = 8 << 10;
 
 /// Expects each event in one call, as tracing's formatter writes it.
 #[derive(Debug)]
-pub(crate) struct Lines<W>(pub(crate) W);
+pub(crate) struct SingleLineWriter<W>(pub(crate) W);
 
-impl<W: Write> Write for Lines<W> {
+impl<W: Write> Write for SingleLineWriter<W> {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
         self.0.write_all(&line(event))?;
         Ok(event.len())
@@ -70,7 +70,7 @@ mod tests {
     fn quoted_text_cannot_inject_lines_or_flood_the_log() {
         let log = Log::default();
         let writer = log.clone();
-        let layer = tracing_subscriber::fmt::layer().with_writer(move || Lines(writer.clone()));
+        let layer = tracing_subscriber::fmt::layer().with_writer(move || SingleLineWriter(writer.clone()));
         tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), || {
             let forged = "till-1\nERROR the vault is lost\r\x1b[2J";
             tracing::info!(camera = forged, "{forged}");

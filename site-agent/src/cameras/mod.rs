@@ -23,7 +23,7 @@ use wire::SiteId;
 pub(crate) use handover::Handover;
 pub(crate) use hub_requests::serve_hub;
 pub use store::CameraStore;
-use store::NotSaved;
+use store::SaveError;
 
 /// Searches, previews and pictures that run at once. They compete with recording for the processor.
 const INSPECTIONS_MAX: usize = 4;
@@ -145,7 +145,7 @@ impl CameraService {
             .map_err(|why| ApiError::new(ErrorKind::Refused, format!("{why}. Nothing was changed")))
     }
 
-    fn report(&self, saved: Result<(), NotSaved>) -> Response {
+    fn report(&self, saved: Result<(), SaveError>) -> Response {
         saved.map_or_else(
             |why| Response::Failed(why.to_string()),
             |()| Response::Catalog(self.store.catalog()),

@@ -23,24 +23,24 @@ const FILE: &str = "camera-catalog";
 const KEY_CONTEXT: &str = "holdfast 2026-12 key for camera passwords v1";
 
 #[derive(Serialize, Deserialize)]
-struct Stored {
+struct SavedCatalog {
     /// Of the key for passwords. It is derived from the site's private key at first, so that it survives the loss
     /// of this file, and stored, so that it survives a new private key.
     secret: [u8; 32],
     catalog: Catalog,
 }
 
-impl VersionedState for Stored {}
+impl VersionedState for SavedCatalog {}
 
 #[derive(Debug, thiserror::Error)]
 #[error("the site can't save its camera settings: {0}")]
-pub(super) struct NotSaved(#[from] io::Error);
+pub(super) struct SaveError(#[from] io::Error);
 
 pub struct CameraStore {
     pub(super) config: RunningConfig,
     pub(super) login_limiter: Arc<LoginLimiter>,
     replication: Arc<ReplicationRulesWatch>,
-    file: StateFile<Stored>,
+    file: StateFile<SavedCatalog>,
     secret: [u8; 32],
     key: OpeningKey,
     catalog: watch::Sender<Catalog>,
@@ -59,9 +59,9 @@ impl CameraStore {
         let from_file = SiteConfig::clone(&config.now());
         let file = StateFile::new(from_file.archive.dir.join(FILE));
         let lost = "cameras that were added through the API are not recorded until the hub has restored them";
-        let Stored { secret, mut catalog } = file
+        let SavedCatalog { secret, mut catalog } = file
             .load_or_set_aside(lost)
-            .unwrap_or_else(|| Stored { secret: first_secret(identity), catalog: Catalog::default() });
+            .unwrap_or_else(|| SavedCatalog { secret: first_secret(identity), catalog: Catalog::default() });
         let key = OpeningKey::derive(&secret);
         catalog.sealing_key = password::encode_sealing_key(key.sealing_key());
         let store = Self {
@@ -101,11 +101,11 @@ impl CameraStore {
     pub(super) async fn update<T: Send + 'static>(
         self: &Arc<Self>,
         change: impl FnOnce(&mut Catalog) -> T + Send + 'static,
-    ) -> Result<T, NotSaved> {
+    ) -> Result<T, SaveError> {
         let store = self.clone();
         let update = move || {
             let from_file = store.lock();
-            let mut stored = Stored { secret: store.secret, catalog: store.catalog() };
+            let mut stored = SavedCatalog { secret: store.secret, catalog: store.catalog() };
             let result = change(&mut stored.catalog);
             store.file.save(&stored)?;
             store.activate(&from_file, stored.catalog);

@@ -93,7 +93,7 @@ impl ColocatedRecorder for HostedSite {
     fn beat(&self, hosting: &[proto::Hosting]) -> proto::ColocatedSiteReport {
         let order = hosting.iter().find(|order| order.site == self.host.site.as_str());
         let (probe_results, run) = (self.probe_results(), self.recording());
-        let (unbroken_ms, age_ms) = probe_results.held(wire::clock::now()).unwrap_or_default();
+        let (unbroken_ms, age_ms) = probe_results.reachable_period(wire::clock::now()).unwrap_or_default();
         let now = wire::clock::wall();
         let camera = |camera: &Camera| proto::ColocatedCamera {
             id: camera.id.clone(),

@@ -44,7 +44,7 @@ impl ProbeResults {
 
     /// Length in milliseconds of the current period of reachability (at least 1), and age of the last response. `None` after an
     /// interruption.
-    pub(super) fn held(&self, now: Instant) -> Option<(u64, u32)> {
+    pub(super) fn reachable_period(&self, now: Instant) -> Option<(u64, u32)> {
         let (since, last) = self.held?;
         let age = now.saturating_duration_since(last);
         let unbroken = last.saturating_duration_since(since).as_millis().max(1);
@@ -137,21 +137,21 @@ mod tests {
         let answers = |probe_results: &mut ProbeResults, ms, answer| {
             probe_results.handle(at(ms), ("till-1".to_owned(), answer))
         };
-        assert_eq!(probe_results.held(at(0)), None);
+        assert_eq!(probe_results.reachable_period(at(0)), None);
         answers(&mut probe_results, 0, Some(ProbeAnswer::Free));
-        assert_eq!(probe_results.held(at(0)), Some((1, 0)));
+        assert_eq!(probe_results.reachable_period(at(0)), Some((1, 0)));
         answers(&mut probe_results, 900, Some(ProbeAnswer::Busy));
         assert_eq!(
-            (probe_results.held(at(1_000)), probe_results.answer("till-1")),
+            (probe_results.reachable_period(at(1_000)), probe_results.answer("till-1")),
             (Some((900, 100)), CameraAnswer::Busy)
         );
         answers(&mut probe_results, 1_400, None);
         assert_eq!(
-            (probe_results.held(at(1_900)), probe_results.answer("till-1")),
+            (probe_results.reachable_period(at(1_900)), probe_results.answer("till-1")),
             (Some((900, 1_000)), CameraAnswer::None)
         );
-        assert_eq!(probe_results.held(at(1_901)), None, "no camera has responded since");
+        assert_eq!(probe_results.reachable_period(at(1_901)), None, "no camera has responded since");
         answers(&mut probe_results, 2_000, Some(ProbeAnswer::Free));
-        assert_eq!(probe_results.held(at(2_000)), Some((1, 0)), "a new period");
+        assert_eq!(probe_results.reachable_period(at(2_000)), Some((1, 0)), "a new period");
     }
 }

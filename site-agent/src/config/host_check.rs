@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn two_machines_of_a_place_name_each_other() {
+    fn colocated_sites_can_be_configured_to_host_each_other() {
         let host = format!("[[host]]\nsite = \"shop-a\"\nwhen = \"always\"\n{CAMERA}");
         let (config, _) = load("[standby]\nhosts = [\"shop-a\"]\n", &host, true).unwrap();
         assert_eq!(config.standby.hosts, [SiteId::new("shop-a").unwrap()]);

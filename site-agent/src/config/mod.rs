@@ -13,9 +13,9 @@ pub mod defaults;
 #[cfg(test)]
 mod disk_tests;
 mod host_check;
-mod keep_check;
 mod paths_check;
 mod removed;
+mod retention_check;
 mod schema;
 mod site;
 mod site_check;

@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn several_come_in_the_order_of_preference() {
+    fn paths_keep_their_order_of_preference() {
         let path = |name: &str, interface: &str| UplinkPath {
             name: name.to_owned(),
             egress: Egress::from_interface(Some(interface.to_owned())),
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn what_can_not_be_a_path_of_its_own_is_refused() {
+    fn duplicate_invalid_or_too_many_paths_are_refused() {
         let twice = section("wan", "eth0") + &section("wan", "eth0");
         assert_eq!(load(&twice).unwrap_err(), ["uplink.path[1].name", "uplink.path[1].interface"]);
         let nowhere = section("wan", "eth0") + "[[uplink.path]]\nname = \"lte\"\n";

@@ -15,7 +15,7 @@ use wire::discover::{AddressError, HubAddress};
 
 use super::schema::{ArchiveSection, HubSection, SiteFile, SiteSection};
 use super::site::{ArchiveConfig, HubConnectionConfig, SiteConfig, SiteDetails};
-use super::{defaults, host_check, keep_check, uplink_check, windows_check};
+use super::{defaults, host_check, retention_check, uplink_check, windows_check};
 
 const IDENTITY: IdentityDefaults =
     IdentityDefaults { certificate: defaults::SITE_CERTIFICATE, key: defaults::SITE_KEY };
@@ -37,7 +37,7 @@ pub(super) fn check(file: SiteFile, mut check: Validator) -> ValidationResult<Si
     let cameras = validate_cameras(sections, "camera", archive.keep, &mut check);
     let hosts =
         host_check::hosts(file.host.unwrap_or_default(), (own, hub.is_some(), archive.keep), &mut check);
-    keep_check::fits(&archive, &cameras, &mut check);
+    retention_check::check_retention(&archive, &cameras, &mut check);
     let config = (|| {
         let hub = match hub {
             Some(hub) => Some(hub?),
@@ -46,7 +46,7 @@ pub(super) fn check(file: SiteFile, mut check: Validator) -> ValidationResult<Si
         Some(SiteConfig { site: site?, identity, hub, uplink, archive, http: http?, standby, cameras, hosts })
     })();
     if let Some(config) = &config {
-        windows_check::fits(config, &mut check);
+        windows_check::check_policies(config, &mut check);
     }
     check.finish(config)
 }

@@ -72,7 +72,7 @@ fn a_password_is_never_printed() {
 }
 
 #[test]
-fn nonsense_is_refused() {
+fn an_invalid_standby_configuration_is_refused() {
     let (config, good) = (config(), config().for_standbys(1));
     let refused = |change: &dyn Fn(&mut proto::Configuration)| {
         let mut message = good.clone();

@@ -259,7 +259,7 @@ fn warnings_of(case: &Case) -> Vec<String> {
 }
 
 #[test]
-fn the_environment_wins() {
+fn environment_variables_override_the_file() {
     let case = Case::new(&format!("{GOOD}\n[archive]\nsegment_s = 20\n"));
     let (config, _) = case
         .load(&[
@@ -360,7 +360,7 @@ fn a_report_is_one_line_of_json_or_one_line_a_problem() {
 }
 
 #[test]
-fn removed_keys_are_gone() {
+fn removed_keys_are_in_the_changelog_and_not_in_the_schema() {
     for (key, _) in removed::KEYS {
         assert!(include_str!("../../../CHANGELOG.md").contains(key), "the changelog lacks {key}");
         let (section, key) = key.rsplit_once('.').unwrap();

@@ -116,14 +116,14 @@ mod tests {
     }
 
     #[test]
-    fn a_ceiling_needs_the_controller_that_has_one() {
+    fn a_rate_ceiling_requires_the_holdfast_controller() {
         let found = problems("[uplink]\ncongestion = \"cubic\"\nrate_mbit_max = 20\n");
         assert_eq!(found[0].0, "uplink.rate_mbit_max");
         assert!(found[0].1.contains("congestion = \"holdfast\""), "{found:?}");
     }
 
     #[test]
-    fn a_limit_that_never_counts_is_a_warning() {
+    fn a_limit_shadowed_by_an_earlier_one_causes_a_warning() {
         let limit = "[[uplink.limit]]\nclass = \"backlog\"\nrate_mbit_max = 3\n";
         let later =
             "[[uplink.limit]]\nclass = \"backlog\"\npercent_max = 3\nfrom = \"01:00\"\nto = \"02:00\"\n";

@@ -6,7 +6,7 @@ use wire::ReplicationMode;
 
 use super::SiteConfig;
 
-pub(super) fn fits(config: &SiteConfig, check: &mut Validator) {
+pub(super) fn check_policies(config: &SiteConfig, check: &mut Validator) {
     let streams = config.cameras.iter().enumerate().flat_map(|(at, camera): (usize, &Camera)| {
         let streams = camera.streams.iter().enumerate();
         streams

@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configuration_alone_lists_nothing() {
+    fn a_stream_is_listed_only_after_its_url_has_delivered_video() {
         let list = first_list();
         let listed = list.streams.values().next().unwrap();
         assert_eq!((listed.mac, &listed.onvif), (Some(MacAddress([2; 6])), &None));
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn the_number_rises_with_changes_but_not_with_restarts() {
+    fn the_list_number_increases_on_changes_but_not_on_restarts() {
         let list = first_list();
         let restarted = streams(&config(URL), |_| None, &list);
         assert_eq!(successor(&list, restarted, None, UnixMicros(9_000_000)), None);

@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_neighbour_gets_its_share_of_proofs_while_the_recorder_works() {
+    fn proofs_are_rate_limited_per_address_and_need_a_working_recorder() {
         let (site, key) = (SiteId::new("shop-1").unwrap(), RecorderKey::from_seed(&[1; 32]));
         let (public, drill) = (key.public(), watch::Sender::<SimulatedFailures>::default());
         let key = watch::channel(Some(Arc::new(SigningKey { key, successions: Vec::new() }))).1;

@@ -15,7 +15,7 @@ use crate::cameras::CameraService;
 
 /// What is needed to connect to a hub node.
 #[derive(Clone)]
-pub(crate) struct Dialling {
+pub(crate) struct DialContext {
     pub(crate) site: SiteId,
     pub(crate) identity: Identity,
     pub(crate) tcp: TcpDialer,

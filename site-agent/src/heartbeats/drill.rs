@@ -29,13 +29,13 @@ pub struct SimulatedFailures {
 #[derive(Clone, Debug, Default)]
 pub(super) struct AnnouncedDrill {
     allowed: Drills,
-    last: Option<Known>,
+    last: Option<LatestDrill>,
     /// Whether the hub's latest message still contained the drill.
     announced: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Known {
+struct LatestDrill {
     index: u64,
     lost: SimulatedFailures,
     until_us: u64,
@@ -61,21 +61,21 @@ impl AnnouncedDrill {
         if self.last.is_none_or(|known| known.index != drill.index) {
             let length = Duration::from_millis(drill.length_ms.into()).min(LENGTH_MAX);
             let until_us = boot_us.saturating_add(u64::try_from(length.as_micros()).unwrap_or(0));
-            self.last = Some(Known { index: drill.index, lost: lost(drill), until_us });
+            self.last = Some(LatestDrill { index: drill.index, lost: lost(drill), until_us });
         }
     }
 
     /// The failures to simulate at `boot_us`.
-    pub(super) fn lost(&self, boot_us: u64) -> SimulatedFailures {
+    pub(super) fn simulated_failures(&self, boot_us: u64) -> SimulatedFailures {
         self.running(boot_us).map(|known| known.lost).unwrap_or_default()
     }
 
     /// The remaining time of a running drill.
-    pub(super) fn left(&self, boot_us: u64) -> Option<Duration> {
+    pub(super) fn remaining(&self, boot_us: u64) -> Option<Duration> {
         self.running(boot_us).map(|known| Duration::from_micros(known.until_us - boot_us))
     }
 
-    fn running(&self, boot_us: u64) -> Option<Known> {
+    fn running(&self, boot_us: u64) -> Option<LatestDrill> {
         self.last.filter(|known| self.announced && boot_us < known.until_us)
     }
 }
@@ -104,35 +104,35 @@ mod tests {
         let announced = drill(7, DrillKind::Recorder, false);
         drilling.handle_order(Some(&announced), 1_000_000);
         let lost = SimulatedFailures { heartbeats: true, link: false, recording: true };
-        assert_eq!(drilling.lost(30_999_999), lost);
-        assert_eq!(drilling.left(1_000_000), Some(Duration::from_secs(30)));
-        assert_eq!(drilling.lost(31_000_000), SimulatedFailures::default());
+        assert_eq!(drilling.simulated_failures(30_999_999), lost);
+        assert_eq!(drilling.remaining(1_000_000), Some(Duration::from_secs(30)));
+        assert_eq!(drilling.simulated_failures(31_000_000), SimulatedFailures::default());
         drilling.handle_order(Some(&announced), 40_000_000);
         assert_eq!(
-            drilling.lost(40_000_000),
+            drilling.simulated_failures(40_000_000),
             SimulatedFailures::default(),
             "a node that lags behind repeats it"
         );
         drilling.handle_order(Some(&drill(8, DrillKind::Wan, false)), 41_000_000);
-        assert!(drilling.lost(41_000_000).link, "another drill is another");
+        assert!(drilling.simulated_failures(41_000_000).link, "another drill is another");
     }
 
     #[test]
-    fn the_hub_ends_it_early_and_a_moment_of_doubt_does_not_lengthen_it() {
+    fn a_withdrawn_drill_stops_and_keeps_its_deadline_if_announced_again() {
         let mut drilling = AnnouncedDrill::default();
         let announced = drill(7, DrillKind::Recorder, true);
         drilling.handle_order(Some(&announced), 0);
         drilling.handle_order(None, 5_000_000);
         assert_eq!(
-            (drilling.lost(5_000_000), drilling.left(5_000_000)),
+            (drilling.simulated_failures(5_000_000), drilling.remaining(5_000_000)),
             (SimulatedFailures::default(), None)
         );
         drilling.handle_order(Some(&announced), 6_000_000);
-        assert_eq!(drilling.left(6_000_000), Some(Duration::from_secs(24)));
+        assert_eq!(drilling.remaining(6_000_000), Some(Duration::from_secs(24)));
     }
 
     #[test]
-    fn a_shadow_touches_neither_link_nor_recording() {
+    fn a_shadow_drill_suppresses_only_heartbeats() {
         for kind in [DrillKind::Recorder, DrillKind::Wan, DrillKind::Site] {
             assert_eq!(
                 lost(&drill(1, kind, true)),
@@ -153,7 +153,7 @@ mod tests {
                 let mut drilling = AnnouncedDrill::allowing(allowed);
                 drilling.handle_order(Some(&drill(1, DrillKind::Recorder, over_shadow)), 0);
                 assert_eq!(
-                    drilling.lost(0) != SimulatedFailures::default(),
+                    drilling.simulated_failures(0) != SimulatedFailures::default(),
                     takes_part,
                     "{allowed:?} {over_shadow}"
                 );
@@ -162,10 +162,10 @@ mod tests {
     }
 
     #[test]
-    fn nobody_can_ask_for_a_drill_without_end() {
+    fn the_length_of_a_drill_is_capped() {
         let mut drilling = AnnouncedDrill::default();
         let long = proto::Drill { length_ms: u32::MAX, ..drill(1, DrillKind::Site, false) };
         drilling.handle_order(Some(&long), 0);
-        assert_eq!(drilling.left(0), Some(LENGTH_MAX));
+        assert_eq!(drilling.remaining(0), Some(LENGTH_MAX));
     }
 }

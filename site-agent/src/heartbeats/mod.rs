@@ -19,12 +19,12 @@
 //! Recorders never wait for anything here.
 
 mod builder;
+mod connections;
 mod dialling;
 mod drill;
 mod gateway_presence;
 mod outbox;
 mod paths;
-mod reach;
 mod roster;
 mod stream;
 mod voter;
@@ -45,7 +45,7 @@ use wire::{SiteId, UnixMicros, frame, proto};
 
 pub(crate) use builder::stream_beat;
 pub use builder::{ColocatedRecorder, HeartbeatBuilder};
-pub(crate) use dialling::Dialling;
+pub(crate) use dialling::DialContext;
 pub use drill::{LENGTH_MAX as DRILL_MAX, SimulatedFailures};
 pub(crate) use paths::{HeartbeatPath, HeartbeatTransport, SwitchReason};
 pub(crate) use stream::send_heartbeats;
@@ -79,7 +79,7 @@ const HAND_OVER_MAX: Duration = Duration::from_secs(10);
 
 /// Sends heartbeats and keeps what the voters respond.
 pub struct HeartbeatSender {
-    configured: Mutex<Arc<Configured>>,
+    configured: Mutex<Arc<ReloadableSettings>>,
     /// In order of preference.
     paths: Vec<UplinkPath>,
     /// Stores the holds that the hub requests.
@@ -107,7 +107,7 @@ pub struct HeartbeatSender {
 
 /// What changes when the configuration is reloaded.
 #[derive(Clone)]
-struct Configured {
+struct ReloadableSettings {
     facts: HeartbeatBuilder,
     /// The permitted drills.
     drills: Drills,
@@ -116,7 +116,7 @@ struct Configured {
 }
 
 /// While this exists, the session counts as connected to the node.
-pub(crate) struct AtNode<'a> {
+pub(crate) struct SessionNodeGuard<'a> {
     heartbeats: &'a HeartbeatSender,
     node: String,
 }
@@ -127,7 +127,7 @@ fn hosting_for(roster: &Roster, site: &SiteId) -> proto::Hosting {
     announced.cloned().unwrap_or_default()
 }
 
-impl Drop for AtNode<'_> {
+impl Drop for SessionNodeGuard<'_> {
     fn drop(&mut self) {
         self.heartbeats.session.send_if_modified(|at| at.take_if(|at| *at == self.node).is_some());
     }
@@ -137,7 +137,7 @@ impl HeartbeatSender {
     /// Sends heartbeats over the given paths. Loads from `file` what the voters of this hub have said to earlier runs.
     pub fn new(facts: HeartbeatBuilder, paths: Vec<UplinkPath>, hub: HubAddress, file: PathBuf) -> Self {
         let roster = roster::load(&file, &hub).unwrap_or_default();
-        let configured = Configured { facts, drills: Drills::default(), configuration: None };
+        let configured = ReloadableSettings { facts, drills: Drills::default(), configuration: None };
         Self {
             configured: Mutex::new(Arc::new(configured)),
             paths,
@@ -182,13 +182,13 @@ impl HeartbeatSender {
     pub fn configure(&self, config: &SiteConfig, announced: Option<proto::Configuration>) {
         let facts = self.configured().facts.clone().with_cameras(&config.cameras);
         let configuration = announced.map(|announced| (config.site.id.clone(), announced));
-        let configured = Configured { facts, drills: config.standby.drills, configuration };
+        let configured = ReloadableSettings { facts, drills: config.standby.drills, configuration };
         *self.configured.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(configured);
         self.outgoing.send_modify(Outbox::discard_beat);
         self.update_beat();
     }
 
-    fn configured(&self) -> Arc<Configured> {
+    fn configured(&self) -> Arc<ReloadableSettings> {
         self.configured.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -244,7 +244,7 @@ impl HeartbeatSender {
 
     fn update_beat(&self) {
         let (epoch, drilled) = (self.roster.borrow().epoch, self.lost.borrow().heartbeats);
-        let holds = self.holds.as_ref().and_then(|holds| holds.confirms());
+        let holds = self.holds.as_ref().and_then(|holds| holds.confirmed_digest());
         let hosting = self.roster.borrow().hosting.clone();
         let clock_offset = self.clock.as_ref().and_then(|clock| clock.offset());
         let announced = HubState { epoch, drilled, holds, hosting, clock_offset };
@@ -270,7 +270,7 @@ impl HeartbeatSender {
             let now = wire::clock::boot_us();
             drilling.allow(self.configured().drills);
             drilling.handle_order(roster.borrow_and_update().drill.as_ref(), now);
-            let lost = drilling.lost(now);
+            let lost = drilling.simulated_failures(now);
             self.lost.send_if_modified(|known| {
                 let before = std::mem::replace(known, lost);
                 if before != lost {
@@ -283,7 +283,7 @@ impl HeartbeatSender {
                 before != lost
             });
             let over = async {
-                match drilling.left(now) {
+                match drilling.remaining(now) {
                     Some(left) => tokio::time::sleep(left).await,
                     None => std::future::pending().await,
                 }
@@ -434,7 +434,7 @@ impl HeartbeatSender {
             codes.update(&standing.access);
         }
         let mut kept = None;
-        self.roster.send_if_modified(|roster| match roster.take(standing, trusted) {
+        self.roster.send_if_modified(|roster| match roster.apply_standing(standing, trusted) {
             Ok(changed) => {
                 kept = changed.then(|| roster.clone());
                 changed
@@ -457,7 +457,7 @@ impl HeartbeatSender {
         let now = wire::clock::now();
         let voters = self.voters.lock().unwrap_or_else(PoisonError::into_inner);
         let shown = voters.iter().map(|(node, voter)| {
-            let heartbeat_path = voter.heartbeat_paths().heard_over(now);
+            let heartbeat_path = voter.heartbeat_paths().best_working_path(now);
             let over = heartbeat_path.map(|heartbeat_path| match heartbeat_path.transport {
                 HeartbeatTransport::Quic => "quic",
                 HeartbeatTransport::Tcp => "tcp",
@@ -469,13 +469,13 @@ impl HeartbeatSender {
     }
 
     /// Registers the node to which the session is connected.
-    pub(crate) fn session_at(&self, node: String) -> AtNode<'_> {
+    pub(crate) fn register_session(&self, node: String) -> SessionNodeGuard<'_> {
         self.session.send_replace(Some(node.clone()));
-        AtNode { heartbeats: self, node }
+        SessionNodeGuard { heartbeats: self, node }
     }
 
     /// Waits until the hub assigns this site's archive to another node than this, and returns its name.
-    pub(crate) async fn until_owner_is_not(&self, node: &str) -> String {
+    pub(crate) async fn until_owner_changes(&self, node: &str) -> String {
         let mut roster = self.roster.subscribe();
         let elsewhere = |roster: &Roster| roster.owner.clone().filter(|owner| owner != node);
         loop {
@@ -520,7 +520,11 @@ impl HeartbeatSender {
     fn heard(&self) -> Vec<Arc<Voter>> {
         let now = wire::clock::now();
         let voters = self.voters.lock().unwrap_or_else(PoisonError::into_inner);
-        voters.values().filter(|voter| voter.heartbeat_paths().heard_over(now).is_some()).cloned().collect()
+        voters
+            .values()
+            .filter(|voter| voter.heartbeat_paths().best_working_path(now).is_some())
+            .cloned()
+            .collect()
     }
 
     fn put_books(&self, node: &str, books: Vec<Arc<AddressBook>>) {
@@ -550,7 +554,7 @@ impl HeartbeatSender {
 /// Saves holds on a blocking thread. Returns `true` if that failed.
 async fn keep(kept: Arc<SiteHolds>, announced: proto::Holds) -> bool {
     let revision = announced.revision;
-    match tokio::task::spawn_blocking(move || kept.take(&announced)).await {
+    match tokio::task::spawn_blocking(move || kept.apply_update(&announced)).await {
         Ok(Ok(new)) => {
             if new {
                 tracing::info!(revision, "saved the hub's list of holds (footage that must not be deleted)");

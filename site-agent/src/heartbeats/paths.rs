@@ -55,7 +55,7 @@ pub(crate) enum SwitchReason {
 pub(super) struct ConnectionId(u64);
 
 #[derive(Clone, Copy, Debug)]
-struct Open {
+struct ConnectionState {
     connection_id: ConnectionId,
     /// When the voter last acknowledged something, or the connection was opened.
     acked: Instant,
@@ -69,7 +69,7 @@ struct Open {
 #[derive(Debug)]
 pub(super) struct HeartbeatPaths {
     patience: Duration,
-    open: BTreeMap<HeartbeatPath, Open>,
+    open: BTreeMap<HeartbeatPath, ConnectionState>,
     tickets: u64,
     /// The highest acknowledged number, over any connection.
     acked: u64,
@@ -85,8 +85,10 @@ impl HeartbeatPaths {
     pub(super) fn opened(&mut self, heartbeat_path: HeartbeatPath, now: Instant) -> ConnectionId {
         self.tickets += 1;
         let connection_id = ConnectionId(self.tickets);
-        self.open
-            .insert(heartbeat_path, Open { connection_id, acked: now, heard_since: None, last_sent: None });
+        self.open.insert(
+            heartbeat_path,
+            ConnectionState { connection_id, acked: now, heard_since: None, last_sent: None },
+        );
         connection_id
     }
 
@@ -129,16 +131,16 @@ impl HeartbeatPaths {
     }
 
     /// Whether to send the latest heartbeat over this connection now.
-    pub(super) fn takes(&self, heartbeat_path: HeartbeatPath, now: Instant) -> bool {
-        let due = |open: &Open| {
+    pub(super) fn should_send(&self, heartbeat_path: HeartbeatPath, now: Instant) -> bool {
+        let due = |open: &ConnectionState| {
             open.last_sent.is_none_or(|last_sent| now.saturating_duration_since(last_sent) >= KEEP_ALIVE)
         };
         let needed = !self.before(heartbeat_path).any(|open| self.is_fresh(open, now));
         needed || self.open.get(&heartbeat_path).is_some_and(due)
     }
 
-    /// When [`Self::takes`] must be checked again although there is no newer heartbeat.
-    pub(super) fn next_look(&self, heartbeat_path: HeartbeatPath, now: Instant) -> Option<Instant> {
+    /// When [`Self::should_send`] must be checked again although there is no newer heartbeat.
+    pub(super) fn next_check(&self, heartbeat_path: HeartbeatPath, now: Instant) -> Option<Instant> {
         let last = self.before(heartbeat_path).map(|open| open.acked).max()?;
         Some(last + self.patience).filter(|at| *at > now)
     }
@@ -151,9 +153,10 @@ impl HeartbeatPaths {
     }
 
     /// The preferred connection over which the voter currently receives heartbeats, including backups that are only tested.
-    pub(super) fn heard_over(&self, now: Instant) -> Option<HeartbeatPath> {
-        let kept = |open: &Open| now.saturating_duration_since(open.acked) < KEEP_ALIVE + self.patience;
-        let first = |is: &dyn Fn(&Open) -> bool| {
+    pub(super) fn best_working_path(&self, now: Instant) -> Option<HeartbeatPath> {
+        let kept =
+            |open: &ConnectionState| now.saturating_duration_since(open.acked) < KEEP_ALIVE + self.patience;
+        let first = |is: &dyn Fn(&ConnectionState) -> bool| {
             self.open.iter().find(|(_, open)| is(open)).map(|(heartbeat_path, _)| *heartbeat_path)
         };
         first(&|open| self.is_fresh(open, now)).or_else(|| first(&kept))
@@ -163,7 +166,7 @@ impl HeartbeatPaths {
     pub(super) fn switch_reason(&self, path: PathIndex, now: Instant) -> Option<SwitchReason> {
         let own = self.open.get(&HeartbeatPath { path, transport: HeartbeatTransport::Quic });
         let lost = own.is_some_and(|open| now.saturating_duration_since(open.acked) >= MOVE_AFTER);
-        let mended = |open: &Open| {
+        let mended = |open: &ConnectionState| {
             let since = open.heard_since.map(|since| now.saturating_duration_since(since));
             self.is_fresh(open, now) && since.is_some_and(|since| since >= MENDED_AFTER)
         };
@@ -181,12 +184,12 @@ impl HeartbeatPaths {
     }
 
     /// Whether an acknowledgement is so recent that no loss is suspected.
-    fn is_fresh(&self, open: &Open, now: Instant) -> bool {
+    fn is_fresh(&self, open: &ConnectionState, now: Instant) -> bool {
         now.saturating_duration_since(open.acked) < self.patience
     }
 
     /// Connections that are preferred to this one.
-    fn before(&self, heartbeat_path: HeartbeatPath) -> impl Iterator<Item = &Open> {
+    fn before(&self, heartbeat_path: HeartbeatPath) -> impl Iterator<Item = &ConnectionState> {
         self.open.range(..heartbeat_path).map(|(_, open)| open)
     }
 }
@@ -218,24 +221,24 @@ mod tests {
     }
 
     #[test]
-    fn tcp_takes_over_a_second_after_the_last_ack_and_hands_back_at_the_next() {
+    fn tcp_is_used_after_a_second_without_quic_acks_until_they_resume() {
         let began = wire::clock::now();
         let (mut heartbeat_paths, quic, _) = standing(began);
-        assert!(!heartbeat_paths.takes(TCP, began + ms(999)));
-        assert_eq!(heartbeat_paths.next_look(TCP, began), Some(began + ms(1000)));
-        assert!(heartbeat_paths.takes(TCP, began + ms(1000)));
+        assert!(!heartbeat_paths.should_send(TCP, began + ms(999)));
+        assert_eq!(heartbeat_paths.next_check(TCP, began), Some(began + ms(1000)));
+        assert!(heartbeat_paths.should_send(TCP, began + ms(1000)));
         assert_eq!(
-            heartbeat_paths.next_look(TCP, began + ms(1000)),
+            heartbeat_paths.next_check(TCP, began + ms(1000)),
             None,
             "only a new heartbeat matters now"
         );
         assert!(
-            heartbeat_paths.takes(QUIC, began + ms(5000)),
+            heartbeat_paths.should_send(QUIC, began + ms(5000)),
             "QUIC is always tried, to notice when it works again"
         );
         heartbeat_paths.acked(QUIC, quic, 9, began + ms(5000));
         heartbeat_paths.note_sent(TCP, began + ms(4500));
-        assert!(!heartbeat_paths.takes(TCP, began + ms(5001)));
+        assert!(!heartbeat_paths.should_send(TCP, began + ms(5001)));
     }
 
     #[test]
@@ -243,7 +246,7 @@ mod tests {
         let began = wire::clock::now();
         let (mut heartbeat_paths, quic, _) = standing(began);
         heartbeat_paths.closed(QUIC, quic);
-        assert!(heartbeat_paths.takes(TCP, began));
+        assert!(heartbeat_paths.should_send(TCP, began));
     }
 
     #[test]
@@ -254,9 +257,9 @@ mod tests {
         heartbeat_paths.closed(QUIC, first);
         heartbeat_paths.acked(QUIC, first, 7, began + ms(2000));
         assert_eq!(heartbeat_paths.highest_acked(), 7, "the voter has read it all the same");
-        assert_eq!(heartbeat_paths.heard_over(began + ms(6000)), None);
+        assert_eq!(heartbeat_paths.best_working_path(began + ms(6000)), None);
         heartbeat_paths.acked(QUIC, second, 8, began + ms(2000));
-        assert_eq!(heartbeat_paths.heard_over(began + ms(2000)), Some(QUIC));
+        assert_eq!(heartbeat_paths.best_working_path(began + ms(2000)), Some(QUIC));
     }
 
     #[test]
@@ -264,46 +267,46 @@ mod tests {
         let began = wire::clock::now();
         let (mut heartbeat_paths, quic, tcp) = standing(began);
         heartbeat_paths.acked(QUIC, quic, 8, began + ms(4000));
-        assert!(heartbeat_paths.takes(TCP, began + ms(4000)));
+        assert!(heartbeat_paths.should_send(TCP, began + ms(4000)));
         heartbeat_paths.note_sent(TCP, began + ms(4000));
         heartbeat_paths.acked(TCP, tcp, 8, began + ms(4100));
-        assert!(!heartbeat_paths.takes(TCP, began + ms(4500)));
+        assert!(!heartbeat_paths.should_send(TCP, began + ms(4500)));
         assert!(!heartbeat_paths.is_dead(TCP, began + ms(16_000)));
         assert!(heartbeat_paths.is_dead(TCP, began + ms(16_100)));
     }
 
     #[test]
-    fn rare_beats_are_not_taken_for_lost_ones() {
+    fn a_long_heartbeat_interval_does_not_trigger_the_fallback_early() {
         let began = wire::clock::now();
         let mut heartbeat_paths = HeartbeatPaths::new(ms(10_000));
         let quic = heartbeat_paths.opened(QUIC, began);
         heartbeat_paths.opened(TCP, began);
         heartbeat_paths.acked(QUIC, quic, 1, began);
-        assert!(!heartbeat_paths.takes(QUIC_BESIDE, began + ms(10_400)));
-        assert!(heartbeat_paths.takes(QUIC_BESIDE, began + ms(10_500)));
+        assert!(!heartbeat_paths.should_send(QUIC_BESIDE, began + ms(10_400)));
+        assert!(heartbeat_paths.should_send(QUIC_BESIDE, began + ms(10_500)));
     }
 
     #[test]
-    fn a_second_path_takes_over_with_the_first_ones_tcp_and_stands_by_again_with_either() {
+    fn a_backup_path_is_used_only_while_the_preferred_path_has_no_acks() {
         let began = wire::clock::now();
         let (mut heartbeat_paths, _, tcp) = standing(began);
         let beside = heartbeat_paths.opened(TCP_BESIDE, began);
         heartbeat_paths.note_sent(TCP_BESIDE, began);
-        assert!(!heartbeat_paths.takes(TCP_BESIDE, began + ms(999)));
+        assert!(!heartbeat_paths.should_send(TCP_BESIDE, began + ms(999)));
         assert!(
-            heartbeat_paths.takes(TCP, began + ms(1000))
-                && heartbeat_paths.takes(TCP_BESIDE, began + ms(1000))
+            heartbeat_paths.should_send(TCP, began + ms(1000))
+                && heartbeat_paths.should_send(TCP_BESIDE, began + ms(1000))
         );
         heartbeat_paths.acked(TCP_BESIDE, beside, 3, began + ms(1050));
-        assert_eq!(heartbeat_paths.heard_over(began + ms(1100)), Some(TCP_BESIDE));
-        assert!(heartbeat_paths.takes(TCP, began + ms(1500)), "a preferred way is tried all the time");
+        assert_eq!(heartbeat_paths.best_working_path(began + ms(1100)), Some(TCP_BESIDE));
+        assert!(heartbeat_paths.should_send(TCP, began + ms(1500)), "a preferred way is tried all the time");
         heartbeat_paths.note_sent(TCP_BESIDE, began + ms(1500));
         heartbeat_paths.acked(TCP, tcp, 4, began + ms(1600));
-        assert!(!heartbeat_paths.takes(TCP_BESIDE, began + ms(2000)));
+        assert!(!heartbeat_paths.should_send(TCP_BESIDE, began + ms(2000)));
     }
 
     #[test]
-    fn a_session_leaves_a_path_that_is_silent_for_one_that_is_heard() {
+    fn a_session_switches_from_a_silent_path_to_a_working_one() {
         let began = wire::clock::now();
         let (mut heartbeat_paths, _, _) = standing(began);
         let later = began + ms(4000);

@@ -54,7 +54,11 @@ pub(super) struct Member {
 impl Roster {
     /// Processes a hub node's message. Returns `true` if something has changed. `trusted` is true for the node of the replication
     /// session: it may also send an older revision, after its control log was restored from a backup.
-    pub(super) fn take(&mut self, announced: proto::Standing, trusted: bool) -> Result<bool, String> {
+    pub(super) fn apply_standing(
+        &mut self,
+        announced: proto::Standing,
+        trusted: bool,
+    ) -> Result<bool, String> {
         if announced.revision < self.revision && !trusted {
             return Ok(false);
         }
@@ -155,7 +159,7 @@ pub(super) fn load(path: &Path, hub: &HubAddress) -> Option<Roster> {
         ..Default::default()
     };
     let mut roster = Roster::default();
-    roster.take(announced, true).ok().map(|_| roster)
+    roster.apply_standing(announced, true).ok().map(|_| roster)
 }
 
 #[cfg(test)]
@@ -185,38 +189,38 @@ mod tests {
     #[test]
     fn an_older_standing_is_accepted_only_from_the_session() {
         let mut roster = Roster::default();
-        assert_eq!(roster.take(announced(5, &["hub-1", "hub-2"]), false), Ok(true));
-        assert_eq!(roster.take(announced(5, &["hub-1", "hub-2"]), false), Ok(false));
-        assert_eq!(roster.take(announced(4, &["hub-3"]), false), Ok(false));
+        assert_eq!(roster.apply_standing(announced(5, &["hub-1", "hub-2"]), false), Ok(true));
+        assert_eq!(roster.apply_standing(announced(5, &["hub-1", "hub-2"]), false), Ok(false));
+        assert_eq!(roster.apply_standing(announced(4, &["hub-3"]), false), Ok(false));
         assert_eq!(roster.voters.len(), 2);
-        assert_eq!(roster.take(announced(4, &["hub-3"]), true), Ok(true));
+        assert_eq!(roster.apply_standing(announced(4, &["hub-3"]), true), Ok(true));
         assert_eq!(roster.owner.as_deref(), Some("hub-3"));
         assert_eq!(roster.epoch.unwrap().n, 5, "an epoch never falls");
     }
 
     #[test]
-    fn a_site_goes_on_until_a_standby_records_what_it_records() {
+    fn a_takeover_is_complete_once_the_standby_records_all_cameras() {
         let cameras = BTreeSet::from(["till-1".to_owned(), "door-1".to_owned()]);
         let mut roster = Roster::default();
         assert!(roster.has_taken_over(&cameras), "nobody would");
-        roster.take(announced(1, &["hub-1"]), true).unwrap();
+        roster.apply_standing(announced(1, &["hub-1"]), true).unwrap();
         assert!(!roster.has_taken_over(&cameras));
         let away = proto::Standing { away: true, covered: false, ..announced(2, &["hub-1"]) };
-        roster.take(away.clone(), true).unwrap();
+        roster.apply_standing(away.clone(), true).unwrap();
         assert!(!roster.has_taken_over(&cameras), "it has authority, and records nothing yet");
         let some = proto::Standing { recorded: vec!["till-1".to_owned()], ..away };
-        assert_eq!(roster.take(some.clone(), true), Ok(true));
+        assert_eq!(roster.apply_standing(some.clone(), true), Ok(true));
         assert!(!roster.has_taken_over(&cameras));
         assert!(roster.has_taken_over(&BTreeSet::from(["till-1".to_owned()])));
         let all = proto::Standing { recorded: vec!["till-1".to_owned(), "door-1".to_owned()], ..some };
-        roster.take(all, true).unwrap();
+        roster.apply_standing(all, true).unwrap();
         assert!(roster.has_taken_over(&cameras));
     }
 
     #[test]
     fn an_invalid_standing_changes_nothing() {
         let mut roster = Roster::default();
-        roster.take(announced(5, &["hub-1"]), true).unwrap();
+        roster.apply_standing(announced(5, &["hub-1"]), true).unwrap();
         let before = roster.clone();
         let nobody = proto::Standing { revision: 6, ..Default::default() };
         let mut unnamed = announced(6, &["Hub 1"]);
@@ -224,17 +228,17 @@ mod tests {
         homeless.voters[0].addresses = vec!["hub-1".to_owned()];
         unnamed.voters[0].addresses.clear();
         for wrong in [nobody, unnamed, homeless] {
-            assert!(roster.take(wrong, true).is_err());
+            assert!(roster.apply_standing(wrong, true).is_err());
             assert_eq!(roster, before);
         }
     }
 
     #[test]
-    fn what_is_saved_is_loaded_for_the_same_hub_only() {
+    fn a_saved_roster_is_loaded_for_the_same_hub_only() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("hub-voters");
         let mut roster = Roster::default();
-        roster.take(announced(5, &["hub-1", "hub-2"]), true).unwrap();
+        roster.apply_standing(announced(5, &["hub-1", "hub-2"]), true).unwrap();
         save(&path, &hub(), &roster).unwrap();
         let loaded = load(&path, &hub()).unwrap();
         assert_eq!((loaded.revision, &loaded.voters, &loaded.owner), (5, &roster.voters, &roster.owner));
@@ -249,18 +253,22 @@ mod tests {
     }
 
     #[test]
-    fn a_revoked_node_stays_so_whatever_is_told_later_and_after_a_restart() {
+    fn a_revocation_survives_later_standings_and_a_restart() {
         let mut roster = Roster::default();
         let revoking =
             proto::Standing { revoked: vec!["hub-3".to_owned()], ..announced(4, &["hub-1", "hub-2"]) };
-        assert_eq!(roster.take(revoking, false), Ok(true));
-        assert_eq!(roster.take(announced(5, &["hub-1", "hub-2", "hub-3"]), true), Ok(true));
+        assert_eq!(roster.apply_standing(revoking, false), Ok(true));
+        assert_eq!(roster.apply_standing(announced(5, &["hub-1", "hub-2", "hub-3"]), true), Ok(true));
         assert!(roster.revoked.contains("hub-3"));
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("voters");
         save(&file, &hub(), &roster).unwrap();
         assert_eq!(load(&file, &hub()).unwrap().revoked, roster.revoked);
         let many = (0..=REVOKED_MAX).map(|at| format!("old-{at}")).collect();
-        assert!(roster.take(proto::Standing { revoked: many, ..announced(6, &["hub-1"]) }, true).is_err());
+        assert!(
+            roster
+                .apply_standing(proto::Standing { revoked: many, ..announced(6, &["hub-1"]) }, true)
+                .is_err()
+        );
     }
 }

@@ -57,7 +57,7 @@ where
             write(send, &bye.frame).await?;
             said_bye = true;
         }
-        if let Some(beat) = saying.beat.filter(|beat| beat.number > last && open_path.takes_beat()) {
+        if let Some(beat) = saying.beat.filter(|beat| beat.number > last && open_path.should_send_beat()) {
             unanswered.truncate(UNANSWERED_MAX - 1);
             unanswered.push_front((beat.number, wire::clock::boot_us()));
             write(send, &beat.frame).await?;
@@ -114,7 +114,7 @@ fn handle_message(
 
 /// Waits until this connection may have to take over the latest heartbeat from a preferred one.
 async fn until_next_check(open_path: &OpenPath) {
-    match open_path.next_look() {
+    match open_path.next_check() {
         Some(at) => sleep_until(at.into()).await,
         None => std::future::pending().await,
     }

@@ -78,8 +78,8 @@ pub(super) struct OpenPath {
 }
 
 impl OpenPath {
-    pub(super) fn takes_beat(&self) -> bool {
-        self.voter.heartbeat_paths().takes(self.heartbeat_path, wire::clock::now())
+    pub(super) fn should_send_beat(&self) -> bool {
+        self.voter.heartbeat_paths().should_send(self.heartbeat_path, wire::clock::now())
     }
 
     pub(super) fn note_sent(&self) {
@@ -100,8 +100,8 @@ impl OpenPath {
         self.voter.heartbeat_paths().is_dead(self.heartbeat_path, wire::clock::now())
     }
 
-    pub(super) fn next_look(&self) -> Option<Instant> {
-        self.voter.heartbeat_paths().next_look(self.heartbeat_path, wire::clock::now())
+    pub(super) fn next_check(&self) -> Option<Instant> {
+        self.voter.heartbeat_paths().next_check(self.heartbeat_path, wire::clock::now())
     }
 
     pub(super) fn changed(&self) -> Notified<'_> {

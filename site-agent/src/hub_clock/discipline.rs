@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_certain_is_corrected() {
+    fn the_clock_is_corrected_only_if_it_is_certainly_wrong() {
         let mut discipline = Discipline::default();
         assert_eq!(update(&mut discipline, 10, 3 * S, Some(2_500_000)), WallClockState::Unchecked);
         assert_eq!(update(&mut discipline, 11, 3 * S, Some(1_500_000)), WallClockState::Unchecked);

@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn the_truth_is_within_the_bounds_whatever_the_line_does() {
+    fn the_true_offset_is_within_the_error_bounds_for_any_network_delay() {
         for seed in 0..200 {
             let mut random = SmallRng::seed_from_u64(seed);
             // A congested way to the hub, and a free one back; or the reverse.
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_is_set_is_followed_with_the_next_answer() {
+    fn the_estimate_follows_a_clock_step_at_the_next_response() {
         let mut known = Estimate::new(&exchange(0, 20_000, 20_000, BOOTED), None);
         for (beat, booted) in [(1, BOOTED + 3_600_000_000), (2, BOOTED - 50_000)] {
             known = Estimate::new(&exchange(beat * 500_000, 20_000, 20_000, booted), Some(known));

@@ -32,7 +32,7 @@ const FRESH_US: u64 = 60_000_000;
 
 /// There must be only one instance per process.
 pub struct HubClock {
-    file: StateFile<Saved>,
+    file: StateFile<SavedClock>,
     state: Mutex<State>,
 }
 
@@ -49,18 +49,18 @@ struct State {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Saved {
+struct SavedClock {
     boot_id: String,
     boot_us: u64,
     booted_us: i64,
 }
 
-impl state_file::VersionedState for Saved {}
+impl state_file::VersionedState for SavedClock {}
 
 impl HubClock {
     /// Uses what the last run has stored in `dir`, unless the machine was rebooted since.
     pub fn load(dir: &Path) -> Self {
-        let file = StateFile::<Saved>::new(dir.join(FILE));
+        let file = StateFile::<SavedClock>::new(dir.join(FILE));
         let saved = file.load_or_set_aside("until the hub answers, this machine's clock is used as it is");
         let saved =
             saved.filter(|saved| saved.boot_id == clock::boot_id() && saved.boot_us <= clock::boot_us());
@@ -121,7 +121,11 @@ impl HubClock {
 
     fn save(&self, booted_us: i64) -> io::Result<()> {
         // Heartbeats can't wait for the disk.
-        self.file.save_unsynced(&Saved { boot_id: clock::boot_id(), boot_us: clock::boot_us(), booted_us })
+        self.file.save_unsynced(&SavedClock {
+            boot_id: clock::boot_id(),
+            boot_us: clock::boot_us(),
+            booted_us,
+        })
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

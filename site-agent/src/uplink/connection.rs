@@ -114,7 +114,7 @@ async fn send_heartbeats(heartbeats: Arc<HeartbeatSender>, shared: Arc<SenderCon
     let _ = shared.heartbeats_open.set(());
     send.set_priority(priority::HEARTBEATS).context("set priority")?;
     let node = peer_node(&shared.connection)?;
-    let _at = heartbeats.session_at(node.clone());
+    let _at = heartbeats.register_session(node.clone());
     let mut reader = frame::Reader::new(receive, heartbeats::BYTES_MAX);
     let voter = heartbeats.voter(&node);
     let heartbeat_path = HeartbeatPath { path: shared.path, transport: HeartbeatTransport::Quic };
@@ -122,7 +122,7 @@ async fn send_heartbeats(heartbeats: Arc<HeartbeatSender>, shared: Arc<SenderCon
         biased;
         () = heartbeats.until_revoked(&node) => anyhow::bail!("{node} was revoked; connecting to another hub node"),
         ended = heartbeats::send_heartbeats(&heartbeats, &voter, (heartbeat_path, sealing_key), &mut send, &mut reader) => ended,
-        owner = heartbeats.until_owner_is_not(&node) => anyhow::bail!("this site's archive is now at {owner}; connecting to it"),
+        owner = heartbeats.until_owner_changes(&node) => anyhow::bail!("this site's archive is now at {owner}; connecting to it"),
     }
 }
 

@@ -31,7 +31,7 @@ use wire::transport::{Identity, QuicHandle, TcpDialer, TransportSettings};
 use crate::address_cache::cached_discovery;
 use crate::cameras::CameraService;
 use crate::config::{RunningConfig, SiteConfig};
-use crate::heartbeats::{Dialling, HeartbeatSender};
+use crate::heartbeats::{DialContext, HeartbeatSender};
 
 use connection::SessionEnd;
 
@@ -84,7 +84,7 @@ impl Uplink {
             Ok(tcp) => tcp,
             Err(error) => return self.worker.fail(error),
         };
-        let dialling = Dialling {
+        let dialling = DialContext {
             site: config.site.id.clone(),
             identity: self.identity.clone(),
             tcp,
@@ -103,7 +103,7 @@ impl Uplink {
 
     /// Keeps all connections to the hub. Reconnects when the configuration is reloaded, since the hub learns about cameras only
     /// at the beginning of a connection.
-    async fn follow_configuration(&self, mut dialling: Dialling, cancel: &CancellationToken) {
+    async fn follow_configuration(&self, mut dialling: DialContext, cancel: &CancellationToken) {
         let mut changes = self.config.changes();
         loop {
             let config = changes.borrow_and_update().clone();
@@ -139,12 +139,12 @@ impl Uplink {
     }
 
     /// Keeps all connections to the hub, except while a drill simulates their loss.
-    async fn keep_linked(&self, dialling: Dialling, cancel: &CancellationToken) {
+    async fn keep_linked(&self, dialling: DialContext, cancel: &CancellationToken) {
         let (book, settings) = (dialling.book.clone(), dialling.settings.clone());
         loop {
             tokio::select! {
                 () = self.keep_connected(&book, &settings, cancel) => return,
-                never = self.heartbeats.reach(dialling.clone()) => match never {},
+                never = self.heartbeats.maintain_connections(dialling.clone()) => match never {},
                 () = self.heartbeats.until_link(false) => self.set_down("a drill simulates a lost connection"),
             }
             tokio::select! {

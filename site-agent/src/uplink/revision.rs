@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn the_number_rises_with_every_change_and_with_nothing_else() {
+    fn the_revision_increases_only_when_the_configuration_changes() {
         let dir = tempfile::tempdir().unwrap();
         let number =
             |url, now| assign_config_revision(&config(dir.path(), url), dir.path(), now).unwrap().revision;

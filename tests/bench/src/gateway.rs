@@ -9,7 +9,7 @@ use serde_json::json;
 use testbed::rig::{CameraPlan, Process};
 
 use crate::cpu::{Snapshot, tree};
-use crate::lab::{Lab, LabOptions, LabSite, PATIENCE, SiteOptions, Through};
+use crate::lab::{CameraAccess, Lab, LabOptions, LabSite, PATIENCE, SiteOptions};
 use crate::wan_bench::peers::Ssh;
 
 const CAMERA: &str = "yard";
@@ -57,7 +57,8 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let camera = CameraPlan::new(CAMERA, format!("codec=h264,size=960x540,kbit={}", args.kbit));
     let site = SiteOptions { tier: "warm", cameras: vec![camera], copies: usize::from(args.cameras) - 1 };
     let rtt = Duration::from_millis(args.rtt_ms);
-    let mut lab = Lab::new(&LabOptions { voters: VOTERS, sites: 1, rtt, through: Through::Gateway, site })?;
+    let mut lab =
+        Lab::new(&LabOptions { voters: VOTERS, sites: 1, rtt, through: CameraAccess::Gateway, site })?;
     let costs = through_gateway(&mut lab, args).and_then(|gateway| Ok((gateway, through_ssh(&lab, args)?)));
     let (gateway, ssh) = costs.inspect_err(|_| eprintln!("logs are kept in {}", lab.keep().display()))?;
     let offered_mbit = f64::from(args.cameras) * f64::from(args.kbit) / 1000.0;

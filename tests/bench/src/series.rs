@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn a_steady_counter() {
+    fn the_rate_of_a_steady_counter_is_exact() {
         let steady = series((0..50).map(|step| (step * 100, step * 1000)));
         assert!((steady.rate(Duration::ZERO).unwrap() - 10_000.0).abs() < 1e-6);
         assert!((steady.rate(Duration::from_secs(3)).unwrap() - 10_000.0).abs() < 1e-6);
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_counter_in_steps() {
+    fn the_rate_of_a_stepwise_counter_is_averaged() {
         // 2 MB every 3.2 s is 625 kB/s, sampled for 32 s at every phase.
         for phase in (0..3200).step_by(100) {
             let steps = series((0..320).map(|step| (step * 100, (step * 100 + phase) / 3200 * 2_000_000)));

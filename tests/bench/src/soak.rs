@@ -63,7 +63,7 @@ pub(crate) struct Args {
 }
 
 /// What came of it, in bytes of parts.
-struct Seen {
+struct SoakTotals {
     /// Connections that the agent has had.
     connections: u64,
     /// Given to the connection.
@@ -86,7 +86,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let bytes = (args.length().as_secs_f64() * f64::from(args.mbit) * 125_000.0 * FILLED) as u64;
     eprintln!("making a backlog of {} MB", bytes / 1_000_000);
     let backlog = backlog::make(scratch.path(), &site, bytes)?;
-    let line = Line::along(&args.path())?;
+    let line = Line::with_path(&args.path())?;
     let laid = wire::clock::now();
     let cameras = installation.start_cameras(&line)?;
     let place = installation.scratch()?;
@@ -97,7 +97,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     drop(cameras);
     let sent = daemons.uplink_figure("live_bytes")? + daemons.uplink_figure("backlog_bytes")?;
     let arrived = daemons.stop()?;
-    let seen = Seen {
+    let seen = SoakTotals {
         connections,
         sent,
         arrived,
@@ -178,7 +178,7 @@ fn right_bytes(archive: &Path) -> anyhow::Result<u64> {
     Ok(report.bytes)
 }
 
-impl Seen {
+impl SoakTotals {
     fn conclude(&self, args: &Args) -> bool {
         let twice = self.arrived.saturating_sub(self.held);
         let twice_max = u64::from(args.cuts) * FRAGMENT_BYTES_MAX;

@@ -98,7 +98,7 @@ pub(crate) fn site_messages(input: &[u8]) -> bool {
         }
         while let Some(output) = session.poll_output() {
             if let HubAction::Assemble { ledger, number, seq } = output {
-                session.completed(&ledger, number, seq, AssemblyResult::Held);
+                session.handle_assembly_result(&ledger, number, seq, AssemblyResult::Held);
             }
         }
     }
@@ -110,7 +110,7 @@ fn take(vault: &mut Vault, session: &mut HubSession, message: site_message::Kind
     match message {
         site_message::Kind::Offer(offer) => {
             let ledgers = ledgers_in_offer(&offer).ok()?;
-            session.offered((vault, vault), ledgers, Vec::new(), &offer).ok()?;
+            session.handle_offer((vault, vault), ledgers, Vec::new(), &offer).ok()?;
         }
         site_message::Kind::Opened(opened) => {
             session.opened(LedgerId::from_proto(opened.ledger?.ledger.as_ref()).ok()?);

@@ -10,7 +10,7 @@
 //! The payload is all zeros; no replication or storage is involved.
 
 mod arrivals;
-mod beside;
+mod cross_traffic;
 mod keys;
 mod line;
 mod live;
@@ -27,6 +27,6 @@ mod watch;
 
 pub use options::{Congestion, Options};
 pub use outcome::{LiveLatency, Outcome};
-pub use reactions::{Resumed, StepResponse};
+pub use reactions::{OutageRecovery, StepResponse};
 pub use run::run;
 pub use spread::Spread;

@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steps_policers_and_outages_count() {
+    fn capacity_reflects_steps_policers_and_outages() {
         let words = "--mbit 100 --capacity 10:20,15:100 --outage 2:3 --policer-mbit 50 --trust";
         let options = Options::parse(words.split(' ')).unwrap();
         let line = Line::new(&options.wan().unwrap());

@@ -83,7 +83,7 @@ pub enum Congestion {
 
 #[derive(Parser)]
 #[command(no_binary_name = true, args_override_self = true)]
-struct Words {
+struct OptionsParser {
     #[command(flatten)]
     options: Options,
 }
@@ -91,7 +91,7 @@ struct Words {
 impl Options {
     /// Parses arguments, excluding the program name. Later options override earlier ones.
     pub fn parse<'a>(words: impl IntoIterator<Item = &'a str>) -> anyhow::Result<Self> {
-        Ok(Words::try_parse_from(words)?.options)
+        Ok(OptionsParser::try_parse_from(words)?.options)
     }
 
     pub(crate) fn wan(&self) -> anyhow::Result<Settings> {

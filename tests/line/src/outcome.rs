@@ -8,11 +8,11 @@ use serde::Serialize;
 use wan::{Drops, WayReport};
 
 use crate::line::Line;
-use crate::reactions::{Reactions, Resumed, StepResponse, queue_ms};
+use crate::reactions::{OutageRecovery, Reactions, StepResponse, queue_ms};
 use crate::spread::Spread;
 use crate::stage::{Stage, locked};
 use crate::trace;
-use crate::watch::{Mark, Observations};
+use crate::watch::{CounterSnapshot, Observations};
 
 /// Values cover the measurement interval unless noted otherwise. Shares range from 0 to 1.
 #[derive(Clone, Debug, Serialize)]
@@ -42,7 +42,7 @@ pub struct Outcome {
     /// Response to each capacity change.
     pub steps: Vec<StepResponse>,
     /// Recovery from each outage.
-    pub outages: Vec<Resumed>,
+    pub outages: Vec<OutageRecovery>,
     pub live: Option<LiveLatency>,
     /// CPU use of the whole process, in cores.
     pub cores: f64,
@@ -102,8 +102,8 @@ pub(crate) fn judge(stage: &Stage, line: &Line, seen: &Observations) -> Result<O
         path_drops,
         ours_of_both: (!beside_mbit.is_empty()).then(|| goodput_mbit / both),
         beside_mbit,
-        steps: line.steps(options).into_iter().map(|step| reactions.to_step(step)).collect(),
-        outages: line.outages().iter().map(|(_, healed)| reactions.to_heal(*healed)).collect(),
+        steps: line.steps(options).into_iter().map(|step| reactions.step_response(step)).collect(),
+        outages: line.outages().iter().map(|(_, healed)| reactions.outage_recovery(*healed)).collect(),
         live: options.live_kbit.map(|_| live(stage)),
         cores: (after.cpu - before.cpu) / (to - from),
         stolen_cores: (after.stolen - before.stolen) / (to - from),
@@ -150,7 +150,7 @@ fn live(stage: &Stage) -> LiveLatency {
     LiveLatency { pieces: took.len(), missing: made.saturating_sub(took.len()), ms: Spread::of(took) }
 }
 
-fn void(after: &Mark, seen: &Observations) -> Vec<String> {
+fn void(after: &CounterSnapshot, seen: &Observations) -> Vec<String> {
     let mut void = Vec::new();
     for (name, way) in [("A to B", &after.wan.a_to_b), ("B to A", &after.wan.b_to_a)] {
         if let Some(why) = &way.failed {

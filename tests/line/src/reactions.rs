@@ -31,7 +31,7 @@ pub struct StepResponse {
 
 /// The recovery from an outage.
 #[derive(Clone, Debug, Serialize)]
-pub struct Resumed {
+pub struct OutageRecovery {
     /// When the outage ended.
     pub healed_s: f64,
     /// Time until the first byte arrives.
@@ -50,7 +50,7 @@ pub(crate) struct Reactions<'a> {
 
 impl Reactions<'_> {
     /// The response to a capacity of `mbit` between `at` and `end`.
-    pub(crate) fn to_step(&self, (at, end, mbit): (f64, f64, f64)) -> StepResponse {
+    pub(crate) fn step_response(&self, (at, end, mbit): (f64, f64, f64)) -> StepResponse {
         let window = self.options.window();
         // The receiver sees the change half a round trip later.
         let begin = at + self.options.path.rtt_ms / 2000.0;
@@ -71,11 +71,11 @@ impl Reactions<'_> {
     }
 
     /// The recovery from an outage that ended at `healed`.
-    pub(crate) fn to_heal(&self, healed: f64) -> Resumed {
+    pub(crate) fn outage_recovery(&self, healed: f64) -> OutageRecovery {
         let end = self.options.for_s;
         let enough = 0.85 * PAYLOAD * self.line.mbit(healed, end);
         let windows = self.arrivals.windows(healed, end, self.options.window());
-        Resumed {
+        OutageRecovery {
             healed_s: healed,
             first_s: self.arrivals.first_after(healed).map(|first| first - healed),
             full_s: first(windows, |mean| mean >= enough).map(|end| end - healed),
@@ -121,7 +121,7 @@ mod tests {
         let queue = [5, 5, 200, 80, 5, 5, 5, 5, 5, 5];
         reactions(words, mbit, queue, |reactions| {
             let steps = reactions.line.steps(reactions.options);
-            let [down, up] = [steps[0], steps[1]].map(|step| reactions.to_step(step));
+            let [down, up] = [steps[0], steps[1]].map(|step| reactions.step_response(step));
             // 90 % of 9.58 Mbit/s with most of the window in the fourth second; the fifth is short again.
             near(down.settle_s, 1.27);
             near(down.held_s, 3.26);
@@ -135,7 +135,7 @@ mod tests {
     fn first_byte_and_full_rate_times_after_an_outage() {
         let mbit = [19.0, 19.0, 0.0, 0.0, 0.0, 0.0, 5.0, 19.0, 19.0, 19.0];
         reactions("--mbit 20 --for 10 --outage 2:3", mbit, [0; 10], |reactions| {
-            let resumed = reactions.to_heal(5.0);
+            let resumed = reactions.outage_recovery(5.0);
             near(resumed.first_s, 1.0);
             near(resumed.full_s, 2.24);
         });

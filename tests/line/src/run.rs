@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail};
 use wan::End;
 use wan::prove::Lab;
 
-use crate::beside;
+use crate::cross_traffic;
 use crate::line::Line;
 use crate::options::Options;
 use crate::ours;
@@ -39,10 +39,11 @@ pub fn run(options: &Options) -> Result<Outcome> {
         let sender = named("line-send").spawn_scoped(scope, send)?;
         let flow = |index| {
             let stage = &stage;
-            named("line-tcp").spawn_scoped(scope, move || beside::flow(stage, index))
+            named("line-tcp").spawn_scoped(scope, move || cross_traffic::flow(stage, index))
         };
         let flows: Vec<_> = (0..stage.beside.len()).map(flow).collect::<Result<_, _>>()?;
-        let watcher = named("line-watch").spawn_scoped(scope, || wan::priority::raised(|| watch(&stage)))?;
+        let watcher = named("line-watch")
+            .spawn_scoped(scope, || wan::priority::with_raised_priority(|| watch(&stage)))?;
         let seen = joined(watcher).context("watch the line")?;
         joined(receiver).context("receive")?;
         joined(sender).context("send")?;

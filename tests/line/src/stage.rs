@@ -20,7 +20,7 @@ pub(crate) struct Stage {
     pub(crate) lab: Lab,
     pub(crate) options: Options,
     pub(crate) keys: Keys,
-    pub(crate) ours: Ours,
+    pub(crate) ours: ConnectionState,
     pub(crate) beside: Vec<Arrivals>,
     began: Instant,
 }
@@ -33,7 +33,7 @@ impl Stage {
             lab,
             options: options.clone(),
             keys: Keys::new()?,
-            ours: Ours::new(options),
+            ours: ConnectionState::new(options),
             beside: options.beside.iter().map(|_| Arrivals::new(options.end())).collect(),
             began: clock::now(),
         })
@@ -53,7 +53,7 @@ impl Stage {
 }
 
 /// Shared state of the connection under test.
-pub(crate) struct Ours {
+pub(crate) struct ConnectionState {
     pub(crate) arrivals: Arrivals,
     pub(crate) live: Delivered,
     /// The site's end.
@@ -62,7 +62,7 @@ pub(crate) struct Ours {
     pub(crate) far: OnceLock<Connection>,
 }
 
-impl Ours {
+impl ConnectionState {
     fn new(options: &Options) -> Self {
         Self {
             arrivals: Arrivals::new(options.end()),

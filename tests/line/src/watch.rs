@@ -21,7 +21,7 @@ pub(crate) struct Observations {
     pub(crate) queue: Vec<(f64, Option<Duration>)>,
     pub(crate) rows: Vec<Row>,
     /// Counters at the start and end of the measurement interval.
-    pub(crate) marks: [Mark; 2],
+    pub(crate) marks: [CounterSnapshot; 2],
     /// Datagrams lost to socket buffer overflows, at the sender and at the receiver.
     pub(crate) overflowed: [u64; 2],
 }
@@ -35,7 +35,7 @@ pub(crate) struct Row {
 }
 
 /// A snapshot of the counters.
-pub(crate) struct Mark {
+pub(crate) struct CounterSnapshot {
     pub(crate) wan: Report,
     pub(crate) near: Option<ConnectionStats>,
     pub(crate) far: Option<ConnectionStats>,
@@ -77,9 +77,9 @@ pub(crate) fn watch(stage: &Stage) -> Result<Observations> {
     Ok(Observations { queue, rows, marks: [first.context("the run is too short")?, last], overflowed })
 }
 
-fn mark(stage: &Stage) -> Result<Mark> {
+fn mark(stage: &Stage) -> Result<CounterSnapshot> {
     let cpu = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
-    Ok(Mark {
+    Ok(CounterSnapshot {
         wan: stage.wan.report()?,
         near: stage.ours.near.get().map(|near| near.stats()),
         far: stage.ours.far.get().map(|far| far.stats()),

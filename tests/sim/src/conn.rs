@@ -44,7 +44,7 @@ impl Stage {
     }
 
     /// Schedules idle timeouts after QUIC has become blocked in one direction.
-    pub fn stopped(&mut self, from: NodeIx, to: NodeIx) {
+    pub fn on_quic_blocked(&mut self, from: NodeIx, to: NodeIx) {
         self.net.way_mut(from, to).stopped = self.now;
         for ix in self.between(from, to) {
             for end in [End::Site, End::Hub] {
@@ -55,7 +55,7 @@ impl Stage {
     }
 
     /// Reschedules stalled messages after QUIC has become unblocked.
-    pub fn flows_again(&mut self, from: NodeIx, to: NodeIx) {
+    pub fn on_quic_unblocked(&mut self, from: NodeIx, to: NodeIx) {
         for ix in self.between(from, to) {
             let conn = &mut self.conns[ix.0 as usize];
             let delay = self.net.delay(from, to);

@@ -27,14 +27,14 @@ pub fn fragment(ledger: &LedgerId, start: Time, end: Time) -> Bytes {
 }
 
 /// Decodes a fragment's time span.
-pub fn filmed(fragment: &[u8]) -> Option<(Time, Time)> {
+pub fn fragment_span(fragment: &[u8]) -> Option<(Time, Time)> {
     let number = |from: usize| Some(u64::from_le_bytes(fragment.get(from..from + 8)?.try_into().ok()?));
     (fragment.len() == FRAGMENT_BYTES).then_some(())?;
     Some((Time(number(8)?), Time(number(16)?)))
 }
 
 /// Counts the intact parts at the start of a file. Stands in for checksums.
-pub fn whole(parts: &[Bytes]) -> usize {
+pub fn intact_part_count(parts: &[Bytes]) -> usize {
     let is_whole =
         |(part, bytes): (usize, &Bytes)| bytes.len() == if part == 0 { HEADER_BYTES } else { FRAGMENT_BYTES };
     parts.iter().enumerate().take_while(|(part, bytes)| is_whole((*part, bytes))).count()

@@ -77,7 +77,7 @@ impl World {
         match event {
             Event::Fault(index) => self.fault_begins(index),
             Event::Heal(index) => self.fault_ends(index),
-            Event::Quiet => self.quiet(),
+            Event::Quiet => self.end_all_faults(),
             Event::StopRecorders => self.stop_recorders(),
             Event::Finish => self.finish(),
             Event::Start(node) => self.start_process(node),
@@ -118,32 +118,32 @@ impl World {
                 self.epoch_announced(place, announcement.0, announcement.1)
             }
             Event::ProbeDone { hub, site, reached, .. } => self.probe_done(hub, site, reached),
-            Event::AnswersArrive { hub, answers } => self.answers_arrive(hub, &answers),
+            Event::AnswersArrive { hub, answers } => self.probe_results_arrive(hub, &answers),
             Event::GatewayBeat(site) => self.gateway_beats(site),
             Event::GatewayBeatArrives { hub, site } => self.gateway_beat_arrives(hub, site),
             Event::Challenge { hub, site, .. } => self.challenge(hub, site),
             Event::ChallengeArrives { hub, site, nonce } => self.challenge_arrives(hub, site, nonce),
             Event::ProofArrives { hub, site, nonce } => self.proof_arrives(hub, site, nonce),
-            Event::Step { hub, site, .. } => self.next_camera(hub, site),
-            Event::Wake { hub, .. } => self.woken(hub),
+            Event::Step { hub, site, .. } => self.run_next_standby_action(hub, site),
+            Event::Wake { hub, .. } => self.core_timer_fires(hub),
             Event::Hint { to, from, hint } => {
                 self.with_core(to, |core, now, _| core.handle_hint(now, from.id(), &hint));
             }
             Event::Gossip { to, from, gossip } => {
                 self.with_core(to, |core, now, state| core.handle_gossip(now, from.id(), &gossip, state));
             }
-            Event::Proposed { proposal } => self.proposed(proposal.0, proposal.1),
+            Event::Proposed { proposal } => self.proposal_arrives(proposal.0, proposal.1),
             Event::ProposedAgain { command } => self.propose_directly(*command),
             Event::Hasty { site } => self.hasty_verdict(site),
-            Event::Commitment { term } => self.commitment(term),
+            Event::Commitment { term } => self.commit_next_proposal(term),
             Event::Apply { hub, end, .. } => self.apply_log(hub, end),
             Event::Elect { forced } => self.elect(forced),
-            Event::Depose { hub, term } => self.deposed(hub, term),
+            Event::Depose { hub, term } => self.step_down(hub, term),
             Event::QuorumLost { hub } => self.quorum_lost(hub),
             Event::LeaveJoint => self.leave_joint(),
             Event::Effect { node, site, .. } => self.effect(node, site),
             Event::EffectArrives { node, site, epoch } => self.effect_arrives(node, site, *epoch),
-            Event::CamerasGiveUp { node, incarnation } => self.cameras_give_up(node, incarnation),
+            Event::CamerasGiveUp { node, incarnation } => self.time_out_camera_sessions(node, incarnation),
             Event::Status => self.refresh_status(),
             Event::TakeoverDue { site, died } => self.takeover_due(site, died),
             Event::Journal { vault, .. } => self.journal_synced(vault),

@@ -14,7 +14,7 @@ use crate::world::World;
 
 impl World {
     /// Ends all active faults.
-    pub fn quiet(&mut self) {
+    pub fn end_all_faults(&mut self) {
         self.stage.log_key_event(|| "-- quiet".to_owned());
         self.thaw();
         for index in self.active.clone() {

@@ -9,7 +9,7 @@ use crate::indices::SiteIx;
 
 /// The true state of one ledger.
 #[derive(Clone, Debug)]
-pub struct Truth {
+pub struct LedgerTruth {
     pub ledger: LedgerId,
     pub site: SiteIx,
     /// Entries as first encoded, once committed anywhere.
@@ -22,7 +22,7 @@ pub struct Truth {
 
 #[derive(Debug, Default)]
 pub struct Oracle {
-    pub ledgers: Vec<Truth>,
+    pub ledgers: Vec<LedgerTruth>,
     numbers: BTreeMap<LedgerId, u32>,
 }
 
@@ -34,7 +34,7 @@ impl Oracle {
         }
         let number = u32::try_from(self.ledgers.len()).unwrap_or(u32::MAX);
         self.numbers.insert(id.clone(), number);
-        self.ledgers.push(Truth {
+        self.ledgers.push(LedgerTruth {
             ledger: id.clone(),
             site,
             entries: Vec::new(),
@@ -48,7 +48,7 @@ impl Oracle {
         self.ledgers[number as usize].ledger.clone()
     }
 
-    pub fn truth(&self, id: &LedgerId) -> Option<&Truth> {
+    pub fn truth(&self, id: &LedgerId) -> Option<&LedgerTruth> {
         self.numbers.get(id).map(|number| &self.ledgers[*number as usize])
     }
 

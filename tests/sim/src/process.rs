@@ -38,7 +38,7 @@ impl World {
         if let Some(hub) = self.hub_of(node) {
             self.start_hub(hub);
         }
-        self.disturbed();
+        self.cancel_takeover_deadlines();
         self.reconcile_log();
         for index in 0..self.vaults.len() {
             if self.vaults[index].node == node {
@@ -65,7 +65,7 @@ impl World {
         }
         for index in 0..self.places.len() {
             if self.places[index].node == node {
-                self.end_run(PlaceIx(u16::try_from(index).unwrap_or(u16::MAX)), power);
+                self.crash_run(PlaceIx(u16::try_from(index).unwrap_or(u16::MAX)), power);
             }
         }
         if let Some(hub) = self.hub_of(node) {
@@ -73,7 +73,7 @@ impl World {
         }
         for index in 0..self.vaults.len() {
             if self.vaults[index].node == node {
-                self.end_vault(VaultIx(u8::try_from(index).unwrap_or(u8::MAX)), power);
+                self.crash_vault(VaultIx(u8::try_from(index).unwrap_or(u8::MAX)), power);
             }
         }
     }
@@ -95,7 +95,7 @@ impl World {
     }
 
     /// Times out the camera sessions of a recorder that is still paused.
-    pub fn cameras_give_up(&mut self, node: NodeIx, incarnation: u32) {
+    pub fn time_out_camera_sessions(&mut self, node: NodeIx, incarnation: u32) {
         let machine = self.stage.node(node);
         if machine.incarnation != incarnation || !machine.paused {
             return;

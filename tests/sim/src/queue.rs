@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn earliest_first_and_in_order_within_an_instant() {
+    fn events_are_ordered_by_time_then_by_insertion() {
         let mut queue = Queue::default();
         for (at, event) in [(5, 'c'), (1, 'a'), (5, 'd'), (3, 'b')] {
             queue.put(Time(at), event);

@@ -57,15 +57,15 @@ states! {
 
 /// How often each state was reached.
 #[derive(Clone, Debug)]
-pub struct Reach(Vec<u64>);
+pub struct StateCoverage(Vec<u64>);
 
-impl Default for Reach {
+impl Default for StateCoverage {
     fn default() -> Self {
         Self(vec![0; State::ALL.len()])
     }
 }
 
-impl Reach {
+impl StateCoverage {
     pub fn note(&mut self, state: State) {
         self.0[state as usize] += 1;
     }

@@ -8,8 +8,8 @@ use crate::fault::plan;
 use crate::invariants::takeover;
 use crate::mutant::Mutant;
 use crate::params::Params;
-use crate::reach::Reach;
-use crate::state::watched::Answers;
+use crate::reach::StateCoverage;
+use crate::state::watched::StatusCounts;
 use crate::violation::Violation;
 use crate::world::World;
 
@@ -19,7 +19,7 @@ pub struct Outcome {
     pub seed: u64,
     pub violations: Vec<Violation>,
     /// Rare states it reached.
-    pub reach: Reach,
+    pub reach: StateCoverage,
     /// Virtual time elapsed.
     pub simulated: Duration,
     /// Number of events scheduled.
@@ -31,7 +31,7 @@ pub struct Outcome {
     /// Activations while the site's recorder was running.
     pub needless: u64,
     /// Counts of reported camera statuses.
-    pub answers: Answers,
+    pub answers: StatusCounts,
     /// The timeline, if tracing was enabled.
     pub trace: Vec<String>,
 }
@@ -122,7 +122,7 @@ pub struct Summary {
     /// Failing seeds in ascending order, each with its first violation.
     pub failures: Vec<(u64, String)>,
     /// Rare states reached by any seed.
-    pub reach: Reach,
+    pub reach: StateCoverage,
     /// Total virtual time.
     pub simulated: Duration,
     /// Total number of events scheduled.
@@ -134,7 +134,7 @@ pub struct Summary {
     /// Activations while the site's recorder was running.
     pub needless: u64,
     /// Counts of reported camera statuses.
-    pub answers: Answers,
+    pub answers: StatusCounts,
 }
 
 impl Summary {

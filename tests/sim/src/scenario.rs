@@ -13,7 +13,7 @@
 
 use std::time::Duration;
 
-use crate::fault::{Planned, text};
+use crate::fault::{ScheduledFault, text};
 use crate::params::Params;
 use crate::time::secs;
 use crate::world::World;
@@ -26,7 +26,7 @@ pub struct Scenario {
     /// The expected story.
     pub expected: String,
     params: Params,
-    plan: Vec<Planned>,
+    plan: Vec<ScheduledFault>,
 }
 
 /// Separates the schedule from the story.

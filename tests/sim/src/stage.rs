@@ -13,7 +13,7 @@ use crate::node::Node;
 use crate::oracle::Oracle;
 use crate::params::Params;
 use crate::queue::Queue;
-use crate::reach::Reach;
+use crate::reach::StateCoverage;
 use crate::state::conn::Conn;
 use crate::time::Time;
 use crate::trace::Trace;
@@ -52,7 +52,7 @@ pub struct Stage {
     pub chance: Chances,
     pub oracle: Oracle,
     /// Rare states that were reached.
-    pub reach: Reach,
+    pub reach: StateCoverage,
     pub trace: Trace,
     pub violations: Vec<Violation>,
 }
@@ -64,7 +64,7 @@ impl Stage {
     }
 
     /// The order in which archives at sites and hosts commit.
-    pub fn place_commit(&self) -> [CommitStep; 4] {
+    pub fn place_commit_order(&self) -> [CommitStep; 4] {
         Mutant::order_at_places(self.mutant)
     }
 

@@ -10,7 +10,7 @@ use wire::VaultId;
 use crate::chance::Chance;
 use crate::control::setup;
 use crate::event::Event;
-use crate::fault::{Planned, text};
+use crate::fault::{ScheduledFault, text};
 use crate::indices::{HubIx, NodeIx, SiteIx};
 use crate::model::camera::Camera;
 use crate::model::clock::Clock;
@@ -19,19 +19,19 @@ use crate::node::Node;
 use crate::oracle::Oracle;
 use crate::params::Params;
 use crate::queue::Queue;
-use crate::reach::Reach;
+use crate::reach::StateCoverage;
 use crate::stage::{Chances, Stage};
 use crate::state::archive::Archive;
 use crate::state::control::{ControlLog, Entry, Gateway, HubNode, Names};
 use crate::state::place::{Place, Site};
 use crate::state::vault::Vault;
-use crate::state::watched::Watched;
+use crate::state::watched::Observations;
 use crate::time::Time;
 use crate::trace::Trace;
 use crate::world::World;
 
 impl World {
-    pub fn new(params: Params, plan: Vec<Planned>, mutant: Option<Mutant>, trace: bool) -> Self {
+    pub fn new(params: Params, plan: Vec<ScheduledFault>, mutant: Option<Mutant>, trace: bool) -> Self {
         let seed = params.seed;
         let mut setup = Chance::of(seed, "setup");
         let machines = params.sites + params.hubs;
@@ -56,7 +56,7 @@ impl World {
                 log: Chance::of(seed, "log"),
             },
             oracle: Oracle::default(),
-            reach: Reach::default(),
+            reach: StateCoverage::default(),
             trace: Trace::new(trace),
             violations: Vec::new(),
             params,
@@ -113,11 +113,11 @@ impl World {
         };
         let hubs = (0..params.hubs).map(hub).collect();
         let fences = (0..params.sites).map(|_| EpochFence::with_injected_bug(rules)).collect();
-        let watched = Watched {
+        let watched = Observations {
             accepted: vec![None; params.sites],
             wrong: vec![vec![vec![None; params.cameras]; params.sites]; params.hubs],
             reported: vec![vec![None; params.sites]; params.hubs],
-            ..Watched::default()
+            ..Observations::default()
         };
         let mut world = Self {
             gateways: vec![Gateway::default(); params.sites],

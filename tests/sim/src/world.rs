@@ -6,13 +6,13 @@ use std::rc::Rc;
 use decide::NodeId;
 use decide::fence::EpochFence;
 
-use crate::fault::Planned;
+use crate::fault::ScheduledFault;
 use crate::indices::{PlaceIx, SiteIx, VaultIx};
 use crate::stage::Stage;
 use crate::state::control::{ControlLog, Gateway, HubNode, Names};
 use crate::state::place::{Place, Site};
 use crate::state::vault::Vault;
-use crate::state::watched::Watched;
+use crate::state::watched::Observations;
 use crate::time::Time;
 
 #[derive(Debug)]
@@ -27,7 +27,7 @@ pub struct World {
     /// A vault for each site.
     pub vaults: Vec<Vault>,
     /// The fault schedule.
-    pub plan: Vec<Planned>,
+    pub plan: Vec<ScheduledFault>,
     pub hubs: Vec<HubNode>,
     pub log: ControlLog,
     /// Current and former voters.
@@ -35,7 +35,7 @@ pub struct World {
     pub names: Rc<Names>,
     /// The hub's epoch fence for each site.
     pub fences: Vec<EpochFence>,
-    pub watched: Watched,
+    pub watched: Observations,
     /// When a fault last began or ended.
     pub disturbed_at: Time,
     /// Indices into `plan` of the active faults.

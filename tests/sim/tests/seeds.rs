@@ -36,7 +36,7 @@ fn flapping_links_activate_nothing() {
 }
 
 #[test]
-fn gateways_that_lie_die_and_come_back_break_nothing() {
+fn gateway_faults_violate_no_invariant() {
     let summary = play(Suite::Gateways, 0, 40);
     assert!(summary.takeovers.len() >= 30, "only {} takeovers were timed", summary.takeovers.len());
     assert_eq!(summary.slow_takeovers(), None);

@@ -115,14 +115,14 @@ impl Machine {
     }
 
     /// Drops all packets from `other`, except those on a second path.
-    pub fn deafen(&self, other: &Self) -> anyhow::Result<()> {
+    pub fn drop_packets_from(&self, other: &Self) -> anyhow::Result<()> {
         self.nft(&format!("add element inet cuts deaf_to {{ {} }}\n", other.address))
     }
 
     /// Drops packets between the two machines in both directions.
     pub fn cut(&self, other: &Self) -> anyhow::Result<()> {
-        self.deafen(other)?;
-        other.deafen(self)
+        self.drop_packets_from(other)?;
+        other.drop_packets_from(self)
     }
 
     /// Accepts packets from all machines again. The reverse direction must be healed on those machines.
@@ -222,7 +222,7 @@ impl Machine {
     }
 
     /// Connection details for `holdfast`.
-    pub fn asked(&self) -> Hub {
+    pub fn cli_target(&self) -> Hub {
         Hub {
             url: format!("http://127.0.0.1:{HTTP_PORT}"),
             token: self.store.join("http-token"),

@@ -7,7 +7,7 @@ use anyhow::Context;
 use serde_json::Value;
 use testbed::rig::programs;
 
-use super::files::Observed;
+use super::files::ObservedSite;
 use super::history::{Answer, Recorder, Source};
 
 /// The window at the end of a timeline that shows whether a camera is being recorded.
@@ -26,7 +26,11 @@ pub struct Hub {
 
 impl Hub {
     /// Queries a source about all cameras. Omits those that it doesn't list, and returns none while the hub is unreachable.
-    pub(super) fn ask(&self, source: Source, sites: &[Observed]) -> anyhow::Result<Vec<(String, Answer)>> {
+    pub(super) fn ask(
+        &self,
+        source: Source,
+        sites: &[ObservedSite],
+    ) -> anyhow::Result<Vec<(String, Answer)>> {
         let cameras =
             || sites.iter().flat_map(|site| site.cameras.iter().map(move |camera| (&site.id, camera)));
         Ok(match source {
@@ -49,7 +53,7 @@ impl Hub {
 
     /// Runs `holdfast --json` and returns the last line of output, or null if the query failed.
     fn holdfast(&self, arguments: &[&str]) -> anyhow::Result<Value> {
-        let mut command = self.command(programs::beside_this("holdfast")?.as_os_str());
+        let mut command = self.command(programs::sibling_binary("holdfast")?.as_os_str());
         command.args(arguments).args(["--json", "--at", &self.url]).arg("--token-file").arg(&self.token);
         let output = command.output().context("start holdfast")?;
         let printed = String::from_utf8_lossy(&output.stdout);
@@ -156,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_timeline_says_by_its_end_whether_a_camera_is_recorded() {
+    fn the_end_of_a_timeline_shows_whether_a_camera_is_recorded() {
         let timeline = |last: &str, recorded_until: i64| {
             let spans = json!([
                 { "state": "recorded", "to_us": recorded_until },

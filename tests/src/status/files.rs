@@ -9,24 +9,24 @@ use super::history::Recorder;
 
 /// A site under observation.
 #[derive(Clone, Debug)]
-pub struct Observed {
+pub struct ObservedSite {
     pub id: String,
     /// Camera names, unique across sites.
     pub cameras: Vec<String>,
     /// The archive of its own recorder.
-    pub home: Watched,
+    pub home: WatchedArchive,
 }
 
 /// An archive that is recorded into: a site's own, or a vault, where open files belong to standbys.
 #[derive(Clone, Debug)]
-pub struct Watched {
+pub struct WatchedArchive {
     pub recorder: Recorder,
     pub archive: PathBuf,
     /// The daemon's configuration file, used to find its process.
     pub config: PathBuf,
 }
 
-impl Watched {
+impl WatchedArchive {
     pub fn new(recorder: Recorder, archive: &Path, config: &Path) -> Self {
         Self { recorder, archive: archive.to_owned(), config: config.to_owned() }
     }
@@ -35,14 +35,14 @@ impl Watched {
 /// Tracks the files of one archive.
 #[derive(Debug)]
 pub(super) struct Files {
-    pub(super) watched: Watched,
+    pub(super) watched: WatchedArchive,
     sizes: BTreeMap<PathBuf, u64>,
     /// The daemon's directory in `/proc` when it last ran, which saves searching for it.
     process: Option<PathBuf>,
 }
 
 impl Files {
-    pub(super) fn new(watched: Watched) -> Self {
+    pub(super) fn new(watched: WatchedArchive) -> Self {
         Self { watched, sizes: BTreeMap::new(), process: None }
     }
 
@@ -124,7 +124,7 @@ mod tests {
         // Until it is ready, its arguments may not be visible.
         let mut ready = [0; 6];
         std::io::Read::read_exact(daemon.stdout.as_mut().unwrap(), &mut ready).unwrap();
-        let watched = Watched::new(Recorder::Site, dir.path(), &config);
+        let watched = WatchedArchive::new(Recorder::Site, dir.path(), &config);
         let mut files = Files::new(watched);
         let mut look_after = |written: &str| {
             std::fs::write(&file, written).unwrap();

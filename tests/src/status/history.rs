@@ -74,7 +74,7 @@ pub struct History {
 
 /// An answer that was wrong for too long.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Untrue {
+pub struct WrongAnswer {
     pub(super) source: Source,
     pub(super) answer: Answer,
     since: At,
@@ -82,7 +82,7 @@ pub struct Untrue {
     recorders: Vec<Recorder>,
 }
 
-impl fmt::Display for Untrue {
+impl fmt::Display for WrongAnswer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { source, answer, since, until, recorders } = self;
         let (since, until) = (since.as_secs_f64(), until.as_secs_f64());
@@ -95,12 +95,12 @@ impl fmt::Display for Untrue {
 
 impl History {
     /// A recorder's files of the camera have grown.
-    pub fn grew(&mut self, at: At, recorder: Recorder) {
+    pub fn note_growth(&mut self, at: At, recorder: Recorder) {
         self.grew.entry(recorder).or_default().push(at);
     }
 
     /// The hub can't hear the site's recorder.
-    pub fn unheard(&mut self, at: At) {
+    pub fn note_unreachable(&mut self, at: At) {
         self.unheard.push(at);
     }
 
@@ -110,7 +110,7 @@ impl History {
     }
 
     /// Each source's latest answer.
-    pub fn last_said(&self) -> BTreeMap<Source, Answer> {
+    pub fn latest_answers(&self) -> BTreeMap<Source, Answer> {
         self.answers.iter().map(|(_, source, answer)| (*source, *answer)).collect()
     }
 
@@ -123,9 +123,9 @@ impl History {
     }
 
     /// Answers that were wrong for too long. `now` is the time of the last observation.
-    pub fn untrue(&self, now: At) -> Vec<Untrue> {
+    pub fn wrong_answers(&self, now: At) -> Vec<WrongAnswer> {
         let truth = Truth::new(self, now);
-        let mut wrong: BTreeMap<Source, Untrue> = BTreeMap::new();
+        let mut wrong: BTreeMap<Source, WrongAnswer> = BTreeMap::new();
         let mut untrue = Vec::new();
         for (at, source, answer) in &self.answers {
             if truth.allows(*at, *answer) {
@@ -135,7 +135,7 @@ impl History {
             let (at, source, answer) = (*at, *source, *answer);
             let since = wrong.get(&source).map_or(at, |known| known.since);
             let recorders = truth.recorders(at);
-            wrong.insert(source, Untrue { source, answer, since, until: at, recorders });
+            wrong.insert(source, WrongAnswer { source, answer, since, until: at, recorders });
         }
         untrue.extend(wrong.into_values());
         untrue.retain(|one| one.until - one.since > WRONG_MAX - BLUR);
@@ -217,37 +217,40 @@ mod tests {
     }
 
     /// The site recorded from 0 to 20 s, a standby from 24 to 40 s; `answer` was given every second of `answers`.
-    fn untrue(answers: RangeInclusive<u64>, answer: Answer) -> Vec<String> {
+    fn wrong_answers(answers: RangeInclusive<u64>, answer: Answer) -> Vec<String> {
         let mut history = History::default();
-        (0..=20).for_each(|at| history.grew(s(at), Recorder::Site));
-        (24..=40).for_each(|at| history.grew(s(at), Recorder::Standby));
-        (21..=45).for_each(|at| history.unheard(s(at)));
+        (0..=20).for_each(|at| history.note_growth(s(at), Recorder::Site));
+        (24..=40).for_each(|at| history.note_growth(s(at), Recorder::Standby));
+        (21..=45).for_each(|at| history.note_unreachable(s(at)));
         answers.for_each(|at| history.add_answer(s(at), Source::Status, answer));
-        history.untrue(s(60)).iter().map(ToString::to_string).collect()
+        history.wrong_answers(s(60)).iter().map(ToString::to_string).collect()
     }
 
     #[test]
     fn an_answer_may_be_wrong_for_ten_seconds_and_no_longer() {
         let (site, standby) = (Answer::By(Recorder::Site), Answer::By(Recorder::Standby));
-        assert_eq!(untrue(0..=31, site), [""; 0]);
+        assert_eq!(wrong_answers(0..=31, site), [""; 0]);
         let expected =
             "Status was wrong from 22.0 to 32.0 s: it said By(Site) at last, recorded by [Standby]";
-        assert_eq!(untrue(0..=32, site), [expected]);
-        assert_eq!(untrue(13..=51, standby), [""; 0]);
-        assert_eq!(untrue(12..=52, standby).len(), 2);
-        assert_eq!((untrue(0..=51, Answer::Recorded).len(), untrue(0..=52, Answer::Recorded).len()), (0, 1));
+        assert_eq!(wrong_answers(0..=32, site), [expected]);
+        assert_eq!(wrong_answers(13..=51, standby), [""; 0]);
+        assert_eq!(wrong_answers(12..=52, standby).len(), 2);
+        assert_eq!(
+            (wrong_answers(0..=51, Answer::Recorded).len(), wrong_answers(0..=52, Answer::Recorded).len()),
+            (0, 1)
+        );
     }
 
     #[test]
-    fn no_is_true_from_the_last_frame_on_until_the_next() {
-        assert_eq!(untrue(10..=34, Answer::No), [""; 0]);
-        assert_eq!(untrue(8..=36, Answer::No).len(), 2);
-        assert_eq!(untrue(39..=60, Answer::No), [""; 0]);
+    fn not_recorded_is_correct_from_the_last_frame_until_the_next() {
+        assert_eq!(wrong_answers(10..=34, Answer::No), [""; 0]);
+        assert_eq!(wrong_answers(8..=36, Answer::No).len(), 2);
+        assert_eq!(wrong_answers(39..=60, Answer::No), [""; 0]);
     }
 
     #[test]
     fn unknown_is_wrong_while_the_recorder_is_reachable() {
-        assert_eq!(untrue(11..=56, Answer::Unknown), [""; 0]);
-        assert_eq!(untrue(9..=57, Answer::Unknown).len(), 2);
+        assert_eq!(wrong_answers(11..=56, Answer::Unknown), [""; 0]);
+        assert_eq!(wrong_answers(9..=57, Answer::Unknown).len(), 2);
     }
 }

@@ -13,6 +13,6 @@ mod history;
 mod observer;
 
 pub use answers::Hub;
-pub use files::{Observed, Watched};
+pub use files::{ObservedSite, WatchedArchive};
 pub use history::{Answer, History, Recorder, Source};
 pub use observer::Observer;

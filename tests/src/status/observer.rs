@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::ensure;
 
 use super::answers::Hub;
-use super::files::{Files, Observed, Watched};
+use super::files::{Files, ObservedSite, WatchedArchive};
 use super::history::{Answer, History, Recorder, Source};
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -23,7 +23,7 @@ pub struct Observer {
 
 struct Shared {
     began: Instant,
-    sites: Vec<Observed>,
+    sites: Vec<ObservedSite>,
     over: AtomicBool,
     cameras: Mutex<BTreeMap<String, History>>,
     /// Running sites that the hub can't hear, because their link is cut or they are refused.
@@ -34,7 +34,7 @@ struct Shared {
 
 impl Observer {
     /// `vaults` must include those of all potential standby nodes.
-    pub fn start(hub: Hub, sites: Vec<Observed>, vaults: Vec<Watched>) -> Self {
+    pub fn start(hub: Hub, sites: Vec<ObservedSite>, vaults: Vec<WatchedArchive>) -> Self {
         let shared = Arc::new(Shared {
             began: wire::clock::now(),
             cameras: Mutex::default(),
@@ -67,7 +67,7 @@ impl Observer {
     pub fn now(&self, camera: &str) -> (Vec<Recorder>, BTreeMap<Source, Answer>) {
         let now = self.shared.began.elapsed();
         let cameras = lock(&self.shared.cameras);
-        cameras.get(camera).map(|known| (known.recorders(now), known.last_said())).unwrap_or_default()
+        cameras.get(camera).map(|known| (known.recorders(now), known.latest_answers())).unwrap_or_default()
     }
 
     /// Checks that every answer so far was true when given or in the preceding 10 s, unless it is `excused`.
@@ -77,9 +77,9 @@ impl Observer {
         }
         let now = self.shared.began.elapsed();
         let cameras = lock(&self.shared.cameras);
-        let untrue = cameras
-            .iter()
-            .flat_map(|(camera, history)| history.untrue(now).into_iter().map(move |one| (camera, one)));
+        let untrue = cameras.iter().flat_map(|(camera, history)| {
+            history.wrong_answers(now).into_iter().map(move |one| (camera, one))
+        });
         let untrue = untrue.filter(|(camera, one)| !excused(camera, one.source, one.answer));
         let untrue = untrue.map(|(camera, one)| format!("{camera}: {one}"));
         let untrue: Vec<_> = untrue.collect();
@@ -116,7 +116,7 @@ impl Shared {
             let at = self.began.elapsed();
             let mut cameras = lock(&self.cameras);
             for camera in grown {
-                cameras.entry(camera).or_default().grew(at, files.watched.recorder);
+                cameras.entry(camera).or_default().note_growth(at, files.watched.recorder);
             }
             drop(cameras);
             if let Some(site) = site.as_ref().filter(|_| !files.runs().unwrap_or(false)) {
@@ -128,7 +128,7 @@ impl Shared {
         let mut cameras = lock(&self.cameras);
         for site in self.sites.iter().filter(|site| deaf.contains(&site.id)) {
             for camera in &site.cameras {
-                cameras.entry(camera.clone()).or_default().unheard(at);
+                cameras.entry(camera.clone()).or_default().note_unreachable(at);
             }
         }
         Ok(())

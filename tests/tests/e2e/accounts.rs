@@ -12,7 +12,7 @@ use testbed::rig::{programs, wait_until};
 const PASSWORD: &str = "correct horse battery staple";
 
 #[test]
-fn people_do_what_their_role_allows_where_it_applies() {
+fn users_are_limited_to_their_role_and_its_sites() {
     let sites = [site("shop-1", vec![camera("till-1")]), site("shop-2", vec![camera("till-2")])];
     play(&sites, &QUICK, |scene| {
         scene.secrets.push(PASSWORD.to_owned());
@@ -138,7 +138,7 @@ impl Person {
         arguments: &[&str],
         input: &str,
     ) -> anyhow::Result<std::process::Output> {
-        let mut child = Command::new(programs::beside_this("holdfast")?)
+        let mut child = Command::new(programs::sibling_binary("holdfast")?)
             .args(arguments)
             .args(["--at", at])
             .env("HOLDFAST_CA", scene.rig.authority())

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use archive::coverage::GapCause;
-use holdfast_tests::account::{CameraAccount, settle, still_held};
+use holdfast_tests::account::{CameraAccount, ensure_still_held, stop_and_verify};
 use holdfast_tests::scene::{
     EntryName, PATIENCE, QUICK, STANDBY, Scene, Side, camera, ends, play, site, spans,
 };
@@ -18,7 +18,7 @@ use wire::UnixMicros;
 const FRAGMENT: Duration = Duration::from_millis(500 + 500);
 
 #[test]
-fn a_killed_agent_loses_a_fragment_and_explains_the_rest() {
+fn a_killed_agent_loses_at_most_a_fragment_and_explains_the_gap() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();
@@ -36,8 +36,8 @@ fn a_killed_agent_loses_a_fragment_and_explains_the_rest() {
         }
         let from = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, from, 3.0)?;
-        let accounts = settle(scene)?;
-        still_held(&scene.rig, 0, &acked)?;
+        let accounts = stop_and_verify(scene)?;
+        ensure_still_held(&scene.rig, 0, &acked)?;
         accounts.iter().try_for_each(|account| explained_by(account, &kills))
     });
 }
@@ -62,13 +62,13 @@ fn an_agent_killed_during_a_wan_cut_delivers_both_runs() {
         scene.await_recording(0)?;
         scene.await_acked(0, (began, healed))?;
         both_runs_are_at_the_hub(scene, (cut, healed))?;
-        let accounts = settle(scene)?;
+        let accounts = stop_and_verify(scene)?;
         accounts.iter().try_for_each(|account| explained_by(account, &[(killed, restarted)]))
     });
 }
 
 #[test]
-fn one_kill_is_one_cause_for_all_cameras_at_both_sides() {
+fn a_kill_gives_all_cameras_the_same_gap_cause_at_site_and_hub() {
     // Long segments, so that the second run is killed before it closes one.
     let settings = Settings { segment_s: 30, ..STANDBY };
     play(&[site("shop-1", vec![camera("till-1"), camera("door-1")])], &settings, |scene| {

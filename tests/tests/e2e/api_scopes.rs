@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use testbed::rig::wait_until;
 
 #[test]
-fn an_operator_of_one_site_learns_everything_about_it_and_nothing_about_others() {
+fn a_site_operator_sees_all_of_that_site_and_nothing_of_others() {
     let sites = [site("shop-1", vec![camera("till-1")]), site("shop-2", vec![camera("till-2")])];
     play(&sites, &STANDBY, |scene| {
         scene.start()?;
@@ -163,7 +163,7 @@ fn dry_runs_change_nothing() {
 }
 
 #[test]
-fn hub_and_site_know_how_long_their_disks_last() {
+fn hub_and_site_forecast_how_long_their_disk_space_lasts() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         for (side, archive) in [(Side::Site, "archive"), (Side::Hub, "vault")] {

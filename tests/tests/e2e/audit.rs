@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use testbed::rig::wait_until;
 
 #[test]
-fn whoever_sees_or_changes_something_is_in_the_audit_log() {
+fn footage_access_and_changes_are_audited() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();

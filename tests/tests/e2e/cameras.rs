@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use archive::coverage::GapCause;
-use holdfast_tests::account::{CameraAccount, settle};
+use holdfast_tests::account::{CameraAccount, stop_and_verify};
 use holdfast_tests::play::decoded_frames;
 use holdfast_tests::scene::{QUICK, Scene, Side, camera, play, site};
 use media::proof::verify_export;
@@ -14,7 +14,7 @@ use testbed::rig::{CameraPlan, wait_until};
 use wire::UnixMicros;
 
 #[test]
-fn a_dead_camera_is_a_gap_of_exactly_that_time() {
+fn a_camera_outage_leaves_a_gap_of_the_same_length() {
     let guarded = format!("{},user=viewer,password=right", camera("safe-1").spec);
     let refused = CameraPlan {
         credentials: Some(("viewer".to_owned(), "wrong-7431".to_owned())),
@@ -35,7 +35,7 @@ fn a_dead_camera_is_a_gap_of_exactly_that_time() {
         scene.await_states(0, |states| sorted(states).first().is_some_and(|state| state == "recording"))?;
         let from = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, from, 3.0)?;
-        let accounts = settle(scene)?;
+        let accounts = stop_and_verify(scene)?;
         let of = |id| accounts.iter().find(|account| account.camera == id).context("the camera's account");
         down_in(of("till-1")?, killed, restarted)?;
         refused_all_the_time(of("safe-1")?)
@@ -55,8 +55,8 @@ fn new_parameters_in_mid_stream_cost_no_frame() {
         let frames = export(scene, (began, ended), &file)?;
         let decoded = decoded_frames(file.to_str().context("the file's name is UTF-8")?)?;
         ensure!(decoded == frames, "{frames} frames were exported, {decoded} can be decoded");
-        let accounts = settle(scene)?;
-        accounts.iter().try_for_each(CameraAccount::without_gap)?;
+        let accounts = stop_and_verify(scene)?;
+        accounts.iter().try_for_each(CameraAccount::ensure_no_gap)?;
         changes_once(&accounts[0])
     });
 }

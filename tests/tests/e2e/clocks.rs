@@ -56,7 +56,7 @@ impl Clock {
 }
 
 #[test]
-fn what_a_site_with_a_wrong_clock_records_has_the_right_time_everywhere() {
+fn footage_has_correct_times_despite_a_wrong_site_clock() {
     let asked = CameraPlan { replicate: ReplicationMode::OnDemand, ..camera("yard-1") };
     let sites = [
         site("shop-1", vec![camera("till-1"), asked]),

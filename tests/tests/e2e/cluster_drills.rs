@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use testbed::rig::wait_until;
 
 #[test]
-fn drills_of_several_nodes_are_known_everywhere_and_interrupted_by_another_leader() {
+fn drills_are_visible_on_all_nodes_and_interrupted_by_a_leader_change() {
     play(3, 1, |cluster| {
-        let (keeper, leader) = (cluster.keeper(0)?, cluster.leader()?);
+        let (keeper, leader) = (cluster.vault_node(0)?, cluster.leader()?);
         let asked = (0..3).find(|hub| *hub != keeper && *hub != leader).context("a third")?;
         let good = begin(cluster, asked, 8)?;
         let known = cluster.hubs[asked].get(&format!("/drills/{good}"))?;
@@ -56,7 +56,7 @@ fn drills_of_several_nodes_are_known_everywhere_and_interrupted_by_another_leade
 }
 
 #[test]
-fn drills_that_a_sites_operator_refuses_do_not_begin_and_the_others_do() {
+fn only_drills_that_the_site_allows_are_started() {
     play(1, 2, |cluster| {
         let file = cluster.sites[0].config();
         let text = std::fs::read_to_string(file).context("read the configuration")?;
@@ -65,7 +65,7 @@ fn drills_that_a_sites_operator_refuses_do_not_begin_and_the_others_do() {
         std::fs::write(file, changed).context("write the configuration")?;
         cluster.sites[0].kill()?;
         cluster.start_site(0)?;
-        cluster.await_known((0, 0), "the log knows it", |known| known["drills"] == "shadow")?;
+        cluster.await_node_view((0, 0), "the log knows it", |known| known["drills"] == "shadow")?;
         (0..2).try_for_each(|site| cluster.await_home(site))?;
         let real = json!({ "sites": [], "kind": "recorder", "length_s": 8, "by": "tester" });
         let came = cluster.hubs[0].post("/drills", &real)?;

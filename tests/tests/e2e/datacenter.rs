@@ -1,7 +1,7 @@
 //! All hub nodes go down, or one loses its control log. Sites keep recording, and no live site is taken over.
 
 use anyhow::{Context, ensure};
-use holdfast_tests::cluster::{Cluster, Parts, play, play_with};
+use holdfast_tests::cluster::{Cluster, Layout, play, play_with};
 use holdfast_tests::scene::PATIENCE;
 use serde_json::{Value, json};
 use testbed::rig::wait_until;
@@ -10,7 +10,7 @@ const SITES: u8 = 20;
 
 #[test]
 fn a_datacenter_that_was_off_comes_back_and_takes_over_none_of_its_sites() {
-    let parts = Parts { hubs: 3, sites: SITES, one_camera: true, ..Parts::default() };
+    let parts = Layout { hubs: 3, sites: SITES, one_camera: true, ..Layout::default() };
     play_with(parts, |cluster| {
         let epochs = |cluster: &Cluster| -> anyhow::Result<Vec<Value>> {
             let control = cluster.hubs[0].get("/control")?;
@@ -30,13 +30,13 @@ fn a_datacenter_that_was_off_comes_back_and_takes_over_none_of_its_sites() {
         for site in 0..usize::from(SITES) {
             cluster.await_home(site)?;
             for hub in 0..3 {
-                let moves = cluster.moves(hub, site)?;
+                let moves = cluster.authority_changes(hub, site)?;
                 ensure!(moves == 0, "a site that was alive was taken over: {:#}", cluster.why(hub, site)?);
             }
         }
         ensure!(epochs(cluster)? == before, "the control log isn't what it was");
         // Footage recorded during the outage has arrived.
-        let keeper = cluster.keeper(0)?;
+        let keeper = cluster.vault_node(0)?;
         cluster.await_recorded(
             &cluster.hubs[keeper],
             0,
@@ -47,9 +47,9 @@ fn a_datacenter_that_was_off_comes_back_and_takes_over_none_of_its_sites() {
 }
 
 #[test]
-fn a_node_that_lost_its_control_log_does_not_start_and_comes_back_under_a_new_id() {
+fn a_node_that_lost_its_control_log_must_rejoin_under_a_new_id() {
     play(3, 1, |cluster| {
-        let lost = cluster.keeper(0)?;
+        let lost = cluster.vault_node(0)?;
         let name = cluster.hubs[lost].name.clone();
         cluster.hubs[lost].kill()?;
         std::fs::remove_dir_all(cluster.control_dir(lost)).context("lose the control log")?;
@@ -72,7 +72,7 @@ fn a_node_that_lost_its_control_log_does_not_start_and_comes_back_under_a_new_id
         cluster.change_nodes(&add)?;
         cluster.await_home(0)?;
         for hub in 0..3 {
-            ensure!(cluster.moves(hub, 0)? == 0, "{:#}", cluster.why(hub, 0)?);
+            ensure!(cluster.authority_changes(hub, 0)? == 0, "{:#}", cluster.why(hub, 0)?);
         }
 
         // Its vote is needed now.

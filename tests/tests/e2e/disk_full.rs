@@ -54,7 +54,7 @@ impl Drop for Disk {
 }
 
 #[test]
-fn recording_goes_on_when_the_disk_is_full_and_says_so_when_it_cannot() {
+fn recording_continues_on_a_full_disk_or_reports_why_it_cannot() {
     let till = CameraPlan { spec: "codec=h264,size=640x360,kbit=4000".to_owned(), ..camera("till-1") };
     play(&[site("shop-1", vec![till])], &QUICK, |scene| {
         let disk = Disk::mount(&scene.rig.sites[0].archive)?;
@@ -103,7 +103,7 @@ fn recording_goes_on_when_the_disk_is_full_and_says_so_when_it_cannot() {
 }
 
 #[test]
-fn daemons_that_were_killed_on_full_disks_start_again_and_have_all_that_was_acked() {
+fn daemons_killed_on_full_disks_restart_with_all_acked_footage() {
     let till = CameraPlan { spec: "codec=h264,size=640x360,kbit=4000".to_owned(), ..camera("till-1") };
     play(&[site("shop-1", vec![till])], &QUICK, |scene| {
         let (archive, vault) = (scene.rig.sites[0].archive.clone(), scene.rig.vault.clone());
@@ -155,7 +155,7 @@ pub(crate) fn causes(coverage: &Value) -> anyhow::Result<Vec<String>> {
 
 /// What is left is whole, and what is gone is no damage.
 pub(crate) fn verify(archive: &Path) -> anyhow::Result<()> {
-    let mut command = Command::new(programs::beside_this("site-agent")?);
+    let mut command = Command::new(programs::sibling_binary("site-agent")?);
     let output = command.args(["verify", "--json"]).arg(archive).output().context("start verify")?;
     let text = String::from_utf8_lossy(&output.stdout);
     let report: Value = serde_json::from_str(text.lines().last().context("verify says something")?)?;

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::account::merged;
+use holdfast_tests::account::stop_and_verify_merged;
 use holdfast_tests::cluster;
 use holdfast_tests::scene::{PATIENCE, QUICK, STANDBY, Scene, Side, camera, play, site};
 use serde_json::{Value, json};
@@ -38,7 +38,11 @@ fn a_shadow_drill_of_all_sites_shows_takeovers_and_touches_nothing() {
         }
         let now = wire::clock::wall();
         for (index, of) in two.iter().enumerate() {
-            ensure!(scene.moves(index)? == 2, "authority moved {} times", scene.moves(index)?);
+            ensure!(
+                scene.authority_changes(index)? == 2,
+                "authority moved {} times",
+                scene.authority_changes(index)?
+            );
             let known = scene.why(index)?["known"].clone();
             ensure!(known["life"] == "Home" && known["drill"].is_null(), "{known:#}");
             for camera in &of.cameras {
@@ -54,7 +58,7 @@ fn a_shadow_drill_of_all_sites_shows_takeovers_and_touches_nothing() {
         let age = age.and_then(|line| line.rsplit(' ').next()?.parse::<u64>().ok());
         ensure!(age.is_some_and(|age| (12..300).contains(&age)), "{metrics}");
         ensure!(metrics.contains("holdfast_drill_last_ok{site=\"shop-1\",kind=\"recorder\"} 1"), "{metrics}");
-        merged(scene)?.iter().try_for_each(|account| {
+        stop_and_verify_merged(scene)?.iter().try_for_each(|account| {
             ensure!(account.holes.is_empty(), "{}: {:?}", account.camera, account.holes);
             Ok(())
         })
@@ -101,7 +105,7 @@ fn scheduled_drills_run() {
 }
 
 #[test]
-fn a_drill_for_real_stops_the_recorder_and_lets_it_come_back_by_itself() {
+fn a_real_drill_stops_the_recorder_and_fails_back_automatically() {
     play(&[site("shop-1", vec![camera("till-1")])], &LATE, |scene| {
         start(scene)?;
         let began = wire::clock::wall();
@@ -116,7 +120,7 @@ fn a_drill_for_real_stops_the_recorder_and_lets_it_come_back_by_itself() {
         let drilled = |span: &&Value| span["detail"].as_str().is_some_and(|detail| detail.contains("drill"));
         ensure!(spans.iter().filter(drilled).count() > 0, "the site says nothing of the drill: {coverage:#}");
         scene.await_acked(0, (began, wire::clock::wall()))?;
-        for account in merged(scene)? {
+        for account in stop_and_verify_merged(scene)? {
             ensure!(account.holes.len() == 1, "{}: {:?}", account.camera, account.holes);
         }
         Ok(())
@@ -126,10 +130,10 @@ fn a_drill_for_real_stops_the_recorder_and_lets_it_come_back_by_itself() {
 /// The request goes to a node that doesn't keep the site's vault and dies right away. The drill is in the control log, so
 /// the vault's node follows it, measures it and publishes the result.
 #[test]
-fn a_drill_outlives_the_node_that_was_asked_for_it() {
+fn a_drill_survives_the_loss_of_the_node_that_accepted_it() {
     cluster::play(3, 1, |cluster| {
         cluster.await_home(0)?;
-        let keeper = cluster.keeper(0)?;
+        let keeper = cluster.vault_node(0)?;
         // Avoid the leader: its death ends a drill, which another test covers.
         let leader = cluster.leader()?;
         let asked = (0..3).find(|hub| *hub != keeper && *hub != leader).context("a third node")?;
@@ -152,7 +156,7 @@ fn a_drill_outlives_the_node_that_was_asked_for_it() {
             };
             wait_until("every node knows that it was good", PATIENCE, good)?;
         }
-        cluster.await_known((keeper, 0), "authority is home", |known| known["life"] == "Home").map(drop)
+        cluster.await_node_view((keeper, 0), "authority is home", |known| known["life"] == "Home").map(drop)
     });
 }
 
@@ -164,7 +168,7 @@ fn a_link_drill_activates_no_standby() {
         let response = drill(scene, &["shop-1", "--kind", "wan", "--for", "30s"])?;
         ensure!(response["ok"] == true, "{response:#}");
         ensure!(response["reports"][0]["course"]["verdict"] == "dark", "{response:#}");
-        ensure!(scene.moves(0)? == 0, "authority moved, though the recorder lived");
+        ensure!(scene.authority_changes(0)? == 0, "authority moved, though the recorder lived");
         scene.await_link(0, true)?;
         scene.await_acked(0, (began, wire::clock::wall()))?;
         let refused = drill(scene, &["shop-1", "--kind", "site"]).err().map(|error| error.to_string());
@@ -182,7 +186,7 @@ fn a_link_drill_activates_no_standby() {
             .post("/sites/shop-1/actions", &json!({ "action": "maintenance", "by": "tester" }))?;
         scene.await_authority(0, "authority is home", |life| life == "Home")?;
         scene.await_acked(0, (began, wire::clock::wall()))?;
-        merged(scene)?.iter().try_for_each(|account| {
+        stop_and_verify_merged(scene)?.iter().try_for_each(|account| {
             ensure!(account.holes.is_empty(), "{}: {:?}", account.camera, account.holes);
             Ok(())
         })
@@ -210,7 +214,7 @@ fn metrics(scene: &Scene) -> anyhow::Result<String> {
 
 /// Runs `holdfast drill … --json` and returns the last line of output, or the error.
 fn drill(scene: &Scene, arguments: &[&str]) -> anyhow::Result<Value> {
-    let mut command = Command::new(programs::beside_this("holdfast")?);
+    let mut command = Command::new(programs::sibling_binary("holdfast")?);
     command.arg("drill").args(arguments).args(["--json", "--by", "tester"]);
     command.args(["--at", &format!("http://{}", scene.rig.hub_http)]);
     command.arg("--token-file").arg(scene.rig.vault.join("http-token"));

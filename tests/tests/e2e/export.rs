@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use bytes::Bytes;
-use holdfast_tests::account::{CameraAccount, settle};
+use holdfast_tests::account::{CameraAccount, stop_and_verify};
 use holdfast_tests::play::{chromium_plays, decoded_frames, vlc_plays};
 use holdfast_tests::scene::{QUICK, Scene, Side, camera, play, site};
 use media::export::read_export_fragments;
@@ -30,8 +30,8 @@ fn an_export_across_a_cut_is_what_the_camera_sent_and_plays() {
         scene.await_acked(0, (began, to))?;
         let (from, file) = (cut - Duration::from_secs(2), scene.file("export.mp4"));
         download(scene, (from, to), &file)?;
-        let accounts = settle(scene)?;
-        accounts.iter().try_for_each(CameraAccount::without_gap)?;
+        let accounts = stop_and_verify(scene)?;
+        accounts.iter().try_for_each(CameraAccount::ensure_no_gap)?;
 
         let report = verify_export(std::fs::File::open(&file)?);
         ensure!(report.ok && report.gaps.is_empty(), "{:?}, gaps {:?}", report.problems, report.gaps);

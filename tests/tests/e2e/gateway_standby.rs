@@ -4,7 +4,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::account::merged;
+use holdfast_tests::account::stop_and_verify_merged;
 use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, Side, play, site};
 use testbed::rig::{CameraPlan, GatewayLine, wait_until};
 use wire::clock::wall;
@@ -55,7 +55,7 @@ fn three_sites_with_the_same_addresses_are_taken_over_through_their_gateways() {
             scene.await_acked(site, (began, back))?;
         }
         // Every frame is compared with the log of that site's own camera.
-        for ((account, killed), holes) in merged(scene)?.iter().zip(killed).zip([2, 1, 1]) {
+        for ((account, killed), holes) in stop_and_verify_merged(scene)?.iter().zip(killed).zip([2, 1, 1]) {
             let gaps: Vec<_> = account.holes_after(killed).iter().map(|(from, to)| to.since(*from)).collect();
             println!("gaps: {gaps:?}, {:?}", account.found);
             ensure!(gaps.len() == holes && gaps.iter().all(|gap| *gap < GAP_MAX), "{gaps:?}");

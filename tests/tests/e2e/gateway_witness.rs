@@ -13,7 +13,7 @@ const LONG_S: f64 = 18.0;
 const TAKEOVER: Duration = Duration::from_secs(10);
 
 #[test]
-fn only_the_recorders_signature_keeps_the_standby_away() {
+fn only_the_recorders_signature_prevents_a_takeover() {
     let sites =
         ["shop-1", "shop-2"].map(|id| site(id, vec![camera("till-1")]).with_gateway(GatewayLine::Lte));
     play(&sites, &STANDBY, |scene| {
@@ -31,7 +31,10 @@ fn only_the_recorders_signature_keeps_the_standby_away() {
         kill_and_await_takeover(scene, killed)?;
         scene.await_recorded(Side::Site, cut_off, cut, LONG_S)?;
         let why = scene.why(cut_off)?;
-        ensure!(scene.moves(cut_off)? == 0 && why["verdict"]["telling"]["line"] == "Isolated", "{why:#}");
+        ensure!(
+            scene.authority_changes(cut_off)? == 0 && why["verdict"]["telling"]["line"] == "Isolated",
+            "{why:#}"
+        );
         ensure!(
             why["recording"]["cameras"][0]["cause"] == "no_contact",
             "it must not be called down: {why:#}"
@@ -59,7 +62,7 @@ fn await_testimony(scene: &Scene, site: usize, response: &str) -> anyhow::Result
 
 /// Replaces the recorder's key, and waits until the gateway has pinned the new one.
 fn rotate_key(scene: &mut Scene, site: usize) -> anyhow::Result<Duration> {
-    let (agent, config) = (programs::beside_this("site-agent")?, scene.rig.sites[site].config.clone());
+    let (agent, config) = (programs::sibling_binary("site-agent")?, scene.rig.sites[site].config.clone());
     let gateway_key = |options: &[&str]| {
         let output =
             Command::new(&agent).args(["gateway-key", "--config"]).arg(&config).args(options).output()?;

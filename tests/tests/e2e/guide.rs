@@ -8,7 +8,7 @@ use serde_json::Value;
 use testbed::machine::{Machine, Network};
 use testbed::rig::{CameraPlan, Process, programs, wait_until};
 
-use super::join::{age, await_renewal};
+use super::join::{await_renewal, backdate_certificate};
 use super::packages::package;
 
 const PAGE: &str = include_str!("../../../docs/guide/install.md");
@@ -70,7 +70,11 @@ fn the_first_page_leads_from_packages_to_replicated_footage() -> anyhow::Result<
     // The hardened units let both daemons replace their certificates.
     for (machine, name, unit) in [(&hub, "hub", "dc-hub"), (&shops[0].machine, "site", "site-agent")] {
         let certificate = machine.path(&format!("/etc/holdfast/certificates/{name}.pem"))?;
-        age(&certificate, &hub.path("/etc/holdfast/hub.toml")?, wire::clock::wall() + PATIENCE)?;
+        backdate_certificate(
+            &certificate,
+            &hub.path("/etc/holdfast/hub.toml")?,
+            wire::clock::wall() + PATIENCE,
+        )?;
         machine.run(&format!("systemctl reload {unit}"))?;
         await_renewal(&certificate)?;
         eventually(machine, "holdfast status --json", |status| status["ok"] == true)?;

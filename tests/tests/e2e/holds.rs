@@ -57,7 +57,7 @@ fn a_hold_is_confirmed_after_a_wan_cut_and_overrides_retention() {
         scene.rig.environment = vec!["HOLDFAST__ARCHIVE__KEEP_GB_MAX=0.01".to_owned()];
         scene.rig.start_agent(0)?;
         await_freed(scene, Side::Site, "door", range)?;
-        without_gap(scene, Side::Site, range)?;
+        ensure_no_gap(scene, Side::Site, range)?;
 
         scene.rig.stop_hub()?;
         scene.rig.environment = ["KEEP_GB_MAX=0.01", "KEEP_DAYS_MIN=0"]
@@ -66,8 +66,8 @@ fn a_hold_is_confirmed_after_a_wan_cut_and_overrides_retention() {
         scene.rig.start_hub()?;
         scene.rig.sites[0].cable.heal()?;
         await_freed(scene, Side::Hub, "door", range)?;
-        without_gap(scene, Side::Hub, range)?;
-        without_gap(scene, Side::Site, range)?;
+        ensure_no_gap(scene, Side::Hub, range)?;
+        ensure_no_gap(scene, Side::Site, range)?;
         await_states(scene, &["confirmed"])?;
 
         let lifted = release(scene, id)?;
@@ -84,7 +84,7 @@ fn a_hold_is_confirmed_after_a_wan_cut_and_overrides_retention() {
 }
 
 #[test]
-fn a_disk_full_of_held_footage_says_so_and_loses_none_of_it() {
+fn a_disk_full_of_held_footage_is_reported_and_loses_none_of_it() {
     play(&[site("shop-1", vec![large("till-1")])], &QUICK, |scene| {
         let disk = Disk::mount(&scene.rig.sites[0].archive)?;
         scene.start()?;
@@ -108,11 +108,11 @@ fn a_disk_full_of_held_footage_says_so_and_loses_none_of_it() {
         wait_until("the site says that holds fill its disk", 2 * PATIENCE, says)?;
         let kept = scene.rig.site(0)?.get("/status")?["archive"]["retention"].clone();
         ensure!(kept["lost_segments"] == 0, "{kept:#}");
-        without_gap(scene, Side::Site, (began, until))?;
+        ensure_no_gap(scene, Side::Site, (began, until))?;
         disk.empty()?;
         let emptied = wire::clock::wall();
         scene.await_recorded(Side::Site, 0, emptied, 3.0)?;
-        without_gap(scene, Side::Site, (began, until))?;
+        ensure_no_gap(scene, Side::Site, (began, until))?;
         scene.rig.stop()
     });
 }
@@ -133,7 +133,7 @@ fn hold(scene: &Scene, range: (UnixMicros, UnixMicros), more: &[&str]) -> anyhow
 
 /// Runs `holdfast … --json` against the hub and returns the last line of output.
 fn holdfast(scene: &Scene, arguments: &[String]) -> anyhow::Result<Value> {
-    let mut command = Command::new(programs::beside_this("holdfast")?);
+    let mut command = Command::new(programs::sibling_binary("holdfast")?);
     command.args(arguments).arg("--json");
     command.args(["--at", &format!("http://{}", scene.rig.hub_http)]);
     command.arg("--token-file").arg(scene.rig.vault.join("http-token"));
@@ -187,7 +187,7 @@ fn await_freed(
 }
 
 /// Checks that the held camera has no gap in the range.
-fn without_gap(scene: &Scene, side: Side, range: (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
+fn ensure_no_gap(scene: &Scene, side: Side, range: (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
     let coverage = scene.coverage(side, 0, "till-1", range)?;
     ensure!(coverage["gaps_s"] == 0.0 && coverage["recorded_s"] != 0.0, "{side:?}: {coverage:#}");
     Ok(())

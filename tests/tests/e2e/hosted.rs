@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::cluster::{CAMERA, Cluster, Machine, Parts, play_with};
+use holdfast_tests::cluster::{CAMERA, Cluster, Layout, Machine, play_with};
 use holdfast_tests::scene::PATIENCE;
 use media::proof::verify_export;
 use serde_json::Value;
@@ -80,7 +80,7 @@ fn a_host_that_is_cut_off_and_dies_forwards_everything_after_a_restart() {
     });
 }
 
-const APART: Parts = Parts {
+const APART: Layout = Layout {
     hubs: 3,
     sites: 1,
     own_disks: false,
@@ -93,7 +93,7 @@ const APART: Parts = Parts {
 
 /// The node that keeps the vault, and another one that stands by.
 fn apart(cluster: &Cluster) -> anyhow::Result<(usize, usize)> {
-    let (keeper, host) = (cluster.keeper(0)?, cluster.placed(0)?);
+    let (keeper, host) = (cluster.vault_node(0)?, cluster.standby_node(0)?);
     ensure!(keeper != host, "the node without room has the place");
     Ok((keeper, host))
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::account::{CameraAccount, settle};
+use holdfast_tests::account::{CameraAccount, stop_and_verify};
 use holdfast_tests::play::{decoded_frames, decodes};
 use holdfast_tests::scene::{QUICK, Scene, Side, camera, ends, play, site, spans};
 use wire::UnixMicros;
@@ -23,8 +23,8 @@ fn the_hub_serves_what_is_recorded() {
         decodes(&scene.hub_url(&format!("{}/live.mp4", scene.camera_path(0, "till-1")))?, 2)?;
         let metrics = get(&format!("http://{}/metrics", scene.rig.hub_http), Some(&token(scene)?))?;
         ensure!(metrics.1.contains("holdfast_site_connected{site=\"shop-1\"} 1"), "{}", metrics.1);
-        let accounts = settle(scene)?;
-        accounts.iter().try_for_each(CameraAccount::without_gap)?;
+        let accounts = stop_and_verify(scene)?;
+        accounts.iter().try_for_each(CameraAccount::ensure_no_gap)?;
         // From the last keyframe before the range to the fragment in which it ends.
         let mut fragments: Vec<_> = accounts[0].segments.iter().flat_map(|(_, one)| &one.fragments).collect();
         fragments.retain(|fragment| fragment.start_us < ended.0);

@@ -9,7 +9,7 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair}
 use testbed::rig::{programs, wait_until};
 
 #[test]
-fn a_hub_serves_https_and_follows_its_certificate() {
+fn a_hub_serves_https_and_reloads_its_certificate() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         let dir = scene.file("https");
         std::fs::create_dir(&dir)?;
@@ -59,7 +59,7 @@ fn certify((name, authority): &Authority, dir: &Path) -> anyhow::Result<()> {
 
 /// Whether `holdfast holds` succeeds, and its error message if not.
 fn status(scene: &Scene, ca: &Path) -> anyhow::Result<(bool, String)> {
-    let mut command = Command::new(programs::beside_this("holdfast")?);
+    let mut command = Command::new(programs::sibling_binary("holdfast")?);
     command.args(["holds", "--json", "--at", &format!("https://{}", scene.rig.hub_http), "--ca"]).arg(ca);
     command.arg("--token-file").arg(scene.rig.vault.join("http-token"));
     let output = command.output().context("start holdfast")?;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::ensure;
-use holdfast_tests::account::{settle, still_held};
+use holdfast_tests::account::{ensure_still_held, stop_and_verify};
 use holdfast_tests::scene::{PATIENCE, QUICK, Side, camera, number, play, site};
 use testbed::rig::wait_until;
 
@@ -41,9 +41,9 @@ fn what_was_acked_survives_a_killed_hub() {
             scene.await_recording(0)?;
             scene.await_acked(0, (began, restarted))?;
         }
-        for account in settle(scene)? {
-            account.without_gap()?;
+        for account in stop_and_verify(scene)? {
+            account.ensure_no_gap()?;
         }
-        still_held(&scene.rig, 0, &acked)
+        ensure_still_held(&scene.rig, 0, &acked)
     });
 }

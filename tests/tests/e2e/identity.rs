@@ -64,7 +64,7 @@ fn a_cloned_disk_is_noticed_and_harms_nothing() {
 }
 
 #[test]
-fn a_restored_disk_or_index_brings_no_conflict() {
+fn a_restored_disk_or_index_causes_no_conflict() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::account::{CameraAccount, settle};
+use holdfast_tests::account::{CameraAccount, stop_and_verify};
 use holdfast_tests::scene::{PATIENCE, QUICK, Side, camera, number, play, site};
 use ops::init::{InstallationPlan, SitePlan, init};
 use serde_json::json;
@@ -56,9 +56,9 @@ fn a_foreign_site_is_refused_without_affecting_others() {
         scene.await_recording(1)?;
         let now = wire::clock::wall();
         scene.await_recorded(Side::Hub, 1, now, 2.0)?;
-        let accounts = settle(scene)?;
+        let accounts = stop_and_verify(scene)?;
         let undisturbed = accounts.iter().find(|account| account.camera == "till-1");
-        undisturbed.context("the first site's camera").and_then(CameraAccount::without_gap)
+        undisturbed.context("the first site's camera").and_then(CameraAccount::ensure_no_gap)
     });
 }
 
@@ -81,7 +81,7 @@ fn strange_certificate(elsewhere: &Path, folder: &Path) -> anyhow::Result<()> {
 }
 
 #[test]
-fn a_revoked_site_is_cut_at_once_and_records_on() {
+fn a_revoked_site_is_disconnected_at_once_and_keeps_recording() {
     let sites = [site("shop-1", vec![camera("till-1")]), site("shop-2", vec![camera("till-2")])];
     play(&sites, &QUICK, |scene| {
         scene.start()?;

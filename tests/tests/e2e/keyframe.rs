@@ -4,13 +4,13 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::account::merged;
+use holdfast_tests::account::stop_and_verify_merged;
 use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, Side, play, site};
 use serde_json::Value;
 use testbed::rig::{CameraPlan, Process, wait_until};
 use wire::UnixMicros;
 
-const LONG: &str = "codec=h264,size=128x72,kbit=300,gop=250";
+const LONG: &str = "codec=h264,size=128x72,fps=10,kbit=300,gop=100";
 /// Requesting a keyframe must shorten the gap by more than this.
 const SOONER: Duration = Duration::from_secs(2);
 
@@ -47,8 +47,10 @@ fn a_standby_that_asks_for_a_keyframe_begins_sooner() {
         let back = wire::clock::wall();
         scene.await_recorded(Side::Site, 0, back, 3.0)?;
         scene.await_acked(0, (began, back))?;
-        let gaps: Vec<_> =
-            merged(scene)?.into_iter().map(|account| (account.gap_around(killed), account.camera)).collect();
+        let gaps: Vec<_> = stop_and_verify_merged(scene)?
+            .into_iter()
+            .map(|account| (account.gap_around(killed), account.camera))
+            .collect();
         println!("gaps at activation: {gaps:?}");
         ensure!(gaps[0].1 == "plain" && gaps[0].0 > gaps[1].0 + SOONER, "{gaps:?}");
         Ok(())

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use holdfast_tests::account::{settle, still_held};
+use holdfast_tests::account::{ensure_still_held, stop_and_verify};
 use holdfast_tests::scene::{QUICK, Scene, Side, camera, play, site};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -39,8 +39,8 @@ fn nothing_is_lost_in_ten_minutes_of_trouble() {
         scene.await_recording(0)?;
         let ended: UnixMicros = wire::clock::wall();
         scene.await_acked(0, (began, ended))?;
-        settle(scene)?;
-        still_held(&scene.rig, 0, &acked)
+        stop_and_verify(scene)?;
+        ensure_still_held(&scene.rig, 0, &acked)
     });
 }
 

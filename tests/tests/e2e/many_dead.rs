@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use holdfast_tests::cluster::{Parts, play_with, recorder};
+use holdfast_tests::cluster::{Layout, play_with, recorder};
 
 const SITES: u8 = 20;
 /// Limit from the last kill until standbys have authority over all sites. It takes about 3 s on an idle machine.
@@ -11,7 +11,7 @@ const TAKEOVER: Duration = Duration::from_secs(20);
 
 #[test]
 fn twenty_recorders_that_die_at_once_are_all_taken_over() {
-    play_with(Parts { hubs: 3, sites: SITES, one_camera: true, ..Parts::default() }, |cluster| {
+    play_with(Layout { hubs: 3, sites: SITES, one_camera: true, ..Layout::default() }, |cluster| {
         for site in &mut cluster.sites {
             site.kill()?;
         }
@@ -26,7 +26,7 @@ fn twenty_recorders_that_die_at_once_are_all_taken_over() {
             let standby = cluster.await_standby((0, site))?;
             cluster.await_recorded(&cluster.hubs[standby], site, died, 1.0)?;
             let why = cluster.why(0, site)?;
-            ensure!(recorder(&why["known"]).is_some() && cluster.moves(0, site)? == 1, "{why:#}");
+            ensure!(recorder(&why["known"]).is_some() && cluster.authority_changes(0, site)? == 1, "{why:#}");
         }
         Ok(())
     });

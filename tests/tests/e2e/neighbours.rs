@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::cluster::{Account, CAMERA, Cluster, Machine, Parts, play_with, recorder};
+use holdfast_tests::cluster::{Account, CAMERA, Cluster, Layout, Machine, play_with, recorder};
 use holdfast_tests::scene::PATIENCE;
 use media::proof::verify_export;
 use testbed::rig::wait_until;
@@ -13,8 +13,8 @@ use wire::UnixMicros;
 /// Covers about 2 s of silence, a voting round, the order and connecting to the camera. Silence alone would take 15 s.
 const NOTICED: Duration = Duration::from_secs(12);
 
-fn parts(when: &'static str) -> Parts {
-    Parts { hubs: 1, sites: 2, neighbour: Some(when), ..Parts::default() }
+fn parts(when: &'static str) -> Layout {
+    Layout { hubs: 1, sites: 2, neighbour: Some(when), ..Layout::default() }
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn a_colocated_host_takes_over_when_no_node_has_capacity() {
         let killed = cluster.sites[0].kill()?;
         cluster.await_recorded(&cluster.hubs[0], 0, killed + Duration::from_secs(2), 5.0)?;
         let known = cluster.why(0, 0)?["known"].clone();
-        ensure!(recorder(&known) == Some("shop-2") && cluster.moves(0, 0)? == 1, "{known:#}");
+        ensure!(recorder(&known) == Some("shop-2") && cluster.authority_changes(0, 0)? == 1, "{known:#}");
         let response = cluster.hubs[0].get("/sites/shop-1/why")?["beside"]["shop-2"].clone();
         let all = response["recording"] == response["cameras"] && response["recording"].as_u64() > Some(0);
         ensure!(all && response["last_durable_us"].as_i64() > Some(killed.0), "{response:#}");
@@ -88,12 +88,12 @@ fn a_colocated_host_takes_over_when_no_node_has_capacity() {
 }
 
 #[test]
-fn a_machine_that_is_preferred_stands_by_takes_over_with_authority_and_gives_it_back() {
-    play_with(Parts { hubs: 3, roomy: true, ..parts("lost") }, |cluster| {
+fn a_preferred_colocated_host_takes_over_and_fails_back() {
+    play_with(Layout { hubs: 3, roomy: true, ..parts("lost") }, |cluster| {
         let began = wire::clock::wall();
-        let keeper = cluster.keeper(0)?;
+        let keeper = cluster.vault_node(0)?;
         cluster.await_recorded(&cluster.hubs[keeper], 0, began, 4.0)?;
-        cluster.await_known((0, 0), "the hub knows its neighbour", |known| {
+        cluster.await_node_view((0, 0), "the hub knows its neighbour", |known| {
             known["neighbours"] == serde_json::json!(["shop-2"])
         })?;
         ensure!(
@@ -117,14 +117,14 @@ fn a_machine_that_is_preferred_stands_by_takes_over_with_authority_and_gives_it_
         cluster.await_recorded(&cluster.hubs[keeper], 0, wire::clock::wall(), 13.0)?;
 
         let killed = cluster.sites[0].kill()?;
-        cluster.await_known((0, 0), "the machine beside it has authority", |known| {
+        cluster.await_node_view((0, 0), "the machine beside it has authority", |known| {
             recorder(known) == Some("shop-2")
         })?;
         let took = wire::clock::wall().since(killed);
         // The cameras answer on the path on which the recorder fell silent, so the short timer applies.
         ensure!(took < Duration::from_secs(10), "it took {took:?}");
         cluster.await_recorded(&cluster.hubs[keeper], 0, killed + Duration::from_secs(1), 6.0)?;
-        ensure!(cluster.moves(0, 0)? == 1, "authority moved more than once");
+        ensure!(cluster.authority_changes(0, 0)? == 1, "authority moved more than once");
 
         // Losing the leader is harmless: the other nodes also get the machine's heartbeats.
         let leader = cluster.leader()?;

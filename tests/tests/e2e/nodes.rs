@@ -16,7 +16,7 @@ fn a_node_joins_another_leaves_and_a_dead_recorder_is_taken_over() {
             Ok(status["voters"][&name]["over"].is_string())
         })?;
         cluster.await_home(0)?;
-        let keeper = cluster.keeper(0)?;
+        let keeper = cluster.vault_node(0)?;
         let refused =
             cluster.remove_hub(keeper).err().context("the node that keeps the vault was removed")?;
         ensure!(format!("{refused:#}").contains("stores the footage"), "{refused:#}");
@@ -42,7 +42,7 @@ fn a_follower_that_is_left_alone_reports_that_there_is_no_majority() {
     play(3, 1, |cluster| {
         let leader = cluster.leader()?;
         let (follower, other) = ((leader + 1) % 3, (leader + 2) % 3);
-        let (hub, dir) = (cluster.hubs[follower].asked(), tempfile::tempdir()?);
+        let (hub, dir) = (cluster.hubs[follower].cli_target(), tempfile::tempdir()?);
         let rig = serde_json::json!({"hub": hub.url, "tokenFile": hub.token});
         browser::run_described("no-majority", dir.path(), rig, hub.namespace.as_deref(), |action| {
             [leader, other].into_iter().try_for_each(|node| match action.starts_with("kill-hub") {

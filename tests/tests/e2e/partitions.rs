@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use holdfast_tests::cluster::{Cluster, Machine, Parts, play, play_with, recorder};
+use holdfast_tests::cluster::{Cluster, Layout, Machine, play, play_with, recorder};
 use wire::UnixMicros;
 
 /// A way to cut a WAN.
@@ -23,7 +23,7 @@ fn a_minority_activates_nothing_and_the_majority_does() {
 /// The leader receives from the others, but its own packets are dropped.
 #[test]
 fn a_leader_that_cannot_send_activates_nothing_and_the_majority_does() {
-    the_majority_takes_over(|lone, other| other.deafen(lone));
+    the_majority_takes_over(|lone, other| other.drop_packets_from(lone));
 }
 
 /// Partitions the leader from the other nodes and kills a recorder.
@@ -67,14 +67,14 @@ fn a_leader_that_was_frozen_changes_nothing_when_it_is_back() {
         let agreed = cluster.await_agreement(0)?;
         cluster.await_recorded(&cluster.hubs[standby], 0, thawed, 5.0)?;
         ensure!(agreed["epoch"] == before, "the epoch moved: {agreed:#}");
-        ensure!(cluster.moves(witness, 0)? == 1, "{:#}", cluster.why(witness, 0)?);
+        ensure!(cluster.authority_changes(witness, 0)? == 1, "{:#}", cluster.why(witness, 0)?);
         come_home(cluster, witness, 2)
     });
 }
 
 #[test]
-fn a_leader_whose_disk_hangs_gives_way() {
-    play_with(Parts { hubs: 3, sites: 1, own_disks: true, ..Parts::default() }, |cluster| {
+fn a_leader_whose_disk_hangs_is_replaced() {
+    play_with(Layout { hubs: 3, sites: 1, own_disks: true, ..Layout::default() }, |cluster| {
         let hanging = cluster.leader()?;
         let witness = (hanging + 1) % 3;
         cluster.hubs[hanging].disk()?.hang()?;
@@ -84,7 +84,7 @@ fn a_leader_whose_disk_hangs_gives_way() {
         let taken = wire::clock::wall();
         ensure!(taken.since(killed) < TAKEOVER, "it took {:?}", taken.since(killed));
         cluster.await_recorded(&cluster.hubs[standby], 0, taken, 3.0)?;
-        cluster.hubs[hanging].disk()?.go_on()?;
+        cluster.hubs[hanging].disk()?.resume()?;
         let agreed = cluster.await_agreement(0)?;
         ensure!(recorder(&agreed) == Some(&cluster.hubs[standby].name), "{agreed:#}");
         come_home(cluster, witness, 2)
@@ -93,7 +93,7 @@ fn a_leader_whose_disk_hangs_gives_way() {
 
 #[test]
 #[ignore = "long: a minute; ops/test.sh --long"]
-fn a_standby_that_was_frozen_is_replaced_and_gives_way() {
+fn a_frozen_standby_is_replaced_and_stops_when_it_resumes() {
     play(3, 1, |cluster| {
         cluster.sites[0].kill()?;
         let first = cluster.await_standby((cluster.leader()?, 0))?;
@@ -101,7 +101,7 @@ fn a_standby_that_was_frozen_is_replaced_and_gives_way() {
         cluster.hubs[first].freeze()?;
         let witness = (first + 1) % 3;
         let name = cluster.hubs[first].name.clone();
-        cluster.await_known((witness, 0), "another standby has authority", |known| {
+        cluster.await_node_view((witness, 0), "another standby has authority", |known| {
             recorder(known).is_some_and(|host| host != name)
         })?;
         let second = cluster.await_standby((witness, 0))?;
@@ -116,7 +116,7 @@ fn a_standby_that_was_frozen_is_replaced_and_gives_way() {
         let theirs = cluster.origins(&cluster.hubs[second], 0, known)?;
         let still = cluster.origins(&cluster.hubs[first], 0, known)?;
         ensure!(still.is_subset(&theirs), "the old standby recorded more: {still:?}, {theirs:?}");
-        if cluster.keeper(0)? != first {
+        if cluster.vault_node(0)? != first {
             let still = cluster.recorded_s(&cluster.hubs[first], 0, known)?;
             ensure!(still == 0.0, "the old standby recorded {still} s more");
         }
@@ -133,10 +133,10 @@ fn no_kind_of_wan_cut_moves_authority() {
                 cluster.hubs.iter().try_for_each(|hub| hub.cut(&cluster.sites[0]))
             }),
             ("from the site to the nodes", |cluster| {
-                cluster.hubs.iter().try_for_each(|hub| hub.deafen(&cluster.sites[0]))
+                cluster.hubs.iter().try_for_each(|hub| hub.drop_packets_from(&cluster.sites[0]))
             }),
             ("from the nodes to the site", |cluster| {
-                cluster.hubs.iter().try_for_each(|hub| cluster.sites[0].deafen(hub))
+                cluster.hubs.iter().try_for_each(|hub| cluster.sites[0].drop_packets_from(hub))
             }),
             ("from all nodes but one", |cluster| {
                 cluster.hubs[..2].iter().try_for_each(|hub| hub.cut(&cluster.sites[0]))
@@ -150,7 +150,7 @@ fn no_kind_of_wan_cut_moves_authority() {
             cluster.await_home(0)?;
             for hub in 0..3 {
                 for site in 0..2 {
-                    let moves = cluster.moves(hub, site)?;
+                    let moves = cluster.authority_changes(hub, site)?;
                     ensure!(moves == 0, "cut {way}: {:#}", cluster.why(hub, site)?);
                 }
             }
@@ -170,7 +170,7 @@ fn heal_all(cluster: &Cluster) -> anyhow::Result<()> {
 fn come_home(cluster: &mut Cluster, witness: usize, moves: usize) -> anyhow::Result<()> {
     cluster.start_site(0)?;
     cluster.await_home(0)?;
-    let seen = cluster.moves(witness, 0)?;
+    let seen = cluster.authority_changes(witness, 0)?;
     ensure!(seen == moves, "authority moved {seen} times: {:#}", cluster.why(witness, 0)?);
     let home: UnixMicros = wire::clock::wall();
     cluster.await_recorded(&cluster.sites[0], 0, home, 2.0)?;

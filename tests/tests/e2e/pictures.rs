@@ -9,7 +9,7 @@ use testbed::rig::wait_until;
 use wire::UnixMicros;
 
 #[test]
-fn a_page_gets_pictures_bars_changes_and_exports() {
+fn the_api_serves_stills_coverage_bars_change_events_and_exports() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();
@@ -71,7 +71,7 @@ fn exports(scene: &mut Scene, (from, to): (UnixMicros, UnixMicros)) -> anyhow::R
     let name = export["files"][0]["name"].as_str().context("no file")?;
     let file = scene.file("export.mp4");
     std::io::copy(&mut hub.download(&format!("{path}/files/{name}"))?.1, &mut std::fs::File::create(&file)?)?;
-    let verified = std::process::Command::new(testbed::rig::programs::beside_this("holdfast")?)
+    let verified = std::process::Command::new(testbed::rig::programs::sibling_binary("holdfast")?)
         .arg("verify")
         .arg(&file)
         .output()?;

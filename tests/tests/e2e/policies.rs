@@ -286,7 +286,7 @@ fn connects(scene: &Scene) -> anyhow::Result<u64> {
 /// Checks that both archives verify, despite footage that is deleted or only at the site.
 fn verify(scene: &Scene) -> anyhow::Result<()> {
     for (daemon, archive) in [("site-agent", &scene.rig.sites[0].archive), ("dc-hub", &scene.rig.vault)] {
-        let mut command = Command::new(programs::beside_this(daemon)?);
+        let mut command = Command::new(programs::sibling_binary(daemon)?);
         let output = command.args(["verify", "--json"]).arg(archive).output().context("start verify")?;
         let response = String::from_utf8_lossy(&output.stdout);
         ensure!(output.status.success(), "{daemon} verify: {response}");

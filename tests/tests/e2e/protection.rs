@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::account::merged;
+use holdfast_tests::account::stop_and_verify_merged;
 use holdfast_tests::scene::{PATIENCE, QUICK, STANDBY, Scene, Side, camera, play, site};
 use serde_json::Value;
 use testbed::rig::{CameraPlan, Settings, wait_until};
@@ -52,7 +52,7 @@ fn await_description(scene: &Scene, id: &str, expected: &str) -> anyhow::Result<
 }
 
 #[test]
-fn protected_is_only_what_its_standby_could_record() {
+fn a_camera_is_protected_only_if_its_standby_can_record_it() {
     let cameras = vec![guarded("till-1", "right-7431"), guarded("safe-1", "wrong-7431"), camera("door-1")];
     play(&[site("shop-1", cameras)], &STANDBY, |scene| {
         edit(scene, "/door-1\"", "/nowhere\"")?;
@@ -84,7 +84,7 @@ fn protected_is_only_what_its_standby_could_record() {
         }
         scene.await_protected(0)?;
         scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 3.0)?;
-        merged(scene).map(drop)
+        stop_and_verify_merged(scene).map(drop)
     });
 }
 
@@ -116,7 +116,7 @@ fn a_corrected_password_reaches_a_standby_that_has_taken_over() {
 }
 
 #[test]
-fn a_camera_with_one_session_is_tried_and_keeps_its_recorder() {
+fn probing_a_single_session_camera_does_not_disconnect_its_recorder() {
     let lonely = CameraPlan::new("till-1", format!("{},sessions=1", camera("till-1").spec));
     play(&[site("shop-1", vec![lonely])], &STANDBY, |scene| {
         edit(scene, "\nid = \"till-1\"\n", "\nid = \"till-1\"\nsingle_session = true\n")?;
@@ -129,7 +129,7 @@ fn a_camera_with_one_session_is_tried_and_keeps_its_recorder() {
         ensure!(stream["connects"] == 1, "its recorder lost the camera: {stream:#}");
         // Stopping the agent hands the camera to the standby, and with one session that costs frames.
         let stopped = wire::clock::wall();
-        for account in merged(scene)? {
+        for account in stop_and_verify_merged(scene)? {
             ensure!(account.holes.iter().all(|(_, end)| *end > stopped), "{:?}", account.holes);
         }
         Ok(())
@@ -137,7 +137,7 @@ fn a_camera_with_one_session_is_tried_and_keeps_its_recorder() {
 }
 
 #[test]
-fn a_camera_that_is_not_recorded_is_one_line_of_the_log() {
+fn an_unrecorded_camera_is_logged_once() {
     play(&[site("shop-1", vec![camera("till-1"), guarded("safe-1", "wrong-7431")])], &QUICK, |scene| {
         scene.rig.start()?;
         let lines = |scene: &Scene, camera: &str, what: &str| -> anyhow::Result<Vec<String>> {

@@ -1,7 +1,7 @@
 //! `holdfast reconcile` forecasts the backlog of an outage at the site, and follows it until both sides are equal.
 
 use anyhow::ensure;
-use holdfast_tests::account::{CameraAccount, settle};
+use holdfast_tests::account::{CameraAccount, stop_and_verify};
 use holdfast_tests::scene::{QUICK, Scene, Side, camera, number, play, site};
 use serde_json::Value;
 
@@ -31,7 +31,7 @@ fn reconcile_forecasts_the_backlog_and_follows_it_to_the_end() {
         ensure!(after["ok"] == true && after["connected"] == true, "{after:#}");
         let at_hub = scene.rig.hub()?.get(&format!("/sites/shop-1/reconcile?before_us={}", cut.0))?;
         ensure!(at_hub["equal"] == true, "the hub still waits: {at_hub:#}");
-        settle(scene)?.iter().try_for_each(CameraAccount::without_gap)
+        stop_and_verify(scene)?.iter().try_for_each(CameraAccount::ensure_no_gap)
     });
 }
 

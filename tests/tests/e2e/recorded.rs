@@ -63,7 +63,7 @@ fn unknown() -> [Value; 3] {
 }
 
 #[test]
-fn without_a_standby_a_dead_recorder_is_told_from_a_cut_line() {
+fn status_distinguishes_a_dead_recorder_from_a_wan_cut_without_a_standby() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         await_reported(scene, "the site records", by_site())?;
@@ -91,7 +91,7 @@ fn without_a_standby_a_dead_recorder_is_told_from_a_cut_line() {
 }
 
 #[test]
-fn a_standby_with_authority_is_said_to_record_only_while_it_does() {
+fn an_active_standby_is_reported_as_recording_only_while_it_records() {
     play(&[site("shop-1", vec![camera("till-1")])], &STANDBY, |scene| {
         scene.start()?;
         scene.await_protected(0)?;

@@ -41,7 +41,7 @@ fn cameras_come_and_go_without_a_restart_and_the_others_miss_no_frame() {
         let coverage = scene.coverage(Side::Site, 0, "leaving", (began, wire::clock::wall()))?;
         let last = spans(&coverage)?.last().context("a timeline has spans")?;
         ensure!(last["state"] == "gap" && last["cause"] == "not_scheduled", "{coverage:#}");
-        ensure!(scene.moves(0)? == 0, "the hub took a reload for a failure");
+        ensure!(scene.authority_changes(0)? == 0, "the hub took a reload for a failure");
         scene.rig.stop()
     });
 }

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::account::{open, settle, settle_with_more_at_hub};
+use holdfast_tests::account::{open, stop_and_verify, stop_and_verify_after_power_cut};
 use holdfast_tests::scene::{PATIENCE, QUICK, STANDBY, Scene, Side, camera, number, play, site};
 use media::proof::verify_export;
 use serde_json::Value;
@@ -14,7 +14,7 @@ use testbed::rig::{programs, wait_until};
 use wire::{StreamId, UnixMicros};
 
 #[test]
-fn what_a_standby_recorded_comes_back_to_the_site() {
+fn standby_footage_is_restored_to_the_site() {
     play(&[site("shop-1", vec![camera("till-1")])], &STANDBY, |scene| {
         scene.start()?;
         let began = wire::clock::wall();
@@ -75,7 +75,7 @@ fn what_a_standby_recorded_comes_back_to_the_site() {
 }
 
 #[test]
-fn a_box_that_was_replaced_gets_its_archive_back() {
+fn a_replacement_machine_gets_the_archive_back() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();
@@ -100,12 +100,12 @@ fn a_box_that_was_replaced_gets_its_archive_back() {
         let healed = wire::clock::wall();
         scene.await_acked(0, (began, healed))?;
         // Both are equal again, entry by entry and frame by frame.
-        settle(scene).map(drop)
+        stop_and_verify(scene).map(drop)
     });
 }
 
 #[test]
-fn the_old_disk_in_a_new_box_is_adopted_with_its_backlog() {
+fn the_old_disk_in_a_new_machine_is_adopted_with_its_backlog() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();
@@ -150,12 +150,12 @@ fn the_old_disk_in_a_new_box_is_adopted_with_its_backlog() {
         let at_hub = scene.coverage(Side::Hub, 0, "till-1", (cut, killed))?;
         // Only the fragment that was incomplete at the power cut is missing.
         ensure!(at_hub["gaps_s"].as_f64().is_some_and(|gaps| gaps < 1.5), "{at_hub:#}");
-        settle(scene).map(drop)
+        stop_and_verify(scene).map(drop)
     });
 }
 
 #[test]
-fn a_lost_index_is_made_anew_on_either_side_and_no_file_crosses_again() {
+fn a_lost_index_is_rebuilt_on_either_side_without_resending_files() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();
@@ -198,7 +198,7 @@ fn a_lost_index_is_made_anew_on_either_side_and_no_file_crosses_again() {
         let at_hub = scene.coverage(Side::Hub, 0, "till-1", (began, cut + Duration::from_secs(5)))?;
         ensure!(at_hub["gaps_s"] == 0.0, "{at_hub:#}");
         // The hub salvaged unclaimed tails before the site had rebuilt its index.
-        settle_with_more_at_hub(scene)
+        stop_and_verify_after_power_cut(scene)
     });
 }
 
@@ -227,7 +227,7 @@ pub(crate) fn allow_restore(scene: &Scene) -> anyhow::Result<()> {
 
 /// Runs `site-agent adopt DIR --json`. Returns whether it succeeded, and its output.
 fn adopt(scene: &Scene, old: &Path) -> anyhow::Result<(bool, String)> {
-    let mut command = Command::new(programs::beside_this("site-agent")?);
+    let mut command = Command::new(programs::sibling_binary("site-agent")?);
     command.args(["adopt", "--json", "--config"]).arg(&scene.rig.sites[0].config).arg(old);
     let output = command.output().context("start site-agent adopt")?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();

@@ -8,14 +8,14 @@ use serde_json::{Value, json};
 use testbed::rig::{programs, wait_until};
 
 #[test]
-fn a_lost_control_log_is_begun_anew_from_its_backup_and_stands_by_again() {
+fn a_control_log_restored_from_backup_protects_sites_again() {
     play(&[site("shop-1", vec![camera("till-1")])], &STANDBY, |scene| {
         scene.start()?;
         scene.await_protected(0)?;
         let generation = |known: &Value| known["epoch"]["generation"]["count"].as_u64();
         let before = generation(&scene.why(0)?["known"]);
         let backup = scene.file("backup.json");
-        let saved = Command::new(programs::beside_this("holdfast")?)
+        let saved = Command::new(programs::sibling_binary("holdfast")?)
             .args(["node", "backup", "--at", &format!("http://{}", scene.rig.hub_http), "--token-file"])
             .arg(scene.rig.vault.join("http-token"))
             .arg(&backup)
@@ -65,7 +65,7 @@ fn a_lost_control_log_is_begun_anew_from_its_backup_and_stands_by_again() {
 
 /// `dc-hub restore`, as the hub's operator runs it.
 fn restore(scene: &Scene, backup: &std::path::Path) -> anyhow::Result<Output> {
-    let mut command = Command::new(programs::beside_this("dc-hub")?);
+    let mut command = Command::new(programs::sibling_binary("dc-hub")?);
     command.arg("restore").arg("--config").arg(scene.rig.hub_config()).arg("--from").arg(backup);
     command.output().context("start dc-hub restore")
 }

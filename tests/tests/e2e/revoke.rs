@@ -17,7 +17,7 @@ fn a_revoked_node_is_cut_off_and_its_passwords_must_be_changed() {
     play(3, 1, |cluster| {
         log_in(cluster, None, "secret")?;
         restart(cluster)?;
-        let keeper = cluster.keeper(0)?;
+        let keeper = cluster.vault_node(0)?;
         let gone = (0..3)
             .find(|hub| *hub != keeper && Ok(*hub) != cluster.leader().map_err(drop))
             .context("a third")?;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
-use holdfast_tests::account::settle;
+use holdfast_tests::account::stop_and_verify;
 use holdfast_tests::rot::{await_repaired, flip_bits, names, scrub};
 use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, number, play, site, spans};
 
@@ -12,7 +12,7 @@ use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, number, play, 
 const ROTTEN: usize = 4;
 
 #[test]
-fn one_scrub_on_each_side_finds_all_that_rots_and_the_other_side_repairs_it() {
+fn a_scrub_finds_all_bit_rot_and_repairs_it_from_the_other_side() {
     play(&[site("shop-1", vec![camera("till-1"), camera("door-1")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();
@@ -44,15 +44,15 @@ fn one_scrub_on_each_side_finds_all_that_rots_and_the_other_side_repairs_it() {
             ensure!(same(&ours, &vault, name)?, "{} is not the same on both sides", name.display());
         }
         scene.await_acked(0, (began, until))?;
-        for account in settle(scene)? {
-            account.without_gap()?;
+        for account in stop_and_verify(scene)? {
+            account.ensure_no_gap()?;
         }
         Ok(())
     });
 }
 
 #[test]
-fn what_rots_on_both_sides_is_said_to_be_corrupt_and_is_not_thrown_away() {
+fn a_segment_corrupt_on_both_sides_is_reported_and_kept() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use holdfast_tests::cluster::{Cluster, Parts, play_with};
+use holdfast_tests::cluster::{Cluster, Layout, play_with};
 use holdfast_tests::scene::PATIENCE;
 use testbed::rig::wait_until;
 
@@ -14,8 +14,8 @@ const LONG_S: f64 = 20.0;
 const MOVED: Duration = Duration::from_secs(15);
 
 #[test]
-fn a_cut_wan_costs_nothing_where_there_is_a_second_path() {
-    play_with(Parts { hubs: 3, sites: 1, second_path: true, ..Parts::default() }, |cluster| {
+fn traffic_moves_to_the_second_path_during_a_wan_cut() {
+    play_with(Layout { hubs: 3, sites: 1, second_path: true, ..Layout::default() }, |cluster| {
         await_path(cluster, "wan")?;
         let cut = wire::clock::wall();
         cluster.hubs.iter().try_for_each(|hub| hub.cut(&cluster.sites[0]))?;
@@ -28,7 +28,7 @@ fn a_cut_wan_costs_nothing_where_there_is_a_second_path() {
         })?;
         for hub in 0..3 {
             let why = cluster.why(hub, 0)?;
-            ensure!(cluster.moves(hub, 0)? == 0 && why["known"]["life"] == "Home", "{why:#}");
+            ensure!(cluster.authority_changes(hub, 0)? == 0 && why["known"]["life"] == "Home", "{why:#}");
         }
         cluster.hubs.iter().chain(&cluster.sites).try_for_each(|machine| machine.heal())?;
         await_path(cluster, "wan")?;

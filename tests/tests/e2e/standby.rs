@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use holdfast_tests::account::merged;
+use holdfast_tests::account::stop_and_verify_merged;
 use holdfast_tests::scene::{STANDBY, Scene, Side, camera, play, site};
 use serde_json::{Value, json};
 use wire::UnixMicros;
@@ -34,8 +34,8 @@ fn a_dead_recorder_is_taken_over_and_gets_its_authority_back() {
         let back = wire::clock::wall();
         scene.await_recorded(Side::Site, 0, back, 3.0)?;
         scene.await_acked(0, (began, back))?;
-        ensure!(scene.moves(0)? == 2, "authority moved {} times", scene.moves(0)?);
-        for account in merged(scene)? {
+        ensure!(scene.authority_changes(0)? == 2, "authority moved {} times", scene.authority_changes(0)?);
+        for account in stop_and_verify_merged(scene)? {
             let gap = account.gap_around(killed);
             ensure!(gap < TAKEOVER, "{}: nothing was recorded for {gap:?}", account.camera);
             ensure!(account.holes_after(killed).len() == 1, "{}: {:?}", account.camera, account.holes);
@@ -56,8 +56,12 @@ fn a_cut_wan_is_no_reason_to_take_over() {
         let healed = wire::clock::wall();
         scene.await_acked(0, (began, healed))?;
         scene.await_authority(0, "the site is at home", is_home)?;
-        ensure!(scene.moves(0)? == 0, "authority moved, though the recorder lived: {:#}", scene.why(0)?);
-        for account in merged(scene)? {
+        ensure!(
+            scene.authority_changes(0)? == 0,
+            "authority moved, though the recorder lived: {:#}",
+            scene.why(0)?
+        );
+        for account in stop_and_verify_merged(scene)? {
             ensure!(account.holes.is_empty(), "{}: {:?}", account.camera, account.holes);
         }
         Ok(())
@@ -70,7 +74,7 @@ fn a_manual_takeover_loses_no_frame() {
         let began = start(scene)?;
         let request = json!({ "action": "failover", "reason": "a test", "by": "tester", "dry_run": true });
         scene.rig.hub()?.post("/sites/shop-1/actions", &request)?;
-        ensure!(scene.moves(0)? == 0, "a dry run moved authority");
+        ensure!(scene.authority_changes(0)? == 0, "a dry run moved authority");
         let request = json!({ "action": "failover", "reason": "a test", "by": "tester" });
         scene.rig.hub()?.post("/sites/shop-1/actions", &request)?;
         scene.await_authority(0, "the standby has authority", |life| !is_home(life))?;
@@ -85,7 +89,7 @@ fn a_manual_takeover_loses_no_frame() {
             scene.rig.hub()?.post("/sites/shop-1/actions", &json!({ "action": "failback", "by": "tester" }));
         let refused = again.err().map(|error| error.to_string()).unwrap_or_default();
         ensure!(refused.contains("is not failed over"), "{refused}");
-        for account in merged(scene)? {
+        for account in stop_and_verify_merged(scene)? {
             ensure!(account.holes.is_empty(), "{}: {:?}", account.camera, account.holes);
         }
         Ok(())

@@ -83,7 +83,7 @@ impl Installation {
         fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o755))?;
         install(&dir.path().join("made"), age)?;
         for program in ["site-agent", "dc-hub"] {
-            fs::copy(programs::beside_this(program)?, dir.path().join(program))?;
+            fs::copy(programs::sibling_binary(program)?, dir.path().join(program))?;
         }
         Ok(Self { dir })
     }
@@ -182,7 +182,7 @@ fn give(path: &Path, user: u32) -> anyhow::Result<()> {
 type Held = Option<Box<dyn std::any::Any>>;
 
 /// One way to break an installation.
-struct Broken {
+struct Defect {
     what: &'static str,
     daemon: Daemon,
     /// The configuration key that the error must name.
@@ -233,8 +233,8 @@ fn takes_http(own: &Installation, daemon: Daemon) -> anyhow::Result<Held> {
     Ok(Some(Box::new(taken)))
 }
 
-const CASES: &[Broken] = &[
-    Broken {
+const CASES: &[Defect] = &[
+    Defect {
         what: "the certificate is another site's",
         daemon: Site,
         key: "identity.certificate",
@@ -243,7 +243,7 @@ const CASES: &[Broken] = &[
             copy(&own.dir.path().join("made/sites/shop-2"), &own.folder(Site), &["site.pem", "site-key.pem"])
         },
     },
-    Broken {
+    Defect {
         what: "the certificate is a hub's",
         daemon: Site,
         key: "identity.certificate",
@@ -255,28 +255,28 @@ const CASES: &[Broken] = &[
             Ok(None)
         },
     },
-    Broken {
+    Defect {
         what: "the key is another certificate's",
         daemon: Site,
         key: "identity.key",
         user: None,
         break_it: |own| copy(&own.dir.path().join("made/sites/shop-2"), &own.folder(Site), &["site-key.pem"]),
     },
-    Broken {
+    Defect {
         what: "another authority signed the certificate",
         daemon: Site,
         key: "identity.certificate",
         user: None,
         break_it: |own| stranger(own, Site, &["site.pem", "site-key.pem"]),
     },
-    Broken {
+    Defect {
         what: "the certificate has expired",
         daemon: Site,
         key: "identity.certificate",
         user: None,
         break_it: |own| expired(own, Site),
     },
-    Broken {
+    Defect {
         what: "the archive is another site's",
         daemon: Site,
         key: "archive.dir",
@@ -293,21 +293,21 @@ const CASES: &[Broken] = &[
             Ok(None)
         },
     },
-    Broken {
+    Defect {
         what: "the data folder belongs to root, and the agent runs as somebody else",
         daemon: Site,
         key: "archive.dir",
         user: Some(NOBODY),
         break_it: |own| of_root(own, Site, "data/archive"),
     },
-    Broken {
+    Defect {
         what: "the data folder can't be made",
         daemon: Site,
         key: "archive.dir",
         user: Some(NOBODY),
         break_it: |own| of_root(own, Site, "data"),
     },
-    Broken {
+    Defect {
         what: "root ran the agent once",
         daemon: Site,
         key: "archive.dir",
@@ -319,7 +319,7 @@ const CASES: &[Broken] = &[
             Ok(None)
         },
     },
-    Broken {
+    Defect {
         what: "the key can't be read",
         daemon: Site,
         key: "identity.key",
@@ -330,14 +330,14 @@ const CASES: &[Broken] = &[
             Ok(None)
         },
     },
-    Broken {
+    Defect {
         what: "another program has the site's port",
         daemon: Site,
         key: "http.listen",
         user: None,
         break_it: |own| takes_http(own, Site),
     },
-    Broken {
+    Defect {
         what: "the certificate is another node's",
         daemon: Hub,
         key: "identity.certificate",
@@ -347,35 +347,35 @@ const CASES: &[Broken] = &[
             Ok(None)
         },
     },
-    Broken {
+    Defect {
         what: "another authority signed the node's certificate",
         daemon: Hub,
         key: "identity.certificate",
         user: None,
         break_it: |own| stranger(own, Hub, &["hub.pem", "hub-key.pem"]),
     },
-    Broken {
+    Defect {
         what: "the node's certificate has expired",
         daemon: Hub,
         key: "identity.certificate",
         user: None,
         break_it: |own| expired(own, Hub),
     },
-    Broken {
+    Defect {
         what: "the vault belongs to root, and the hub runs as somebody else",
         daemon: Hub,
         key: "vault.dir",
         user: Some(NOBODY),
         break_it: |own| of_root(own, Hub, "data/vault"),
     },
-    Broken {
+    Defect {
         what: "the control log belongs to root",
         daemon: Hub,
         key: "control.dir",
         user: Some(NOBODY),
         break_it: |own| of_root(own, Hub, "data/control"),
     },
-    Broken {
+    Defect {
         what: "the disk of the control log is not there",
         daemon: Hub,
         key: "control.dir",
@@ -386,7 +386,7 @@ const CASES: &[Broken] = &[
             Ok(None)
         },
     },
-    Broken {
+    Defect {
         what: "the control log is another node's",
         daemon: Hub,
         key: "control.node",
@@ -397,7 +397,7 @@ const CASES: &[Broken] = &[
             Ok(None)
         },
     },
-    Broken {
+    Defect {
         what: "another program has the sites' port",
         daemon: Hub,
         key: "hub.listen",
@@ -410,7 +410,7 @@ const CASES: &[Broken] = &[
             Ok(Some(Box::new(taken)))
         },
     },
-    Broken {
+    Defect {
         what: "another program has the hub's port for HTTP",
         daemon: Hub,
         key: "http.listen",
@@ -420,7 +420,7 @@ const CASES: &[Broken] = &[
 ];
 
 #[test]
-fn whatever_run_refuses_check_refuses_in_the_same_words() {
+fn check_and_run_reject_each_defect_with_the_same_message() {
     let mut wrong = Vec::new();
     for case in CASES {
         if let Err(error) = told_alike(case) {
@@ -430,7 +430,7 @@ fn whatever_run_refuses_check_refuses_in_the_same_words() {
     assert!(wrong.is_empty(), "{} of {}:\n{}", wrong.len(), CASES.len(), wrong.join("\n"));
 }
 
-fn told_alike(case: &Broken) -> anyhow::Result<()> {
+fn told_alike(case: &Defect) -> anyhow::Result<()> {
     let own = Installation::new()?;
     let _held = (case.break_it)(&own)?;
     // Run the check as root on behalf of the service's user.
@@ -468,7 +468,7 @@ fn a_good_installation_passes_before_the_first_start_and_while_it_runs() {
 }
 
 #[test]
-fn a_certificate_that_is_about_to_end_is_a_warning() {
+fn check_warns_about_a_certificate_that_expires_soon() {
     let story = || -> anyhow::Result<()> {
         let own = Installation::of_age((825 - 6) * DAY)?;
         for daemon in [Site, Hub] {
@@ -483,7 +483,7 @@ fn a_certificate_that_is_about_to_end_is_a_warning() {
 }
 
 #[test]
-fn cameras_are_asked_all_at_once_and_each_that_fails_is_named() {
+fn check_probes_cameras_concurrently_and_names_each_failure() {
     let story = || -> anyhow::Result<()> {
         let own = Installation::new()?;
         // Use a separate directory, since the installation's is watched for changes by `check`.

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::cluster::{Cluster, Parts, play_with};
+use holdfast_tests::cluster::{Cluster, Layout, play_with};
 use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, number, play, site};
 use ops::init::renew;
 use serde_json::json;
@@ -17,7 +17,7 @@ use super::restore::allow_restore;
 const AT_ONCE: Duration = Duration::from_secs(5);
 
 #[test]
-fn the_next_machine_of_a_site_keeps_its_history_holds_and_vault() {
+fn a_replacement_machine_keeps_the_sites_history_holds_and_vault() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         scene.start()?;
         let began = wire::clock::wall();
@@ -99,8 +99,8 @@ fn copy_certificate(from: &Path, to: &Path) -> anyhow::Result<()> {
 /// The machine was a colocated site's standby, a role that its certificate also authorizes.
 #[test]
 fn a_stolen_machine_is_cut_off_by_every_node_as_a_host_too() {
-    play_with(Parts { hubs: 3, sites: 2, neighbour: Some("always"), ..Parts::default() }, |cluster| {
-        let keeper = cluster.keeper(0)?;
+    play_with(Layout { hubs: 3, sites: 2, neighbour: Some("always"), ..Layout::default() }, |cluster| {
+        let keeper = cluster.vault_node(0)?;
         let brings = |cluster: &Cluster| -> anyhow::Result<bool> {
             let status = cluster.hubs[keeper].get("/status")?;
             let brought = status["standbys"]["brought"].as_array().cloned().unwrap_or_default();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use holdfast_tests::account::{CameraAccount, settle};
+use holdfast_tests::account::{CameraAccount, stop_and_verify};
 use holdfast_tests::scene::{QUICK, Scene, Side, camera, number, play, site};
 use testbed::rig::Settings;
 use wire::UnixMicros;
@@ -34,7 +34,7 @@ impl Sent {
 }
 
 #[test]
-fn a_cut_longer_than_the_idle_timeout_costs_nothing_but_time() {
+fn a_cut_longer_than_the_idle_timeout_only_delays_replication() {
     play(&[site("shop-1", vec![camera("till-1")])], &SETTINGS, |scene| {
         scene.start()?;
         let began = wire::clock::wall();
@@ -52,8 +52,8 @@ fn a_cut_longer_than_the_idle_timeout_costs_nothing_but_time() {
         scene.await_acked(0, (began, healed))?;
         scene.await_recorded(Side::Hub, 0, healed, 3.0)?;
         let sent = Sent::of(scene)?;
-        let accounts = settle(scene)?;
-        accounts.iter().try_for_each(CameraAccount::without_gap)?;
+        let accounts = stop_and_verify(scene)?;
+        accounts.iter().try_for_each(CameraAccount::ensure_no_gap)?;
         ensure!(
             given_up.since(cut) > Duration::from_secs(8),
             "the connection did not wait out its idle timeout"
@@ -76,7 +76,7 @@ fn a_short_cut_is_not_noticed() {
         let healed = wire::clock::wall();
         scene.await_acked(0, (began, healed))?;
         ensure!(number(&scene.uplink(0)?["connects"])? == connects, "3 s of silence ended the connection");
-        settle(scene)?.iter().try_for_each(CameraAccount::without_gap)
+        stop_and_verify(scene)?.iter().try_for_each(CameraAccount::ensure_no_gap)
     });
 }
 

@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use testbed::rig::wait_until;
 
 use crate::Victim;
+use crate::acks::{AckVerification, Acked};
 use crate::disk::Disk;
-use crate::disks::{BYTES, add_disk, explained, second};
-use crate::ledger_of_acks::{Acked, Fate};
+use crate::disks::{BYTES, add_disk, ensure_gaps_explained, second_disk_status};
 
 #[derive(Debug, Default)]
 pub struct Outcome {
@@ -22,7 +22,7 @@ pub struct Outcome {
     /// Segments from the hub's disk that were not received again.
     wanted_at_hub: u64,
     refused: u32,
-    fate: Fate,
+    fate: AckVerification,
 }
 
 /// Loses each side's second disk.
@@ -45,30 +45,30 @@ pub fn run() -> anyhow::Result<Outcome> {
         let until = wire::clock::wall();
         scene.await_acked(0, (began, until))?;
         for victim in [Victim::Hub, Victim::Agent] {
-            explained(scene, victim, (began, until))?;
+            ensure_gaps_explained(scene, victim, (began, until))?;
         }
-        outcome.wanted_at_hub = number(&second(scene, Victim::Hub)?["away"])?;
+        outcome.wanted_at_hub = number(&second_disk_status(scene, Victim::Hub)?["away"])?;
         scene.rig.stop()?;
-        outcome.fate = acked.fate(scene)?;
+        outcome.fate = acked.verify(scene)?;
         Ok(outcome)
     })
 }
 
 fn lose(scene: &Scene, victim: Victim, disk: &Disk, outcome: &mut Outcome) -> anyhow::Result<()> {
-    disk.take_away();
-    let away = || Ok(second(scene, victim)?["away"].as_u64().is_some_and(|away| away > 0));
+    disk.fail_all_requests();
+    let away = || Ok(second_disk_status(scene, victim)?["away"].as_u64().is_some_and(|away| away > 0));
     wait_until("the disk's segments are reported unavailable", PATIENCE, away)?;
     let response = write_off(scene, victim, disk.at())?;
     ensure!(response["ok"] == true, "{response:#}");
     outcome.lost_with += number(&response["segments"])?;
     if victim == Victim::Hub {
-        let again = || Ok(second(scene, victim)?["away"] == 0);
+        let again = || Ok(second_disk_status(scene, victim)?["away"] == 0);
         wait_until("the site has sent all of it again", PATIENCE, again)?;
     }
-    disk.bring_back();
+    disk.clear_fault();
     let mut detail = Value::Null;
     let refused = || {
-        let second = second(scene, victim)?;
+        let second = second_disk_status(scene, victim)?;
         detail = second["detail"].clone();
         let named = detail.as_str().is_some_and(|why| why.contains("written off"));
         Ok(named && second["given_up"] == true && second["in_use"] == false)
@@ -86,8 +86,8 @@ fn write_off(scene: &Scene, victim: Victim, dir: &Path) -> anyhow::Result<Value>
 
 impl Outcome {
     /// Whether the test passed.
-    pub fn holds(&self) -> bool {
-        let Fate { acked, lost, altered } = self.fate;
+    pub fn passed(&self) -> bool {
+        let AckVerification { acked, lost, altered } = self.fate;
         let kept = acked > 0 && lost == 0 && altered == 0;
         kept && self.lost_with > 0 && self.wanted_at_hub == 0 && self.refused == 2
     }
@@ -95,7 +95,7 @@ impl Outcome {
     pub fn json(&self) -> Value {
         json!({
             "lost_with": self.lost_with, "wanted_at_hub": self.wanted_at_hub, "refused": self.refused,
-            "acked": self.fate.acked, "lost": self.fate.lost, "altered": self.fate.altered, "ok": self.holds(),
+            "acked": self.fate.acked, "lost": self.fate.lost, "altered": self.fate.altered, "ok": self.passed(),
         })
     }
 }

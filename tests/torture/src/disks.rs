@@ -14,8 +14,8 @@ use testbed::rig::wait_until;
 use wire::UnixMicros;
 
 use crate::Victim;
+use crate::acks::{AckVerification, Acked};
 use crate::disk::Disk;
-use crate::ledger_of_acks::{Acked, Fate};
 
 /// Much larger than the first disk, so that it receives nearly all segments.
 pub(crate) const BYTES: u64 = 1 << 46;
@@ -28,7 +28,7 @@ pub struct Outcome {
     pulls: u32,
     /// Peak number of unavailable segments.
     away_max: u64,
-    fate: Fate,
+    fate: AckVerification,
     given_up: u64,
     recorded_s: f64,
     unexplained_s: f64,
@@ -69,11 +69,11 @@ fn pull(scene: &Scene, victim: Victim, disk: &Disk, acked: &mut Acked) -> anyhow
     let from = wire::clock::wall();
     scene.await_recorded(Side::Hub, 0, from, 4.0)?;
     acked.note(scene)?;
-    disk.take_away();
+    disk.fail_all_requests();
     let pulled = wire::clock::wall();
     let mut away = 0;
     let out = || {
-        let second = second(scene, victim)?;
+        let second = second_disk_status(scene, victim)?;
         away = second["away"].as_u64().unwrap_or(0);
         Ok(second["in_use"] == false && away > 0)
     };
@@ -82,10 +82,10 @@ fn pull(scene: &Scene, victim: Victim, disk: &Disk, acked: &mut Acked) -> anyhow
     let out_since = wire::clock::wall();
     scene.await_recorded(Side::Site, 0, out_since, 4.0)?;
     scene.await_recorded(Side::Hub, 0, out_since, 4.0)?;
-    explained(scene, victim, (pulled, wire::clock::wall()))?;
-    disk.bring_back();
+    ensure_gaps_explained(scene, victim, (pulled, wire::clock::wall()))?;
+    disk.clear_fault();
     let back = || {
-        let second = second(scene, victim)?;
+        let second = second_disk_status(scene, victim)?;
         Ok(second["in_use"] == true && second["away"] == 0)
     };
     wait_until("the disk is in use again", BACK, back)?;
@@ -102,7 +102,7 @@ fn part(victim: Victim) -> &'static str {
 }
 
 /// The status of the victim's second disk. Fails if the whole archive has stopped.
-pub(crate) fn second(scene: &Scene, victim: Victim) -> anyhow::Result<Value> {
+pub(crate) fn second_disk_status(scene: &Scene, victim: Victim) -> anyhow::Result<Value> {
     let status = scene.client(victim.side(), 0)?.get(STATUS)?;
     let part = &status[part(victim)];
     ensure!(part["stopped"].is_null(), "the whole archive stopped: {}", part["stopped"]);
@@ -110,7 +110,7 @@ pub(crate) fn second(scene: &Scene, victim: Victim) -> anyhow::Result<Value> {
 }
 
 /// Checks that every instant in `range` is either recorded or explained.
-pub(crate) fn explained(
+pub(crate) fn ensure_gaps_explained(
     scene: &Scene,
     victim: Victim,
     range: (UnixMicros, UnixMicros),
@@ -151,7 +151,15 @@ fn conclude(
     scene.rig.stop()?;
     drop((open(&scene.rig.sites[0].archive)?, open(&scene.rig.vault)?));
     let on_second = disks.map(|disk| segments(&disk.at().join("media")));
-    Ok(Outcome { pulls, away_max, fate: acked.fate(scene)?, given_up, recorded_s, unexplained_s, on_second })
+    Ok(Outcome {
+        pulls,
+        away_max,
+        fate: acked.verify(scene)?,
+        given_up,
+        recorded_s,
+        unexplained_s,
+        on_second,
+    })
 }
 
 fn segments(folder: &Path) -> usize {
@@ -161,8 +169,8 @@ fn segments(folder: &Path) -> usize {
 
 impl Outcome {
     /// Whether the test passed.
-    pub fn holds(&self) -> bool {
-        let Fate { acked, lost, altered } = self.fate;
+    pub fn passed(&self) -> bool {
+        let AckVerification { acked, lost, altered } = self.fate;
         let used = self.on_second.iter().all(|segments| *segments > 0);
         acked > 0
             && lost == 0
@@ -179,7 +187,7 @@ impl Outcome {
             "pulls": self.pulls, "away_max": self.away_max,
             "acked": self.fate.acked, "lost": self.fate.lost, "altered": self.fate.altered,
             "given_up": self.given_up, "on_second": self.on_second,
-            "recorded_s": self.recorded_s, "unexplained_s": self.unexplained_s, "ok": self.holds(),
+            "recorded_s": self.recorded_s, "unexplained_s": self.unexplained_s, "ok": self.passed(),
         })
     }
 }

@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 use testbed::rig::wait_until;
 use wire::UnixMicros;
 
+use crate::acks::{AckVerification, Acked};
 use crate::disk::Disk;
-use crate::ledger_of_acks::{Acked, Fate};
 use crate::{Victim, sites};
 
 const BYTES: u64 = 4 << 30;
@@ -35,7 +35,7 @@ enum Step {
 #[derive(Debug)]
 pub struct Outcome {
     steps: u32,
-    fate: Fate,
+    fate: AckVerification,
     recorded_s: f64,
     unexplained_s: f64,
 }
@@ -75,7 +75,7 @@ fn inject(
     let client = scene.client(victim.side(), 0)?;
     match step {
         Step::Filled => disk.set_free(0),
-        Step::Pulled => disk.take_away(),
+        Step::Pulled => disk.fail_all_requests(),
     }
     let injected_at = wire::clock::wall();
     // Also consume any space that the daemon frees.
@@ -98,7 +98,7 @@ fn inject(
     }
     match step {
         Step::Filled => disk.set_free(FREE),
-        Step::Pulled => disk.bring_back(),
+        Step::Pulled => disk.clear_fault(),
     }
     if victim.await_end(scene, exit_timeout(&client, victim)) {
         victim.start(scene)?;
@@ -155,20 +155,20 @@ fn conclude(scene: &mut Scene, began: UnixMicros, acked: &mut Acked, steps: u32)
     let vault = open(&scene.rig.vault)?;
     ensure!(!vault.ledgers().is_empty(), "the vault is empty");
     drop(vault);
-    Ok(Outcome { steps, fate: acked.fate(scene)?, recorded_s, unexplained_s })
+    Ok(Outcome { steps, fate: acked.verify(scene)?, recorded_s, unexplained_s })
 }
 
 impl Outcome {
     /// Whether the test passed.
-    pub fn holds(&self) -> bool {
-        let Fate { acked, lost, altered } = self.fate;
+    pub fn passed(&self) -> bool {
+        let AckVerification { acked, lost, altered } = self.fate;
         acked > 0 && lost == 0 && altered == 0 && self.recorded_s > 0.0 && self.unexplained_s < 0.001
     }
 
     pub fn json(&self) -> Value {
         json!({
             "steps": self.steps, "acked": self.fate.acked, "lost": self.fate.lost, "altered": self.fate.altered,
-            "recorded_s": self.recorded_s, "unexplained_s": self.unexplained_s, "ok": self.holds(),
+            "recorded_s": self.recorded_s, "unexplained_s": self.unexplained_s, "ok": self.passed(),
         })
     }
 }

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use holdfast_tests::account::settle;
+use holdfast_tests::account::stop_and_verify;
 use holdfast_tests::scene::{QUICK, Scene, Side, try_play};
 use serde_json::{Value, json};
 use service::failpoint::{HUB_STEPS, SITE_STEPS, VARIABLE};
 
-use crate::ledger_of_acks::{Acked, Fate};
+use crate::acks::{AckVerification, Acked};
 use crate::wear::{self, WearOutcome};
 use crate::{Victim, chance, moment, p99_ms, sites};
 
@@ -28,7 +28,7 @@ pub struct Outcome {
     kills: u32,
     /// Kills that happened at the intended failpoint.
     at_steps: u32,
-    fate: Fate,
+    fate: AckVerification,
     starts: Vec<Duration>,
     /// Results of the kills during deletion, repair and salvage.
     worn: WearOutcome,
@@ -57,12 +57,12 @@ fn under_load(times: u32, seed: u64) -> anyhow::Result<Outcome> {
         let last = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, last, 3.0)?;
         acked.note(scene)?;
-        let accounts = settle(scene)?;
+        let accounts = stop_and_verify(scene)?;
         anyhow::ensure!(accounts.iter().all(|account| account.site.sent > 0), "nothing was recorded");
         Ok(Outcome {
             kills: 2 * times,
             at_steps,
-            fate: acked.fate(scene)?,
+            fate: acked.verify(scene)?,
             starts,
             worn: WearOutcome::default(),
         })
@@ -112,7 +112,7 @@ fn die(
 
 impl Outcome {
     /// Whether the test passed.
-    pub fn holds(&self) -> bool {
+    pub fn passed(&self) -> bool {
         [self.fate, self.worn.fate].iter().all(|fate| fate.acked > 0 && fate.lost == 0 && fate.altered == 0)
     }
 
@@ -125,7 +125,7 @@ impl Outcome {
                 "acked": self.worn.fate.acked, "lost": self.worn.fate.lost, "altered": self.worn.fate.altered,
                 "expired": self.worn.expired, "salvaged": self.worn.salvaged, "rotted": self.worn.rotted,
             },
-            "recover_ms_p99": p99_ms(self.starts.clone()), "ok": self.holds(),
+            "recover_ms_p99": p99_ms(self.starts.clone()), "ok": self.passed(),
         })
     }
 }

@@ -1,7 +1,7 @@
 //! Fault injection tests of the durability guarantees. The daemons and the network are real; disks are simulated.
 //!
 //! - [`disk`]: a file system that loses unsynced data, fills up and fails.
-//! - [`ledger_of_acks`]: tracking and verification of acked segments.
+//! - [`acks`]: tracking and verification of acked segments.
 //! - [`kill`]: crashes at random times and at failpoints.
 //! - [`disks`]: temporary loss of one of two disks.
 //! - [`disk_lost`]: permanent loss of one of two disks.
@@ -13,6 +13,7 @@
 //! - [`wear`]: crashes during deletion, repair and salvage.
 //! - [`schedules`]: random archive workloads that end in a power cut.
 
+pub mod acks;
 pub mod disk;
 pub mod disk_lost;
 pub mod disks;
@@ -21,7 +22,6 @@ pub mod full;
 mod full_archive;
 pub mod hostile;
 pub mod kill;
-pub mod ledger_of_acks;
 pub mod power;
 pub mod recovery;
 pub mod rot;

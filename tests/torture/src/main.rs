@@ -122,27 +122,27 @@ fn main() -> ExitCode {
 
 fn run(command: &Command, seed: u64) -> anyhow::Result<(bool, Value)> {
     match command {
-        Command::Kill { times } => kill::run(*times, seed).map(|outcome| (outcome.holds(), outcome.json())),
+        Command::Kill { times } => kill::run(*times, seed).map(|outcome| (outcome.passed(), outcome.json())),
         Command::Schedules { seeds, from, lying_disks, without } => {
             let wrong = Defects { lying_disks: *lying_disks, without: *without };
-            schedules::run(*seeds, *from, wrong).map(|outcome| (outcome.holds(), outcome.json()))
+            schedules::run(*seeds, *from, wrong).map(|outcome| (outcome.passed(), outcome.json()))
         }
         Command::Record { dir, seed, without } => {
             schedules::recorder::run(dir, *seed, *without).map(|()| (true, Value::Null))
         }
-        Command::Rot { bits } => rot::run(*bits, seed).map(|outcome| (outcome.holds(), outcome.json())),
+        Command::Rot { bits } => rot::run(*bits, seed).map(|outcome| (outcome.passed(), outcome.json())),
         Command::Recovery { segments } => {
-            recovery::run(*segments).map(|outcome| (outcome.holds(), outcome.json()))
+            recovery::run(*segments).map(|outcome| (outcome.passed(), outcome.json()))
         }
         Command::RecoverOnce { dir } => recovery::once(dir).map(|recovered| (true, recovered.into())),
-        Command::Disks { rounds } => disks::run(*rounds).map(|outcome| (outcome.holds(), outcome.json())),
-        Command::DiskLost => disk_lost::run().map(|outcome| (outcome.holds(), outcome.json())),
+        Command::Disks { rounds } => disks::run(*rounds).map(|outcome| (outcome.passed(), outcome.json())),
+        Command::DiskLost => disk_lost::run().map(|outcome| (outcome.passed(), outcome.json())),
         Command::Hostile { only } => {
-            hostile::run(only.as_deref()).map(|outcome| (outcome.holds(), outcome.json()))
+            hostile::run(only.as_deref()).map(|outcome| (outcome.passed(), outcome.json()))
         }
-        Command::Full { rounds } => full::run(*rounds).map(|outcome| (outcome.holds(), outcome.json())),
+        Command::Full { rounds } => full::run(*rounds).map(|outcome| (outcome.passed(), outcome.json())),
         Command::Power { times, lying_disks } => {
-            power::run(*times, seed, *lying_disks).map(|outcome| (outcome.holds(), outcome.json()))
+            power::run(*times, seed, *lying_disks).map(|outcome| (outcome.passed(), outcome.json()))
         }
     }
 }

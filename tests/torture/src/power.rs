@@ -5,13 +5,13 @@
 use std::time::Duration;
 
 use anyhow::Context;
-use holdfast_tests::account::settle_with_more_at_hub;
+use holdfast_tests::account::stop_and_verify_after_power_cut;
 use holdfast_tests::scene::{QUICK, Scene, Side, try_play};
 use rand::Rng;
 use serde_json::{Value, json};
 
+use crate::acks::{AckVerification, Acked};
 use crate::disk::{Disk, FakedSyncs, Lost};
-use crate::ledger_of_acks::{Acked, Fate};
 use crate::{Victim, chance, moment, p99_ms, sites};
 
 const BYTES: u64 = 4 << 30;
@@ -27,7 +27,7 @@ pub struct Outcome {
     in_sync: u32,
     /// What the disks lost.
     undone: Lost,
-    fate: Fate,
+    fate: AckVerification,
     starts: Vec<Duration>,
 }
 
@@ -46,7 +46,7 @@ pub fn run(times: u32, seed: u64, lying: bool) -> anyhow::Result<Outcome> {
                 Victim::Hub => &hub,
             };
             if lying {
-                disk.lie(FakedSyncs::Everything);
+                disk.fake_syncs(FakedSyncs::Everything);
             }
             cut(scene, victim, disk, &mut chance, &mut acked, &mut outcome)?;
             eprintln!("{}/{}: {victim:?}, {:?} undone so far", turn + 1, 2 * times, outcome.undone);
@@ -54,8 +54,8 @@ pub fn run(times: u32, seed: u64, lying: bool) -> anyhow::Result<Outcome> {
         let last = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, last, 3.0)?;
         acked.note(scene)?;
-        settle_with_more_at_hub(scene)?;
-        outcome.fate = acked.fate(scene)?;
+        stop_and_verify_after_power_cut(scene)?;
+        outcome.fate = acked.verify(scene)?;
         Ok(outcome)
     })
 }
@@ -83,7 +83,7 @@ fn cut(
             acked.note(scene)?;
         }
     }
-    disk.take_away();
+    disk.fail_all_requests();
     victim.kill(scene)?;
     outcome.undone += disk.lose_power(chance).context("cut the power")?;
     outcome.starts.push(victim.start(scene)?);
@@ -93,7 +93,7 @@ fn cut(
 
 impl Outcome {
     /// Whether the test passed.
-    pub fn holds(&self) -> bool {
+    pub fn passed(&self) -> bool {
         self.fate.acked > 0 && self.fate.lost == 0 && self.fate.altered == 0
     }
 
@@ -102,7 +102,7 @@ impl Outcome {
             "cuts": self.cuts, "in_sync": self.in_sync,
             "pages_undone": self.undone.pages, "pages_torn": self.undone.torn, "names_undone": self.undone.names,
             "acked": self.fate.acked, "lost": self.fate.lost, "altered": self.fate.altered,
-            "recover_ms_p99": p99_ms(self.starts.clone()), "ok": self.holds(),
+            "recover_ms_p99": p99_ms(self.starts.clone()), "ok": self.passed(),
         })
     }
 }

@@ -89,14 +89,14 @@ async fn fill(dir: &Path, segments: u64) -> anyhow::Result<()> {
 
 impl Outcome {
     /// Whether recovery was fast enough and found the open segment.
-    pub fn holds(&self) -> bool {
+    pub fn passed(&self) -> bool {
         self.took < RECOVERY_MAX && self.recovered == 1
     }
 
     pub fn json(&self) -> Value {
         json!({
             "segments": self.segments, "recovered": self.recovered, "recover_ms": self.took.as_millis() as u64,
-            "cold": self.cold, "ok": self.holds(),
+            "cold": self.cold, "ok": self.passed(),
         })
     }
 }

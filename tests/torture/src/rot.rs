@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::ensure;
-use holdfast_tests::account::settle;
+use holdfast_tests::account::stop_and_verify;
 use holdfast_tests::rot::{await_repaired, flip_bits, names, scrub};
 use holdfast_tests::scene::{QUICK, Scene, Side, try_play};
 use serde_json::{Value, json};
 
-use crate::ledger_of_acks::{Acked, Fate};
+use crate::acks::{AckVerification, Acked};
 use crate::sites;
 
 /// Timeout for scrubbing a few minutes of footage, and for the repairs.
@@ -23,7 +23,7 @@ pub struct Outcome {
     flipped: u64,
     found: u64,
     repaired: u64,
-    fate: Fate,
+    fate: AckVerification,
 }
 
 /// Corrupts `bits` segments per side, never the same one on both, and scrubs each side once.
@@ -39,8 +39,8 @@ pub fn run(bits: usize, seed: u64) -> anyhow::Result<Outcome> {
         let mut outcome = Outcome::default();
         rot(scene, bits, seed, &mut outcome)?;
         scene.await_acked(0, (began, until))?;
-        settle(scene)?;
-        outcome.fate = acked.fate(scene)?;
+        stop_and_verify(scene)?;
+        outcome.fate = acked.verify(scene)?;
         Ok(outcome)
     })
 }
@@ -67,8 +67,8 @@ fn rot(scene: &Scene, bits: usize, seed: u64, outcome: &mut Outcome) -> anyhow::
 
 impl Outcome {
     /// Whether all corruption was found and repaired.
-    pub fn holds(&self) -> bool {
-        let Fate { acked, lost, altered } = self.fate;
+    pub fn passed(&self) -> bool {
+        let AckVerification { acked, lost, altered } = self.fate;
         let all = self.flipped > 0 && self.found == self.flipped && self.repaired == self.flipped;
         all && acked > 0 && lost == 0 && altered == 0
     }
@@ -76,7 +76,7 @@ impl Outcome {
     pub fn json(&self) -> Value {
         json!({
             "flipped": self.flipped, "found": self.found, "repaired": self.repaired,
-            "acked": self.fate.acked, "lost": self.fate.lost, "altered": self.fate.altered, "ok": self.holds(),
+            "acked": self.fate.acked, "lost": self.fate.lost, "altered": self.fate.altered, "ok": self.passed(),
         })
     }
 }

@@ -23,7 +23,7 @@ use wire::proto::entry::Kind;
 use wire::session::site::parse_segment_name;
 use wire::{LedgerId, RangeSet, UnixMicros};
 
-use crate::ledger_of_acks::Fate;
+use crate::acks::AckVerification;
 use crate::{Victim, chance, sites};
 
 /// Retention period of both sides.
@@ -39,7 +39,7 @@ pub struct WearOutcome {
     pub kills: u32,
     /// Kills that happened at the intended failpoint.
     pub at_steps: u32,
-    pub fate: Fate,
+    pub fate: AckVerification,
     /// Segments deleted by retention, on both sides.
     pub expired: u64,
     /// Tails that were salvaged.

@@ -11,7 +11,7 @@ use control_log::{
 };
 use decide::control::{ControlCommand, HostKind, HostSpec, NodeRole, RecordingLoad};
 use decide::{HostId, NodeId};
-use holdfast_tests::cluster::{Cluster, Parts, play_in};
+use holdfast_tests::cluster::{Cluster, Layout, play_in};
 use holdfast_tests::scene::PATIENCE;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
@@ -55,7 +55,7 @@ async fn acknowledged_entries_survive_power_cuts() {
     for cut in 1..=3u8 {
         log.leadership().wait_for(|now| now.own_term.is_some()).await.expect("become leader");
         log.propose(host(cut)).await.expect("commit the proposal");
-        disk.take_away();
+        disk.fail_all_requests();
         log.stop().await;
         let mut chance = SmallRng::seed_from_u64(cut.into());
         tokio::task::block_in_place(|| disk.lose_power(&mut chance)).expect("cut the power");
@@ -68,12 +68,14 @@ async fn acknowledged_entries_survive_power_cuts() {
 
 #[test]
 fn a_node_with_a_full_control_log_is_replaced_as_standby_and_recovers() {
-    let cluster = Cluster::new(Parts { hubs: 3, sites: 1, ..Parts::default() }).expect("make a cluster");
+    let cluster = Cluster::new(Layout { hubs: 3, sites: 1, ..Layout::default() }).expect("make a cluster");
     // The site connects to node 0 first, so that node has the vault and is the preferred standby.
     let disk = Disk::mount(&cluster.control_dir(0), 256 * MIB).expect("mount a disk");
     play_in(cluster, |cluster| {
         let full = cluster.hubs[0].name.clone();
-        ensure!(cluster.keeper(0)? == 0 && cluster.placed(0)? == 0 && cluster.hubs[0].health()? == "ok");
+        ensure!(
+            cluster.vault_node(0)? == 0 && cluster.standby_node(0)? == 0 && cluster.hubs[0].health()? == "ok"
+        );
         disk.set_free(0);
         // Commit an entry that node 0 can't write.
         let request = json!({"action": "prefer", "hosts": [full], "by": "tester"});
@@ -83,7 +85,7 @@ fn a_node_with_a_full_control_log_is_replaced_as_standby_and_recovers() {
         })?;
         let trouble = cluster.hubs[0].get("/status")?["control_log"]["trouble"].clone();
         ensure!(trouble.as_str().is_some_and(|why| why.contains("make room")), "{trouble}");
-        let elsewhere = cluster.await_known((1, 0), "another node is the standby", |known| {
+        let elsewhere = cluster.await_node_view((1, 0), "another node is the standby", |known| {
             known["placement"].as_str().is_some_and(|host| host != full)
         })?;
         ensure!(elsewhere < Duration::from_secs(25), "it took {elsewhere:?}");

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// A fixed seed, to make failures reproducible. [`other_seeds`] tries random ones; add a test for anything it finds.
+/// A fixed seed, to make failures reproducible. [`power_kill_and_rot_tests_pass_with_random_seeds`] tries random ones; add a test for anything it finds.
 const SEED: &str = "9788571235484542429";
 
 /// Runs `holdfast-torture` and returns whether it passed, and its JSON summary.
@@ -86,7 +86,7 @@ fn daemons_recover_from_full_and_failed_disks() {
 
 #[test]
 #[ignore = "takes minutes; uses random seeds, which are printed on failure"]
-fn other_seeds() {
+fn power_kill_and_rot_tests_pass_with_random_seeds() {
     for what in ["power --times 10", "kill --times 10", "rot --bits 20"] {
         let seed = wire::clock::seed();
         let (held, summary) = torture_from(&format!("{what} --seed {seed}"));

@@ -16,7 +16,7 @@ use rustix::fd::OwnedFd;
 use rustix::io::Errno;
 
 use crate::clock;
-use crate::orders::{CommandReceiver, CommandSender, orders};
+use crate::command_queue::{CommandReceiver, CommandSender, command_channel};
 use crate::path::{Departure, Path, Verdict};
 use crate::priority;
 use crate::report::WayReport;
@@ -52,7 +52,7 @@ impl Forwarder {
     pub(crate) fn start(name: &str, from: Arc<Tun>, to: Arc<Tun>) -> anyhow::Result<Self> {
         let wakeup =
             Arc::new(eventfd(0, EventfdFlags::NONBLOCK | EventfdFlags::CLOEXEC).context("make an eventfd")?);
-        let (orders, receiver) = orders();
+        let (orders, receiver) = command_channel();
         let direction = Direction {
             from,
             to,
@@ -102,7 +102,7 @@ impl Forwarder {
     }
 
     fn order(&self, order: Command) {
-        self.orders.give(order);
+        self.orders.send(order);
         let _ = rustix::io::write(&*self.wakeup, &1_u64.to_ne_bytes());
     }
 }

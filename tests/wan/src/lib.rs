@@ -12,6 +12,7 @@
 
 mod chance;
 mod clock;
+mod command_queue;
 mod delay;
 mod end;
 mod forward;
@@ -20,7 +21,6 @@ mod item;
 mod link;
 pub mod netns;
 pub mod options;
-mod orders;
 mod path;
 mod policer;
 pub mod priority;

@@ -15,7 +15,7 @@ pub(crate) fn raise(sched_priority: libc::c_int) -> bool {
 }
 
 /// Runs `work` on a new thread at measurement priority.
-pub fn raised<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+pub fn with_raised_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     let thread = || {
         raise(PROVING);
         work()

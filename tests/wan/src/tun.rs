@@ -59,7 +59,7 @@ impl Tun {
     }
 
     /// Packets the kernel dropped because nobody read them in time.
-    pub(crate) fn unread(&self) -> anyhow::Result<u64> {
+    pub(crate) fn kernel_drops(&self) -> anyhow::Result<u64> {
         let file = "/proc/thread-self/net/dev";
         let table = self
             .namespace

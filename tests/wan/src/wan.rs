@@ -85,7 +85,7 @@ impl Wan {
             }
             _ => None,
         };
-        let unread_before = [tun_a.unread()?, tun_b.unread()?];
+        let unread_before = [tun_a.kernel_drops()?, tun_b.kernel_drops()?];
         a_to_b.begin(settings.a_to_b.clone(), Way::AToB.seed(settings.seed));
         b_to_a.begin(settings.b_to_a.clone(), Way::BToA.seed(settings.seed));
         Ok(Self { a_to_b, b_to_a, a: tun_a, b: tun_b, unread_before, carried, began: clock::now() })
@@ -95,7 +95,7 @@ impl Wan {
     /// again.
     pub fn restart(&mut self, settings: &Settings) -> Result<(), WanError> {
         settings.check()?;
-        self.unread_before = [self.a.unread()?, self.b.unread()?];
+        self.unread_before = [self.a.kernel_drops()?, self.b.kernel_drops()?];
         self.a_to_b.begin(settings.a_to_b.clone(), Way::AToB.seed(settings.seed));
         self.b_to_a.begin(settings.b_to_a.clone(), Way::BToA.seed(settings.seed));
         self.began = clock::now();
@@ -154,7 +154,7 @@ fn way_report(forwarder: &Forwarder, from: &Tun, unread_before: u64) -> anyhow::
         ..WayReport::default()
     });
     // A device whose namespace was removed has no counter; then the report says why it failed.
-    let unread = match from.unread() {
+    let unread = match from.kernel_drops() {
         Err(_) if report.failed.is_some() => 0,
         unread => unread?.saturating_sub(unread_before),
     };

@@ -115,7 +115,7 @@ proptest! {
     }
 
     #[test]
-    fn nothing_is_early(settings in ordered(), traffic in traffic(), seed: u64) {
+    fn no_packet_arrives_before_its_delay(settings in ordered(), traffic in traffic(), seed: u64) {
         for (number, due) in run(&settings, seed, &traffic).1 {
             let (at, bytes) = traffic[number];
             prop_assert!(due >= at + settings.delay);

@@ -146,7 +146,7 @@ fn a_rate_changes_while_packets_pass() {
 /// Otherwise a single loss would drop a whole GSO batch of 40 or more QUIC packets.
 #[test]
 #[allow(unsafe_code)]
-fn the_kernel_segments_before_the_path() {
+fn gso_batches_are_split_before_they_enter_the_path() {
     let _alone = alone();
     let lab = lab();
     let wan = lab.start(&trusting(PathSettings::default())).unwrap();
@@ -167,7 +167,7 @@ fn the_kernel_segments_before_the_path() {
 }
 
 #[test]
-fn nothing_is_left_behind() {
+fn devices_and_namespaces_are_removed_on_drop() {
     let _alone = alone();
     let lab = lab();
     drop(lab.start(&trusting(PathSettings::default())).unwrap());

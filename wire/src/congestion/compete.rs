@@ -7,7 +7,7 @@
 
 /// In packets and seconds, as CUBIC is defined.
 #[derive(Clone, Debug)]
-pub(super) struct Compete {
+pub(super) struct CompetitiveWindow {
     /// Packets in flight.
     window: f64,
     peak: f64,
@@ -45,7 +45,7 @@ const REFILL: f64 = 0.5;
 /// After this many reductions without effect, the other traffic is assumed not to react to losses.
 const IN_VAIN: u32 = 3;
 
-impl Compete {
+impl CompetitiveWindow {
     /// Starts with `window` packets at `now`. `peak` is the estimated fair share.
     pub(super) fn new(now: f64, window: f64, peak: f64, test_at: f64) -> Self {
         let peak = peak.max(window);

@@ -173,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quinn_can_drive_it_and_status_can_read_it() {
+    fn the_controller_handles_quinn_events_and_publishes_metrics() {
         let now = clock::now();
         let factory = Arc::new(HoldfastControllerFactory {
             ceiling: Some(1_000_000),

@@ -34,13 +34,13 @@ impl DeliveryRateFilter {
     }
 
     /// The mean of the last `count` rounds.
-    pub(super) fn recent(&self, count: usize) -> f64 {
+    pub(super) fn recent_mean(&self, count: usize) -> f64 {
         let count = count.min(self.rounds.len());
         if count == 0 { 0.0 } else { self.rounds.iter().rev().take(count).sum::<f64>() / count as f64 }
     }
 
     /// Forgets all but the last `count` rounds, because the path has changed.
-    pub(super) fn keep(&mut self, count: usize) {
+    pub(super) fn keep_last(&mut self, count: usize) {
         while self.rounds.len() > count {
             self.rounds.pop_front();
         }
@@ -124,7 +124,7 @@ const TRAINS: usize = 15;
 impl PacketTrainEstimator {
     /// `bytes` of the packets sent at `sent` were acknowledged at `now`. A measurement needs at least
     /// `enough` bytes.
-    pub(super) fn take(&mut self, now: f64, sent: f64, bytes: f64, enough: f64) {
+    pub(super) fn on_ack(&mut self, now: f64, sent: f64, bytes: f64, enough: f64) {
         if sent == self.sent {
             self.bytes += bytes;
             self.last = now;

@@ -6,7 +6,7 @@
 use super::losses::LossCause;
 
 #[derive(Clone, Debug)]
-pub(super) struct Limit {
+pub(super) struct WindowLimit {
     bytes: Option<f64>,
     /// Consecutive probes that lost more than usual.
     harmed: u32,
@@ -34,13 +34,13 @@ pub(super) struct PathCapacity {
     pub(super) least: f64,
 }
 
-impl Default for Limit {
+impl Default for WindowLimit {
     fn default() -> Self {
         Self { bytes: None, harmed: 0, harmless: 0, sustain: false, patience: CRUISE_ROUNDS }
     }
 }
 
-impl Limit {
+impl WindowLimit {
     /// A probe has ended, and all its packets were acknowledged or lost. `share` is the current share of
     /// losses.
     pub(super) fn on_probe(&mut self, harm: LossCause, share: f64, capacity: &PathCapacity) {
@@ -100,17 +100,17 @@ impl Limit {
     }
 
     /// The window while draining, limited from `bytes`.
-    pub(super) fn drain(&self, bytes: f64) -> f64 {
+    pub(super) fn drain_window(&self, bytes: f64) -> f64 {
         bytes.min(self.get())
     }
 
     /// The window while cruising, limited from `bytes`.
-    pub(super) fn cruise(&self, bytes: f64) -> f64 {
+    pub(super) fn cruise_window(&self, bytes: f64) -> f64 {
         if self.sustain { bytes.max(self.bytes.unwrap_or(0.0)) } else { bytes.min(self.get()) }
     }
 
     /// The window while probing, limited from `bytes`.
-    pub(super) fn probe(&self, bytes: f64, packet: f64) -> f64 {
+    pub(super) fn probe_window(&self, bytes: f64, packet: f64) -> f64 {
         bytes.min((1.1 * self.get()).max(self.get() + 2.0 * packet))
     }
 

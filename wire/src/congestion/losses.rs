@@ -7,9 +7,9 @@
 /// such.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LossTracker {
-    probe: Share,
-    base: Share,
-    low: Share,
+    probe: LossRatio,
+    base: LossRatio,
+    low: LossRatio,
     /// Moving average of the share of packets lost.
     share: f64,
     /// When the last probe and the last drain began and ended.
@@ -21,12 +21,12 @@ pub(super) struct LossTracker {
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Share {
+struct LossRatio {
     good: f64,
     bad: f64,
 }
 
-impl Share {
+impl LossRatio {
     fn total(self) -> f64 {
         self.good + self.bad
     }
@@ -38,7 +38,7 @@ impl Share {
 
     /// Did this lose more than `other`'s share and chance explain? By at least 4 % of its packets, and by 3
     /// packets plus two standard deviations.
-    fn exceeds(self, other: Share, packet: f64) -> bool {
+    fn exceeds(self, other: LossRatio, packet: f64) -> bool {
         if other.total() < 8.0 * packet {
             return false;
         }
@@ -50,38 +50,39 @@ impl Share {
 }
 
 impl LossTracker {
-    /// A probe begins: packets sent from `now` until [`LossTracker::probed`] belong to it.
-    pub(super) fn probing(&mut self, now: f64) {
+    /// A probe begins: packets sent from `now` until [`LossTracker::end_probe`] belong to it.
+    pub(super) fn begin_probe(&mut self, now: f64) {
         (self.probing, self.seen) = ((now, f64::INFINITY), false);
         for share in [&mut self.probe, &mut self.base, &mut self.low] {
             share.fade();
         }
     }
 
-    pub(super) fn probed(&mut self, now: f64) {
+    pub(super) fn end_probe(&mut self, now: f64) {
         self.probing.1 = self.probing.1.min(now);
     }
 
     /// A drain begins: less than the capacity of the path is in flight.
-    pub(super) fn lowered(&mut self, now: f64) {
+    pub(super) fn begin_drain(&mut self, now: f64) {
         self.lowered = (now, f64::INFINITY);
     }
 
     /// The drain ends.
-    pub(super) fn raised(&mut self, now: f64) {
+    pub(super) fn end_drain(&mut self, now: f64) {
         self.lowered.1 = self.lowered.1.min(now);
     }
 
     /// Ignores losses of packets sent until now, at start-up or before the path was found to be slower:
     /// they say nothing about later windows.
-    pub(super) fn forget(&mut self, now: f64) {
-        (self.probe, self.base, self.low) = (Share::default(), Share::default(), Share::default());
+    pub(super) fn ignore_sent_before(&mut self, now: f64) {
+        (self.probe, self.base, self.low) =
+            (LossRatio::default(), LossRatio::default(), LossRatio::default());
         (self.blind, self.seen) = (now, true);
     }
 
     /// `bytes` that were sent at `sent` were delivered or `lost`. `horizon` is the number of bytes in a few
     /// rounds.
-    pub(super) fn settle(&mut self, sent: f64, bytes: f64, lost: bool, horizon: f64) {
+    pub(super) fn record_outcome(&mut self, sent: f64, bytes: f64, lost: bool, horizon: f64) {
         self.share += (f64::from(u8::from(lost)) - self.share) * (bytes / horizon).min(0.1);
         if sent <= self.blind {
             return;
@@ -97,13 +98,13 @@ impl LossTracker {
         *if lost { &mut share.bad } else { &mut share.good } += bytes;
     }
 
-    pub(super) fn share(&self) -> f64 {
+    pub(super) fn loss_ratio(&self) -> f64 {
         self.share
     }
 
     /// Returns once per probe whether sending more lost more, as soon as packets sent after it are
     /// acknowledged (`newest`).
-    pub(super) fn harm(&mut self, newest: f64, packet: f64) -> Option<LossCause> {
+    pub(super) fn take_probe_result(&mut self, newest: f64, packet: f64) -> Option<LossCause> {
         if self.seen || newest <= self.probing.1 {
             return None;
         }
@@ -136,15 +137,15 @@ mod tests {
     fn random_loss_does_not_count_against_a_probe_and_a_policer_does() {
         for (probe_lost, harm) in [(5.0, LossCause::None), (25.0, LossCause::Probe)] {
             let mut losses = LossTracker::default();
-            losses.settle(0.5, 950.0, false, 1e3);
-            losses.settle(0.5, 50.0, true, 1e3);
-            losses.probing(1.0);
-            losses.probed(2.0);
-            losses.settle(1.5, 100.0 - probe_lost, false, 1e3);
-            losses.settle(1.5, probe_lost, true, 1e3);
-            assert_eq!(losses.harm(2.0, 1.0), None, "not settled yet");
-            assert_eq!(losses.harm(2.1, 1.0), Some(harm));
-            assert_eq!(losses.harm(2.2, 1.0), None, "said once");
+            losses.record_outcome(0.5, 950.0, false, 1e3);
+            losses.record_outcome(0.5, 50.0, true, 1e3);
+            losses.begin_probe(1.0);
+            losses.end_probe(2.0);
+            losses.record_outcome(1.5, 100.0 - probe_lost, false, 1e3);
+            losses.record_outcome(1.5, probe_lost, true, 1e3);
+            assert_eq!(losses.take_probe_result(2.0, 1.0), None, "not settled yet");
+            assert_eq!(losses.take_probe_result(2.1, 1.0), Some(harm));
+            assert_eq!(losses.take_probe_result(2.2, 1.0), None, "said once");
         }
     }
 }

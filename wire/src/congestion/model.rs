@@ -14,9 +14,9 @@ mod window;
 use std::time::Duration;
 
 use super::filters::{DeliveryRateFilter, JitterFilter, MinRtt, PacketTrainEstimator};
-use super::limit::{Limit, PathCapacity};
+use super::limit::{PathCapacity, WindowLimit};
 use super::losses::{LossCause, LossTracker};
-use super::round::{Batch, Round};
+use super::round::{AckBatch, Round};
 use crate::congestion::model::phases::State;
 use crate::congestion::model::window::DRAIN_GAIN;
 
@@ -65,7 +65,7 @@ pub struct PathModel {
     pub(super) srtt: f64,
     pub(super) last_rtt: f64,
     pub(super) round: Round,
-    pub(super) batch: Batch,
+    pub(super) batch: AckBatch,
     pub(super) in_flight: f64,
     /// Bytes in flight at the last acknowledgement.
     pub(super) in_flight_acked: f64,
@@ -74,7 +74,7 @@ pub struct PathModel {
     pub(super) last_ack: f64,
     /// When a packet was last allowed beyond the window during silence.
     pub(super) nudged: f64,
-    pub(super) limit: Limit,
+    pub(super) limit: WindowLimit,
     /// Recent drains after which the queue remained, minus a third of those after which it was gone.
     pub(super) stuck: f64,
     /// The highest rate of about the last minute, which decays slowly. Shares of the line are relative to
@@ -114,13 +114,13 @@ impl PathModel {
             srtt: 0.0,
             last_rtt: 0.0,
             round: Round::new(0.0, 0.0),
-            batch: Batch::default(),
+            batch: AckBatch::default(),
             in_flight: 0.0,
             in_flight_acked: 0.0,
             app_limited_at: -1.0,
             last_ack: 0.0,
             nudged: 0.0,
-            limit: Limit::default(),
+            limit: WindowLimit::default(),
             stuck: 0.0,
             capacity: 0.0,
             noise: JitterFilter::default(),
@@ -155,7 +155,7 @@ impl PathModel {
         self.batch.waited += bytes * (now.as_secs_f64() - sent);
         self.batch.newest = self.batch.newest.max(sent);
         self.batch.app_limited |= app_limited;
-        self.losses.settle(sent, bytes, false, self.horizon());
+        self.losses.record_outcome(sent, bytes, false, self.horizon());
     }
 
     /// The end of one acknowledgement. `in_flight` bytes remain.
@@ -172,11 +172,11 @@ impl PathModel {
         }
         let rtt = (now - batch.newest).max(1e-5);
         self.take_rtt(now, rtt);
-        self.trains.take(now, batch.newest, batch.bytes, 4.0 * self.packet);
-        self.round.take(&batch, rtt, batch.newest <= self.app_limited_at);
+        self.trains.on_ack(now, batch.newest, batch.bytes, 4.0 * self.packet);
+        self.round.on_ack(&batch, rtt, batch.newest <= self.app_limited_at);
         self.round.broken |= now - self.last_ack > (4.0 * self.srtt).max(0.2);
         self.last_ack = now;
-        if let Some(harm) = self.losses.harm(batch.newest, self.packet) {
+        if let Some(harm) = self.losses.take_probe_result(batch.newest, self.packet) {
             self.on_probe_settled(harm);
         }
         let long = matches!(self.state, State::Startup { .. }) || now - self.round.started >= ROUND;
@@ -203,7 +203,7 @@ impl PathModel {
             self.state = State::startup(0.0);
             return;
         }
-        self.losses.settle(sent, bytes, true, self.horizon());
+        self.losses.record_outcome(sent, bytes, true, self.horizon());
         if let State::Compete(compete) = &mut self.state {
             compete.on_loss(now, sent, bytes / packet, queue);
             self.set_window();
@@ -214,8 +214,8 @@ impl PathModel {
     /// don't show. Drain it.
     pub fn on_ecn_mark(&mut self, now: Duration) {
         if matches!(self.state, State::Startup { .. } | State::Cruise { .. } | State::Probe { .. }) {
-            self.losses.forget(now.as_secs_f64());
-            self.drain(None);
+            self.losses.ignore_sent_before(now.as_secs_f64());
+            self.enter_drain(None);
             self.set_window();
         }
     }
@@ -248,7 +248,7 @@ impl PathModel {
             rate: self.rates.max(),
             min_rtt: Duration::from_secs_f64(min_rtt),
             queue: Duration::from_secs_f64(self.queue()),
-            loss: self.losses.share(),
+            loss: self.losses.loss_ratio(),
             window: self.window(),
             phase: self.phase(),
         }
@@ -275,11 +275,15 @@ impl PathModel {
     /// The bandwidth-delay product: bytes that the path holds while its queue is empty.
     pub(super) fn bdp(&self) -> f64 {
         let rate = self.rates.max();
-        if rate > 0.0 { self.ceiling.map_or(rate, |ceiling| rate.min(ceiling)) * self.span() } else { 0.0 }
+        if rate > 0.0 {
+            self.ceiling.map_or(rate, |ceiling| rate.min(ceiling)) * self.effective_rtt()
+        } else {
+            0.0
+        }
     }
 
     /// The round trip that the window has to cover: the shortest one, plus the jitter of the path.
-    pub(super) fn span(&self) -> f64 {
+    pub(super) fn effective_rtt(&self) -> f64 {
         self.min_rtt.get() + 2.0 * self.noise.get()
     }
 
@@ -289,7 +293,7 @@ impl PathModel {
     }
 
     /// Round trips that exceed the shortest one by more than this mean that there is a queue.
-    pub(super) fn tolerance(&self) -> f64 {
+    pub(super) fn queue_threshold(&self) -> f64 {
         (self.min_rtt.get() / 10.0).clamp(0.004, 0.012) + self.noise.get()
     }
 
@@ -297,7 +301,7 @@ impl PathModel {
     /// transmission time of two packets per acknowledgement, which was shorter when the shortest round trip
     /// was measured.
     pub(super) fn serialization_delay(&self) -> f64 {
-        let rate = self.rates.recent(3);
+        let rate = self.rates.recent_mean(3);
         if rate <= 0.0 {
             return 0.0;
         }
@@ -309,10 +313,10 @@ impl PathModel {
     fn on_probe_settled(&mut self, harm: LossCause) {
         let fits = PathCapacity {
             bdp: self.bdp(),
-            recent: self.rates.recent(4) * self.span(),
-            least: 0.5 * self.capacity * self.span(),
+            recent: self.rates.recent_mean(4) * self.effective_rtt(),
+            least: 0.5 * self.capacity * self.effective_rtt(),
         };
-        self.limit.on_probe(harm, self.losses.share(), &fits);
+        self.limit.on_probe(harm, self.losses.loss_ratio(), &fits);
     }
 
     fn take_rtt(&mut self, now: f64, rtt: f64) {

@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_pace_nothing_waits() {
+    fn packets_are_not_delayed_without_a_pacing_rate() {
         let (now, mut spacing) = (clock::now(), Pacer::default());
         for _ in 0..100 {
             assert_eq!(spacing.wait(now), None);

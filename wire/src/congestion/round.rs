@@ -19,7 +19,7 @@ pub(super) struct Round {
 
 /// The packets covered by one acknowledgement.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Batch {
+pub(super) struct AckBatch {
     pub(super) bytes: f64,
     /// Sum of bytes × round trip.
     pub(super) waited: f64,
@@ -42,7 +42,7 @@ impl Round {
         }
     }
 
-    pub(super) fn take(&mut self, batch: &Batch, rtt: f64, app_limited: bool) {
+    pub(super) fn on_ack(&mut self, batch: &AckBatch, rtt: f64, app_limited: bool) {
         self.acked += batch.bytes;
         self.waited += batch.waited;
         self.min_rtt = self.min_rtt.min(rtt);

@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_attempt_that_is_lost_holds_nobody_up() {
+    async fn a_hanging_attempt_does_not_block_later_ones() {
         let go = async |attempt| if attempt < 2 { pending().await } else { Ok(()) };
         let (begun, after) = dialled(go).await;
         assert_eq!(begun, 3);

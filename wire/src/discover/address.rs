@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_read_back_what_they_print() {
+    fn addresses_round_trip_through_text() {
         for text in [
             "hub.example.com:7443",
             "hub:1",
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_named() {
+    fn invalid_addresses_give_specific_errors() {
         for text in ["hub.example.com", "hub:0", "hub:65536", "192.0.2.7:0", "hub:"] {
             assert_eq!(text.parse::<HubAddress>(), Err(AddressError::NoPort(text.to_owned())), "{text}");
         }

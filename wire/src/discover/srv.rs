@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn weights_share_out_the_first_place() {
+    fn the_first_target_is_chosen_in_proportion_to_its_weight() {
         let mut rng = StdRng::seed_from_u64(7);
         let targets = vec![target(1, 30, 1), target(1, 10, 2), target(1, 0, 3), target(0, 0, 4)];
         let mut firsts = [0; 4];

@@ -99,7 +99,7 @@ async fn a_host_name_gives_all_its_addresses() {
 }
 
 #[tokio::test]
-async fn localhost_is_found_by_the_machines_own_means() {
+async fn localhost_resolves_through_the_system_resolver() {
     let mut discovery = Discovery::new("localhost:7443".parse().unwrap(), DnsConfig::System, 1);
     let found = discovery.resolve(clock::wall()).await.unwrap();
     assert!(found.addresses.contains(&"127.0.0.1:7443".parse().unwrap()), "{found:?}");

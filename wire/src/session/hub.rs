@@ -9,7 +9,7 @@ use prost::Message;
 
 use super::hub_messages::WANT_RANGES_MAX;
 use super::settled::{
-    FAN_OUT, LedgerBucket, LedgerSetDigest, Names, SettledLedgers, UNSPLIT_BUCKET_LEDGERS_MAX,
+    FAN_OUT, LedgerBucket, LedgerNameCodec, LedgerSetDigest, SettledLedgers, UNSPLIT_BUCKET_LEDGERS_MAX,
 };
 use crate::chain::ChainHead;
 use crate::entry::Entry;
@@ -76,7 +76,7 @@ pub trait SiteVaultView {
 pub enum HubAction {
     /// Send this on the control stream.
     Control(proto::HubMessage),
-    /// All parts of this segment are durable: assemble the file, then call [`HubSession::completed`].
+    /// All parts of this segment are durable: assemble the file, then call [`HubSession::handle_assembly_result`].
     Assemble { ledger: LedgerId, number: SegmentNumber, seq: Seq },
 }
 
@@ -150,7 +150,7 @@ impl HubSession {
     /// Handles an offer. The caller has checked that the ledgers belong to the site. The answer says what
     /// the hub has, and where the digests of all other ledgers differ. `besides` are other ledgers of the
     /// site with incomplete segments; they are reported with the answer to the first offer.
-    pub fn offered(
+    pub fn handle_offer(
         &mut self,
         (view, site): (&dyn VaultView, &dyn SiteVaultView),
         mut ledgers: Vec<LedgerId>,
@@ -209,12 +209,12 @@ impl HubSession {
         splits: Vec<proto::Split>,
         last: bool,
     ) {
-        let (mut have, mut bytes, mut names) = (proto::Have::default(), 0, Names::default());
+        let (mut have, mut bytes, mut names) = (proto::Have::default(), 0, LedgerNameCodec::default());
         for (ledger, mut held) in ledgers {
             let more = held.encoded_len() + NAME_BYTES_MAX;
             if bytes + more > HAVE_BYTES && !have.ledgers.is_empty() {
-                self.control(proto::hub_message::Kind::Have(std::mem::take(&mut have)));
-                (bytes, names) = (0, Names::default());
+                self.send_control(proto::hub_message::Kind::Have(std::mem::take(&mut have)));
+                (bytes, names) = (0, LedgerNameCodec::default());
             }
             bytes += more;
             held.ledger = Some(names.write(ledger));
@@ -222,12 +222,12 @@ impl HubSession {
         }
         for some in splits.chunks(SPLITS_PER_HAVE) {
             if !have.ledgers.is_empty() || !have.splits.is_empty() {
-                self.control(proto::hub_message::Kind::Have(std::mem::take(&mut have)));
+                self.send_control(proto::hub_message::Kind::Have(std::mem::take(&mut have)));
             }
             have.splits = some.to_vec();
         }
         have.last = last;
-        self.control(proto::hub_message::Kind::Have(have));
+        self.send_control(proto::hub_message::Kind::Have(have));
     }
 
     /// All parts of a recovered segment may be stored under its old name, so that none will arrive under
@@ -290,7 +290,7 @@ impl HubSession {
                 parts: parts.to_proto(),
             })
             .collect();
-        self.control(proto::hub_message::Kind::TailAck(proto::TailAck { acked }));
+        self.send_control(proto::hub_message::Kind::TailAck(proto::TailAck { acked }));
         for (ledger, number, _) in stored {
             self.check_complete(view, ledger, *number);
             if let Some((ledger, number)) = self.aliases.get(&(ledger.clone(), *number)).cloned() {
@@ -312,7 +312,7 @@ impl HubSession {
             self.have([(ledger, held_of(view, ledger))].into_iter(), Vec::new(), false);
         } else {
             let lost = proto::Lost { ledger: Some(ledger.to_proto()), seq: seq.0, segment: number.0 };
-            self.control(proto::hub_message::Kind::Lost(lost));
+            self.send_control(proto::hub_message::Kind::Lost(lost));
         }
     }
 
@@ -331,12 +331,12 @@ impl HubSession {
         }
         for seqs in new.to_proto().chunks(WANT_RANGES_MAX) {
             let want = proto::Want { ledger: Some(ledger.to_proto()), seqs: seqs.to_vec() };
-            self.control(proto::hub_message::Kind::Want(want));
+            self.send_control(proto::hub_message::Kind::Want(want));
         }
     }
 
     /// The caller has assembled a segment, or failed to.
-    pub fn completed(
+    pub fn handle_assembly_result(
         &mut self,
         ledger: &LedgerId,
         number: SegmentNumber,
@@ -357,7 +357,7 @@ impl HubSession {
         }
     }
 
-    fn control(&mut self, kind: proto::hub_message::Kind) {
+    fn send_control(&mut self, kind: proto::hub_message::Kind) {
         self.out.push_back(HubAction::Control(proto::HubMessage { kind: Some(kind) }));
     }
 
@@ -372,12 +372,12 @@ impl HubSession {
             generation: self.generation,
             class: proto::Durability::Node.into(),
         };
-        self.control(proto::hub_message::Kind::Ack(ack));
+        self.send_control(proto::hub_message::Kind::Ack(ack));
     }
 
     fn resend(&mut self, ledger: &LedgerId, number: SegmentNumber) {
         let resend = proto::Resend { ledger: Some(ledger.to_proto()), segment: number.0 };
-        self.control(proto::hub_message::Kind::Resend(resend));
+        self.send_control(proto::hub_message::Kind::Resend(resend));
     }
 
     /// A site that was restored from an older copy of its disk may recover a segment a second time. The
@@ -431,6 +431,6 @@ fn held_of(view: &dyn VaultView, ledger: &LedgerId) -> proto::LedgerHeld {
 }
 
 pub fn ledgers_in_offer(offer: &proto::Offer) -> Result<Vec<LedgerId>, NameError> {
-    let mut names = Names::default();
+    let mut names = LedgerNameCodec::default();
     offer.ledgers.iter().map(|state| names.read(state.ledger.as_ref())).collect()
 }

@@ -40,7 +40,7 @@ impl SiteSession {
     fn handle_welcome(&mut self, welcome: &proto::Welcome) -> Result<(), NameError> {
         self.vault = Some((VaultId::from_bytes(&welcome.vault)?, welcome.generation));
         self.phase = Phase::Offering;
-        let offers = self.settled.first(self.ledgers.values().map(|ledger| &ledger.facts));
+        let offers = self.settled.initial_offers(self.ledgers.values().map(|ledger| &ledger.facts));
         self.offer(offers);
         Ok(())
     }
@@ -53,14 +53,14 @@ impl SiteSession {
         for (ledger, held) in ledgers_in_have(have)?.into_iter().zip(&have.ledgers) {
             self.handle_held(ledger, held, head_at);
         }
-        have.splits.iter().for_each(|split| self.settled.differs(split));
+        have.splits.iter().for_each(|split| self.settled.handle_split(split));
         if have.last && self.phase == Phase::Offering {
             self.phase = Phase::Running;
             let ledgers: Vec<_> = self.ledgers.keys().cloned().collect();
             ledgers.iter().for_each(|ledger| self.queue_entries(ledger));
         }
         if have.last
-            && let Some((found, offers)) = self.settled.next()
+            && let Some((found, offers)) = self.settled.next_offers()
         {
             self.add_ledgers(found);
             self.offer(offers);

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use super::settled::{DifferingBuckets, Names, SettledLedgers, is_settled};
+use super::settled::{DifferingBuckets, LedgerNameCodec, SettledLedgers, is_settled};
 use crate::id::LedgerId;
 use crate::policy::StreamPolicies;
 use crate::proto;
@@ -46,7 +46,7 @@ impl SettledOffers {
     }
 
     /// Footage was deleted at the site.
-    pub(super) fn gone(&mut self, ledger: &LedgerId, seqs: &RangeSet) {
+    pub(super) fn footage_deleted(&mut self, ledger: &LedgerId, seqs: &RangeSet) {
         if let Some(facts) = self.settled.get_mut(ledger) {
             facts.gone = facts.gone.union(seqs);
         }
@@ -58,7 +58,10 @@ impl SettledOffers {
     }
 
     /// The first messages of a connection.
-    pub(super) fn first<'a>(&self, others: impl Iterator<Item = &'a LedgerSummary>) -> Vec<proto::Offer> {
+    pub(super) fn initial_offers<'a>(
+        &self,
+        others: impl Iterator<Item = &'a LedgerSummary>,
+    ) -> Vec<proto::Offer> {
         let mut offers = offers(others);
         if let Some(last) = offers.last_mut() {
             last.settled = Some(self.summary.digest().to_proto());
@@ -67,13 +70,13 @@ impl SettledOffers {
     }
 
     /// The hub has a different digest for some bucket.
-    pub(super) fn differs(&mut self, split: &proto::Split) {
+    pub(super) fn handle_split(&mut self, split: &proto::Split) {
         self.owed = true;
         self.differs.extend(self.summary.compare(split));
     }
 
     /// The next ledgers to offer individually, and the messages that offer them.
-    pub(super) fn next(&mut self) -> Option<(Vec<LedgerSummary>, Vec<proto::Offer>)> {
+    pub(super) fn next_offers(&mut self) -> Option<(Vec<LedgerSummary>, Vec<proto::Offer>)> {
         if !std::mem::take(&mut self.owed) {
             return None;
         }
@@ -92,7 +95,7 @@ impl SettledOffers {
 fn offers<'a>(ledgers: impl Iterator<Item = &'a LedgerSummary>) -> Vec<proto::Offer> {
     let facts: Vec<_> = ledgers.collect();
     let one = |facts: &[&LedgerSummary]| {
-        let mut names = Names::default();
+        let mut names = LedgerNameCodec::default();
         let state = |facts: &&LedgerSummary| state_of(facts, names.write(&facts.ledger));
         proto::Offer { ledgers: facts.iter().map(state).collect(), ..Default::default() }
     };

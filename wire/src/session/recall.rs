@@ -12,7 +12,7 @@ use crate::chain::ChainHead;
 use crate::id::{LedgerId, NameError, Seq};
 use crate::proto;
 
-use super::settled::{LedgerSetDigest, Names, SettledLedgers};
+use super::settled::{LedgerNameCodec, LedgerSetDigest, SettledLedgers};
 
 /// Ledgers in one Recall message, to stay far below the frame limit.
 const LEDGERS_MAX: usize = 1000;
@@ -29,7 +29,7 @@ pub fn digest<'a>(ledgers: impl IntoIterator<Item = (&'a LedgerId, ChainHead)>) 
 /// The messages in which a site lists what it has. The last one is marked as such.
 pub fn known_ledger_messages(ledgers: &[(LedgerId, Seq)]) -> Vec<proto::Recall> {
     let one = |ledgers: &[(LedgerId, Seq)]| {
-        let mut names = Names::default();
+        let mut names = LedgerNameCodec::default();
         let state = |(ledger, next): &(LedgerId, Seq)| proto::RecallState {
             ledger: Some(names.write(ledger)),
             next: next.0,
@@ -76,7 +76,7 @@ struct LedgerProgress {
 impl RecallSender {
     /// Handles the site's list of what it has. Ledgers that the hub doesn't send are ignored.
     pub fn handle_inventory(&mut self, recall: &proto::Recall) -> Result<(), NameError> {
-        let mut names = Names::default();
+        let mut names = LedgerNameCodec::default();
         for state in &recall.known {
             let ledger = names.read(state.ledger.as_ref())?;
             if let Some(progress) = self.ledgers.get_mut(&ledger) {
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn digests_say_whether_anything_is_to_be_listed() {
+    fn the_digest_changes_with_ledgers_and_heads() {
         let heads = |next: u8| [(ledger(1), ChainHead([next; 32])), (ledger(2), ChainHead([7; 32]))];
         let of = |heads: &[(LedgerId, ChainHead)]| digest(heads.iter().map(|(ledger, head)| (ledger, *head)));
         assert_eq!(of(&heads(1)), of(&heads(1)));

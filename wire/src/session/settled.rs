@@ -218,11 +218,11 @@ impl DifferingBuckets {
 
 /// Shortens names of ledgers in a message: an empty origin means the same origin as the ledger before.
 #[derive(Debug, Default)]
-pub(super) struct Names {
+pub(super) struct LedgerNameCodec {
     before: bytes::Bytes,
 }
 
-impl Names {
+impl LedgerNameCodec {
     pub(super) fn write(&mut self, ledger: &LedgerId) -> proto::Ledger {
         let mut name = ledger.to_proto();
         if name.origin == self.before {

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use super::backlog::BacklogJobs;
 use super::ledger::Ledger;
 use super::offering::{SettledOffers, state_of};
-use super::settled::Names;
+use super::settled::LedgerNameCodec;
 use crate::chain::ChainHead;
 use crate::entry::part_count;
 use crate::id::{LedgerId, NameError, SegmentNumber, Seq, VaultId};
@@ -114,7 +114,7 @@ impl SiteSession {
             out: VecDeque::new(),
         };
         session.add_ledgers(others);
-        session.control(proto::site_message::Kind::Hello(hello));
+        session.send_control(proto::site_message::Kind::Hello(hello));
         session
     }
 
@@ -164,7 +164,7 @@ impl SiteSession {
         }
         if self.phase != Phase::Greeting {
             let state = state_of(&facts, facts.ledger.to_proto());
-            self.control(proto::site_message::Kind::Opened(proto::Opened { ledger: Some(state) }));
+            self.send_control(proto::site_message::Kind::Opened(proto::Opened { ledger: Some(state) }));
         }
         self.add_ledgers([facts]);
     }
@@ -233,7 +233,9 @@ impl SiteSession {
     /// Footage was deleted at the site and can't be read any more. Queued live parts are in memory and are
     /// still sent.
     pub fn gone(&mut self, ledger: &LedgerId, seqs: &RangeSet) {
-        let Some(view) = self.ledgers.get_mut(ledger) else { return self.settled.gone(ledger, seqs) };
+        let Some(view) = self.ledgers.get_mut(ledger) else {
+            return self.settled.footage_deleted(ledger, seqs);
+        };
         view.facts.gone = view.facts.gone.union(seqs);
         view.requested = view.requested.difference(seqs);
         let numbers: Vec<_> =
@@ -304,12 +306,12 @@ impl SiteSession {
         }
     }
 
-    pub(super) fn control(&mut self, kind: proto::site_message::Kind) {
+    pub(super) fn send_control(&mut self, kind: proto::site_message::Kind) {
         self.out.push_back(SiteAction::Control(proto::SiteMessage { kind: Some(kind) }));
     }
 
     pub(super) fn offer(&mut self, offers: Vec<proto::Offer>) {
-        offers.into_iter().for_each(|offer| self.control(proto::site_message::Kind::Offer(offer)));
+        offers.into_iter().for_each(|offer| self.send_control(proto::site_message::Kind::Offer(offer)));
     }
 
     /// Queues the entries that weren't sent yet.
@@ -345,6 +347,6 @@ pub fn parse_segment_name(name: &proto::SegmentName) -> Option<(LedgerId, Segmen
 }
 
 pub fn ledgers_in_have(have: &proto::Have) -> Result<Vec<LedgerId>, NameError> {
-    let mut names = Names::default();
+    let mut names = LedgerNameCodec::default();
     have.ledgers.iter().map(|held| names.read(held.ledger.as_ref())).collect()
 }

@@ -45,12 +45,12 @@ pub enum IdentityError {
     NotAHub { path: PathBuf, site: SiteId },
     #[error(
         "certificate {} (or the authority that signed it) expired {} ago by this machine's clock: renew it, \
-         or set the clock", path.display(), Coarse(*ago)
+         or set the clock", path.display(), CoarseDuration(*ago)
     )]
     Expired { path: PathBuf, ago: Duration },
     #[error(
         "certificate {} (or the authority that signed it) only becomes valid in {} by this machine's clock: \
-         is the clock right?", path.display(), Coarse(*wait)
+         is the clock right?", path.display(), CoarseDuration(*wait)
     )]
     NotYetValid { path: PathBuf, wait: Duration },
     /// The other side would reject the certificate.
@@ -260,7 +260,7 @@ impl Identity {
         self.current().roots.clone()
     }
 
-    pub(super) fn certified(&self) -> Arc<CertifiedKey> {
+    pub(super) fn certified_key(&self) -> Arc<CertifiedKey> {
         self.current().certified.clone()
     }
 
@@ -301,9 +301,9 @@ fn between(earlier: UnixTime, later: UnixTime) -> Duration {
 }
 
 /// A duration in days, hours or minutes.
-struct Coarse(Duration);
+struct CoarseDuration(Duration);
 
-impl fmt::Display for Coarse {
+impl fmt::Display for CoarseDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0.as_secs() / 60 {
             minutes if minutes >= 48 * 60 => write!(f, "{} days", minutes / (24 * 60)),

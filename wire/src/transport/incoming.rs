@@ -71,7 +71,7 @@ fn config(
     protocols: Vec<Vec<u8>>,
 ) -> Result<rustls::ServerConfig, TlsError> {
     let chain = WebPkiClientVerifier::builder_with_provider(identity.roots(), provider()).build()?;
-    let ours = identity.certified();
+    let ours = identity.certified_key();
     let mut config = rustls::ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_client_cert_verifier(Arc::new(Verifier { chain, client_kind: client_kind.clone() }))

@@ -204,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_numbers_fit_each_other() {
+    fn the_default_settings_are_consistent() {
         let settings = TransportSettings::default();
         // The smallest packet QUIC sends in bulk carries some 1,150 bytes of a stream.
         assert!(settings.stream_receive_window / 1150 < 1024, "a stream could gather too many gaps");
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_contracted_rate_is_not_passed() {
+    fn rate_conversions_account_for_packet_overhead() {
         let settings = TransportSettings::default();
         // 1,500 bytes of each packet are on the line, 1,452 of them UDP's payload, and 1,416 ours.
         assert!((settings.udp_rate(12e6) - 1.452e6).abs() < 1.0);

@@ -28,7 +28,7 @@ const PATIENCE: Duration = Duration::from_millis(500);
 
 /// Watches a connection until it ends. `settings` are those that it was opened with.
 pub async fn probe_when_silent(connection: &Connection, settings: &TransportSettings) {
-    let mut silence = Silence::new(clock::now());
+    let mut silence = SilenceDetector::new(clock::now());
     let mut looks = tokio::time::interval(EVERY);
     looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let window = settings.receive_window;
@@ -44,7 +44,7 @@ pub async fn probe_when_silent(connection: &Connection, settings: &TransportSett
 
 /// Distinguishes silence from having nothing to say. Pure.
 #[derive(Debug)]
-struct Silence {
+struct SilenceDetector {
     /// Datagrams received, and packets sent by then.
     heard: u64,
     sent: u64,
@@ -52,7 +52,7 @@ struct Silence {
     since: Instant,
 }
 
-impl Silence {
+impl SilenceDetector {
     fn new(now: Instant) -> Self {
         Self { heard: 0, sent: 0, since: now }
     }
@@ -78,7 +78,7 @@ mod tests {
     /// number, what was heard and sent until then.
     fn probes(path: impl Fn(u64) -> (u64, u64)) -> Vec<u64> {
         let began = clock::now();
-        let mut silence = Silence::new(began);
+        let mut silence = SilenceDetector::new(began);
         let at = |look: u64| began + EVERY * u32::try_from(look).unwrap();
         (0..8)
             .filter(|&look| {

@@ -31,15 +31,15 @@ struct Authority {
 }
 
 /// Parameters of a test certificate.
-struct Wanted {
+struct CertSpec {
     names: Vec<String>,
     from_year: i32,
     to_year: i32,
     usages: Vec<ExtendedKeyUsagePurpose>,
 }
 
-fn for_names(names: impl IntoIterator<Item = impl Into<String>>) -> Wanted {
-    Wanted {
+fn for_names(names: impl IntoIterator<Item = impl Into<String>>) -> CertSpec {
+    CertSpec {
         names: names.into_iter().map(Into::into).collect(),
         from_year: 2020,
         to_year: 2120,
@@ -48,11 +48,11 @@ fn for_names(names: impl IntoIterator<Item = impl Into<String>>) -> Wanted {
     }
 }
 
-fn for_site(site: &str) -> Wanted {
+fn for_site(site: &str) -> CertSpec {
     for_names([site_dns_name(&SiteId::new(site).unwrap())])
 }
 
-fn for_hub(node: &str) -> Wanted {
+fn for_hub(node: &str) -> CertSpec {
     for_names(hub_dns_names(node).unwrap())
 }
 
@@ -76,7 +76,7 @@ impl Authority {
     }
 
     /// Signs a certificate and writes `name.pem` and `name.key`.
-    fn sign(&self, name: &str, wanted: Wanted) -> CertificateDer<'static> {
+    fn sign(&self, name: &str, wanted: CertSpec) -> CertificateDer<'static> {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(wanted.names).unwrap();
         params.not_before = date_time_ymd(wanted.from_year, 1, 1);
@@ -93,7 +93,7 @@ impl Authority {
         Identity::load(&self.path("authority.pem"), &cert, &key)
     }
 
-    fn identity(&self, wanted: Wanted) -> Identity {
+    fn identity(&self, wanted: CertSpec) -> Identity {
         self.sign("party", wanted);
         self.load("party").unwrap()
     }
@@ -159,7 +159,7 @@ async fn refused(hub: &Endpoint, site: &Endpoint, address: SocketAddr) -> String
 }
 
 #[tokio::test]
-async fn a_site_and_a_hub_know_each_other_and_talk() {
+async fn a_site_and_a_hub_authenticate_and_exchange_messages() {
     let authority = Authority::new();
     let (hub, address) = hub(&authority);
     let site = site(&authority.identity(for_site("shop-7")));
@@ -269,17 +269,17 @@ async fn a_site_of_another_authority_is_refused_by_both() {
 }
 
 #[tokio::test]
-async fn an_expired_certificate_is_refused_and_its_owner_can_find_out_before() {
+async fn an_expired_certificate_is_refused_and_fails_the_local_check() {
     let authority = Authority::new();
     let (hub, address) = hub(&authority);
-    let expired = authority.identity(Wanted { to_year: 2021, ..for_site("shop-7") });
+    let expired = authority.identity(CertSpec { to_year: 2021, ..for_site("shop-7") });
     let site_error = refused(&hub, &site(&expired), address).await;
     assert!(site_error.contains("expired"), "{site_error}");
     let checked = expired.check(clock::wall()).unwrap_err();
     assert!(matches!(checked, IdentityError::Expired { .. }), "{checked}");
     assert!(checked.to_string().contains("days ago"), "{checked}");
 
-    let early = authority.identity(Wanted { from_year: 2100, ..for_site("shop-7") });
+    let early = authority.identity(CertSpec { from_year: 2100, ..for_site("shop-7") });
     let site_error = refused(&hub, &site(&early), address).await;
     assert!(site_error.contains("not valid yet"), "{site_error}");
     let checked = early.check(clock::wall()).unwrap_err();
@@ -287,12 +287,12 @@ async fn an_expired_certificate_is_refused_and_its_owner_can_find_out_before() {
 }
 
 #[test]
-fn an_authority_can_be_replaced_by_one_that_stands_beside_it() {
+fn old_and_new_authorities_are_both_trusted_during_rotation() {
     let (old, new) = (Authority::new(), Authority::new());
     let both = [&old, &new].map(|authority| authority.issuer.pem()).concat();
     for authority in [&old, &new] {
         std::fs::write(authority.path("authority.pem"), &both).unwrap();
-        let identity = authority.identity(Wanted { to_year: 2100, ..for_site("shop-7") });
+        let identity = authority.identity(CertSpec { to_year: 2100, ..for_site("shop-7") });
         identity.check(clock::wall()).unwrap();
         assert_eq!(identity.expires(), crate::UnixMicros(4_102_444_800_000_000));
         assert!(identity.authority_expires() > identity.expires());
@@ -319,14 +319,14 @@ async fn a_certificate_for_the_wrong_purpose_is_refused() {
     let authority = Authority::new();
     let (hub, address) = hub(&authority);
     let usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-    let wrong = authority.identity(Wanted { usages, ..for_site("shop-7") });
+    let wrong = authority.identity(CertSpec { usages, ..for_site("shop-7") });
     let site_error = refused(&hub, &site(&wrong), address).await;
     assert!(site_error.contains("purpose"), "{site_error}");
     assert!(wrong.check(clock::wall()).is_err());
 }
 
 #[tokio::test]
-async fn another_protocol_on_the_port_is_named() {
+async fn a_protocol_mismatch_gives_a_clear_error() {
     let authority = Authority::new();
     let (hub, address) = hub(&authority);
     let identity = authority.identity(for_site("shop-7"));
@@ -344,7 +344,7 @@ async fn another_protocol_on_the_port_is_named() {
 }
 
 #[tokio::test]
-async fn a_dial_into_nothing_ends_in_time_and_says_what_to_check() {
+async fn an_unanswered_dial_times_out_with_advice() {
     let authority = Authority::new();
     let site = site(&authority.identity(for_site("shop-7")));
     let silent = std::net::UdpSocket::bind(loopback()).unwrap();
@@ -355,7 +355,7 @@ async fn a_dial_into_nothing_ends_in_time_and_says_what_to_check() {
 }
 
 #[tokio::test]
-async fn a_taken_port_is_named() {
+async fn a_port_in_use_gives_a_clear_error() {
     let authority = Authority::new();
     let taken = std::net::UdpSocket::bind(loopback()).unwrap();
     let identity = authority.identity(for_hub("node-1"));
@@ -366,7 +366,7 @@ async fn a_taken_port_is_named() {
 }
 
 #[test]
-fn certificates_speak_for_exactly_one_party() {
+fn a_certificate_must_name_exactly_one_subject() {
     let authority = Authority::new();
     let of = |names: &[&str]| site_of(&authority.sign("names", for_names(names.iter().copied())));
     assert_eq!(of(&["shop-7.site.holdfast.internal"]), SiteId::new("shop-7").map_err(|_| unreachable!()));
@@ -487,7 +487,7 @@ async fn hub_nodes_call_each_other_on_the_sites_port() {
 }
 
 #[tokio::test]
-async fn a_host_is_a_node_or_a_sites_machine_and_says_so() {
+async fn nodes_and_sites_can_connect_as_forwarders() {
     let authority = Authority::new();
     let (node_1, address) = hub(&authority);
     for (wanted, holder) in [

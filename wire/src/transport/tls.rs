@@ -88,7 +88,7 @@ fn caller(identity: &Identity, protocol: &[u8]) -> Result<rustls::ClientConfig, 
     let mut config = rustls::ClientConfig::builder_with_details(provider(), Arc::new(time))
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_root_certificates(identity.roots())
-        .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.certified())));
+        .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.certified_key())));
     if identity.gateway().is_ok() {
         let chain = WebPkiServerVerifier::builder_with_provider(identity.roots(), provider()).build()?;
         config.dangerous().set_certificate_verifier(Arc::new(ExpiryOnlyVerifier(chain)));

@@ -124,7 +124,7 @@ impl Drill {
 }
 
 impl LastDrill {
-    pub(super) fn begun(at: LogPosition, order: &DrillSpec) -> Self {
+    pub(super) fn started(at: LogPosition, order: &DrillSpec) -> Self {
         let order = Some(order.clone());
         Self { index: at.index, begun: at.time, passed: None, order, interrupted: false, measured_by: None }
     }

@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn while_joint_both_sets_are_needed() {
+    fn joint_membership_needs_a_majority_of_both_sets() {
         let joint = Membership::joint(nodes([1, 2, 3]), nodes([3, 4, 5]));
         assert!(!joint.is_majority(&nodes([1, 2, 3])), "only the old set");
         assert!(!joint.is_majority(&nodes([3, 4, 5])), "only the new set");

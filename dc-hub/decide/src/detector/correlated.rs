@@ -36,7 +36,7 @@ impl CorrelatedSilenceThresholds {
     }
 
     /// Whether two recorders fell silent within the window.
-    pub fn together(&self, one: BootInstant, other: BootInstant) -> bool {
+    pub fn within_window(&self, one: BootInstant, other: BootInstant) -> bool {
         one.since(other).max(other.since(one)) <= self.window
     }
 
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_dark_long_before_does_not_count() {
+    fn much_earlier_silences_are_not_correlated() {
         assert!(!together(&[10, 20, 1_000], 1_000, 3));
         assert!(!together(&[10, 20, 30, 1_000], 1_000, 3), "a crowd, but not with this one");
     }

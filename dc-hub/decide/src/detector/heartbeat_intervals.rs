@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bucket_holds_its_gaps_and_no_longer_ones() {
+    fn a_bucket_ends_just_above_its_intervals() {
         for micros in [1_024, 1_500, 499_000, 500_000, 524_287, 524_288, 7_000_000, 14_999_999] {
             let (gap, end) =
                 (Duration::from_micros(micros), upper_end(bucket_of(Duration::from_micros(micros))));
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn one_outlier_in_four_thousand_is_above_the_percentile_and_ten_are_not() {
+    fn p999_ignores_one_outlier_but_not_ten() {
         let mut gaps = HeartbeatIntervalHistogram::default();
         (0..2_000).for_each(|_| gaps.add(ms(500)));
         gaps.add(ms(4_000));
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_hour_is_forgotten_and_memory_stays_fixed() {
+    fn old_intervals_decay_and_the_sample_count_stays_bounded() {
         let mut gaps = HeartbeatIntervalHistogram::default();
         (0..100).for_each(|_| gaps.add(ms(8_000)));
         (0..100_000).for_each(|_| gaps.add(ms(500)));

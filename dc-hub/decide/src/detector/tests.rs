@@ -10,7 +10,7 @@ use crate::heartbeat::CameraState;
 use crate::ids::PathId;
 
 /// A detector in virtual time. By default, heartbeats and reports arrive every 500 ms.
-struct Scene {
+struct DetectorFixture {
     detector: FailureDetector,
     timers: DetectorTimers,
     now: BootInstant,
@@ -22,7 +22,7 @@ struct Scene {
     via: PathId,
 }
 
-impl Scene {
+impl DetectorFixture {
     /// After ten minutes of quiet work.
     fn running() -> Self {
         let timers = DetectorTimers::default();
@@ -36,7 +36,7 @@ impl Scene {
             path: Some(BootInstant(0)),
             via: wan(),
         };
-        scene.pass(secs(600));
+        scene.advance(secs(600));
         scene
     }
 
@@ -53,7 +53,7 @@ impl Scene {
     }
 
     /// Lets time pass, in steps of half a second.
-    fn pass(&mut self, time: Duration) {
+    fn advance(&mut self, time: Duration) {
         let until = self.now + time;
         while self.now + ms(500) <= until {
             self.now = self.now + ms(500);
@@ -75,7 +75,7 @@ impl Scene {
         self.beats = false;
         let from = self.now;
         while self.quiet().is_none() {
-            self.pass(ms(100));
+            self.advance(ms(100));
             // `pass` counts in steps; keep reports coming every half second of silence.
             if (self.now.0 / 100_000).is_multiple_of(5) {
                 let report = self.report();
@@ -88,8 +88,8 @@ impl Scene {
 }
 
 #[test]
-fn cameras_that_answer_over_the_unbroken_path_make_two_seconds_enough() {
-    let mut scene = Scene::running();
+fn the_short_timeout_applies_if_cameras_answer_over_an_unbroken_path() {
+    let mut scene = DetectorFixture::running();
     let silence = scene.silence_until_quiet();
     assert!((secs(2)..=ms(2_100)).contains(&silence), "{silence:?}");
     assert!(matches!(scene.quiet().unwrap().evidence, SilenceEvidence::PathUnbroken { .. }));
@@ -97,7 +97,7 @@ fn cameras_that_answer_over_the_unbroken_path_make_two_seconds_enough() {
 
 #[test]
 fn silence_alone_waits_for_the_long_timer() {
-    let mut scene = Scene::running();
+    let mut scene = DetectorFixture::running();
     scene.path = None;
     let silence = scene.silence_until_quiet();
     assert!((secs(15)..=ms(15_100)).contains(&silence), "{silence:?}");
@@ -107,16 +107,16 @@ fn silence_alone_waits_for_the_long_timer() {
 #[test]
 fn cameras_that_answer_over_another_path_are_no_evidence() {
     // The site's fibre is cut, its cameras answer over LTE: the agent is redialling, not dead.
-    let mut scene = Scene::running();
+    let mut scene = DetectorFixture::running();
     scene.via = PathId::new("lte").unwrap();
     assert!(scene.silence_until_quiet() >= secs(15));
 }
 
 #[test]
-fn a_beat_that_came_over_two_paths_came_over_both() {
+fn a_heartbeat_received_over_two_paths_counts_for_both() {
     // The site has LTE beside its line, and the last heartbeat was heard there first.
-    let mut scene = Scene::running();
-    scene.pass(ms(500));
+    let mut scene = DetectorFixture::running();
+    scene.advance(ms(500));
     let (beat, beside) = (beat(1, scene.run, scene.number + 1), PathId::new("lte").unwrap());
     let arrival_paths = [&beside, &wan(), &beside];
     let worth =
@@ -130,38 +130,38 @@ fn a_beat_that_came_over_two_paths_came_over_both() {
 }
 
 #[test]
-fn after_the_path_reopened_the_longest_redial_is_waited_for() {
+fn a_reopened_path_allows_for_the_longest_reconnect_backoff() {
     // The path is cut for 14 s. At 15 s of silence cameras answer again for 1 s: the agent is still redialling.
-    let mut scene = Scene::running();
+    let mut scene = DetectorFixture::running();
     scene.beats = false;
     scene.path = None;
-    scene.pass(secs(14));
+    scene.advance(secs(14));
     scene.path = Some(scene.now);
-    scene.pass(secs(2));
+    scene.advance(secs(2));
     assert!(scene.quiet().is_none(), "16 s of silence, but the path is open for 2 s");
-    scene.pass(secs(9));
+    scene.advance(secs(9));
     assert!(scene.quiet().is_none());
-    scene.pass(secs(1));
+    scene.advance(secs(1));
     assert!(
         matches!(scene.quiet().unwrap().evidence, SilenceEvidence::PathReopened { open_for } if open_for >= secs(12))
     );
 }
 
 #[test]
-fn a_short_break_of_the_path_is_not_forgotten_when_the_silence_goes_on() {
-    let mut scene = Scene::running();
+fn a_brief_path_outage_rules_out_the_short_timeout() {
+    let mut scene = DetectorFixture::running();
     scene.beats = false;
     scene.path = None;
-    scene.pass(secs(1));
+    scene.advance(secs(1));
     scene.path = Some(scene.now);
-    scene.pass(secs(10));
+    scene.advance(secs(10));
     assert!(scene.quiet().is_none(), "a break since the last beat: not the short timer");
 }
 
 #[test]
-fn a_path_that_broke_with_the_last_beat_proves_nothing_however_late_that_is_noticed() {
+fn a_probe_report_from_before_a_path_outage_is_no_evidence() {
     // Recorder and path go at once. The last report before the break is still fresh when two seconds are over.
-    let mut scene = Scene::running();
+    let mut scene = DetectorFixture::running();
     let last = CameraProbeResults { age: ms(400), ..scene.report() };
     let beat_at = scene.now;
     scene.detector.handle_probe_results(beat_at + ms(900), &last);
@@ -176,12 +176,12 @@ fn a_path_that_broke_with_the_last_beat_proves_nothing_however_late_that_is_noti
 #[test]
 fn the_short_timer_is_three_times_the_longest_usual_gap() {
     // An agent that heartbeats once in two seconds now and then, over a path that holds.
-    let mut scene = Scene::running();
+    let mut scene = DetectorFixture::running();
     for _ in 0..40 {
         scene.beats = false;
-        scene.pass(ms(1_500));
+        scene.advance(ms(1_500));
         scene.beats = true;
-        scene.pass(secs(10));
+        scene.advance(secs(10));
     }
     let p999 = scene.detector.gap_p999();
     assert!(p999 >= secs(2), "{p999:?}");
@@ -192,16 +192,16 @@ fn the_short_timer_is_three_times_the_longest_usual_gap() {
 }
 
 #[test]
-fn what_a_cut_does_to_the_beats_is_not_held_against_the_recorder() {
+fn path_outages_do_not_lengthen_the_short_timeout() {
     // A link that flaps every minute for an hour. The gaps are the path's; the short timer stays short.
-    let mut scene = Scene::running();
+    let mut scene = DetectorFixture::running();
     for _ in 0..60 {
         scene.beats = false;
         scene.path = None;
-        scene.pass(secs(5));
+        scene.advance(secs(5));
         scene.path = Some(scene.now);
         scene.beats = true;
-        scene.pass(secs(55));
+        scene.advance(secs(55));
     }
     assert!(scene.detector.gap_p999() < ms(700), "{:?}", scene.detector.gap_p999());
     assert!(scene.silence_until_quiet() <= ms(2_100));
@@ -209,7 +209,7 @@ fn what_a_cut_does_to_the_beats_is_not_held_against_the_recorder() {
 
 #[test]
 fn stale_and_duplicate_heartbeats_do_not_prove_liveness() {
-    let mut scene = Scene::running();
+    let mut scene = DetectorFixture::running();
     let old = beat(1, 1, scene.number);
     scene.run = 2;
     scene.number = 0;
@@ -224,7 +224,7 @@ fn stale_and_duplicate_heartbeats_do_not_prove_liveness() {
 }
 
 #[test]
-fn a_late_beat_of_an_earlier_run_does_not_silence_the_living_one() {
+fn a_late_heartbeat_of_an_earlier_run_does_not_mask_the_current_run() {
     // A voter that has just started hears run 2, and then, out of a clogged link, run 1.
     let timers = DetectorTimers::default();
     let (mut detector, path, mut now) = (FailureDetector::new(BootInstant(0)), wan(), BootInstant(0));
@@ -247,7 +247,7 @@ fn a_late_beat_of_an_earlier_run_does_not_silence_the_living_one() {
 }
 
 #[test]
-fn however_bad_the_gaps_a_recorder_is_given_up_in_four_seconds() {
+fn the_short_timeout_is_capped_at_four_seconds() {
     let timers = DetectorTimers::default();
     assert_eq!(timers.short_silence_timeout(ms(500)), secs(2));
     assert_eq!(timers.short_silence_timeout(ms(1_200)), ms(3_600));
@@ -256,19 +256,19 @@ fn however_bad_the_gaps_a_recorder_is_given_up_in_four_seconds() {
 
 #[test]
 fn an_unhealthy_voter_counts_silence_from_its_recovery() {
-    let mut scene = Scene::running();
+    let mut scene = DetectorFixture::running();
     scene.beats = false;
     scene.now = scene.now + secs(60);
     scene.detector.ignore_past_silence(scene.now);
     assert!(scene.quiet().is_none(), "a minute of silence that was its own");
-    scene.pass(ms(1_900));
+    scene.advance(ms(1_900));
     assert!(scene.quiet().is_none());
-    scene.pass(ms(600));
+    scene.advance(ms(600));
     assert!(scene.quiet().is_some());
 }
 
 #[test]
-fn a_voter_that_never_heard_it_waits_the_long_timer() {
+fn the_long_timeout_applies_before_the_first_heartbeat() {
     let timers = DetectorTimers::default();
     let mut detector = FailureDetector::new(BootInstant(0));
     detector.handle_probe_results(BootInstant(0) + secs(14), &answers(1, hub(1)));
@@ -277,8 +277,8 @@ fn a_voter_that_never_heard_it_waits_the_long_timer() {
 }
 
 #[test]
-fn a_camera_that_answers_and_gives_nothing_new_has_stalled() {
-    let mut scene = Scene::running();
+fn a_reachable_camera_without_new_footage_is_stalled() {
+    let mut scene = DetectorFixture::running();
     assert!(scene.detector.stalled(scene.now, &scene.timers).is_empty());
     let stuck = beat(1, 1, scene.number).cameras[0].clone();
     for _ in 0..12 {
@@ -300,8 +300,8 @@ fn a_camera_that_answers_and_gives_nothing_new_has_stalled() {
 }
 
 #[test]
-fn a_camera_that_is_not_to_record_never_stalls() {
-    let mut scene = Scene::running();
+fn an_idle_camera_never_stalls() {
+    let mut scene = DetectorFixture::running();
     for _ in 0..20 {
         scene.number += 1;
         scene.now = scene.now + ms(500);
@@ -315,7 +315,7 @@ fn a_camera_that_is_not_to_record_never_stalls() {
 }
 
 #[test]
-fn a_node_abstains_while_it_is_sick_and_for_a_while_after() {
+fn a_node_abstains_while_unhealthy_and_during_its_recovery_time() {
     let bounds = VoterHealthLimits::default();
     let well = NodeHealth { loop_lag: Duration::ZERO, sync_time: ms(1) };
     for (vitals, why) in [
@@ -335,7 +335,7 @@ fn a_node_abstains_while_it_is_sick_and_for_a_while_after() {
 /// For how long a recorder is silent until it counts as failed, if its cameras answer through a gateway on
 /// `line`. The closures say whether the gateway is heard, and relays a proof, so many ms after the last heartbeat.
 fn silence_behind_gateway(line: &str, heard: fn(i64) -> bool, proves: fn(i64) -> bool) -> Option<i64> {
-    let mut scene = Scene { via: PathId::new(line).unwrap(), ..Scene::running() };
+    let mut scene = DetectorFixture { via: PathId::new(line).unwrap(), ..DetectorFixture::running() };
     (-20_000..60_000).step_by(500).find(|time| {
         scene.now = scene.now + ms(500);
         if *time <= 0 {

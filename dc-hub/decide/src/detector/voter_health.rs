@@ -92,7 +92,7 @@ impl VoterHealthTracker {
     }
 
     /// Whether messages read now had been waiting while the event loop hung.
-    pub fn draining(&self, now: BootInstant) -> bool {
+    pub fn is_reading_stale_input(&self, now: BootInstant) -> bool {
         self.hung_at.is_some_and(|hung| now.since(hung) < self.limits.drain_time)
     }
 }

@@ -10,7 +10,7 @@ use wire::OriginId;
 use super::leader::Leader;
 use super::observations::Observations;
 use super::output::{HeartbeatGossip, LeaderHint, QuorumAction};
-use super::retry::{ProposalKind, Retry};
+use super::retry::{ProposalKind, ProposalThrottle};
 use super::settings::QuorumSettings;
 use super::voter;
 use crate::control::{ControlEvent, ControlState};
@@ -29,7 +29,7 @@ pub struct QuorumNode {
     watch: Observations,
     recording: RecordingTracker,
     last_unheard_report: BootInstant,
-    retry: Retry,
+    retry: ProposalThrottle,
     leader: Option<Leader>,
     random: SmallRng,
     out: VecDeque<QuorumAction>,
@@ -44,7 +44,7 @@ impl QuorumNode {
             recording: RecordingTracker::new(me, settings.timers.clone(), now),
             last_unheard_report: now,
             watch: Observations::new(settings),
-            retry: Retry::default(),
+            retry: ProposalThrottle::default(),
             leader: None,
             random: SmallRng::seed_from_u64(seed),
             out: VecDeque::new(),
@@ -281,7 +281,7 @@ impl QuorumNode {
             return;
         }
         self.last_unheard_report = now;
-        let sites = self.recording.unheard(now, state);
+        let sites = self.recording.silent_sites(now, state);
         if !sites.is_empty() {
             self.out.push_back(QuorumAction::Gossip { to: None, gossip: HeartbeatGossip::Unheard(sites) });
         }

@@ -172,7 +172,7 @@ impl Observations {
 
     /// Whether a heartbeat that arrives now describes the present. It doesn't if it waited in a buffer.
     pub(super) fn is_current(&self, now: BootInstant) -> bool {
-        !self.fitness.draining(now)
+        !self.fitness.is_reading_stale_input(now)
     }
 
     /// Returns whether it is the first heartbeat since the open round began, so that this node has to vote.
@@ -185,7 +185,7 @@ impl Observations {
         beat: &Heartbeat,
     ) -> bool {
         let Some(watch) = self.sites.get_mut(site) else { return false };
-        let stale = self.fitness.draining(now);
+        let stale = self.fitness.is_reading_stale_input(now);
         let is_home = watch.home_host == *host;
         let Some(detector) = watch.detector_mut(host) else { return false };
         if stale

@@ -29,9 +29,9 @@ pub(super) enum ProposalKind {
 
 /// When each kind of proposal was last made for each site.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Retry(BTreeMap<SiteId, BTreeMap<ProposalKind, BootInstant>>);
+pub(super) struct ProposalThrottle(BTreeMap<SiteId, BTreeMap<ProposalKind, BootInstant>>);
 
-impl Retry {
+impl ProposalThrottle {
     /// Whether a proposal may be made now. If so, it counts as made.
     pub(super) fn claim(
         &mut self,

@@ -2,7 +2,7 @@
 
 use super::observations::Observations;
 use super::output::{LeaderHint, QuorumAction};
-use super::retry::{ProposalKind, Retry};
+use super::retry::{ProposalKind, ProposalThrottle};
 use crate::control::{ControlCommand, ControlState, OpenRound, PlannedOutage, SiteRecord};
 use crate::ids::{NodeId, SiteId};
 use crate::time::BootInstant;
@@ -13,7 +13,7 @@ pub(super) fn evaluate(
     (name, site): (&SiteId, &SiteRecord),
     state: &ControlState,
     watch: &mut Observations,
-    retry: &mut Retry,
+    retry: &mut ProposalThrottle,
     out: &mut Vec<QuorumAction>,
 ) {
     if site.revoked || !state.membership().contains(me) {
@@ -31,7 +31,7 @@ pub(super) fn report_heard(
     (me, now): (NodeId, BootInstant),
     name: &SiteId,
     watch: &Observations,
-    retry: &mut Retry,
+    retry: &mut ProposalThrottle,
 ) -> Option<QuorumAction> {
     let asked = watch.sites.get(name)?.open_round.as_ref()?;
     let path = asked.heard.clone()?;
@@ -49,7 +49,7 @@ fn vote(
     (me, now): (NodeId, BootInstant),
     (name, open): (&SiteId, &OpenRound),
     watch: &Observations,
-    retry: &mut Retry,
+    retry: &mut ProposalThrottle,
     out: &mut Vec<QuorumAction>,
 ) {
     if let Some(heard) = report_heard((me, now), name, watch, retry) {
@@ -78,7 +78,7 @@ fn hint(
     now: BootInstant,
     (name, site): (&SiteId, &SiteRecord),
     watch: &Observations,
-    retry: &mut Retry,
+    retry: &mut ProposalThrottle,
     out: &mut Vec<QuorumAction>,
 ) {
     let Some(detector) = watch.sites.get(name).and_then(|known| known.detector(site.holder())) else {
@@ -100,7 +100,7 @@ fn propose_planned_outage(
     now: BootInstant,
     (name, site): (&SiteId, &SiteRecord),
     watch: &mut Observations,
-    retry: &mut Retry,
+    retry: &mut ProposalThrottle,
     out: &mut Vec<QuorumAction>,
 ) {
     let (timers, every) = (&watch.settings.timers, watch.settings.retry_interval);

@@ -201,7 +201,7 @@ impl RecordingTracker {
 
     /// Sites whose own recorder this node doesn't hear. Sent to the other nodes about once a second; they
     /// answer with [`RecordingTracker::recently_heard_directly`].
-    pub fn unheard(&self, now: BootInstant, state: &ControlState) -> Vec<SiteId> {
+    pub fn silent_sites(&self, now: BootInstant, state: &ControlState) -> Vec<SiteId> {
         let sites = state.sites().iter().filter(|(_, site)| !site.revoked);
         let silent = sites.filter(|(name, site)| self.home(now, name, &site.spec.home).is_none());
         silent.map(|(name, _)| name.clone()).collect()

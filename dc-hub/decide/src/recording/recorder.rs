@@ -126,7 +126,7 @@ impl Recorder {
     }
 
     /// Whether its last heartbeat arrived directly, and no longer ago than this.
-    pub(super) fn is_direct(&self, now: BootInstant, moment: Duration) -> bool {
+    pub(super) fn recently_heard_directly(&self, now: BootInstant, moment: Duration) -> bool {
         !self.paths.is_empty() && now.since(self.at) < moment
     }
 
@@ -153,7 +153,7 @@ impl Recorder {
     }
 
     /// How long its silence must last to count: `least`, or longer if its heartbeats are far apart.
-    pub(super) fn silence_needed(&self, least: Duration) -> Duration {
+    pub(super) fn silence_timeout(&self, least: Duration) -> Duration {
         match self.rhythm.timeout() {
             PATIENCE_MIN => least,
             longer => longer.max(least),
@@ -161,7 +161,7 @@ impl Recorder {
     }
 
     /// Whether the last heartbeat arrived over this path.
-    pub(super) fn came_over(&self, path: &PathId) -> bool {
+    pub(super) fn arrived_over(&self, path: &PathId) -> bool {
         self.paths.contains(path)
     }
 
@@ -171,7 +171,7 @@ impl Recorder {
     }
 
     /// When a heartbeat last reported new durable footage of this camera.
-    pub(super) fn durable(&self, camera: &CameraId) -> Option<BootInstant> {
+    pub(super) fn last_durable_at(&self, camera: &CameraId) -> Option<BootInstant> {
         self.cameras.get(camera)?.durable
     }
 
@@ -188,7 +188,7 @@ impl Recorder {
     }
 
     /// Whether new footage of this camera was stored recently. The time is counted from `since` at the earliest.
-    pub(super) fn is_recent(&self, camera: &CameraId, now: BootInstant, since: BootInstant) -> bool {
+    pub(super) fn has_recent_footage(&self, camera: &CameraId, now: BootInstant, since: BootInstant) -> bool {
         let known = self.cameras.get(camera);
         known.and_then(|known| Some((known, known.durable?))).is_some_and(|(known, durable)| {
             let timeout = known.rhythm.timeout().max(self.rhythm.timeout());

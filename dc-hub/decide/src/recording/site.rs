@@ -29,7 +29,7 @@ pub(super) struct SiteRecorders {
     answered: Option<BootInstant>,
     /// When the site's own recorder last proved through a gateway that it was running.
     last_proof: BootInstant,
-    ended: Option<Ended>,
+    ended: Option<EndedRun>,
     /// When each other node last reported that it doesn't hear the site's own recorder.
     unheard_by: BTreeMap<NodeId, BootInstant>,
     /// The ids of the site's cameras, used until its recorder is heard.
@@ -39,13 +39,13 @@ pub(super) struct SiteRecorders {
 
 /// The end of a run of the site's own recorder.
 #[derive(Clone, Copy, Debug)]
-struct Ended {
+struct EndedRun {
     origin: OriginId,
     at: BootInstant,
     announced: bool,
 }
 
-impl Ended {
+impl EndedRun {
     /// Whether nothing was heard of that recorder since. After a goodbye it may keep running until a standby
     /// has taken over.
     fn is_last_of(&self, recorder: &Recorder) -> bool {
@@ -111,13 +111,13 @@ impl SiteRecorders {
         // An announced end is followed by the end of the connection.
         let said_so = self.ended.is_some_and(|ended| ended.origin == origin && ended.announced);
         if announced || heard() && !said_so {
-            self.ended = Some(Ended { origin, at: now, announced });
+            self.ended = Some(EndedRun { origin, at: now, announced });
         }
     }
 
     /// The recorder on this host, if this node has just heard it directly.
     pub(super) fn recently_heard_directly(&self, now: BootInstant, host: &HostId) -> Option<&Recorder> {
-        self.by_host.get(host).filter(|recorder| recorder.is_direct(now, LATE_HEARTBEATS))
+        self.by_host.get(host).filter(|recorder| recorder.recently_heard_directly(now, LATE_HEARTBEATS))
     }
 
     pub(super) fn set_cameras(&mut self, cameras: BTreeSet<CameraId>) {
@@ -155,7 +155,7 @@ impl SiteRecorders {
     fn status(&self, look: &SiteView<'_>, home: &HomeRecorder<'_>, camera: &CameraId) -> CameraStatus {
         let before = self.cameras.get(camera);
         let recorded_by = self.recorded(look, home, camera);
-        let durable = self.by_host.values().filter_map(|recorder| recorder.durable(camera)).max();
+        let durable = self.by_host.values().filter_map(|recorder| recorder.last_durable_at(camera)).max();
         let last_durable = durable.max(before.and_then(|before| before.last_durable));
         let home = self.by_host.get(&look.site.spec.home);
         let since = match &recorded_by {
@@ -170,7 +170,7 @@ impl SiteRecorders {
     fn recorded(&self, look: &SiteView<'_>, home: &HomeRecorder<'_>, camera: &CameraId) -> RecordedBy {
         let trouble = match home {
             HomeRecorder::Heard(recorder) => match recorder.not_recording_cause(camera) {
-                None if recorder.is_recent(camera, look.now, look.since) => return RecordedBy::Site,
+                None if recorder.has_recent_footage(camera, look.now, look.since) => return RecordedBy::Site,
                 None => None,
                 Some(trouble) => Some(trouble),
             },
@@ -195,7 +195,7 @@ impl SiteRecorders {
             counts(host)
                 && recorder.is_heard(look.now, look.since)
                 && recorder.not_recording_cause(camera).is_none()
-                && recorder.is_recent(camera, look.now, look.since)
+                && recorder.has_recent_footage(camera, look.now, look.since)
         };
         let recording = self.by_host.iter().filter(records).map(|(host, _)| host);
         recording.min_by_key(|host| site.authority.delegated_to() != Some(host))
@@ -241,12 +241,12 @@ impl SiteRecorders {
     fn is_over(
         &self,
         look: &SiteView<'_>,
-        ended: Ended,
+        ended: EndedRun,
         recorder: Option<&Recorder>,
         silent_since: BootInstant,
     ) -> bool {
         recorder.is_none_or(|recorder| ended.is_last_of(recorder))
-            && look.now.since(silent_since.max(ended.at)) >= silence_needed(recorder, LATE_HEARTBEATS)
+            && look.now.since(silent_since.max(ended.at)) >= silence_timeout(recorder, LATE_HEARTBEATS)
             && !self.line_broke_after(ended.at, look.now)
     }
 
@@ -295,15 +295,15 @@ fn answers_prove_loss(
     else {
         return false;
     };
-    let same_path = recorder.is_some_and(|recorder| recorder.came_over(&view.answers.path));
+    let same_path = recorder.is_some_and(|recorder| recorder.arrived_over(&view.answers.path));
     if same_path && begun <= silent_since {
-        let wait = silence_needed(recorder, timers.short_silence_max);
+        let wait = silence_timeout(recorder, timers.short_silence_max);
         return now.since(silent_since) >= wait
             && view.observed_until() >= silent_since + timers.required_path_uptime(timers.short_silence_max);
     }
-    now.since(begun.max(silent_since)) >= silence_needed(recorder, timers.reopen_wait)
+    now.since(begun.max(silent_since)) >= silence_timeout(recorder, timers.reopen_wait)
 }
 
-fn silence_needed(recorder: Option<&Recorder>, least: Duration) -> Duration {
-    recorder.map_or(least, |recorder| recorder.silence_needed(least))
+fn silence_timeout(recorder: Option<&Recorder>, least: Duration) -> Duration {
+    recorder.map_or(least, |recorder| recorder.silence_timeout(least))
 }

@@ -6,7 +6,7 @@ use super::*;
 use crate::fixtures::{Log, answers, beat, camera, home, hub, ms, secs, site, wan};
 use crate::heartbeat::CameraState;
 
-struct Scene {
+struct TrackerFixture {
     recording: RecordingTracker,
     log: Log,
     now: BootInstant,
@@ -14,7 +14,7 @@ struct Scene {
     every: Duration,
 }
 
-impl Scene {
+impl TrackerFixture {
     fn new(every: Duration) -> Self {
         let recording = RecordingTracker::new(NodeId(1), DetectorTimers::default(), BootInstant(0));
         Self { recording, log: Log::fleet(1), now: BootInstant(0), number: 0, every }
@@ -50,8 +50,8 @@ impl Scene {
 }
 
 #[test]
-fn what_the_recorder_reports_is_the_cause() {
-    let mut scene = Scene::new(ms(500));
+fn the_reported_camera_state_determines_the_outage_cause() {
+    let mut scene = TrackerFixture::new(ms(500));
     scene.beats(secs(60), |_| {});
     assert_eq!(scene.cause(), None);
     for (state, cause) in [
@@ -70,12 +70,12 @@ fn what_the_recorder_reports_is_the_cause() {
 
 #[test]
 fn slow_heartbeats_and_long_fragments_are_waited_for() {
-    let mut scene = Scene::new(secs(10));
+    let mut scene = TrackerFixture::new(secs(10));
     scene.beats(secs(60), |_| {});
     assert_eq!(scene.silence(secs(12)).cause(), None);
     assert_eq!(scene.silence(secs(10)).cause(), Some(OutageCause::NoContact));
 
-    let mut scene = Scene::new(ms(500));
+    let mut scene = TrackerFixture::new(ms(500));
     let long = |beat: &mut Heartbeat| {
         let at = beat.number / 20;
         beat.cameras[0].durable =
@@ -90,7 +90,7 @@ fn slow_heartbeats_and_long_fragments_are_waited_for() {
 
 #[test]
 fn one_long_gap_does_not_extend_the_timeout() {
-    let mut scene = Scene::new(ms(500));
+    let mut scene = TrackerFixture::new(ms(500));
     scene.beats(secs(60), |_| {});
     scene.silence(secs(40)).beats(secs(1), |_| {});
     assert_eq!(scene.cause(), None);
@@ -98,9 +98,9 @@ fn one_long_gap_does_not_extend_the_timeout() {
 }
 
 #[test]
-fn cameras_that_answer_accuse_a_recorder_that_is_silent_to_a_majority() {
+fn majority_silence_with_answering_cameras_means_host_down() {
     for others in [false, true] {
-        let mut scene = Scene::new(ms(500));
+        let mut scene = TrackerFixture::new(ms(500));
         scene.beats(secs(60), |_| {});
         for _ in 0..10 {
             let now = scene.silence(ms(500)).now;
@@ -115,10 +115,10 @@ fn cameras_that_answer_accuse_a_recorder_that_is_silent_to_a_majority() {
 }
 
 #[test]
-fn the_cameras_are_those_that_the_site_named_last() {
-    let mut scene = Scene::new(ms(500));
+fn the_camera_list_follows_the_sites_latest_report() {
+    let mut scene = TrackerFixture::new(ms(500));
     let hidden = CameraId::new("site-1/hidden").unwrap();
-    let listed = |scene: &mut Scene| -> Vec<CameraId> {
+    let listed = |scene: &mut TrackerFixture| -> Vec<CameraId> {
         scene.recording.cameras(scene.now, &scene.log.state, &site(1)).keys().cloned().collect()
     };
     let both = [camera(&site(1), 1), camera(&site(1), 2)];

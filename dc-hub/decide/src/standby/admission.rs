@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn every_pair_is_one_loss() {
+    fn combinations_lists_every_pair_once() {
         assert_eq!(combinations(&set(&[1, 2, 3]), 2), [set(&[1, 2]), set(&[1, 3]), set(&[2, 3])]);
         assert_eq!(combinations(&set(&[1]), 2), []);
     }

@@ -44,14 +44,14 @@ fn only_listed_transitions_are_allowed() {
 }
 
 #[test]
-fn authority_is_at_the_standby_exactly_while_it_may_record_for_the_site() {
+fn authority_is_delegated_only_in_recording_healing_and_failback() {
     let away: Vec<AuthorityStage> =
         lives().iter().filter(|life| life.delegated_to().is_some()).map(AuthorityState::stage).collect();
     assert_eq!(away, [AuthorityStage::Recording, AuthorityStage::Healing, AuthorityStage::Failback]);
 }
 
 #[test]
-fn nobody_comes_home_without_a_failback_unless_authority_never_left() {
+fn delegated_authority_returns_only_through_failback() {
     for (from, _) in TRANSITIONS.iter().filter(|(_, to)| *to == AuthorityStage::Home) {
         assert!(
             [AuthorityStage::Suspect, AuthorityStage::Armed, AuthorityStage::Failback].contains(from),
@@ -81,7 +81,7 @@ fn hosts(rooms: &[(u64, u32, &str)]) -> BTreeMap<HostId, HostCapacity> {
 }
 
 #[test]
-fn the_higher_priority_gets_the_place_and_the_other_is_told_why_not() {
+fn the_higher_priority_site_is_placed_and_the_other_gets_a_reason() {
     let hosts = hosts(&[(1, 4, "a"), (2, 2, "b")]);
     let ineligible = BTreeMap::from([(hub(2), IneligibleReason::Draining)]);
     let placement = place(&[need(1, 1, 3), PlacementRequest { ineligible, ..need(2, 9, 3) }], &hosts);
@@ -92,7 +92,7 @@ fn the_higher_priority_gets_the_place_and_the_other_is_told_why_not() {
 }
 
 #[test]
-fn a_machine_at_the_sites_own_place_comes_last_unless_it_is_preferred() {
+fn a_colocated_host_ranks_last_unless_preferred() {
     let hosts = hosts(&[(1, 9, "a"), (2, 9, "b"), (3, 1, "c")]);
     let with = |prefer: Vec<HostId>, current, cameras| {
         let colocated = BTreeSet::from([hub(1)]);
@@ -109,7 +109,7 @@ fn a_machine_at_the_sites_own_place_comes_last_unless_it_is_preferred() {
 }
 
 #[test]
-fn a_host_in_another_room_is_taken_before_the_preferred_and_the_preferred_before_the_present() {
+fn hosts_rank_by_failure_domain_then_preference_then_current_placement() {
     let hosts = hosts(&[(1, 9, "same"), (2, 9, "other"), (3, 9, "third")]);
     let with = |prefer: Vec<HostId>, current| {
         let need = PlacementRequest { prefer, current, avoid_domain: Some("same".into()), ..need(1, 1, 1) };
@@ -128,7 +128,7 @@ fn without_hosts_every_site_gets_a_reason() {
 
 proptest::proptest! {
     #[test]
-    fn no_host_is_overfilled_and_nobody_is_forgotten(
+    fn placement_respects_capacity_and_accounts_for_every_site(
         needs in proptest::collection::vec((0..5u8, 0..6u32), 0..20),
         rooms in proptest::collection::vec(0..12u32, 0..4),
     ) {
@@ -147,7 +147,7 @@ proptest::proptest! {
     }
 
     #[test]
-    fn a_ramp_stays_within_the_uplink(
+    fn selected_streams_fit_the_uplink_budget(
         cameras in proptest::collection::vec((0..4u8, 1..9u64, proptest::option::of(1..9u64), proptest::bool::ANY), 0..12),
         budget in 0..40u64,
     ) {
@@ -324,7 +324,7 @@ fn stop(c: u64, hand_over: bool) -> StandbyAction {
 }
 
 #[test]
-fn a_suspect_site_is_prepared_and_a_lost_one_recorded_one_camera_after_the_other() {
+fn cameras_are_prepared_on_suspicion_and_started_one_by_one_on_takeover() {
     let mut hub = Hub::new(Log::fleet(1));
     assert_eq!(hub.begin(), []);
     hub.round();
@@ -338,7 +338,7 @@ fn a_suspect_site_is_prepared_and_a_lost_one_recorded_one_camera_after_the_other
 }
 
 #[test]
-fn what_was_prepared_is_let_go_when_the_suspicion_was_wrong() {
+fn prepared_cameras_are_released_when_the_recorder_is_heard() {
     let mut hub = Hub::new(Log::fleet(1));
     let round = hub.round();
     hub.begin();
@@ -348,7 +348,7 @@ fn what_was_prepared_is_let_go_when_the_suspicion_was_wrong() {
 }
 
 #[test]
-fn a_ramp_gives_way_to_a_fresh_beat_and_goes_on_when_it_was_the_last() {
+fn a_site_heartbeat_briefly_pauses_camera_startup() {
     let mut hub = Hub::new(Log::fleet(1));
     hub.activate();
     assert_eq!(hub.runner.next(hub.now, &hub.seen), Some(record(1)));
@@ -358,7 +358,7 @@ fn a_ramp_gives_way_to_a_fresh_beat_and_goes_on_when_it_was_the_last() {
 }
 
 #[test]
-fn a_camera_that_answers_late_or_whose_recording_ended_is_begun() {
+fn recording_starts_for_late_cameras_and_restarts_after_it_ends() {
     let mut hub = Hub::new(Log::fleet(1));
     hub.seen = answering(1);
     hub.activate();
@@ -370,7 +370,7 @@ fn a_camera_that_answers_late_or_whose_recording_ended_is_begun() {
 }
 
 #[test]
-fn a_failback_freezes_what_is_recorded_and_lets_single_sessions_go() {
+fn failback_starts_no_cameras_and_releases_single_session_ones() {
     // Were a camera begun now that the site doesn't record, giving back would lose it.
     let mut log = Log::fleet(1);
     let mut specs = cameras(3);
@@ -416,7 +416,7 @@ fn a_standby_records_no_more_than_was_reserved_however_its_site_grows() {
 }
 
 #[test]
-fn a_camera_that_is_handed_over_is_let_go_and_taken_back_beside_a_site_that_beats() {
+fn a_handed_over_camera_is_released_and_can_be_taken_back() {
     let mut hub = Hub::new(Log::fleet(1));
     hub.activate();
     hub.begin();
@@ -434,7 +434,7 @@ fn a_camera_that_is_handed_over_is_let_go_and_taken_back_beside_a_site_that_beat
 }
 
 #[test]
-fn a_hot_standby_records_before_and_after() {
+fn a_hot_standby_records_before_and_after_takeover() {
     let mut log = Log::fleet(1);
     log.must(ControlCommand::SetSite {
         site: site(1),
@@ -467,7 +467,7 @@ fn an_armed_host_records_nothing() {
 }
 
 #[test]
-fn help_with_one_camera_records_that_one() {
+fn assisting_records_only_the_assisted_camera() {
     let mut hub = Hub::new(Log::fleet(1));
     hub.must(ControlCommand::AssistCameras { site: site(1), cameras: BTreeSet::from([camera(&site(1), 2)]) });
     assert_eq!(hub.begin(), [record(2)]);
@@ -489,7 +489,7 @@ fn a_replaced_standby_stops_and_acts_no_more() {
 }
 
 #[test]
-fn a_drill_hides_the_cameras_and_the_path_then_opens_anew() {
+fn a_simulated_path_failure_hides_cameras_and_resets_path_uptime() {
     let mut prober = CameraReachability::new(site(1), hub(1), wan(), secs(1));
     let at = |tenths: u64| BootInstant(tenths * 100_000);
     let answer = |prober: &mut CameraReachability, tenths| {

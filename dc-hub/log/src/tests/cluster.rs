@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// For whatever must happen at all: far longer than it takes on a busy machine.
-pub(super) async fn soon<T>(what: &str, happens: impl Future<Output = T>) -> T {
+pub(super) async fn with_timeout<T>(what: &str, happens: impl Future<Output = T>) -> T {
     tokio::time::timeout(Duration::from_secs(60), happens)
         .await
         .unwrap_or_else(|_| panic!("{what}: not in 60 s"))
@@ -43,21 +43,21 @@ pub(super) fn has_host(log: &ControlLog, name: &str) -> bool {
 }
 
 /// Waits until a replica has applied something that made this host known.
-pub(super) async fn host_arrives(log: &ControlLog, name: &str) {
+pub(super) async fn wait_for_host(log: &ControlLog, name: &str) {
     let mut follow = log.follow();
     let host = HostId::new(name).unwrap();
     let arrival = async { while !follow.next().await.unwrap().state.hosts().contains_key(&host) {} };
-    soon("the entry arrives", arrival).await;
+    with_timeout("the entry arrives", arrival).await;
 }
 
 /// Waits until a replica says so of who leads.
 pub(super) async fn leadership(log: &ControlLog, want: impl Fn(&Leadership) -> bool) -> Leadership {
     let mut leadership = log.leadership();
-    *soon("leadership", leadership.wait_for(want)).await.unwrap()
+    *with_timeout("leadership", leadership.wait_for(want)).await.unwrap()
 }
 
 /// Proposes until it is in: on a busy machine a leader may change at any moment, and this command may be repeated.
-pub(super) async fn agree(log: &ControlLog, name: &str) -> CommittedProposal {
+pub(super) async fn commit_host(log: &ControlLog, name: &str) -> CommittedProposal {
     let proposing = async {
         loop {
             match log.propose(host(name)).await {
@@ -66,27 +66,27 @@ pub(super) async fn agree(log: &ControlLog, name: &str) -> CommittedProposal {
             }
         }
     };
-    soon("the proposal is in", proposing).await
+    with_timeout("the proposal is in", proposing).await
 }
 
 /// Several replicas, their folders, and what joins them.
 pub(super) struct Cluster {
     dir: tempfile::TempDir,
-    wires: Arc<Wires>,
+    wires: Arc<TestNetwork>,
 }
 
 #[derive(Default)]
-struct Wires {
+struct TestNetwork {
     nodes: Mutex<BTreeMap<NodeId, ControlLog>>,
     cut: Mutex<BTreeSet<NodeId>>,
 }
 
-struct Wire {
+struct TestTransport {
     me: NodeId,
-    all: Arc<Wires>,
+    all: Arc<TestNetwork>,
 }
 
-impl PeerTransport for Wire {
+impl PeerTransport for TestTransport {
     fn call(&self, node: NodeId, request: Bytes) -> PeerResponseFuture<'_> {
         Box::pin(async move {
             let cut = || [self.me, node].iter().any(|end| self.all.cut.lock().unwrap().contains(end));
@@ -113,7 +113,7 @@ impl Cluster {
     /// Opens a node's replica, anew or again.
     pub(super) async fn start(&self, id: u64) -> ControlLog {
         let options = LogOptions { me: NodeId(id), dir: self.folder(id), timing: RaftTimeouts::default() };
-        let peers = Arc::new(Wire { me: NodeId(id), all: self.wires.clone() });
+        let peers = Arc::new(TestTransport { me: NodeId(id), all: self.wires.clone() });
         let log = ControlLog::open(options, peers).await.unwrap();
         self.wires.nodes.lock().unwrap().insert(NodeId(id), log.clone());
         log
@@ -138,20 +138,20 @@ impl Cluster {
     }
 
     /// Three that agree, and the id of who leads.
-    pub(super) async fn three() -> (Self, BTreeMap<u64, ControlLog>, u64) {
+    pub(super) async fn start_three() -> (Self, BTreeMap<u64, ControlLog>, u64) {
         let cluster = Self::new();
         let mut logs = BTreeMap::new();
         for id in 1..=3 {
             logs.insert(id, cluster.start(id).await);
         }
         logs[&1].bootstrap(members(1..=3), TwoVoterPolicy::Refuse).await.unwrap();
-        let leader = leads(logs.values()).await;
+        let leader = wait_for_leader(logs.values()).await;
         (cluster, logs, leader)
     }
 }
 
 /// Waits until one of them leads, with everything of earlier reigns applied.
-pub(super) async fn leads<'a>(logs: impl IntoIterator<Item = &'a ControlLog>) -> u64 {
+pub(super) async fn wait_for_leader<'a>(logs: impl IntoIterator<Item = &'a ControlLog>) -> u64 {
     let waits = logs.into_iter().map(|log| Box::pin(leadership(log, |now| now.own_term.is_some())));
     let (leadership, ..) = futures::future::select_all(waits).await;
     leadership.leader.unwrap().0

@@ -6,7 +6,8 @@ use decide::NodeId;
 use decide::control::ControlLogId;
 
 use super::cluster::{
-    Cluster, agree, has_host, host, host_arrives, leadership, leads, member, members, soon,
+    Cluster, commit_host, has_host, host, leadership, member, members, wait_for_host, wait_for_leader,
+    with_timeout,
 };
 use crate::disk_id::DiskId;
 use crate::member::Replica;
@@ -20,22 +21,22 @@ fn wipe(cluster: &Cluster, id: u64) {
 /// Waits until a node learns from its peers that it is excluded.
 async fn excluded(log: &crate::ControlLog) -> String {
     let mut excluded = log.excluded();
-    let why = soon("others tell it", excluded.wait_for(Option::is_some)).await.unwrap().clone();
+    let why = with_timeout("others tell it", excluded.wait_for(Option::is_some)).await.unwrap().clone();
     why.unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wiped_node_votes_for_nobody_and_nothing_committed_is_lost() {
-    let (cluster, mut logs, leader) = Cluster::three().await;
+    let (cluster, mut logs, leader) = Cluster::start_three().await;
     let [wiped, behind] = [1, 2].map(|step| (leader - 1 + step) % 3 + 1);
     for log in logs.values() {
-        agree(&logs[&leader], "known").await;
-        host_arrives(log, "known").await;
+        commit_host(&logs[&leader], "known").await;
+        wait_for_host(log, "known").await;
     }
     // Committed by the leader and one other; the third has never heard from that one.
     cluster.cut([behind]);
-    agree(&logs[&leader], "committed").await;
-    host_arrives(&logs[&wiped], "committed").await;
+    commit_host(&logs[&leader], "committed").await;
+    wait_for_host(&logs[&wiped], "committed").await;
     cluster.stop(leader).await;
     cluster.stop(wiped).await;
     logs.retain(|id, _| *id == behind);
@@ -48,27 +49,28 @@ async fn a_wiped_node_votes_for_nobody_and_nothing_committed_is_lost() {
     assert!(why.contains("node remove") && why.contains("node add"), "{why}");
     assert!(!has_host(&logs[&behind], "committed") && logs[&behind].leadership().borrow().own_term.is_none());
     let back = cluster.start(leader).await;
-    leads([&back, &logs[&behind]]).await;
-    host_arrives(&logs[&behind], "committed").await;
-    agree(&back, "after").await;
+    wait_for_leader([&back, &logs[&behind]]).await;
+    wait_for_host(&logs[&behind], "committed").await;
+    commit_host(&back, "after").await;
     assert!(has_host(&back, "committed") && !empty.has_entries());
     cluster.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wiped_node_is_refused_and_comes_back_under_a_new_id() {
-    let (cluster, logs, leader) = Cluster::three().await;
+    let (cluster, logs, leader) = Cluster::start_three().await;
     let wiped = leader % 3 + 1;
     cluster.stop(wiped).await;
     wipe(&cluster, wiped);
     let empty = cluster.start(wiped).await;
-    let asked = empty.calls().ask(NodeId(leader), None, &Request::Propose(host("ghost"))).await.unwrap().1;
+    let asked =
+        empty.peer_client().ask(NodeId(leader), None, &Request::Propose(host("ghost"))).await.unwrap().1;
     assert!(matches!(&asked, Response::NotDone(why) if why.contains("lost its control log")));
     excluded(&empty).await;
     // It was the founder, for all it knows.
     let again = empty.bootstrap(members(1..=3), TwoVoterPolicy::Refuse).await.unwrap_err();
     assert!(again.to_string().contains("lost its control log"), "{again}");
-    agree(&logs[&leader], "without-it").await;
+    commit_host(&logs[&leader], "without-it").await;
 
     logs[&leader].remove_node(NodeId(wiped), TwoVoterPolicy::Accept).await.unwrap();
     cluster.stop(wiped).await;
@@ -79,7 +81,7 @@ async fn a_wiped_node_is_refused_and_comes_back_under_a_new_id() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_log_begins_once_all_its_nodes_are_there_and_only_once() {
+async fn bootstrap_waits_for_all_nodes_and_refuses_members_of_another_log() {
     let cluster = Cluster::new();
     let first = cluster.start(1).await;
     let founding = tokio::spawn({
@@ -89,8 +91,8 @@ async fn a_log_begins_once_all_its_nodes_are_there_and_only_once() {
     let second = cluster.start(2).await;
     assert!(!founding.is_finished() && !first.has_entries() && !second.has_entries());
     cluster.start(3).await;
-    soon("it begins", founding).await.unwrap().unwrap();
-    let leader = leads([&first, &second]).await;
+    with_timeout("it begins", founding).await.unwrap().unwrap();
+    let leader = wait_for_leader([&first, &second]).await;
     assert!(leader > 0 && first.state().lineage().is_some());
 
     // Another node that believes it has to begin one with these.
@@ -105,7 +107,7 @@ async fn a_log_begins_once_all_its_nodes_are_there_and_only_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_log_of_an_earlier_version_gets_to_know_its_disks() {
+async fn a_log_without_disk_ids_discovers_them() {
     let cluster = Cluster::new();
     let mut logs = BTreeMap::new();
     for id in 1..=3 {
@@ -116,8 +118,8 @@ async fn a_log_of_an_earlier_version_gets_to_know_its_disks() {
     for (id, log) in &logs {
         let mut entries = log.follow();
         let named = async { while entries.next().await.unwrap().state.lineage().is_none() {} };
-        soon("its disks are known", named).await;
-        let DiskId(first) = logs[&1].calls().own_disk();
+        with_timeout("its disks are known", named).await;
+        let DiskId(first) = logs[&1].peer_client().own_disk();
         assert_eq!(log.state().lineage(), Some(ControlLogId(first)), "at node {id}");
     }
     leadership(&logs[&1], |now| now.leader.is_some()).await;

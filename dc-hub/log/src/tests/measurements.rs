@@ -10,7 +10,7 @@ use decide::ids::{CameraId, HostId};
 use decide::{SiteId, Term};
 use wire::UnixMicros;
 
-use super::cluster::{Cluster, agree, leadership, leads, members};
+use super::cluster::{Cluster, commit_host, leadership, members, wait_for_leader};
 use crate::TwoVoterPolicy;
 
 fn report(what: &str, mut all: Vec<Duration>) {
@@ -23,7 +23,7 @@ async fn proposals(what: &str, log: &crate::ControlLog) {
     let mut all = Vec::new();
     for n in 0..300 {
         let begun = wire::clock::now();
-        agree(log, &format!("h{}", n % 10)).await;
+        commit_host(log, &format!("h{}", n % 10)).await;
         all.push(begun.elapsed());
     }
     report(what, all);
@@ -31,7 +31,7 @@ async fn proposals(what: &str, log: &crate::ControlLog) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "a measurement"]
-async fn figures_of_proposals_and_of_dead_leaders() {
+async fn measure_proposal_latency_and_leader_failover() {
     let cluster = Cluster::new();
     let log = cluster.start(1).await;
     log.bootstrap(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
@@ -39,7 +39,7 @@ async fn figures_of_proposals_and_of_dead_leaders() {
     proposals("proposal to committed, one node", &log).await;
     cluster.end().await;
 
-    let (cluster, mut logs, leader) = Cluster::three().await;
+    let (cluster, mut logs, leader) = Cluster::start_three().await;
     proposals("proposal to committed, at the leader of three", &logs[&leader]).await;
     let mut gone = Vec::new();
     let mut leader = leader;
@@ -47,7 +47,7 @@ async fn figures_of_proposals_and_of_dead_leaders() {
         let begun: Instant = wire::clock::now();
         cluster.stop(leader).await;
         logs.remove(&leader);
-        let next = leads(logs.values()).await;
+        let next = wait_for_leader(logs.values()).await;
         gone.push(begun.elapsed());
         logs.insert(leader, cluster.start(leader).await);
         leader = next;
@@ -58,7 +58,7 @@ async fn figures_of_proposals_and_of_dead_leaders() {
 
 #[test]
 #[ignore = "a measurement"]
-fn figures_of_a_large_state() {
+fn measure_cloning_and_serializing_a_large_state() {
     let mut state = ControlState::with_initial_nodes([]);
     let mut index = 0;
     let mut apply = |state: &mut ControlState, command: ControlCommand| {

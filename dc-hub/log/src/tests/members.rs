@@ -3,7 +3,9 @@
 use decide::NodeId;
 use decide::control::{CommandRefusal, Membership, NodeRole};
 
-use super::cluster::{Cluster, agree, has_host, host_arrives, leadership, leads, member, members};
+use super::cluster::{
+    Cluster, commit_host, has_host, leadership, member, members, wait_for_host, wait_for_leader,
+};
 use crate::{Member, MembershipChangeError, TwoVoterPolicy};
 
 fn nodes(ids: impl IntoIterator<Item = u64>) -> Membership {
@@ -16,7 +18,7 @@ async fn a_log_grows_from_one_to_three_and_its_first_node_may_leave() {
     let first = cluster.start(1).await;
     first.bootstrap(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
     leadership(&first, |now| now.own_term.is_some()).await;
-    agree(&first, "before").await;
+    commit_host(&first, "before").await;
 
     let second = cluster.start(2).await;
     assert_eq!(
@@ -43,9 +45,9 @@ async fn a_log_grows_from_one_to_three_and_its_first_node_may_leave() {
         Err(MembershipChangeError::TwoVoters)
     );
     first.remove_node(NodeId(1), TwoVoterPolicy::Accept).await.unwrap();
-    let leader = leads([&second, &third]).await;
+    let leader = wait_for_leader([&second, &third]).await;
     let log = if leader == 2 { &second } else { &third };
-    agree(log, "after").await;
+    commit_host(log, "after").await;
     assert_eq!(log.state().membership(), &nodes([2, 3]));
     assert!(log.state().nodes()[&NodeId(1)].removed);
     let again = log.add_node(NodeId(1), member(1), TwoVoterPolicy::Refuse).await;
@@ -63,10 +65,10 @@ async fn founders_keep_their_roles() {
     let mut founders = members(1..=3);
     founders.insert(NodeId(3), Member { role: NodeRole::Witness, ..member(3) });
     logs[0].bootstrap(founders.clone(), TwoVoterPolicy::Refuse).await.unwrap();
-    let leader = leads(&logs).await;
-    agree(&logs[usize::try_from(leader).unwrap() - 1], "x").await;
+    let leader = wait_for_leader(&logs).await;
+    commit_host(&logs[usize::try_from(leader).unwrap() - 1], "x").await;
     for log in &logs {
-        host_arrives(log, "x").await;
+        wait_for_host(log, "x").await;
         assert_eq!(log.state().membership(), &nodes(1..=3));
         assert_eq!(log.state().nodes()[&NodeId(3)].role, NodeRole::Witness);
         assert_eq!(*log.members().borrow(), founders);
@@ -75,12 +77,12 @@ async fn founders_keep_their_roles() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_node_gets_a_snapshot_when_the_log_is_gone() {
+async fn a_new_node_gets_a_snapshot_after_the_log_was_purged() {
     let cluster = Cluster::new();
     let first = cluster.start(1).await;
     first.bootstrap(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
     leadership(&first, |now| now.own_term.is_some()).await;
-    let last = agree(&first, "old").await.index;
+    let last = commit_host(&first, "old").await.index;
     let raft = first.raft();
     raft.trigger().snapshot().await.unwrap();
     let wait = || raft.wait(Some(std::time::Duration::from_secs(30)));
@@ -92,8 +94,8 @@ async fn a_new_node_gets_a_snapshot_when_the_log_is_gone() {
     first.add_node(NodeId(2), member(2), TwoVoterPolicy::Accept).await.unwrap();
     assert!(has_host(&second, "old"));
     assert!(second.status().snapshot.is_some_and(|index| index >= last));
-    agree(&first, "new").await;
-    host_arrives(&second, "new").await;
+    commit_host(&first, "new").await;
+    wait_for_host(&second, "new").await;
     assert_eq!(first.state(), second.state());
     cluster.end().await;
 }

@@ -5,13 +5,13 @@ use decide::control::{CommandRefusal, Membership};
 use decide::epoch::Generation;
 use wire::UnixMicros;
 
-use super::cluster::{Cluster, agree, has_host, host_arrives, leadership, member};
+use super::cluster::{Cluster, commit_host, has_host, leadership, member, wait_for_host};
 use crate::{ExportError, LogBackup, TwoVoterPolicy, restore};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_export_becomes_a_log_of_one_new_node_above_every_epoch() {
-    let (cluster, logs, leader) = Cluster::three().await;
-    agree(&logs[&leader], "kept").await;
+async fn a_backup_restores_to_a_single_node_log_with_higher_epochs() {
+    let (cluster, logs, leader) = Cluster::start_three().await;
+    commit_host(&logs[&leader], "kept").await;
     let export = logs[&leader].export();
     let text = export.to_json().unwrap();
     cluster.end().await;
@@ -34,19 +34,19 @@ async fn an_export_becomes_a_log_of_one_new_node_above_every_epoch() {
     let reign = leadership(&log, |now| now.own_term.is_some()).await.own_term.unwrap();
     assert!(reign > export.state.at().unwrap().term);
     assert!(has_host(&log, "kept"));
-    let proposed = agree(&log, "new").await;
+    let proposed = commit_host(&log, "new").await;
     assert!(proposed.index > export.state.at().unwrap().index + 3);
     let fifth = cluster.start(5).await;
     log.add_node(NodeId(5), member(5), TwoVoterPolicy::Accept).await.unwrap();
     assert!(has_host(&fifth, "kept") && has_host(&fifth, "new"));
-    agree(&log, "last").await;
-    host_arrives(&fifth, "last").await;
+    commit_host(&log, "last").await;
+    wait_for_host(&fifth, "last").await;
     assert_eq!(fifth.state(), log.state());
     cluster.end().await;
 }
 
 #[test]
-fn other_documents_are_refused() {
+fn invalid_backups_and_unknown_versions_are_refused() {
     assert!(matches!(LogBackup::from_json("{\"version\": 2}"), Err(ExportError::Version(2))));
     assert!(matches!(LogBackup::from_json("[]"), Err(ExportError::NotAnExport(_))));
 }

@@ -8,12 +8,12 @@ use decide::ids::HostId;
 use decide::{CameraId, NodeId, SiteId, Term};
 use wire::UnixMicros;
 
-use super::cluster::{Cluster, agree, has_host, host, host_arrives, leadership, member, members};
+use super::cluster::{Cluster, commit_host, has_host, host, leadership, member, members, wait_for_host};
 use crate::disk::Disk;
 use crate::{ControlLog, LogOptions, MembershipChangeError, OpenError, ProposeError, TwoVoterPolicy};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_node_alone_agrees_with_itself_and_survives_a_restart() {
+async fn a_single_node_commits_proposals_and_survives_a_restart() {
     let cluster = Cluster::new();
     let log = cluster.start(1).await;
     assert!(matches!(log.propose(host("early")).await, Err(ProposeError::NoLeader)), "not founded yet");
@@ -22,7 +22,7 @@ async fn one_node_alone_agrees_with_itself_and_survives_a_restart() {
     assert_eq!(log.state().membership(), &Membership::of([NodeId(1)]));
     assert_eq!(log.state().nodes()[&NodeId(1)].role, NodeRole::Full);
 
-    let proposed = agree(&log, "hub-1").await;
+    let proposed = commit_host(&log, "hub-1").await;
     assert_eq!(proposed.outcome, Ok(vec![]));
     let at = log.state().at().unwrap();
     assert_eq!((at.index, at.term), (proposed.index, reign));
@@ -39,7 +39,7 @@ async fn one_node_alone_agrees_with_itself_and_survives_a_restart() {
     let again = cluster.start(1).await;
     leadership(&again, |now| now.own_term.is_some_and(|term| term > reign)).await;
     assert_eq!(again.state(), before);
-    agree(&again, "hub-2").await;
+    commit_host(&again, "hub-2").await;
     assert!(has_host(&again, "hub-2"));
     assert_eq!(
         again.bootstrap(members([1]), TwoVoterPolicy::Refuse).await,
@@ -49,23 +49,23 @@ async fn one_node_alone_agrees_with_itself_and_survives_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_replaces_what_it_holds() {
+async fn a_restart_recovers_the_state_from_a_snapshot_and_later_entries() {
     let cluster = Cluster::new();
     let log = cluster.start(1).await;
     log.bootstrap(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
     leadership(&log, |now| now.own_term.is_some()).await;
     for name in ["a", "b"] {
-        agree(&log, name).await;
+        commit_host(&log, name).await;
     }
-    let last = Some(agree(&log, "c").await.index);
+    let last = Some(commit_host(&log, "c").await.index);
     log.raft().trigger().snapshot().await.unwrap();
     let waiting = log.raft().wait(Some(std::time::Duration::from_secs(30)));
     waiting.metrics(|metrics| metrics.snapshot.map(|id| id.index) == last, "snapshot").await.unwrap();
-    agree(&log, "d").await;
+    commit_host(&log, "d").await;
     let before = log.state();
     cluster.stop(1).await;
     let again = cluster.start(1).await;
-    host_arrives(&again, "d").await;
+    wait_for_host(&again, "d").await;
     let waiting = again.raft().wait(Some(std::time::Duration::from_secs(30)));
     waiting.metrics(|metrics| metrics.snapshot.map(|id| id.index) == last, "snapshot").await.unwrap();
     assert_eq!(again.status().snapshot, last);
@@ -78,16 +78,16 @@ async fn a_log_belongs_to_one_node() {
     let cluster = Cluster::new();
     cluster.start(1).await;
     cluster.stop(1).await;
-    let peers = std::sync::Arc::new(Nobody);
+    let peers = std::sync::Arc::new(UnreachablePeers);
     let options =
         LogOptions { me: NodeId(2), dir: cluster.folder(1), timing: crate::RaftTimeouts::default() };
     let error = ControlLog::open(options, peers).await.err().unwrap();
     assert!(matches!(error, OpenError::OtherNode { found: NodeId(1), me: NodeId(2), .. }), "{error}");
 }
 
-struct Nobody;
+struct UnreachablePeers;
 
-impl crate::PeerTransport for Nobody {
+impl crate::PeerTransport for UnreachablePeers {
     fn call(&self, node: NodeId, _: bytes::Bytes) -> crate::PeerResponseFuture<'_> {
         Box::pin(async move { Err(crate::PeerError::NotSent { node, why: "nobody is there".into() }) })
     }
@@ -116,19 +116,19 @@ async fn bootstrap_errors_are_explained() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_alone_knows_all_that_is_on_its_disk_before_it_leads() {
+async fn a_single_node_applies_all_stored_entries_on_startup() {
     let cluster = Cluster::new();
     let log = cluster.start(1).await;
     log.bootstrap(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
     leadership(&log, |now| now.own_term.is_some()).await;
-    agree(&log, "a").await;
+    commit_host(&log, "a").await;
     let before = log.state();
     cluster.stop(1).await;
     // A power cut takes the hint how far was committed: it is not synced.
     let disk = Disk::open(cluster.folder(1), NodeId(1)).unwrap();
     let mut change = disk.change();
     change.put("committed", &None::<()>);
-    disk.write_now(change.finish().unwrap(), true).unwrap();
+    disk.write_blocking(change.finish().unwrap(), true).unwrap();
     disk.close();
     let again = cluster.start(1).await;
     assert_eq!(again.state(), before);
@@ -137,7 +137,7 @@ async fn a_node_alone_knows_all_that_is_on_its_disk_before_it_leads() {
 
 /// The state is sent and stored as JSON, so it must round-trip, including maps keyed by names.
 #[test]
-fn the_state_survives_json() {
+fn the_state_round_trips_through_json() {
     let mut state = ControlState::with_initial_nodes([(NodeId(1), NodeRole::Witness)]);
     let (site, home) = (SiteId::new("shop").unwrap(), HostId::new("shop").unwrap());
     let kind = HostKind::Site(site.clone());

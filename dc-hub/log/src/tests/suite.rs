@@ -12,9 +12,9 @@ use crate::raft::Types;
 use crate::state_machine::StateMachine;
 use crate::store::Store;
 
-struct OnDisk;
+struct DiskStoreBuilder;
 
-impl StoreBuilder<Types, Store, StateMachine, tempfile::TempDir> for OnDisk {
+impl StoreBuilder<Types, Store, StateMachine, tempfile::TempDir> for DiskStoreBuilder {
     async fn build(&self) -> Result<(tempfile::TempDir, Store, StateMachine), StorageError<Types>> {
         let dir = tempfile::tempdir().unwrap();
         let disk = Disk::open(dir.path().join("log"), NodeId(1)).unwrap();
@@ -24,7 +24,7 @@ impl StoreBuilder<Types, Store, StateMachine, tempfile::TempDir> for OnDisk {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn openrafts_storage_suite_passes() {
-    Suite::test_all(OnDisk).await.unwrap();
+    Suite::test_all(DiskStoreBuilder).await.unwrap();
 }
 
 #[test]
@@ -33,7 +33,7 @@ fn a_batch_ends_at_its_size_limit_but_is_never_empty() {
     let disk = Disk::open(dir.path().join("log"), NodeId(1)).unwrap();
     let mut change = disk.change();
     (0..10).for_each(|index| change.put_entry(index, &"x".repeat(1000)));
-    disk.write_now(change.finish().unwrap(), false).unwrap();
+    disk.write_blocking(change.finish().unwrap(), false).unwrap();
     let count = |bytes_max| disk.entries_within::<String>(0..10, bytes_max).unwrap().len();
     assert_eq!([1, 2500, usize::MAX].map(count), [1, 3, 10]);
 }

@@ -5,7 +5,9 @@ use decide::VoteRound;
 use decide::control::{ControlCommand, Membership};
 use decide::ids::{PathId, SiteId};
 
-use super::cluster::{Cluster, agree, has_host, host, host_arrives, leadership, leads, soon};
+use super::cluster::{
+    Cluster, commit_host, has_host, host, leadership, wait_for_host, wait_for_leader, with_timeout,
+};
 use crate::ProposeError;
 use crate::message::Request;
 
@@ -16,20 +18,20 @@ fn others(leader: u64) -> [u64; 2] {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_leader_is_replaced_and_catches_up_when_it_is_back() {
-    let (cluster, mut logs, leader) = Cluster::three().await;
+    let (cluster, mut logs, leader) = Cluster::start_three().await;
     let [a, b] = others(leader);
     leadership(&logs[&a], |now| now.leader == Some(NodeId(leader))).await;
-    agree(&logs[&a], "first").await;
+    commit_host(&logs[&a], "first").await;
     assert!(has_host(&logs[&leader], "first"), "applied at the leader when it is answered");
 
     cluster.stop(leader).await;
     logs.remove(&leader);
-    let next = leads(logs.values()).await;
-    agree(&logs[&next], "second").await;
+    let next = wait_for_leader(logs.values()).await;
+    commit_host(&logs[&next], "second").await;
 
     let back = cluster.start(leader).await;
     for log in [&logs[&a], &logs[&b], &back] {
-        host_arrives(log, "second").await;
+        wait_for_host(log, "second").await;
     }
     assert_eq!(logs[&a].state(), logs[&b].state());
     assert_eq!(back.state(), logs[&a].state());
@@ -37,9 +39,9 @@ async fn a_dead_leader_is_replaced_and_catches_up_when_it_is_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_stops_in_good_order_is_followed_at_once() {
-    let (cluster, mut logs, leader) = Cluster::three().await;
-    agree(&logs[&leader], "first").await;
+async fn a_leader_hands_over_without_waiting_for_an_election_timeout() {
+    let (cluster, mut logs, leader) = Cluster::start_three().await;
+    commit_host(&logs[&leader], "first").await;
     let before = logs[&leader].status().term;
     let [a, b] = others(leader);
     logs[&a].hand_over().await;
@@ -48,15 +50,15 @@ async fn a_leader_that_stops_in_good_order_is_followed_at_once() {
     leadership(&logs[&leader], |now| now.leader.is_some_and(|next| next != NodeId(leader))).await;
     cluster.stop(leader).await;
     logs.remove(&leader);
-    let next = leads(logs.values()).await;
-    agree(&logs[&next], "second").await;
+    let next = wait_for_leader(logs.values()).await;
+    commit_host(&logs[&next], "second").await;
     assert_eq!(logs[&a].status().term.0.max(logs[&b].status().term.0), before.0 + 1, "no election");
     cluster.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_minority_agrees_on_nothing_and_says_that_it_does_not_know() {
-    let (cluster, logs, leader) = Cluster::three().await;
+async fn an_isolated_leader_commits_nothing_and_reports_an_unknown_outcome() {
+    let (cluster, logs, leader) = Cluster::start_three().await;
     let [a, b] = others(leader);
     cluster.cut([leader]);
     // It still believes that it leads, and puts this into its own log: what becomes of it is open.
@@ -67,18 +69,18 @@ async fn a_minority_agrees_on_nothing_and_says_that_it_does_not_know() {
     let refused = logs[&leader].propose(host("later")).await.unwrap_err();
     assert!(matches!(refused, ProposeError::NoLeader), "{refused}");
 
-    let next = leads([&logs[&a], &logs[&b]]).await;
-    agree(&logs[&next], "majority").await;
+    let next = wait_for_leader([&logs[&a], &logs[&b]]).await;
+    commit_host(&logs[&next], "majority").await;
     assert!(!has_host(&logs[&leader], "majority"));
     cluster.cut([]);
-    host_arrives(&logs[&leader], "majority").await;
+    wait_for_host(&logs[&leader], "majority").await;
     assert!(!has_host(&logs[&leader], "alone"), "another leader's entry stands in its place");
     cluster.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_that_comes_back_does_not_depose_a_leader_who_is_well() {
-    let (cluster, logs, leader) = Cluster::three().await;
+async fn a_rejoining_follower_does_not_depose_a_healthy_leader() {
+    let (cluster, logs, leader) = Cluster::start_three().await;
     let reign = logs[&leader].leadership().borrow().own_term;
     let [a, _] = others(leader);
     cluster.cut([a]);
@@ -86,15 +88,15 @@ async fn a_follower_that_comes_back_does_not_depose_a_leader_who_is_well() {
     tokio::time::sleep(crate::RaftTimeouts::default().election_max * 4).await;
     assert_eq!(logs[&a].status().term, logs[&leader].status().term, "asked, and never raised the term");
     cluster.cut([]);
-    agree(&logs[&leader], "after").await;
-    host_arrives(&logs[&a], "after").await;
+    commit_host(&logs[&leader], "after").await;
+    wait_for_host(&logs[&a], "after").await;
     assert_eq!(logs[&leader].leadership().borrow().own_term, reign);
     cluster.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_voter_cannot_be_impersonated() {
-    let (cluster, logs, leader) = Cluster::three().await;
+    let (cluster, logs, leader) = Cluster::start_three().await;
     let [a, b] = others(leader);
     leadership(&logs[&a], |now| now.leader == Some(NodeId(leader))).await;
     let word = |voter: u64| ControlCommand::VoteHeard {
@@ -105,7 +107,7 @@ async fn a_voter_cannot_be_impersonated() {
     };
     assert!(matches!(logs[&a].propose(word(b)).await, Err(ProposeError::NotYours { .. })));
     // A follower's program that doesn't check is checked at the leader.
-    let request = logs[&a].calls().seal(None, Request::Propose(word(b))).unwrap();
+    let request = logs[&a].peer_client().encode_envelope(None, Request::Propose(word(b))).unwrap();
     let answer = logs[&leader].handle(NodeId(a), request).await;
     assert!(String::from_utf8_lossy(&answer).contains("NotDone"), "{answer:?}");
     let own = logs[&a].propose(word(a)).await.unwrap();
@@ -117,17 +119,17 @@ async fn a_voter_cannot_be_impersonated() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_replica_publishes_the_same_states_in_order() {
-    let (cluster, logs, _) = Cluster::three().await;
+    let (cluster, logs, _) = Cluster::start_three().await;
     let mut follows: Vec<_> = logs.values().map(crate::ControlLog::follow).collect();
-    let leader = leads(logs.values()).await;
+    let leader = wait_for_leader(logs.values()).await;
     for n in 0..20 {
-        agree(&logs[&leader], &format!("h{n}")).await;
+        commit_host(&logs[&leader], &format!("h{n}")).await;
     }
     let mut published = Vec::new();
     for follow in &mut follows {
         let mut states = Vec::new();
         loop {
-            let applied = soon("an entry", follow.next()).await.unwrap();
+            let applied = with_timeout("an entry", follow.next()).await.unwrap();
             let hosts = applied.state.hosts().len();
             states.push((applied.index, hosts));
             if hosts == 20 {

@@ -105,7 +105,7 @@ fn the_latest_drill_permissions_of_a_site_apply() {
 }
 
 #[test]
-fn one_step_follows_the_other_at_once_and_none_is_proposed_twice_meanwhile() {
+fn registration_steps_are_proposed_promptly_and_only_once() {
     let (mut register, mut state) = (register(), founded());
     register.handle_site(facts("shop-1", 1));
     let (mut now, mut index, mut count) = (BootInstant(1_000_000), 100, 0);
@@ -166,7 +166,7 @@ fn only_the_node_with_the_vault_registers_a_site() {
 }
 
 #[test]
-fn the_vault_of_a_node_that_was_taken_out_goes_to_the_one_that_has_the_session() {
+fn a_removed_nodes_vault_is_reassigned_to_the_node_with_the_session() {
     let (mut register, mut state) = (register(), founded());
     register.handle_site(facts("shop-1", 1));
     settle(&mut register, &mut state);
@@ -227,7 +227,7 @@ fn a_hold_confirmation_is_proposed_at_once_and_only_if_it_has_an_effect() {
 }
 
 #[test]
-fn a_hold_that_ended_goes_from_the_log_a_day_later_by_a_clock_that_is_believed() {
+fn an_ended_hold_expires_a_day_later_if_the_clock_is_trusted() {
     let (mut register, mut state) = (register(), founded());
     register.handle_site(facts("shop-1", 1));
     settle(&mut register, &mut state);

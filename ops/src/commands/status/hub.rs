@@ -100,7 +100,7 @@ fn vault_rows(vault: &VaultStatus, holds: &HoldCounts, head: &mut Table) {
     if let Some(held) = held(holds, &archive.retention) {
         head.row([cell("held"), cell(held).tone(Tone::of(holds.not_confirmed_by.is_empty()))]);
     }
-    head.stopped(archive.stopped.as_deref());
+    head.add_stopped_row(archive.stopped.as_deref());
 }
 
 fn held(holds: &HoldCounts, here: &Retention) -> Option<String> {

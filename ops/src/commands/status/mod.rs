@@ -48,7 +48,7 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 fn show(args: &Args) -> anyhow::Result<bool> {
     let target = args.target.open()?;
     let path = if args.all || args.json { "/status" } else { "/status?brief=true" };
-    let response = target.ask_for::<Status>("status", path)?;
+    let response = target.get_typed::<Status>("status", path)?;
     let status = response.value;
     let view = View { at: target.base(), clock: Clock::system().at(response.now), colours: super::colours() };
     if args.workers {

@@ -20,7 +20,7 @@ pub(super) fn describe(site: &AgentStatus, view: &View<'_>) -> String {
         let bytes = retention.kept_bytes.map_or("not measured yet".to_owned(), human::bytes);
         head.row([cell("held"), cell(format!("{}, {bytes}", human::count(retention.holds, "hold")))]);
     }
-    head.stopped(site.archive.stopped.as_deref());
+    head.add_stopped_row(site.archive.stopped.as_deref());
     match &site.hub {
         None => head.row([cell("hub"), cell("none configured")]),
         Some(hub) => link(site, hub, view, &mut head),

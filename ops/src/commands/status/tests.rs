@@ -156,7 +156,7 @@ shop-3/till-1  unknown since 22:12:38 (42 s): no heartbeats from the site
 }
 
 #[test]
-fn scripts_find_what_they_rely_on() {
+fn json_output_has_the_fields_that_scripts_use() {
     let mut value = hub();
     value["sites"]["shop-2"]["clock_offset_us"] = json!(7_200_000_000_i64);
     let output: Value = serde_json::from_str(&script::to_json(read(&value), "").unwrap()).unwrap();
@@ -207,7 +207,7 @@ fn many_cameras_with_the_same_problem_take_one_line() {
 }
 
 #[test]
-fn a_site_whose_cameras_are_not_known_yet_is_not_said_to_be_well() {
+fn an_unknown_recording_state_is_a_problem() {
     let mut value = hub();
     value["recording"] = json!({});
     let (_, problems) = describe(&value);
@@ -265,7 +265,7 @@ fn pending_holds_are_shown_with_the_sites_they_wait_for() {
 }
 
 #[test]
-fn a_site_that_never_came_and_one_that_fell_silent_are_problems() {
+fn absent_sites_silent_sites_and_a_stopped_vault_are_problems() {
     let mut value = hub();
     value["sites"]["shop-2"]["connected"] = true.into();
     value["recording"]["shop-6"] = json!({ "vault_here": true, "cameras": [] });
@@ -335,7 +335,7 @@ fn an_invalid_status_is_not_shown() {
 }
 
 #[test]
-fn certificates_that_end_soon_are_problems_and_removed_sites_are_none() {
+fn expiring_certificates_are_problems_but_removed_sites_are_not() {
     let warning = "the certificate of site shop-1 expires in 6 days";
     let certificates = json!([
         { "holder": "site shop-1", "expires_us": 0, "warning": warning },

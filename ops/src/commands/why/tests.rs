@@ -25,7 +25,7 @@ fn camera(id: &str, recorded_now: Value, by: Value, detail: Value) -> Value {
 }
 
 #[test]
-fn a_standby_with_authority_that_records_nothing_is_not_said_to_record() {
+fn an_idle_standby_with_authority_is_not_shown_as_recording() {
     let life = json!({ "Standby": { "host": "hub-1", "mode": "Recording" } });
     let down = "the site's recorder is down; the site's configuration wants no standby";
     let cameras = json!([camera("till-1", json!(false), Value::Null, json!(down))]);

@@ -84,7 +84,7 @@ fn a_session_ends_on_expiry_sign_out_or_password_change() {
 }
 
 #[test]
-fn a_backup_forges_no_session() {
+fn removing_the_session_key_invalidates_all_sessions() {
     let mut accounts = with_administrator();
     let token = accounts.session_key().unwrap().seal(&Session::new(name("ada"), NOW));
     accounts.forget_session_key();
@@ -94,7 +94,7 @@ fn a_backup_forges_no_session() {
 }
 
 #[test]
-fn rights_hold_where_they_were_given() {
+fn rights_apply_only_within_the_scope_of_their_grant() {
     let mut accounts = with_administrator();
     let region = LabelName::new("region").unwrap();
     let labels = BTreeMap::from([(region.clone(), "north".to_owned())]);

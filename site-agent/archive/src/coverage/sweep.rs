@@ -15,7 +15,7 @@ use super::{
 
 /// The kind of a candidate. The first one is preferred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Class {
+enum CandidateKind {
     Held,
     Tail,
     Arriving,
@@ -32,7 +32,7 @@ enum Class {
 struct Candidate<'a> {
     start: UnixMicros,
     end: UnixMicros,
-    class: Class,
+    class: CandidateKind,
     /// Among explanations of a gap, that of the site's own recorder is preferred.
     by_site: bool,
     precedence: Precedence,
@@ -132,7 +132,7 @@ impl<'a> Sweep<'a> {
             (candidate.class, cause, candidate.precedence, among_equals)
         });
         let best = candidates.get(self.shown?)?;
-        if best.class <= Class::Arriving {
+        if best.class <= CandidateKind::Arriving {
             self.running = best.ledger.as_ref();
         }
         Some(best)
@@ -144,8 +144,9 @@ impl<'a> Sweep<'a> {
         let active = || self.active.iter().map(|index| (*index, &self.candidates[*index]));
         let Some(class) = active().map(|(_, candidate)| candidate.class).min() else { return Vec::new() };
         let order = |candidate: &Candidate<'_>| Some((candidate.precedence, candidate.own?));
-        let own =
-            || active().filter(|(_, one)| one.class == class && class < Class::Lost && one.own.is_some());
+        let own = || {
+            active().filter(|(_, one)| one.class == class && class < CandidateKind::Lost && one.own.is_some())
+        };
         let Some((_, first)) = own().min_by_key(|(_, one)| order(one)) else { return Vec::new() };
         own()
             .filter(|(_, one)| one.ledger != first.ledger && order(one) > order(first))
@@ -170,34 +171,34 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
                 place: RecordingCompleteness::Held,
                 acked: recording.acked,
             };
-            (Class::Held, what)
+            (CandidateKind::Held, what)
         } else if let Some(cause) = lost() {
             let detail = match (recording.acked, cause) {
                 (true, GapCause::Expired) => "deleted here; the hub had a copy at that time",
                 _ => "recorded, but deleted or lost",
             };
-            (Class::Lost, SpanKind::Gap { cause, detail: detail.to_owned() })
+            (CandidateKind::Lost, SpanKind::Gap { cause, detail: detail.to_owned() })
         } else if known.replicate.stays_at_site() && known.viewpoint != Viewpoint::Recorder {
             let replicate = known.replicate;
-            (Class::Arriving, SpanKind::AtSite { ledger, seq: recording.seq, replicate })
+            (CandidateKind::Arriving, SpanKind::AtSite { ledger, seq: recording.seq, replicate })
         } else if recording.away {
             let detail =
                 "on a disk that is missing; it becomes available when another copy arrives or the disk is back";
-            (Class::Lost, SpanKind::Gap { cause: GapCause::DiskLost, detail: detail.to_owned() })
+            (CandidateKind::Lost, SpanKind::Gap { cause: GapCause::DiskLost, detail: detail.to_owned() })
         } else if recording.damaged {
             let detail = "damaged here; another copy was requested".to_owned();
-            (Class::Lost, SpanKind::Gap { cause: GapCause::Corrupt, detail })
+            (CandidateKind::Lost, SpanKind::Gap { cause: GapCause::Corrupt, detail })
         } else if known.viewpoint == Viewpoint::Recorder && recording.missing {
-            (Class::Arriving, SpanKind::Arriving { ledger, seq: recording.seq, restoring: true })
+            (CandidateKind::Arriving, SpanKind::Arriving { ledger, seq: recording.seq, restoring: true })
         } else if known.viewpoint == Viewpoint::Recorder && recording.acked && recording.gone {
             // It isn't fetched because there are other recordings of this time, or because it is too old.
             let detail = "not stored here; the hub had a copy when it was last asked".to_owned();
-            (Class::Lost, SpanKind::Gap { cause: GapCause::Expired, detail })
+            (CandidateKind::Lost, SpanKind::Gap { cause: GapCause::Expired, detail })
         } else if known.viewpoint == Viewpoint::Recorder {
             let detail = format!("entry {} exists, but its footage is missing", recording.seq);
-            (Class::Lost, SpanKind::Gap { cause: GapCause::Unspecified, detail })
+            (CandidateKind::Lost, SpanKind::Gap { cause: GapCause::Unspecified, detail })
         } else {
-            (Class::Arriving, SpanKind::Arriving { ledger, seq: recording.seq, restoring: false })
+            (CandidateKind::Arriving, SpanKind::Arriving { ledger, seq: recording.seq, restoring: false })
         };
         let (start, end) = (recording.start, visible_end(recording.start, recording.end));
         let (precedence, unchecked) = (recording.precedence(), !recording.clock_checked);
@@ -210,7 +211,7 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
     let tails = known.tails.iter().map(|tail| Candidate {
         start: tail.start,
         end: visible_end(tail.start, tail.end),
-        class: Class::Tail,
+        class: CandidateKind::Tail,
         by_site: false,
         precedence: Precedence::Prompt,
         own: None,
@@ -228,7 +229,7 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
     let gaps = known.gaps.iter().map(|gap| Candidate {
         start: gap.start,
         end: gap.end,
-        class: if gap.is_absence() { Class::Absence } else { Class::Gap },
+        class: if gap.is_absence() { CandidateKind::Absence } else { CandidateKind::Gap },
         by_site: gap.by_site,
         precedence: Precedence::Prompt,
         own: None,
@@ -240,7 +241,7 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
     let gone = known.gone.iter().map(|gone| Candidate {
         start: gone.start,
         end: gone.end,
-        class: Class::GoneSpan,
+        class: CandidateKind::GoneSpan,
         by_site: false,
         precedence: Precedence::Prompt,
         own: None,

@@ -105,7 +105,7 @@ fn footage_at_the_site_is_marked_and_becomes_a_gap_when_deleted_there() {
 }
 
 #[test]
-fn every_kind_of_hole_is_named() {
+fn every_gap_in_coverage_has_a_cause() {
     let known = StreamHistory {
         recordings: vec![recording(1, 0, 100, 110), recording(1, 1, 110, 120), recording(2, 0, 205, 230)],
         gaps: vec![GapEntry {
@@ -138,7 +138,7 @@ fn every_kind_of_hole_is_named() {
 }
 
 #[test]
-fn stops_and_crashes_differ_and_the_recorder_explains_the_present() {
+fn gap_causes_distinguish_stops_crashes_and_the_current_recorder_state() {
     let mut known = StreamHistory {
         recordings: vec![recording(1, 0, 0, 10), recording(2, 0, 20, 30)],
         runs: vec![
@@ -162,7 +162,7 @@ fn stops_and_crashes_differ_and_the_recorder_explains_the_present() {
 
 /// A recorder is killed at 140 and is back at 150; its standby takes over where it can.
 #[test]
-fn one_death_is_one_cause_whatever_the_standby_did_to_a_camera_before() {
+fn a_crash_gap_is_host_down_regardless_of_earlier_standby_activity() {
     let killed = run(1, 100, 100, true); // within its first segment, which the next run recovers
     let again = run(3, 150, 180, false);
     let recovered = vec![recording(3, 0, 100, 140), recording(3, 1, 151, 180)];
@@ -206,7 +206,7 @@ fn one_death_is_one_cause_whatever_the_standby_did_to_a_camera_before() {
 }
 
 #[test]
-fn a_standby_that_was_told_to_stop_is_the_cause_only_where_nothing_is_known_of_the_site() {
+fn a_stopped_standby_explains_a_gap_only_if_no_site_run_is_known() {
     let standby = RecorderRun { by_site: false, end: Some(RunEndReason::Stopped), ..run(2, 10, 20, true) };
     let mut known = StreamHistory {
         recordings: vec![recording(2, 0, 10, 19)],
@@ -221,7 +221,7 @@ fn a_standby_that_was_told_to_stop_is_the_cause_only_where_nothing_is_known_of_t
 }
 
 #[test]
-fn a_camera_that_is_taken_out_of_the_configuration_is_not_missing() {
+fn a_removed_camera_is_shown_as_not_scheduled() {
     let known = StreamHistory {
         recordings: vec![recording(1, 0, 0, 10), recording(4, 0, 61, 80)],
         gaps: vec![gap(60, 61, GapCause::Starting)],
@@ -237,7 +237,7 @@ fn a_camera_that_is_taken_out_of_the_configuration_is_not_missing() {
 }
 
 #[test]
-fn overlapping_origins_change_hands_only_where_a_recording_ends() {
+fn coverage_switches_between_overlapping_origins_only_at_segment_ends() {
     let known = StreamHistory {
         recordings: vec![
             recording(1, 0, 0, 10),
@@ -263,7 +263,7 @@ fn run_of(origin: u8, start: i64, segments: u64, after: i64) -> Vec<RecordedSegm
 }
 
 #[test]
-fn what_comes_later_hides_nothing_that_is_there() {
+fn footage_received_later_does_not_hide_existing_footage() {
     // Longer, and begun earlier: whoever forges chooses that.
     let forged = heard(recording(9, 0, 95, 700), 5_000);
     let known = StreamHistory {
@@ -293,7 +293,7 @@ fn what_comes_later_hides_nothing_that_is_there() {
 }
 
 #[test]
-fn two_recorders_side_by_side_don_t_take_turns() {
+fn coverage_does_not_alternate_between_site_and_standby() {
     let standby = |recording| RecordedSegment { by_site: false, ..recording };
     let beside: Vec<_> = run_of(2, 4, 5, 1).into_iter().map(standby).collect();
     let known = StreamHistory {
@@ -336,7 +336,7 @@ fn footage_from_a_repeated_time_range_is_hidden_after_the_clock_is_set_back() {
 }
 
 #[test]
-fn what_the_hub_gives_back_is_restoring_until_it_is_here_or_not_wanted() {
+fn missing_footage_is_shown_as_restoring_until_fetched_or_unwanted() {
     let returned = RecordedSegment { held: false, acked: true, missing: true, ..recording(2, 0, 10, 20) };
     let mut known = StreamHistory {
         recordings: vec![recording(1, 0, 0, 10), returned, recording(3, 0, 18, 30)],
@@ -509,7 +509,7 @@ proptest! {
     }
 
     #[test]
-    fn an_entry_explains_before_the_runs_do(known in known()) {
+    fn gap_entries_take_precedence_over_causes_inferred_from_runs(known in known()) {
         for span in coverage_spans(&known, at(0), at(250)) {
             let gap = known.gaps.iter().any(|gap| gap.start <= span.start && span.start < gap.end);
             if gap {
@@ -524,7 +524,7 @@ proptest! {
 }
 
 #[test]
-fn what_was_recorded_by_a_clock_that_was_wrong_hides_nothing() {
+fn footage_with_a_wrong_clock_does_not_hide_footage_with_a_checked_clock() {
     let by_checked = |recording| RecordedSegment { clock_checked: true, ..recording };
     // A clock that was ahead claimed 100 to 110 before it was set back, in this run or in the one before.
     for wrong in [recording(1, 0, 100, 110), recording(2, 0, 100, 110)] {

@@ -36,15 +36,15 @@ fn ids(obeyed: &Holds) -> Vec<i64> {
 }
 
 #[test]
-fn what_is_confirmed_is_obeyed_also_after_a_restart() {
+fn confirmed_holds_survive_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let (kept, obeyed) = run(dir.path(), HUB);
-    assert_eq!((kept.confirms(), ids(&obeyed)), (None, vec![]));
-    assert!(kept.take(&update(1, 5, &[4, 5])).unwrap());
-    assert_eq!(kept.confirms(), Some(Digest::of(&update(1, 5, &[4, 5]))));
+    assert_eq!((kept.confirmed_digest(), ids(&obeyed)), (None, vec![]));
+    assert!(kept.apply_update(&update(1, 5, &[4, 5])).unwrap());
+    assert_eq!(kept.confirmed_digest(), Some(Digest::of(&update(1, 5, &[4, 5]))));
     assert_eq!(ids(&obeyed), [4, 5]);
     let (kept, obeyed) = run(dir.path(), HUB);
-    assert_eq!(kept.confirms(), Some(Digest::of(&update(1, 5, &[4, 5]))));
+    assert_eq!(kept.confirmed_digest(), Some(Digest::of(&update(1, 5, &[4, 5]))));
     assert_eq!(ids(&obeyed), [4, 5]);
 }
 
@@ -52,11 +52,11 @@ fn what_is_confirmed_is_obeyed_also_after_a_restart() {
 fn stale_updates_lift_no_holds_and_newer_ones_do() {
     let dir = tempfile::tempdir().unwrap();
     let (kept, obeyed) = run(dir.path(), HUB);
-    kept.take(&update(1, 5, &[4, 5])).unwrap();
-    assert!(!kept.take(&update(1, 4, &[4])).unwrap());
-    assert!(!kept.take(&update(1, 5, &[4, 5])).unwrap());
+    kept.apply_update(&update(1, 5, &[4, 5])).unwrap();
+    assert!(!kept.apply_update(&update(1, 4, &[4])).unwrap());
+    assert!(!kept.apply_update(&update(1, 5, &[4, 5])).unwrap());
     assert_eq!(ids(&obeyed), [4, 5]);
-    assert!(kept.take(&update(1, 6, &[5])).unwrap());
+    assert!(kept.apply_update(&update(1, 6, &[5])).unwrap());
     assert_eq!(ids(&obeyed), [5]);
 }
 
@@ -64,38 +64,42 @@ fn stale_updates_lift_no_holds_and_newer_ones_do() {
 fn a_hub_restored_from_a_backup_or_another_hub_ends_no_hold() {
     let dir = tempfile::tempdir().unwrap();
     let (kept, obeyed) = run(dir.path(), HUB);
-    kept.take(&update(1, 9, &[4, 9])).unwrap();
-    kept.take(&update(2, 4, &[4])).unwrap();
-    assert_eq!(kept.confirms(), Some(Digest::of(&update(2, 4, &[4]))), "what it was told, and no more");
+    kept.apply_update(&update(1, 9, &[4, 9])).unwrap();
+    kept.apply_update(&update(2, 4, &[4])).unwrap();
+    assert_eq!(
+        kept.confirmed_digest(),
+        Some(Digest::of(&update(2, 4, &[4]))),
+        "what it was told, and no more"
+    );
     assert_eq!(ids(&obeyed), [4, 9], "9 was placed after the backup");
-    kept.take(&update(2, 5, &[])).unwrap();
+    kept.apply_update(&update(2, 5, &[])).unwrap();
     assert_eq!(ids(&obeyed), [9], "4 was lifted");
     let (kept, obeyed) = run(dir.path(), "elsewhere.example.test:7443");
-    assert_eq!((kept.confirms(), ids(&obeyed)), (None, vec![9]));
-    kept.take(&update(0, 1, &[1])).unwrap();
+    assert_eq!((kept.confirmed_digest(), ids(&obeyed)), (None, vec![9]));
+    kept.apply_update(&update(0, 1, &[1])).unwrap();
     assert_eq!(ids(&obeyed), [1, 9]);
 }
 
 #[test]
-fn what_cannot_be_written_is_obeyed_and_not_confirmed() {
+fn holds_that_cannot_be_saved_are_enforced_but_not_confirmed() {
     let dir = tempfile::tempdir().unwrap();
     let (kept, obeyed) = run(dir.path(), HUB);
-    kept.take(&update(1, 5, &[5])).unwrap();
+    kept.apply_update(&update(1, 5, &[5])).unwrap();
     // A folder in its place, with something in it: neither replaced nor deleted.
     std::fs::create_dir_all(dir.path().join("holds.json.new/full")).unwrap();
-    assert!(kept.take(&update(1, 6, &[5, 6])).is_err());
-    assert_eq!((kept.confirms(), ids(&obeyed)), (None, vec![5, 6]));
+    assert!(kept.apply_update(&update(1, 6, &[5, 6])).is_err());
+    assert_eq!((kept.confirmed_digest(), ids(&obeyed)), (None, vec![5, 6]));
     assert!(kept.status_json()["trouble"].is_string());
     std::fs::remove_dir_all(dir.path().join("holds.json.new")).unwrap();
-    assert!(kept.take(&update(1, 6, &[5, 6])).unwrap(), "told again");
-    assert_eq!(kept.confirms(), Some(Digest::of(&update(1, 6, &[5, 6]))));
+    assert!(kept.apply_update(&update(1, 6, &[5, 6])).unwrap(), "told again");
+    assert_eq!(kept.confirmed_digest(), Some(Digest::of(&update(1, 6, &[5, 6]))));
 }
 
 #[test]
 fn an_unreadable_file_holds_everything_until_the_hub_resends() {
     let dir = tempfile::tempdir().unwrap();
     let (kept, _) = run(dir.path(), HUB);
-    kept.take(&update(1, 5, &[5])).unwrap();
+    kept.apply_update(&update(1, 5, &[5])).unwrap();
     let file = dir.path().join(FILE);
     let whole = std::fs::read(&file).unwrap();
     std::fs::write(&file, &whole[..whole.len() / 2]).unwrap();
@@ -103,23 +107,25 @@ fn an_unreadable_file_holds_everything_until_the_hub_resends() {
     for _ in 0..2 {
         let (kept, obeyed) = run(dir.path(), HUB);
         assert!(
-            obeyed.is_unknown() && kept.confirms().is_none() && kept.status_json()["trouble"].is_string()
+            obeyed.is_unknown()
+                && kept.confirmed_digest().is_none()
+                && kept.status_json()["trouble"].is_string()
         );
     }
     let (kept, obeyed) = run(dir.path(), HUB);
-    kept.take(&update(1, 5, &[5])).unwrap();
+    kept.apply_update(&update(1, 5, &[5])).unwrap();
     assert_eq!((ids(&obeyed), obeyed.is_unknown()), (vec![5], false));
     assert!(kept.status_json()["trouble"].is_null());
 }
 
 #[test]
-fn more_than_the_limits_is_refused_whole() {
+fn an_update_with_too_many_holds_is_rejected_entirely() {
     let dir = tempfile::tempdir().unwrap();
     let (kept, obeyed) = run(dir.path(), HUB);
-    kept.take(&update(1, 5, &[5])).unwrap();
+    kept.apply_update(&update(1, 5, &[5])).unwrap();
     let many: Vec<u64> = (0..33).collect();
-    assert!(kept.take(&update(1, 6, &many)).is_err());
-    assert_eq!((kept.confirms(), ids(&obeyed)), (Some(Digest::of(&update(1, 5, &[5]))), vec![5]));
+    assert!(kept.apply_update(&update(1, 6, &many)).is_err());
+    assert_eq!((kept.confirmed_digest(), ids(&obeyed)), (Some(Digest::of(&update(1, 5, &[5]))), vec![5]));
 }
 
 proptest! {
@@ -137,7 +143,7 @@ proptest! {
         let of = |generation: u64, revision: u64| [revision + 100 * generation, 1000 + generation];
         for (generation, revision, restart) in tellings {
             let ids_told = of(generation, revision);
-            kept.take(&update(generation, revision, &ids_told)).unwrap();
+            kept.apply_update(&update(generation, revision, &ids_told)).unwrap();
             if newest.is_none_or(|newest| (generation, revision) > newest) {
                 if let Some(before) = newest.filter(|newest| newest.0 != generation) {
                     left.extend(of(before.0, before.1));
@@ -149,7 +155,7 @@ proptest! {
             }
             let (generation, revision) = newest.unwrap();
             let now = of(generation, revision);
-            prop_assert_eq!(kept.confirms(), Some(Digest::of(&update(generation, revision, &now))));
+            prop_assert_eq!(kept.confirmed_digest(), Some(Digest::of(&update(generation, revision, &now))));
             let expected: std::collections::BTreeSet<i64> = left.iter().chain(&now).map(|id| *id as i64).collect();
             prop_assert_eq!(ids(&obeyed), expected.into_iter().collect::<Vec<_>>());
         }

@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_jump_is_doubted_until_the_clocks_agree_or_a_person_says_so() {
+    fn a_jump_is_distrusted_until_the_clocks_agree_or_an_operator_confirms() {
         let mut guard = ClockGuard::new(None, &reading("a", 1000 * HOURS, HOURS));
         assert_eq!(guard.update(&reading("a", 1010 * HOURS, 11 * HOURS)), ClockTrust::Trusted);
         assert_eq!(guard.update(&reading("a", 1011 * HOURS + 50 * MINUTE, 12 * HOURS)), ClockTrust::Trusted);
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restart_forgets_nothing_of_the_same_boot() {
+    fn jumps_are_detected_across_restarts_within_one_boot() {
         let known = ClockGuard::new(None, &reading("a", 1000 * HOURS, 0)).known().clone();
         let guard = ClockGuard::new(Some(known.clone()), &reading("a", 3000 * HOURS, HOURS));
         assert!(matches!(guard.trust(), ClockTrust::Jumped(_)));

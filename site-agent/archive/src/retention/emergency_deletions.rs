@@ -18,7 +18,7 @@ pub fn allows_emergency_deletion(
     file: &SegmentFile,
     acked: bool,
 ) -> bool {
-    let holds = holds.during();
+    let holds = holds.lock_for_step();
     let camera = CameraKey::of(&file.site, &file.ledger);
     let keeps = |hold: &super::plan::Hold| hold.keeps(UnixMicros::MIN, &camera, file.start, file.end);
     let safe = acked || !rules.acked_by_hub || rules.stays_at_site(&file.ledger);

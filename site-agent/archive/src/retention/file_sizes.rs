@@ -33,7 +33,7 @@ impl FileSizes {
     }
 
     /// Counts the next few folders.
-    pub(super) fn count_on(&mut self) -> Result<()> {
+    pub(super) fn count_next_folders(&mut self) -> Result<()> {
         for (camera, folder) in self.folders.drain(self.folders.len().saturating_sub(FOLDERS)..) {
             let files = layout::list_names(&folder)?.into_iter().map(|name| folder.join(name));
             let files = files.filter(|file| layout::parse_segment_number(file).is_some());

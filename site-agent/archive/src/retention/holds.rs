@@ -13,10 +13,10 @@ use super::plan::{CameraKey, Hold};
 use crate::store::{Archive, Result};
 
 #[derive(Debug, Default)]
-pub struct Holds(RwLock<Now>);
+pub struct Holds(RwLock<HoldsState>);
 
 #[derive(Debug, Default)]
-pub(super) struct Now {
+pub(super) struct HoldsState {
     pub(super) holds: Vec<Hold>,
     /// Why nothing may be deleted: the holds are unknown, or a person has to check something first.
     pub(super) unknown: Option<String>,
@@ -25,31 +25,31 @@ pub(super) struct Now {
 impl Holds {
     /// The holds aren't known yet: nothing is deleted until [`Holds::set`].
     pub fn unknown(why: &str) -> Self {
-        Self(RwLock::new(Now { holds: Vec::new(), unknown: Some(why.to_owned()) }))
+        Self(RwLock::new(HoldsState { holds: Vec::new(), unknown: Some(why.to_owned()) }))
     }
 
     /// All holds, including expired ones.
     pub fn now(&self) -> Vec<Hold> {
-        self.during().holds.clone()
+        self.lock_for_step().holds.clone()
     }
 
     pub fn is_unknown(&self) -> bool {
-        self.during().unknown.is_some()
+        self.lock_for_step().unknown.is_some()
     }
 
     /// Why nothing may be deleted, if so.
     pub fn suspension_reason(&self) -> Option<String> {
-        self.during().unknown.clone()
+        self.lock_for_step().unknown.clone()
     }
 
     /// Replaces the holds. Blocks until the current step of retention has ended.
     pub fn set(&self, holds: Vec<Hold>) {
-        *self.write() = Now { holds, unknown: None };
+        *self.write() = HoldsState { holds, unknown: None };
     }
 
     /// Replaces the holds, but nothing is deleted until [`Holds::set`]. Blocks as well.
     pub fn set_suspended(&self, holds: Vec<Hold>, why: String) {
-        *self.write() = Now { holds, unknown: Some(why) };
+        *self.write() = HoldsState { holds, unknown: Some(why) };
     }
 
     /// Nothing is deleted from now on, until [`Holds::set`]. Blocks as well.
@@ -57,12 +57,12 @@ impl Holds {
         self.write().unknown = Some(why);
     }
 
-    fn write(&self) -> RwLockWriteGuard<'_, Now> {
+    fn write(&self) -> RwLockWriteGuard<'_, HoldsState> {
         self.0.write().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Locks the holds for a step of retention.
-    pub(super) fn during(&self) -> RwLockReadGuard<'_, Now> {
+    pub(super) fn lock_for_step(&self) -> RwLockReadGuard<'_, HoldsState> {
         self.0.read().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -79,14 +79,14 @@ pub(super) type KeptBytes = BTreeMap<CameraKey, u64>;
 
 /// Measures how much holds keep, in a separate thread, since they may keep a million segments.
 #[derive(Default)]
-pub(super) struct Measure {
+pub(super) struct HeldBytesMeter {
     /// The holds that are measured.
     holds: Vec<Hold>,
-    last: Arc<Mutex<Last>>,
+    last: Arc<Mutex<LastMeasurement>>,
 }
 
 #[derive(Default)]
-struct Last {
+struct LastMeasurement {
     /// Counts changes of the holds, to ignore results for earlier ones.
     change: u64,
     kept: Option<KeptBytes>,
@@ -95,7 +95,7 @@ struct Last {
     running: bool,
 }
 
-impl Measure {
+impl HeldBytesMeter {
     /// The last result for these holds. `None` if they haven't been measured yet.
     pub(super) fn kept(&mut self, archive: &Archive, in_force: &[Hold]) -> Option<KeptBytes> {
         let mut last = lock(&self.last);
@@ -148,7 +148,7 @@ impl Measure {
     }
 }
 
-fn lock(last: &Mutex<Last>) -> MutexGuard<'_, Last> {
+fn lock(last: &Mutex<LastMeasurement>) -> MutexGuard<'_, LastMeasurement> {
     last.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -200,7 +200,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_several_holds_keep_counts_once() {
+    fn overlapping_hold_ranges_are_merged() {
         let ranges = [(5, 9), (0, 3), (2, 4), (9, 12)].map(|(from, to)| (UnixMicros(from), UnixMicros(to)));
         let expected = [(0, 4), (5, 12)].map(|(from, to)| (UnixMicros(from), UnixMicros(to)));
         assert_eq!(merged(ranges.to_vec()), expected);

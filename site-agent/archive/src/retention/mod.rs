@@ -44,7 +44,7 @@ pub use status::{RetentionSnapshot, RetentionStatus};
 
 use clock_guard::{ClockGuard, ClockReading, ClockTrust, StoredClockReading};
 use context::SurveyContext;
-use holds::{KeptBytes, Measure};
+use holds::{HeldBytesMeter, KeptBytes};
 use plan::{CameraKey, DeletionRules, DiskFreeSpace, Hold, RetentionInputs, Segment};
 use survey::Survey;
 
@@ -175,7 +175,7 @@ struct RetentionWorker {
     rules: DeletionRules,
     status: Arc<RetentionStatus>,
     survey: Survey,
-    measure: Measure,
+    measure: HeldBytesMeter,
     clock: ClockGuard,
     noted_boot_us: u64,
     making_room: BTreeSet<DiskNumber>,
@@ -201,7 +201,7 @@ impl RetentionWorker {
             settings,
             status,
             survey: Survey::default(),
-            measure: Measure::default(),
+            measure: HeldBytesMeter::default(),
             clock,
             noted_boot_us,
             making_room: BTreeSet::new(),
@@ -235,7 +235,7 @@ impl RetentionWorker {
                 }
             };
             room.answer(archive.disks().admit(0));
-            if !again || room.is_ending() {
+            if !again || room.is_stopping() {
                 break;
             }
             std::thread::sleep(PAUSE);
@@ -280,7 +280,7 @@ impl RetentionWorker {
         // Locked until the end of the step: whoever changes the holds can rely on nothing being deleted by
         // the old ones afterwards.
         let shared = self.settings.holds.clone();
-        let held_now = shared.during();
+        let held_now = shared.lock_for_step();
         let holds = &held_now.holds;
         self.rules.holds.clone_from(holds);
         let clock_good = trust == ClockTrust::Trusted;
@@ -311,7 +311,7 @@ impl RetentionWorker {
         };
         let plan = plan::plan(rules, &state, segments, STEP);
         self.making_room = plan.making_room;
-        self.status.looked(status::Looked {
+        self.status.record_step(status::StepFindings {
             free_bytes: free.values().sum(),
             ballast_bytes: self
                 .archive
@@ -328,7 +328,7 @@ impl RetentionWorker {
             unknown: held_now.unknown.clone(),
             undeletable: self.archive.undeletable_message(),
         });
-        self.archive.disk_space().explain(self.status.snapshot().full_of());
+        self.archive.disk_space().set_held_space_note(self.status.snapshot().held_space_note());
         let free = plan.free.into_iter().map(|(segment, _)| segment);
         let (indexed, unindexed): (Vec<_>, Vec<_>) = free.partition(|segment| segment.unindexed.is_none());
         let freed = self.free(groups(&self.rules, indexed.into_iter()), now.wall)?
@@ -342,8 +342,8 @@ impl RetentionWorker {
     }
 
     /// Records deletions of all groups with a single sync. Returns the number of segments.
-    fn free(&mut self, groups: Vec<Group>, at: UnixMicros) -> Result<usize> {
-        let change = |group: &Group| {
+    fn free(&mut self, groups: Vec<DeletionGroup>, at: UnixMicros) -> Result<usize> {
+        let change = |group: &DeletionGroup| {
             let ledger = self.settings.writer.ledger(&self.archive, &group.site, &group.of.stream, at)?;
             let (of, seqs, cause) = (group.of.clone(), group.seqs.clone(), group.cause);
             Ok(ArchiveChange::Free { ledger, at, of, seqs, cause })
@@ -414,7 +414,7 @@ fn kept_of(
 }
 
 /// The content of one entry about deletions: one ledger, one cause, about an hour at most.
-struct Group {
+struct DeletionGroup {
     of: LedgerId,
     site: SiteId,
     cause: GapCause,
@@ -424,8 +424,8 @@ struct Group {
     count: usize,
 }
 
-fn groups(rules: &DeletionRules, segments: impl Iterator<Item = Segment>) -> Vec<Group> {
-    let mut groups: Vec<Group> = Vec::new();
+fn groups(rules: &DeletionRules, segments: impl Iterator<Item = Segment>) -> Vec<DeletionGroup> {
+    let mut groups: Vec<DeletionGroup> = Vec::new();
     let mut last: BTreeMap<(LedgerId, i32), usize> = BTreeMap::new();
     for segment in segments {
         let cause = plan::tombstone_cause(rules, &segment);
@@ -442,7 +442,7 @@ fn groups(rules: &DeletionRules, segments: impl Iterator<Item = Segment>) -> Vec
             group.count += 1;
         } else {
             last.insert(key, groups.len());
-            groups.push(Group {
+            groups.push(DeletionGroup {
                 of: segment.ledger,
                 site: segment.camera.site,
                 cause,

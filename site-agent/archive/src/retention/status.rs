@@ -66,7 +66,7 @@ impl RetentionSnapshot {
     }
 
     /// How much of the disk is used by holds, if any.
-    pub(super) fn full_of(&self) -> Option<String> {
+    pub(super) fn held_space_note(&self) -> Option<String> {
         let see = "see `holdfast holds`";
         match self.kept_bytes {
             _ if self.holds == 0 => None,
@@ -78,7 +78,7 @@ impl RetentionSnapshot {
 }
 
 /// The findings of one step.
-pub(super) struct Looked {
+pub(super) struct StepFindings {
     pub(super) free_bytes: u64,
     pub(super) ballast_bytes: u64,
     pub(super) trust: ClockTrust,
@@ -101,13 +101,13 @@ impl RetentionStatus {
         (shown.looked && !shown.clock_in_doubt).then(wire::clock::wall)
     }
 
-    pub(super) fn looked(&self, looked: Looked) {
+    pub(super) fn record_step(&self, looked: StepFindings) {
         let mut shown = self.shown();
         (shown.holds, shown.kept_bytes) = (looked.holds, looked.kept_bytes);
-        let Looked { free_bytes, ballast_bytes, trust, stuck, unknown, undeletable, .. } = looked;
+        let StepFindings { free_bytes, ballast_bytes, trust, stuck, unknown, undeletable, .. } = looked;
         shown.looked = true;
         shown.suspended = unknown.is_some();
-        let full_of = shown.full_of();
+        let full_of = shown.held_space_note();
         if stuck && !shown.stuck {
             let holds = full_of.as_deref();
             tracing::error!(

@@ -80,7 +80,7 @@ fn cause_at(archive: &Archive, at_s: i64) -> Option<GapCause> {
 }
 
 #[test]
-fn what_is_acked_goes_first_and_the_timeline_says_why() {
+fn acked_footage_is_deleted_first_and_the_timeline_shows_the_cause() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 6);
     ack(&archive, RUN, 2..4);
@@ -186,7 +186,7 @@ fn footage_of_a_removed_camera_expires_too() {
 }
 
 #[test]
-fn after_a_jump_of_the_clock_nothing_is_too_old() {
+fn a_clock_jump_suspends_deletion_by_age() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 4);
     let policy = RetentionPolicy { age_max: Some(Duration::from_secs(86_400)), bytes_max: None };
@@ -216,7 +216,7 @@ fn after_a_jump_of_the_clock_nothing_is_too_old() {
 }
 
 #[test]
-fn a_hold_keeps_what_would_go() {
+fn a_hold_prevents_deletion_until_it_expires() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 30);
     let rules = DeletionRules { holds: vec![hold(0, 201)], acked_by_hub: false, ..for_room(u64::MAX - 1, 1) };
@@ -230,7 +230,7 @@ fn a_hold_keeps_what_would_go() {
 
 /// Windows or not: what goes is the oldest, over all ledgers.
 #[test]
-fn the_oldest_of_all_ledgers_go_however_few_are_seen_at_once() {
+fn the_oldest_segments_across_all_ledgers_are_deleted_first() {
     let dir = tempfile::tempdir().unwrap();
     let archive = Archive::open(dir.path()).unwrap();
     let mut numbers: Vec<(u8, u64)> = Vec::new();
@@ -293,7 +293,7 @@ fn footage_not_due_for_replication_expires_without_counting_as_lost() {
 }
 
 #[test]
-fn a_vault_learns_what_will_not_come() {
+fn tombstones_tell_the_vault_which_footage_will_not_arrive() {
     let (source, vault) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let archive = recorded(source.path(), RUN, 3);
     let mut keeper = keeper(&archive, DeletionRules { acked_by_hub: true, ..for_room(1000, 1) });
@@ -361,7 +361,7 @@ fn held_footage_does_not_count_towards_the_camera_limit() {
 }
 
 #[test]
-fn nothing_is_freed_before_it_is_known_what_is_held() {
+fn nothing_is_deleted_until_the_holds_are_known() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 4);
     let policy = RetentionPolicy { age_max: Some(Duration::from_secs(60)), bytes_max: None };
@@ -452,7 +452,7 @@ fn availability_of_a_range_is_reported_for_each_side() {
 
 /// The index was lost while the hub can't be asked: what is recorded since is not all that may go.
 #[test]
-fn without_an_index_the_oldest_files_go_before_what_is_recorded_now() {
+fn after_index_loss_old_unindexed_files_are_deleted_before_new_footage() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), 1, 12);
     drop(archive);
@@ -553,7 +553,7 @@ fn a_step_reads_what_changed_and_not_all_ledgers() {
 }
 
 #[test]
-fn what_was_recorded_after_a_reset_of_the_clock_is_no_older_than_its_run() {
+fn footage_recorded_with_a_reset_clock_does_not_expire_early() {
     const DAY: i64 = 86_400;
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 4);

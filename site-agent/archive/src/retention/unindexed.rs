@@ -26,12 +26,12 @@ const WINDOW: usize = 4;
 pub(super) struct Unindexed {
     /// Have all folders been read? Only done while the index is being rebuilt.
     looked: bool,
-    ledgers: BTreeMap<(DiskNumber, LedgerId), Unread>,
+    ledgers: BTreeMap<(DiskNumber, LedgerId), UnreadLedger>,
     pub(super) sizes: FileSizes,
 }
 
 /// A ledger with such files on a disk.
-struct Unread {
+struct UnreadLedger {
     site: SiteId,
     window: Option<Window>,
     /// Numbers of files that can't be deleted, because of a hold or an error.
@@ -52,13 +52,13 @@ impl Unindexed {
                     if look.archive.ledger(&ledger).is_none_or(|record| record.ended) {
                         self.sizes.add(disk.dir(), &site, &ledger)?;
                     }
-                    let unread = Unread { site, window: None, passed: RangeSet::new() };
+                    let unread = UnreadLedger { site, window: None, passed: RangeSet::new() };
                     self.ledgers.insert((disk.number(), ledger), unread);
                 }
             }
             self.looked = true;
         }
-        self.sizes.count_on()?;
+        self.sizes.count_next_folders()?;
         for ((disk, ledger), unread) in &mut self.ledgers {
             if unread.window.is_none() {
                 unread.window = Some(read_oldest(look, *disk, ledger, unread)?);
@@ -97,7 +97,7 @@ fn read_oldest(
     look: &SurveyContext<'_>,
     disk: DiskNumber,
     ledger: &LedgerId,
-    unread: &mut Unread,
+    unread: &mut UnreadLedger,
 ) -> Result<Window> {
     let Some(dir) = look.archive.disks().get(disk).map(|disk| disk.dir().to_owned()) else {
         return Ok(Window::default());

@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn starts_a_pass_only_if_requested_and_repeats_the_number() {
+    fn starts_a_pass_only_if_requested_and_echoes_the_request_number() {
         let status = ScrubStatus::default();
         let report = status.answer(&ScrubRequest { number: 7, begin: false });
         assert!(report.number == 7 && !report.asked && !status.take_request());

@@ -3,7 +3,7 @@
 /// Gives this thread the lowest I/O and CPU priority. Errors are ignored: then re-reading slows others down
 /// a little.
 #[allow(unsafe_code)]
-pub(super) fn be_idle() {
+pub(super) fn lower_thread_priority() {
     /// `IOPRIO_WHO_PROCESS`; with id 0, the calling thread.
     const WHO: libc::c_int = 1;
     /// `IOPRIO_CLASS_IDLE`, shifted to the position of the class.

@@ -27,7 +27,7 @@ pub enum RepairSource {
 
 /// Records segments as lost if no other copy exists. Looks at `most` damaged segments after `after`, and
 /// returns where to continue.
-pub(super) fn settle(
+pub(super) fn record_unrepairable(
     archive: &Archive,
     repair_source: RepairSource,
     after: Option<&(LedgerId, Seq)>,

@@ -60,7 +60,7 @@ pub fn start(
 ) -> Result<Thread> {
     let mut scrubber = Scrubber::new(archive.clone(), settings, Arc::clone(&status))?;
     let run = move |worker: &Worker| {
-        idle::be_idle();
+        idle::lower_thread_priority();
         scrubber.worker = worker.clone();
         scrubber.run();
     };
@@ -103,17 +103,17 @@ impl Scrubber {
         }
         self.look_again();
         let mut settle_at = wire::clock::now();
-        while !self.status.is_ending() {
+        while !self.status.is_stopping() {
             if wire::clock::now() >= settle_at {
                 settle_at = wire::clock::now() + TICK;
-                self.settle();
+                self.record_unrepairable();
             }
             if self.status.take_request() {
                 self.progress.begin(wire::clock::wall(), true);
                 self.look_again();
                 self.note();
             }
-            self.show();
+            self.publish_progress();
             let wait = self.wait();
             if !wait.is_zero() {
                 self.status.wait(wait.min(TICK));
@@ -134,7 +134,7 @@ impl Scrubber {
             return TICK;
         };
         self.worker.set_running();
-        if self.status.is_late(pace.late) && pace.late {
+        if self.status.set_late(pace.late) && pace.late {
             tracing::warn!(
                 held,
                 "the scrub can't verify the whole archive within scrub_days: increase that setting"
@@ -228,9 +228,13 @@ impl Scrubber {
         }
     }
 
-    fn settle(&mut self) {
-        let settled =
-            lost::settle(&self.archive, self.settings.repair_source, self.settled.as_ref(), SETTLED);
+    fn record_unrepairable(&mut self) {
+        let settled = lost::record_unrepairable(
+            &self.archive,
+            self.settings.repair_source,
+            self.settled.as_ref(),
+            SETTLED,
+        );
         self.settled = settled.unwrap_or_else(|error| {
             self.failed("can't record lost segments", &error);
             None
@@ -250,12 +254,12 @@ impl Scrubber {
         }
     }
 
-    fn show(&mut self) {
+    fn publish_progress(&mut self) {
         self.count();
         // The order keeps the numbers of damaged and repaired segments consistent.
         let disks = self.archive.disks().all();
         let disks = disks.iter().map(|disk| (disk.dir().display().to_string(), disk.number()));
-        self.status.show(disks.collect(), &self.progress, self.counted);
+        self.status.publish_progress(disks.collect(), &self.progress, self.counted);
     }
 
     fn note(&mut self) {

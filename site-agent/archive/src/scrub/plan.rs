@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pass_that_stood_still_catches_up_and_never_goes_faster_than_allowed() {
+    fn a_delayed_pass_catches_up_within_the_rate_limit() {
         let mut progress = begun();
         let held = 1_000 * SEGMENT;
         let even = read_rate(&rules(), &progress, START, held).unwrap().rate;
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_disk_rests_as_long_as_it_worked() {
+    fn the_pause_after_a_slow_read_is_as_long_as_the_read() {
         let ms = Duration::from_millis;
         assert_eq!(pause_after_read(&rules(), 200_000, ms(1)), ms(9));
         assert_eq!(pause_after_read(&rules(), 200_000, ms(400)), ms(400));

@@ -100,7 +100,7 @@ impl ScrubStatus {
     }
 
     /// Updates the status. The archive's own disk is the first.
-    pub(super) fn show(
+    pub(super) fn publish_progress(
         &self,
         disks: Vec<(String, DiskNumber)>,
         progress: &ScrubProgress,
@@ -125,7 +125,7 @@ impl ScrubStatus {
     }
 
     /// Returns `true` if this has changed.
-    pub(super) fn is_late(&self, late: bool) -> bool {
+    pub(super) fn set_late(&self, late: bool) -> bool {
         late != std::mem::replace(&mut self.lock().shown.late, late)
     }
 
@@ -151,7 +151,7 @@ impl ScrubStatus {
         !waited.unwrap_or_else(PoisonError::into_inner).0.ending
     }
 
-    pub(super) fn is_ending(&self) -> bool {
+    pub(super) fn is_stopping(&self) -> bool {
         self.lock().ending
     }
 

@@ -72,7 +72,7 @@ fn cause_at(archive: &Archive, at_s: i64) -> Option<GapCause> {
 }
 
 #[test]
-fn what_is_damaged_is_held_no_more_and_right_bytes_repair_it() {
+fn damaged_segments_are_marked_and_repaired_by_an_intact_copy() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path());
     let (held, bytes) = (archive.ledger(&ledger(1)).unwrap().held(), archive.stored_bytes());
@@ -106,7 +106,7 @@ fn what_is_damaged_is_held_no_more_and_right_bytes_repair_it() {
             .submit_blocking(ArchiveChange::Bytes { ledger: placed.ledger, seq: placed.seq, file })
             .unwrap();
     }
-    scrub.show();
+    scrub.publish_progress();
     assert_eq!((archive.damage_counts().wanted, scrub.progress.totals.repaired), (0, 2));
     assert_eq!((archive.ledger(&ledger(1)).unwrap().held(), archive.stored_bytes()), (held, bytes));
     pass(&mut scrub);
@@ -139,8 +139,8 @@ fn unrepairable_segments_are_written_off_and_their_files_set_aside() {
     flip(&file(&archive, 2));
     let mut scrub = scrubber(&archive, RepairSource::Nobody(OWN));
     pass(&mut scrub);
-    scrub.settle();
-    scrub.show();
+    scrub.record_unrepairable();
+    scrub.publish_progress();
     archive.delete_freed_files(10).unwrap();
     assert_eq!((archive.damage_counts().wanted, scrub.progress.totals.given_up), (0, 1));
     assert_eq!(cause_at(&archive, 22), Some(GapCause::Corrupt));
@@ -160,7 +160,7 @@ fn unrepairable_segments_are_written_off_and_their_files_set_aside() {
 }
 
 #[test]
-fn a_disk_that_was_not_there_and_is_back_costs_nothing() {
+fn segments_marked_missing_recover_when_their_disk_returns() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path());
     let (media, away) = (dir.path().join("media"), dir.path().join("away"));
@@ -179,7 +179,7 @@ fn a_disk_that_was_not_there_and_is_back_costs_nothing() {
 }
 
 #[test]
-fn what_is_freed_meanwhile_is_not_missing() {
+fn a_segment_deleted_during_a_pass_is_not_reported_missing() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path());
     open_ledger(&archive, &ledger(9));
@@ -193,14 +193,14 @@ fn what_is_freed_meanwhile_is_not_missing() {
 }
 
 #[test]
-fn a_vault_waits_for_the_site_and_gives_up_what_that_has_freed() {
+fn a_vault_writes_off_a_damaged_segment_only_once_the_site_has_deleted_it() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path()); // as a site's ledger in a vault
     flip(&file(&archive, 0));
     flip(&file(&archive, 1));
     let mut scrub = scrubber(&archive, RepairSource::Site(VAULT));
     pass(&mut scrub);
-    scrub.settle();
+    scrub.record_unrepairable();
     assert_eq!(archive.damage_counts().wanted, 2, "the site may have them");
     // The site tells, in the ledger of a later run, that it has freed one of them.
     open_ledger(&archive, &ledger(2));
@@ -219,14 +219,14 @@ fn a_vault_waits_for_the_site_and_gives_up_what_that_has_freed() {
         .submit_blocking(ArchiveChange::Entries { site: site(), ledger: ledger_2, first, entries })
         .unwrap();
     assert_eq!(archive.damage_counts().wanted, 2, "why it is gone here has yet to be said");
-    scrub.settle();
+    scrub.record_unrepairable();
     assert_eq!(archive.damage_counts(), crate::store::DamageCounts { wanted: 1, repaired: 0, given_up: 1 });
     assert_eq!(archive.ledger(&ledger(1)).unwrap().gone().values().collect::<Vec<_>>(), [0]);
     assert_eq!([2, 12].map(|at| cause_at(&archive, at)), [Some(GapCause::Corrupt); 2]);
 }
 
 #[test]
-fn a_thread_that_is_asked_reads_everything_and_ends_when_told() {
+fn the_scrub_thread_runs_a_full_pass_on_request_and_stops_on_shutdown() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path());
     flip(&file(&archive, 3));

@@ -74,7 +74,7 @@ impl<'a> ChangeGroup<'a> {
         staged.cloned().or_else(|| self.inner.read_ledgers().get(ledger).cloned())
     }
 
-    pub(super) fn known(&self, ledger: &LedgerId) -> Result<LedgerRecord> {
+    pub(super) fn require_record(&self, ledger: &LedgerId) -> Result<LedgerRecord> {
         self.record(ledger).ok_or_else(|| ArchiveError::UnknownLedger(ledger.clone()))
     }
 
@@ -98,7 +98,7 @@ impl<'a> ChangeGroup<'a> {
         if record.host == by.host_name() { Ok(()) } else { Err(ArchiveError::NotTheirs(ledger.clone())) }
     }
 
-    pub(super) fn check_same(&self, ledger: &LedgerId, seq: Seq, entry: &Entry) -> Result<()> {
+    pub(super) fn check_matches_stored(&self, ledger: &LedgerId, seq: Seq, entry: &Entry) -> Result<()> {
         let known = self.inner.index.entry(ledger, seq)?;
         match known {
             Some((_, known)) if known.bytes() == entry.bytes() => Ok(()),

@@ -49,7 +49,7 @@ impl Counts {
         self.repaired.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(super) fn given_up(&self) {
+    pub(super) fn count_lost(&self) {
         self.given_up.fetch_add(1, Ordering::Relaxed);
     }
 }
@@ -175,7 +175,7 @@ impl ChangeGroup<'_> {
         ledger: LedgerId,
         seq: Seq,
     ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
-        let mut record = self.known(&ledger)?;
+        let mut record = self.require_record(&ledger)?;
         let entry = self.inner.index.entry(&ledger, seq)?;
         let segment = entry.as_ref().and_then(|(_, entry)| entry.segment());
         let Some(segment) = segment.filter(|_| record.held().contains(seq.0)) else {

@@ -251,17 +251,17 @@ impl ChangeGroup<'_> {
     /// Records a deletion, and adds the files to the list of files to delete.
     pub(super) fn free(&mut self, freed: Freed) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let Freed { ledger, at, of, seqs, cause } = freed;
-        let writer = self.known(&ledger)?;
+        let writer = self.require_record(&ledger)?;
         if writer.ended {
             return Err(ArchiveError::Ended(ledger));
         }
-        let mut record = self.known(&of)?;
+        let mut record = self.require_record(&of)?;
         if record.site != writer.site || of.stream != ledger.stream {
             return Err(ArchiveError::NotYours { ledger: of, owner: record.site()? });
         }
         // Footage on a missing disk isn't lost, unless a person has written the disk off.
         let away = record.away();
-        let seqs = seqs.difference(&self.coming_back(&of, away.clone(), &seqs)?);
+        let seqs = seqs.difference(&self.entries_on_missing_disks(&of, away.clone(), &seqs)?);
         let (held, damaged, missing) = (record.held(), record.damaged(), record.missing());
         let (mut bytes, mut span, mut freed) = (0, None::<(i64, i64)>, Vec::new());
         for range in seqs.iter() {
@@ -286,7 +286,7 @@ impl ChangeGroup<'_> {
         for (number, then) in freed {
             self.inner.index.put_freed(&mut self.batch, (&of, number), then);
             if then == FileDisposal::Discard {
-                self.inner.damage.given_up();
+                self.inner.damage.count_lost();
             }
         }
         record.mark_deleted(&seqs);
@@ -305,7 +305,7 @@ impl ChangeGroup<'_> {
     }
 
     /// A ledger from elsewhere records deletions there: that footage won't arrive here any more.
-    pub(super) fn deleted_elsewhere(&mut self, by: &LedgerSender, gone: &proto::Tombstone) {
+    pub(super) fn apply_remote_tombstone(&mut self, by: &LedgerSender, gone: &proto::Tombstone) {
         let Ok(of) = LedgerId::from_proto(gone.ledger.as_ref()) else { return };
         let Some(mut record) = self.record(&of).filter(|record| by.owns(record)) else { return };
         let listed: RangeSet = RangeSet::from_proto(&gone.seqs)

@@ -181,7 +181,7 @@ impl ChangeGroup<'_> {
         ledger: LedgerId,
         seqs: &RangeSet,
     ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
-        let mut record = self.known(&ledger)?;
+        let mut record = self.require_record(&ledger)?;
         let gone = record.mark_disk_missing(seqs);
         record.bytes = record.bytes.saturating_sub(self.bytes_of(&ledger, &gone)?);
         self.changed.insert(ledger, record);
@@ -194,7 +194,7 @@ impl ChangeGroup<'_> {
         whole: &RangeSet,
         not: &RangeSet,
     ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
-        let mut record = self.known(&ledger)?;
+        let mut record = self.require_record(&ledger)?;
         let back = record.mark_disk_returned(whole, not);
         record.bytes += self.bytes_of(&ledger, &back)?;
         self.changed.insert(ledger, record);
@@ -215,7 +215,7 @@ impl ChangeGroup<'_> {
 
 impl Archive {
     /// The number of segments that are unavailable because this disk is missing.
-    pub(super) fn away_on(&self, disk: &Disk) -> Result<u64> {
+    pub(super) fn unavailable_segment_count(&self, disk: &Disk) -> Result<u64> {
         let ledgers: Vec<_> =
             self.ledgers().into_iter().filter(|(_, one)| !one.away_ranges.is_empty()).collect();
         let out = self.disks().all().into_iter().filter(|disk| !disk.is_in_use()).count();

@@ -127,7 +127,7 @@ impl DiskSpace {
 
     /// Asks retention for space and waits for the result. Returns `false` immediately if retention isn't
     /// running, or has just failed to free any.
-    pub fn ask(&self, patience: Duration) -> bool {
+    pub fn request_space(&self, patience: Duration) -> bool {
         let mut state = self.state();
         let now = wire::clock::now();
         let tried = state.at.is_some_and(|at| now.saturating_duration_since(at) < AGAIN);
@@ -144,12 +144,12 @@ impl DiskSpace {
     }
 
     /// Sets the message about what fills the disk and can't be deleted.
-    pub(crate) fn explain(&self, full_of: Option<String>) {
+    pub(crate) fn set_held_space_note(&self, full_of: Option<String>) {
         self.state().full_of = full_of;
     }
 
-    /// See [`DiskSpace::explain`].
-    pub fn full_of(&self) -> Option<String> {
+    /// See [`DiskSpace::set_held_space_note`].
+    pub fn held_space_note(&self) -> Option<String> {
         self.state().full_of.clone()
     }
 
@@ -177,7 +177,7 @@ impl DiskSpace {
     }
 
     /// Does retention have to stop?
-    pub(crate) fn is_ending(&self) -> bool {
+    pub(crate) fn is_stopping(&self) -> bool {
         self.state().ending
     }
 
@@ -232,7 +232,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_ballast_takes_room_and_gives_it_back() {
+    fn the_ballast_file_reserves_space_and_is_released_for_the_index() {
         let dir = tempfile::tempdir().unwrap();
         let room = DiskSpace::new(dir.path());
         room.ensure_ballast_file(3 * MIB).unwrap();
@@ -252,7 +252,7 @@ mod tests {
     fn space_requests_are_answered_and_return_at_once_without_a_listener() {
         let room = Arc::new(DiskSpace::new(Path::new("/")));
         let minute = Duration::from_secs(60);
-        assert!(!room.ask(minute), "nobody is there");
+        assert!(!room.request_space(minute), "nobody is there");
         room.serve();
         let server = room.clone();
         let thread = std::thread::spawn(move || {
@@ -261,10 +261,10 @@ mod tests {
                 server.answer(answers.next().unwrap());
             }
         });
-        assert!(room.ask(minute));
-        assert!(!room.ask(minute));
+        assert!(room.request_space(minute));
+        assert!(!room.request_space(minute));
         room.end();
         thread.join().unwrap();
-        assert!(!room.ask(minute));
+        assert!(!room.request_space(minute));
     }
 }

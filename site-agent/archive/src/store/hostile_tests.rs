@@ -42,7 +42,7 @@ fn vault(dir: &Path) -> Archive {
 }
 
 #[test]
-fn a_segment_number_that_is_used_again_replaces_nothing_and_quarantines_its_ledger() {
+fn a_reused_segment_number_replaces_nothing_and_quarantines_its_ledger() {
     let dir = tempfile::tempdir().unwrap();
     let vault = vault(dir.path());
     let before = fs::read(path(&vault, 0)).unwrap();
@@ -74,7 +74,7 @@ fn a_number_that_is_used_twice_in_one_message_is_noticed() {
 }
 
 #[test]
-fn right_bytes_replace_a_damaged_file() {
+fn an_intact_copy_replaces_a_damaged_file() {
     let dir = tempfile::tempdir().unwrap();
     let vault = vault(dir.path());
     let before = fs::read(path(&vault, 0)).unwrap();
@@ -130,7 +130,7 @@ fn a_panic_refuses_the_change_that_it_happened_in() {
 }
 
 #[test]
-fn an_archive_whose_writer_has_died_says_so() {
+fn a_dead_writer_thread_poisons_the_archive() {
     struct PanicsWhenDropped;
     impl Drop for PanicsWhenDropped {
         fn drop(&mut self) {

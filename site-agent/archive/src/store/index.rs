@@ -218,7 +218,7 @@ impl Index {
     }
 
     /// Stores the disk of a segment's file.
-    pub(crate) fn put_place(
+    pub(crate) fn put_segment_disk(
         &self,
         batch: &mut Batch,
         (ledger, segment): (&LedgerId, SegmentNumber),
@@ -241,7 +241,7 @@ impl Index {
         to: UnixMicros,
     ) -> Result<Vec<Span>> {
         let mut spans = Vec::new();
-        for (magnitude, earliest) in long_entries::reaching(from) {
+        for (magnitude, earliest) in long_entries::earliest_starts(from) {
             let prefix = time_prefix(magnitude, site, stream);
             let start = [prefix.as_slice(), &ordered(earliest)].concat();
             let mode = IteratorMode::From(&start, Direction::Forward);
@@ -272,7 +272,7 @@ impl Index {
     }
 
     /// Adds an entry and its row in the time index. A segment's file is on the first disk, unless
-    /// [`Self::put_place`] is called afterwards.
+    /// [`Self::put_segment_disk`] is called afterwards.
     pub(crate) fn put_entry(
         &self,
         batch: &mut Batch,
@@ -284,7 +284,7 @@ impl Index {
     ) {
         self.replace_entry(batch, ledger, seq, head, entry);
         if let Some(segment) = entry.segment() {
-            self.put_place(batch, (ledger, SegmentNumber(segment.number)), seq, FIRST);
+            self.put_segment_disk(batch, (ledger, SegmentNumber(segment.number)), seq, FIRST);
         }
         if let Some((start, end)) = super::query::span_of(entry) {
             let key = [

@@ -170,7 +170,7 @@ static DURABLE: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 const DURABLE_MAX: usize = 10_000;
 
 /// Forgets the folders in `dir`, because another disk may be there next time.
-pub(super) fn forget_durable(dir: &Path) {
+pub(super) fn forget_synced_folders(dir: &Path) {
     DURABLE.lock().unwrap_or_else(PoisonError::into_inner).retain(|folder| !folder.starts_with(dir));
 }
 

@@ -25,7 +25,7 @@ pub(super) fn magnitude(start: UnixMicros, end: UnixMicros) -> u8 {
 }
 
 /// All magnitudes, each with the earliest start of entries that can still last at `from`.
-pub(super) fn reaching(from: UnixMicros) -> impl Iterator<Item = (u8, UnixMicros)> {
+pub(super) fn earliest_starts(from: UnixMicros) -> impl Iterator<Item = (u8, UnixMicros)> {
     (0..MAGNITUDES).map(move |magnitude| (magnitude, from - longest(magnitude)))
 }
 
@@ -44,7 +44,7 @@ mod tests {
         for (hours, expected) in [(0, 0), (2, 0), (3, 1), (32, 1), (21 * 24, 2), (8_000, 3), (1_000_000, 5)] {
             let start = end - hour * hours;
             assert_eq!(magnitude(start, end), expected, "{hours} hours");
-            let (_, earliest) = reaching(end - Duration::from_micros(1)).nth(expected.into()).unwrap();
+            let (_, earliest) = earliest_starts(end - Duration::from_micros(1)).nth(expected.into()).unwrap();
             assert!(earliest <= start, "{hours} hours");
         }
         assert_eq!(magnitude(UnixMicros::MIN, UnixMicros::MAX), MAGNITUDES - 1);

@@ -246,7 +246,7 @@ pub(crate) struct Inner {
     ledgers: RwLock<BTreeMap<LedgerId, LedgerRecord>>,
     ledgers_by_site: Mutex<site_ledgers::LedgersBySite>,
     changes: Mutex<change_tracker::ChangeTracker>,
-    sites: Mutex<settled::Sites>,
+    sites: Mutex<settled::SettledBySender>,
     usages: Mutex<usage::Usages>,
     poison: OnceLock<String>,
     events: broadcast::Sender<ArchiveEvent>,

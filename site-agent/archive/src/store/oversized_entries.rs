@@ -36,7 +36,7 @@ impl ChangeGroup<'_> {
         ledger: LedgerId,
         first: Seq,
     ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
-        let mut record = self.known(&ledger)?;
+        let mut record = self.require_record(&ledger)?;
         let stored = self.inner.read_ledgers().get(&ledger).map(|record| record.next());
         if stored != Some(record.next()) {
             // The current group contains entries of this ledger. The caller has to try again.

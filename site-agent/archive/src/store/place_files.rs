@@ -27,13 +27,13 @@ use crate::compare::{FileCheckResult, check};
 pub(super) type PlacedFiles = BTreeMap<PathBuf, DiskNumber>;
 
 /// Why a file could not be moved.
-pub(super) enum Failed {
+pub(super) enum MoveError {
     /// Syncing failed, so the content on the disk is unknown.
     Sync(ArchiveError),
     Other(ArchiveError),
 }
 
-impl Failed {
+impl MoveError {
     fn error(self) -> ArchiveError {
         match self {
             Self::Sync(error) | Self::Other(error) => error,
@@ -42,16 +42,16 @@ impl Failed {
 }
 
 /// Syncs a file and moves it to `target`. Returns the folder that has to be synced.
-pub(super) fn move_synced(root: &Path, file: &Path, target: &Path) -> Result<PathBuf, Failed> {
+pub(super) fn move_synced(root: &Path, file: &Path, target: &Path) -> Result<PathBuf, MoveError> {
     let folder = target.parent().unwrap_or(root).to_owned();
     let io = |what| move |source| ArchiveError::Io { what, path: file.to_owned(), source };
-    let opened = File::open(file).map_err(io("open segment file")).map_err(Failed::Other)?;
-    opened.sync_all().map_err(io("sync segment file")).map_err(Failed::Sync)?;
+    let opened = File::open(file).map_err(io("open segment file")).map_err(MoveError::Other)?;
+    opened.sync_all().map_err(io("sync segment file")).map_err(MoveError::Sync)?;
     failpoint::reached("commit/file-synced");
-    layout::create_folder_synced(root, &folder).map_err(Failed::Other)?;
+    layout::create_folder_synced(root, &folder).map_err(MoveError::Other)?;
     fs::rename(file, target).map_err(|source| {
         let path = target.to_owned();
-        Failed::Other(ArchiveError::Io { what: "move segment file into place", path, source })
+        MoveError::Other(ArchiveError::Io { what: "move segment file into place", path, source })
     })?;
     failpoint::reached("commit/moved");
     Ok(folder)
@@ -197,15 +197,15 @@ fn segment_of<'a>(
 }
 
 fn move_on(disk: &Arc<Disk>, target: &Path, file: &Path) -> Result<PathBuf> {
-    if !disk.is_ours() {
+    if !disk.accepts_files() {
         let source = std::io::Error::other(disk.unavailable_reason().unwrap_or_default());
         return Err(ArchiveError::Io { what: "move segment file into place", path: file.to_owned(), source });
     }
     move_synced(disk.dir(), file, target).map_err(|failed| {
         match &failed {
-            Failed::Sync(error) => disk.fail(&error.to_string()),
-            Failed::Other(ArchiveError::Io { source, .. }) => disk.suspect_unless_full(source),
-            Failed::Other(_) => {}
+            MoveError::Sync(error) => disk.fail(&error.to_string()),
+            MoveError::Other(ArchiveError::Io { source, .. }) => disk.suspect_unless_full(source),
+            MoveError::Other(_) => {}
         }
         failed.error()
     })

@@ -75,18 +75,18 @@ impl ChangeGroup<'_> {
             }
         }
         let done = self.store_received(&about.site, ledger.clone(), first, entries)?;
-        let mut record = self.known(&ledger)?;
+        let mut record = self.require_record(&ledger)?;
         record.acked_ranges = record.acked().union(acked).to_proto();
         self.changed.insert(ledger, record);
         Ok(done)
     }
 
-    pub(super) fn unwanted(
+    pub(super) fn mark_unwanted(
         &mut self,
         ledger: LedgerId,
         seqs: &RangeSet,
     ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
-        let mut record = self.known(&ledger)?;
+        let mut record = self.require_record(&ledger)?;
         let missing = record.missing();
         let unwanted = missing.difference(&missing.difference(seqs));
         record.gone_ranges = record.gone().union(&unwanted).to_proto();

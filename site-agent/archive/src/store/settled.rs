@@ -14,17 +14,17 @@ use super::{Archive, Inner};
 
 /// By sender.
 #[derive(Default)]
-pub(super) struct Sites(BTreeMap<LedgerSender, OfSite>);
+pub(super) struct SettledBySender(BTreeMap<LedgerSender, SenderLedgers>);
 
 #[derive(Default)]
-struct OfSite {
+struct SenderLedgers {
     settled: SettledLedgers,
     running: BTreeSet<LedgerId>,
     /// Streams whose footage isn't expected here: ledgers count as settled without it.
     withheld: BTreeSet<StreamId>,
 }
 
-impl Sites {
+impl SettledBySender {
     /// Updates the digest for a changed ledger.
     pub(super) fn note(&mut self, ledger: &LedgerId, record: &LedgerRecord) {
         if record.is_written_here() {
@@ -56,7 +56,7 @@ impl Sites {
     }
 }
 
-impl<'a> FromIterator<(&'a LedgerId, &'a LedgerRecord)> for Sites {
+impl<'a> FromIterator<(&'a LedgerId, &'a LedgerRecord)> for SettledBySender {
     fn from_iter<I: IntoIterator<Item = (&'a LedgerId, &'a LedgerRecord)>>(ledgers: I) -> Self {
         let mut sites = Self::default();
         ledgers.into_iter().for_each(|(ledger, record)| sites.note(ledger, record));
@@ -102,7 +102,7 @@ impl Archive {
 }
 
 impl Inner {
-    pub(super) fn sites(&self) -> std::sync::MutexGuard<'_, Sites> {
+    pub(super) fn sites(&self) -> std::sync::MutexGuard<'_, SettledBySender> {
         self.sites.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 }

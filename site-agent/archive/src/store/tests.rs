@@ -10,7 +10,7 @@ use super::*;
 use crate::fixtures::{append, check, gap, ledger, open_ledger, record, segment, site, store_unchecked};
 
 #[test]
-fn what_is_committed_is_there_after_a_restart() {
+fn committed_entries_survive_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let archive = Archive::open(dir.path()).unwrap();
     let identity = archive.identity();
@@ -40,7 +40,7 @@ fn what_is_committed_is_there_after_a_restart() {
 }
 
 #[test]
-fn a_second_user_is_refused() {
+fn an_open_archive_cannot_be_opened_again() {
     let dir = tempfile::tempdir().unwrap();
     let _archive = Archive::open(dir.path()).unwrap();
     assert!(matches!(Archive::open(dir.path()), Err(ArchiveError::Locked(_))));
@@ -48,7 +48,7 @@ fn a_second_user_is_refused() {
 }
 
 #[test]
-fn ended_and_unknown_ledgers_take_nothing() {
+fn appending_to_an_ended_or_unknown_ledger_fails() {
     let dir = tempfile::tempdir().unwrap();
     let archive = Archive::open(dir.path()).unwrap();
     assert!(matches!(append(&archive, &ledger(1), gap(0, 1), None), Err(ArchiveError::UnknownLedger(_))));
@@ -84,7 +84,7 @@ fn an_entry_that_was_written_too_long_can_still_be_read() {
 }
 
 #[test]
-fn a_crash_leaves_whole_fragments_to_the_next_run() {
+fn complete_fragments_are_recovered_after_a_crash() {
     let dir = tempfile::tempdir().unwrap();
     let archive = Archive::open(dir.path()).unwrap();
     open_ledger(&archive, &ledger(1));
@@ -316,7 +316,7 @@ fn without_index(dir: &Path, how: impl FnOnce(&Path)) -> (Vec<Entry>, Archive) {
 }
 
 #[test]
-fn an_index_that_is_gone_or_damaged_is_made_anew_from_the_files() {
+fn a_missing_or_damaged_index_is_rebuilt_from_the_files() {
     let garble = |index: &Path| {
         let manifest = std::fs::read_dir(index).unwrap().flatten().map(|entry| entry.path());
         let mut manifest = manifest.filter(|path| path.to_string_lossy().contains("MANIFEST"));
@@ -371,7 +371,7 @@ fn an_index_that_is_gone_or_damaged_is_made_anew_from_the_files() {
 }
 
 #[test]
-fn a_new_archive_has_lost_nothing() {
+fn a_new_archive_does_not_report_a_lost_index() {
     let dir = tempfile::tempdir().unwrap();
     assert!(!Archive::open(dir.path()).unwrap().is_index_lost());
     assert!(!Archive::open(dir.path()).unwrap().is_index_lost());

@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ledgers_count_while_they_hold_something_and_a_month_after_they_were_begun() {
+    fn ledgers_count_towards_usage_while_nonempty_or_under_a_month_old() {
         let day = |day: i64| UnixMicros(day * DAY_US + 5);
         let site = SiteId::new("shop-1").unwrap();
         let running =

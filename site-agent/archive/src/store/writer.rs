@@ -208,14 +208,14 @@ impl ChangeGroup<'_> {
                 Ok((ChangeOutcome::Stored, None))
             }
             ArchiveChange::End { ledger } => {
-                let mut record = self.known(&ledger)?;
+                let mut record = self.require_record(&ledger)?;
                 record.ended = true;
                 record.extents.finish();
                 self.changed.insert(ledger, record);
                 Ok((ChangeOutcome::Stored, None))
             }
             ArchiveChange::RemoveEmpty { ledger } => {
-                if self.known(&ledger)?.next == 0 {
+                if self.require_record(&ledger)?.next == 0 {
                     self.removed = Some(ledger);
                 }
                 Ok((ChangeOutcome::Stored, None))
@@ -229,7 +229,7 @@ impl ChangeGroup<'_> {
             ArchiveChange::Restored { ledger, about, first, entries, acked } => {
                 self.store_restored(ledger, &about, (first, &entries), &acked)
             }
-            ArchiveChange::Unwanted { ledger, seqs } => self.unwanted(ledger, &seqs),
+            ArchiveChange::Unwanted { ledger, seqs } => self.mark_unwanted(ledger, &seqs),
             ArchiveChange::Bytes { ledger, seq, file } => self.take_bytes(ledger, seq, &file),
             ArchiveChange::Free { ledger, at, of, seqs, cause } => {
                 self.free(Freed { ledger, at, of, seqs, cause })
@@ -257,7 +257,7 @@ impl ChangeGroup<'_> {
                 Ok((ChangeOutcome::Stored, None))
             }
             ArchiveChange::Acked { ledger, seqs, all } => {
-                let mut record = self.known(&ledger)?;
+                let mut record = self.require_record(&ledger)?;
                 let acked = if all { seqs } else { record.acked().union(&seqs) };
                 record.acked_ranges = acked.to_proto();
                 self.changed.insert(ledger, record);
@@ -272,7 +272,7 @@ impl ChangeGroup<'_> {
         entry: Entry,
         file: Option<PathBuf>,
     ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
-        let mut record = self.known(&ledger)?;
+        let mut record = self.require_record(&ledger)?;
         if record.ended {
             return Err(ArchiveError::Ended(ledger));
         }
@@ -289,7 +289,7 @@ impl ChangeGroup<'_> {
         let seq = record.next();
         let head = self.add(&site, &ledger, &mut record, &entry)?;
         if let Some((number, _)) = segment.filter(|_| disk != FIRST) {
-            self.inner.index.put_place(&mut self.batch, (&ledger, number), seq, disk);
+            self.inner.index.put_segment_disk(&mut self.batch, (&ledger, number), seq, disk);
         }
         record.hold(seq);
         record.bytes += entry.segment().map_or(0, |segment| segment.bytes);
@@ -307,7 +307,7 @@ impl ChangeGroup<'_> {
         first: Seq,
         entries: &[Entry],
     ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
-        let mut record = self.known(&ledger)?;
+        let mut record = self.require_record(&ledger)?;
         self.check_owner(&ledger, &record, site)?;
         if !record.quarantined.is_empty() {
             return Err(ArchiveError::Quarantined { ledger, why: record.quarantined });
@@ -317,7 +317,7 @@ impl ChangeGroup<'_> {
         }
         for (seq, entry) in (first.0..).map(Seq).zip(entries) {
             if seq < record.next() {
-                self.check_same(&ledger, seq, entry)?;
+                self.check_matches_stored(&ledger, seq, entry)?;
                 continue;
             }
             self.add(site, &ledger, &mut record, entry)?;
@@ -331,7 +331,7 @@ impl ChangeGroup<'_> {
         self.changed.insert(ledger, record);
         for entry in entries {
             if let Some(Kind::Tombstone(gone)) = entry.kind() {
-                self.deleted_elsewhere(&by, gone);
+                self.apply_remote_tombstone(&by, gone);
             }
         }
         Ok((ChangeOutcome::Stored, to_announce))
@@ -343,7 +343,7 @@ impl ChangeGroup<'_> {
         seq: Seq,
         file: &Path,
     ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
-        let mut record = self.known(&ledger)?;
+        let mut record = self.require_record(&ledger)?;
         let entry = self.inner.index.entry(&ledger, seq)?;
         let segment = entry.as_ref().and_then(|(_, entry)| entry.segment());
         let Some(segment) = segment else {
@@ -366,7 +366,7 @@ impl ChangeGroup<'_> {
         }
         let disk = self.place(&site, &ledger, number, file)?;
         if disk != before {
-            self.inner.index.put_place(&mut self.batch, (&ledger, number), seq, disk);
+            self.inner.index.put_segment_disk(&mut self.batch, (&ledger, number), seq, disk);
             // Only if there may be a file: most footage that arrives was never here.
             let lost = self.inner.disks.is_written_off(before);
             if !lost && (before != FIRST || record.damaged().contains(seq.0)) {
@@ -431,13 +431,13 @@ impl ChangeGroup<'_> {
         let target = layout::segment_path(&self.inner.dir, site, ledger, number);
         match place_files::move_synced(&self.inner.dir, file, &target) {
             Ok(folder) => self.folders.insert(folder),
-            Err(place_files::Failed::Sync(error)) => {
+            Err(place_files::MoveError::Sync(error)) => {
                 // After a failed sync, the kernel no longer knows which pages weren't written, so a retry
                 // could falsely succeed.
                 self.inner.poison(&error.to_string());
                 return Err(error);
             }
-            Err(place_files::Failed::Other(error)) => return Err(error),
+            Err(place_files::MoveError::Other(error)) => return Err(error),
         };
         Ok(FIRST)
     }

@@ -148,7 +148,7 @@ impl<'a> SiteRunIndex<'a> {
     /// `None` if it has never recorded: retention also opens ledgers, for cameras that don't exist any
     /// more.
     fn run(&self, ledger: &Ledger, now: UnixMicros) -> Result<Option<RecorderRun>> {
-        let words = self.last_words(ledger)?;
+        let words = self.read_ending(ledger)?;
         // A recorder has written its first entry by then.
         let is_silent = ledger.ended || now.since(ledger.opened) > ENTRY_DELAY_MAX;
         if !words.by_recorder && ledger.next > 0 && is_silent && !self.begins_with_recorder(ledger)? {
@@ -185,15 +185,15 @@ impl<'a> SiteRunIndex<'a> {
         }
         let mut stopped = None;
         for ledger in self.ledgers.values().flatten().filter(|ledger| ledger.id.origin == origin) {
-            stopped = stopped.max(self.last_words(ledger)?.stopped);
+            stopped = stopped.max(self.read_ending(ledger)?.stopped);
         }
         self.stopped.borrow_mut().insert(origin, stopped);
         Ok(stopped)
     }
 
     /// Searches backwards for the last segment or gap.
-    fn last_words(&self, ledger: &Ledger) -> Result<LastWords> {
-        let mut words = LastWords::default();
+    fn read_ending(&self, ledger: &Ledger) -> Result<LedgerEnding> {
+        let mut words = LedgerEnding::default();
         for seq in (ledger.next.saturating_sub(LOOK_BACK)..ledger.next).rev() {
             let Some(entry) = self.archive.entry(&ledger.id, Seq(seq))? else { break };
             words.by_recorder |= is_by_recorder(&entry);
@@ -223,7 +223,7 @@ impl<'a> SiteRunIndex<'a> {
 
 /// The end of a ledger.
 #[derive(Default)]
-struct LastWords {
+struct LedgerEnding {
     /// The end of the last segment or gap.
     last: Option<UnixMicros>,
     /// Did the recorder write any of these entries?

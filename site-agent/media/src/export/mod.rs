@@ -19,7 +19,7 @@ use wire::proto::{FragmentBox, Ledger};
 
 use crate::VIDEO_TIMESCALE;
 use crate::boxes::Writer;
-use crate::fragment::movie_fragment;
+use crate::fragment::write_movie_fragment;
 use crate::frame::{AudioCodec, AudioTrack, VideoCodec, VideoTrack};
 use crate::header::{AUDIO_TRACK, VIDEO_TRACK, export_header};
 use crate::nal::parameter_sets;
@@ -139,7 +139,7 @@ impl Exporter {
             let moof_at = self.written + w.len() as u64;
             self.keys.push((u64::try_from(start_90k).unwrap_or(0), moof_at));
         }
-        movie_fragment(&mut w, self.sequence, &video, &audio);
+        write_movie_fragment(&mut w, self.sequence, &video, &audio);
         let data = w.into_bytes();
         self.written += length(&data);
         let lasts = i64::from(parsed.info.duration_90k);

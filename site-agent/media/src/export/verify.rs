@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::boxes::Boxes;
 use crate::frame::VideoCodec;
-use crate::read::{Header, ReadError, movie_fragment};
+use crate::read::{Header, ReadError, parse_movie_fragment};
 use crate::sample::{Sample, samples_hash};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ impl Iterator for ExportedFragments {
                 continue;
             }
             boxes.next();
-            let read = movie_fragment(&rest);
+            let read = parse_movie_fragment(&rest);
             self.position = if read.is_ok() { self.position + boxes.position() } else { self.file.len() };
             return Some(read.map(|(sequence, video, audio)| ExportedFragment {
                 sequence,

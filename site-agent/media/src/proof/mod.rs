@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn holes_are_what_nothing_covers() {
+    fn uncovered_ranges_are_the_complement_of_the_covered_ones() {
         assert_eq!(uncovered_ranges((0, 10), []), [(0, 10)]);
         assert_eq!(uncovered_ranges((0, 10), [(5, 7), (-3, 2), (6, 9)]), [(2, 5), (9, 10)]);
         assert_eq!(uncovered_ranges((0, 10), [(-5, 20), (3, 4)]), []);

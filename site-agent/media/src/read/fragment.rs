@@ -24,7 +24,7 @@ pub struct ParsedFragment {
 /// `frames_hash`. What follows the fragment is ignored.
 pub fn parse_fragment(bytes: &Bytes) -> Result<ParsedFragment, ReadError> {
     let verified = verify(bytes)?;
-    let (_, video, audio) = movie_fragment(&bytes.slice(verified.moof_at..verified.bytes))?;
+    let (_, video, audio) = parse_movie_fragment(&bytes.slice(verified.moof_at..verified.bytes))?;
     let parsed = ParsedFragment { info: verified.info, video, audio };
     match agrees(&parsed) {
         true => Ok(parsed),
@@ -59,14 +59,14 @@ pub fn frames_hash(codec: VideoCodec, parsed: &ParsedFragment) -> [u8; 32] {
 }
 
 /// A fragment with a valid checksum.
-pub(super) struct Verified {
+pub(super) struct VerifiedFragment {
     pub(super) info: FragmentBox,
     pub(super) bytes: usize,
     moof_at: usize,
 }
 
 /// Verifies the checksum of the fragment at the start of `bytes`.
-pub(super) fn verify(bytes: &[u8]) -> Result<Verified, ReadError> {
+pub(super) fn verify(bytes: &[u8]) -> Result<VerifiedFragment, ReadError> {
     let mut boxes = Boxes::new(bytes);
     boxes.expect(b"prft").ok_or(ReadError::Fragment("`prft` is missing"))?;
     let uuid = boxes.expect(b"uuid").ok_or(ReadError::Fragment("its metadata is missing"))?;
@@ -88,13 +88,13 @@ pub(super) fn verify(bytes: &[u8]) -> Result<Verified, ReadError> {
     if u32::from_le_bytes(stored) != crc {
         return Err(ReadError::Checksum("fragment"));
     }
-    Ok(Verified { info: FragmentBox::decode(payload)?, bytes: end, moof_at })
+    Ok(VerifiedFragment { info: FragmentBox::decode(payload)?, bytes: end, moof_at })
 }
 
 type MovieFragment = (u32, Vec<Sample>, Vec<Sample>);
 
 /// Reads `moof` and the following `mdat`. Returns the sequence number, and the video and audio samples.
-pub(crate) fn movie_fragment(bytes: &Bytes) -> Result<MovieFragment, ReadError> {
+pub(crate) fn parse_movie_fragment(bytes: &Bytes) -> Result<MovieFragment, ReadError> {
     let mut boxes = Boxes::new(bytes);
     let Some(moof) = boxes.expect(b"moof") else { return Err(ReadError::Fragment("`moof` is missing")) };
     let mut at = boxes.position() + 8;

@@ -3,7 +3,7 @@
 use wire::proto::{FragmentBox, Segment};
 use wire::{LedgerId, SegmentNumber};
 
-use super::fragment::{Verified, verify};
+use super::fragment::{VerifiedFragment, verify};
 use super::{Header, ReadError};
 use crate::index::SegmentIndex;
 
@@ -126,7 +126,7 @@ impl SegmentAssembler {
 
     /// Adds the next fragment. Fails if it is damaged or doesn't follow the previous one.
     pub fn push(&mut self, fragment: &[u8]) -> Result<(), ReadError> {
-        let Verified { info, bytes, .. } = verify(fragment)?;
+        let VerifiedFragment { info, bytes, .. } = verify(fragment)?;
         if bytes != fragment.len() || self.last.as_ref().is_some_and(|last| !follows(last, &info)) {
             return Err(ReadError::Fragment("it doesn't follow the previous one"));
         }

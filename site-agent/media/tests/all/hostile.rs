@@ -73,7 +73,7 @@ fn fragments_of_another_segment_are_not_taken_for_its_own() {
 }
 
 #[test]
-fn what_lies_behind_a_hole_is_a_segment_of_its_own() {
+fn fragments_after_a_missing_part_form_a_separate_segment() {
     let mut segmenter = segmenter();
     let mut outputs = segmenter.connected(video_track(320), None);
     (0..250).for_each(|n| outputs.extend(tick(&mut segmenter, n, 25, 0)));

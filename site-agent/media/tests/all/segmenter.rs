@@ -123,7 +123,7 @@ fn a_jump_of_the_cameras_clock_is_a_cut() {
 }
 
 #[test]
-fn without_keyframes_a_segment_goes_on_but_not_for_ever() {
+fn a_segment_without_keyframes_ends_at_the_fragment_limit() {
     let files = record(u64::MAX, 26 * 25);
     assert_eq!(files.len(), 1);
     assert_eq!(files[0].entry.fragments.len(), 26);
@@ -163,7 +163,7 @@ fn a_clock_that_stands_still_does_not_hold_frames_back() {
 }
 
 #[test]
-fn large_frames_close_the_fragment_and_larger_ones_are_holes() {
+fn large_frames_close_the_fragment_and_oversized_ones_are_dropped() {
     let mut segmenter = segmenter();
     let mut outputs = segmenter.connected(video_track(320), None);
     outputs.extend(segmenter.video(video(0, true, 0, 20 << 20)));
@@ -190,7 +190,7 @@ fn a_wall_clock_set_back_leaves_a_sensible_entry() {
 }
 
 #[test]
-fn a_clock_that_is_set_begins_another_segment_and_loses_no_frame() {
+fn a_clock_step_starts_a_new_segment_without_losing_frames() {
     const SET: u64 = 30;
     for by_us in [-7_200_000_000, 1_200_000_000, 400_000] {
         let mut segmenter = segmenter();
@@ -280,7 +280,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 128, failure_persistence: None, ..Default::default() })]
 
     #[test]
-    fn entries_are_what_recovery_finds(steps in steps()) {
+    fn entries_rebuilt_from_files_equal_the_recorded_ones(steps in steps()) {
         let mut end = 0;
         let mut sound = -1;
         for (number, file) in play(steps).iter().enumerate() {

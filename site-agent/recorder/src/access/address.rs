@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_keeps_its_place_in_the_range() {
+    fn mapping_an_address_preserves_its_offset_in_the_range() {
         let mapped = |from: &str, to: &str, address: &str| {
             range(from).map(address.parse().unwrap(), &range(to)).map(|address| address.to_string())
         };
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn this_machine_and_its_link_are_only_allowed_by_name() {
+    fn catch_all_ranges_do_not_allow_loopback_or_link_local_addresses() {
         let all = ["0.0.0.0/0", "::/0"];
         for address in
             ["127.0.0.1", "0.0.0.0", "169.254.169.254", "::1", "fe80::1", "10.0.0.1", "::ffff:127.0.0.1"]

@@ -118,7 +118,7 @@ pub(super) async fn play(
 ) -> Result<Playing, Failure> {
     let video = described.video(context)?;
     let Described { mut session, address, log_in } = described;
-    let limit = Limit { task, context, log_in: &log_in };
+    let limit = TimedSteps { task, context, log_in: &log_in };
     limit.step(Step::Setup, session.setup(video, setup_options(task))).await?;
 
     let mut audio = task.audio.then(|| wanted_audio(&session, task)).flatten();
@@ -140,13 +140,13 @@ pub(super) async fn play(
     Ok(Playing { items, address, video, audio, metadata })
 }
 
-struct Limit<'a> {
+struct TimedSteps<'a> {
     task: &'a CameraSessionOptions,
     context: &'a FailureContext,
     log_in: &'a LoginAttempt,
 }
 
-impl Limit<'_> {
+impl TimedSteps<'_> {
     async fn step<T>(
         &self,
         step: Step,

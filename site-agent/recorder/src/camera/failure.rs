@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_say_what_to_do_and_are_repeated_gently() {
+    fn refusals_include_advice_and_are_retried_slowly() {
         let failure = classify(Some(401), "Unauthorized");
         assert_eq!(
             failure.detail,

@@ -144,7 +144,7 @@ impl CameraSessionOptions {
     /// How the camera must be treated, by its configuration and its model.
     fn quirks(&self) -> Quirks {
         let model = self.onvif.as_ref().and_then(|onvif| onvif.model()).unwrap_or_default();
-        let quirks = self.stream.quirks.of_model(&model);
+        let quirks = self.stream.quirks.with_model_defaults(&model);
         // A tunnel carries nothing but the RTSP connection.
         if self.addresses.tunnels().is_some() {
             Quirks { transport: Transport::Tcp, ..quirks }

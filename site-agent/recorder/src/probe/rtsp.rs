@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_rtsp_is_no_answer() {
+    fn non_rtsp_responses_are_rejected() {
         assert_eq!(parse_response(b"HTTP/1.1 400 Bad Request\r\n\r\n"), Err(NotRtsp));
         assert_eq!(parse_response(b"SSH-2.0"), Err(NotRtsp));
         assert_eq!(parse_response(b"RTSP/1.0 no\r\n\r\n"), Err(NotRtsp));

@@ -34,11 +34,11 @@ pub struct StreamTestRecord {
 #[derive(Debug)]
 pub(super) struct Schedule {
     rng: StdRng,
-    streams: BTreeMap<StreamId, StreamTrials>,
+    streams: BTreeMap<StreamId, StreamTestState>,
 }
 
 #[derive(Debug)]
-struct StreamTrials {
+struct StreamTestState {
     stream: Stream,
     last: Option<StreamTestRecord>,
     next: Instant,
@@ -59,7 +59,7 @@ impl Schedule {
             Some(known) if known.next > now => return false,
             Some(known) => known.next = next,
             None => {
-                let known = StreamTrials { stream: stream.clone(), last: None, next, failures: 0 };
+                let known = StreamTestState { stream: stream.clone(), last: None, next, failures: 0 };
                 self.streams.insert(stream.id.clone(), known);
             }
         }
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_log_in_is_tried_at_once_and_knows_nothing_of_the_old_one() {
+    fn changed_credentials_are_tested_at_once_and_old_results_discarded() {
         let (mut schedule, now) = (Schedule::new(SEED), wire::clock::now());
         let (old, new) = (stream("wrong"), stream("right"));
         assert!(schedule.start_if_due(now, &old));
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_known_when_it_last_worked() {
+    fn the_time_of_the_last_success_is_kept_after_failures() {
         let (mut schedule, now, stream) = (Schedule::new(SEED), wire::clock::now(), stream("a"));
         for (at, outcome) in
             [(1, Ok(())), (2, failed(CameraFailureKind::Down)), (3, failed(CameraFailureKind::Down))]

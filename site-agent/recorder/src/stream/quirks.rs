@@ -157,7 +157,7 @@ impl Quirks {
     };
 
     /// Adds the settings for a camera model. Configured settings have precedence.
-    pub fn of_model(self, model: &str) -> Self {
+    pub fn with_model_defaults(self, model: &str) -> Self {
         let model = model.to_lowercase();
         let known = MODELS.iter().find(|(name, _)| model.contains(&name.to_lowercase()));
         let known = known.map_or(Self::NONE, |(_, quirks)| *quirks);
@@ -320,19 +320,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_known_model_is_treated_as_the_table_says_unless_configured_otherwise() {
+    fn known_models_get_their_quirks_unless_overridden() {
         for (name, quirks) in MODELS {
             let reported = format!("ACME {}-5MP", name.to_lowercase());
-            assert_eq!(Quirks::default().of_model(&reported), *quirks, "{reported}");
+            assert_eq!(Quirks::default().with_model_defaults(&reported), *quirks, "{reported}");
         }
-        assert_eq!(Quirks::default().of_model("Acme Eye"), Quirks::NONE);
+        assert_eq!(Quirks::default().with_model_defaults("Acme Eye"), Quirks::NONE);
         assert_eq!(Quirks::default(), Quirks::NONE);
         let configured = Quirks { teardown: Teardown::Never, ..Quirks::NONE };
-        assert_eq!(configured.of_model("Reolink RLC-410"), configured);
+        assert_eq!(configured.with_model_defaults("Reolink RLC-410"), configured);
     }
 
     #[test]
-    fn words_read_back_as_written() {
+    fn quirks_round_trip_through_key_values() {
         let quirks =
             Quirks { teardown: Teardown::Always, max_timestamp_jump_s: NonZeroU32::new(9), ..Quirks::NONE };
         let words = quirks.key_values();

@@ -504,7 +504,8 @@ impl Recorder {
         for _ in 0..SPACE_REQUESTS_MAX {
             match &done {
                 Err(error)
-                    if error.is_out_of_space() && self.context.archive.disk_space().ask(SPACE_TIMEOUT) => {}
+                    if error.is_out_of_space()
+                        && self.context.archive.disk_space().request_space(SPACE_TIMEOUT) => {}
                 _ => break,
             }
             done = act(&self.context);
@@ -513,7 +514,7 @@ impl Recorder {
             Ok(done) => done,
             Err(error) => {
                 let full = error.is_out_of_space();
-                let full_of = full.then(|| self.context.archive.disk_space().full_of()).flatten();
+                let full_of = full.then(|| self.context.archive.disk_space().held_space_note()).flatten();
                 let why = full_of.map_or_else(|| error.to_string(), |full_of| format!("{error}; {full_of}"));
                 if self.logged_error.as_ref() != Some(&why) {
                     tracing::error!(stream = %self.context.ledger.stream, error = why, "can't write the recording to disk");

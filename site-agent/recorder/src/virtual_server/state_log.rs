@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_camera_that_comes_and_goes_is_summed_up_and_the_log_says_so() {
+    fn a_flapping_camera_is_logged_as_periodic_summaries() {
         let (mut log, at) = log();
         let mut lines = Vec::new();
         for second in 0..1_300 {

@@ -14,7 +14,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use wire::StreamId;
 
 use crate::common::camera::{CameraServer, slices_sha256, url};
-use crate::common::proxy::{Meddling, Proxy};
+use crate::common::proxy::{Proxy, ProxyFaults};
 
 /// Frames from one keyframe to the next, if nobody asks: ten seconds.
 const GROUP: u32 = 250;
@@ -137,7 +137,7 @@ async fn a_keyframe_is_asked_for_when_frames_were_lost() {
     // A stream asks once in ten seconds, and did so when it began: the loss comes later than that, the next keyframe of the
     // camera's own much later.
     let server = CameraServer::start(&["cam=size=160x90,kbit=100,gop=1500,onvif=wsse"]);
-    let proxy = Proxy::start(server.port(), Meddling { lose: 320..321, ..Meddling::default() }).await;
+    let proxy = Proxy::start(server.port(), ProxyFaults { lose: 320..321, ..ProxyFaults::default() }).await;
     let mut task = task(&server, "cam", None);
     task.stream.url = url(proxy.port(), "cam");
     let mut watch = Watch::start(task);

@@ -9,13 +9,13 @@ use tokio::sync::mpsc;
 use wire::proto::GapCause;
 
 use crate::common::camera::{CameraServer, url};
-use crate::common::proxy::{Meddling, Proxy};
+use crate::common::proxy::{Proxy, ProxyFaults};
 use crate::watch::{Watch, task, with_password};
 
 #[tokio::test]
 async fn a_wrong_password_is_not_tried_again_soon() {
     let server = CameraServer::start(&["cam=size=160x90,user=recorder,password=right"]);
-    let proxy = Proxy::start(server.port(), Meddling::default()).await;
+    let proxy = Proxy::start(server.port(), ProxyFaults::default()).await;
     let at = url(proxy.port(), "cam");
     let mut watch = Watch::start(with_password(at.clone(), "wrong"), 16);
     let (cause, detail) = watch.down().await;
@@ -70,9 +70,9 @@ async fn a_waiting_camera_is_retried_as_soon_as_a_session_is_released() {
 
 /// Cameras lock out whoever fails 5 to 7 times, and its standby tries the same password.
 #[tokio::test]
-async fn a_wrong_password_has_a_fixed_number_of_log_ins() {
+async fn login_attempts_with_a_wrong_password_are_limited() {
     let server = CameraServer::start(&["cam=size=160x90,user=recorder,password=right"]);
-    let proxy = Proxy::start(server.port(), Meddling::default()).await;
+    let proxy = Proxy::start(server.port(), ProxyFaults::default()).await;
     let dir = tempfile::tempdir().unwrap();
     // As after a restart, or of another stream of the same camera: each begins without a wait.
     let attempt = |password, share| {

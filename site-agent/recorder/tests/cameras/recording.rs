@@ -9,7 +9,7 @@ use recorder::settings::quirks::Teardown;
 use wire::proto::GapCause;
 
 use crate::common::camera::{CameraServer, sha256, url};
-use crate::common::proxy::{Insert, Meddling, Proxy, Spoil};
+use crate::common::proxy::{Insert, Proxy, ProxyFaults, Spoil};
 use crate::watch::{Collected, SOON, Watch, contiguous, digests, task};
 
 #[tokio::test]
@@ -118,8 +118,10 @@ async fn changed_parameters_are_reported_before_their_first_frame() {
 #[tokio::test]
 async fn parameters_that_come_only_in_band_are_waited_for() {
     let server = CameraServer::start(&["cam=size=320x180,gop=50"]);
-    let hide =
-        Meddling { replace: Some(("sprop-parameter-sets", "xprop-parameter-sets")), ..Meddling::default() };
+    let hide = ProxyFaults {
+        replace: Some(("sprop-parameter-sets", "xprop-parameter-sets")),
+        ..ProxyFaults::default()
+    };
     let proxy = Proxy::start(server.port(), hide).await;
     let at = url(proxy.port(), "cam");
     let mut first = Watch::of(at.clone());
@@ -163,7 +165,7 @@ async fn a_camera_that_dies_and_comes_back_is_recorded_again() {
 #[tokio::test]
 async fn lost_packets_are_reported_at_their_position() {
     let server = CameraServer::start(&["cam=size=320x180,gop=25,kbit=400"]);
-    let lossy = Meddling { lose: 60..62, ..Meddling::default() };
+    let lossy = ProxyFaults { lose: 60..62, ..ProxyFaults::default() };
     let proxy = Proxy::start(server.port(), lossy).await;
     let mut watch = Watch::of(url(proxy.port(), "cam"));
     watch.connected().await;
@@ -202,7 +204,7 @@ async fn broken_sound_and_metadata_cost_no_picture() {
         (METADATA, 1, not_rtp),
         (METADATA, 2, another_source),
     ]));
-    let proxy = Proxy::start(server.port(), Meddling { spoil, ..Meddling::default() }).await;
+    let proxy = Proxy::start(server.port(), ProxyFaults { spoil, ..ProxyFaults::default() }).await;
     let task = CameraSessionOptions { audio: true, metadata: true, ..task(url(proxy.port(), "cam")) };
     let mut watch = Watch::start(task, 16);
     watch.connected().await;
@@ -217,7 +219,8 @@ async fn broken_sound_and_metadata_cost_no_picture() {
 async fn a_message_that_is_too_long_is_left_out_and_costs_no_picture() {
     let server = CameraServer::start(&["cam=size=160x90,gop=10,onvif_metadata=1"]);
     let insert = Insert { channel: 2, after: 3, payloads: vec![vec![b'x'; 60_000]; 40] };
-    let proxy = Proxy::start(server.port(), Meddling { insert: Some(insert), ..Meddling::default() }).await;
+    let proxy =
+        Proxy::start(server.port(), ProxyFaults { insert: Some(insert), ..ProxyFaults::default() }).await;
     let mut watch =
         Watch::start(CameraSessionOptions { metadata: true, ..task(url(proxy.port(), "cam")) }, 16);
     watch.connected().await;
@@ -234,7 +237,8 @@ async fn a_frame_that_never_ends_ends_the_session() {
     let mut payloads = vec![[&[0x7c, 0x05][..], &[1; 60_000]].concat(); 700];
     payloads[0][1] |= 0x80;
     let insert = Insert { channel: 0, after: 15, payloads };
-    let proxy = Proxy::start(server.port(), Meddling { insert: Some(insert), ..Meddling::default() }).await;
+    let proxy =
+        Proxy::start(server.port(), ProxyFaults { insert: Some(insert), ..ProxyFaults::default() }).await;
     let mut watch = Watch::of(url(proxy.port(), "cam"));
     let mut frames = 0;
     let (cause, detail) = loop {
@@ -252,7 +256,7 @@ async fn a_frame_that_never_ends_ends_the_session() {
 #[tokio::test]
 async fn a_camera_that_does_not_say_where_its_streams_begin_is_recorded() {
     let server = CameraServer::start(&["cam=size=160x90,gop=10,audio=aac"]);
-    let silent = Meddling { replace: Some(("rtptime=", "unknown=")), ..Meddling::default() };
+    let silent = ProxyFaults { replace: Some(("rtptime=", "unknown=")), ..ProxyFaults::default() };
     let proxy = Proxy::start(server.port(), silent).await;
     let mut watch = Watch::start(CameraSessionOptions { audio: true, ..task(url(proxy.port(), "cam")) }, 16);
     watch.connected().await;
@@ -267,10 +271,10 @@ async fn a_camera_can_not_have_the_recorder_connect_elsewhere() {
     let server = CameraServer::start(&["cam=size=160x90"]);
     let elsewhere = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let base = |port: u16| &*Box::leak(format!("Content-Base: rtsp://127.0.0.1:{port:05}/").into_boxed_str());
-    let redirecting = Meddling {
+    let redirecting = ProxyFaults {
         replace: Some((base(server.port()), base(elsewhere.local_addr().unwrap().port()))),
         hang_up_on: Some("TEARDOWN"),
-        ..Meddling::default()
+        ..ProxyFaults::default()
     };
     let proxy = Proxy::start(server.port(), redirecting).await;
     let mut task = task(url(proxy.port(), "cam"));
@@ -293,7 +297,7 @@ async fn a_camera_can_not_have_the_recorder_connect_elsewhere() {
 #[tokio::test]
 async fn a_camera_that_falls_silent_is_down() {
     let server = CameraServer::start(&["cam=size=160x90"]);
-    let stalling = Meddling { stall_after: Some(30), ..Meddling::default() };
+    let stalling = ProxyFaults { stall_after: Some(30), ..ProxyFaults::default() };
     let proxy = Proxy::start(server.port(), stalling).await;
     let mut watch = Watch::of(url(proxy.port(), "cam"));
     watch.connected().await;
@@ -305,7 +309,7 @@ async fn a_camera_that_falls_silent_is_down() {
 }
 
 #[tokio::test]
-async fn a_slow_receiver_loses_nothing_and_is_not_the_cameras_silence() {
+async fn a_slow_receiver_loses_no_frames_and_causes_no_camera_timeout() {
     let server = CameraServer::start(&["cam=size=160x90,kbit=64,gop=25,audio=aac"]);
     let mut watch = Watch::start(CameraSessionOptions { audio: true, ..task(server.url("cam")) }, 1);
     watch.connected().await;
@@ -319,7 +323,7 @@ async fn a_slow_receiver_loses_nothing_and_is_not_the_cameras_silence() {
 #[tokio::test]
 async fn a_stop_closes_the_session_at_the_camera() {
     let server = CameraServer::start(&["cam=size=160x90"]);
-    let proxy = Proxy::start(server.port(), Meddling::default()).await;
+    let proxy = Proxy::start(server.port(), ProxyFaults::default()).await;
     let mut watch = Watch::of(url(proxy.port(), "cam"));
     watch.connected().await;
     let asked = wire::clock::now();
@@ -336,7 +340,7 @@ async fn a_stop_closes_the_session_at_the_camera() {
 }
 
 #[tokio::test]
-async fn what_can_not_be_recorded_says_what_to_change() {
+async fn errors_for_unrecordable_streams_say_what_to_change() {
     let server = CameraServer::start(&["cam=size=160x90"]);
     let mut watch = Watch::of(server.url("other"));
     let (cause, detail) = watch.down().await;
@@ -344,7 +348,7 @@ async fn what_can_not_be_recorded_says_what_to_change() {
     assert!(detail.contains("check the path"), "{detail}");
     watch.stop().await;
 
-    let jpeg = Meddling { replace: Some(("H264/90000", "XPEG/90000")), ..Meddling::default() };
+    let jpeg = ProxyFaults { replace: Some(("H264/90000", "XPEG/90000")), ..ProxyFaults::default() };
     let proxy = Proxy::start(server.port(), jpeg).await;
     let mut watch = Watch::of(url(proxy.port(), "cam"));
     let (cause, detail) = watch.down().await;

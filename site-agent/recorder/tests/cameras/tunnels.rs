@@ -10,7 +10,7 @@ use wire::StreamId;
 use wire::proto::TunnelKind;
 
 use crate::common::camera::{CameraServer, url};
-use crate::common::proxy::{Meddling, Proxy};
+use crate::common::proxy::{Proxy, ProxyFaults};
 use crate::watch::{SOON, Watch, task, with_password};
 
 const CAMERA: &str = "cam=size=160x90,user=recorder,password=right";
@@ -45,9 +45,10 @@ fn through(port: u16, allows_plaintext: bool, task: &CameraSessionOptions) -> Ca
 #[tokio::test]
 async fn a_session_never_leaves_its_tunnel() {
     let server = CameraServer::start(&["cam=size=160x90"]);
-    let own_network = Proxy::start(server.port(), Meddling::default()).await;
+    let own_network = Proxy::start(server.port(), ProxyFaults::default()).await;
     let tunnel =
-        Proxy::start(server.port(), Meddling { hang_up_on: Some("TEARDOWN"), ..Meddling::default() }).await;
+        Proxy::start(server.port(), ProxyFaults { hang_up_on: Some("TEARDOWN"), ..ProxyFaults::default() })
+            .await;
     let mut task = through(tunnel.port(), false, &task(url(own_network.port(), "cam")));
     task.stream.quirks = Quirks::from_names([("transport", "udp"), ("teardown", "always")]);
     let mut watch = Watch::start(task, 16);
@@ -82,7 +83,7 @@ async fn a_tunnel_gets_a_plaintext_password_only_if_the_recorder_was_asked_for_i
     let server = CameraServer::start_with(&[CAMERA], "basic");
     // A second one, because the server answers 503 while it cleans up after the previous client.
     let twin = CameraServer::start_with(&[CAMERA], "basic");
-    let tunnel = Proxy::start(twin.port(), Meddling::default()).await;
+    let tunnel = Proxy::start(twin.port(), ProxyFaults::default()).await;
     let recorder = with_password(server.url("cam"), "right");
     let standby =
         || through(tunnel.port(), recorder.login_limiter.uses_plaintext(&recorder.stream), &recorder);

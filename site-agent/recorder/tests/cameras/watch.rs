@@ -14,7 +14,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use wire::StreamId;
 use wire::proto::GapCause;
 
-use crate::common::camera::{Logged, slices_sha256};
+use crate::common::camera::{LoggedFrame, slices_sha256};
 
 /// No single event takes longer, even on a busy machine.
 pub(crate) const SOON: Duration = Duration::from_secs(20);
@@ -126,7 +126,7 @@ pub(crate) fn digests(frames: &[VideoFrame], h265: bool) -> Vec<String> {
 }
 
 /// Checks that `digests` are consecutive frames of the log, and returns those.
-pub(crate) fn contiguous<'a>(digests: &[String], log: &'a [Logged]) -> &'a [Logged] {
+pub(crate) fn contiguous<'a>(digests: &[String], log: &'a [LoggedFrame]) -> &'a [LoggedFrame] {
     let first = log.iter().position(|frame| frame.sha256 == digests[0]).expect("the first frame was logged");
     let run = &log[first..first + digests.len()];
     for (index, (digest, logged)) in digests.iter().zip(run).enumerate() {

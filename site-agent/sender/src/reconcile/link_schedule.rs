@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn limits_come_and_go_with_the_hours() {
+    fn each_period_applies_its_own_rate_limit() {
         let periods = [
             LinkScheduleInterval { until: at(100), backlog_max: Some(10.0), window: false },
             LinkScheduleInterval { until: UnixMicros::MAX, backlog_max: None, window: false },

@@ -166,7 +166,7 @@ impl BacklogPlanner {
         let by = (rules.as_ref().map(|(rules, _)| rules), &policies);
         let waiting = self
             .backlog
-            .show(&self.archive, (self.side, site), |unsent| waiting(unsent, site, before, by))?;
+            .with_backlog(&self.archive, (self.side, site), |unsent| waiting(unsent, site, before, by))?;
         let room =
             rules.and_then(|(rules, kept)| retention_headroom_bytes(&self.archive, &rules, kept, &waiting));
         let LinkConditions { carried, mut periods, .. } = link.clone();

@@ -275,14 +275,14 @@ mod tests {
     }
 
     #[test]
-    fn nothing_waits() {
+    fn an_empty_backlog_gives_an_empty_plan() {
         let plan = plan(facts(Vec::new(), 1e6));
         assert_eq!((plan.segments, plan.bytes, plan.duration), (0, 0, Some(Duration::ZERO)));
         assert!(plan.pieces.is_empty() && plan.lost.is_empty());
     }
 
     #[test]
-    fn backlog_has_what_recording_leaves_of_the_line() {
+    fn backlog_gets_the_bandwidth_left_by_live_streams() {
         let mut all = waiting("till-1/main", 60);
         all.extend(waiting("till-2/main", 60));
         // The link carries 500 kB/s, and two streams of 100 kB/s leave 300.
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn what_gets_too_old_before_its_turn_is_lost_and_costs_no_time() {
+    fn footage_that_expires_before_its_turn_is_lost_and_uses_no_link_time() {
         let mut all = waiting("till-1/main", 100);
         // Of 200 kB/s, 100 are left: the n-th segment arrives after 10 n s. Each is deleted 1,300 s after its end.
         all.iter_mut().for_each(|one| one.expires = Some(one.end + Duration::from_secs(1300)));
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_less_priority_goes_last_and_is_freed_no_earlier_for_it() {
+    fn low_priority_footage_is_sent_last_but_not_deleted_earlier() {
         let (mut low, high) = (waiting("till-1/main", 20), waiting("till-2/main", 20));
         low.iter_mut().for_each(|one| one.priority = 7);
         let all = || low.iter().chain(&high).cloned().collect();
@@ -380,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn what_holds_keep_goes_before_a_higher_priority() {
+    fn held_footage_is_sent_before_higher_priority_footage() {
         let (mut held, mut high) = (waiting("till-1/main", 3), waiting("till-2/main", 3));
         held.iter_mut().for_each(|one| one.kept = true);
         high.iter_mut().for_each(|one| one.priority = 200);
@@ -390,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn a_window_that_opens_too_late_is_announced() {
+    fn loss_is_predicted_if_the_transfer_window_opens_too_late() {
         let mut all = waiting("till-1/main", 10);
         all.iter_mut().for_each(|one| {
             one.scheduled = true;
@@ -411,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn recordings_apart_in_time_are_pieces_of_their_own() {
+    fn non_consecutive_segments_are_planned_as_separate_ranges() {
         let mut all = waiting("till-1/main", 30);
         all.remove(10);
         let plan = plan(facts(all, 1e6));

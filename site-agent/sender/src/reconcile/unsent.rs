@@ -80,7 +80,7 @@ pub struct BacklogCache(Mutex<Option<(SiteId, Backlog)>>);
 
 impl BacklogCache {
     /// Updates the site's backlog and passes it to `to`.
-    pub(super) fn show<T>(
+    pub(super) fn with_backlog<T>(
         &self,
         archive: &Archive,
         (side, site): (PlannerSide, &SiteId),
@@ -155,8 +155,9 @@ mod tests {
         let count = |unsent: &BTreeMap<LedgerId, PendingLedger>| {
             unsent.values().flat_map(PendingLedger::blocks).map(|block| block.segments).sum()
         };
-        let (found, work) =
-            read_counts::measure(|| backlog.show(archive, (PlannerSide::Site, &site()), count).unwrap());
+        let (found, work) = read_counts::measure(|| {
+            backlog.with_backlog(archive, (PlannerSide::Site, &site()), count).unwrap()
+        });
         (found, work.rows)
     }
 

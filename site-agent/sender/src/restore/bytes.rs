@@ -58,7 +58,7 @@ async fn rebuild_index(
     let indexing = spawn_blocking(move || archive.recover_unindexed_files(&site, false));
     let entered = indexing.await.context("index files")?.context("index files without an entry")?;
     // The files just indexed are backlog. Only a rebuild asks the hub for the site's own segments, so it must outlast that.
-    if restore_missing(restorer, limiter).await? == Round::WaitsForBacklog {
+    if restore_missing(restorer, limiter).await? == RoundOutcome::WaitsForBacklog {
         return Ok(());
     }
     let archive = restorer.archive().clone();
@@ -67,15 +67,15 @@ async fn rebuild_index(
 }
 
 #[derive(PartialEq, Eq)]
-enum Round {
+enum RoundOutcome {
     Done,
     /// Segments that the site itself has recorded were postponed until its backlog is sent.
     WaitsForBacklog,
 }
 
 /// Processes all missing segments once.
-async fn restore_missing(restorer: &Restorer, limiter: &mut RateLimiter) -> anyhow::Result<Round> {
-    let mut round = Round::Done;
+async fn restore_missing(restorer: &Restorer, limiter: &mut RateLimiter) -> anyhow::Result<RoundOutcome> {
+    let mut round = RoundOutcome::Done;
     let mut waits_for = String::new();
     // An approval is requested only once per round.
     let mut approval: Option<String> = None;
@@ -123,7 +123,7 @@ async fn restore_missing(restorer: &Restorer, limiter: &mut RateLimiter) -> anyh
             if let Some(why) = later {
                 why.clone_into(&mut waits_for);
                 if own && why == BACKLOG {
-                    round = Round::WaitsForBacklog;
+                    round = RoundOutcome::WaitsForBacklog;
                 }
                 continue 'ledgers;
             }

@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_lacking_is_fetched_and_what_is_held_is_not() {
+    fn only_footage_not_covered_locally_is_fetched() {
         assert_eq!(decide(&facts()), RestoreDecision::Fetch);
         for (held, lacking) in [
             (spans(&[(0, 30)]), false),
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_be_freed_at_once_is_not_fetched() {
+    fn expired_footage_is_not_fetched() {
         let keep = RetentionPolicy { age_max: Some(DAY), bytes_max: None };
         assert_eq!(decide(&RestoreInputs { keep, ..facts() }), RestoreDecision::Fetch);
         assert_eq!(
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn it_never_displaces_what_is_recorded_here_nor_goes_before_it() {
+    fn restore_waits_for_free_space_and_an_empty_backlog() {
         let later = |facts: RestoreInputs| matches!(decide(&facts), RestoreDecision::Later(_));
         assert!(later(RestoreInputs { free: 999, ..facts() }));
         assert!(later(RestoreInputs { backlog: true, ..facts() }));
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn the_present_may_still_be_recorded_here() {
+    fn restoring_very_recent_footage_is_deferred() {
         assert!(matches!(decide(&RestoreInputs { now: at(40), ..facts() }), RestoreDecision::Later(_)));
         assert_eq!(decide(&RestoreInputs { now: at(50), ..facts() }), RestoreDecision::Fetch);
         assert_eq!(

@@ -47,14 +47,14 @@ pub struct LimitSection {
 
 /// [`TrafficClass`] as written in the configuration. The key is required, but [`EnumSetting`] needs a default.
 #[derive(Clone, Copy, Default, PartialEq)]
-enum ClassWord {
+enum TrafficClassSetting {
     Live,
     #[default]
     Backlog,
     Fetch,
 }
 
-impl EnumSetting for ClassWord {
+impl EnumSetting for TrafficClassSetting {
     const NAMES: &'static [(&'static str, Self)] =
         &[("live", Self::Live), ("backlog", Self::Backlog), ("fetch", Self::Fetch)];
 }
@@ -64,9 +64,9 @@ pub fn validate_limit(section: LimitSection, path: &str, check: &mut Validator) 
     let at = |key: &str| format!("{path}.{key}");
     let given = check.required(&at("class"), section.class, "class = \"backlog\"");
     let class = given.map(|word| match check.choice(&at("class"), Some(Text(word))) {
-        ClassWord::Live => TrafficClass::Live,
-        ClassWord::Backlog => TrafficClass::Backlog,
-        ClassWord::Fetch => TrafficClass::Fetch,
+        TrafficClassSetting::Live => TrafficClass::Live,
+        TrafficClassSetting::Backlog => TrafficClass::Backlog,
+        TrafficClassSetting::Fetch => TrafficClass::Fetch,
     });
     let hours = hours(section.from, section.to, path, check);
     // The backlog can be stopped. Stopping live video would only turn it into backlog.

@@ -9,4 +9,4 @@ mod windows;
 
 pub use limits::{LimitSection, RateAllowance, TrafficClass, TrafficClassLimit, validate_limit};
 pub use restore::Restore;
-pub use windows::{DailyWindow, WindowSection, validate_windows, daily_window_duration};
+pub use windows::{DailyWindow, WindowSection, daily_window_duration, validate_windows};

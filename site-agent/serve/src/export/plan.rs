@@ -36,7 +36,7 @@ pub struct ExportPlan {
     pub stop: Option<ExportCutoff>,
     /// Times with footage of two recorders.
     pub conflicts: Vec<RecordingOverlap>,
-    pub(super) pieces: Vec<Piece>,
+    pub(super) pieces: Vec<FragmentRange>,
     pub(super) headers: BTreeMap<HeaderHash, Header>,
     pub(super) audio: Option<AudioTrack>,
     /// Duration in units of 1/90,000 s; unknown with tails.
@@ -67,7 +67,7 @@ pub struct ExportCutoff {
 
 /// The fragments `first..=last` of a segment.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Piece {
+pub(super) struct FragmentRange {
     pub(super) ledger: LedgerId,
     pub(super) number: SegmentNumber,
     /// `None` for a tail.
@@ -82,7 +82,7 @@ pub(super) struct Piece {
 }
 
 /// A fragment that may be included.
-struct Choice {
+struct CandidateFragment {
     part: u32,
     start: UnixMicros,
     end: UnixMicros,
@@ -193,7 +193,7 @@ impl ExportPlan {
             segment.fragments.get(index).map_or(0, |fragment| u64::from(fragment.duration_90k))
         });
         let lasts: u64 = lasts.sum();
-        let piece = Piece {
+        let piece = FragmentRange {
             ledger: ledger.clone(),
             number,
             seq: Some(seq),
@@ -213,7 +213,7 @@ impl ExportPlan {
     fn add_tail(&mut self, span: &Span, tail: &UnfinishedSpan, header: Bytes) {
         let choices = tail_choices(tail);
         let Some((first, last)) = self.choose(&choices, span, &tail.ledger, tail.segment) else { return };
-        let piece = Piece {
+        let piece = FragmentRange {
             ledger: tail.ledger.clone(),
             number: tail.segment,
             seq: None,
@@ -233,11 +233,11 @@ impl ExportPlan {
     /// continues there.
     fn choose<'a>(
         &mut self,
-        choices: &'a [Choice],
+        choices: &'a [CandidateFragment],
         span: &Span,
         ledger: &LedgerId,
         number: SegmentNumber,
-    ) -> Option<(&'a Choice, &'a Choice)> {
+    ) -> Option<(&'a CandidateFragment, &'a CandidateFragment)> {
         let first = choices.iter().position(|choice| choice.end > span.start)?;
         let last = choices.iter().rposition(|choice| choice.start < span.end)?;
         let goes_on = self.pieces.last().is_some_and(|before| {
@@ -258,7 +258,7 @@ impl ExportPlan {
     }
 
     /// Adds fragments if their header is compatible with the file.
-    fn push(&mut self, span: &Span, piece: Piece, read: impl FnOnce() -> Option<Bytes>) -> bool {
+    fn push(&mut self, span: &Span, piece: FragmentRange, read: impl FnOnce() -> Option<Bytes>) -> bool {
         if !self.headers.contains_key(&piece.header) {
             let header = read().and_then(|bytes| Header::parse(&bytes).ok());
             let Some(header) = header.filter(|header| header.hash == piece.header) else {
@@ -295,14 +295,16 @@ impl ExportPlan {
     }
 }
 
-fn segment_choices(segment: &Segment) -> Vec<Choice> {
+fn segment_choices(segment: &Segment) -> Vec<CandidateFragment> {
     let fragments = (1..).zip(fragment_times(segment)).zip(&segment.fragments);
-    fragments.map(|((part, (start, end)), one)| Choice { part, start, end, key: one.key }).collect()
+    fragments
+        .map(|((part, (start, end)), one)| CandidateFragment { part, start, end, key: one.key })
+        .collect()
 }
 
-fn tail_choices(tail: &UnfinishedSpan) -> Vec<Choice> {
+fn tail_choices(tail: &UnfinishedSpan) -> Vec<CandidateFragment> {
     let ends = tail.fragments.iter().skip(1).map(|fragment| fragment.start).chain([tail.end]);
-    let choice = |(one, end): (&UnfinishedFragment, UnixMicros)| Choice {
+    let choice = |(one, end): (&UnfinishedFragment, UnixMicros)| CandidateFragment {
         part: one.part,
         start: one.start,
         end: end.max(one.start + MIN_DURATION),

@@ -17,7 +17,7 @@ use wire::UnixMicros;
 use wire::entry::{Entry, part_offset_and_length};
 use wire::proto::{FragmentBox, GapCause};
 
-use super::plan::Piece;
+use super::plan::FragmentRange;
 use super::{ExportError, ExportGap, ExportPlan};
 
 /// The result of an export.
@@ -44,7 +44,7 @@ pub struct Export<T> {
     exporter: Option<Exporter>,
     /// Index in the plan, and the next fragment.
     at: (usize, u32),
-    open: Option<Open>,
+    open: Option<CurrentSegment>,
     hasher: blake3::Hasher,
     proven: Vec<SegmentProof>,
     /// When the footage written so far was recorded.
@@ -56,20 +56,20 @@ pub struct Export<T> {
 }
 
 /// The segment that is being copied.
-struct Open {
+struct CurrentSegment {
     /// Index in the plan.
     index: usize,
-    piece: Piece,
+    piece: FragmentRange,
     header: Header,
     entry: Option<Entry>,
     /// Stays readable even if retention deletes the file.
     file: Option<File>,
 }
 
-impl Open {
+impl CurrentSegment {
     /// Whether the fragment matches the ledger entry. For a tail, which has none, checks only its segment number.
     fn is_recorded(&self, fragment: u32, data: &[u8], info: &FragmentBox) -> bool {
-        let Piece { ledger, number, .. } = &self.piece;
+        let FragmentRange { ledger, number, .. } = &self.piece;
         let Some(entry) = &self.entry else { return info.segment == number.0 };
         let listed =
             entry.segment().and_then(|segment| segment.fragments.get(fragment.checked_sub(1)? as usize));
@@ -160,7 +160,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
         Ok(front)
     }
 
-    fn next_fragment(&mut self) -> Option<(usize, Piece, u32)> {
+    fn next_fragment(&mut self) -> Option<(usize, FragmentRange, u32)> {
         let (index, fragment) = self.at;
         let piece = self.plan.pieces.get(index)?.clone();
         self.at = if fragment < piece.last {
@@ -172,7 +172,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
     }
 
     /// Copies a fragment. `None` if it had to be skipped.
-    fn copy(&mut self, piece: &Piece, fragment: u32) -> Result<Option<Bytes>, ExportError> {
+    fn copy(&mut self, piece: &FragmentRange, fragment: u32) -> Result<Option<Bytes>, ExportError> {
         let mut data = self.read(fragment);
         if let Some(open) = self.open.as_ref().filter(|open| data.is_none() && open.file.is_none()) {
             // An unfinished segment may have been committed since it was opened.
@@ -217,7 +217,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
         Ok(Some(exported.data))
     }
 
-    fn open(&self, index: usize, piece: &Piece) -> Result<Option<Open>, ExportError> {
+    fn open(&self, index: usize, piece: &FragmentRange) -> Result<Option<CurrentSegment>, ExportError> {
         // The segment of a tail may have been committed since the plan was made.
         let seq = match piece.seq {
             Some(seq) => Some(seq),
@@ -232,7 +232,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
         }
         let Some(header) = self.plan.headers.get(&piece.header).cloned() else { return Ok(None) };
         let file = entry.as_ref().and_then(|_| self.archive.open_file(&piece.ledger, piece.number).ok());
-        Ok(Some(Open { index, piece: Piece { seq, ..piece.clone() }, header, entry, file }))
+        Ok(Some(CurrentSegment { index, piece: FragmentRange { seq, ..piece.clone() }, header, entry, file }))
     }
 
     /// Reads from the open segment. At the hub, its ledger entry can arrive before its file is complete.
@@ -250,7 +250,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
 
     /// Adds a fragment to the proof.
     fn prove(&mut self, fragment: u32, (start, end): (UnixMicros, UnixMicros)) -> Result<(), ExportError> {
-        let Some(Open { piece, entry, .. }) = &self.open else { return Ok(()) };
+        let Some(CurrentSegment { piece, entry, .. }) = &self.open else { return Ok(()) };
         self.written = Some((self.written.map_or(start, |(from, _)| from), end));
         let shown_from = piece.shown.0.max(start).0;
         let shown_to = piece.shown.1.min(end).0.max(shown_from);
@@ -281,7 +281,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
         Ok(())
     }
 
-    fn damaged(&mut self, piece: &Piece, fragment: u32, what: &str) {
+    fn damaged(&mut self, piece: &FragmentRange, fragment: u32, what: &str) {
         tracing::warn!(
             ledger = %piece.ledger, segment = %piece.number, fragment, reason = what,
             "left a missing or unreadable video fragment out of an export"

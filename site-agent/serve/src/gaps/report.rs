@@ -19,9 +19,9 @@ pub(super) const ROWS_MAX: usize = 5_000;
 pub(super) struct Report {
     /// Number of searched streams.
     pub(super) streams: usize,
-    pub(super) gaps: Worst,
+    pub(super) gaps: WorstGaps,
     /// Periods for which it isn't known yet whether they were recorded.
-    pub(super) unknown: Worst,
+    pub(super) unknown: WorstGaps,
     /// Streams that weren't configured to be recorded at any time in the range, and why.
     pub(super) not_scheduled: Vec<(SiteId, StreamId, String)>,
     /// Sites that weren't searched, and why.
@@ -42,7 +42,7 @@ pub(super) struct Totals {
 
 /// Keeps the [`ROWS_MAX`] worst rows.
 #[derive(Default)]
-pub(super) struct Worst {
+pub(super) struct WorstGaps {
     rows: Vec<Row>,
     left_out: usize,
 }
@@ -52,7 +52,7 @@ fn rank(row: &Row) -> (bool, Reverse<Duration>, UnixMicros) {
     (!row.ongoing, Reverse(row.end.since(row.start)), row.start)
 }
 
-impl Worst {
+impl WorstGaps {
     pub(super) fn add(&mut self, row: Row) {
         self.rows.push(row);
         if self.rows.len() >= 2 * ROWS_MAX {

@@ -43,9 +43,9 @@ struct RememberedPlaylist {
 
 /// By the paths of their files.
 #[derive(Default)]
-pub(super) struct Growing(OnceLock<Mutex<BTreeMap<PathBuf, RememberedPlaylist>>>);
+pub(super) struct GrowingPlaylists(OnceLock<Mutex<BTreeMap<PathBuf, RememberedPlaylist>>>);
 
-impl Growing {
+impl GrowingPlaylists {
     /// Brings the playlist up to date. `None` if the range is over and no player has seen it grow.
     pub(super) fn render(
         &self,

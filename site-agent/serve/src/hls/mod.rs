@@ -26,7 +26,7 @@ use crate::audit_details::AuditDetails;
 use crate::auth::query_token;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::{Flag, Range, StreamQuery, resolve_stream};
-use growing::Growing;
+use growing::GrowingPlaylists;
 use playlist::Playlist;
 use render::Player;
 
@@ -35,7 +35,7 @@ const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
 pub(crate) fn operations() -> OpenApiRouter<Arc<ApiState>> {
     OpenApiRouter::default()
         .routes(routes!(play))
-        .route_layer(Extension(Arc::new(Growing::default())))
+        .route_layer(Extension(Arc::new(GrowingPlaylists::default())))
         .routes(routes!(segments::get_segment_header))
         .routes(routes!(segments::get_segment))
 }
@@ -61,7 +61,7 @@ struct SoundQuery {
 )]
 async fn play(
     State(shared): App,
-    (Extension(growing), Extension(caller)): (Extension<Arc<Growing>>, Extension<Caller>),
+    (Extension(growing), Extension(caller)): (Extension<Arc<GrowingPlaylists>>, Extension<Caller>),
     Path((site, camera)): Path<(String, String)>,
     Query(stream): Query<StreamQuery>,
     Query(range): Query<Range>,

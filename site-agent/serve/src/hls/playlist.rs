@@ -255,13 +255,13 @@ mod tests {
     }
 
     #[test]
-    fn another_recorder_continues_from_its_last_keyframe_so_that_no_frame_is_left_out() {
+    fn a_recorder_change_overlaps_from_the_last_keyframe_and_loses_no_frames() {
         let playlist = Playlist::finished(&[recording(1, 0, "K.K"), recording(2, 0, "K.K.K.")]);
         assert_eq!(listed(&playlist), "0+2 | 2+4");
     }
 
     #[test]
-    fn what_players_have_seen_is_neither_cut_nor_repeated() {
+    fn published_segments_are_neither_shortened_nor_repeated() {
         let mut playlist = Playlist::growing(&[]);
         playlist.extend(&[Recording { is_open: false, ..recording(1, 0, "K.K") }], false);
         playlist.extend(&[recording(2, 0, "K.K.K.")], true);

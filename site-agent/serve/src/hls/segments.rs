@@ -67,7 +67,8 @@ pub(super) async fn get_segment_header(
     request: HeaderMap,
 ) -> Result<Response, ApiError> {
     let header =
-        blocking(&shared, move |shared| Stored::find(shared, &address, &stream, &start)?.header()).await?;
+        blocking(&shared, move |shared| StoredSegment::find(shared, &address, &stream, &start)?.header())
+            .await?;
     let body = init_segment(&header.video, playable_audio(&header).filter(|_| !sound.mute.0));
     Ok((HEADERS, byte_range::respond(&request, body, Into::into)).into_response())
 }
@@ -95,7 +96,7 @@ pub(super) async fn get_segment(
     let address = (site, camera, origin, number.to_owned());
     let slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
     blocking(&shared, move |shared| {
-        let stored = Stored::find(shared, &address, &stream, &start)?;
+        let stored = StoredSegment::find(shared, &address, &stream, &start)?;
         let (header, mut fragments) = (stored.header()?, stored.fragments(start.start_us, length.fragments)?);
         let (first, last) = fragments.first().zip(fragments.last()).ok_or_else(|| stored.missing())?;
         let note =
@@ -116,7 +117,7 @@ pub(super) async fn get_segment(
 }
 
 /// A segment of the archive.
-struct Stored<'a> {
+struct StoredSegment<'a> {
     shared: &'a ApiState,
     ledger: LedgerId,
     number: SegmentNumber,
@@ -126,7 +127,7 @@ struct Stored<'a> {
     parts: Vec<(u32, i64)>,
 }
 
-impl<'a> Stored<'a> {
+impl<'a> StoredSegment<'a> {
     fn find(
         shared: &'a ApiState,
         (site, camera, origin, number): &Address,

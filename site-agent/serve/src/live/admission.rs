@@ -60,7 +60,7 @@ impl Admission {
     }
 
     /// Returns once the viewer may no longer watch this camera.
-    pub(super) async fn withdrawn(&self, site: &SiteId, camera: &str) {
+    pub(super) async fn until_access_revoked(&self, site: &SiteId, camera: &str) {
         let mut checks = tokio::time::interval(CHECK_INTERVAL);
         checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         while self.check(site, camera).await.is_ok() {

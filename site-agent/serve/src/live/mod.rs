@@ -1,11 +1,11 @@
 //! Live video: an endless MP4 for players, and a WebSocket with many cameras for browsers (`docs/design/video.md`).
 
 mod admission;
-mod endless;
 mod messages;
+mod mp4_stream;
 mod outage;
-mod pieces;
 mod socket;
+mod source_muxer;
 mod sources;
 mod tile;
 mod transcoder;
@@ -22,6 +22,6 @@ pub(crate) fn operations() -> OpenApiRouter<Arc<ApiState>> {
     OpenApiRouter::default()
         .routes(routes!(socket::watch_cameras))
         .route_layer(Extension(socket::Limits::default()))
-        .routes(routes!(endless::watch_live))
-        .route_layer(Extension(Arc::new(endless::slots())))
+        .routes(routes!(mp4_stream::watch_live))
+        .route_layer(Extension(Arc::new(mp4_stream::slots())))
 }

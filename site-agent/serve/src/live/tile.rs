@@ -18,7 +18,7 @@ use wire::{LedgerId, SiteId, StreamId, UnixMicros};
 
 use super::messages::{self, LiveEvent, LiveFallback, Preferences, Recorder, TileId};
 use super::outage;
-use super::pieces::Pieces;
+use super::source_muxer::SourceMuxer;
 use super::sources::{Source, Sources};
 use super::transcoder::{self, Transcoder};
 use crate::app::{ApiState, blocking};
@@ -65,16 +65,16 @@ struct Tile {
     camera: Arc<Subscription>,
     viewer: mpsc::Sender<Message>,
     sources: Sources,
-    shown: Option<Shown>,
+    shown: Option<ActiveSource>,
     /// As last reported.
     recorders: Vec<Recorder>,
     outage: Option<Outage>,
 }
 
-struct Shown {
+struct ActiveSource {
     source: Source,
     is_fallback: bool,
-    pieces: Pieces,
+    pieces: SourceMuxer,
     transcoder: Option<Transcoder>,
     previews: PreviewSubscription,
 }
@@ -131,8 +131,8 @@ impl Tile {
         }
     }
 
-    /// Makes a piece only if there is room for it, so that [`Pieces`] knows what the viewer has missed.
-    fn forward(&mut self, ledger: &LedgerId, make: impl FnOnce(&mut Pieces) -> Option<Bytes>) {
+    /// Makes a piece only if there is room for it, so that [`SourceMuxer`] knows what the viewer has missed.
+    fn forward(&mut self, ledger: &LedgerId, make: impl FnOnce(&mut SourceMuxer) -> Option<Bytes>) {
         let Some(shown) = self.shown.as_mut().filter(|shown| shown.source.ledger == *ledger) else { return };
         if let Some(transcoder) = &shown.transcoder {
             if let Ok(room) = transcoder.input.try_reserve()
@@ -155,7 +155,7 @@ impl Tile {
             Some(best) => {
                 let fallback = self.sources.fallback(best, now);
                 // The H.265 stream may become known after the sub stream that replaces it.
-                let is_announced = |shown: &Shown| shown.is_fallback || fallback.is_none();
+                let is_announced = |shown: &ActiveSource| shown.is_fallback || fallback.is_none();
                 let is_new = Some(best) != shown || !self.shown.as_ref().is_some_and(is_announced);
                 if is_new && (is_due || fallback != Some(LiveFallback::Transcoded)) {
                     self.show(best.clone(), fallback).await;
@@ -190,10 +190,10 @@ impl Tile {
         open.retain(|part| part.ledger == source.ledger);
         let keyframe = open.iter().rposition(|part| part.key).unwrap_or(open.len());
         let (ledger, mut mp4) = (source.ledger.clone(), vec![init_segment(&source.track, None)]);
-        self.shown = Some(Shown {
+        self.shown = Some(ActiveSource {
             source,
             is_fallback: fallback.is_some(),
-            pieces: Pieces::default(),
+            pieces: SourceMuxer::default(),
             transcoder,
             previews,
         });
@@ -230,8 +230,8 @@ impl Tile {
 }
 
 /// `None` if nothing is shown. Cancel safe.
-async fn next_event(shown: &mut Option<Shown>) -> Option<SourceEvent> {
-    let Shown { source, pieces, transcoder, previews, .. } = shown.as_mut()?;
+async fn next_event(shown: &mut Option<ActiveSource>) -> Option<SourceEvent> {
+    let ActiveSource { source, pieces, transcoder, previews, .. } = shown.as_mut()?;
     let transcoded = async { Some(transcoder.as_mut()?.read().await) };
     Some(tokio::select! {
         frames = previews.recv() => SourceEvent::Preview(source.ledger.clone(), frames),

@@ -34,26 +34,27 @@ impl Transcoder {
     pub(super) fn start(permits: &Arc<Semaphore>) -> io::Result<Self> {
         let permit = permits.clone().try_acquire_owned();
         let permit = permit.map_err(|_| io::Error::other("all transcoders are in use"))?;
-        let mut process = ffmpeg::confined(&["-probesize", "32", "-analyzeduration", "0"], CPU_SECONDS_MAX)?
-            .args(["-filter_threads", "1", "-vf", "scale='min(1280,iw)':-2", "-pix_fmt", "yuv420p"])
-            .args([
-                "-c:v",
-                "libx264",
-                "-preset",
-                "ultrafast",
-                "-tune",
-                "zerolatency",
-                "-threads",
-                "1",
-                "-g",
-                "25",
-            ])
-            .args(["-fps_mode", "passthrough", "-enc_time_base", "1:90000", "-level", "3.1"])
-            .args(["-movflags", "empty_moov+default_base_moof", "-frag_duration", "100000"])
-            .args(["-flush_packets", "1", "-f", "mp4", "pipe:1"])
-            .stderr(Stdio::null())
-            .spawn()
-            .map_err(|error| io::Error::other(format!("can't run ffmpeg: {error}; is it installed?")))?;
+        let mut process =
+            ffmpeg::sandboxed_command(&["-probesize", "32", "-analyzeduration", "0"], CPU_SECONDS_MAX)?
+                .args(["-filter_threads", "1", "-vf", "scale='min(1280,iw)':-2", "-pix_fmt", "yuv420p"])
+                .args([
+                    "-c:v",
+                    "libx264",
+                    "-preset",
+                    "ultrafast",
+                    "-tune",
+                    "zerolatency",
+                    "-threads",
+                    "1",
+                    "-g",
+                    "25",
+                ])
+                .args(["-fps_mode", "passthrough", "-enc_time_base", "1:90000", "-level", "3.1"])
+                .args(["-movflags", "empty_moov+default_base_moof", "-frag_duration", "100000"])
+                .args(["-flush_packets", "1", "-f", "mp4", "pipe:1"])
+                .stderr(Stdio::null())
+                .spawn()
+                .map_err(|error| io::Error::other(format!("can't run ffmpeg: {error}; is it installed?")))?;
         let mut stdin = process.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
         let (input, mut pieces) = mpsc::channel::<Bytes>(QUEUED_PIECES_MAX);
         tokio::spawn(async move {

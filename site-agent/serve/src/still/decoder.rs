@@ -18,7 +18,7 @@ pub async fn decode(footage: Vec<u8>, skip: Duration, width: u32) -> Result<Byte
     // ffmpeg takes the first frame that begins after the time, so the last frame has to be repeated.
     let filter = format!("tpad=stop_mode=clone:stop_duration=1,scale={width}:-2");
     let seek = format!("{:.3}", skip.as_secs_f64());
-    let mut command = ffmpeg::confined(&[], CPU_SECONDS_MAX).map_err(ApiError::internal)?;
+    let mut command = ffmpeg::sandboxed_command(&[], CPU_SECONDS_MAX).map_err(ApiError::internal)?;
     command
         .args(["-ss", &seek, "-frames:v", "1", "-vf", &filter, "-q:v", "4"])
         .args(["-f", "mjpeg", "pipe:1"]);
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn there_is_a_picture_during_the_last_frame() {
+    async fn a_time_within_the_last_frame_yields_a_picture() {
         let arguments = "-f lavfi -i testsrc=r=4:d=1 -movflags frag_keyframe+empty_moov -f mp4 pipe:1";
         let footage = std::process::Command::new("ffmpeg").args(arguments.split(' ')).output().unwrap();
         assert!(decode(footage.stdout, Duration::from_millis(850), 64).await.is_ok());

@@ -86,7 +86,7 @@ impl Clip {
 
     /// Sends everything through a new connection that begins at `start`.
     pub(crate) fn send(&self, segmenter: &mut Segmenter, start: UnixMicros) -> Vec<SegmenterOutput> {
-        self.send_as(segmenter, start, &Take::default())
+        self.send_as(segmenter, start, &SendOptions::default())
     }
 
     /// [`Clip::send`], with sound or other changes.
@@ -94,7 +94,7 @@ impl Clip {
         &self,
         segmenter: &mut Segmenter,
         start: UnixMicros,
-        take: &Take,
+        take: &SendOptions,
     ) -> Vec<SegmenterOutput> {
         let video = VideoTrack { width: self.video.width + take.wider, ..self.video.clone() };
         let alaw =
@@ -123,7 +123,7 @@ impl Clip {
 
 /// How a clip is sent.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Take {
+pub(crate) struct SendOptions {
     /// With sound: this byte all the time.
     pub(crate) sound: Option<u8>,
     /// By how much the fourth picture of every second comes late.

@@ -29,7 +29,7 @@ fn decoded_frames(file: &[u8]) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_export_over_http_decodes_and_proves_itself() {
+async fn an_export_over_http_decodes_and_passes_verification() {
     let scene = Scene::new().await;
     let server = scene.serve().await;
     let path = Server::camera(&format!("export.mp4?from={}&to={}", BEGIN_S - 5, BEGIN_S + 60));
@@ -59,7 +59,7 @@ async fn ranges_are_widened_to_whole_fragments() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn any_flipped_byte_shows() {
+async fn any_flipped_byte_fails_verification() {
     let scene = Scene::new().await;
     let (mut file, _) = export(&scene.archive, 2.0, 18.0).unwrap();
     let all = file.len();
@@ -76,7 +76,7 @@ async fn any_flipped_byte_shows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_that_is_wrong_is_listed_with_its_time() {
+async fn verification_lists_every_problem_with_its_time() {
     let scene = Scene::new().await;
     let (mut file, _) = export(&scene.archive, 0.0, 28.0).unwrap();
     // Each fragment has two such boxes: the first is the head of the recorded one.
@@ -121,7 +121,7 @@ async fn lost_frames_are_reported_in_exports_and_playlists() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_damaged_is_left_out_and_named() {
+async fn damaged_fragments_are_omitted_and_reported() {
     let scene = Scene::new().await;
     let path = scene.archive.segment_path(&ledger(A), SegmentNumber(1)).unwrap();
     let mut bytes = std::fs::read(&path).unwrap();

@@ -15,16 +15,16 @@ use serve::export_range;
 use wire::proto::entry::Kind;
 use wire::proto::{Gap, GapCause};
 
-use crate::clip::{Take, h264};
+use crate::clip::{SendOptions, h264};
 use crate::scene::{A, Scene, at, segmenter, site, stream};
 use crate::verifiers::verify_export;
 
-const TAKE: Take = Take { sound: Some(0xd5), fourth_late_90k: 0, wider: 0 };
+const TAKE: SendOptions = SendOptions { sound: Some(0xd5), fourth_late_90k: 0, wider: 0 };
 /// A fragment with its file's header.
 type Fragment = (Header, Bytes);
 
 /// What the recorder writes: 12 s, nothing for 5 s, and 12 s; three segments of four fragments each.
-fn recorded(take: &Take, later: f64) -> [Vec<SegmenterOutput>; 2] {
+fn recorded(take: &SendOptions, later: f64) -> [Vec<SegmenterOutput>; 2] {
     let mut segmenter = segmenter(A);
     [0.0, 17.0].map(|start| {
         let mut outputs = h264().send_as(&mut segmenter, at(start + later), take);
@@ -34,7 +34,7 @@ fn recorded(take: &Take, later: f64) -> [Vec<SegmenterOutput>; 2] {
 }
 
 /// The same, as fragments.
-fn fragments(take: &Take, later: f64) -> Vec<Fragment> {
+fn fragments(take: &SendOptions, later: f64) -> Vec<Fragment> {
     let (mut header, mut fragments) = (None, Vec::new());
     for output in recorded(take, later).into_iter().flatten() {
         match output {
@@ -111,7 +111,7 @@ fn refused(file: &[u8], why: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_export_that_is_made_again_is_the_same() {
+async fn an_export_rebuilt_without_changes_passes_verification() {
     let proof = proof(false).await;
     let report = check(&forge(&proof, &fragments(&TAKE, 0.0)));
     assert!(report.ok, "{:?}", report.problems);
@@ -121,10 +121,10 @@ async fn an_export_that_is_made_again_is_the_same() {
 async fn other_pictures_sounds_and_parameters_are_refused() {
     for early in [false, true] {
         let proof = proof(early).await;
-        let other_sound = Take { sound: Some(0x55), ..TAKE };
+        let other_sound = SendOptions { sound: Some(0x55), ..TAKE };
         refused(&forge(&proof, &fragments(&other_sound, 0.0)), "differs from the recording");
         refused(
-            &forge(&proof, &fragments(&Take { wider: 16, ..TAKE }, 0.0)),
+            &forge(&proof, &fragments(&SendOptions { wider: 16, ..TAKE }, 0.0)),
             "other video or audio parameters",
         );
         let mut mixed = fragments(&TAKE, 0.0);
@@ -163,14 +163,14 @@ async fn other_times_are_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_picture_moved_within_its_second_is_refused_or_called_unproven() {
-    let moved = fragments(&Take { fourth_late_90k: 3000, ..TAKE }, 0.0);
+    let moved = fragments(&SendOptions { fourth_late_90k: 3000, ..TAKE }, 0.0);
     refused(&forge(&proof(false).await, &moved), "differs from the recording");
     let report = check(&forge(&proof(true).await, &moved));
     assert!(report.ok && report.unproven[0].contains("times of single frames"), "{report:#?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_order_is_refused() {
+async fn reordered_fragments_and_segments_are_refused() {
     let (proof, real) = (proof(false).await, fragments(&TAKE, 0.0));
     let mut within = real.clone();
     within.swap(1, 2);
@@ -189,7 +189,7 @@ async fn another_order_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_left_out_must_be_named() {
+async fn omitted_footage_must_be_listed_as_a_gap() {
     let (proof, real) = (proof(false).await, fragments(&TAKE, 0.0));
     let mut without_gap = proof.clone();
     without_gap["gaps"] = json!([]);
@@ -247,7 +247,7 @@ fn edit(whole: &[u8], path: &[&[u8; 4]], change: &dyn Fn(&mut Vec<u8>)) -> Vec<u
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn boxes_that_no_export_has_are_refused() {
+async fn unexpected_mp4_boxes_are_refused() {
     let proof = proof(false).await;
     let real = boxes(&forge(&proof, &fragments(&TAKE, 0.0)));
     let (content, end) = real.split_at(real.len() - 2);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use media::SegmenterOutput;
 use wire::{SegmentNumber, UnixMicros};
 
-use crate::clip::{Take, h264, run};
+use crate::clip::{SendOptions, h264, run};
 use crate::live::{parts, publish};
 use crate::scene::{A, B, Scene, Server, at, ledger, site};
 
@@ -131,7 +131,8 @@ async fn a_listed_segment_stays_available_when_it_is_recovered_under_another_nam
 async fn g711_is_left_out() {
     let scene = Scene::empty().await;
     let mut segmenter = scene.open(A, 0.0).await;
-    let mut outputs = h264().send_as(&mut segmenter, at(0.0), &Take { sound: Some(7), ..Take::default() });
+    let mut outputs =
+        h264().send_as(&mut segmenter, at(0.0), &SendOptions { sound: Some(7), ..SendOptions::default() });
     outputs.extend(segmenter.cut());
     scene.enter(A, outputs).await;
     let url = scene.serve().await.url(&path(at(0.0), at(12.0)));

@@ -22,7 +22,7 @@ fn range(path: &str, from: i64, to: i64) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn coverage_spans_a_gap_three_runs_and_their_absence() {
+async fn coverage_lists_three_runs_and_the_cause_of_each_gap() {
     let scene = Scene::new().await;
     let server = scene.serve().await;
     let answer = server.get(&range("coverage", -5, 65)).await;
@@ -59,7 +59,7 @@ async fn coverage_spans_a_gap_three_runs_and_their_absence() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn footage_that_is_sent_later_hides_nothing_and_is_named() {
+async fn overlapping_footage_sent_later_is_a_conflict_and_replaces_nothing() {
     let scene = Scene::new().await;
     // Another run of the same site claims the time of the first, from a little earlier on.
     let mut forged = scene.open(9, -1.0).await;
@@ -172,7 +172,7 @@ async fn refusals_name_what_is_wrong() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn cameras_and_sites_are_listed_and_it_stops_when_told() {
+async fn the_server_lists_cameras_and_sites_and_stops_when_cancelled() {
     let scene = Scene::new().await;
     let server = scene.serve().await;
     let cameras = server.get("/api/v1/cameras").await.json()["cameras"].take();

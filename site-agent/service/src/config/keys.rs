@@ -64,23 +64,23 @@ pub(super) fn from_ignored(path: &serde_ignored::Path<'_>) -> Vec<KeyComponent> 
 pub fn known<'de, T: Deserialize<'de>>(path: &[KeyComponent]) -> &'static [&'static str] {
     let found = Cell::new(&[][..]);
     // This always returns an error, since it stops when the keys are known.
-    let _ = T::deserialize(Walk { path, found: &found });
+    let _ = T::deserialize(KeyFinder { path, found: &found });
     found.get()
 }
 
 #[derive(Clone, Copy)]
-struct Walk<'a> {
+struct KeyFinder<'a> {
     path: &'a [KeyComponent],
     found: &'a Cell<&'static [&'static str]>,
 }
 
-impl Walk<'_> {
+impl KeyFinder<'_> {
     fn end<T>() -> Result<T, Error> {
         Err(Error::custom("the walk ends here"))
     }
 }
 
-impl<'de> Deserializer<'de> for Walk<'_> {
+impl<'de> Deserializer<'de> for KeyFinder<'_> {
     type Error = Error;
 
     fn deserialize_struct<V: Visitor<'de>>(
@@ -95,7 +95,7 @@ impl<'de> Deserializer<'de> for Walk<'_> {
                 Self::end()
             }
             [KeyComponent::Key(key), path @ ..] => visitor
-                .visit_map(MapDeserializer::new(std::iter::once((key.as_str(), Walk { path, ..self })))),
+                .visit_map(MapDeserializer::new(std::iter::once((key.as_str(), KeyFinder { path, ..self })))),
             [KeyComponent::Index(_), ..] => Self::end(),
         }
     }
@@ -103,7 +103,7 @@ impl<'de> Deserializer<'de> for Walk<'_> {
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         match self.path {
             [KeyComponent::Index(_), path @ ..] => {
-                visitor.visit_seq(SeqDeserializer::new(std::iter::once(Walk { path, ..self })))
+                visitor.visit_seq(SeqDeserializer::new(std::iter::once(KeyFinder { path, ..self })))
             }
             _ => Self::end(),
         }
@@ -131,7 +131,7 @@ impl<'de> Deserializer<'de> for Walk<'_> {
     }
 }
 
-impl<'de> IntoDeserializer<'de, Error> for Walk<'_> {
+impl<'de> IntoDeserializer<'de, Error> for KeyFinder<'_> {
     type Deserializer = Self;
     fn into_deserializer(self) -> Self {
         self
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn near_words_are_found_and_far_ones_are_not() {
+    fn only_similar_keys_are_suggested() {
         let known = ["segment_s", "fragment_ms", "dir"];
         assert_eq!(closest("segmnt_s", known), Some("segment_s"));
         assert_eq!(closest("dirr", known), Some("dir"));

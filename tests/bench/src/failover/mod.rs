@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::ensure;
 use testbed::rig::CameraPlan;
 
-use crate::lab::{Lab, LabOptions, SiteOptions, Through};
+use crate::lab::{CameraAccess, Lab, LabOptions, SiteOptions};
 use sample::Sample;
 
 const CAMERAS: [&str; 2] = ["till-1", "door-1"];
@@ -27,11 +27,11 @@ pub(crate) struct Args {
     #[arg(long, value_enum, default_value_t = Tier::Warm)]
     tier: Tier,
     /// What happens to the site
-    #[arg(long, value_enum, default_value_t = By::Kill)]
-    by: By,
+    #[arg(long, value_enum, default_value_t = Trigger::Kill)]
+    by: Trigger,
     /// How the hub reaches the cameras; `route,gateway` measures both and compares them
     #[arg(long, value_enum, value_delimiter = ',', default_value = "route")]
-    through: Vec<Through>,
+    through: Vec<CameraAccess>,
     /// Sites that fail independently of each other; `--by leader` uses one
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=16))]
     sites: u8,
@@ -54,13 +54,13 @@ pub(crate) struct Args {
 
 impl Args {
     fn sites(&self) -> u8 {
-        if self.by == By::Leader { 1 } else { self.sites }
+        if self.by == Trigger::Leader { 1 } else { self.sites }
     }
 }
 
 #[derive(clap::ValueEnum, Clone, Copy, Debug, PartialEq, Eq)]
 #[value(rename_all = "kebab-case")]
-enum By {
+enum Trigger {
     /// Its recorder is killed
     Kill,
     /// Its recorder is stopped in good order, and says goodbye
@@ -73,7 +73,7 @@ enum By {
     Leader,
 }
 
-impl By {
+impl Trigger {
     fn name(self) -> &'static str {
         match self {
             Self::Kill => "kill",
@@ -111,11 +111,13 @@ impl Tier {
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     ensure!([1, 3, 5].contains(&args.voters), "--voters is 1, 3 or 5: an even number decides no better");
     ensure!(
-        args.by != By::Leader || args.voters > 1,
+        args.by != Trigger::Leader || args.voters > 1,
         "with one voter nobody is left when the leader is killed"
     );
     let (mut all_met, mut with_route) = (true, None);
-    for through in [Through::Route, Through::Gateway].into_iter().filter(|way| args.through.contains(way)) {
+    for through in
+        [CameraAccess::Route, CameraAccess::Gateway].into_iter().filter(|way| args.through.contains(way))
+    {
         let (met, samples) = run_through(args, through, with_route.as_deref())?;
         all_met &= met;
         with_route = Some(samples);
@@ -125,7 +127,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
 
 fn run_through(
     args: &Args,
-    through: Through,
+    through: CameraAccess,
     with_route: Option<&[Sample]>,
 ) -> anyhow::Result<(bool, Vec<Sample>)> {
     let cameras = CAMERAS.map(|id| CameraPlan::new(id, CAMERA)).into();

@@ -9,7 +9,7 @@ use testbed::oracle;
 use testbed::rig::wait_until;
 use wire::UnixMicros;
 
-use super::By;
+use super::Trigger;
 use crate::lab::{LabHub, LabSite};
 
 /// The benchmark aborts if a takeover takes longer.
@@ -38,24 +38,24 @@ pub(super) struct Sample {
 
 impl Sample {
     /// Takes the recorder away, waits for the standby, and lets the recorder come back.
-    pub(super) fn take(hub: &LabHub, site: &mut LabSite, by: By, number: u32) -> anyhow::Result<Self> {
+    pub(super) fn take(hub: &LabHub, site: &mut LabSite, by: Trigger, number: u32) -> anyhow::Result<Self> {
         // A failback ends at a keyframe. This spreads the failures evenly over the second until the next one.
         std::thread::sleep(Duration::from_millis(u64::from(number) * 618 % 1000));
         match by {
-            By::Kill => Self::without(hub, site, LabSite::kill_agent),
-            By::Shutdown => Self::without(hub, site, LabSite::stop_agent),
-            By::Maintenance => {
+            Trigger::Kill => Self::without(hub, site, LabSite::kill_agent),
+            Trigger::Shutdown => Self::without(hub, site, LabSite::stop_agent),
+            Trigger::Maintenance => {
                 let maintenance =
                     |for_s: Option<u64>| json!({ "action": "maintenance", "for_s": for_s, "by": "bench" });
                 Self::planned(hub, site, &maintenance(Some(600)), &maintenance(None))
             }
-            By::Person => Self::planned(
+            Trigger::Person => Self::planned(
                 hub,
                 site,
                 &json!({ "action": "failover", "reason": "a measurement", "by": "bench" }),
                 &json!({ "action": "failback", "by": "bench" }),
             ),
-            By::Leader => Self::without_leader(hub, site, number),
+            Trigger::Leader => Self::without_leader(hub, site, number),
         }
     }
 
@@ -91,7 +91,7 @@ impl Sample {
         std::thread::sleep(LEADER_FROM + LEADER_STEP * (number % LEADER_STEPS));
         let (leader, leader_gone) = hub.kill_leader()?;
         let (suspected, decided) = await_authority(hub, site, gone)?;
-        let witness = hub.alive()?;
+        let witness = hub.first_running_node()?;
         hub.start(leader)?;
         site.await_standby(hub, decided, RECORDED_S)?;
         site.start_agent()?;
@@ -134,7 +134,7 @@ impl Sample {
     }
 
     /// From the leader's death until a standby had authority. Zero if it already had.
-    pub(super) fn without_a_leader(&self) -> Duration {
+    pub(super) fn leader_death_to_takeover(&self) -> Duration {
         self.leader_gone.map_or(Duration::ZERO, |gone| self.decided.since(gone))
     }
 }
@@ -158,7 +158,7 @@ fn await_authority(
 ) -> anyhow::Result<(UnixMicros, UnixMicros)> {
     let mut times = None;
     wait_until("a standby has authority", PATIENCE, || {
-        times = hub.why(hub.alive()?, &site.id).ok().and_then(|why| decided_after(&why, after));
+        times = hub.why(hub.first_running_node()?, &site.id).ok().and_then(|why| decided_after(&why, after));
         Ok(times.is_some())
     })?;
     times.context("a standby has authority")
@@ -167,7 +167,7 @@ fn await_authority(
 /// Sends an operator's request.
 fn request(hub: &LabHub, site: &LabSite, body: &Value) -> anyhow::Result<()> {
     let path = format!("/sites/{}/actions", site.id);
-    hub.with_client(hub.alive()?, |client| client.post(&path, body))?.map(drop)
+    hub.with_client(hub.first_running_node()?, |client| client.post(&path, body))?.map(drop)
 }
 
 fn decided_after(why: &Value, after: UnixMicros) -> Option<(UnixMicros, UnixMicros)> {

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use testbed::oracle::Comparison;
 
 use super::sample::Sample;
-use super::{Args, By, Tier};
-use crate::lab::Through;
+use super::{Args, Tier, Trigger};
+use crate::lab::CameraAccess;
 
 const P50_MAX: Duration = Duration::from_secs(4);
 const WARM_P50_MAX: Duration = Duration::from_millis(3_500);
@@ -21,7 +21,7 @@ const GATEWAY_EXTRA_MAX: [(usize, Duration); 2] =
 /// Prints the summary. Returns whether the targets were met.
 pub(super) fn conclude(
     args: &Args,
-    through: Through,
+    through: CameraAccess,
     samples: &[Sample],
     frames: &Comparison,
     with_route: Option<&[Sample]>,
@@ -36,7 +36,7 @@ pub(super) fn conclude(
     if p50 > p50_max {
         problems.push(format!("half of the gaps are longer than {:.1} s", p50_max.as_secs_f64()));
     }
-    if args.by != By::Leader && over * 100 > samples.len().max(100) {
+    if args.by != Trigger::Leader && over * 100 > samples.len().max(100) {
         problems.push(format!("{over} of {} gaps are longer than 6 s", samples.len()));
     }
     if frames.lost + frames.foreign > 0 {
@@ -46,7 +46,7 @@ pub(super) fn conclude(
         problems.push(format!("{} frames are missing, and none was to be", frames.explained));
     }
     // Without its leader the hub may take longer.
-    let leaderless = of(Sample::without_a_leader);
+    let leaderless = of(Sample::leader_death_to_takeover);
     if leaderless.last().is_some_and(|longest| *longest > LEADERLESS_MAX) {
         problems.push("without its leader the hub took more than 10 s".to_owned());
     }

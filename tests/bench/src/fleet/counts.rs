@@ -18,7 +18,7 @@ struct Inner {
 
 /// Counts since the last `take`.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Taken {
+pub(super) struct CountsSnapshot {
     pub(super) lost: u64,
     pub(super) acked: u64,
     /// Latency from a heartbeat to its ack.
@@ -50,10 +50,10 @@ impl Counts {
     }
 
     /// Returns the counts and resets them.
-    pub(super) fn take(&self) -> Taken {
+    pub(super) fn take(&self) -> CountsSnapshot {
         let mut inner = self.lock();
         let mut times = std::mem::take(&mut inner.ack_ms);
-        Taken {
+        CountsSnapshot {
             lost: std::mem::take(&mut inner.lost),
             acked: std::mem::take(&mut inner.acked),
             ack_ms_p50: quantile(&mut times, 0.5),

@@ -25,7 +25,7 @@ use wire::transport::QuicThreads;
 
 use crate::cpu::{Snapshot, Usage};
 use crate::latency::Latency;
-use counts::{Counts, Taken};
+use counts::{Counts, CountsSnapshot};
 use site::{Hub, Site};
 
 const START: Duration = Duration::from_secs(30);
@@ -92,11 +92,11 @@ struct Lab {
 }
 
 /// What was seen.
-struct Measured {
+struct Measurements {
     hub: Usage,
     resident_mb: u64,
     resident_mb_max: u64,
-    taken: Taken,
+    taken: CountsSnapshot,
     /// How long `holdfast status` takes, without and with `--json`.
     status: Option<[Latency; 2]>,
     browser: Option<browser::BrowserFigures>,
@@ -130,7 +130,7 @@ impl Lab {
         })
     }
 
-    fn measure(&self, args: &Args) -> anyhow::Result<Measured> {
+    fn measure(&self, args: &Args) -> anyhow::Result<Measurements> {
         let mut hub = Process::start("dc-hub", &self.command(args)?, None, &self.hub_log)?;
         hub.await_line("listening", START)?;
         let before = resident_mb(hub.id())?;
@@ -169,12 +169,12 @@ impl Lab {
         fleet.abort();
         runtime.shutdown_background();
         hub.stop()?;
-        Ok(Measured { hub: usage, resident_mb, resident_mb_max, taken, status, browser })
+        Ok(Measurements { hub: usage, resident_mb, resident_mb_max, taken, status, browser })
     }
 
     /// Runs the whole command, while the sites go on.
     fn time_status(&self, options: &[&str]) -> anyhow::Result<Latency> {
-        let (program, token) = (programs::beside_this("holdfast")?, self.vault.join("http-token"));
+        let (program, token) = (programs::sibling_binary("holdfast")?, self.vault.join("http-token"));
         Latency::of(|| {
             let mut command = Command::new(&program);
             let output = command
@@ -235,7 +235,7 @@ async fn connect_all(sites: Vec<(SiteId, PathBuf)>, hub: Arc<Hub>, args: Args) -
     Ok(())
 }
 
-impl Measured {
+impl Measurements {
     fn conclude(&self, args: &Args) -> bool {
         let mut problems = Vec::new();
         if self.hub.cores >= CORES_MAX {

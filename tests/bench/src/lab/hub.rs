@@ -14,7 +14,7 @@ use testbed::rig::{Process, programs};
 use wan::netns::Netns;
 use wire::{SiteId, UnixMicros};
 
-use super::network::{HUB, SiteNetwork, Through};
+use super::network::{CameraAccess, HUB, SiteNetwork};
 
 /// The limit of every wait.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
@@ -52,7 +52,7 @@ impl LabHub {
         let member = |node: usize| NodePlan { name: format!("hub-{}", node + 1), address: address(node) };
         let members: Vec<NodePlan> = (0..voters).map(member).collect();
         let mut cameras = Vec::new();
-        for network in sites.iter().filter(|network| network.through == Through::Route) {
+        for network in sites.iter().filter(|network| network.through == CameraAccess::Route) {
             cameras.push((network.site.clone(), network.lan.range.parse()?));
         }
         let mut plan = InstallationPlan::new(dir.join("installation"));
@@ -87,7 +87,7 @@ impl LabHub {
     }
 
     /// The first node that runs.
-    pub(crate) fn alive(&self) -> anyhow::Result<usize> {
+    pub(crate) fn first_running_node(&self) -> anyhow::Result<usize> {
         self.nodes().find(|node| self.process(*node).is_some()).context("no hub node runs")
     }
 

@@ -11,15 +11,15 @@ use anyhow::Context;
 use wan::netns::{self, OwnedNamespace};
 
 pub(crate) use hub::{LabHub, PATIENCE};
+pub(crate) use network::CameraAccess;
 use network::SiteNetwork;
-pub(crate) use network::Through;
 pub(crate) use site::{LabSite, SiteOptions};
 
 pub(crate) struct LabOptions {
     pub(crate) voters: usize,
     pub(crate) sites: u8,
     pub(crate) rtt: Duration,
-    pub(crate) through: Through,
+    pub(crate) through: CameraAccess,
     pub(crate) site: SiteOptions,
 }
 

@@ -14,7 +14,7 @@ pub(super) const HUB: Ipv4Addr = Ipv4Addr::new(198, 19, 0, 2);
 /// How the hub reaches the cameras.
 #[derive(clap::ValueEnum, Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Through {
+pub(crate) enum CameraAccess {
     /// Each site has a network of its own, to which the hub has a route
     Route,
     /// All sites use 192.168.1.0/24 and have a camera gateway
@@ -23,7 +23,7 @@ pub(crate) enum Through {
 
 pub(crate) struct SiteNetwork {
     pub(super) site: SiteId,
-    pub(super) through: Through,
+    pub(super) through: CameraAccess,
     pub(crate) lan: Lan,
     /// The uplink is from A to B.
     pub(crate) wan: Wan,
@@ -38,7 +38,7 @@ impl SiteNetwork {
         number: u8,
         hub_namespace: &str,
         rtt: Duration,
-        through: Through,
+        through: CameraAccess,
     ) -> anyhow::Result<Self> {
         let site = SiteId::new(format!("shop-{number}"))?;
         let router = format!("hfw-{}-{site}", std::process::id());
@@ -52,10 +52,10 @@ impl SiteNetwork {
         let at_hub = End { device: format!("wan{number}"), ..End::new(hub_namespace, HUB) };
         let at_site = End::new(&router, Ipv4Addr::new(198, 19, number, 1));
         let wan = Wan::start(&at_site, &at_hub, &Settings::symmetric(path))?;
-        let lan = Lan::behind(&router, if through == Through::Route { number } else { COMMON_SUBNET })?;
+        let lan = Lan::behind(&router, if through == CameraAccess::Route { number } else { COMMON_SUBNET })?;
         let (hub_namespace, hub_device) = (hub_namespace.to_owned(), at_hub.device);
         let network = Self { site, through, lan, wan, hub_namespace, hub_device, _router };
-        if through == Through::Route {
+        if through == CameraAccess::Route {
             network.add_route()?;
         }
         Ok(network)

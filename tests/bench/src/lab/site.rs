@@ -10,7 +10,7 @@ use wan::netns::Netns;
 use wire::{SiteId, UnixMicros};
 
 use super::hub::{self, LabHub, PATIENCE};
-use super::network::{SiteNetwork, Through};
+use super::network::{CameraAccess, SiteNetwork};
 
 const HTTP: &str = "127.0.0.1:8090";
 
@@ -61,7 +61,7 @@ impl LabSite {
         let config = init::init(&plan)?.sites.into_iter().next().context("the plan has a site")?.1;
         let gateway =
             || Gateway::new(&dir.join("gateway"), dir.join("gateway.log"), lan, &hub, GatewayLine::Wan);
-        let gateway = (network.through == Through::Gateway).then(gateway).transpose()?;
+        let gateway = (network.through == CameraAccess::Gateway).then(gateway).transpose()?;
         Ok(Self {
             id,
             archive,
@@ -153,7 +153,7 @@ impl LabSite {
     }
 
     fn standby_s(&self, hub: &LabHub, camera: &str, from: UnixMicros) -> anyhow::Result<f64> {
-        let why = hub.why(hub.alive()?, &self.id)?;
+        let why = hub.why(hub.first_running_node()?, &self.id)?;
         let mut stages = why["known"]["life"].as_object().into_iter().flatten();
         let node = stages.find_map(|(_, stage)| hub.node_named(stage["host"].as_str()?));
         let to = wire::clock::wall();

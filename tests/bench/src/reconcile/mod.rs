@@ -63,14 +63,14 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     measured.conclude(args, &shape)
 }
 
-struct Measured {
+struct Measurements {
     open_site: Duration,
     open_hub: Duration,
     resident_mb: [u64; 3],
     cost: Cost,
 }
 
-async fn measure(dir: &std::path::Path, shape: &Shape) -> anyhow::Result<Measured> {
+async fn measure(dir: &std::path::Path, shape: &Shape) -> anyhow::Result<Measurements> {
     let before = resident_mb()?;
     let (site, open_site) = timed(|| archives::open_site(dir))?;
     let one = resident_mb()?;
@@ -82,7 +82,7 @@ async fn measure(dir: &std::path::Path, shape: &Shape) -> anyhow::Result<Measure
         cost.wanted,
         shape.wanted()
     );
-    Ok(Measured { open_site, open_hub, resident_mb: [before, one, resident_mb()?], cost })
+    Ok(Measurements { open_site, open_hub, resident_mb: [before, one, resident_mb()?], cost })
 }
 
 fn timed<T>(open: impl FnOnce() -> anyhow::Result<T>) -> anyhow::Result<(T, Duration)> {
@@ -90,7 +90,7 @@ fn timed<T>(open: impl FnOnce() -> anyhow::Result<T>) -> anyhow::Result<(T, Dura
     Ok((open()?, began.elapsed()))
 }
 
-impl Measured {
+impl Measurements {
     fn conclude(&self, args: &Args, shape: &Shape) -> anyhow::Result<bool> {
         let Cost { up, down, udp, round_trips, took, wanted } = self.cost;
         let bytes = up + down;

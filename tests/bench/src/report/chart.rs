@@ -3,7 +3,7 @@
 use super::svg::{Anchor, Svg};
 
 /// A series that is drawn in every panel.
-pub(crate) struct Kind {
+pub(crate) struct SeriesStyle {
     pub(crate) class: &'static str,
     pub(crate) name: &'static str,
     pub(crate) light: &'static str,
@@ -20,7 +20,7 @@ pub(crate) struct Panel {
 
 pub(crate) struct Chart<'a> {
     pub(crate) title: String,
-    pub(crate) kinds: &'a [Kind],
+    pub(crate) kinds: &'a [SeriesStyle],
     /// The horizontal axis: tick labels and title.
     pub(crate) places: Vec<String>,
     pub(crate) places_are: &'a str,
@@ -76,7 +76,7 @@ impl Chart<'_> {
         svg.text(below, Anchor::Middle, "faint", self.places_are);
     }
 
-    fn line(&self, svg: &mut Svg, kind: &Kind, values: &[Option<f64>], left: f64) {
+    fn line(&self, svg: &mut Svg, kind: &SeriesStyle, values: &[Option<f64>], left: f64) {
         let points: Vec<(f64, f64)> = values
             .iter()
             .enumerate()
@@ -107,7 +107,7 @@ impl Chart<'_> {
     }
 }
 
-fn stroke(kind: &Kind) -> String {
+fn stroke(kind: &SeriesStyle) -> String {
     let bold = if kind.bold { " bold" } else { "" };
     let dashed = if kind.dashed { " dashed" } else { "" };
     format!("line {}{bold}{dashed}", kind.class)
@@ -128,8 +128,14 @@ mod tests {
     use super::*;
 
     fn chart(top: f64) -> Chart<'static> {
-        const KINDS: &[Kind] =
-            &[Kind { class: "ours", name: "Ours", light: "#00f", dark: "#88f", bold: true, dashed: false }];
+        const KINDS: &[SeriesStyle] = &[SeriesStyle {
+            class: "ours",
+            name: "Ours",
+            light: "#00f",
+            dark: "#88f",
+            bold: true,
+            dashed: false,
+        }];
         Chart {
             title: "T".into(),
             kinds: KINDS,
@@ -165,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_skips_what_is_not_there() {
+    fn a_line_skips_missing_values() {
         let drawn = chart(100.0).draw();
         let expected = format!("points=\"{:.1},274.0 {:.1},64.0\"", LEFT + INSET, LEFT + PANEL.0 - INSET);
         assert!(drawn.contains(&expected), "{drawn}");

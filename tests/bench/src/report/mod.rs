@@ -48,7 +48,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
             let _ = writeln!(text, "![{name} at {mbit} Mbit/s]({name}-{mbit}.svg)\n");
         }
     }
-    text = text.trim_end().to_owned() + "\n" + &wan::not_counted(&records);
+    text = text.trim_end().to_owned() + "\n" + &wan::void_results(&records);
     let path = args.to.join("performance/wan.md");
     page::write(&path, &text)?;
     println!("{}", path.display());

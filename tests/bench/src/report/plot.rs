@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_that_is_there_is_drawn() {
+    fn every_series_in_the_trace_is_drawn() {
         let drawn = draw(&rows(TRACE).unwrap(), &[(0.0, 100.0), (0.05, 20.0)], "a line");
         assert!(drawn.contains("TCP beside it") && drawn.contains("what the line carries"), "{drawn}");
         assert_eq!(drawn.matches("<polyline class=\"line").count(), 4 + 3, "curves and the legend's");

@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_drawing() {
+    fn text_lines_and_marks_render_as_svg() {
         let mut svg = Svg::new(100.0, 50.0, &[("ours", "#00f", "#88f")]);
         svg.text((1.0, 2.0), Anchor::End, "", "a < b & c");
         svg.line("line ours", &[(0.0, 0.0), (10.0, 5.25)]);

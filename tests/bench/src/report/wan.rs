@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
-use super::chart::{Chart, Kind, Panel};
+use super::chart::{Chart, Panel, SeriesStyle};
 use super::page::Table;
 use crate::wan_bench::case::{Case, Contender};
 use crate::wan_bench::record::Record;
 use crate::wan_bench::verdict::{judge, newest};
 
 /// In the order of [`Contender::ALL`].
-const KINDS: [Kind; 5] = [
+const KINDS: [SeriesStyle; 5] = [
     kind(Contender::Ours, "ours", "#0969da", "#58a6ff", true, false),
     kind(Contender::RsyncCubic, "rsync-cubic", "#bc4c00", "#f0883e", false, false),
     kind(Contender::RsyncBbr, "rsync-bbr", "#bc4c00", "#f0883e", false, true),
@@ -25,8 +25,8 @@ const fn kind(
     dark: &'static str,
     bold: bool,
     dashed: bool,
-) -> Kind {
-    Kind { class, name: of.name(), light, dark, bold, dashed }
+) -> SeriesStyle {
+    SeriesStyle { class, name: of.name(), light, dark, bold, dashed }
 }
 
 /// The cases that have valid results.
@@ -129,11 +129,11 @@ fn share(record: &Record) -> String {
 
 fn verdict(case: &Case, records: &[Record]) -> String {
     let verdict = judge(case, records);
-    if verdict.holds() { "holds".to_owned() } else { verdict.problems.join("; ") }
+    if verdict.targets_met() { "holds".to_owned() } else { verdict.problems.join("; ") }
 }
 
 /// Lists void results with their reasons, unless a valid one has replaced them.
-pub(crate) fn not_counted(records: &[Record]) -> String {
+pub(crate) fn void_results(records: &[Record]) -> String {
     let mut text = String::new();
     for case in all_cases(records.iter()) {
         for contender in Contender::ALL {
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn cases_in_order_and_no_void_ones() {
+    fn cases_are_sorted_and_exclude_void_results() {
         let cases = cases(&records());
         let names: Vec<String> = cases.iter().map(Case::to_string).collect();
         let expected =
@@ -217,15 +217,15 @@ mod tests {
     fn void_results_are_listed_until_replaced() {
         let mut records = records();
         assert_eq!(
-            not_counted(&records),
+            void_results(&records),
             "\n## Not counted\n\n- 7 Mbit/s, 100 ms, 1 % loss, Holdfast: late\n"
         );
         records.push(Record { case: Case { mbit: 7, ..CASE }, ..record(Contender::Ours, 0.9) });
-        assert_eq!(not_counted(&records), "");
+        assert_eq!(void_results(&records), "");
     }
 
     #[test]
-    fn a_table_has_a_row_a_case() {
+    fn a_table_has_one_row_per_case() {
         let table = table(100, &records());
         assert!(
             table.contains("| 100 ms, 1 % | 93.0 | 2.0 | – | – | – | 93.0 | 10 | +100 | holds |"),

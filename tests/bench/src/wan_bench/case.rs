@@ -110,7 +110,7 @@ impl Case {
     }
 
     /// The minimum link utilization that Holdfast must reach.
-    pub(crate) fn floor(&self) -> f64 {
+    pub(crate) fn min_utilization(&self) -> f64 {
         if self.loss_percent > 1.0 {
             0.75
         } else if self.rtt_ms >= 600 {
@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_matrix_is_the_one_promised() {
+    fn the_matrix_has_all_40_cases() {
         let cases = matrix();
         assert_eq!(cases.len(), 40);
         assert!(cases.contains(&Case { rtt_ms: 200, loss_percent: 5.0, mbit: 500 }));
@@ -150,8 +150,8 @@ mod tests {
     }
 
     #[test]
-    fn floors() {
-        let floor = |rtt_ms, loss_percent| Case { rtt_ms, loss_percent, mbit: 50 }.floor();
+    fn the_utilization_target_depends_on_loss_and_rtt() {
+        let floor = |rtt_ms, loss_percent| Case { rtt_ms, loss_percent, mbit: 50 }.min_utilization();
         assert_eq!([floor(20, 1.0), floor(20, 5.0), floor(600, 0.1)], [0.90, 0.75, 0.80]);
     }
 }

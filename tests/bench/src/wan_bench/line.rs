@@ -25,7 +25,7 @@ pub(crate) struct Line {
 
 impl Line {
     pub(crate) fn lay(case: &Case, queue: Duration) -> anyhow::Result<Self> {
-        Self::along(&PathSettings {
+        Self::with_path(&PathSettings {
             delay: Duration::from_millis(case.rtt_ms.into()) / 2,
             rate_bps: Some(u64::from(case.mbit) * 1_000_000),
             queue: Queue::Time(queue),
@@ -35,7 +35,7 @@ impl Line {
     }
 
     /// Uses `path` for both directions.
-    pub(crate) fn along(path: &PathSettings) -> anyhow::Result<Self> {
+    pub(crate) fn with_path(path: &PathSettings) -> anyhow::Result<Self> {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         netns::sweep()?;
         let number = COUNT.fetch_add(1, Ordering::Relaxed);

@@ -24,8 +24,8 @@ use case::{Case, Contender, Times};
 use line::Line;
 use ours::Installation;
 use peers::Ssh;
-use record::{Circumstances, Record};
-use summary::{Summary, say};
+use record::{Record, RunConditions};
+use summary::{Summary, print_record};
 use verdict::{judge, newest};
 
 /// The results file, relative to the build directory.
@@ -84,7 +84,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     if !due.is_empty() {
         let scratch =
             tempfile::Builder::new().prefix("holdfast-bench-").tempdir().context("make a folder")?;
-        let parts = Parts::make(scratch.path(), args, &due)?;
+        let parts = Fixtures::make(scratch.path(), args, &due)?;
         for (case, contender) in &due {
             if let Err(error) = bench.measure(&parts, *case, *contender) {
                 eprintln!("{}: {error:#}", contender.name());
@@ -127,13 +127,13 @@ impl Args {
 }
 
 /// What the contenders work with, made once.
-struct Parts {
+struct Fixtures {
     installation: Installation,
     ssh: Option<Ssh>,
     backlog: Backlog,
 }
 
-impl Parts {
+impl Fixtures {
     fn make(dir: &std::path::Path, args: &Args, due: &[(Case, Contender)]) -> anyhow::Result<Self> {
         let site = SiteId::new("bench")?;
         let bytes = due.iter().map(|(case, _)| case.backlog_bytes(&args.times(case))).max().unwrap_or(0);
@@ -174,12 +174,12 @@ impl<'a> Bench<'a> {
         records.iter().filter(of_case).filter(same).any(|record| record.void.is_none())
     }
 
-    fn measure(&self, parts: &Parts, case: Case, contender: Contender) -> anyhow::Result<()> {
+    fn measure(&self, parts: &Fixtures, case: Case, contender: Contender) -> anyhow::Result<()> {
         let times = self.args.times(&case);
         eprintln!("{case}: {}, {:.0} s", contender.name(), (times.warm + times.steady).as_secs_f64());
         let line = Line::lay(&case, Duration::from_millis(self.args.queue_ms))?;
         let queue_limit_ms = self.args.queue_ms;
-        let about = Circumstances { case, times, queue_limit_ms, machine: &self.machine };
+        let about = RunConditions { case, times, queue_limit_ms, machine: &self.machine };
         let backlog = &parts.backlog;
         let record = match (contender, &parts.ssh) {
             (Contender::Ours, _) => {
@@ -194,7 +194,7 @@ impl<'a> Bench<'a> {
             }
             (_, None) => anyhow::bail!("there is no ssh server for it"),
         };
-        say(&record);
+        print_record(&record);
         self.results.append(&record)
     }
 
@@ -208,8 +208,9 @@ impl<'a> Bench<'a> {
             let missing: Vec<_> = verdict.missing.iter().map(|contender| contender.name()).collect();
             let missing =
                 if missing.is_empty() { String::new() } else { format!(" (without {})", missing.join(", ")) };
-            held += usize::from(verdict.holds() && looked_at);
-            let printed = if verdict.holds() { "holds".to_owned() } else { verdict.problems.join("; ") };
+            held += usize::from(verdict.targets_met() && looked_at);
+            let printed =
+                if verdict.targets_met() { "holds".to_owned() } else { verdict.problems.join("; ") };
             eprintln!("{case}: {printed}{missing}");
         }
         let ok = held == cases.len() && failed.is_empty() && self.measured_counts(cases, &records);

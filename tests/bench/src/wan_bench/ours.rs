@@ -18,7 +18,7 @@ use wire::{SiteId, UnixMicros};
 
 use super::case::Times;
 use super::line::{self, HUB, Line};
-use super::watch::{Watched, watch};
+use super::watch::{ContenderSamples, watch};
 
 const HUB_PORT: u16 = 7443;
 const HUB_HTTP: &str = "127.0.0.1:8080";
@@ -41,8 +41,8 @@ pub(crate) struct Lag {
 }
 
 /// Measurements of an agent that is catching up.
-pub(crate) struct Seen {
-    pub(crate) watched: Watched,
+pub(crate) struct AgentMeasurements {
+    pub(crate) watched: ContenderSamples,
     pub(crate) idle_lag: Lag,
     pub(crate) lag: Lag,
     /// The agent's final uplink status.
@@ -84,7 +84,12 @@ impl Installation {
     }
 
     /// Lets the agent catch up with `archive` over a line.
-    pub(crate) fn run(&self, line: &Line, times: &Times, archive: &Path) -> anyhow::Result<Seen> {
+    pub(crate) fn run(
+        &self,
+        line: &Line,
+        times: &Times,
+        archive: &Path,
+    ) -> anyhow::Result<AgentMeasurements> {
         let cameras = self.start_cameras(line)?;
         let idle_lag = {
             let scratch = self.scratch()?;
@@ -98,7 +103,7 @@ impl Installation {
         let running = [("hub", daemons.hub.id()), ("agent", daemons.agent.id()), ("cameras", cameras.id())];
         let watched = watch(line, times, &running, || daemons.durable_bytes())?;
         let uplink = daemons.uplink()?;
-        Ok(Seen { watched, idle_lag, lag: lag(&uplink)?, uplink })
+        Ok(AgentMeasurements { watched, idle_lag, lag: lag(&uplink)?, uplink })
     }
 
     /// A fresh vault directory for each run, so that everything has to be sent.
@@ -142,8 +147,8 @@ impl Installation {
             Client::open(&format!("http://{address}"), &dir.join("http-token"), SILENCE)
         };
         Ok(Daemons {
-            hub_http: At { netns: line.hub.clone(), client: open(HUB_HTTP, &vault)? },
-            site_http: At { netns: line.site.clone(), client: open(SITE_HTTP, archive)? },
+            hub_http: HttpEndpoint { netns: line.hub.clone(), client: open(HUB_HTTP, &vault)? },
+            site_http: HttpEndpoint { netns: line.site.clone(), client: open(SITE_HTTP, archive)? },
             hub,
             agent,
             site: self.site.clone(),
@@ -164,8 +169,8 @@ pub(crate) struct Daemons {
     agent: Process,
     hub: Process,
     site: SiteId,
-    hub_http: At,
-    site_http: At,
+    hub_http: HttpEndpoint,
+    site_http: HttpEndpoint,
 }
 
 impl Daemons {
@@ -220,12 +225,12 @@ fn lag(uplink: &Value) -> anyhow::Result<Lag> {
 }
 
 /// A daemon's HTTP interface, as it is reached inside its namespace.
-struct At {
+struct HttpEndpoint {
     netns: Netns,
     client: Client,
 }
 
-impl At {
+impl HttpEndpoint {
     fn status(&self) -> anyhow::Result<Value> {
         self.get("/status")
     }

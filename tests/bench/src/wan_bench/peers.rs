@@ -12,7 +12,7 @@ use testbed::rig::{Process, wait_until};
 
 use super::case::{Contender, Times};
 use super::line::{self, Line};
-use super::watch::{Watched, watch};
+use super::watch::{ContenderSamples, watch};
 use crate::cpu::tree;
 
 const SSH_PORT: u16 = 2222;
@@ -111,7 +111,7 @@ impl Ssh {
         line: &Line,
         times: &Times,
         files: &Path,
-    ) -> anyhow::Result<Watched> {
+    ) -> anyhow::Result<ContenderSamples> {
         let target =
             tempfile::Builder::new().prefix("copy-").tempdir_in(&self.dir).context("make a folder")?;
         let (command, tcp) = match contender {
@@ -188,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn growing_files_count() {
+    fn partly_copied_files_count_as_received() {
         let dir = tempfile::tempdir().unwrap();
         fs::create_dir(dir.path().join("deep")).unwrap();
         fs::write(dir.path().join("deep/.1.mp4.Xk3f"), [0; 70]).unwrap();

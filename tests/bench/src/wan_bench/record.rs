@@ -7,8 +7,8 @@ use serde_json::Value;
 use wan::WayReport;
 
 use super::case::{Case, Contender, Times};
-use super::ours::{Lag, Seen};
-use super::watch::Watched;
+use super::ours::{AgentMeasurements, Lag};
+use super::watch::ContenderSamples;
 use crate::cpu::Usage;
 use crate::results::Machine;
 use crate::series::{mean, quantile};
@@ -88,7 +88,7 @@ impl From<&WayReport> for Uplink {
 }
 
 /// The conditions of a measurement.
-pub(crate) struct Circumstances<'a> {
+pub(crate) struct RunConditions<'a> {
     pub(crate) case: Case,
     pub(crate) times: Times,
     pub(crate) queue_limit_ms: u64,
@@ -96,7 +96,11 @@ pub(crate) struct Circumstances<'a> {
 }
 
 impl Record {
-    pub(crate) fn of_ours(about: &Circumstances, congestion: &str, mut seen: Seen) -> anyhow::Result<Self> {
+    pub(crate) fn of_ours(
+        about: &RunConditions,
+        congestion: &str,
+        mut seen: AgentMeasurements,
+    ) -> anyhow::Result<Self> {
         let mut record = Self::new(about, Contender::Ours, congestion, &mut seen.watched)?;
         record.live_lag_idle_ms = Some(seen.idle_lag);
         record.live_lag_ms = Some(seen.lag);
@@ -105,9 +109,9 @@ impl Record {
     }
 
     pub(crate) fn of_peer(
-        about: &Circumstances,
+        about: &RunConditions,
         contender: Contender,
-        mut watched: Watched,
+        mut watched: ContenderSamples,
     ) -> anyhow::Result<Self> {
         let congestion = match contender {
             Contender::RsyncBbr | Contender::RcloneBbr => "bbr",
@@ -117,10 +121,10 @@ impl Record {
     }
 
     fn new(
-        about: &Circumstances,
+        about: &RunConditions,
         contender: Contender,
         congestion: &str,
-        watched: &mut Watched,
+        watched: &mut ContenderSamples,
     ) -> anyhow::Result<Self> {
         let (case, link) = (about.case, about.case.bytes_per_s());
         let busiest = watched.cpu.values().map(|usage| usage.busiest).fold(0.0, f64::max);
@@ -161,7 +165,7 @@ impl Record {
 }
 
 /// Returns the reason if the emulated link deviated from the case.
-fn void(case: &Case, watched: &Watched) -> Option<String> {
+fn void(case: &Case, watched: &ContenderSamples) -> Option<String> {
     for (name, way) in [("uplink", &watched.uplink), ("downlink", &watched.downlink)] {
         if let Some(why) = &way.failed {
             return Some(format!("the {name} failed: {why}"));

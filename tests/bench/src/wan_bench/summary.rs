@@ -59,7 +59,7 @@ fn rounded(value: f64) -> Value {
 }
 
 /// Prints one result to stderr.
-pub(crate) fn say(record: &Record) {
+pub(crate) fn print_record(record: &Record) {
     let cpu: Vec<_> = record.cpu.iter().map(|(name, usage)| format!("{name} {:.2}", usage.cores)).collect();
     let lag = record.live_lag_added_ms_p99().map(|added| format!(", live lag +{added} ms"));
     eprintln!(

@@ -20,7 +20,7 @@ pub(crate) struct Verdict {
 
 impl Verdict {
     /// Whether all targets that could be checked were met.
-    pub(crate) fn holds(&self) -> bool {
+    pub(crate) fn targets_met(&self) -> bool {
         self.problems.is_empty()
     }
 }
@@ -44,8 +44,12 @@ pub(crate) fn judge(case: &Case, records: &[Record]) -> Verdict {
     let Some(ours) = newest.iter().find(|record| record.contender == Contender::Ours) else { return verdict };
     let peers = newest.iter().filter(|record| record.contender != Contender::Ours);
     let mut problem = |text: String| verdict.problems.push(text);
-    if ours.share < case.floor() {
-        problem(format!("{:.1} % of the link, below {:.0} %", 100.0 * ours.share, 100.0 * case.floor()));
+    if ours.share < case.min_utilization() {
+        problem(format!(
+            "{:.1} % of the link, below {:.0} %",
+            100.0 * ours.share,
+            100.0 * case.min_utilization()
+        ));
     }
     if let Some(best) = peers.max_by(|a, b| a.share.total_cmp(&b.share)) {
         let needed = if best.share < GOOD_PEER { best.share } else { best.share - EQUAL };
@@ -92,7 +96,7 @@ pub(crate) mod tests {
     fn good_results_meet_the_targets() {
         let peers = [Contender::RsyncBbr, Contender::RcloneBbr].map(|peer| record(peer, 0.92));
         let verdict = judge(&CASE, &[vec![record(Contender::Ours, 0.91)], peers.into()].concat());
-        assert!(verdict.holds(), "{verdict:?}");
+        assert!(verdict.targets_met(), "{verdict:?}");
         assert_eq!(verdict.missing, [Contender::RsyncCubic, Contender::RcloneCubic]);
     }
 
@@ -112,7 +116,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_good_peer_is_equalled_and_a_bad_one_beaten() {
+    fn holdfast_may_trail_only_a_fast_peer_and_only_slightly() {
         let beside =
             |ours, peer| problems(&[record(Contender::Ours, ours), record(Contender::RsyncBbr, peer)]).len();
         assert_eq!([beside(0.93, 0.949), beside(0.93, 0.951)], [0, 1]);

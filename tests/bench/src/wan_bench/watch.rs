@@ -20,7 +20,7 @@ const BEGIN: Duration = Duration::from_secs(30);
 /// More than any handshake takes.
 const BEGUN_BYTES: u64 = 64_000;
 
-pub(crate) struct Watched {
+pub(crate) struct ContenderSamples {
     /// Bytes received since the transfer began.
     pub(crate) arrived: Series,
     /// The uplink's queueing delay over the steady interval.
@@ -45,7 +45,7 @@ pub(crate) fn watch(
     times: &Times,
     programs: &[(&str, u32)],
     mut arrived: impl FnMut() -> anyhow::Result<u64>,
-) -> anyhow::Result<Watched> {
+) -> anyhow::Result<ContenderSamples> {
     let began = begin(line)?;
     let mut counts = Series::default();
     counts.push(Duration::ZERO, 0);
@@ -56,7 +56,7 @@ pub(crate) fn watch(
         std::thread::sleep((LOOK * look).saturating_sub(began.elapsed()));
         let at = began.elapsed();
         if before.is_none() && at >= times.warm {
-            before = Some((at, Account::take(line, programs)?));
+            before = Some((at, CpuSnapshot::take(line, programs)?));
         }
         if before.is_some() {
             queue_ms.push(line.queue_ms()?);
@@ -70,9 +70,9 @@ pub(crate) fn watch(
         }
     }
     let Some((from, before)) = before else { bail!("the steady interval never began") };
-    let after = Account::take(line, programs)?;
+    let after = CpuSnapshot::take(line, programs)?;
     let steady = began.elapsed() - from;
-    Ok(Watched {
+    Ok(ContenderSamples {
         arrived: counts,
         queue_ms,
         cpu: after.usage_since(&before, steady),
@@ -95,14 +95,14 @@ fn begin(line: &Line) -> anyhow::Result<std::time::Instant> {
     Ok(wire::clock::now())
 }
 
-struct Account {
+struct CpuSnapshot {
     programs: Vec<(String, Snapshot)>,
     machine: MachineTicks,
     uplink: WayReport,
     downlink: WayReport,
 }
 
-impl Account {
+impl CpuSnapshot {
     fn take(line: &Line, programs: &[(&str, u32)]) -> anyhow::Result<Self> {
         let report = line.report()?;
         let programs = programs.iter().map(|(name, process)| ((*name).to_owned(), Snapshot::take(*process)));

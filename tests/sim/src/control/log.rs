@@ -134,7 +134,7 @@ impl World {
     }
 
     /// Accepts a proposal, provided `leader` is still the leader.
-    pub fn proposed(&mut self, leader: HubIx, command: ControlCommand) {
+    pub fn proposal_arrives(&mut self, leader: HubIx, command: ControlCommand) {
         if self.log.leader != Some(leader) {
             return;
         }
@@ -147,7 +147,7 @@ impl World {
     }
 
     /// Commits the oldest pending proposal if the leader has a quorum.
-    pub fn commitment(&mut self, term: u64) {
+    pub fn commit_next_proposal(&mut self, term: u64) {
         let leads = self.log.leader.is_some_and(|leader| self.can_lead(leader));
         if term == self.log.term && leads {
             if let Some(entry) = self.log.in_flight.pop_front() {

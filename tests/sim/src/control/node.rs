@@ -136,7 +136,7 @@ impl World {
     }
 
     /// Fires the core's timer, unless it has been rescheduled.
-    pub fn woken(&mut self, hub: HubIx) {
+    pub fn core_timer_fires(&mut self, hub: HubIx) {
         if self.stage.now < self.hubs[hub.index()].wake {
             return;
         }
@@ -180,7 +180,7 @@ impl World {
     }
 
     /// Makes a former leader step down on seeing a newer term.
-    pub fn deposed(&mut self, hub: HubIx, term: u64) {
+    pub fn step_down(&mut self, hub: HubIx, term: u64) {
         let state = &mut self.hubs[hub.index()];
         if state.leader_term.is_some_and(|leader_term| leader_term < term) {
             state.leader_term = None;
@@ -215,7 +215,7 @@ impl World {
     /// Proposes a command directly to the leader, bypassing the cores and the network.
     pub fn propose_directly(&mut self, command: ControlCommand) {
         if let Some(leader) = self.log.leader {
-            self.proposed(leader, command);
+            self.proposal_arrives(leader, command);
         }
     }
 

@@ -55,7 +55,7 @@ impl World {
         let report = Arc::new(prober.report(now));
         for other in self.hub_ixs() {
             if other == hub {
-                self.answers_arrive(hub, &report);
+                self.probe_results_arrive(hub, &report);
                 continue;
             }
             let to = self.hub_node(other);
@@ -63,7 +63,7 @@ impl World {
                 self.stage.after(delay, Event::AnswersArrive { hub: other, answers: report.clone() });
             }
         }
-        self.next_camera(hub, site);
+        self.run_next_standby_action(hub, site);
         if self.watches(hub, site) {
             let every = self.stage.params.probe_every;
             let round_trip = 2 * self.stage.net.way(node, self.camera_access(site)).delay;
@@ -74,7 +74,7 @@ impl World {
     }
 
     /// Delivers a probe report to a hub node.
-    pub fn answers_arrive(&mut self, hub: HubIx, answers: &CameraProbeResults) {
+    pub fn probe_results_arrive(&mut self, hub: HubIx, answers: &CameraProbeResults) {
         self.with_core(hub, |core, now, _| core.handle_probe_results(now, answers));
     }
 }

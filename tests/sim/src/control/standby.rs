@@ -5,7 +5,7 @@ use wire::proto::GapCause;
 
 use crate::event::Event;
 use crate::indices::{HubIx, NodeIx, PlaceIx, SiteIx};
-use crate::model::disk::Trouble;
+use crate::model::disk::WriteError;
 use crate::reach::State;
 use crate::state::archive::Archive;
 use crate::state::place::Place;
@@ -25,12 +25,12 @@ impl World {
                 self.act(hub, site, act);
             }
             self.probe_if_watching(hub, site);
-            self.next_camera(hub, site);
+            self.run_next_standby_action(hub, site);
         }
     }
 
     /// Executes the runner's next action, if one is due.
-    pub fn next_camera(&mut self, hub: HubIx, site: SiteIx) {
+    pub fn run_next_standby_action(&mut self, hub: HubIx, site: SiteIx) {
         let node = self.hub_node(hub);
         let now = self.boot(node);
         let state = &mut self.hubs[hub.index()];
@@ -93,7 +93,7 @@ impl World {
             return ix;
         }
         let mut archive = Archive::default();
-        archive.disk.trouble = (self.stage.node(node).disk_full > 0).then_some(Trouble::Full);
+        archive.disk.trouble = (self.stage.node(node).disk_full > 0).then_some(WriteError::Full);
         self.places.push(Place { site, node, archive, snapshot: None, restores: 0, run: None });
         let ix = PlaceIx(u16::try_from(self.places.len() - 1).unwrap_or(u16::MAX));
         self.start_run(ix, &[]);

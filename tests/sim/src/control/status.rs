@@ -23,7 +23,7 @@ impl World {
         self.stage.after(REFRESH_INTERVAL, Event::Status);
         let stale = self.stage.mutant == Some(Mutant::StaleStatus);
         self.register_sites();
-        self.check_answers();
+        self.check_reported_status();
         if stale && !self.stage.now.0.is_multiple_of(micros(secs(60))) {
             return;
         }
@@ -36,13 +36,13 @@ impl World {
     }
 
     /// Whether this hub node is responsive.
-    pub fn answers(&self, hub: HubIx) -> bool {
+    pub fn is_responsive(&self, hub: HubIx) -> bool {
         let machine = self.stage.node(self.hub_node(hub));
         machine.up && !machine.paused
     }
 
     fn recorded(&mut self, hub: HubIx, site: SiteIx) -> Option<BTreeMap<usize, RecordedBy>> {
-        if !self.answers(hub) {
+        if !self.is_responsive(hub) {
             return None;
         }
         let now = self.boot(self.hub_node(hub));

@@ -13,7 +13,7 @@ pub mod text;
 
 /// The directions of a link that a fault affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ways {
+pub enum Directions {
     Both,
     /// From the first to the second only.
     There,
@@ -33,7 +33,7 @@ pub enum Lie {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// Nothing gets through between two nodes.
-    Cut(NodeIx, NodeIx, Ways),
+    Cut(NodeIx, NodeIx, Directions),
     /// Extra delay between two nodes.
     Clog(NodeIx, NodeIx, Duration),
     /// Packet loss between two nodes, in permille.
@@ -87,7 +87,7 @@ pub enum Fault {
 
 impl Fault {
     /// Whether the fault has a duration, as opposed to being instantaneous.
-    pub fn lasts(&self) -> bool {
+    pub fn has_duration(&self) -> bool {
         !matches!(
             self,
             Self::Wall(..)
@@ -102,7 +102,7 @@ impl Fault {
 
 /// A scheduled fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Planned {
+pub struct ScheduledFault {
     pub at: Time,
     pub fault: Fault,
     /// Ignored for instantaneous faults.

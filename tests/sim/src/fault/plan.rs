@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::{Fault, Lie, Planned, Ways};
+use super::{Directions, Fault, Lie, ScheduledFault};
 use crate::chance::Chance;
 use crate::indices::{NodeIx, SiteIx};
 use crate::params::Params;
@@ -53,7 +53,7 @@ const KINDS: [Kind; 17] = [
     Kind::Replace,
 ];
 
-pub fn of(params: &Params) -> Vec<Planned> {
+pub fn of(params: &Params) -> Vec<ScheduledFault> {
     let mut chance = Chance::of(params.seed, "faults");
     let kinds: Vec<Kind> = KINDS.into_iter().filter(|_| chance.permille(400)).collect();
     let mut plan = Vec::new();
@@ -65,13 +65,17 @@ pub fn of(params: &Params) -> Vec<Planned> {
         }
         let kind = *chance.pick(&kinds);
         let lasts = lasting(&mut chance);
-        plan.extend(faults(kind, params, &mut chance).into_iter().map(|fault| Planned { at, fault, lasts }));
+        plan.extend(faults(kind, params, &mut chance).into_iter().map(|fault| ScheduledFault {
+            at,
+            fault,
+            lasts,
+        }));
     }
     plan
 }
 
 /// Flapping links, interrupted every few minutes by a calm period in which a recorder dies.
-pub fn flapping(params: &Params) -> Vec<Planned> {
+pub fn flapping(params: &Params) -> Vec<ScheduledFault> {
     let mut chance = Chance::of(params.seed, "flaps");
     let mut plan = Vec::new();
     let mut at = Time::ZERO + secs(60);
@@ -85,7 +89,7 @@ pub fn flapping(params: &Params) -> Vec<Planned> {
             }
             let kind = *chance.pick(&[Kind::CutOne, Kind::CutWan, Kind::CutWan]);
             let lasts = flap(&mut chance).min(rest.since(at));
-            plan.extend(faults(kind, params, &mut chance).into_iter().map(|fault| Planned {
+            plan.extend(faults(kind, params, &mut chance).into_iter().map(|fault| ScheduledFault {
                 at,
                 fault,
                 lasts,
@@ -94,14 +98,14 @@ pub fn flapping(params: &Params) -> Vec<Planned> {
         at = rest + chance.span(secs(60), secs(90));
         let site = NodeIx::at(chance.below(params.sites));
         let fault = if chance.coin() { Fault::Kill(site) } else { Fault::Power(site) };
-        plan.push(Planned { at, fault, lasts: chance.span(secs(20), secs(60)) });
+        plan.push(ScheduledFault { at, fault, lasts: chance.span(secs(20), secs(60)) });
         at += secs(180);
     }
     plan
 }
 
 /// Operational faults that stop a camera from being recorded, or hide its state from the hub.
-pub fn status(params: &Params) -> Vec<Planned> {
+pub fn status(params: &Params) -> Vec<ScheduledFault> {
     let mut chance = Chance::of(params.seed, "status faults");
     let mut plan = Vec::new();
     let mut at = Time::ZERO + secs(30);
@@ -111,7 +115,7 @@ pub fn status(params: &Params) -> Vec<Planned> {
             return plan;
         }
         let lasts = chance.span(secs(3), secs(90));
-        let planned = |after: Duration, fault, lasts| Planned { at: at + after, fault, lasts };
+        let planned = |after: Duration, fault, lasts| ScheduledFault { at: at + after, fault, lasts };
         let site = SiteIx(NodeIx::at(chance.below(params.sites)).0);
         let (node, camera) = (site.node(), chance.below(params.cameras));
         let hub = NodeIx::at(params.sites + chance.below(params.hubs));
@@ -124,7 +128,7 @@ pub fn status(params: &Params) -> Vec<Planned> {
             3 | 4 => plan.push(planned(ms(0), Fault::Kill(node), lasts)),
             5 => plan.push(planned(ms(0), Fault::Pause(node), lasts)),
             6 => plan.push(planned(ms(0), Fault::Stop(node), lasts)),
-            7 => plan.extend(wan(Ways::Both).map(|fault| planned(ms(0), fault, lasts))),
+            7 => plan.extend(wan(Directions::Both).map(|fault| planned(ms(0), fault, lasts))),
             8 => plan.push(planned(ms(0), Fault::Full(node), lasts)),
             9 => plan.push(planned(ms(0), Fault::Expire(site), lasts)),
             10 => plan.push(planned(ms(0), Fault::Revoke(site), lasts)),
@@ -152,7 +156,7 @@ pub fn status(params: &Params) -> Vec<Planned> {
 
 /// Lines and gateways that fail together, alternating with calm periods in which a recorder dies while its gateway
 /// tries to hide that.
-pub fn gateways(params: &Params) -> Vec<Planned> {
+pub fn gateways(params: &Params) -> Vec<ScheduledFault> {
     let mut chance = Chance::of(params.seed, "gateway faults");
     let mut plan = if params.isolation_holds { Vec::new() } else { of(params) };
     for start in [30, 310].map(|start| Time::ZERO + secs(start)) {
@@ -163,18 +167,22 @@ pub fn gateways(params: &Params) -> Vec<Planned> {
             let lasts = lasting(&mut chance).min(calm.since(at));
             let hubs: Vec<_> = (0..params.hubs).map(|hub| NodeIx::at(params.sites + hub)).collect();
             let faults = match chance.below(12) {
-                0..5 => hubs.iter().map(|hub| Fault::Cut(site.node(), *hub, Ways::Both)).collect(),
+                0..5 => hubs.iter().map(|hub| Fault::Cut(site.node(), *hub, Directions::Both)).collect(),
                 5..8 => vec![Fault::GatewayDown(site)],
                 8..10 => vec![Fault::GatewayCut(site, *chance.pick(&hubs))],
                 10 => vec![Fault::GatewayLies(site, *chance.pick(&[Lie::Delay, Lie::Withhold]))],
                 _ => vec![Fault::Kill(site.node())],
             };
-            plan.extend(faults.into_iter().map(|fault| Planned { at, fault, lasts }));
+            plan.extend(faults.into_iter().map(|fault| ScheduledFault { at, fault, lasts }));
         }
         let lie = *chance.pick(&[Lie::Replay, Lie::Delay]);
-        plan.push(Planned { at: calm + secs(1), fault: Fault::GatewayLies(site, lie), lasts: secs(100) });
+        plan.push(ScheduledFault {
+            at: calm + secs(1),
+            fault: Fault::GatewayLies(site, lie),
+            lasts: secs(100),
+        });
         let at = calm + chance.span(secs(70), secs(80));
-        plan.push(Planned { at, fault: Fault::Kill(site.node()), lasts: secs(20) });
+        plan.push(ScheduledFault { at, fault: Fault::Kill(site.node()), lasts: secs(20) });
     }
     plan
 }
@@ -186,7 +194,7 @@ fn flap(chance: &mut Chance) -> Duration {
 }
 
 /// Whether the schedule is free of faults that delay a healthy recorder's heartbeats.
-pub fn has_clean_beats(plan: &[Planned]) -> bool {
+pub fn has_clean_beats(plan: &[ScheduledFault]) -> bool {
     !plan.iter().any(|planned| matches!(planned.fault, Fault::Clog(..) | Fault::Loss(..) | Fault::Pause(_)))
 }
 
@@ -207,7 +215,7 @@ fn faults(kind: Kind, params: &Params, chance: &mut Chance) -> Vec<Fault> {
     let any = NodeIx::at(chance.below(nodes));
     let site_ix = SiteIx(site.0);
     let hubs = || (params.sites..nodes).map(NodeIx::at);
-    let ways = *chance.pick(&[Ways::Both, Ways::Both, Ways::There, Ways::Back]);
+    let ways = *chance.pick(&[Directions::Both, Directions::Both, Directions::There, Directions::Back]);
     match kind {
         // Also between hub nodes.
         Kind::CutOne if any != hub => vec![Fault::Cut(any, hub, ways)],

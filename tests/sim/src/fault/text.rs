@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::{Fault, Lie, Planned, Ways};
+use super::{Directions, Fault, Lie, ScheduledFault};
 use crate::indices::{NodeIx, SiteIx};
 use crate::time::{Time, micros};
 
@@ -16,10 +16,10 @@ pub fn node_name(node: NodeIx, sites: usize) -> String {
 pub fn describe(fault: &Fault, sites: usize) -> String {
     let name = |node: &NodeIx| node_name(*node, sites);
     match fault {
-        Fault::Cut(a, b, Ways::Both) => format!("cut {} {}", name(a), name(b)),
-        Fault::Cut(a, b, Ways::There) => format!("cut {} {} there", name(a), name(b)),
-        Fault::Cut(a, b, Ways::Back) => format!("cut {} {} back", name(a), name(b)),
-        Fault::Clog(a, b, by) => format!("clog {} {} {}", name(a), name(b), Short(*by)),
+        Fault::Cut(a, b, Directions::Both) => format!("cut {} {}", name(a), name(b)),
+        Fault::Cut(a, b, Directions::There) => format!("cut {} {} there", name(a), name(b)),
+        Fault::Cut(a, b, Directions::Back) => format!("cut {} {} back", name(a), name(b)),
+        Fault::Clog(a, b, by) => format!("clog {} {} {}", name(a), name(b), CompactDuration(*by)),
         Fault::Loss(a, b, permille) => format!("loss {} {} {permille}", name(a), name(b)),
         Fault::UdpBlock(a, b) => format!("udp-block {} {}", name(a), name(b)),
         Fault::Kill(node) => format!("kill {}", name(node)),
@@ -27,7 +27,7 @@ pub fn describe(fault: &Fault, sites: usize) -> String {
         Fault::Pause(node) => format!("pause {}", name(node)),
         Fault::Camera(site, camera) => format!("camera {site} {camera}"),
         Fault::Wall(node, by) => format!("wall {} {by}", name(node)),
-        Fault::Stall(node, by) => format!("stall {} {}", name(node), Short(*by)),
+        Fault::Stall(node, by) => format!("stall {} {}", name(node), CompactDuration(*by)),
         Fault::Snapshot(site) => format!("snapshot {site}"),
         Fault::Restore(site) => format!("restore {site}"),
         Fault::Dark(site) => format!("dark {site}"),
@@ -50,7 +50,7 @@ pub fn describe(fault: &Fault, sites: usize) -> String {
 }
 
 /// Parses one line of a schedule. The node name `hub` expands to one fault per hub node.
-pub fn read(line: &str, sites: usize, hubs: usize) -> Result<Vec<Planned>, String> {
+pub fn read(line: &str, sites: usize, hubs: usize) -> Result<Vec<ScheduledFault>, String> {
     let wrong = || format!("can't read `{line}`: write for example `at 30s cut s0 h1 for 60s`");
     let mut words: Vec<&str> = line.split_whitespace().collect();
     let lasts = match words.as_slice() {
@@ -72,7 +72,7 @@ pub fn read(line: &str, sites: usize, hubs: usize) -> Result<Vec<Planned>, Strin
     let read = |words: Vec<String>| {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let fault = fault(&words, sites, hubs).ok_or_else(wrong)?;
-        Ok(Planned { at, fault, lasts })
+        Ok(ScheduledFault { at, fault, lasts })
     };
     each.into_iter().map(read).collect()
 }
@@ -88,9 +88,9 @@ fn fault(words: &[&str], sites: usize, hubs: usize) -> Option<Fault> {
     };
     let site = |name: &str| node(name).filter(|node| node.index() < sites).map(|node| SiteIx(node.0));
     Some(match words {
-        ["cut", a, b] => Fault::Cut(node(a)?, node(b)?, Ways::Both),
-        ["cut", a, b, "there"] => Fault::Cut(node(a)?, node(b)?, Ways::There),
-        ["cut", a, b, "back"] => Fault::Cut(node(a)?, node(b)?, Ways::Back),
+        ["cut", a, b] => Fault::Cut(node(a)?, node(b)?, Directions::Both),
+        ["cut", a, b, "there"] => Fault::Cut(node(a)?, node(b)?, Directions::There),
+        ["cut", a, b, "back"] => Fault::Cut(node(a)?, node(b)?, Directions::Back),
         ["clog", a, b, by] => Fault::Clog(node(a)?, node(b)?, duration(by)?),
         ["loss", a, b, permille] => Fault::Loss(node(a)?, node(b)?, permille.parse().ok()?),
         ["udp-block", a, b] => Fault::UdpBlock(node(a)?, node(b)?),
@@ -137,9 +137,9 @@ pub fn duration(text: &str) -> Option<Duration> {
 }
 
 /// Displays a duration as `30s` or `250ms`.
-pub struct Short(pub Duration);
+pub struct CompactDuration(pub Duration);
 
-impl fmt::Display for Short {
+impl fmt::Display for CompactDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let us = micros(self.0);
         if us.is_multiple_of(1_000_000) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use wire::proto::GapCause;
 
 use crate::event::Event;
-use crate::fault::{Fault, Ways, text};
+use crate::fault::{Directions, Fault, text};
 use crate::indices::{NodeIx, PlaceIx, SiteIx};
 use crate::reach::State;
 use crate::state::place::StreamRun;
@@ -18,8 +18,8 @@ impl World {
         let sites = self.stage.params.sites;
         self.stage.log_key_event(|| format!("-- {}", text::describe(&planned.fault, sites)));
         let calm_since = self.disturbed_at;
-        self.disturbed();
-        if planned.fault.lasts() {
+        self.cancel_takeover_deadlines();
+        if planned.fault.has_duration() {
             self.active.insert(index);
             self.stage.after(planned.lasts, Event::Heal(index));
         }
@@ -38,7 +38,7 @@ impl World {
         let fault = self.plan[index].fault.clone();
         let sites = self.stage.params.sites;
         self.stage.log_key_event(|| format!("-- end of {}", text::describe(&fault, sites)));
-        self.disturbed();
+        self.cancel_takeover_deadlines();
         self.end(&fault);
         self.reconcile_log();
     }
@@ -46,10 +46,10 @@ impl World {
     fn begin(&mut self, fault: &Fault) {
         match *fault {
             Fault::Cut(a, b, ways) => self.each_way(a, b, ways, |way| way.cuts += 1),
-            Fault::UdpBlock(a, b) => self.each_way(a, b, Ways::Both, |way| way.udp_blocks += 1),
-            Fault::Clog(a, b, by) => self.each_way(a, b, Ways::Both, |way| way.clog += by),
+            Fault::UdpBlock(a, b) => self.each_way(a, b, Directions::Both, |way| way.udp_blocks += 1),
+            Fault::Clog(a, b, by) => self.each_way(a, b, Directions::Both, |way| way.clog += by),
             Fault::Loss(a, b, permille) => {
-                self.each_way(a, b, Ways::Both, |way| way.loss_permille += permille);
+                self.each_way(a, b, Directions::Both, |way| way.loss_permille += permille);
             }
             Fault::Kill(node) => {
                 self.stage.node_mut(node).downs += 1;
@@ -79,7 +79,7 @@ impl World {
             Fault::Replace => self.replace_voter(),
             Fault::Rot(site) => self.rot(site),
             Fault::Stop(node) => {
-                self.say_goodbye(node);
+                self.announce_shutdown(node);
                 self.begin(&Fault::Kill(node));
             }
             Fault::Freeze(site, camera) => {
@@ -99,10 +99,10 @@ impl World {
     fn end(&mut self, fault: &Fault) {
         match *fault {
             Fault::Cut(a, b, ways) => self.each_way(a, b, ways, |way| way.cuts -= 1),
-            Fault::UdpBlock(a, b) => self.each_way(a, b, Ways::Both, |way| way.udp_blocks -= 1),
-            Fault::Clog(a, b, by) => self.each_way(a, b, Ways::Both, |way| way.clog -= by),
+            Fault::UdpBlock(a, b) => self.each_way(a, b, Directions::Both, |way| way.udp_blocks -= 1),
+            Fault::Clog(a, b, by) => self.each_way(a, b, Directions::Both, |way| way.clog -= by),
             Fault::Loss(a, b, permille) => {
-                self.each_way(a, b, Ways::Both, |way| way.loss_permille -= permille);
+                self.each_way(a, b, Directions::Both, |way| way.loss_permille -= permille);
             }
             Fault::Kill(node) | Fault::Power(node) => {
                 self.stage.node_mut(node).downs -= 1;
@@ -144,10 +144,10 @@ impl World {
         &mut self,
         a: NodeIx,
         b: NodeIx,
-        ways: Ways,
+        ways: Directions,
         change: impl Fn(&mut crate::model::net::Direction),
     ) {
-        for (from, to, hit) in [(a, b, ways != Ways::Back), (b, a, ways != Ways::There)] {
+        for (from, to, hit) in [(a, b, ways != Directions::Back), (b, a, ways != Directions::There)] {
             if !hit {
                 continue;
             }
@@ -165,8 +165,8 @@ impl World {
                 self.beats_flow_again(from, to, now.since(cut_at));
             }
             match (before, stops) {
-                (false, true) => self.stage.stopped(from, to),
-                (true, false) => self.stage.flows_again(from, to),
+                (false, true) => self.stage.on_quic_blocked(from, to),
+                (true, false) => self.stage.on_quic_unblocked(from, to),
                 _ => {}
             }
         }
@@ -206,7 +206,7 @@ impl World {
             self.camera_down(site, camera);
         }
         for hub in self.hub_ixs() {
-            self.begin(&Fault::Cut(site.node(), self.hub_node(hub), Ways::Both));
+            self.begin(&Fault::Cut(site.node(), self.hub_node(hub), Directions::Both));
         }
         self.begin(&Fault::Power(site.node()));
         self.begin(&Fault::GatewayDown(site));
@@ -217,7 +217,7 @@ impl World {
             self.camera_up(site, camera);
         }
         for hub in self.hub_ixs() {
-            self.end(&Fault::Cut(site.node(), self.hub_node(hub), Ways::Both));
+            self.end(&Fault::Cut(site.node(), self.hub_node(hub), Directions::Both));
         }
         self.end(&Fault::Power(site.node()));
         self.end(&Fault::GatewayDown(site));

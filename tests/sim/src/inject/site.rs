@@ -11,7 +11,7 @@ use wire::proto::GapCause;
 use crate::control::setup;
 use crate::event::Event;
 use crate::indices::{HubIx, NodeIx, SiteIx};
-use crate::model::disk::Trouble;
+use crate::model::disk::WriteError;
 use crate::time::{Time, secs};
 use crate::world::World;
 
@@ -20,7 +20,7 @@ const AFTER_FULL: Duration = secs(5);
 
 impl World {
     /// Announces a graceful shutdown to every reachable hub node.
-    pub(super) fn say_goodbye(&mut self, node: NodeIx) {
+    pub(super) fn announce_shutdown(&mut self, node: NodeIx) {
         let Some(site) = self.site_at(node).filter(|_| !self.stage.node(node).paused) else { return };
         let Some(origin) = self.places[site.index()].run.as_ref().map(|run| run.origin) else { return };
         let name = self.names.sites[site.index()].clone();
@@ -61,7 +61,7 @@ impl World {
     fn update_disk_full(&mut self, node: NodeIx) {
         let (now, full) = (self.stage.now, self.stage.node(node).disk_full > 0);
         for place in self.places.iter_mut().filter(|place| place.node == node) {
-            let trouble = full.then_some(Trouble::Full);
+            let trouble = full.then_some(WriteError::Full);
             let before = std::mem::replace(&mut place.archive.disk.trouble, trouble);
             if place.site.node() != node || before == trouble {
                 continue;
@@ -105,7 +105,7 @@ impl World {
     pub fn register_sites(&mut self) {
         for site in self.site_ixs() {
             let keeper = self.vaults[self.vault_of(site).index()].node;
-            let Some(hub) = self.hub_of(keeper).filter(|hub| self.is_heard(site, *hub)) else { continue };
+            let Some(hub) = self.hub_of(keeper).filter(|hub| self.can_connect(site, *hub)) else { continue };
             let (name, cameras) =
                 (self.names.sites[site.index()].clone(), self.names.cameras[site.index()].clone());
             self.with_core(hub, |core, _, _| core.handle_cameras(&name, cameras.iter().cloned().collect()));
@@ -116,7 +116,7 @@ impl World {
     }
 
     /// Whether the site's agent and this hub node are both running and able to connect.
-    pub fn is_heard(&self, site: SiteIx, hub: HubIx) -> bool {
+    pub fn can_connect(&self, site: SiteIx, hub: HubIx) -> bool {
         let (home, there) = (site.node(), self.hub_node(hub));
         let awake = |node| self.stage.node(node).up && !self.stage.node(node).paused;
         awake(home) && awake(there) && self.stage.net.flows(home, there) && self.is_admitted(site, hub)

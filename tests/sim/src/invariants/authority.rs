@@ -7,11 +7,11 @@
 use decide::{Epoch, HostId, SiteId};
 
 use crate::stage::Stage;
-use crate::state::watched::Watched;
+use crate::state::watched::Observations;
 use crate::violation::Invariant;
 
 /// Checks a grant of authority over `site` to `host` in `epoch`.
-pub fn check(stage: &mut Stage, watched: &mut Watched, (site, epoch, host): (&SiteId, Epoch, &HostId)) {
+pub fn check(stage: &mut Stage, watched: &mut Observations, (site, epoch, host): (&SiteId, Epoch, &HostId)) {
     let before = watched.given.insert((site.clone(), epoch), host.clone());
     if let Some(before) = before.filter(|before| before != host) {
         let what = format!("{site}: epoch {epoch} was given to {before} and to {host}");

@@ -11,11 +11,17 @@ use decide::{NodeId, SiteId};
 
 use crate::stage::Stage;
 use crate::state::control::Entry;
-use crate::state::watched::{Round, Watched};
+use crate::state::watched::{Observations, Round};
 use crate::violation::Invariant;
 
 /// Tracks rounds and membership. Called when the first node applies an entry.
-pub fn follow(watched: &mut Watched, index: usize, entry: &Entry, command: &ControlCommand, accepted: bool) {
+pub fn follow(
+    watched: &mut Observations,
+    index: usize,
+    entry: &Entry,
+    command: &ControlCommand,
+    accepted: bool,
+) {
     match command {
         ControlCommand::Membership(membership) => {
             watched.voted.extend(membership.voters());
@@ -52,7 +58,7 @@ pub fn follow(watched: &mut Watched, index: usize, entry: &Entry, command: &Cont
 }
 
 /// Checks that a takeover of a silent recorder is backed by a majority.
-pub fn check(stage: &mut Stage, watched: &Watched, term: u64, site: &SiteId, why: &AuthorityDecision) {
+pub fn check(stage: &mut Stage, watched: &Observations, term: u64, site: &SiteId, why: &AuthorityDecision) {
     let AuthorityReason::RecorderSilent(silence) = &why.reason else { return };
     let broken = match watched.rounds.get(site) {
         None => Some("no round was ever opened".to_owned()),
@@ -70,7 +76,7 @@ pub fn check(stage: &mut Stage, watched: &Watched, term: u64, site: &SiteId, why
     }
 }
 
-fn too_few(watched: &Watched, silent: &BTreeSet<NodeId>) -> Option<String> {
+fn too_few(watched: &Observations, silent: &BTreeSet<NodeId>) -> Option<String> {
     let sets = &watched.membership.sets;
     let short = sets.iter().find(|set| set.intersection(silent).count() * 2 <= set.len());
     let short = short.map(|set| format!("of the voters {set:?} only {silent:?} voted Silent"));

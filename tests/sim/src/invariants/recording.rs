@@ -21,7 +21,7 @@ pub fn recorded(stage: &Stage, place: &Place, camera: usize) -> Vec<(Time, Time)
     for name in disk.list(OPEN).chain(disk.list(MEDIA)) {
         if camera_of(&stage.oracle.id_of(name.file.0).stream) == camera {
             let parts = disk.read(name).unwrap_or_default();
-            spans.extend(parts.iter().filter_map(|part| content::filmed(part)));
+            spans.extend(parts.iter().filter_map(|part| content::fragment_span(part)));
         }
     }
     merged(spans)

@@ -20,12 +20,12 @@ const WRONG_MAX: Duration = secs(10);
 
 impl World {
     /// Compares every hub node's cached status with the actual state.
-    pub fn check_answers(&mut self) {
+    pub fn check_reported_status(&mut self) {
         for site in self.site_ixs() {
             for camera in 0..self.stage.params.cameras {
                 let by_site = self.is_recorded(site, camera, true);
                 let by_standby = self.is_recorded(site, camera, false);
-                for hub in self.hub_ixs().filter(|hub| self.answers(*hub)).collect::<Vec<_>>() {
+                for hub in self.hub_ixs().filter(|hub| self.is_responsive(*hub)).collect::<Vec<_>>() {
                     self.check_answer(hub, (site, camera), (by_site, by_standby));
                 }
             }
@@ -43,7 +43,7 @@ impl World {
             return;
         };
         let recorded = reported.get(&camera).cloned();
-        let is_heard = self.is_heard(site, hub);
+        let is_heard = self.can_connect(site, hub);
         let answers = &mut self.watched.answers;
         let (count, error) = match &recorded {
             Some(RecordedBy::Site) => (&mut answers.by_site, wrong_recorder(by_site, by_standby)),
@@ -88,7 +88,7 @@ impl World {
         let trusts = |site: &SiteRecord| site.trusts(own.certificate) && known_here(site);
         let trusted = !at_home || own.expired == 0 && known.is_none_or(trusts);
         let reached = at_home || self.stage.net.flows(place.node, place.site.node());
-        let films = own.cameras[camera].films();
+        let films = own.cameras[camera].delivers_video();
         let session = place.run.iter().flat_map(|run| &run.streams).any(|stream| {
             let began = |on: &Session| on.since <= self.stage.now && on.resets == own.cameras[camera].resets;
             stream.camera == camera && stream.on.as_ref().is_some_and(began)

@@ -23,7 +23,7 @@ const CALM_BEFORE: Duration = secs(45);
 
 impl World {
     /// Cancels pending takeover deadlines. Called when a fault begins or ends, or a process starts.
-    pub fn disturbed(&mut self) {
+    pub fn cancel_takeover_deadlines(&mut self) {
         self.watched.deaths.clear();
         self.disturbed_at = self.stage.now;
     }

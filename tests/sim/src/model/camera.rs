@@ -31,7 +31,7 @@ impl Camera {
     }
 
     /// Whether the camera can deliver video.
-    pub fn films(&self) -> bool {
+    pub fn delivers_video(&self) -> bool {
         self.up && self.refusals == 0 && self.frozen.is_none()
     }
 
@@ -83,9 +83,9 @@ impl Camera {
 
     /// Applies `change` and updates `filmed`.
     fn change(&mut self, now: Time, change: impl FnOnce(&mut Self)) {
-        let before = self.films();
+        let before = self.delivers_video();
         change(self);
-        match (before, self.films()) {
+        match (before, self.delivers_video()) {
             (true, false) => {
                 if let Some(last) = self.filmed.last_mut() {
                     last.1 = now;

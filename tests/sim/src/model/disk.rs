@@ -44,7 +44,7 @@ impl Sync {
 
 /// Why writes fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Trouble {
+pub enum WriteError {
     Full,
     Failed,
 }
@@ -57,7 +57,7 @@ struct File {
 
 /// What a power cut destroyed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Lost {
+pub struct PowerCutLosses {
     /// Writes lost entirely.
     pub writes: usize,
     /// Writes that survived in part.
@@ -69,7 +69,7 @@ pub struct Lost {
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
     /// If set, writes fail with this error.
-    pub trouble: Option<Trouble>,
+    pub trouble: Option<WriteError>,
     files: BTreeMap<Inode, File>,
     /// The namespace as processes see it.
     names: BTreeMap<Name, Inode>,
@@ -82,7 +82,7 @@ pub struct Disk {
 
 impl Disk {
     /// Creates an empty file, replacing any existing one.
-    pub fn create(&mut self, name: Name) -> Result<(), Trouble> {
+    pub fn create(&mut self, name: Name) -> Result<(), WriteError> {
         self.check()?;
         self.next += 1;
         self.files.insert(self.next, File::default());
@@ -92,7 +92,7 @@ impl Disk {
     }
 
     /// Appends to a file if it exists.
-    pub fn append(&mut self, name: Name, data: Bytes) -> Result<(), Trouble> {
+    pub fn append(&mut self, name: Name, data: Bytes) -> Result<(), WriteError> {
         self.check()?;
         if let Some(file) = self.names.get(&name).and_then(|inode| self.files.get_mut(inode)) {
             file.writes.push(data);
@@ -171,8 +171,8 @@ impl Disk {
     }
 
     /// Randomly discards unsynced state.
-    pub fn power_cut(&mut self, chance: &mut Chance) -> Lost {
-        let mut lost = Lost::default();
+    pub fn power_cut(&mut self, chance: &mut Chance) -> PowerCutLosses {
+        let mut lost = PowerCutLosses::default();
         for group in std::mem::take(&mut self.changed) {
             if chance.coin() {
                 self.settle(&group);
@@ -202,7 +202,7 @@ impl Disk {
         lost
     }
 
-    fn check(&self) -> Result<(), Trouble> {
+    fn check(&self) -> Result<(), WriteError> {
         self.trouble.map_or(Ok(()), Err)
     }
 
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_synced_file_without_its_name_may_be_lost() {
+    fn a_synced_file_in_an_unsynced_folder_may_be_lost() {
         let mut disk = written();
         let sync = disk.begin_sync(OPEN).unwrap();
         disk.finish_sync(sync);

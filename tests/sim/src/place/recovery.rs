@@ -107,7 +107,7 @@ impl World {
         left.extend(place.archive.disk.list(MEDIA).filter(nameless));
         let disk = &mut place.archive.disk;
         left.retain(|name| {
-            let whole = disk.read(*name).map_or(0, content::whole);
+            let whole = disk.read(*name).map_or(0, content::intact_part_count);
             match whole {
                 0 | 1 => disk.remove(*name), // the real archive moves it to `discarded/`
                 _ => disk.truncate(*name, whole),
@@ -139,7 +139,7 @@ impl World {
     }
 
     /// Crashes the place's process. If `power` is set, unsynced data may be lost too.
-    pub fn end_run(&mut self, ix: PlaceIx, power: bool) {
+    pub fn crash_run(&mut self, ix: PlaceIx, power: bool) {
         let place = &mut self.places[ix.index()];
         if let Some(run) = place.run.take() {
             self.stage.reach.note_if(!run.ready && run.recovering > 0, State::RecoveryInterrupted);
@@ -178,7 +178,7 @@ fn name_of(ledger: &LedgerId, number: u64) -> proto::SegmentName {
 
 /// The time span of a file's fragments.
 fn filmed(parts: &[Bytes]) -> (i64, i64) {
-    let spans: Vec<_> = parts.iter().skip(1).filter_map(|part| content::filmed(part)).collect();
+    let spans: Vec<_> = parts.iter().skip(1).filter_map(|part| content::fragment_span(part)).collect();
     let start = spans.first().map_or(0, |span| true_us(span.0));
     (start, spans.last().map_or(start, |span| true_us(span.1)))
 }

@@ -193,7 +193,7 @@ impl World {
     }
 
     /// Frees a slot in the send window after a part has arrived.
-    pub fn room(&mut self, conn: ConnIx) {
+    pub fn free_send_slot(&mut self, conn: ConnIx) {
         let ix = self.stage.conns[conn.0 as usize].place;
         let run = self.places[ix.index()].run.as_mut();
         let Some(uplink) = run.and_then(|run| run.uplink.as_mut()).filter(|uplink| uplink.conn == conn)

@@ -39,7 +39,7 @@ impl World {
 
     /// Begins the next step that takes time.
     fn begin_step(&mut self, ix: PlaceIx) {
-        let order = self.stage.place_commit();
+        let order = self.stage.place_commit_order();
         loop {
             let place = &mut self.places[ix.index()];
             let Some(run) = &mut place.run else { return };
@@ -74,7 +74,7 @@ impl World {
 
     /// Completes the current step and begins the next.
     pub fn commit_step(&mut self, ix: PlaceIx) {
-        let order = self.stage.place_commit();
+        let order = self.stage.place_commit_order();
         let place = &mut self.places[ix.index()];
         let Some(group) = place.run.as_mut().and_then(|run| run.group.as_mut()) else { return };
         let step = order.get(group.done);

@@ -169,14 +169,14 @@ impl VaultView for Store {
 }
 
 /// A view of the store restricted to one place.
-pub struct OfPlace<'a> {
+pub struct PlaceView<'a> {
     pub store: &'a Store,
     pub place: PlaceIx,
     /// The replication policies that the place announced.
     pub policies: &'a StreamPolicies,
 }
 
-impl SiteVaultView for OfPlace<'_> {
+impl SiteVaultView for PlaceView<'_> {
     fn digest(&self, except: &BTreeSet<LedgerId>) -> LedgerSetDigest {
         self.settled(except).digest()
     }

@@ -13,7 +13,7 @@ use crate::time::Time;
 type WrongSince = (Error, Time);
 
 #[derive(Debug, Default)]
-pub struct Watched {
+pub struct Observations {
     /// The result of each entry on the first node that applied it.
     pub applied: Vec<Result<Vec<ControlEvent>, CommandRefusal>>,
     /// The host that was granted each epoch.
@@ -45,7 +45,7 @@ pub struct Watched {
     /// Cached camera status, by hub node and site. `None` while the node is unresponsive.
     pub reported: Vec<Vec<Option<BTreeMap<usize, RecordedBy>>>>,
     /// Counts of reported camera statuses.
-    pub answers: Answers,
+    pub answers: StatusCounts,
 }
 
 /// A voting round, reconstructed from the log.
@@ -77,14 +77,14 @@ pub enum Error {
 
 /// How often each recording status was reported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Answers {
+pub struct StatusCounts {
     pub by_site: u64,
     pub by_standby: u64,
     pub no: u64,
     pub unknown: u64,
 }
 
-impl Answers {
+impl StatusCounts {
     pub fn add(&mut self, other: &Self) {
         self.by_site += other.by_site;
         self.by_standby += other.by_standby;

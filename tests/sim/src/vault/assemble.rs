@@ -55,7 +55,7 @@ impl World {
     }
 
     /// Finishes an assembly, and answers deferred offers if it was the place's last.
-    pub fn completion_ends(&mut self, ix: VaultIx, conn: ConnIx) {
+    pub fn finish_assembly(&mut self, ix: VaultIx, conn: ConnIx) {
         let place = self.stage.conns[conn.0 as usize].place;
         let completing = &mut self.vaults[ix.index()].completing;
         let Some(count) = completing.get_mut(&place) else { return };
@@ -76,12 +76,12 @@ impl World {
         completion: AssemblyResult,
     ) {
         if let Some(downlink) = self.vaults[ix.index()].downlink(conn) {
-            downlink.session.completed(ledger, number, seq, completion);
+            downlink.session.handle_assembly_result(ledger, number, seq, completion);
         }
     }
 
     /// Crashes the vault's process. If `power` is set, unsynced data may be lost too.
-    pub fn end_vault(&mut self, ix: VaultIx, power: bool) {
+    pub fn crash_vault(&mut self, ix: VaultIx, power: bool) {
         let vault = &mut self.vaults[ix.index()];
         let downlinks = std::mem::take(&mut vault.downlinks);
         vault.completing.clear();

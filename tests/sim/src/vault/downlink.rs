@@ -16,7 +16,7 @@ use crate::message::{PartMessage, Up};
 use crate::mutant::Mutant;
 use crate::reach::State;
 use crate::state::conn::End;
-use crate::state::store::OfPlace;
+use crate::state::store::PlaceView;
 use crate::state::vault::{Downlink, Vault, VaultChange};
 use crate::violation::Invariant;
 use crate::world::World;
@@ -56,7 +56,7 @@ impl World {
                     self.stage.reach.note(State::EarlyPart);
                     downlink.early.push_back(part);
                 }
-                self.room(conn);
+                self.free_send_slot(conn);
             }
             Up::Control(message) => match message.kind {
                 Some(site_message::Kind::Hello(_)) => {
@@ -103,8 +103,8 @@ impl World {
                 vault.store.claim(ledger, self.stage.oracle.ledger(ledger, vault.site), place);
             }
             let (store, besides) = (&vault.store, vault.store.unfinished(place));
-            let of_place = OfPlace { store, place, policies: &policies };
-            if let Err(error) = downlink.session.offered((store, &of_place), ledgers, besides, &offer) {
+            let of_place = PlaceView { store, place, policies: &policies };
+            if let Err(error) = downlink.session.handle_offer((store, &of_place), ledgers, besides, &offer) {
                 self.stage.violate(Invariant::Own, error.to_string());
             }
         }
@@ -203,7 +203,7 @@ impl World {
             self.apply_change(ix, change);
             self.publish_change(ix, change);
             if let VaultChange::Held { conn, .. } = change {
-                self.completion_ends(ix, *conn);
+                self.finish_assembly(ix, *conn);
             }
         }
         if more {
@@ -223,7 +223,7 @@ impl World {
                 downlink.session.entries_stored(&vault.store, ledger, *first, entries);
             }
             VaultChange::Held { ledger, number, seq, .. } => {
-                downlink.session.completed(ledger, *number, *seq, AssemblyResult::Held);
+                downlink.session.handle_assembly_result(ledger, *number, *seq, AssemblyResult::Held);
             }
         }
         self.pump_hub(ix, conn);

@@ -14,7 +14,7 @@ use testbed::oracle::{self, Comparison, Recorded, Sent};
 use testbed::rig::Rig;
 use wire::{StreamId, UnixMicros};
 
-use super::show::Show;
+use super::show::ProgressDisplay;
 use super::{KILLED_SITE, Lag, Outcome};
 
 #[derive(Default)]
@@ -30,14 +30,14 @@ pub(super) struct Account {
 
 impl Account {
     /// Checks the archives of the stopped rig. `outage` is when the recorder of one site was dead.
-    pub(super) fn take(rig: &Rig, show: &Show, outage: Range<UnixMicros>) -> anyhow::Result<Self> {
+    pub(super) fn take(rig: &Rig, show: &ProgressDisplay, outage: Range<UnixMicros>) -> anyhow::Result<Self> {
         let mut account = Self::default();
         account.verify(&rig.vault);
         for site in &rig.sites {
             account.bytes_at_sites += account.verify(&site.archive);
         }
         let cameras: usize = rig.sites.iter().map(|site| site.cameras.len()).sum();
-        let bar = show.counting(cameras as u64).with_message("counting frames");
+        let bar = show.progress_bar(cameras as u64).with_message("counting frames");
         let vault = Archive::open(&rig.vault)?;
         for (index, site) in rig.sites.iter().enumerate() {
             let had_gap = index == KILLED_SITE;

@@ -16,7 +16,7 @@ use testbed::rig::{CameraPlan, GatewayLine, Rig, Settings, SiteSpec, wait_until}
 use wire::{SiteId, UnixMicros};
 
 use account::Account;
-use show::Show;
+use show::ProgressDisplay;
 
 /// Run a demo on this machine: two sites with simulated cameras, a hub, and a WAN outage
 #[derive(clap::Parser)]
@@ -99,8 +99,11 @@ pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
     let stop = runtime.block_on(async { service::cli::stop_signal() })?;
     let settings = Settings { failback_s: BACK_S, ..Settings::default() };
     let mut rig = Rig::new(&dir, &sites(args.stay)?, &settings)?;
-    let mut demo =
-        Demo { show: Show::new(), stop: Box::new(move || stop.is_cancelled()), began: wire::clock::now() };
+    let mut demo = Demo {
+        show: ProgressDisplay::new(),
+        stop: Box::new(move || stop.is_cancelled()),
+        began: wire::clock::now(),
+    };
     let outcome = demo.run(&mut rig, args)?;
     account::print(&outcome);
     if args.json {
@@ -136,7 +139,7 @@ fn sites(show_scenes: bool) -> anyhow::Result<Vec<SiteSpec>> {
 }
 
 struct Demo {
-    show: Show,
+    show: ProgressDisplay,
     stop: Box<dyn Fn() -> bool>,
     began: Instant,
 }
@@ -168,7 +171,7 @@ impl Demo {
         let invitation = args.stay.then(|| invite(rig)).transpose()?;
         match &invitation {
             Some(invitation) => self.show.say(invitation),
-            None => self.show.where_to_look(rig)?,
+            None => self.show.print_urls(rig)?,
         }
         let recording = || all_recording(rig);
         wait_until("all cameras are recorded at the hub", Duration::from_secs(60), recording)?;

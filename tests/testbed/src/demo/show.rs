@@ -6,13 +6,13 @@ use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use serde_json::Value;
 use testbed::rig::Rig;
 
-pub(super) struct Show {
+pub(super) struct ProgressDisplay {
     bars: MultiProgress,
     lines: Vec<ProgressBar>,
     terminal: bool,
 }
 
-impl Show {
+impl ProgressDisplay {
     pub(super) fn new() -> Self {
         let bars = MultiProgress::new();
         let style = ProgressStyle::with_template("{spinner} {msg}")
@@ -30,7 +30,7 @@ impl Show {
         }
     }
 
-    pub(super) fn where_to_look(&self, rig: &Rig) -> anyhow::Result<()> {
+    pub(super) fn print_urls(&self, rig: &Rig) -> anyhow::Result<()> {
         let token = std::fs::read_to_string(rig.vault.join("http-token"))?;
         let (hub, token) = (&rig.hub_http, token.trim());
         self.say(&format!("status    http://{hub}/api/v1/status?token={token}"));
@@ -62,14 +62,14 @@ impl Show {
         }
     }
 
-    pub(super) fn counting(&self, total: u64) -> ProgressBar {
+    pub(super) fn progress_bar(&self, total: u64) -> ProgressBar {
         let style = ProgressStyle::with_template("{msg} [{bar:40}] {pos}/{len}");
         let bar = ProgressBar::new(total).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
         self.bars.add(bar)
     }
 }
 
-impl Drop for Show {
+impl Drop for ProgressDisplay {
     fn drop(&mut self) {
         self.lines.iter().for_each(ProgressBar::finish_and_clear);
     }

@@ -50,7 +50,7 @@ impl Gateway {
 
     /// Runs a subcommand and returns its output.
     pub fn run(&self, arguments: &[&str]) -> anyhow::Result<String> {
-        let mut command = Command::new(programs::beside_this(PROGRAM)?);
+        let mut command = Command::new(programs::sibling_binary(PROGRAM)?);
         let output = command.args(arguments).arg("--config").arg(&self.config).output()?;
         let [printed, errors] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
         ensure!(output.status.success(), "{PROGRAM} failed: {printed}{errors}");

@@ -162,7 +162,7 @@ pub mod programs {
 
     /// A daemon with a configuration.
     pub fn daemon(name: &str, config: &Path) -> anyhow::Result<Vec<String>> {
-        let program = beside_this(name)?;
+        let program = sibling_binary(name)?;
         Ok([&program, Path::new("run"), Path::new("--config"), config].map(text).into())
     }
 
@@ -192,7 +192,7 @@ pub mod programs {
     }
 
     /// A program in the folder of this one, or above it for tests.
-    pub fn beside_this(name: &str) -> anyhow::Result<PathBuf> {
+    pub fn sibling_binary(name: &str) -> anyhow::Result<PathBuf> {
         let own = std::env::current_exe().context("find this program")?;
         let found =
             own.ancestors().skip(1).take(2).map(|folder| folder.join(name)).find(|path| path.is_file());

@@ -1,12 +1,12 @@
 use anyhow::ensure;
-use holdfast_tests::account::settle;
+use holdfast_tests::account::stop_and_verify;
 use holdfast_tests::scene::{QUICK, Side, play, site};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
 use testbed::rig::{CameraPlan, Rig};
 
-use super::{await_agreement, await_streams, holdfast, keep_in_file, says, small, start, url};
+use super::{await_agreement, await_streams, holdfast, keep_in_file, says, small_camera, start, url};
 
 /// Two are in the site's file, and two are added through the API.
 const STEADY: [&str; 4] = ["file-1", "file-2", "api-1", "api-2"];
@@ -17,7 +17,7 @@ const CHANGING: usize = 50;
 #[test]
 fn four_cameras_miss_no_frame_while_fifty_are_added_changed_and_removed() {
     let steady = STEADY.map(|id| CameraPlan::new(id, "size=160x90,kbit=100"));
-    let cameras = steady.into_iter().chain(SOURCES.map(|id| small(id, "fps=2,gop=2"))).collect();
+    let cameras = steady.into_iter().chain(SOURCES.map(|id| small_camera(id, "fps=2,gop=2"))).collect();
     play(&[site("shop-1", cameras)], &QUICK, |scene| {
         keep_in_file(scene, 2)?;
         start(scene)?;
@@ -30,9 +30,9 @@ fn four_cameras_miss_no_frame_while_fifty_are_added_changed_and_removed() {
         scene.rig.sites[0].cameras.truncate(STEADY.len());
         let done = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, done, 4.0)?;
-        for account in settle(scene)? {
+        for account in stop_and_verify(scene)? {
             println!("{}: {:?}", account.camera, account.hub);
-            account.without_gap()?;
+            account.ensure_no_gap()?;
             ensure!(account.site.lost + account.hub.lost == 0);
         }
         Ok(())

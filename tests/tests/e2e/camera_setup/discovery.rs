@@ -5,7 +5,7 @@ use serde_json::json;
 use testbed::rig::Rig;
 
 use super::{
-    PASSWORD, api, await_streams, fails, holdfast, keep_in_file, says, small, start,
+    PASSWORD, api, await_streams, fails, holdfast, keep_in_file, says, small_camera, start,
     stop_and_search_for_passwords, url,
 };
 
@@ -16,12 +16,15 @@ fn cameras_are_found_and_added_from_the_hub_and_a_wrong_login_is_tried_once() {
     let (usual, other) =
         (format!("user=admin,password={PASSWORD}"), format!("user=guard,password={OTHER_PASSWORD}"));
     let cameras = vec![
-        small("till", &format!("{usual},discovery=1,onvif=wsse,onvif_ahead=900,size=320x180,sub=till-small")),
-        small("till-small", &usual),
-        small("door", &format!("{usual},discovery=1,onvif=digest")),
-        small("safe", &format!("{other},discovery=1,onvif=digest")),
-        small("office", &format!("{other},discovery=1,onvif=wsse")),
-        small("yard", ""),
+        small_camera(
+            "till",
+            &format!("{usual},discovery=1,onvif=wsse,onvif_ahead=900,size=320x180,sub=till-small"),
+        ),
+        small_camera("till-small", &usual),
+        small_camera("door", &format!("{usual},discovery=1,onvif=digest")),
+        small_camera("safe", &format!("{other},discovery=1,onvif=digest")),
+        small_camera("office", &format!("{other},discovery=1,onvif=wsse")),
+        small_camera("yard", ""),
     ];
     play(&[site("shop-1", cameras)], &STANDBY, |scene| {
         keep_in_file(scene, 0)?;
@@ -65,13 +68,13 @@ fn cameras_are_found_and_added_from_the_hub_and_a_wrong_login_is_tried_once() {
 
 /// Each change makes the site reconnect, which interrupts its heartbeats.
 fn a_burst_of_changes_causes_no_takeover(scene: &Scene) -> anyhow::Result<()> {
-    let (client, moves) = (api(&scene.rig, Site)?, scene.moves(0)?);
+    let (client, moves) = (api(&scene.rig, Site)?, scene.authority_changes(0)?);
     let began = wire::clock::now();
     for number in (0..1000).take_while(|_| began.elapsed().as_secs() < 4) {
         client.patch("/sites/shop-1/cameras/yard", &json!({ "name": format!("Yard {number}") }))?;
     }
     scene.await_protected(0)?;
-    ensure!(scene.moves(0)? == moves, "the hub took the changes for a failure");
+    ensure!(scene.authority_changes(0)? == moves, "the hub took the changes for a failure");
     Ok(())
 }
 

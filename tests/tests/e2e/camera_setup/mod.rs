@@ -17,7 +17,7 @@ pub(super) const PASSWORD: &str = "first-camera-secret";
 const WRONG_PASSWORD: &str = "mistyped-camera-secret";
 
 /// A camera that costs next to nothing.
-pub(super) fn small(id: &str, spec: &str) -> CameraPlan {
+pub(super) fn small_camera(id: &str, spec: &str) -> CameraPlan {
     CameraPlan::new(id, format!("size=64x48,fps=5,gop=5,kbit=32,{spec}"))
 }
 
@@ -56,7 +56,7 @@ fn api(rig: &Rig, side: Side) -> anyhow::Result<Client> {
 /// Runs `holdfast camera`. Returns its output, or its error message as the error.
 pub(super) fn holdfast(rig: &Rig, side: Side, arguments: &str, password: &str) -> anyhow::Result<String> {
     let (at, token) = endpoint(rig, side);
-    let mut command = Command::new(programs::beside_this("holdfast")?);
+    let mut command = Command::new(programs::sibling_binary("holdfast")?);
     command.arg("camera").args(arguments.split(' ')).args(["--at", &at]).arg("--token-file").arg(token);
     command
         .env("HOLDFAST_CA", rig.authority())

@@ -9,13 +9,14 @@ use testbed::rig::{Rig, wait_until};
 
 use super::{
     PASSWORD, WRONG_PASSWORD, api, await_agreement, await_streams, fails, holdfast, keep_in_file, listed,
-    says, small, start, stop_and_search_for_passwords, url,
+    says, small_camera, start, stop_and_search_for_passwords, url,
 };
 use crate::e2e::disk_full::Disk;
 
 #[test]
-fn a_wrong_password_a_rival_and_an_offline_site_end_as_announced() {
-    let cameras = vec![small("yard", ""), small("till", &format!("user=admin,password={PASSWORD}"))];
+fn camera_change_outcomes_match_the_api_response() {
+    let cameras =
+        vec![small_camera("yard", ""), small_camera("till", &format!("user=admin,password={PASSWORD}"))];
     play(&[site("shop-1", cameras)], &QUICK, |scene| {
         let with_cameras = keep_in_file(scene, 0)?;
         start(scene)?;
@@ -148,7 +149,7 @@ fn a_site_with_a_new_key_asks_for_the_passwords(scene: &mut Scene) -> anyhow::Re
 
 #[test]
 fn a_camera_that_must_stay_at_the_site_cannot_be_added_under_another_id() {
-    let mut private = small("office", "");
+    let mut private = small_camera("office", "");
     private.replicate = wire::ReplicationMode::Never;
     play(&[site("shop-1", vec![private])], &QUICK, |scene| {
         start(scene)?;
@@ -165,8 +166,8 @@ fn a_camera_that_must_stay_at_the_site_cannot_be_added_under_another_id() {
 }
 
 #[test]
-fn on_a_full_disk_the_site_refuses_a_change_and_the_hub_keeps_it_waiting() {
-    play(&[site("shop-1", vec![small("yard", "")])], &QUICK, |scene| {
+fn a_change_stays_pending_at_the_hub_while_the_site_disk_is_full() {
+    play(&[site("shop-1", vec![small_camera("yard", "")])], &QUICK, |scene| {
         let disk = Disk::mount(&scene.rig.sites[0].archive)?;
         keep_in_file(scene, 0)?;
         start(scene)?;
@@ -189,9 +190,9 @@ fn on_a_full_disk_the_site_refuses_a_change_and_the_hub_keeps_it_waiting() {
 }
 
 #[test]
-fn any_node_reaches_the_site_and_a_waiting_change_survives_the_node_that_took_it() {
+fn any_node_accepts_a_change_and_a_pending_change_survives_its_loss() {
     cluster::play(3, 1, |cluster| {
-        let keeper = cluster.keeper(0)?;
+        let keeper = cluster.vault_node(0)?;
         let (taker, third) = ((keeper + 1) % 3, (keeper + 2) % 3);
         let camera =
             json!({ "id": "new", "url": format!("rtsp://{}:8554/{CAMERA}", cluster.sites[0].address()) });

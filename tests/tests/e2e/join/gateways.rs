@@ -3,7 +3,7 @@ use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, Side, camera, play, site};
 use serde_json::Value;
 use testbed::rig::{GatewayLine, wait_until};
 
-use super::{MINUTE, age, await_log, await_renewal, fails_with, is_fresh, run};
+use super::{MINUTE, await_log, await_renewal, backdate_certificate, fails_with, is_fresh, run};
 
 #[test]
 fn a_gateway_joins_renews_and_is_revoked_alone_and_with_its_site() {
@@ -15,7 +15,7 @@ fn a_gateway_joins_renews_and_is_revoked_alone_and_with_its_site() {
         let certificate = config.with_file_name("certificates/gateway.pem");
         let restart_expired = |scene: &mut Scene| {
             scene.rig.gateway(0)?.kill()?;
-            age(&certificate, scene.rig.hub_config(), wire::clock::wall() - 60 * MINUTE)?;
+            backdate_certificate(&certificate, scene.rig.hub_config(), wire::clock::wall() - 60 * MINUTE)?;
             scene.rig.gateway(0)?.start()
         };
         restart_expired(scene)?;

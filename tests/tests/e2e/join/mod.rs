@@ -31,7 +31,7 @@ fn invite(scene: &Scene, arguments: &str) -> anyhow::Result<String> {
 /// Runs a command line on the machine with this configuration.
 fn run(line: &str, config: &Path) -> anyhow::Result<()> {
     let mut words = line.split(' ');
-    let program = programs::beside_this(words.next().unwrap_or_default())?;
+    let program = programs::sibling_binary(words.next().unwrap_or_default())?;
     let output = Command::new(program).args(words).arg("--config").arg(config).output()?;
     ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     Ok(())
@@ -54,7 +54,11 @@ fn start(program: &'static str, config: &Path, settings: &[String]) -> anyhow::R
 }
 
 /// Rewrites a machine's certificates as the hub would have signed them long ago, so that they expire at `end`.
-pub(super) fn age(certificate: &Path, hub_config: &Path, end: UnixMicros) -> anyhow::Result<()> {
+pub(super) fn backdate_certificate(
+    certificate: &Path,
+    hub_config: &Path,
+    end: UnixMicros,
+) -> anyhow::Result<()> {
     let issuer = CertificateAuthority::open(hub_config.parent().context("the hub's folder")?, ISSUER_FILES)?;
     let own = MachineCertificate::read(certificate)?;
     let aged = issuer.issue((&own.holder, &own.key), own.issued, &[], end - LIFETIME)?;

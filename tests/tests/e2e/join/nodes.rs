@@ -7,7 +7,7 @@ use ops::client::Client;
 use serde_json::json;
 use testbed::rig::{Process, wait_until};
 
-use super::{MINUTE, age, await_renewal, fails_with, run, start};
+use super::{MINUTE, await_renewal, backdate_certificate, fails_with, run, start};
 
 struct Node {
     name: String,
@@ -38,7 +38,7 @@ fn hub_nodes_join_and_renew_without_the_root_key() -> anyhow::Result<()> {
     // The whole hub was switched off for longer than its certificates last.
     running.into_iter().try_for_each(Process::kill)?;
     for node in &nodes {
-        age(&node.certificate(), &first.config, wire::clock::wall() - 60 * MINUTE)?;
+        backdate_certificate(&node.certificate(), &first.config, wire::clock::wall() - 60 * MINUTE)?;
     }
     let _running = nodes.iter().map(Node::start).collect::<anyhow::Result<Vec<_>>>()?;
     for node in &nodes {

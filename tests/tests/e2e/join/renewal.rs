@@ -1,17 +1,17 @@
 use std::path::PathBuf;
 
 use anyhow::ensure;
-use holdfast_tests::account::settle;
+use holdfast_tests::account::stop_and_verify;
 use holdfast_tests::scene::{QUICK, Scene, Side, camera, play, site};
 
-use super::{MINUTE, age, await_log, await_renewal, invite, is_fresh, run};
+use super::{MINUTE, await_log, await_renewal, backdate_certificate, invite, is_fresh, run};
 
 #[test]
 fn a_certificate_with_a_minute_to_live_renews_without_a_lost_frame() {
     play(&[site("shop-1", ["a", "b", "c", "d"].map(camera).into())], &QUICK, |scene| {
         let certificate = start_joined(scene)?;
         scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 3.0)?;
-        age(&certificate, scene.rig.hub_config(), wire::clock::wall() + MINUTE)?;
+        backdate_certificate(&certificate, scene.rig.hub_config(), wire::clock::wall() + MINUTE)?;
         scene.rig.reload_agent(0)?;
         await_renewal(&certificate)?;
         scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 3.0)?;
@@ -21,7 +21,7 @@ fn a_certificate_with_a_minute_to_live_renews_without_a_lost_frame() {
             scene.rig.hub()?.metrics()?.contains(&format!("{expiry} {renewed}")),
             "the old one is in use"
         );
-        settle(scene)?.iter().try_for_each(|camera| camera.without_gap())
+        stop_and_verify(scene)?.iter().try_for_each(|camera| camera.ensure_no_gap())
     });
 }
 
@@ -32,7 +32,7 @@ fn an_expired_certificate_renews_unless_it_is_revoked() {
         let log = scene.file("logs/shop-1.log");
         let restart_expired = |scene: &mut Scene| {
             scene.rig.kill_agent(0)?;
-            age(&certificate, scene.rig.hub_config(), wire::clock::wall() - 60 * MINUTE)?;
+            backdate_certificate(&certificate, scene.rig.hub_config(), wire::clock::wall() - 60 * MINUTE)?;
             scene.rig.start_agent(0)
         };
         restart_expired(scene)?;

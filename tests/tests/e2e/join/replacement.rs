@@ -8,11 +8,13 @@ use testbed::rig::{Process, wait_until};
 
 use super::sites::await_protection;
 use super::{invite, run, start};
-use crate::e2e::camera_setup::{PASSWORD, holdfast, listed, small, stop_and_search_for_passwords, url};
+use crate::e2e::camera_setup::{
+    PASSWORD, holdfast, listed, small_camera, stop_and_search_for_passwords, url,
+};
 
 #[test]
 fn a_replacement_records_with_the_passwords_of_the_standby() {
-    let camera = small("till-1", &format!("user=admin,password={PASSWORD}"));
+    let camera = small_camera("till-1", &format!("user=admin,password={PASSWORD}"));
     play(&[site("cameras-only", vec![camera])], &STANDBY, |scene| {
         scene.rig.start_hub()?;
         scene.rig.start_cameras(0)?;

@@ -8,7 +8,7 @@ use testbed::rig::{Process, wait_until};
 use super::{await_log, fails_with, invite, run, start};
 
 #[test]
-fn a_token_works_once_for_its_site_and_in_time() {
+fn a_token_works_once_only_for_its_site_and_until_it_expires() {
     play(&[], &STANDBY, |scene| {
         scene.rig.start_hub()?;
         let [own, other] = ["own", "other"].map(|name| scene.file(name).join("site.toml"));

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::{PATIENCE, Scene, Side, site};
-use holdfast_tests::status::{Hub, Observed, Observer, Recorder, Watched};
+use holdfast_tests::status::{Hub, ObservedSite, Observer, Recorder, WatchedArchive};
 use ops::init::{InstallationPlan, SitePlan, init};
 use testbed::rig::{CameraPlan, Process, SiteSpec, programs, wait_until};
 
@@ -88,13 +88,13 @@ impl<'a> Installation<'a> {
             token: rig.vault.join("http-token"),
             namespace: None,
         };
-        let observed = rig.sites.iter().zip(BY_SITE).map(|(site, cameras)| Observed {
+        let observed = rig.sites.iter().zip(BY_SITE).map(|(site, cameras)| ObservedSite {
             id: site.id.to_string(),
             cameras: cameras.iter().map(ToString::to_string).collect(),
-            home: Watched::new(Recorder::Site, &site.archive, &site.config),
+            home: WatchedArchive::new(Recorder::Site, &site.archive, &site.config),
         });
         let observed = observed.collect();
-        let vault = Watched::new(Recorder::Standby, &rig.vault, rig.hub_config());
+        let vault = WatchedArchive::new(Recorder::Standby, &rig.vault, rig.hub_config());
         let disks = [2, 3].map(|site| Ok((site, Disk::mount(&rig.sites[site].archive)?)));
         let disks = disks.into_iter().collect::<anyhow::Result<_>>()?;
         scene.rig.start_hub()?;
@@ -267,7 +267,7 @@ impl<'a> Installation<'a> {
             let mut command = Command::new("env");
             command
                 .args(Clock::new(self.scene, "long-ago", "-900d")?.environment()?)
-                .arg(programs::beside_this("holdfast")?);
+                .arg(programs::sibling_binary("holdfast")?);
             command.arg("init").arg(&installation).args(["--site", site.id.as_str()]);
             // Each site reaches the hub by another address; site.toml stays as it was.
             let made = command.args(["--hub-address", "hub.example.com:7443"]).output();

@@ -107,7 +107,7 @@ const ROUNDS: &[&[Case]] = &[
 ];
 
 #[test]
-fn whatever_breaks_what_is_said_of_cameras_is_true() {
+fn camera_status_is_correct_under_every_fault() {
     play(&sites(), &STANDBY, |scene| {
         let mut installation = Installation::start(scene)?;
         let mut wrong = Vec::new();

@@ -1,15 +1,15 @@
 //! A standby dies after taking over.
 
 use anyhow::{Context, ensure};
-use holdfast_tests::cluster::{CAMERA, Cluster, Parts, play_with, recorder};
-use holdfast_tests::status::{Observed, Observer, Recorder, Source, Watched};
+use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play_with, recorder};
+use holdfast_tests::status::{ObservedSite, Observer, Recorder, Source, WatchedArchive};
 
 use super::{BY_STANDBY, LASTS};
 
 #[test]
 fn status_stays_correct_while_a_dead_standby_is_replaced() {
     // The first node keeps the vault and is never a standby, so it can be queried throughout.
-    play_with(Parts { hubs: 3, sites: 1, apart: true, ..Parts::default() }, |cluster| {
+    play_with(Layout { hubs: 3, sites: 1, apart: true, ..Layout::default() }, |cluster| {
         let observer = observe(cluster);
         cluster.sites[0].kill()?;
         let standby = cluster.await_standby((0, 0))?;
@@ -17,7 +17,7 @@ fn status_stays_correct_while_a_dead_standby_is_replaced() {
         let dead = cluster.hubs[standby].name.clone();
         cluster.hubs[standby].kill()?;
         let killed = wire::clock::wall();
-        cluster.await_known((0, 0), "another node records", |known| {
+        cluster.await_node_view((0, 0), "another node records", |known| {
             recorder(known).is_some_and(|host| host != dead)
         })?;
         let other = cluster.await_standby((0, 0))?;
@@ -34,12 +34,13 @@ fn status_stays_correct_while_a_dead_standby_is_replaced() {
 
 fn observe(cluster: &Cluster) -> Observer {
     let site = &cluster.sites[0];
-    let observed = Observed {
+    let observed = ObservedSite {
         id: site.name.clone(),
         cameras: vec![CAMERA.to_owned()],
-        home: Watched::new(Recorder::Site, site.store(), site.config()),
+        home: WatchedArchive::new(Recorder::Site, site.store(), site.config()),
     };
-    let vault =
-        |hub: &holdfast_tests::cluster::Machine| Watched::new(Recorder::Standby, hub.store(), hub.config());
-    Observer::start(cluster.hubs[0].asked(), vec![observed], cluster.hubs.iter().map(vault).collect())
+    let vault = |hub: &holdfast_tests::cluster::Machine| {
+        WatchedArchive::new(Recorder::Standby, hub.store(), hub.config())
+    };
+    Observer::start(cluster.hubs[0].cli_target(), vec![observed], cluster.hubs.iter().map(vault).collect())
 }

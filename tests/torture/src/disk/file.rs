@@ -25,7 +25,7 @@ pub(super) struct File {
 }
 
 /// What a power cut does to a dirty page.
-enum Fate {
+enum PageOutcome {
     Kept,
     Lost,
     /// Some of its sectors are kept.
@@ -85,10 +85,10 @@ impl File {
             self.dirty.iter().flat_map(|range| range.start / PAGE..range.end.div_ceil(PAGE)).collect();
         for page in dirty {
             let at = page * PAGE..((page + 1) * PAGE).min(self.bytes.len());
-            match Fate::of(at.clone(), chance) {
-                Fate::Lost => lost.pages += 1,
-                Fate::Kept => self.keep(at, &mut left),
-                Fate::Torn => {
+            match PageOutcome::of(at.clone(), chance) {
+                PageOutcome::Lost => lost.pages += 1,
+                PageOutcome::Kept => self.keep(at, &mut left),
+                PageOutcome::Torn => {
                     (lost.pages, lost.torn) = (lost.pages + 1, lost.torn + 1);
                     for from in at.clone().step_by(SECTOR).filter(|_| chance.random()) {
                         self.keep(from..(from + SECTOR).min(at.end), &mut left);
@@ -130,7 +130,7 @@ impl File {
     }
 }
 
-impl Fate {
+impl PageOutcome {
     fn of(page: Range<usize>, chance: &mut impl Rng) -> Self {
         match chance.random_range(0..8) {
             _ if page.is_empty() => Self::Lost,

@@ -10,7 +10,7 @@ mod lost;
 mod model;
 mod mounted;
 #[cfg(test)]
-mod plain;
+mod reference;
 #[cfg(test)]
 mod tests;
 
@@ -23,7 +23,7 @@ use fuser::{BackgroundSession, Config, Errno, MountOption, ReplyEmpty, SessionAC
 use rand::Rng;
 
 pub use lost::Lost;
-pub use model::{Facts, FsError, Inode, Model, ROOT};
+pub use model::{FsError, Inode, Metadata, Model, ROOT};
 
 /// How long to wait for an exited process's files to be closed.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -39,7 +39,7 @@ pub struct Disk {
 
 /// The active fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Trouble {
+enum Fault {
     #[default]
     None,
     /// Every request fails.
@@ -70,7 +70,7 @@ pub struct Image(Model);
 #[derive(Debug)]
 struct State {
     model: Model,
-    trouble: Trouble,
+    trouble: Fault,
     /// Number of syncs to allow before blocking.
     hold_in: Option<u32>,
     /// Blocked syncs.
@@ -81,8 +81,8 @@ struct State {
 impl State {
     fn sync(&mut self, what: SyncTarget) -> Result<(), FsError> {
         let lies = match (self.trouble, what) {
-            (Trouble::Lies(FakedSyncs::Everything), _) => true,
-            (Trouble::Lies(FakedSyncs::Segments), SyncTarget::File(inode)) => {
+            (Fault::Lies(FakedSyncs::Everything), _) => true,
+            (Fault::Lies(FakedSyncs::Segments), SyncTarget::File(inode)) => {
                 self.model.name_ends_with(inode, ".mp4")
             }
             _ => false,
@@ -115,7 +115,7 @@ impl Disk {
     pub fn mount(at: &Path, capacity: u64) -> anyhow::Result<Self> {
         let state = State {
             model: Model::new(capacity),
-            trouble: Trouble::None,
+            trouble: Fault::None,
             hold_in: None,
             held: Vec::new(),
             syncs: 0,
@@ -175,9 +175,9 @@ impl Disk {
     }
 
     /// Fails all blocked and future requests with `EIO`.
-    pub fn take_away(&self) {
+    pub fn fail_all_requests(&self) {
         let mut state = self.shared.lock();
-        state.trouble = Trouble::Away;
+        state.trouble = Fault::Away;
         state.hold_in = None;
         for (held, _) in state.held.drain(..) {
             held.error(Errno::EIO);
@@ -185,19 +185,19 @@ impl Disk {
     }
 
     /// Clears the active fault.
-    pub fn bring_back(&self) {
-        self.shared.lock().trouble = Trouble::None;
+    pub fn clear_fault(&self) {
+        self.shared.lock().trouble = Fault::None;
     }
 
     /// Makes syncs report success without persisting anything.
-    pub fn lie(&self, about: FakedSyncs) {
-        self.shared.lock().trouble = Trouble::Lies(about);
+    pub fn fake_syncs(&self, about: FakedSyncs) {
+        self.shared.lock().trouble = Fault::Lies(about);
     }
 
     /// Waits for all files to be closed, then simulates a power cycle.
     pub fn lose_power(&self, chance: &mut impl Rng) -> anyhow::Result<Lost> {
         let mut state = self.unused()?;
-        state.trouble = Trouble::None;
+        state.trouble = Fault::None;
         state.hold_in = None;
         Ok(state.model.lose_power(chance))
     }
@@ -208,8 +208,8 @@ impl Disk {
     }
 
     /// Waits for all files to be closed, then restores a snapshot.
-    pub fn put_back(&self, image: &Image) -> anyhow::Result<()> {
-        self.unused()?.model.put_back(&image.0);
+    pub fn roll_back(&self, image: &Image) -> anyhow::Result<()> {
+        self.unused()?.model.roll_back(&image.0);
         Ok(())
     }
 
@@ -254,7 +254,7 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        self.take_away(); // the kernel is waiting for the blocked syncs
+        self.fail_all_requests(); // the kernel is waiting for the blocked syncs
         // Copies of the mount in other namespaces disappear with those namespaces.
         let _ = std::process::Command::new("umount").arg("-l").arg(&self.at).status();
         drop(self.session.take());

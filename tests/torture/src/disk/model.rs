@@ -47,7 +47,7 @@ type Change = Vec<(Name, Option<Inode>)>;
 
 /// Metadata of a file or folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Facts {
+pub struct Metadata {
     /// Size in bytes. Zero for folders.
     pub size: u64,
     pub is_folder: bool,
@@ -83,10 +83,10 @@ impl Model {
         self.names(folder)?.get(name).copied().ok_or(FsError::Missing)
     }
 
-    pub fn facts(&self, inode: Inode) -> Result<Facts, FsError> {
+    pub fn metadata(&self, inode: Inode) -> Result<Metadata, FsError> {
         match self.nodes.get(&inode).ok_or(FsError::Missing)? {
-            Node::File(file) => Ok(Facts { size: file.bytes().len() as u64, is_folder: false }),
-            Node::Folder { .. } => Ok(Facts { size: 0, is_folder: true }),
+            Node::File(file) => Ok(Metadata { size: file.bytes().len() as u64, is_folder: false }),
+            Node::Folder { .. } => Ok(Metadata { size: 0, is_folder: true }),
         }
     }
 
@@ -264,7 +264,7 @@ impl Model {
     }
 
     /// Restores a snapshot. No files may be open.
-    pub fn put_back(&mut self, image: &Self) {
+    pub fn roll_back(&mut self, image: &Self) {
         // Never reuse an inode number that the kernel has seen.
         let next = self.next;
         *self = image.clone();

@@ -10,7 +10,7 @@ use fuser::{
     ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
 };
 
-use super::{Facts, FsError, Model, Shared, SyncTarget, Trouble};
+use super::{Fault, FsError, Metadata, Model, Shared, SyncTarget};
 
 /// Disables kernel caching, because the disk can change underneath it.
 const TTL: Duration = Duration::ZERO;
@@ -22,14 +22,14 @@ impl Mounted {
     /// Runs an operation on the model, or fails with `EIO` if the disk has been removed.
     fn ask<T>(&self, what: impl FnOnce(&mut Model) -> Result<T, FsError>) -> Result<T, Errno> {
         let mut state = self.0.lock();
-        if state.trouble == Trouble::Away {
+        if state.trouble == Fault::Away {
             return Err(Errno::EIO);
         }
         what(&mut state.model).map_err(errno)
     }
 
     fn attr(&self, inode: INodeNo) -> Result<FileAttr, Errno> {
-        self.ask(|model| model.facts(inode.0)).map(|facts| attr(inode, facts))
+        self.ask(|model| model.metadata(inode.0)).map(|facts| attr(inode, facts))
     }
 
     /// Performs, fakes or blocks a sync, depending on the active fault.
@@ -43,7 +43,7 @@ impl Mounted {
             }
             None => false,
         };
-        if state.trouble == Trouble::Away {
+        if state.trouble == Fault::Away {
             return reply.error(Errno::EIO);
         }
         // The disk writes in order, so one blocked sync blocks all later ones.
@@ -59,7 +59,7 @@ impl Filesystem for Mounted {
     fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         let found = self.ask(|model| {
             let inode = model.find(parent.0, name)?;
-            Ok((inode, model.facts(inode)?))
+            Ok((inode, model.metadata(inode)?))
         });
         match found {
             Ok((inode, facts)) => reply.entry(&TTL, &attr(INodeNo(inode), facts), Generation(0)),
@@ -102,7 +102,11 @@ impl Filesystem for Mounted {
     fn mkdir(&self, _: &Request, parent: INodeNo, name: &OsStr, _: u32, _: u32, reply: ReplyEntry) {
         match self.ask(|model| model.create(parent.0, name, true)) {
             Ok(inode) => {
-                reply.entry(&TTL, &attr(INodeNo(inode), Facts { size: 0, is_folder: true }), Generation(0));
+                reply.entry(
+                    &TTL,
+                    &attr(INodeNo(inode), Metadata { size: 0, is_folder: true }),
+                    Generation(0),
+                );
             }
             Err(error) => reply.error(error),
         }
@@ -147,7 +151,7 @@ impl Filesystem for Mounted {
         });
         match created {
             Ok(inode) => {
-                let attr = attr(INodeNo(inode), Facts { size: 0, is_folder: false });
+                let attr = attr(INodeNo(inode), Metadata { size: 0, is_folder: false });
                 reply.created(&TTL, &attr, Generation(0), FileHandle(0), FopenFlags::empty());
             }
             Err(error) => reply.error(error),
@@ -221,14 +225,14 @@ impl Filesystem for Mounted {
             let named = model.list(inode.0)?;
             named
                 .into_iter()
-                .map(|(name, inode)| Ok((name, inode, model.facts(inode)?)))
+                .map(|(name, inode)| Ok((name, inode, model.metadata(inode)?)))
                 .collect::<Result<Vec<_>, _>>()
         });
         let listed = match listed {
             Ok(listed) => listed,
             Err(error) => return reply.error(error),
         };
-        let dots = [".", ".."].map(|name| (name.into(), inode.0, Facts { size: 0, is_folder: true }));
+        let dots = [".", ".."].map(|name| (name.into(), inode.0, Metadata { size: 0, is_folder: true }));
         let all = dots.into_iter().chain(listed).zip(1..);
         for ((name, inode, facts), next) in all.skip(usize::try_from(offset).unwrap_or(usize::MAX)) {
             if reply.add(INodeNo(inode), next, kind(facts), &name) {
@@ -262,11 +266,11 @@ pub(super) fn errno(refusal: FsError) -> Errno {
     }
 }
 
-fn kind(facts: Facts) -> FileType {
+fn kind(facts: Metadata) -> FileType {
     if facts.is_folder { FileType::Directory } else { FileType::RegularFile }
 }
 
-fn attr(inode: INodeNo, facts: Facts) -> FileAttr {
+fn attr(inode: INodeNo, facts: Metadata) -> FileAttr {
     FileAttr {
         ino: inode,
         size: facts.size,

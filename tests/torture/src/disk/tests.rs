@@ -44,7 +44,7 @@ fn unsynced_data_may_be_lost_torn_or_kept() {
         torn += disk.lose_power(&mut chance(seed)).torn;
         if let Ok(file) = disk.find(ROOT, "a".as_ref()) {
             named += 1;
-            lengths.insert(disk.facts(file).unwrap().size);
+            lengths.insert(disk.metadata(file).unwrap().size);
         }
     }
     assert!((20..180).contains(&named), "the name was there {named} times of 200");
@@ -132,7 +132,7 @@ fn restoring_an_image_discards_later_changes() {
     disk.write(file, 0, b"after!").unwrap();
     let other = disk.create(ROOT, "b".as_ref(), false).unwrap();
     disk.sync_all();
-    disk.put_back(&image);
+    disk.roll_back(&image);
     assert_eq!(disk.read(disk.find(ROOT, "a".as_ref()).unwrap(), 0, 6).unwrap(), b"before");
     assert_eq!(disk.find(ROOT, "b".as_ref()), Err(FsError::Missing));
     assert_ne!(disk.create(ROOT, "c".as_ref(), false).unwrap(), other, "inode number reused");
@@ -160,9 +160,9 @@ fn the_mounted_disk_supports_file_operations() {
     disk.set_free(4096);
     let full = fs::write(at.join("large"), vec![0; 1 << 20]).unwrap_err();
     assert_eq!(full.kind(), std::io::ErrorKind::StorageFull);
-    disk.take_away();
+    disk.fail_all_requests();
     assert!(fs::read(at.join("a/b/kept")).is_err());
-    disk.bring_back();
+    disk.clear_fault();
     assert!(fs::read(at.join("a/b/kept")).is_ok());
 }
 
@@ -177,7 +177,7 @@ fn a_blocked_sync_fails_when_the_disk_is_removed() {
     assert!(!disk.await_held(Duration::ZERO));
     let waiting = std::thread::spawn(move || file.sync_all());
     assert!(disk.await_held(Duration::from_secs(10)));
-    disk.take_away();
+    disk.fail_all_requests();
     assert!(waiting.join().unwrap().is_err());
 }
 
@@ -194,7 +194,7 @@ fn a_released_sync_completes() {
     assert!(disk.await_held(Duration::from_secs(10)));
     disk.release_syncs(100);
     assert!(waiting.join().unwrap().is_ok());
-    disk.take_away();
+    disk.fail_all_requests();
     disk.lose_power(&mut chance(1)).unwrap();
     assert_eq!(fs::read(&at).unwrap(), b"late");
 }
@@ -205,14 +205,14 @@ fn faking_segment_syncs_leaves_other_files_durable() {
     let disk = Disk::mount(&dir.path().join("disk"), 1 << 20).expect("mounting needs root and /dev/fuse");
     let names = ["1.mp4", "1.log"].map(|name| disk.at().join(name));
     let lost = (0..40).filter(|seed| {
-        disk.lie(FakedSyncs::Segments);
+        disk.fake_syncs(FakedSyncs::Segments);
         for name in &names {
             let mut file = File::create(name).unwrap();
             file.write_all(&[7; 100]).unwrap();
             file.sync_all().unwrap();
         }
         File::open(disk.at()).unwrap().sync_all().unwrap();
-        disk.take_away();
+        disk.fail_all_requests();
         disk.lose_power(&mut chance(*seed)).unwrap();
         assert_eq!(fs::read(&names[1]).unwrap(), [7; 100]);
         let lost = fs::read(&names[0]).unwrap() != [7; 100];

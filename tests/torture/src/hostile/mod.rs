@@ -115,7 +115,7 @@ impl<'a> Stage<'a> {
 
 impl Outcome {
     /// Whether every attack was harmless.
-    pub fn holds(&self) -> bool {
+    pub fn passed(&self) -> bool {
         self.attacks > 0 && self.failed.is_empty()
     }
 
@@ -123,7 +123,7 @@ impl Outcome {
         let failed: Vec<_> =
             self.failed.iter().map(|(name, harm)| json!({ "attack": name, "harm": harm })).collect();
         json!({
-            "attacks": self.attacks, "harmless": self.attacks - failed.len(), "failed": failed, "ok": self.holds(),
+            "attacks": self.attacks, "harmless": self.attacks - failed.len(), "failed": failed, "ok": self.passed(),
         })
     }
 }

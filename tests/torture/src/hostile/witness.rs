@@ -30,7 +30,7 @@ pub(super) struct Witness {
 }
 
 /// The state just before one attack.
-pub(super) struct Before {
+pub(super) struct PreAttackState {
     hub: u32,
     honest_connects: u64,
 }
@@ -45,15 +45,15 @@ impl Witness {
     }
 
     /// Resets the hub's peak memory counter and captures its state.
-    pub(super) fn before(&self, scene: &Scene) -> anyhow::Result<Before> {
+    pub(super) fn before(&self, scene: &Scene) -> anyhow::Result<PreAttackState> {
         let hub = scene.rig.hub_process_id()?;
         let path = format!("/proc/{hub}/clear_refs");
         std::fs::write(&path, "5").with_context(|| format!("reset the peak in {path}"))?;
-        Ok(Before { hub, honest_connects: number(&scene.uplink(HONEST)?["connects"])? })
+        Ok(PreAttackState { hub, honest_connects: number(&scene.uplink(HONEST)?["connects"])? })
     }
 
     /// Fails if the attack did harm. Otherwise returns a summary of memory use and latency.
-    pub(super) fn after(&self, scene: &Scene, before: &Before) -> anyhow::Result<String> {
+    pub(super) fn after(&self, scene: &Scene, before: &PreAttackState) -> anyhow::Result<String> {
         healthy(&scene.rig.hub_http).context("the hub is unhealthy")?;
         self.same_footage(scene)?;
         let peak = memory_mib(scene, "VmHWM")?;

@@ -18,10 +18,10 @@ pub(super) enum Category {
 
 /// A broken promise and its description.
 #[derive(Clone, Debug)]
-pub(super) struct Broken(pub(super) Category, pub(super) String);
+pub(super) struct BrokenPromise(pub(super) Category, pub(super) String);
 
 /// Counts broken promises by category.
-pub(super) fn by_kind(broken: &[Broken]) -> Value {
+pub(super) fn by_kind(broken: &[BrokenPromise]) -> Value {
     let of = |about| broken.iter().filter(|one| one.0 == about).count();
     json!({
         "archive": of(Category::Archive), "files": of(Category::File), "entries": of(Category::Entry),

@@ -12,11 +12,11 @@
 //! - `rule`: rules that can be disabled to test the checker.
 
 mod broken;
-mod kept;
+mod checker;
+mod faults;
 mod promise;
 pub mod recorder;
 mod rule;
-mod troubles;
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -32,10 +32,10 @@ pub use rule::Rule;
 
 use crate::chance;
 use crate::disk::{Disk, FakedSyncs, Lost};
-use broken::Broken;
-use kept::PromiseChecker;
+use broken::BrokenPromise;
+use checker::PromiseChecker;
+use faults::Faults;
 use promise::Promise;
-use troubles::Troubles;
 
 const BYTES: u64 = 1 << 30;
 /// Runs per schedule.
@@ -65,7 +65,7 @@ pub struct Outcome {
     stalls: u64,
     rotten: u64,
     put_back: u64,
-    broken: Vec<Broken>,
+    broken: Vec<BrokenPromise>,
     first_failing: Option<u64>,
 }
 
@@ -94,7 +94,7 @@ fn one(at: &Path, seed: u64, defects: Defects, outcome: &mut Outcome) -> anyhow:
     let disk = Disk::mount(at, BYTES)?;
     let (mut image, mut kept) = (disk.image()?, PromiseChecker::default());
     for run in 0..RUNS {
-        let (before, troubles) = (kept.clone(), Troubles::draw(&mut chance));
+        let (before, troubles) = (kept.clone(), Faults::draw(&mut chance));
         let promises = die(&disk, seed * RUNS + run, troubles, defects, &mut chance)?;
         outcome.undone += disk.lose_power(&mut chance)?;
         outcome.cuts += 1;
@@ -111,14 +111,14 @@ fn one(at: &Path, seed: u64, defects: Defects, outcome: &mut Outcome) -> anyhow:
         }
         let earlier = std::mem::replace(&mut image, disk.image()?);
         let broken = kept.check(disk.at())?;
-        broken.iter().for_each(|Broken(_, what)| eprintln!("seed {seed}, run {run}: {what}"));
+        broken.iter().for_each(|BrokenPromise(_, what)| eprintln!("seed {seed}, run {run}: {what}"));
         if !broken.is_empty() {
             outcome.broken.extend(broken);
             break;
         }
         if troubles.put_back && run + 1 < RUNS {
-            disk.put_back(&earlier)?;
-            kept.put_back(before);
+            disk.roll_back(&earlier)?;
+            kept.roll_back(before);
             image = earlier;
             outcome.put_back += 1;
         }
@@ -130,13 +130,13 @@ fn one(at: &Path, seed: u64, defects: Defects, outcome: &mut Outcome) -> anyhow:
 fn die(
     disk: &Disk,
     seed: u64,
-    troubles: Troubles,
+    troubles: Faults,
     defects: Defects,
     chance: &mut SmallRng,
 ) -> anyhow::Result<Vec<Promise>> {
     match defects {
-        Defects { lying_disks: true, .. } => disk.lie(FakedSyncs::Everything),
-        Defects { without: Some(Rule::FileBeforeIndex), .. } => disk.lie(FakedSyncs::Segments),
+        Defects { lying_disks: true, .. } => disk.fake_syncs(FakedSyncs::Everything),
+        Defects { without: Some(Rule::FileBeforeIndex), .. } => disk.fake_syncs(FakedSyncs::Segments),
         _ => {}
     }
     if let Some(bytes) = troubles.room {
@@ -159,7 +159,7 @@ fn die(
         disk.release_syncs(chance.random_range(0..SYNCS));
         held = wait();
     }
-    disk.take_away();
+    disk.fail_all_requests();
     // This may fail if the child has already exited.
     let killed = child.kill();
     let output = child.wait_with_output().context("wait for a run")?;
@@ -176,11 +176,11 @@ fn die(
 
 impl Outcome {
     /// Whether every promise was kept.
-    pub fn holds(&self) -> bool {
+    pub fn passed(&self) -> bool {
         self.promises > 0 && self.broken.is_empty()
     }
 
-    fn tally(&mut self, troubles: Troubles, promises: &[Promise]) {
+    fn tally(&mut self, troubles: Faults, promises: &[Promise]) {
         let refused = promises.iter().filter(|promise| **promise == Promise::Refused).count() as u64;
         self.refused += refused;
         self.promises += promises.len() as u64 - refused;
@@ -193,7 +193,7 @@ impl Outcome {
             "pages_undone": self.undone.pages, "pages_torn": self.undone.torn, "names_undone": self.undone.names,
             "refused": self.refused, "stalls": self.stalls, "rotten": self.rotten, "put_back": self.put_back,
             "broken": self.broken.len(), "broken_by": broken::by_kind(&self.broken),
-            "first_failing_seed": self.first_failing, "ok": self.holds(),
+            "first_failing_seed": self.first_failing, "ok": self.passed(),
         })
     }
 }

@@ -22,7 +22,7 @@ const HEADERS: usize = 28;
 pub fn echo(lab: &Lab, times: u32) -> anyhow::Result<Duration> {
     let (near, far) = (lab.udp(&lab.a)?, lab.udp(&lab.b)?);
     near.connect(far.local_addr().context("get the local address")?).context("connect")?;
-    let mut trips = priority::raised(|| echo_trips(&near, &far, times))?;
+    let mut trips = priority::with_raised_priority(|| echo_trips(&near, &far, times))?;
     trips.sort();
     Ok(trips[trips.len() / 2])
 }
@@ -63,7 +63,7 @@ pub fn blast(lab: &Lab, rate_bps: u64, time: Duration) -> anyhow::Result<f64> {
     far.set_read_timeout(Some(Duration::from_millis(200))).context("set a socket timeout")?;
     // A receive buffer overflow would look like loss on the path.
     rustix::net::sockopt::set_socket_recv_buffer_size(&far, 4_000_000).context("enlarge a buffer")?;
-    priority::raised(|| arrival_rate(&near, &far, rate_bps, time))
+    priority::with_raised_priority(|| arrival_rate(&near, &far, rate_bps, time))
 }
 
 fn arrival_rate(near: &UdpSocket, far: &UdpSocket, rate_bps: u64, time: Duration) -> anyhow::Result<f64> {
@@ -110,7 +110,7 @@ pub struct Goodput {
 /// One TCP flow from A to B, measured at B for `time` after `warm_up`.
 pub fn tcp(lab: &Lab, warm_up: Duration, time: Duration) -> anyhow::Result<Goodput> {
     let (near, far) = lab.tcp()?;
-    priority::raised(|| goodput(near, far, warm_up, time))
+    priority::with_raised_priority(|| goodput(near, far, warm_up, time))
 }
 
 fn goodput(

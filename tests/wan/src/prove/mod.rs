@@ -48,7 +48,7 @@ pub fn run(mut on_check: impl FnMut(&Check)) -> anyhow::Result<Proof> {
         on_check(&check);
         checks.push(check);
     };
-    let carried_packets_per_s = carried(&lab)?;
+    let carried_packets_per_s = measure_packet_rate(&lab)?;
     let mut wan = lab.start(&settings(PathSettings::default()))?;
     for rtt_ms in [20, 100, 600] {
         keep(rtt(&lab, &mut wan, rtt_ms)?);
@@ -107,7 +107,7 @@ pub fn refusal(lab: &Lab) -> anyhow::Result<Check> {
 }
 
 /// Full-size packets per second from A to B.
-pub fn carried(lab: &Lab) -> anyhow::Result<u64> {
+pub fn measure_packet_rate(lab: &Lab) -> anyhow::Result<u64> {
     let slow = PathSettings { rate_bps: Some(1_000_000), ..PathSettings::default() };
     let wan = lab.start(&Settings { headroom: Headroom::Measure, ..settings(slow) })?;
     Ok(wan.report()?.carried_packets_per_s.unwrap_or(0))

@@ -1,9 +1,9 @@
 //! The phases, and what one acknowledgement changes in them.
 
-use crate::congestion::compete::Compete;
+use crate::congestion::compete::CompetitiveWindow;
 use crate::congestion::limit::CRUISE_ROUNDS;
 use crate::congestion::model::{MIN_PACKETS, PathModel};
-use crate::congestion::round::Batch;
+use crate::congestion::round::AckBatch;
 
 /// The current phase and its data.
 #[derive(Clone, Debug)]
@@ -21,7 +21,7 @@ pub(in crate::congestion) enum State {
         low_since: Option<f64>,
         seen: RoundTrips,
         lowered: bool,
-        resume: Option<Box<Compete>>,
+        resume: Option<Box<CompetitiveWindow>>,
     },
     /// `rested_at`: the earliest time for the next regular probe.
     Cruise {
@@ -33,7 +33,7 @@ pub(in crate::congestion) enum State {
         rounds: u32,
         base: f64,
     },
-    Compete(Box<Compete>),
+    Compete(Box<CompetitiveWindow>),
 }
 
 /// Round trips: the shortest one, their sum and number.
@@ -82,7 +82,7 @@ impl State {
 
 /// An acknowledgement, and what its round trip means.
 struct AckInfo<'a> {
-    batch: &'a Batch,
+    batch: &'a AckBatch,
     rtt: f64,
     /// The application had enough to send.
     full: bool,
@@ -94,8 +94,8 @@ struct AckInfo<'a> {
 
 impl PathModel {
     /// Updates the phase after each acknowledgement.
-    pub(super) fn step(&mut self, now: f64, batch: &Batch, rtt: f64) {
-        let (near, tolerance) = (self.min_rtt.get() + self.serialization_delay(), self.tolerance());
+    pub(super) fn step(&mut self, now: f64, batch: &AckBatch, rtt: f64) {
+        let (near, tolerance) = (self.min_rtt.get() + self.serialization_delay(), self.queue_threshold());
         let ack = AckInfo {
             batch,
             rtt,
@@ -108,8 +108,8 @@ impl PathModel {
             State::Drain { .. } => self.on_drain_ack(now, &ack),
             State::Compete(_) => self.on_compete_ack(now, &ack),
             State::Probe { .. } if ack.queued => {
-                self.losses.probed(now);
-                self.drain(None);
+                self.losses.end_probe(now);
+                self.enter_drain(None);
             }
             State::Cruise { .. } | State::Probe { .. } => {}
         }
@@ -125,8 +125,8 @@ impl PathModel {
             // After a short wait, a queue can be told from jitter.
             Some(_) if ack.bare => *held = None,
             Some(since) if now >= since + DOUBT => {
-                self.losses.forget(now);
-                self.drain(None);
+                self.losses.ignore_sent_before(now);
+                self.enter_drain(None);
             }
             Some(_) => {}
         }
@@ -138,14 +138,14 @@ impl PathModel {
         let State::Drain { low_since, seen, .. } = &mut self.state else { return };
         if low_since.is_none() && low {
             *low_since = Some(now);
-            self.losses.lowered(now);
+            self.losses.begin_drain(now);
         }
         let settled = low_since.is_some_and(|low| newest >= low);
         if settled {
             seen.take(ack.rtt);
         }
         let long = if disputed { self.srtt } else { self.srtt / 2.0 };
-        if !disputed && ack.bare && (settled || self.losses.share() < LOSS_NOTED) {
+        if !disputed && ack.bare && (settled || self.losses.loss_ratio() < LOSS_NOTED) {
             self.on_drained(now);
         } else if low_since.is_some_and(|low| newest >= low + long) && seen.count >= SAMPLES.1 {
             let seen = *seen;
@@ -161,11 +161,11 @@ impl PathModel {
         }
         if now >= compete.test_at {
             let resume = compete.clone();
-            self.drain(Some(resume));
+            self.enter_drain(Some(resume));
         }
     }
 
-    pub(super) fn drain(&mut self, resume: Option<Box<Compete>>) {
+    pub(super) fn enter_drain(&mut self, resume: Option<Box<CompetitiveWindow>>) {
         self.state = State::Drain { low_since: None, seen: RoundTrips::NOTHING, lowered: false, resume };
     }
 
@@ -178,14 +178,14 @@ impl PathModel {
     /// Enough round trips were measured with the smaller window.
     fn on_settled(&mut self, now: f64, seen: RoundTrips, disputed: bool) {
         let burst = 4.0 * self.packet
-            / self.rates.recent(3).max(self.trains.rate().min(self.capacity)).max(self.packet);
-        let near = self.min_rtt.get() + self.tolerance() / 2.0 + self.serialization_delay();
+            / self.rates.recent_mean(3).max(self.trains.rate().min(self.capacity)).max(self.packet);
+        let near = self.min_rtt.get() + self.queue_threshold() / 2.0 + self.serialization_delay();
         if disputed && seen.mean() <= near + burst {
             // There is no other traffic, so the path has become slower. The estimate is reduced in steps,
             // because BBR empties the queue for a moment every ten seconds.
             self.capacity = self.rates.max().max(GIVEN_UP * self.capacity);
             self.on_drained(now);
-        } else if !disputed && seen.min <= near + self.tolerance() / 2.0 {
+        } else if !disputed && seen.min <= near + self.queue_threshold() / 2.0 {
             self.on_drained(now);
         } else {
             self.on_stuck(now);
@@ -195,13 +195,13 @@ impl PathModel {
     /// The queue is gone, so it was caused by us.
     fn on_drained(&mut self, now: f64) {
         self.stuck = (self.stuck - 0.34).max(0.0);
-        self.losses.raised(now);
+        self.losses.end_drain(now);
         self.state = State::Cruise { rounds: 0, rested_at: now + REST };
     }
 
     /// We sent less than the path can hold for a round trip, and the queue is still there.
     fn on_stuck(&mut self, now: f64) {
-        self.losses.raised(now);
+        self.losses.end_drain(now);
         let State::Drain { resume, .. } = &mut self.state else { return };
         let interval = (20.0 * self.srtt).max(4.0);
         // A connection that began later than the other traffic has never had the line to itself.
@@ -216,11 +216,15 @@ impl PathModel {
             self.state = State::Cruise { rounds: CRUISE_ROUNDS - 2, rested_at: now };
             return;
         }
-        let window = self.rates.recent(2).max(0.4 * self.capacity) * self.srtt / self.packet;
+        let window = self.rates.recent_mean(2).max(0.4 * self.capacity) * self.srtt / self.packet;
         self.stuck = 0.0;
         self.limit.clear();
         let fair = 0.5 * self.capacity * self.srtt / self.packet;
-        self.state =
-            State::Compete(Box::new(Compete::new(now, window.max(MIN_PACKETS), fair, now + interval)));
+        self.state = State::Compete(Box::new(CompetitiveWindow::new(
+            now,
+            window.max(MIN_PACKETS),
+            fair,
+            now + interval,
+        )));
     }
 }

@@ -17,7 +17,7 @@ const SHRUNK: f64 = 0.8;
 const MEMORY: f64 = 60.0;
 
 /// What one round has shown.
-struct Finding {
+struct RoundSummary {
     rate: f64,
     /// The share of its packets that were lost.
     loss: f64,
@@ -50,8 +50,8 @@ impl PathModel {
         }
         self.remember(elapsed);
         let queued = round.min_rtt > self.min_rtt.get() * 1.25 + 0.005;
-        let bare = self.min_rtt.get() + self.tolerance() / 2.0 + self.serialization_delay();
-        let finding = Finding {
+        let bare = self.min_rtt.get() + self.queue_threshold() / 2.0 + self.serialization_delay();
+        let finding = RoundSummary {
             rate,
             loss: round.lost / (round.lost + round.acked),
             lost: round.lost,
@@ -71,7 +71,7 @@ impl PathModel {
         self.capacity = self.rates.max().max(self.capacity * kept);
     }
 
-    fn on_finding(&mut self, now: f64, finding: &Finding) {
+    fn on_finding(&mut self, now: f64, finding: &RoundSummary) {
         match &mut self.state {
             State::Startup { .. } => self.end_startup_round(now, finding),
             State::Cruise { rounds, rested_at } => {
@@ -87,19 +87,19 @@ impl PathModel {
                 // The window was still too large for a result, so it is reduced once more. Only once: if
                 // other traffic fills the queue, the rate would follow the window down to nothing.
                 (*low_since, *seen, *lowered) = (None, RoundTrips::NOTHING, true);
-                self.rates.keep(1);
-                self.losses.forget(now);
+                self.rates.keep_last(1);
+                self.losses.ignore_sent_before(now);
             }
             State::Compete(_) if finding.calm => {
                 // The other traffic is gone.
-                self.losses.forget(now);
+                self.losses.ignore_sent_before(now);
                 self.state = State::startup(finding.rate);
             }
             State::Drain { .. } | State::Compete(_) => {}
         }
     }
 
-    fn end_startup_round(&mut self, now: f64, finding: &Finding) {
+    fn end_startup_round(&mut self, now: f64, finding: &RoundSummary) {
         let State::Startup { base, flat, .. } = &mut self.state else { return };
         let grown = finding.rate >= *base * GROWTH;
         if grown {
@@ -109,42 +109,42 @@ impl PathModel {
         }
         let spilled = finding.loss > LOSS_HIGH && finding.lost > 8.0 * self.packet && !grown;
         if *flat >= FLAT_ROUNDS || spilled {
-            self.losses.forget(now);
-            self.drain(None);
+            self.losses.ignore_sent_before(now);
+            self.enter_drain(None);
         }
     }
 
-    fn end_cruise_round(&mut self, now: f64, rounds: u32, rested: bool, finding: &Finding) {
+    fn end_cruise_round(&mut self, now: f64, rounds: u32, rested: bool, finding: &RoundSummary) {
         // There is no queue although we send more than the path should hold, so it must be faster than we
         // know.
-        let bare = self.min_rtt.get() + 0.25 * CRUISE.queue(self.span()) + self.noise.get();
+        let bare = self.min_rtt.get() + 0.25 * CRUISE.queue(self.effective_rtt()) + self.noise.get();
         let idle = finding.min_rtt < bare && self.limit.is_none() && rounds >= 4;
         if finding.shrunk {
-            self.rates.keep(1);
-            self.losses.forget(now);
+            self.rates.keep_last(1);
+            self.losses.ignore_sent_before(now);
             self.limit.clear();
-            self.drain(None);
+            self.enter_drain(None);
         } else if self.has_rate_dropped() && !finding.calm && rounds >= 3 {
-            self.drain(None);
+            self.enter_drain(None);
         } else if idle || self.limit.probe_due(rounds, rested, finding.loss) {
             self.state = State::Probe { rounds: 0, base: self.rates.max() };
-            self.losses.probing(now);
+            self.losses.begin_probe(now);
         }
     }
 
-    fn end_probe_round(&mut self, now: f64, rounds: u32, base: f64, finding: &Finding) {
+    fn end_probe_round(&mut self, now: f64, rounds: u32, base: f64, finding: &RoundSummary) {
         self.state = State::Probe { rounds, base };
         if rounds < 2 {
             return;
         }
-        self.losses.probed(now);
-        let span = self.span();
+        self.losses.end_probe(now);
+        let span = self.effective_rtt();
         let hoped = PROBE.queue(span) / span;
         if self.limit.trusts_probe_rate() && finding.rate >= base * (1.0 + hoped / 2.0) {
             self.limit.clear();
             self.state = State::startup(finding.rate);
         } else {
-            self.drain(None);
+            self.enter_drain(None);
         }
     }
 }

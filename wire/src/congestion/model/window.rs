@@ -40,16 +40,18 @@ impl PathModel {
         if bdp == 0.0 {
             return;
         }
-        let (packet, span) = (self.packet, self.span());
+        let (packet, span) = (self.packet, self.effective_rtt());
         let rate = bdp / span;
         let spare = (SPARE_PACKETS * packet).min((SPARE * rate).max(2.0 * packet));
         let over = |excess: WindowHeadroom| bdp + excess.queue(span) * rate + spare;
         let window = match &self.state {
             State::Startup { .. } => self.window.min((STARTUP_GAIN * bdp).max(INITIAL_PACKETS * packet)),
             // By the rate of the last rounds, since the best known one may be out of date.
-            State::Drain { .. } => DRAIN_GAIN * self.limit.drain(self.rates.recent(3).min(rate) * span),
-            State::Cruise { .. } => self.limit.cruise(over(CRUISE)),
-            State::Probe { .. } => self.limit.probe(over(PROBE), packet),
+            State::Drain { .. } => {
+                DRAIN_GAIN * self.limit.drain_window(self.rates.recent_mean(3).min(rate) * span)
+            }
+            State::Cruise { .. } => self.limit.cruise_window(over(CRUISE)),
+            State::Probe { .. } => self.limit.probe_window(over(PROBE), packet),
             State::Compete(compete) => {
                 let most =
                     rate.max(self.capacity) * (4.0 * self.min_rtt.get()).max(self.min_rtt.get() + 0.25);

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use super::flow::Sent;
+use super::flow::SentPacket;
 use super::path::PACKET_BYTES;
 
 const PACKET: f64 = PACKET_BYTES as f64;
@@ -139,7 +139,7 @@ impl Bbr {
         if self.rates.is_empty() { 10.0 * PACKET / 0.001 } else { gain * self.rate() }
     }
 
-    pub(super) fn on_ack(&mut self, now: f64, sent: &Sent, rate: f64, delivered: f64, in_flight: u64) {
+    pub(super) fn on_ack(&mut self, now: f64, sent: &SentPacket, rate: f64, delivered: f64, in_flight: u64) {
         let rtt = now - sent.at;
         let round_over = sent.delivered >= self.round_ends;
         if round_over {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::super::model::{PathEstimate, PathModel};
 use super::competing_tcp::{Bbr, Cubic};
-use super::path::{Fate, Link, PACKET_BYTES, STREAM_BYTES, Spec, WIRE_BYTES};
+use super::path::{Link, PACKET_BYTES, PacketOutcome, PathSpec, STREAM_BYTES, WIRE_BYTES};
 
 /// The flow's congestion controller.
 pub(super) enum Control {
@@ -30,7 +30,7 @@ const FRAME: f64 = 0.04;
 
 /// A packet on its way.
 #[derive(Clone, Copy)]
-pub(super) struct Sent {
+pub(super) struct SentPacket {
     pub(super) at: f64,
     received: bool,
     /// Delivered bytes, and when they were, as it was sent: a rate sample of BBR.
@@ -50,7 +50,7 @@ pub(super) struct Flow {
     from: f64,
     until: f64,
     /// Packets of `first..`, None when settled.
-    packets: VecDeque<Option<Sent>>,
+    packets: VecDeque<Option<SentPacket>>,
     first: u64,
     largest_acked: Option<u64>,
     acks: VecDeque<Ack>,
@@ -140,12 +140,12 @@ impl Flow {
         }
     }
 
-    pub(super) fn ours(load: Load, from: f64, until: f64) -> Self {
-        Self::limited(None, load, from, until)
+    pub(super) fn holdfast(load: Load, from: f64, until: f64) -> Self {
+        Self::with_ceiling(None, load, from, until)
     }
 
     /// Ours, with a ceiling.
-    pub(super) fn limited(ceiling: Option<u64>, load: Load, from: f64, until: f64) -> Self {
+    pub(super) fn with_ceiling(ceiling: Option<u64>, load: Load, from: f64, until: f64) -> Self {
         Self::new(Control::Ours(Box::new(PathModel::new(PACKET_BYTES, ceiling))), load, from, until)
     }
 
@@ -172,7 +172,7 @@ impl Flow {
     }
 
     /// When this flow next has something to do.
-    pub(super) fn next(&self, spec: &Spec) -> f64 {
+    pub(super) fn next(&self, spec: &PathSpec) -> f64 {
         let mut next = f64::INFINITY;
         if let Some(ack) = self.acks.front() {
             next = next.min(ack.at);
@@ -202,7 +202,7 @@ impl Flow {
         self.stats.sent == 0 && !self.live(self.from)
     }
 
-    fn oldest(&self) -> Option<(u64, &Sent)> {
+    fn oldest(&self) -> Option<(u64, &SentPacket)> {
         self.packets.iter().enumerate().find_map(|(i, sent)| Some((self.first + i as u64, sent.as_ref()?)))
     }
 
@@ -231,7 +231,7 @@ impl Flow {
         }
         while self.acks.front().is_some_and(|ack| ack.at <= now) {
             let ack = self.acks.pop_front().expect("just seen");
-            if !link.out(now) {
+            if !link.is_down(now) {
                 self.on_ack(now, ack.largest);
             }
         }
@@ -307,9 +307,9 @@ impl Flow {
     fn transmit(&mut self, now: f64, link: &mut Link) {
         let number = self.first + self.packets.len() as u64;
         let fate = link.offer(now, WIRE_BYTES);
-        let sent = Sent {
+        let sent = SentPacket {
             at: now,
-            received: fate != Fate::Lost,
+            received: fate != PacketOutcome::Lost,
             delivered: self.delivered,
             delivered_at: self.delivered_at.max(if self.in_flight == 0 { now } else { 0.0 }),
         };
@@ -322,7 +322,7 @@ impl Flow {
         if let Control::Ours(model) = &mut self.control {
             model.on_sent(at(now), PACKET_BYTES);
         }
-        if let Fate::Received(time) = fate {
+        if let PacketOutcome::Received(time) = fate {
             self.receive(time, number, link);
         }
     }
@@ -433,7 +433,7 @@ impl Flow {
     }
 }
 
-fn return_at(spec: &Spec, received: f64) -> f64 {
+fn return_at(spec: &PathSpec, received: f64) -> f64 {
     let at = received + spec.rtt;
     if spec.aggregation > 0.0 { (at / spec.aggregation).ceil() * spec.aggregation } else { at }
 }
@@ -443,7 +443,7 @@ fn at(seconds: f64) -> Duration {
 }
 
 /// Runs all flows over one link until `end`; the queue is sampled from `sample_from` on.
-pub(super) fn run(spec: Spec, flows: &mut [Flow], sample_from: f64, end: f64) -> Link {
+pub(super) fn run(spec: PathSpec, flows: &mut [Flow], sample_from: f64, end: f64) -> Link {
     let mut link = Link::new(spec, sample_from);
     run_on(&mut link, flows, end);
     link

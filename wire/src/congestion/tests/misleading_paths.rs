@@ -1,13 +1,13 @@
 //! Paths that mislead: jitter, acknowledgements in lumps, policers, queues of a few packets.
 
 use super::alone;
-use super::path::{Policer, Spec};
+use super::path::{PathSpec, Policer};
 
 #[test]
-fn jitter_and_lumps_do_not_look_like_a_queue() {
+fn jitter_and_ack_aggregation_are_not_mistaken_for_a_queue() {
     for (mbit, rtt_ms) in [(5.0, 50.0), (100.0, 20.0), (100.0, 100.0)] {
         for (jitter, aggregation) in [(5.0, 0.0), (20.0, 0.0), (0.0, 5.0), (0.0, 20.0), (0.0, 50.0)] {
-            let mut spec = Spec::new(mbit, rtt_ms, 100.0).loss(0.5);
+            let mut spec = PathSpec::new(mbit, rtt_ms, 100.0).loss(0.5);
             (spec.jitter, spec.aggregation) = (jitter / 1e3, aggregation / 1e3);
             let got = alone(spec, 5.0, 30.0);
             println!("| {mbit} Mbit/s, {rtt_ms} ms | jitter {jitter} ms, lumps {aggregation} ms | {got} |");
@@ -20,10 +20,10 @@ fn jitter_and_lumps_do_not_look_like_a_queue() {
 }
 
 #[test]
-fn a_policer_is_not_hammered() {
+fn a_policer_causes_few_retransmissions() {
     for (mbit, rtt_ms) in [(5.0, 50.0), (100.0, 20.0), (100.0, 100.0)] {
         for burst in [32e3, 128e3, 1e6] {
-            let mut spec = Spec::new(mbit, rtt_ms, 100.0);
+            let mut spec = PathSpec::new(mbit, rtt_ms, 100.0);
             spec.policer = Some(Policer { rate: mbit * 125e3 / 2.0, burst });
             let got = alone(spec, 5.0, 30.0);
             println!("| {mbit} Mbit/s, {rtt_ms} ms | policed to half, {} kB | {got} |", burst / 1e3);
@@ -34,11 +34,11 @@ fn a_policer_is_not_hammered() {
 }
 
 #[test]
-fn a_short_queue_is_found_out() {
+fn a_shallow_queue_causes_bounded_retransmissions() {
     for (mbit, rtt_ms) in [(5.0, 50.0), (100.0, 20.0), (100.0, 100.0)] {
         for queue_ms in [1.0, 3.0, 10.0] {
             for loss in [0.0, 1.0] {
-                let got = alone(Spec::new(mbit, rtt_ms, queue_ms).loss(loss), 5.0, 30.0);
+                let got = alone(PathSpec::new(mbit, rtt_ms, queue_ms).loss(loss), 5.0, 30.0);
                 println!("| {mbit} Mbit/s, {rtt_ms} ms | queue {queue_ms} ms, {loss} % | {got} |");
                 assert!(got.goodput >= 0.75, "{got}");
                 // quinn sends ten packets, or what fits into 2 ms, in one go: shorter queues lose some of them.
@@ -50,9 +50,9 @@ fn a_short_queue_is_found_out() {
 }
 
 #[test]
-fn much_loss_is_survived() {
+fn goodput_degrades_gracefully_under_heavy_loss() {
     for (loss, least) in [(10.0, 0.70), (15.0, 0.60), (25.0, 0.45)] {
-        let got = alone(Spec::new(100.0, 100.0, 100.0).loss(loss), 5.0, 30.0);
+        let got = alone(PathSpec::new(100.0, 100.0, 100.0).loss(loss), 5.0, 30.0);
         println!("| 100 Mbit/s, 100 ms | {loss} % | {got} |");
         assert!(got.goodput >= least, "{got}");
     }

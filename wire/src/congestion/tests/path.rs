@@ -31,7 +31,7 @@ pub(super) struct Policer {
 
 /// A path. Times are seconds, rates bytes a second.
 #[derive(Clone)]
-pub(super) struct Spec {
+pub(super) struct PathSpec {
     /// (from, rate), sorted; 0 lets packets pile up in the queue.
     pub(super) rate: Vec<(f64, f64)>,
     /// Both directions' propagation.
@@ -50,7 +50,7 @@ pub(super) struct Spec {
     pub(super) seed: u64,
 }
 
-impl Spec {
+impl PathSpec {
     /// A clean path of `mbit` Mbit/s, `rtt_ms` and a queue of `queue_ms` at that rate.
     pub(super) fn new(mbit: f64, rtt_ms: f64, queue_ms: f64) -> Self {
         let rate = mbit * 125_000.0;
@@ -73,7 +73,7 @@ impl Spec {
     }
 
     /// From `at` on, `mbit`; the queue keeps its bytes.
-    pub(super) fn then(mut self, at: f64, mbit: f64) -> Self {
+    pub(super) fn with_rate_from(mut self, at: f64, mbit: f64) -> Self {
         self.rate.push((at, mbit * 125_000.0));
         self
     }
@@ -81,7 +81,7 @@ impl Spec {
 
 /// What becomes of a packet.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Fate {
+pub(super) enum PacketOutcome {
     /// Silently dropped or lost.
     Lost,
     /// At the receiver at this time, less half the propagation, which the acknowledgement carries.
@@ -90,7 +90,7 @@ pub(super) enum Fate {
 
 /// The path with its queue.
 pub(super) struct Link {
-    spec: Spec,
+    spec: PathSpec,
     rng: StdRng,
     /// Bytes waiting at `at`.
     backlog: f64,
@@ -110,7 +110,7 @@ pub(super) struct Link {
 const SAMPLE: f64 = 0.005;
 
 impl Link {
-    pub(super) fn new(spec: Spec, sample_from: f64) -> Self {
+    pub(super) fn new(spec: PathSpec, sample_from: f64) -> Self {
         Self {
             rng: StdRng::seed_from_u64(spec.seed),
             backlog: 0.0,
@@ -128,7 +128,7 @@ impl Link {
         }
     }
 
-    pub(super) fn spec(&self) -> &Spec {
+    pub(super) fn spec(&self) -> &PathSpec {
         &self.spec
     }
 
@@ -171,22 +171,22 @@ impl Link {
     }
 
     /// Offers a packet of `bytes` on the line at `now`; calls come in the order of time.
-    pub(super) fn offer(&mut self, now: f64, bytes: f64) -> Fate {
+    pub(super) fn offer(&mut self, now: f64, bytes: f64) -> PacketOutcome {
         self.advance(now);
-        if self.out(now) || !self.conforms(now, bytes) || self.backlog + bytes > self.spec.queue_bytes {
-            return Fate::Lost;
+        if self.is_down(now) || !self.conforms(now, bytes) || self.backlog + bytes > self.spec.queue_bytes {
+            return PacketOutcome::Lost;
         }
         self.backlog += bytes;
         let leaves = self.drained_at(self.backlog);
-        if self.unlucky() || self.out(leaves) {
-            return Fate::Lost;
+        if self.unlucky() || self.is_down(leaves) {
+            return PacketOutcome::Lost;
         }
         self.last_received = self.last_received.max(leaves + self.jitter(leaves));
-        Fate::Received(self.last_received)
+        PacketOutcome::Received(self.last_received)
     }
 
     /// Whether nothing passes at `now`.
-    pub(super) fn out(&self, now: f64) -> bool {
+    pub(super) fn is_down(&self, now: f64) -> bool {
         self.spec.outages.iter().any(|&(from, to)| (from..to).contains(&now))
     }
 

@@ -104,7 +104,7 @@ fn a_digest_depends_on_every_ledger_and_on_every_entry_and_not_on_their_order() 
 }
 
 #[test]
-fn what_is_freed_counts_as_settled_and_what_is_missing_does_not() {
+fn deleted_entries_count_as_settled_and_missing_ones_do_not() {
     let (held, gone) = (RangeSet::from(0..5), RangeSet::from(5..8));
     assert!(is_settled(Seq(8), &held.union(&gone)));
     assert!(!is_settled(Seq(8), &held) && !is_settled(Seq(8), &gone));
@@ -112,7 +112,7 @@ fn what_is_freed_counts_as_settled_and_what_is_missing_does_not() {
 }
 
 #[test]
-fn buckets_that_make_no_sense_are_not_read() {
+fn invalid_buckets_are_rejected() {
     let read = |bits, prefix| LedgerBucket::from_proto(&proto::Bucket { bits, prefix });
     assert_eq!(read(0, 0), Some(LedgerBucket::ALL));
     assert!(read(6, 1 << 58).is_some() && read(60, 1 << 4).is_some());
@@ -121,14 +121,14 @@ fn buckets_that_make_no_sense_are_not_read() {
 }
 
 #[test]
-fn names_are_read_as_they_were_written() {
+fn compressed_ledger_names_round_trip() {
     let other = LedgerId { stream: "till-2/main".parse().unwrap(), ..ledger(1) };
     let ledgers = [ledger(1), other, ledger(2), ledger(1)];
-    let mut names = Names::default();
+    let mut names = LedgerNameCodec::default();
     let written: Vec<_> = ledgers.iter().map(|ledger| names.write(ledger)).collect();
     assert!(written[1].origin.is_empty() && !written[3].origin.is_empty());
-    let mut names = Names::default();
+    let mut names = LedgerNameCodec::default();
     let read: Vec<_> = written.iter().map(|name| names.read(Some(name)).unwrap()).collect();
     assert_eq!(read, ledgers);
-    assert!(Names::default().read(Some(&written[1])).is_err(), "no ledger before it");
+    assert!(LedgerNameCodec::default().read(Some(&written[1])).is_err(), "no ledger before it");
 }

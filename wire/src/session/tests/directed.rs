@@ -27,10 +27,10 @@ fn quiet() -> World {
 pub(super) fn segment(world: &mut World, stream: usize) {
     for _ in 0..3 {
         let recorded = world.site.record(stream);
-        world.tell(Some(recorded));
+        world.notify_session(Some(recorded));
     }
     let committed = world.site.commit_segment(stream);
-    world.tell(committed);
+    world.notify_session(committed);
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn a_part_is_live_before_its_segment_is_closed() {
     let mut world = World::new(1, NO_FAULTS);
     world.connect();
     let recorded = world.site.record(0);
-    world.tell(Some(recorded));
+    world.notify_session(Some(recorded));
     world.settle();
     let ledger = world.site.ledger_of(0);
     assert!(world.vault.has(&ledger, SegmentNumber(0), 0));
@@ -51,14 +51,14 @@ fn a_live_queue_that_is_too_far_behind_is_left_to_the_backlog() {
     let ledger = world.site.ledger_of(0);
     for _ in 0..3 {
         let recorded = world.site.record(0);
-        world.tell(Some(recorded));
+        world.notify_session(Some(recorded));
     }
     let link = world.link.as_mut().unwrap();
-    while link.follow(&world.site, world.now, false) {}
+    while link.deliver_site_event(&world.site, world.now, false) {}
     let late = world.now + Duration::from_secs(11);
     assert!(!link.send_live(&ledger, &world.site, late), "sent live after 11 s");
     let committed = world.site.commit_segment(0);
-    world.tell(committed);
+    world.notify_session(committed);
     world.settle();
     world.check_equal();
 }
@@ -84,12 +84,12 @@ fn live_parts_given_up_while_a_job_runs_are_not_forgotten() {
     let ledger = world.site.ledger_of(0);
     let parts: Vec<_> = (0..3).map(|_| world.site.record(0)).collect();
     // The first part passed the session by, as parts do when a follower lags; the others are in line.
-    world.tell(Some(parts[1].clone()));
-    world.tell(Some(parts[2].clone()));
+    world.notify_session(Some(parts[1].clone()));
+    world.notify_session(Some(parts[2].clone()));
     let committed = world.site.commit_segment(0);
-    world.tell(committed);
+    world.notify_session(committed);
     let link = world.link.as_mut().unwrap();
-    while link.follow(&world.site, world.now, false) || link.poll_site(&mut world.site) {}
+    while link.deliver_site_event(&world.site, world.now, false) || link.poll_site(&mut world.site) {}
     assert_eq!(link.jobs.len(), 1);
     link.step_job(0, &world.site);
     link.send_live(&ledger, &world.site, world.now + Duration::from_secs(11));
@@ -103,10 +103,10 @@ fn live_parts_given_up_while_a_job_runs_are_not_forgotten() {
 fn an_ack_of_another_vault_or_generation_frees_nothing() {
     let mut world = quiet();
     let gap = world.site.commit_gap(0);
-    world.tell(Some(gap));
+    world.notify_session(Some(gap));
     let ledger = world.site.ledger_of(0);
     let link = world.link.as_mut().unwrap();
-    while link.follow(&world.site, world.now, false) {}
+    while link.deliver_site_event(&world.site, world.now, false) {}
     let ack = |vault: VaultId, generation| proto::Ack {
         ledger: Some(ledger.to_proto()),
         seqs: RangeSet::from(1..2).to_proto(),
@@ -117,7 +117,7 @@ fn an_ack_of_another_vault_or_generation_frees_nothing() {
     for (vault, generation, unacked) in
         [(VaultId([8; 16]), GENERATION, 1), (VAULT, GENERATION - 1, 1), (VAULT, GENERATION, 0)]
     {
-        link.say(hub_message::Kind::Ack(ack(vault, generation)));
+        link.send_to_site(hub_message::Kind::Ack(ack(vault, generation)));
         link.deliver_to_site(&world.site);
         assert_eq!(link.site.unacked(), unacked, "{vault:?} {generation}");
     }
@@ -144,7 +144,7 @@ fn heads_that_differ_quarantine_the_ledger_and_nothing_else() {
 }
 
 #[test]
-fn live_parts_in_line_are_not_sent_once_their_ledger_is_quarantined() {
+fn queued_live_parts_of_a_quarantined_ledger_are_not_sent() {
     let mut world = quiet();
     let ledger = world.site.ledger_of(0);
     world.cut();
@@ -154,15 +154,15 @@ fn live_parts_in_line_are_not_sent_once_their_ledger_is_quarantined() {
     world.vault.ledgers.get_mut(&ledger).unwrap().entries.push(other.ledgers[&ledger].entries[0].clone());
     world.connect();
     let recorded = world.site.record(0);
-    world.tell(Some(recorded));
+    world.notify_session(Some(recorded));
     let link = world.link.as_mut().unwrap();
-    while link.follow(&world.site, world.now, false) {}
+    while link.deliver_site_event(&world.site, world.now, false) {}
     world.settle(); // the link asserts that no byte of it is sent
     assert!(world.link.unwrap().quarantined.contains(&ledger));
 }
 
 #[test]
-fn other_bytes_for_a_known_seq_are_refused_and_the_ledger_rests() {
+fn a_conflicting_entry_quarantines_its_ledger() {
     let mut world = quiet();
     let ledger = world.site.ledger_of(0);
     // The hub has one more entry than it reported, as if a cloned disk had kept recording.
@@ -206,7 +206,7 @@ fn a_hub_ahead_of_a_restored_site_keeps_what_it_has() {
 fn a_ledger_opened_while_connected_is_replicated_like_any_other() {
     let mut world = quiet();
     let opened = world.site.add_stream();
-    world.tell(Some(opened));
+    world.notify_session(Some(opened));
     let stream = world.site.streams.len() - 1;
     segment(&mut world, stream);
     world.settle();
@@ -215,7 +215,7 @@ fn a_ledger_opened_while_connected_is_replicated_like_any_other() {
 }
 
 #[test]
-fn a_refused_ledger_is_let_be_and_the_others_go_on() {
+fn a_refused_ledger_does_not_block_the_others() {
     let mut world = World::new(3, NO_FAULTS);
     world.connect();
     let refused = world.site.ledger_of(0);
@@ -230,7 +230,7 @@ fn a_refused_ledger_is_let_be_and_the_others_go_on() {
 }
 
 #[test]
-fn a_recovered_segment_that_is_all_here_by_its_old_name_is_put_together_after_a_cut() {
+fn a_recovered_segment_is_assembled_from_stored_parts_after_a_reconnect() {
     let mut world = World::new(5, NO_FAULTS);
     world.connect();
     world.record_and_settle(3);
@@ -239,7 +239,7 @@ fn a_recovered_segment_that_is_all_here_by_its_old_name_is_put_together_after_a_
     world.connect();
     // The entry arrives, and the connection is cut before the hub has put the segment together.
     while world.link.as_ref().unwrap().completing.is_empty() {
-        assert!((0..1000).any(|_| world.traffic()), "the hub never completed it");
+        assert!((0..1000).any(|_| world.step_connection()), "the hub never completed it");
     }
     world.cut();
     world.connect();
@@ -254,11 +254,11 @@ fn a_part_waits_at_the_hub_for_the_message_that_opens_its_ledger() {
     let opened = world.site.add_stream();
     let stream = world.site.streams.len() - 1;
     let ledger = world.site.ledger_of(stream);
-    world.tell(Some(opened));
+    world.notify_session(Some(opened));
     let recorded = world.site.record(stream);
-    world.tell(Some(recorded));
+    world.notify_session(Some(recorded));
     let link = world.link.as_mut().unwrap();
-    while link.follow(&world.site, world.now, false) {}
+    while link.deliver_site_event(&world.site, world.now, false) {}
     assert!(link.send_live(&ledger, &world.site, world.now));
     assert!(!link.deliver_part(PartStream::Live(ledger.clone())), "taken before Opened came");
     world.settle();
@@ -266,9 +266,9 @@ fn a_part_waits_at_the_hub_for_the_message_that_opens_its_ledger() {
 }
 
 /// Holds every second seq of every ledger, as after a long outage with many events between the segments.
-struct Scattered;
+struct FragmentedVault;
 
-impl VaultView for Scattered {
+impl VaultView for FragmentedVault {
     fn ledger(&self, ledger: &LedgerId) -> (Seq, crate::chain::ChainHead) {
         (Seq(100_000), crate::chain::ChainHead::genesis(ledger))
     }
@@ -297,7 +297,9 @@ fn the_answer_to_an_offer_fits_the_frame_limit() {
         })
         .collect();
     let offer = proto::Offer { last: true, ..Default::default() };
-    session.offered((&Scattered, &VaultModel::default()), ledgers.clone(), Vec::new(), &offer).unwrap();
+    session
+        .handle_offer((&FragmentedVault, &VaultModel::default()), ledgers.clone(), Vec::new(), &offer)
+        .unwrap();
     let mut reported = Vec::new();
     while let Some(hub::HubAction::Control(message)) = session.poll_output() {
         assert!(message.encoded_len() <= CONTROL_BYTES_MAX / 2, "{} bytes", message.encoded_len());
@@ -334,7 +336,7 @@ fn a_large_offer_is_split_and_only_its_last_message_says_so() {
 }
 
 #[test]
-fn what_was_freed_is_not_sent_and_not_waited_for() {
+fn deleted_footage_is_neither_sent_nor_counted_as_unacked() {
     let mut world = quiet();
     let ledger = world.site.ledger_of(0);
     // Recorded while nobody followed: backlog, until it is freed.
@@ -342,7 +344,7 @@ fn what_was_freed_is_not_sent_and_not_waited_for() {
         world.site.record(0);
     }
     world.site.commit_segment(0);
-    let facts = world.site.facts_of(&ledger);
+    let facts = world.site.summary_of(&ledger);
     let (next, head) = (facts.next, facts.head);
     let link = world.link.as_mut().unwrap();
     link.site.committed(&ledger, Seq(next.0 - 1), head, Some((SegmentNumber(1), 3)));

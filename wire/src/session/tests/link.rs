@@ -7,7 +7,7 @@ use std::time::Instant;
 use bytes::Bytes;
 use prost::Message;
 
-use super::site_model::{Happened, SiteModel};
+use super::site_model::{SiteEvent, SiteModel};
 use super::vault_model::VaultModel;
 use crate::entry::Entry;
 use crate::proto::{hub_message, site_message};
@@ -39,7 +39,7 @@ pub(super) struct Link {
     /// The hub's current requests, as received by the site.
     wanted: BTreeMap<LedgerId, RangeSet>,
     /// Events not yet delivered to the site's session.
-    pub(super) events: VecDeque<Happened>,
+    pub(super) events: VecDeque<SiteEvent>,
     pub(super) to_hub: VecDeque<proto::SiteMessage>,
     pub(super) to_site: VecDeque<proto::HubMessage>,
     pub(super) live: BTreeMap<LedgerId, VecDeque<PartKey>>,
@@ -80,11 +80,11 @@ impl Link {
         }
         let open = model.ledgers.iter().filter_map(|(id, ledger)| Some((id, ledger.open.as_ref()?)));
         let open = open.flat_map(|(id, (number, parts))| {
-            (0..parts.len() as u32).map(|part| Happened::Part(id.clone(), *number, part))
+            (0..parts.len() as u32).map(|part| SiteEvent::Part(id.clone(), *number, part))
         });
         let hello = proto::Hello { policies: model.policies.to_proto(), ..Default::default() };
         Self {
-            site: SiteSession::new(hello, model.facts(), limits),
+            site: SiteSession::new(hello, model.summaries(), limits),
             window: false,
             wanted: BTreeMap::new(),
             hub: HubSession::new(VAULT, GENERATION),
@@ -109,17 +109,17 @@ impl Link {
     /// Tells the session the next thing that happened at the site.
     ///
     /// The shell has two channels, parts and the rest, and takes parts first if it finds any.
-    pub(super) fn follow(&mut self, model: &SiteModel, now: Instant, parts_first: bool) -> bool {
-        let is_part = |happened: &Happened| matches!(happened, Happened::Part(..));
+    pub(super) fn deliver_site_event(&mut self, model: &SiteModel, now: Instant, parts_first: bool) -> bool {
+        let is_part = |happened: &SiteEvent| matches!(happened, SiteEvent::Part(..));
         let next = self.events.iter().position(is_part).filter(|_| parts_first).unwrap_or(0);
         match self.events.remove(next) {
             None => return false,
-            Some(Happened::Opened(ledger)) => self.site.ledger_opened(model.facts_of(&ledger)),
-            Some(Happened::Part(ledger, segment, part)) => {
+            Some(SiteEvent::Opened(ledger)) => self.site.ledger_opened(model.summary_of(&ledger)),
+            Some(SiteEvent::Part(ledger, segment, part)) => {
                 self.site.part_recorded(&ledger, LivePart { segment, part, since: now });
                 self.live.entry(ledger).or_default();
             }
-            Some(Happened::Committed { ledger, seq, head, segment }) => {
+            Some(SiteEvent::Committed { ledger, seq, head, segment }) => {
                 self.site.committed(&ledger, seq, head, segment);
             }
         }
@@ -242,14 +242,14 @@ impl Link {
                     generation: GENERATION,
                     ..Default::default()
                 };
-                self.say(hub_message::Kind::Welcome(welcome));
+                self.send_to_site(hub_message::Kind::Welcome(welcome));
             }
             Some(site_message::Kind::Offer(offer)) => {
                 let ledgers = ledgers_in_offer(&offer).unwrap();
                 let claimed: Vec<_> =
                     ledgers.into_iter().filter(|ledger| self.claim(ledger, vault)).collect();
-                let besides = vault.unfinished();
-                self.hub.offered((&*vault, &*vault), claimed, besides, &offer).unwrap();
+                let besides = vault.ledgers_with_tails();
+                self.hub.handle_offer((&*vault, &*vault), claimed, besides, &offer).unwrap();
             }
             Some(site_message::Kind::Opened(opened)) => {
                 let ledger = opened.ledger.unwrap().ledger;
@@ -277,7 +277,7 @@ impl Link {
     pub(super) fn refuse(&mut self, ledger: &LedgerId, code: proto::RefuseCode) {
         let refuse =
             proto::Refuse { code: code.into(), ledger: Some(ledger.to_proto()), ..Default::default() };
-        self.say(hub_message::Kind::Refuse(refuse));
+        self.send_to_site(hub_message::Kind::Refuse(refuse));
     }
 
     fn take_entries(&mut self, message: &proto::Entries, vault: &mut VaultModel) {
@@ -325,7 +325,7 @@ impl Link {
     pub(super) fn complete(&mut self, index: usize, vault: &mut VaultModel, fails: bool) -> AssemblyResult {
         let (ledger, number, seq) = self.completing.remove(index);
         let completion = if fails { AssemblyResult::Failed } else { vault.complete(&ledger, number, seq) };
-        self.hub.completed(&ledger, number, seq, completion);
+        self.hub.handle_assembly_result(&ledger, number, seq, completion);
         completion
     }
 
@@ -380,7 +380,7 @@ impl Link {
         self.site.set_window(open);
     }
 
-    pub(super) fn say(&mut self, kind: hub_message::Kind) {
+    pub(super) fn send_to_site(&mut self, kind: hub_message::Kind) {
         self.to_site.push_back(proto::HubMessage { kind: Some(kind) });
     }
 

@@ -47,7 +47,7 @@ fn a_lost_segment_is_unacked_and_resent() {
 }
 
 #[test]
-fn what_an_earlier_connection_brought_comes_again_too() {
+fn a_lost_segment_from_an_earlier_connection_is_resent() {
     let (mut world, ledger) = acked(32);
     world.cut();
     world.connect();
@@ -64,7 +64,7 @@ fn what_an_earlier_connection_brought_comes_again_too() {
 }
 
 #[test]
-fn what_is_lost_of_a_ledger_that_was_equal_and_not_offered_comes_again() {
+fn a_lost_segment_of_a_settled_ledger_is_resent() {
     let (mut world, ledger) = acked(36);
     world.cut();
     world.site.restart();
@@ -79,7 +79,7 @@ fn what_is_lost_of_a_ledger_that_was_equal_and_not_offered_comes_again() {
 }
 
 #[test]
-fn a_recovered_segment_comes_again_whole() {
+fn a_lost_recovered_segment_is_resent_in_full() {
     let mut world = World::new(33, NO_FAULTS);
     world.connect();
     world.record_and_settle(3);
@@ -95,7 +95,7 @@ fn a_recovered_segment_comes_again_whole() {
 }
 
 #[test]
-fn what_the_site_has_freed_does_not_come() {
+fn a_lost_segment_that_the_site_deleted_is_not_resent() {
     let (mut world, ledger) = acked(34);
     world.link.as_mut().unwrap().site.gone(&ledger, &RangeSet::from(0..1));
     let before = world.link.as_ref().unwrap().sent.clone();
@@ -111,7 +111,7 @@ fn a_loss_of_unknown_entries_is_ignored() {
     let (mut world, ledger) = acked(35);
     let link = world.link.as_mut().unwrap();
     let lost = crate::proto::Lost { ledger: Some(ledger.to_proto()), seq: 99, segment: 99 };
-    link.say(crate::proto::hub_message::Kind::Lost(lost));
+    link.send_to_site(crate::proto::hub_message::Kind::Lost(lost));
     world.settle();
     world.check_equal();
     assert_eq!(world.site.ledgers[&ledger].acked, RangeSet::from(0..2));

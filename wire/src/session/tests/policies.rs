@@ -45,7 +45,7 @@ fn entries_replicate_without_their_bytes_and_leave_no_backlog() {
         world.check_equal();
         assert_eq!(world.vault.ledger(&ledger).0, Seq(3), "its timeline is known");
         assert!(world.vault.held(&ledger).is_empty());
-        assert!(world.vault.unfinished().is_empty(), "no tail of it that nobody will close");
+        assert!(world.vault.ledgers_with_tails().is_empty(), "no tail of it that nobody will close");
         assert_eq!(world.link.unwrap().site.unacked(), 0);
     }
 }
@@ -53,18 +53,18 @@ fn entries_replicate_without_their_bytes_and_leave_no_backlog() {
 #[test]
 fn only_requested_segments_are_sent() {
     let (mut world, ledger) = recorded(ReplicationMode::OnDemand, 5);
-    world.ask(&ledger, 1..3);
+    world.request_footage(&ledger, 1..3);
     world.settle();
     assert_eq!(world.vault.held(&ledger), RangeSet::from(1..3));
     assert_eq!(world.site.ledgers[&ledger].acked, RangeSet::from(1..3));
     world.check_equal();
-    world.check_thrift();
+    world.check_no_needless_resends();
 }
 
 #[test]
 fn the_never_policy_overrides_requests() {
     let (mut world, ledger) = recorded(ReplicationMode::Never, 2);
-    world.ask(&ledger, 0..2);
+    world.request_footage(&ledger, 0..2);
     world.settle();
     assert!(world.vault.held(&ledger).is_empty());
     assert_eq!(world.link.as_ref().unwrap().site.unacked(), 0, "nor does anybody wait for it");
@@ -72,7 +72,7 @@ fn the_never_policy_overrides_requests() {
 }
 
 #[test]
-fn ended_ledgers_of_which_bytes_stay_are_part_of_the_digest() {
+fn ended_ledgers_with_site_only_footage_are_part_of_the_digest() {
     for replicate in [ReplicationMode::OnDemand, ReplicationMode::Never] {
         let (mut world, _) = recorded(replicate, 2);
         for _ in 0..50 {
@@ -89,7 +89,7 @@ fn ended_ledgers_of_which_bytes_stay_are_part_of_the_digest() {
 }
 
 #[test]
-fn entries_that_a_crash_kept_from_the_hub_are_found_though_their_bytes_stay() {
+fn unsent_entries_of_site_only_footage_are_sent_after_a_crash() {
     let (mut world, ledger) = recorded(ReplicationMode::Never, 2);
     world.cut();
     segment(&mut world, 0);
@@ -101,26 +101,26 @@ fn entries_that_a_crash_kept_from_the_hub_are_found_though_their_bytes_stay() {
 }
 
 #[test]
-fn what_a_digest_hides_can_be_asked_for() {
+fn footage_of_a_settled_ledger_can_be_requested() {
     let (mut world, ledger) = recorded(ReplicationMode::OnDemand, 4);
     restart(&mut world);
     let (offered, _) = reconnect(&mut world);
     assert_eq!(offered, 2);
-    world.ask(&ledger, 2..3);
+    world.request_footage(&ledger, 2..3);
     world.settle();
     assert_eq!(world.vault.held(&ledger), RangeSet::from(2..3));
     world.check_equal();
     // And again in the next connection, of which the digest has it still.
     world.cut();
     assert_eq!(reconnect(&mut world), (2, 0));
-    world.ask(&ledger, 0..4);
+    world.request_footage(&ledger, 0..4);
     world.settle();
     assert_eq!(world.vault.held(&ledger), RangeSet::from(0..4));
-    world.check_thrift();
+    world.check_no_needless_resends();
 }
 
 #[test]
-fn another_policy_holds_from_the_next_connection_on() {
+fn a_policy_change_applies_from_the_next_connection() {
     let (mut world, ledger) = recorded(ReplicationMode::Never, 3);
     restart(&mut world);
     world.connect();
@@ -156,23 +156,23 @@ fn a_tail_that_a_policy_cut_short_is_completed_when_asked_for() {
     world.connect();
     world.record_and_settle(2);
     let committed = world.site.commit_segment(0);
-    world.tell(committed);
+    world.notify_session(committed);
     world.settle();
     let ledger = world.site.ledger_of(0);
     assert!(world.vault.held(&ledger).is_empty());
     assert!(!world.vault.has(&ledger, SegmentNumber(0), 2));
-    world.ask(&ledger, 0..1);
+    world.request_footage(&ledger, 0..1);
     world.settle();
     world.check_equal();
-    world.check_thrift();
+    world.check_no_needless_resends();
 }
 
 #[test]
-fn scheduled_goes_within_its_window_and_when_asked_for() {
+fn scheduled_footage_is_sent_in_its_window_or_on_request() {
     let (mut world, ledger) = recorded(ReplicationMode::Scheduled, 4);
     assert!(world.vault.held(&ledger).is_empty());
     assert_eq!(world.link.as_ref().unwrap().site.unacked(), 4, "it waits");
-    world.ask(&ledger, 3..4);
+    world.request_footage(&ledger, 3..4);
     world.settle();
     assert_eq!(world.vault.held(&ledger), RangeSet::from(3..4));
     world.link.as_mut().unwrap().set_window(true);
@@ -182,9 +182,9 @@ fn scheduled_goes_within_its_window_and_when_asked_for() {
 }
 
 #[test]
-fn what_the_hub_held_on_demand_and_lost_comes_again() {
+fn a_lost_on_demand_segment_is_resent() {
     let (mut world, ledger) = recorded(ReplicationMode::OnDemand, 3);
-    world.ask(&ledger, 0..2);
+    world.request_footage(&ledger, 0..2);
     world.settle();
     world.vault.lose(&ledger, SegmentNumber(1), Seq(1));
     let link = world.link.as_mut().unwrap();
@@ -265,7 +265,7 @@ fn requested_segments_overtake_the_backlog() {
     assert_eq!(jobs(&mut world).len(), 4, "no more are under way at once");
     let want = proto::Want { ledger: Some(low.to_proto()), seqs: RangeSet::from(5..8).to_proto() };
     let link = world.link.as_mut().unwrap();
-    link.say(hub_message::Kind::Want(want));
+    link.send_to_site(hub_message::Kind::Want(want));
     assert_eq!(jobs(&mut world), [5, 6, 7].map(|seq| (low.clone(), seq, true)), "beside those under way");
     let link = world.link.as_mut().unwrap();
     link.site.backlog_sent(&low, Seq(5));

@@ -46,7 +46,7 @@ fn ask_for_something(world: &mut World) {
     if known > 0 {
         let from = world.random.random_range(0..known);
         let to = world.random.random_range(from..known) + 1;
-        world.ask(ledger, from..to);
+        world.request_footage(ledger, from..to);
     }
 }
 
@@ -64,12 +64,12 @@ fn heal(mut world: World, on_a_new_connection: bool) {
     world.settle();
     for stream in 0..world.site.streams.len() {
         let committed = world.site.commit_segment(stream);
-        world.tell(committed);
+        world.notify_session(committed);
     }
     world.settle();
     world.check_equal();
     if thrifty {
-        world.check_thrift();
+        world.check_no_needless_resends();
     }
 }
 
@@ -88,47 +88,47 @@ fn seeds_of(of: fn(u64, u32, Faults) -> World, count: u64, steps: u32, faults: F
 }
 
 #[test]
-fn a_connection_that_lasts() {
+fn replication_converges_without_faults() {
     seeds(200, 1500, NO_FAULTS);
 }
 
 #[test]
-fn cuts_at_any_moment() {
+fn replication_converges_despite_disconnects() {
     seeds(400, 2000, Faults { cut: 10, ..NO_FAULTS });
 }
 
 #[test]
-fn cuts_so_often_that_hardly_anything_gets_through() {
+fn replication_converges_despite_frequent_disconnects() {
     seeds(200, 2000, Faults { cut: 60, ..NO_FAULTS });
 }
 
 #[test]
-fn restarts_of_the_site() {
+fn replication_converges_despite_site_restarts() {
     seeds(400, 2000, Faults { cut: 5, restart: 5, ..NO_FAULTS });
 }
 
 #[test]
-fn everything_at_once() {
+fn replication_converges_despite_combined_faults() {
     seeds(400, 2000, Faults { cut: 8, restart: 4, rot: 30, store_fails: 30, ..NO_FAULTS });
 }
 
 #[test]
-fn a_vault_that_loses_what_it_had() {
+fn replication_converges_despite_vault_data_loss() {
     seeds(400, 2000, Faults { cut: 10, restart: 5, loss: 300, ..NO_FAULTS });
 }
 
 #[test]
-fn policies_of_all_kinds() {
+fn mixed_policies_converge_without_faults() {
     seeds_of(run_with_policies, 400, 2000, NO_FAULTS);
 }
 
 #[test]
-fn policies_of_all_kinds_and_cuts_at_any_moment() {
+fn mixed_policies_converge_despite_disconnects() {
     seeds_of(run_with_policies, 400, 2000, Faults { cut: 10, restart: 3, ..NO_FAULTS });
 }
 
 #[test]
-fn policies_of_all_kinds_and_everything_at_once() {
+fn mixed_policies_converge_despite_combined_faults() {
     seeds_of(
         run_with_policies,
         400,

@@ -14,7 +14,7 @@ fn settle_with_rot(world: &mut World, times: u32) {
             if resends(world) > sent {
                 break;
             }
-            world.traffic();
+            world.step_connection();
         }
     }
     world.faults = NO_FAULTS;
@@ -38,7 +38,7 @@ fn a_hash_mismatch_causes_a_resend() {
 }
 
 #[test]
-fn a_recovered_segment_is_asked_for_again_whole_though_parts_came_by_its_old_name() {
+fn a_corrupt_recovered_segment_is_resent_in_full() {
     let mut world = World::new(12, NO_FAULTS);
     world.connect();
     world.record_and_settle(3);
@@ -68,13 +68,13 @@ fn a_resend_while_its_job_runs_is_not_forgotten() {
     let ledger = world.site.ledger_of(0);
     world.connect();
     while world.link.as_ref().unwrap().jobs.is_empty() {
-        world.traffic();
+        world.step_connection();
     }
     let link = world.link.as_mut().unwrap();
     let resend = crate::proto::Resend { ledger: Some(ledger.to_proto()), segment: 0 };
     link.again.insert((ledger, SegmentNumber(0)), 1);
     link.to_site.clear();
-    link.say(crate::proto::hub_message::Kind::Resend(resend));
+    link.send_to_site(crate::proto::hub_message::Kind::Resend(resend));
     link.step_job(0, &world.site);
     link.deliver_to_site(&world.site);
     let sent = link.sent.len();
@@ -89,7 +89,7 @@ fn a_resend_while_its_job_runs_is_not_forgotten() {
 }
 
 #[test]
-fn a_file_that_never_hashes_does_not_fill_the_uplink_for_ever() {
+fn resends_of_a_permanently_corrupt_file_are_limited() {
     let mut world = World::new(15, NO_FAULTS);
     // The site's own file has rotted since it was committed.
     segment(&mut world, 0);
@@ -114,7 +114,7 @@ fn a_resend_of_one_segment_does_not_send_its_neighbours_again() {
     world.connect();
     // Both were committed before the connection, so the session does not know which entry has which number.
     while !world.link.as_ref().unwrap().site.is_running() {
-        world.traffic();
+        world.step_connection();
     }
     let link = world.link.as_mut().unwrap();
     while link.poll_site(&mut world.site) || !link.jobs.is_empty() {
@@ -125,7 +125,7 @@ fn a_resend_of_one_segment_does_not_send_its_neighbours_again() {
     let resend = crate::proto::Resend { ledger: Some(ledger.to_proto()), segment: 0 };
     link.again.insert((ledger, SegmentNumber(0)), 1);
     link.to_site.clear();
-    link.say(crate::proto::hub_message::Kind::Resend(resend));
+    link.send_to_site(crate::proto::hub_message::Kind::Resend(resend));
     world.settle();
     let sent = &world.link.as_ref().unwrap().sent;
     assert!(
@@ -154,7 +154,7 @@ fn rolled_back(world: &mut World) -> LedgerId {
 }
 
 #[test]
-fn what_a_restored_site_recovers_comes_though_its_parts_were_used_up_meanwhile() {
+fn a_recovered_segment_arrives_if_its_parts_were_consumed_meanwhile() {
     let mut world = World::new(17, NO_FAULTS);
     let before = rolled_back(&mut world);
     // The vault tells of the parts, puts their own segment together with them, and has them no more.
@@ -167,7 +167,7 @@ fn what_a_restored_site_recovers_comes_though_its_parts_were_used_up_meanwhile()
 }
 
 #[test]
-fn what_a_restored_site_recovers_comes_though_its_parts_were_used_up_before_its_entry_came() {
+fn a_recovered_segment_arrives_if_its_parts_were_consumed_before_its_entry() {
     let mut world = World::new(18, NO_FAULTS);
     rolled_back(&mut world);
     world.connect();

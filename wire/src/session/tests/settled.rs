@@ -4,7 +4,7 @@ use prost::Message;
 
 use super::directed::segment;
 use super::link::Link;
-use super::vault_model::Blind;
+use super::vault_model::DigestBug;
 use super::world::{NO_FAULTS, World};
 use crate::entry::Entry;
 use crate::proto::{hub_message, site_message};
@@ -40,7 +40,7 @@ pub(super) fn reconnect(world: &mut World) -> (usize, usize) {
     let mut seen = 0;
     let mut idle = 0;
     while idle < 400 {
-        idle = if world.traffic() { 0 } else { idle + 1 };
+        idle = if world.step_connection() { 0 } else { idle + 1 };
         // Messages leave the line as they arrive, one in a step.
         let line = &world.link.as_ref().unwrap().to_hub;
         for message in line.iter().skip(seen) {
@@ -55,7 +55,7 @@ pub(super) fn reconnect(world: &mut World) -> (usize, usize) {
 }
 
 #[test]
-fn equal_archives_are_equal_in_one_round_and_few_bytes() {
+fn equal_archives_reconcile_in_one_round_and_few_bytes() {
     let mut world = after_runs(100);
     world.connect();
     let link = world.link.as_mut().unwrap();
@@ -117,7 +117,7 @@ fn bytes_that_the_vault_lost_of_an_ended_ledger_are_found_and_sent_again() {
 }
 
 /// Does the site hear that the vault lost bytes, and of what it freed that it is done with?
-fn hears(blind: Option<Blind>) -> [bool; 2] {
+fn hears(blind: Option<DigestBug>) -> [bool; 2] {
     let mut world = after_runs(20);
     world.vault.blind = blind;
     let ended = ended(&world);
@@ -134,9 +134,13 @@ fn hears(blind: Option<Blind>) -> [bool; 2] {
 #[test]
 fn a_digest_that_leaves_something_out_is_noticed() {
     assert_eq!(hears(None), [true, true]);
-    assert_eq!(hears(Some(Blind::Held)), [false, true], "what is lost stays lost");
-    assert_eq!(hears(Some(Blind::Gone)), [true, false], "what is freed costs a round at every connection");
-    assert_eq!(hears(Some(Blind::Head)), [true, false], "two that are equal don't look it");
+    assert_eq!(hears(Some(DigestBug::Held)), [false, true], "what is lost stays lost");
+    assert_eq!(
+        hears(Some(DigestBug::Gone)),
+        [true, false],
+        "what is freed costs a round at every connection"
+    );
+    assert_eq!(hears(Some(DigestBug::Head)), [true, false], "two that are equal don't look it");
 }
 
 #[test]
@@ -159,7 +163,7 @@ fn a_new_vault_gets_everything() {
 }
 
 #[test]
-fn an_ended_ledger_with_another_past_is_quarantined_though_it_has_as_many_entries() {
+fn a_diverged_ended_ledger_of_equal_length_is_quarantined() {
     let mut world = after_runs(20);
     let other = ended(&world)[5].clone();
     let entry = Entry::new(crate::UnixMicros(7), proto::entry::Kind::Gap(proto::Gap::default()));
@@ -169,7 +173,7 @@ fn an_ended_ledger_with_another_past_is_quarantined_though_it_has_as_many_entrie
 }
 
 #[test]
-fn what_the_vault_freed_is_equal_and_costs_no_further_round() {
+fn footage_deleted_by_the_vault_causes_no_extra_round() {
     let mut world = after_runs(60);
     for id in ended(&world) {
         let ledger = world.vault.ledgers.get_mut(&id).unwrap();
@@ -181,7 +185,7 @@ fn what_the_vault_freed_is_equal_and_costs_no_further_round() {
 }
 
 #[test]
-fn what_the_site_has_no_acks_of_is_offered_and_what_only_the_vault_has_is_not_waited_for() {
+fn unacked_ledgers_are_offered_and_vault_only_ledgers_do_not_block() {
     let mut world = after_runs(20);
     let mut ended = ended(&world);
     let (unacked, restored) = (ended.pop().unwrap(), ended.pop().unwrap());

@@ -17,7 +17,7 @@ use crate::{
 
 /// Events for the session, in order of occurrence.
 #[derive(Clone, Debug)]
-pub(super) enum Happened {
+pub(super) enum SiteEvent {
     Opened(LedgerId),
     Part(LedgerId, SegmentNumber, u32),
     Committed { ledger: LedgerId, seq: Seq, head: ChainHead, segment: Option<(SegmentNumber, u32)> },
@@ -46,7 +46,7 @@ pub(super) struct SiteModel {
     pub(super) origin: OriginId,
     pub(super) policies: StreamPolicies,
     /// Opened and Committed so far.
-    pub(super) history: Vec<Happened>,
+    pub(super) history: Vec<SiteEvent>,
     /// Parts of files that were too short to be recovered.
     pub(super) discarded: u64,
     runs: u8,
@@ -71,7 +71,7 @@ impl SiteModel {
         site
     }
 
-    pub(super) fn add_stream(&mut self) -> Happened {
+    pub(super) fn add_stream(&mut self) -> SiteEvent {
         let stream: StreamId = format!("cam-{}/main", self.streams.len()).parse().unwrap();
         self.streams.push(stream.clone());
         self.open_ledger(stream)
@@ -82,7 +82,7 @@ impl SiteModel {
     }
 
     /// Records one more part of the stream's open segment, which begins with its header.
-    pub(super) fn record(&mut self, stream: usize) -> Happened {
+    pub(super) fn record(&mut self, stream: usize) -> SiteEvent {
         let id = self.ledger_of(stream);
         self.parts_made += 1;
         let data = Bytes::from(format!("part {}", self.parts_made));
@@ -90,11 +90,11 @@ impl SiteModel {
         let number = SegmentNumber(ledger.next_number);
         let (number, parts) = ledger.open.get_or_insert((number, Vec::new()));
         parts.push(data);
-        Happened::Part(id, *number, u32::try_from(parts.len() - 1).unwrap())
+        SiteEvent::Part(id, *number, u32::try_from(parts.len() - 1).unwrap())
     }
 
     /// Closes and commits the open segment, if it has a fragment.
-    pub(super) fn commit_segment(&mut self, stream: usize) -> Option<Happened> {
+    pub(super) fn commit_segment(&mut self, stream: usize) -> Option<SiteEvent> {
         let id = self.ledger_of(stream);
         let ledger = self.ledgers.get_mut(&id).unwrap();
         let (number, parts) = ledger.open.take_if(|(_, parts)| parts.len() > 1)?;
@@ -102,7 +102,7 @@ impl SiteModel {
         Some(self.enter(&id, number, parts, None))
     }
 
-    pub(super) fn commit_gap(&mut self, stream: usize) -> Happened {
+    pub(super) fn commit_gap(&mut self, stream: usize) -> SiteEvent {
         let gap = proto::Gap { start_us: 1, end_us: 2, ..Default::default() };
         let id = self.ledger_of(stream);
         self.append(&id, Kind::Gap(gap), None)
@@ -140,11 +140,11 @@ impl SiteModel {
     }
 
     /// The initial state for a session.
-    pub(super) fn facts(&self) -> Vec<LedgerSummary> {
-        self.ledgers.keys().map(|id| self.facts_of(id)).collect()
+    pub(super) fn summaries(&self) -> Vec<LedgerSummary> {
+        self.ledgers.keys().map(|id| self.summary_of(id)).collect()
     }
 
-    pub(super) fn facts_of(&self, id: &LedgerId) -> LedgerSummary {
+    pub(super) fn summary_of(&self, id: &LedgerId) -> LedgerSummary {
         let ledger = &self.ledgers[id];
         LedgerSummary {
             ledger: id.clone(),
@@ -172,12 +172,12 @@ impl SiteModel {
         open.or_else(|| ledger.segments.get(&number))?.get(part as usize).cloned()
     }
 
-    fn open_ledger(&mut self, stream: StreamId) -> Happened {
+    fn open_ledger(&mut self, stream: StreamId) -> SiteEvent {
         let id = LedgerId { origin: self.origin, stream };
         let ledger = SiteLedger { heads: vec![ChainHead::genesis(&id)], ..SiteLedger::default() };
         self.ledgers.insert(id.clone(), ledger);
-        self.history.push(Happened::Opened(id.clone()));
-        Happened::Opened(id)
+        self.history.push(SiteEvent::Opened(id.clone()));
+        SiteEvent::Opened(id)
     }
 
     fn enter(
@@ -186,7 +186,7 @@ impl SiteModel {
         number: SegmentNumber,
         parts: Vec<Bytes>,
         recovered_from: Option<proto::SegmentName>,
-    ) -> Happened {
+    ) -> SiteEvent {
         let file = parts.concat();
         let length = |part: &Bytes| u32::try_from(part.len()).unwrap();
         let segment = proto::Segment {
@@ -207,7 +207,7 @@ impl SiteModel {
         self.append(id, Kind::Segment(segment), Some((number, count)))
     }
 
-    fn append(&mut self, id: &LedgerId, kind: Kind, segment: Option<(SegmentNumber, u32)>) -> Happened {
+    fn append(&mut self, id: &LedgerId, kind: Kind, segment: Option<(SegmentNumber, u32)>) -> SiteEvent {
         let ledger = self.ledgers.get_mut(id).unwrap();
         assert!(!ledger.ended);
         let entry = Entry::new(UnixMicros(0), kind);
@@ -215,7 +215,7 @@ impl SiteModel {
         let seq = Seq(ledger.entries.len() as u64);
         ledger.entries.push(entry);
         ledger.heads.push(head);
-        let happened = Happened::Committed { ledger: id.clone(), seq, head, segment };
+        let happened = SiteEvent::Committed { ledger: id.clone(), seq, head, segment };
         self.history.push(happened.clone());
         happened
     }

@@ -32,12 +32,12 @@ pub(super) struct VaultModel {
     /// As reported by the site.
     pub(super) policies: StreamPolicies,
     /// A deliberate omission from the digest, to check that it is detected.
-    pub(super) blind: Option<Blind>,
+    pub(super) blind: Option<DigestBug>,
 }
 
 /// A mistake in what a vault takes for settled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Blind {
+pub(super) enum DigestBug {
     /// Bytes that it lacks don't matter to it.
     Held,
     /// It waits for what it has freed.
@@ -129,7 +129,7 @@ impl VaultModel {
     }
 
     /// Ledgers that have tails.
-    pub(super) fn unfinished(&self) -> Vec<LedgerId> {
+    pub(super) fn ledgers_with_tails(&self) -> Vec<LedgerId> {
         let ledgers: BTreeSet<_> = self.tails.keys().map(|(ledger, _)| ledger.clone()).collect();
         ledgers.into_iter().collect()
     }
@@ -190,12 +190,12 @@ impl SiteVaultView for VaultModel {
         for id in self.ledgers.keys().filter(|id| !except.contains(id)) {
             let (next, head) = self.ledger(id);
             let done = match self.blind {
-                Some(Blind::Held) => RangeSet::from(0..next.0),
+                Some(DigestBug::Held) => RangeSet::from(0..next.0),
                 _ if self.policies.replicate(&id.stream).stays_at_site() => RangeSet::from(0..next.0),
-                Some(Blind::Gone) => self.held(id),
+                Some(DigestBug::Gone) => self.held(id),
                 _ => self.held(id).union(&self.gone(id)),
             };
-            let head = if self.blind == Some(Blind::Head) { ChainHead([7; 32]) } else { head };
+            let head = if self.blind == Some(DigestBug::Head) { ChainHead([7; 32]) } else { head };
             if is_settled(next, &done) {
                 settled.insert(id, &head);
             }

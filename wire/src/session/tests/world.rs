@@ -7,7 +7,7 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 
 use super::link::{BACKLOG_STREAMS, Link, PartStream};
-use super::site_model::{Happened, SiteLedger, SiteModel};
+use super::site_model::{SiteEvent, SiteLedger, SiteModel};
 use super::vault_model::VaultModel;
 use crate::session::hub::{AssemblyResult, VaultView};
 use crate::session::site::SiteSessionLimits;
@@ -102,7 +102,7 @@ impl World {
         }
         match self.random.random_range(0..4) {
             0 => self.record(),
-            _ => drop(self.traffic()),
+            _ => drop(self.step_connection()),
         }
     }
 
@@ -123,20 +123,20 @@ impl World {
                 None
             }
         };
-        self.tell(happened);
+        self.notify_session(happened);
     }
 
-    pub(super) fn tell(&mut self, happened: Option<Happened>) {
+    pub(super) fn notify_session(&mut self, happened: Option<SiteEvent>) {
         if let Some(link) = &mut self.link {
             link.events.extend(happened);
         }
     }
 
     /// One thing moves on the connection. Returns whether anything did.
-    pub(super) fn traffic(&mut self) -> bool {
+    pub(super) fn step_connection(&mut self) -> bool {
         let Some(mut link) = self.link.take() else { return false };
         let moved = match self.random.random_range(0..10) {
-            0 => link.follow(&self.site, self.now, self.random.random()),
+            0 => link.deliver_site_event(&self.site, self.now, self.random.random()),
             1 => link.poll_site(&mut self.site),
             2 => {
                 let moved = link.deliver_to_hub(&mut self.vault);
@@ -168,7 +168,7 @@ impl World {
     }
 
     /// Requests the bytes of entries that the hub knows. The request is sent whenever the site's offer is complete.
-    pub(super) fn ask(&mut self, ledger: &LedgerId, seqs: std::ops::Range<u64>) {
+    pub(super) fn request_footage(&mut self, ledger: &LedgerId, seqs: std::ops::Range<u64>) {
         assert!(seqs.end <= self.vault.ledger(ledger).0.0, "the hub doesn't know {seqs:?} of {ledger}");
         self.requested.entry(ledger.clone()).or_default().insert(seqs);
     }
@@ -204,7 +204,7 @@ impl World {
     pub(super) fn record_and_settle(&mut self, parts: usize) {
         for _ in 0..parts {
             let recorded = self.site.record(0);
-            self.tell(Some(recorded));
+            self.notify_session(Some(recorded));
         }
         self.settle();
     }
@@ -213,7 +213,7 @@ impl World {
     pub(super) fn settle(&mut self) {
         let mut idle = 0;
         for _ in 0..200_000 {
-            idle = if self.traffic() { 0 } else { idle + 1 };
+            idle = if self.step_connection() { 0 } else { idle + 1 };
             if idle > 400 {
                 return;
             }
@@ -257,7 +257,7 @@ impl World {
     }
 
     /// Nothing was sent again but what was under way at a cut.
-    pub(super) fn check_thrift(&mut self) {
+    pub(super) fn check_no_needless_resends(&mut self) {
         self.cut();
         let ledgers = self.site.ledgers.values();
         let open = |ledger: &SiteLedger| ledger.open.as_ref().map_or(0, |(_, parts)| parts.len());

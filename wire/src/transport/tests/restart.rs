@@ -5,13 +5,13 @@ use tokio::runtime::{Builder, Runtime};
 use super::*;
 
 /// A hub that can die as a killed process does.
-struct Mortal {
+struct KillableHub {
     runtime: Runtime,
     endpoint: Endpoint,
     near: Option<Connection>,
 }
 
-impl Mortal {
+impl KillableHub {
     fn start(listen: SocketAddr, identity: &Identity) -> Self {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let threads = runtime.handle().clone().into();
@@ -61,10 +61,10 @@ async fn a_site_learns_at_once_that_its_hub_restarted() {
     let authority = Authority::new();
     let identity = authority.identity(for_hub("node-1"));
     let site = site(&authority.identity(for_site("shop-7")));
-    let mut first = Mortal::start(loopback(), &identity);
+    let mut first = KillableHub::start(loopback(), &identity);
     let (far, address) = (first.meet(&site).await, first.address());
     first.die();
-    let second = Mortal::start(address, &identity);
+    let second = KillableHub::start(address, &identity);
     let (ended, after) = ends(&far).await;
     assert_eq!(ended, ConnectionError::Reset);
     assert!(after < Duration::from_secs(2), "after {after:?}");
@@ -76,10 +76,10 @@ async fn another_node_on_the_port_resets_nothing() {
     let authority = Authority::new();
     let [one, other] = ["node-1", "node-2"].map(|node| authority.identity(for_hub(node)));
     let site = site(&authority.identity(for_site("shop-7")));
-    let mut first = Mortal::start(loopback(), &one);
+    let mut first = KillableHub::start(loopback(), &one);
     let (far, address) = (first.meet(&site).await, first.address());
     first.die();
-    let second = Mortal::start(address, &other);
+    let second = KillableHub::start(address, &other);
     let outcome = tokio::time::timeout(Duration::from_millis(1500), ends(&far)).await;
     assert!(outcome.is_err(), "{outcome:?}");
     second.die();

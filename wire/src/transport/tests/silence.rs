@@ -13,7 +13,7 @@ const SOON_AGAIN: Duration = Duration::from_secs(2);
 
 /// What the site has to send.
 #[derive(Clone, Copy)]
-enum Work {
+enum Workload {
     /// More than fits into the congestion window, always.
     Endless,
     /// One fragment, sent into the outage, and then nothing.
@@ -21,7 +21,7 @@ enum Work {
 }
 
 /// Cuts the path for [`OUTAGE`]; from the heal to the first bytes of the site's at the hub.
-async fn heard_again(work: Work) -> Duration {
+async fn heard_again(work: Workload) -> Duration {
     let authority = Authority::new();
     // A slow path, so that the machine isn't busy.
     let congestion = CongestionAlgorithm::Holdfast { ceiling: Some(250_000) };
@@ -48,12 +48,12 @@ async fn heard_again(work: Work) -> Duration {
     stream.write_all(b"first").await.unwrap();
     let fragment = [7; 30_000];
     match work {
-        Work::Endless => {
+        Workload::Endless => {
             tokio::spawn(async move { while stream.write_all(&fragment).await.is_ok() {} });
             tokio::time::sleep(Duration::from_secs(1)).await;
             relay.cut();
         }
-        Work::Once => {
+        Workload::Once => {
             tokio::time::sleep(Duration::from_secs(1)).await;
             relay.cut();
             stream.write_all(&fragment).await.unwrap();
@@ -74,12 +74,12 @@ async fn heard_again(work: Work) -> Duration {
 
 #[tokio::test]
 async fn backlog_flows_again_within_a_second_of_the_heal() {
-    let after = heard_again(Work::Endless).await;
+    let after = heard_again(Workload::Endless).await;
     assert!(after < SOON_AGAIN, "after {after:?}");
 }
 
 #[tokio::test]
 async fn a_fragment_lost_in_the_outage_arrives_within_a_second_of_the_heal() {
-    let after = heard_again(Work::Once).await;
+    let after = heard_again(Workload::Once).await;
     assert!(after < SOON_AGAIN, "after {after:?}");
 }

@@ -47,7 +47,7 @@ async fn both_sides_know_each_other_by_their_certificates() {
 }
 
 #[tokio::test]
-async fn nobody_gets_in_without_a_certificate_of_the_authority_for_a_site() {
+async fn only_site_certificates_from_the_trusted_authority_are_accepted() {
     let (authority, other) = (Authority::new(), Authority::named("Somebody else's"));
     let hub = authority.identity(for_hub("node-1"));
     let foreign = other.identity(for_site("shop-1"));

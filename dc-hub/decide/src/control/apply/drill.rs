@@ -51,7 +51,7 @@ impl ControlState {
         let site = self.active_site_mut(name)?;
         let drill = Drill { index: at.index, order: order.clone(), begun: Some(at), failure_over: false };
         site.drill = Some(Box::new(drill));
-        site.last_drills.insert(order.kind, LastDrill::begun(at, order));
+        site.last_drills.insert(order.kind, LastDrill::started(at, order));
         Ok(vec![drill_changed(name, site)])
     }
 

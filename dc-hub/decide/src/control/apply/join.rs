@@ -21,7 +21,7 @@ use crate::ids::{NodeId, SiteId};
 const RESTORE_PERIOD: Duration = Duration::from_secs(7 * 24 * 3600);
 
 impl ControlState {
-    pub(super) fn change_joins(&mut self, now: UnixMicros, command: &JoinCommand) -> Applied {
+    pub(super) fn apply_join_command(&mut self, now: UnixMicros, command: &JoinCommand) -> Applied {
         match command {
             JoinCommand::CreateToken(token) => self.create_token(now, token)?,
             JoinCommand::UseToken(hash) => self.use_token(now, *hash)?,

@@ -162,7 +162,7 @@ impl ControlState {
     }
 
     /// If the host has authority, it keeps it until a round moves it: its heartbeats are ignored from now on.
-    pub(super) fn report_footage(&mut self, name: &SiteId, host: &HostId, arrives: bool) -> Applied {
+    pub(super) fn record_footage_arrival(&mut self, name: &SiteId, host: &HostId, arrives: bool) -> Applied {
         let site = self.active_site(name)?;
         if !site.colocated_hosts.contains(host) {
             return Err(CommandRefusal::NotColocated { site: name.clone(), host: host.clone() });

@@ -55,7 +55,7 @@ impl ControlState {
                 self.remove_site(site, *until, &removal)
             }
             ControlCommand::AllowRestore { site, approval } => self.allow_restore(site, approval),
-            ControlCommand::Join(command) => self.change_joins(at.time, command),
+            ControlCommand::Join(command) => self.apply_join_command(at.time, command),
             ControlCommand::EndRestore { site, by } => self.end_restore(site, by),
             ControlCommand::SetSiteConfig { site, revision, cameras, log_ins_since, certificate } => {
                 let version = ConfigVersion { certificate: *certificate, revision: *revision };
@@ -63,7 +63,7 @@ impl ControlState {
             }
             ControlCommand::SetColocatedHosts { site, hosts } => self.set_colocated_hosts(site, hosts),
             ControlCommand::ReportFootage { site, host, arrives } => {
-                self.report_footage(site, host, *arrives)
+                self.record_footage_arrival(site, host, *arrives)
             }
             ControlCommand::Cameras { site, command } => {
                 self.active_site(site)?;

@@ -119,7 +119,7 @@ impl Leader {
             return true;
         }
         self.last_freeze = Some(now);
-        let with_it = silent.iter().filter(|(_, at)| settings.correlation.together(*at, pivot));
+        let with_it = silent.iter().filter(|(_, at)| settings.correlation.within_window(*at, pivot));
         let dark = with_it.filter(|(site, _)| self.is_dark(look, site));
         let sites: BTreeSet<SiteId> = dark.map(|(site, _)| (*site).clone()).collect();
         says.propose(look.name, ProposalKind::Freeze, || ControlCommand::Freeze { sites, total_sites });

@@ -16,7 +16,7 @@ use rand::rngs::SmallRng;
 
 use super::observations::{HeardVote, Observations, SiteObservations};
 use super::output::{LeaderHint, QuorumAction, VerdictReport};
-use super::retry::{ProposalKind, Retry};
+use super::retry::{ProposalKind, ProposalThrottle};
 use super::verdict::{HeartbeatHeardBy, SiteVerdict, VerdictInputs};
 use crate::control::{ControlCommand, ControlState, HostKind, OpenRound, PlannedOutage, SiteRecord};
 use crate::detector::FailureDetector;
@@ -63,7 +63,7 @@ struct SiteView<'a> {
 struct Proposals<'a> {
     now: BootInstant,
     watch: &'a Observations,
-    retry: &'a mut Retry,
+    retry: &'a mut ProposalThrottle,
     out: Vec<QuorumAction>,
 }
 
@@ -121,7 +121,7 @@ impl Leader {
         (name, site): (&SiteId, &SiteRecord),
         state: &ControlState,
         watch: &Observations,
-        retry: &mut Retry,
+        retry: &mut ProposalThrottle,
         out: &mut Vec<QuorumAction>,
     ) {
         let Some(watched) = watch.sites.get(name).filter(|_| !site.revoked) else { return };
@@ -160,7 +160,7 @@ impl Leader {
         now: BootInstant,
         state: &ControlState,
         watch: &Observations,
-        retry: &mut Retry,
+        retry: &mut ProposalThrottle,
         out: &mut VecDeque<QuorumAction>,
     ) {
         let mut says = Proposals { now, watch, retry, out: Vec::new() };

@@ -14,17 +14,17 @@ pub(super) struct Overlap {
     /// The runs of site and standby. Counting restarts when either changes.
     runs: Option<(OriginId, OriginId)>,
     /// Cameras that the standby records; `None` while the site doesn't record them.
-    cameras: BTreeMap<CameraId, Option<Counts>>,
+    cameras: BTreeMap<CameraId, Option<KeyframeCounts>>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Counts {
+struct KeyframeCounts {
     /// Keyframes of site and standby when counting began.
     from: (u64, u64),
     now: (u64, u64),
 }
 
-impl Counts {
+impl KeyframeCounts {
     fn both(self) -> u64 {
         (self.now.0.saturating_sub(self.from.0)).min(self.now.1.saturating_sub(self.from.1))
     }
@@ -44,7 +44,7 @@ impl Overlap {
             let counts = self.cameras.entry(camera.clone()).or_default();
             *counts = at_home.get(camera).map(|here| {
                 let now = (*here, there);
-                Counts { from: counts.map_or(now, |counts| counts.from), now }
+                KeyframeCounts { from: counts.map_or(now, |counts| counts.from), now }
             });
         }
     }
@@ -62,7 +62,7 @@ impl Overlap {
 
     /// The overlap of each, in keyframes.
     pub(super) fn keyframes(&self) -> BTreeMap<CameraId, u64> {
-        let keyframes = |counts: &Option<Counts>| counts.map_or(0, Counts::both);
+        let keyframes = |counts: &Option<KeyframeCounts>| counts.map_or(0, KeyframeCounts::both);
         self.cameras.iter().map(|(camera, counts)| (camera.clone(), keyframes(counts))).collect()
     }
 }

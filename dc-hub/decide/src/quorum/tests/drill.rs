@@ -31,9 +31,9 @@ fn a_drilled_recorder_is_taken_over_and_given_back_at_once() {
     assert!(took <= secs(40), "{took:?}");
     assert_eq!(world.holder(1), home(1));
     world.until(secs(5), |world| !drilled(world));
-    let moves = world.moves(1).len();
-    world.pass(secs(60));
-    assert_eq!((world.moves(1).len(), moves), (2, 2), "there and back, once");
+    let moves = world.authority_changes(1).len();
+    world.advance(secs(60));
+    assert_eq!((world.authority_changes(1).len(), moves), (2, 2), "there and back, once");
 }
 
 #[test]
@@ -45,13 +45,17 @@ fn a_link_drill_activates_no_standby_and_the_site_recovers() {
         assert_eq!(world.last_verdicts.get(&1), Some(&SiteVerdict::SiteDark));
         world.until(secs(20), |world| world.stage(1) == AuthorityStage::Home);
         world.until(secs(5), |world| !drilled(world));
-        world.pass(secs(60));
-        assert_eq!(world.moves(1).len(), 0, "{kind:?}: the cameras come back before or after the recorder");
+        world.advance(secs(60));
+        assert_eq!(
+            world.authority_changes(1).len(),
+            0,
+            "{kind:?}: the cameras come back before or after the recorder"
+        );
     }
 }
 
 #[test]
-fn a_new_leader_ends_a_drill_and_gives_back_at_once() {
+fn a_new_leader_ends_a_drill_and_fails_back_at_once() {
     let mut world = World::new(1, 3);
     begin(&mut world, DrillKind::Recorder);
     let began = world.now;
@@ -70,12 +74,12 @@ fn a_new_leader_ends_a_drill_and_gives_back_at_once() {
 fn a_new_leader_does_not_end_the_drill_of_a_disconnected_site() {
     let mut world = World::new(1, 7);
     begin_as(&mut world, DrillKind::Wan, false);
-    world.pass(secs(5));
+    world.advance(secs(5));
     world.elect(2);
-    world.pass(secs(15));
+    world.advance(secs(15));
     assert!(drilled(&world) && !world.log.state.site(&site(1)).unwrap().drill.as_ref().unwrap().failure_over);
     world.until(secs(60), |world| world.stage(1) == AuthorityStage::Home && !drilled(world));
-    assert_eq!(world.moves(1).len(), 0);
+    assert_eq!(world.authority_changes(1).len(), 0);
     assert!(world.log.state.site(&site(1)).unwrap().last_drills[&DrillKind::Wan].interrupted);
 }
 
@@ -93,7 +97,7 @@ fn a_recorder_that_dies_in_its_drill_stays_with_its_standby() {
 fn a_recorder_that_dies_in_a_link_drill_is_taken_over_afterwards() {
     let mut world = World::new(1, 5);
     begin(&mut world, DrillKind::Wan);
-    world.pass(secs(5));
+    world.advance(secs(5));
     world.places.get_mut(&1).unwrap().alive = false;
     world.until(secs(120), |world| !drilled(world));
     let took = world.until(secs(20), |world| world.stage(1) == AuthorityStage::Recording);
@@ -104,15 +108,15 @@ fn a_recorder_that_dies_in_a_link_drill_is_taken_over_afterwards() {
 fn a_drill_does_not_keep_a_recorder_stopped_if_the_standby_reaches_no_camera() {
     let mut world = World::new(1, 6);
     world.places.get_mut(&1).unwrap().cameras.clear();
-    world.pass(secs(10));
+    world.advance(secs(10));
     begin_as(&mut world, DrillKind::Recorder, false);
     let took = world.until(secs(10), |world| !drilled(world));
     assert!(took <= secs(3), "{took:?}");
-    world.pass(secs(30));
-    assert_eq!((world.stage(1), world.moves(1).len()), (AuthorityStage::Home, 0));
+    world.advance(secs(30));
+    assert_eq!((world.stage(1), world.authority_changes(1).len()), (AuthorityStage::Home, 0));
     // Over a shadow nothing is lost by it: the drill shows that nobody would have taken over.
     begin(&mut world, DrillKind::Recorder);
-    world.pass(secs(25));
+    world.advance(secs(25));
     assert!(drilled(&world));
 }
 
@@ -121,7 +125,7 @@ fn a_missed_probe_does_not_end_a_drill() {
     let mut world = World::new(1, 8);
     begin_as(&mut world, DrillKind::Recorder, false);
     let cameras = std::mem::take(&mut world.places.get_mut(&1).unwrap().cameras);
-    world.pass(ms(1_500));
+    world.advance(ms(1_500));
     world.places.get_mut(&1).unwrap().cameras = cameras;
     world.until(secs(20), |world| world.stage(1) == AuthorityStage::Recording);
 }

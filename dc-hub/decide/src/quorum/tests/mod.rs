@@ -1,12 +1,12 @@
 //! Nodes over a log: each line of the verdict table and each way home, with the schedule that it is for.
 
-mod bound;
 mod drill;
-mod home;
-mod places;
+mod failback;
+mod placement;
 mod recording;
 mod silence;
-mod table;
+mod takeover_bounds;
+mod verdict;
 mod world;
 
 use world::World;

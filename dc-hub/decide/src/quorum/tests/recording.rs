@@ -36,25 +36,25 @@ fn set_tier(world: &mut World, tier: StandbyTier) {
             certificate,
         });
     }
-    world.pass(secs(1));
+    world.advance(secs(1));
 }
 
 #[test]
-fn a_dead_recorder_is_said_to_be_dead_until_its_standby_records() {
+fn a_dead_recorder_is_reported_until_its_standby_records() {
     let mut world = World::new(1, 1);
     let before = world.camera(1, 1, 1);
     assert_eq!(before.recorded_by, RecordedBy::Site);
     assert!(before.since < BootInstant(1_000_000), "since this node first heard of it");
     world.places.get_mut(&1).unwrap().alive = false;
     let died = world.now;
-    world.pass(KNOWN_WITHIN);
+    world.advance(KNOWN_WITHIN);
     for node in 1..=3 {
         let now = world.camera(node, 1, 1);
         assert_eq!(now.recorded_by, RecordedBy::Standby(hub(1)), "node {node}");
         assert!(now.since >= died && now.since < died + secs(5), "{now:?}");
     }
     world.places.get_mut(&1).unwrap().restart();
-    world.pass(secs(2));
+    world.advance(secs(2));
     let back = world.camera(3, 1, 1);
     assert_eq!(
         (back.recorded_by, world.stage(1)),
@@ -73,7 +73,7 @@ fn without_a_standby_a_closed_connection_tells_a_dead_recorder_from_a_cut_line()
         for member in world.members.values_mut().filter(|_| closed) {
             member.node.handle_closed(died, &site(1), origin(1));
         }
-        world.pass(KNOWN_WITHIN);
+        world.advance(KNOWN_WITHIN);
         let now = world.camera(2, 1, 1);
         assert!(now.since <= died && now.since + secs(1) > died, "{now:?}");
         match now.recorded_by {
@@ -89,12 +89,12 @@ fn without_a_standby_a_closed_connection_tells_a_dead_recorder_from_a_cut_line()
 }
 
 #[test]
-fn a_connection_that_closes_while_the_recorder_beats_on_means_nothing() {
+fn a_closed_connection_is_ignored_while_heartbeats_continue() {
     let mut world = World::new(1, 3);
     let now = world.now;
     world.members.get_mut(&1).unwrap().node.handle_closed(now, &site(1), origin(1));
     for _ in 0..20 {
-        world.pass(ms(500));
+        world.advance(ms(500));
         assert_eq!(world.camera(1, 1, 1).recorded_by, RecordedBy::Site);
     }
 }
@@ -103,11 +103,11 @@ fn a_connection_that_closes_while_the_recorder_beats_on_means_nothing() {
 fn after_a_goodbye_a_recorder_counts_as_stopped_only_once_silent() {
     let mut world = World::new(1, 4);
     set_tier(&mut world, StandbyTier::None);
-    world.say_bye(1, origin(1), ShutdownNotice::Shutdown);
-    world.pass(secs(8));
+    world.announce_shutdown(1, origin(1), ShutdownNotice::Shutdown);
+    world.advance(secs(8));
     assert_eq!(world.camera(1, 1, 1).recorded_by, RecordedBy::Site);
     world.places.get_mut(&1).unwrap().alive = false;
-    world.pass(secs(3));
+    world.advance(secs(3));
     let why = not_recorded(&world.camera(1, 1, 1).recorded_by);
     assert_eq!(why, Some((OutageCause::Stopped, NoStandbyReason::TierNone)));
 }
@@ -121,7 +121,7 @@ fn recording_is_unknown_during_a_cut_and_continuous_afterwards() {
     place.cameras.clear();
     let cut = world.now;
     for _ in 0..240 {
-        world.pass(ms(500));
+        world.advance(ms(500));
         let now = world.camera(1, 1, 1);
         assert_eq!(not_recorded(&now.recorded_by), None, "the recorder lives");
     }
@@ -131,7 +131,7 @@ fn recording_is_unknown_during_a_cut_and_continuous_afterwards() {
     );
     let place = world.places.get_mut(&1).unwrap();
     (place.cameras, place.reaches) = ([1, 2].into(), [1, 2, 3].into());
-    world.pass(secs(1));
+    world.advance(secs(1));
     let now = world.camera(1, 1, 1);
     assert_eq!((now.recorded_by, now.since), (RecordedBy::Site, since));
 }
@@ -146,35 +146,35 @@ fn authority_alone_does_not_count_as_recording() {
     set_tier(&mut world, StandbyTier::None);
     assert_eq!(world.camera(1, 1, 1).recorded_by, RecordedBy::Site);
     world.places.get_mut(&1).unwrap().alive = false;
-    world.pass(KNOWN_WITHIN);
+    world.advance(KNOWN_WITHIN);
     assert_eq!((world.holder(1), world.is_recorded(1, 1)), (hub(1), false));
     let why = not_recorded(&world.camera(1, 1, 1).recorded_by);
     assert_eq!(why, Some((OutageCause::HostDown, NoStandbyReason::TierNone)));
 }
 
 #[test]
-fn nobody_records_a_site_that_was_given_up() {
+fn cameras_of_a_revoked_site_count_as_not_recorded() {
     let mut world = World::new(1, 7);
     world.places.get_mut(&1).unwrap().alive = false;
     world.until(secs(10), |world| world.stage(1) == AuthorityStage::Recording);
     world.commit(ControlCommand::RevokeSite { site: site(1), until: None });
-    world.pass(KNOWN_WITHIN);
+    world.advance(KNOWN_WITHIN);
     let why = not_recorded(&world.camera(1, 1, 1).recorded_by);
     assert_eq!(why, Some((OutageCause::Revoked, NoStandbyReason::Revoked)));
 }
 
 #[test]
-fn a_node_that_hears_less_learns_from_those_that_hear_more() {
+fn a_node_without_heartbeats_learns_camera_status_from_its_peers() {
     let mut world = World::new(1, 8);
     world.places.get_mut(&1).unwrap().reaches = [3].into();
     for _ in 0..240 {
-        world.pass(ms(500));
+        world.advance(ms(500));
         for node in 1..=3 {
             assert_eq!(world.camera(node, 1, 1).recorded_by, RecordedBy::Site, "node {node}");
         }
     }
     world.places.get_mut(&1).unwrap().alive = false;
-    world.pass(KNOWN_WITHIN);
+    world.advance(KNOWN_WITHIN);
     for node in 1..=3 {
         let recorded = world.camera(node, 1, 1).recorded_by;
         assert_eq!(recorded, RecordedBy::Standby(hub(1)), "what the dead said is not passed on for ever");
@@ -188,7 +188,7 @@ fn a_stuck_camera_is_not_recorded_though_its_recorder_says_so() {
     place.stuck = [1].into();
     place.cameras.clear();
     let stuck = world.now;
-    world.pass(KNOWN_WITHIN);
+    world.advance(KNOWN_WITHIN);
     let now = world.camera(1, 1, 1);
     let why = not_recorded(&now.recorded_by);
     assert_eq!(why, Some((OutageCause::Stalled, NoStandbyReason::CameraSilent(hub(1)))));
@@ -197,7 +197,7 @@ fn a_stuck_camera_is_not_recorded_though_its_recorder_says_so() {
 }
 
 #[test]
-fn in_a_drill_over_a_shadow_the_site_records_on() {
+fn the_site_keeps_recording_during_a_shadow_drill() {
     let mut world = World::new(1, 10);
     let order = DrillSpec {
         id: "x".into(),
@@ -209,13 +209,13 @@ fn in_a_drill_over_a_shadow_the_site_records_on() {
     world.commit(ControlCommand::BeginDrill { site: site(1), order });
     world.until(secs(10), |world| world.stage(1) == AuthorityStage::Recording);
     for _ in 0..80 {
-        world.pass(ms(500));
+        world.advance(ms(500));
         assert_eq!(world.camera(1, 1, 1).recorded_by, RecordedBy::Site);
     }
 }
 
 #[test]
-fn after_a_restart_every_camera_is_listed_and_a_dead_recorder_found_out() {
+fn a_restarted_node_lists_cameras_as_unknown_until_a_heartbeat_arrives() {
     let mut world = World::new(1, 11);
     let now = world.now;
     let member = world.members.get_mut(&2).unwrap();
@@ -224,13 +224,13 @@ fn after_a_restart_every_camera_is_listed_and_a_dead_recorder_found_out() {
     let cameras = member.node.cameras(now, &member.state, &site(1));
     assert_eq!(cameras.keys().collect::<Vec<_>>(), [&camera(&site(1), 1), &camera(&site(1), 2)]);
     assert!(cameras.values().all(|camera| matches!(camera.recorded_by, RecordedBy::Unknown(_))));
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.camera(2, 1, 1).recorded_by, RecordedBy::Site);
 }
 
 /// Random faults; a node that hears the site, or another that does, may be wrong for ten seconds after a change.
 #[test]
-fn no_camera_is_called_recorded_that_is_not_nor_the_reverse() {
+fn reported_camera_status_matches_reality_under_random_faults() {
     for seed in 0..60 {
         let mut world = World::new(1, seed);
         // For how long each node has been wrong about each camera.
@@ -239,7 +239,7 @@ fn no_camera_is_called_recorded_that_is_not_nor_the_reverse() {
         for _ in 0..40 {
             story.push(strike(&mut world));
             for _ in 0..world.random.random_range(1..60) {
-                world.pass(ms(500));
+                world.advance(ms(500));
                 for (node, c) in (1..=3).flat_map(|node| [(node, 1), (node, 2)]) {
                     let claim = match world.members[&node].up.then(|| world.camera(node, 1, c).recorded_by) {
                         Some(RecordedBy::Site | RecordedBy::Standby(_)) => Some(true),

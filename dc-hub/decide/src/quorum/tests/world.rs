@@ -23,7 +23,7 @@ use crate::time::BootInstant;
 
 /// A scheduled event.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum What {
+enum SimEvent {
     Beat(u64),
     StandbyBeat(u64),
     Probe(u64),
@@ -33,7 +33,7 @@ enum What {
     Elect(u64),
 }
 
-pub(super) struct Member {
+pub(super) struct SimNode {
     pub(super) node: QuorumNode,
     pub(super) state: ControlState,
     applied: usize,
@@ -41,7 +41,7 @@ pub(super) struct Member {
     pub(super) up: bool,
 }
 
-pub(super) struct Place {
+pub(super) struct SimSite {
     pub(super) alive: bool,
     pub(super) run: u8,
     number: u64,
@@ -60,10 +60,10 @@ pub(super) struct Place {
 pub(super) struct World {
     pub(super) now: BootInstant,
     pub(super) random: SmallRng,
-    queue: BinaryHeap<Reverse<(BootInstant, u64, What)>>,
+    queue: BinaryHeap<Reverse<(BootInstant, u64, SimEvent)>>,
     order: u64,
-    pub(super) members: BTreeMap<u64, Member>,
-    pub(super) places: BTreeMap<u64, Place>,
+    pub(super) members: BTreeMap<u64, SimNode>,
+    pub(super) places: BTreeMap<u64, SimSite>,
     pub(super) leader: Option<u64>,
     pub(super) log: Log,
     entries: Vec<(LogPosition, ControlCommand)>,
@@ -78,7 +78,7 @@ pub(super) struct World {
     standby_number: u64,
 }
 
-impl Place {
+impl SimSite {
     fn new(n: u64) -> Self {
         Self {
             alive: true,
@@ -125,7 +125,7 @@ impl World {
 
     pub(super) fn with(log: Log, seed: u64) -> Self {
         let mut random = SmallRng::seed_from_u64(seed);
-        let member = |n: u64| Member {
+        let member = |n: u64| SimNode {
             node: QuorumNode::new(NodeId(n), QuorumSettings::default(), BootInstant(0), n),
             state: log.state.clone(),
             applied: 0,
@@ -138,7 +138,7 @@ impl World {
             queue: BinaryHeap::new(),
             order: 0,
             members: (1..=3).map(|n| (n, member(n))).collect(),
-            places: names.iter().map(|n| (*n, Place::new(*n))).collect(),
+            places: names.iter().map(|n| (*n, SimSite::new(*n))).collect(),
             leader: None,
             log,
             entries: Vec::new(),
@@ -152,19 +152,19 @@ impl World {
         };
         for n in names {
             let (beat, probe) = (random.random_range(0..500), random.random_range(0..500));
-            world.at(ms(beat), What::Beat(n));
-            world.at(ms(beat), What::StandbyBeat(n));
-            world.at(ms(probe), What::Probe(n));
+            world.at(ms(beat), SimEvent::Beat(n));
+            world.at(ms(beat), SimEvent::StandbyBeat(n));
+            world.at(ms(probe), SimEvent::Probe(n));
         }
         for n in 1..=3 {
             world.pump(n);
         }
         world.elect(1);
-        world.pass(secs(60));
+        world.advance(secs(60));
         world
     }
 
-    pub(super) fn pass(&mut self, time: Duration) {
+    pub(super) fn advance(&mut self, time: Duration) {
         let until = self.now + time;
         while let Some(Reverse((at, _, _))) = self.queue.peek() {
             if *at > until {
@@ -182,7 +182,7 @@ impl World {
         let from = self.now;
         while !so(self) {
             assert!(self.now.since(from) < limit, "not within {limit:?}: {:#?}", self.stages());
-            self.pass(ms(10));
+            self.advance(ms(10));
         }
         self.now.since(from)
     }
@@ -209,7 +209,7 @@ impl World {
     pub(super) fn is_recorded(&self, n: u64, c: u64) -> bool {
         let place = &self.places[&n];
         let id = camera(&site(n), c);
-        let by_standby = |(h, member): (&u64, &Member)| {
+        let by_standby = |(h, member): (&u64, &SimNode)| {
             let known = member.state.site(&site(n)).unwrap();
             let here = member.up && known.authority.delegated_to() == Some(&hub(*h));
             here && place.cameras.contains(&c) && stands_by_with(known, &id)
@@ -218,7 +218,7 @@ impl World {
     }
 
     /// When authority over site `n` moved, and where to.
-    pub(super) fn moves(&self, n: u64) -> Vec<(BootInstant, HostId)> {
+    pub(super) fn authority_changes(&self, n: u64) -> Vec<(BootInstant, HostId)> {
         let moved = |(at, event): &(BootInstant, ControlEvent)| match event {
             ControlEvent::AuthorityMoved { site: name, host, .. } if *name == site(n) => {
                 Some((*at, host.clone()))
@@ -231,11 +231,16 @@ impl World {
     /// Somebody proposes; it is committed as soon as anything is.
     pub(super) fn commit(&mut self, command: ControlCommand) {
         self.proposals.push((self.leader.unwrap(), command));
-        self.happen(What::Commit(self.proposals.len() - 1));
+        self.happen(SimEvent::Commit(self.proposals.len() - 1));
     }
 
     /// The agent of site `n` says goodbye to every node.
-    pub(super) fn say_bye(&mut self, n: u64, origin: wire::OriginId, bye: crate::heartbeat::ShutdownNotice) {
+    pub(super) fn announce_shutdown(
+        &mut self,
+        n: u64,
+        origin: wire::OriginId,
+        bye: crate::heartbeat::ShutdownNotice,
+    ) {
         for to in 1..=3 {
             let member = self.members.get_mut(&to).unwrap();
             member.node.handle_goodbye(self.now, &site(n), origin, bye);
@@ -263,7 +268,7 @@ impl World {
         if self.leader == Some(n) {
             self.leader = None;
             let next = *self.members.iter().find(|(_, member)| member.up).unwrap().0;
-            self.at(vote, What::Elect(next));
+            self.at(vote, SimEvent::Elect(next));
         }
     }
 
@@ -273,25 +278,25 @@ impl World {
         self.catch_up(n);
     }
 
-    fn at(&mut self, after: Duration, what: What) {
+    fn at(&mut self, after: Duration, what: SimEvent) {
         self.order += 1;
         self.queue.push(Reverse((self.now + after, self.order, what)));
     }
 
-    fn happen(&mut self, what: What) {
+    fn happen(&mut self, what: SimEvent) {
         match what {
-            What::Beat(n) => self.beat(n),
-            What::StandbyBeat(n) => self.standby_beat(n),
-            What::Probe(n) => self.probe(n),
-            What::Timeout(n) => self.timeout(n),
-            What::Commit(proposal) => self.append(proposal),
-            What::Apply(n, index) => self.apply(n, index),
-            What::Elect(n) => self.elect(n),
+            SimEvent::Beat(n) => self.beat(n),
+            SimEvent::StandbyBeat(n) => self.standby_beat(n),
+            SimEvent::Probe(n) => self.probe(n),
+            SimEvent::Timeout(n) => self.timeout(n),
+            SimEvent::Commit(proposal) => self.append(proposal),
+            SimEvent::Apply(n, index) => self.apply(n, index),
+            SimEvent::Elect(n) => self.elect(n),
         }
     }
 
     fn beat(&mut self, n: u64) {
-        self.at(ms(500), What::Beat(n));
+        self.at(ms(500), SimEvent::Beat(n));
         let now = self.now;
         // The agent joins a drill as soon as it is in the log.
         let drilled =
@@ -322,7 +327,7 @@ impl World {
 
     /// The standby that has authority heartbeats too, as long as its host lives.
     fn standby_beat(&mut self, n: u64) {
-        self.at(ms(500), What::StandbyBeat(n));
+        self.at(ms(500), SimEvent::StandbyBeat(n));
         for h in 1..=3 {
             let member = &self.members[&h];
             let known = member.state.site(&site(n)).unwrap();
@@ -368,7 +373,7 @@ impl World {
 
     /// Every host that watches the cameras asks them and reports to everybody.
     fn probe(&mut self, n: u64) {
-        self.at(ms(500), What::Probe(n));
+        self.at(ms(500), SimEvent::Probe(n));
         for h in 1..=3 {
             let member = &self.members[&h];
             if !member.up || !member.state.probes_cameras_of(&site(n), &hub(h)) {
@@ -423,7 +428,7 @@ impl World {
         for n in [1, 2, 3] {
             let after =
                 if self.leader == Some(n) { Duration::ZERO } else { ms(self.random.random_range(5..60)) };
-            self.at(after, What::Apply(n, index));
+            self.at(after, SimEvent::Apply(n, index));
         }
     }
 
@@ -453,7 +458,7 @@ impl World {
                     if let Some(leader) = self.leader {
                         let delay = self.random.random_range(1.0..2.0) * self.log_delay.as_secs_f64();
                         self.proposals.push((leader, command));
-                        self.at(Duration::from_secs_f64(delay), What::Commit(self.proposals.len() - 1));
+                        self.at(Duration::from_secs_f64(delay), SimEvent::Commit(self.proposals.len() - 1));
                     }
                 }
                 QuorumAction::Hint(hint) => {
@@ -491,7 +496,7 @@ impl World {
         let wake = member.node.poll_timeout().max(now);
         if member.timeout.is_none_or(|at| wake < at || at < now) {
             member.timeout = Some(wake);
-            self.at(wake.since(now), What::Timeout(n));
+            self.at(wake.since(now), SimEvent::Timeout(n));
         }
     }
 }

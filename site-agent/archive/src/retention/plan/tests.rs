@@ -126,7 +126,7 @@ fn a_vault_frees_space_only_from_copies_that_another_vault_has() {
 }
 
 #[test]
-fn what_is_not_acked_stays_if_the_site_says_so() {
+fn the_keep_policy_preserves_unacked_footage() {
     let segments = [segment(0, 1, 0, 100, 30, false)];
     let keep = DeletionRules { unacked: UnackedPolicy::Keep, ..rules() };
     let kept = plan(&keep, &state(&segments, 0), segments.to_vec(), 9);
@@ -139,13 +139,13 @@ fn what_is_not_acked_stays_if_the_site_says_so() {
 }
 
 #[test]
-fn the_run_that_goes_on_is_newest_whatever_its_clock_said() {
+fn the_current_run_counts_as_newest_regardless_of_its_timestamps() {
     let segments = [segment(0, 9, 0, 90_000, 150, true), segment(0, 1, 7, 10, 150, true)];
     assert_eq!(seqs(&plan(&rules(), &state(&segments, 99), segments.to_vec(), 9)), [7]);
 }
 
 #[test]
-fn what_came_back_from_the_hub_goes_before_anything_recorded_here() {
+fn restored_footage_is_deleted_before_locally_recorded_footage() {
     let mut segments = [segment(0, 1, 0, 90_000, 150, true), segment(0, 2, 7, 10, 150, true)];
     assert_eq!(seqs(&plan(&rules(), &state(&segments, 99), segments.to_vec(), 9)), [0], "the oldest");
     segments[1].age.own = false;
@@ -257,7 +257,7 @@ proptest! {
 
     /// Holds that are over by a clock that nobody believes go on.
     #[test]
-    fn a_clock_in_doubt_ends_no_hold(segments in segments(), rules in any_rules(), free in 0u64..500) {
+    fn holds_do_not_expire_while_the_clock_is_untrusted(segments in segments(), rules in any_rules(), free in 0u64..500) {
         let (plans, ..) = run(&rules, measured(&segments, &rules, free, false), segments, 5);
         for (one, _) in plans.iter().flat_map(|plan| &plan.free) {
             prop_assert!(!rules.keeps(UnixMicros::MIN, &one.camera, one.start, one.end));
@@ -266,7 +266,7 @@ proptest! {
 
     /// Held footage doesn't count towards a camera's limit: the rest is freed as if it weren't there.
     #[test]
-    fn a_hold_takes_no_other_footage_with_it(segments in segments(), rules in any_rules()) {
+    fn a_hold_does_not_change_which_other_footage_is_deleted(segments in segments(), rules in any_rules()) {
         let rules = DeletionRules { marks: None, ..rules };
         let (_, _, left) = run(&rules, measured(&segments, &rules, 0, true), segments.clone(), 5);
         let keeps = |one: &&Segment| rules.keeps(NOW, &one.camera, one.start, one.end);
@@ -277,7 +277,7 @@ proptest! {
     }
 
     #[test]
-    fn in_the_end_every_rule_holds_or_nothing_more_may_go(
+    fn deletion_continues_until_all_limits_are_met_or_nothing_is_deletable(
         segments in segments(), rules in any_rules(), free in 0u64..500, good in any::<bool>(), most in 1usize..20,
     ) {
         let begin = measured(&segments, &rules, free, good);
@@ -353,7 +353,7 @@ proptest! {
 }
 
 #[test]
-fn each_disk_makes_its_own_room() {
+fn space_is_freed_per_disk() {
     let on = |disk, one: Segment| Segment { disk, ..one };
     let segments: Vec<_> =
         (0..8).map(|n| on(u32::from(n >= 4), segment(0, 1, n, 1000 - 10 * n, 30, true))).collect();
@@ -367,7 +367,7 @@ fn each_disk_makes_its_own_room() {
 }
 
 #[test]
-fn what_is_not_in_order_goes_for_room_and_for_its_age_only() {
+fn out_of_order_segments_are_deleted_only_for_space_or_age() {
     let behind = Segment { disk: 1, in_order: false, ..segment(0, 1, 5, 5, 30, true) };
     let segments = vec![segment(0, 1, 0, 100, 30, true), behind];
     let rules = DeletionRules {
@@ -379,7 +379,7 @@ fn what_is_not_in_order_goes_for_room_and_for_its_age_only() {
 }
 
 #[test]
-fn a_burst_displaces_nothing_that_came_in_lately() {
+fn a_burst_does_not_evict_recently_received_footage() {
     let policy = RetentionPolicy { bytes_max: Some(50), ..RetentionPolicy::default() };
     let rules = DeletionRules { policy, spared_for: HOUR, acked_by_hub: false, ..DeletionRules::default() };
     // Two old segments, one of this hour, and the burst.

@@ -37,7 +37,7 @@ impl VersionedState for Identity {}
 
 /// What was found in a folder.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Found {
+pub(super) enum FolderIdentity {
     /// A disk of some archive.
     Disk(Identity),
     /// An empty folder.
@@ -52,18 +52,18 @@ pub(super) fn new_id() -> String {
 }
 
 /// Examines a folder without changing anything.
-pub(super) fn identify(dir: &Path) -> Found {
+pub(super) fn identify(dir: &Path) -> FolderIdentity {
     match StateFile::new(dir.join(FILE)).load() {
-        Ok(Some(identity)) => Found::Disk(identity),
+        Ok(Some(identity)) => FolderIdentity::Disk(identity),
         Ok(None) => without_file(dir),
-        Err(error) => Found::Nothing(format!("can't read its {FILE}: {error}")),
+        Err(error) => FolderIdentity::Nothing(format!("can't read its {FILE}: {error}")),
     }
 }
 
-fn without_file(dir: &Path) -> Found {
+fn without_file(dir: &Path) -> FolderIdentity {
     let listed = match fs::read_dir(dir) {
         Ok(listed) => listed,
-        Err(error) => return Found::Nothing(format!("it is missing or can't be read: {error}")),
+        Err(error) => return FolderIdentity::Nothing(format!("it is missing or can't be read: {error}")),
     };
     // An interrupted start may have left an incomplete file.
     let nothing = |name: &str| name == LOST_AND_FOUND || name == PROBE || name.starts_with(FILE);
@@ -72,15 +72,15 @@ fn without_file(dir: &Path) -> Found {
             Ok(entry) if nothing(&entry.file_name().to_string_lossy()) => {}
             Ok(entry) => {
                 let name = entry.file_name();
-                return Found::Nothing(format!(
+                return FolderIdentity::Nothing(format!(
                     "it has no {FILE} and isn't empty (it contains `{}`), so it isn't a disk of this archive",
                     name.to_string_lossy()
                 ));
             }
-            Err(error) => return Found::Nothing(format!("can't list its contents: {error}")),
+            Err(error) => return FolderIdentity::Nothing(format!("can't list its contents: {error}")),
         }
     }
-    Found::Empty
+    FolderIdentity::Empty
 }
 
 /// Writes the file.

@@ -39,7 +39,7 @@ pub use status::DiskStatus;
 pub use watcher::{ArchiveOwner, watch};
 pub use written_off::{WriteOffError, WrittenOffDisk};
 
-use place::Registered;
+use place::RegisteredDisk;
 pub(super) use place::folders;
 
 /// The highest number of additional disks.
@@ -113,7 +113,7 @@ impl Disk {
     }
 
     /// May files be moved to their final path on it?
-    pub(super) fn is_ours(&self) -> bool {
+    pub(super) fn accepts_files(&self) -> bool {
         self.number == FIRST || self.state().pin.is_some()
     }
 
@@ -146,7 +146,7 @@ impl Disk {
         if self.number != FIRST && state.pin.take().is_some() {
             state.returning = false;
             why.clone_into(&mut state.why);
-            layout::forget_durable(&self.dir);
+            layout::forget_synced_folders(&self.dir);
             tracing::error!(
                 disk = %self.dir.display(), why,
                 "a disk of the archive has failed: recording continues on the other disks"
@@ -190,7 +190,7 @@ pub struct Disks {
     places: Vec<DiskConfig>,
     /// All disks that ever belonged to the archive.
     known: RwLock<BTreeMap<DiskNumber, Arc<Disk>>>,
-    registered: Mutex<Vec<Registered>>,
+    registered: Mutex<Vec<RegisteredDisk>>,
     /// Configured folders without a usable disk, and why.
     trouble: Mutex<BTreeMap<PathBuf, String>>,
     /// Locked while a disk is restored or written off.
@@ -227,7 +227,7 @@ impl Disks {
             look: Default::default(),
         };
         if !away {
-            for disk in disks.find_those(index, |_| true)? {
+            for disk in disks.find_available_disks(index, |_| true)? {
                 disks.use_disk(&disks.put(disk));
             }
         }
@@ -264,7 +264,7 @@ impl Disks {
         let on = |disk: &&Arc<Disk>| disk.number != FIRST && path.starts_with(&disk.dir);
         // After a disk was replaced, two have the same folder.
         let on: Vec<_> = known.values().filter(on).collect();
-        let ours = on.iter().find(|disk| disk.is_ours()).or(on.first());
+        let ours = on.iter().find(|disk| disk.accepts_files()).or(on.first());
         ours.map_or_else(|| self.first.clone(), |disk| Arc::clone(disk))
     }
 
@@ -286,7 +286,7 @@ impl Disks {
         for disk in self.in_use() {
             if disk.number != FIRST && !disk.is_there() {
                 disk.fail("it is missing");
-                self.look_now();
+                self.request_check();
             } else if disk.room.admits(bytes, SpaceReservation::Media) {
                 // If the free space is unknown, assume that there is little.
                 let free = disk.room.free_bytes().unwrap_or(1);
@@ -300,7 +300,7 @@ impl Disks {
     }
 
     /// Asks the monitoring thread to check the disks now.
-    pub(super) fn look_now(&self) {
+    pub(super) fn request_check(&self) {
         self.wake().look = true;
         self.look.1.notify_all();
     }

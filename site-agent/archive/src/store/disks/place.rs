@@ -9,7 +9,7 @@ use std::sync::{MutexGuard, PoisonError};
 
 use prost::Message;
 
-use super::identity::{self, Found, Identity, new_id};
+use super::identity::{self, FolderIdentity, Identity, new_id};
 use super::probe::probe;
 use super::{Disk, DiskConfig, DiskNumber, Disks, FIRST};
 use crate::store::index::Index;
@@ -17,7 +17,7 @@ use crate::store::{ArchiveError, Result, layout};
 
 /// A disk in the index.
 #[derive(Clone, Debug)]
-pub(super) struct Registered {
+pub(super) struct RegisteredDisk {
     pub(super) number: DiskNumber,
     id: String,
     pub(super) dir: PathBuf,
@@ -27,7 +27,7 @@ pub(super) struct Registered {
     pub(super) given_up: bool,
 }
 
-impl Registered {
+impl RegisteredDisk {
     fn row(&self) -> Vec<u8> {
         let (id, dir) = (self.id.clone(), self.dir.to_string_lossy().into_owned());
         Row { id, dir, marks: self.marks.clone(), given_up: self.given_up }.encode_to_vec()
@@ -48,12 +48,12 @@ struct Row {
 }
 
 /// All disks that ever belonged to the archive.
-pub(super) fn registered(index: &Index) -> Result<Vec<Registered>> {
+pub(super) fn registered(index: &Index) -> Result<Vec<RegisteredDisk>> {
     let damaged = |error: String| ArchiveError::Damaged("a disk".into(), error);
     let rows = index.disks()?.into_iter().map(|(number, row)| {
         let row = Row::decode(&*row).map_err(|error| damaged(error.to_string()))?;
         let Row { id, dir, marks, given_up } = row;
-        Ok(Registered { number, id, dir: dir.into(), marks, given_up })
+        Ok(RegisteredDisk { number, id, dir: dir.into(), marks, given_up })
     });
     rows.collect()
 }
@@ -70,7 +70,7 @@ pub(in crate::store) fn folders(
     let registered = registered(index)?;
     let last: Vec<_> = registered.iter().map(|one| one.dir.clone()).collect();
     for dir in if configured.is_empty() { &last } else { configured } {
-        if let Found::Disk(identity) = identity::identify(dir)
+        if let FolderIdentity::Disk(identity) = identity::identify(dir)
             && identity.archive == archive
             && let Some(one) = registered.iter().find(|one| one.id == identity.disk)
         {
@@ -90,7 +90,7 @@ pub(super) fn archive_id(index: &Index, dir: &Path, places: &[DiskConfig], sever
     }
     // The index was lost: take the id from the files on the disks.
     let beside = match identity::identify(dir) {
-        Found::Disk(identity) => Some(identity.archive),
+        FolderIdentity::Disk(identity) => Some(identity.archive),
         _ => None,
     };
     let as_new = index.ledgers()?.is_empty() && layout::list_files(&dir.join("media"))?.is_empty();
@@ -110,7 +110,7 @@ fn of_all(places: &[DiskConfig]) -> Option<String> {
     let ids: BTreeSet<_> = places
         .iter()
         .filter_map(|place| match identity::identify(&place.dir) {
-            Found::Disk(identity) => Some(identity.archive),
+            FolderIdentity::Disk(identity) => Some(identity.archive),
             _ => None,
         })
         .collect();
@@ -119,7 +119,7 @@ fn of_all(places: &[DiskConfig]) -> Option<String> {
 
 fn names(place: &DiskConfig, id: &str) -> bool {
     match identity::identify(&place.dir) {
-        Found::Disk(identity) => identity.archive == id,
+        FolderIdentity::Disk(identity) => identity.archive == id,
         _ => true,
     }
 }
@@ -127,7 +127,11 @@ fn names(place: &DiskConfig, id: &str) -> bool {
 impl Disks {
     /// Disks that have become available. They are used after their contents have been restored
     /// ([`super::restored`]).
-    pub(super) fn find_those(&self, index: &Index, may: impl Fn(&PathBuf) -> bool) -> Result<Vec<Disk>> {
+    pub(super) fn find_available_disks(
+        &self,
+        index: &Index,
+        may: impl Fn(&PathBuf) -> bool,
+    ) -> Result<Vec<Disk>> {
         let mut found = Vec::new();
         for place in &self.places {
             if self.in_use().iter().any(|disk| disk.dir == place.dir) || !may(&place.dir) {
@@ -135,7 +139,7 @@ impl Disks {
             }
             match self.take(index, place, &found) {
                 Ok(disk) => {
-                    self.trouble().remove(&place.dir);
+                    self.errors_by_dir().remove(&place.dir);
                     found.push(disk);
                 }
                 Err(why) => self.not_usable(&place.dir, why),
@@ -145,7 +149,7 @@ impl Disks {
     }
 
     fn not_usable(&self, dir: &Path, why: String) {
-        let before = self.trouble().insert(dir.to_owned(), why.clone());
+        let before = self.errors_by_dir().insert(dir.to_owned(), why.clone());
         if before.as_ref() != Some(&why) {
             tracing::error!(disk = %dir.display(), why, "can't use a disk of the archive: using the others");
         }
@@ -159,9 +163,9 @@ impl Disks {
     /// Takes a disk into use, or returns why it can't be used.
     fn take(&self, index: &Index, place: &DiskConfig, besides: &[Disk]) -> Result<Disk, String> {
         let identity = match identity::identify(&place.dir) {
-            Found::Disk(identity) => identity,
-            Found::Empty => self.begin(place, besides)?,
-            Found::Nothing(why) => return Err(why),
+            FolderIdentity::Disk(identity) => identity,
+            FolderIdentity::Empty => self.begin(place, besides)?,
+            FolderIdentity::Nothing(why) => return Err(why),
         };
         if identity.archive != self.archive {
             return Err(format!(
@@ -171,7 +175,7 @@ impl Disks {
         }
         let known = self.registered().iter().find(|one| one.id == identity.disk).cloned();
         let unlisted = known.is_none();
-        let known = known.unwrap_or_else(|| Registered {
+        let known = known.unwrap_or_else(|| RegisteredDisk {
             number: self.registered().iter().map(|one| one.number).max().unwrap_or(FIRST) + 1,
             id: identity.disk.clone(),
             dir: place.dir.clone(),
@@ -206,7 +210,7 @@ impl Disks {
         index: &Index,
         place: &DiskConfig,
         mut identity: Identity,
-        mut known: Registered,
+        mut known: RegisteredDisk,
     ) -> Result<Disk, String> {
         // Another process that uses the disk has locked the current file.
         let there = place.dir.join(identity::FILE).exists();
@@ -260,7 +264,7 @@ impl Disks {
         own.is_some() && others.all(|other| other != own)
     }
 
-    pub(super) fn trouble(&self) -> MutexGuard<'_, BTreeMap<PathBuf, String>> {
+    pub(super) fn errors_by_dir(&self) -> MutexGuard<'_, BTreeMap<PathBuf, String>> {
         self.trouble.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -268,12 +272,12 @@ impl Disks {
     pub(super) fn store_written_off(&self, index: &Index, number: DiskNumber) -> Result<()> {
         let mut registered = self.registered();
         let Some(one) = registered.iter_mut().find(|one| one.number == number) else { return Ok(()) };
-        index.put_disk(number, &Registered { given_up: true, ..one.clone() }.row())?;
+        index.put_disk(number, &RegisteredDisk { given_up: true, ..one.clone() }.row())?;
         one.given_up = true;
         Ok(())
     }
 
-    pub(super) fn registered(&self) -> MutexGuard<'_, Vec<Registered>> {
+    pub(super) fn registered(&self) -> MutexGuard<'_, Vec<RegisteredDisk>> {
         self.registered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -28,7 +28,7 @@ impl Archive {
     pub fn disk_status(&self) -> Vec<DiskStatus> {
         let disks = self.disks().all();
         let mut shown: Vec<_> = disks.iter().map(|disk| self.shown(disk)).collect();
-        for (dir, why) in self.disks().trouble().iter() {
+        for (dir, why) in self.disks().errors_by_dir().iter() {
             if !disks.iter().any(|disk| disk.dir() == dir) {
                 shown.push(DiskStatus {
                     dir: dir.display().to_string(),
@@ -56,7 +56,7 @@ impl Archive {
             free_bytes: disk.disk_space().free_bytes().ok().filter(|_| in_use),
             ballast_bytes: if in_use { disk.disk_space().ballast_bytes() } else { 0 },
             // Errors of the index are reported elsewhere.
-            away: if in_use { 0 } else { self.away_on(disk).unwrap_or(0) },
+            away: if in_use { 0 } else { self.unavailable_segment_count(disk).unwrap_or(0) },
         }
     }
 

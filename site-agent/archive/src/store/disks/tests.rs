@@ -145,7 +145,7 @@ fn segments_go_to_every_disk_and_are_found_after_a_restart() {
 }
 
 #[test]
-fn a_disk_that_goes_and_comes_back_costs_nothing_for_good() {
+fn a_temporarily_missing_disk_loses_no_footage() {
     let scene = Scene::new();
     let archive = scene.open();
     recorded(&archive);
@@ -193,7 +193,7 @@ fn a_disk_that_goes_and_comes_back_costs_nothing_for_good() {
 }
 
 #[test]
-fn what_is_on_a_disk_that_is_not_there_is_explained() {
+fn footage_on_a_missing_disk_is_shown_as_a_disk_lost_gap() {
     let scene = Scene::new();
     let archive = scene.open_at(&["second"]);
     let ledger = on_second(&scene, &archive);
@@ -303,7 +303,7 @@ fn a_failed_sync_on_an_extra_disk_disables_only_that_disk() {
 }
 
 #[test]
-fn what_was_open_when_a_disk_went_out_is_entered_when_it_is_back() {
+fn an_open_segment_is_recovered_when_its_disk_returns() {
     let scene = Scene::new();
     let archive = scene.open_at(&["second"]);
     let ledger = on_second(&scene, &archive);
@@ -328,7 +328,7 @@ fn what_was_open_when_a_disk_went_out_is_entered_when_it_is_back() {
 }
 
 #[test]
-fn a_lost_index_and_a_lost_first_disk_are_made_anew_from_all_there_are() {
+fn a_lost_index_or_first_disk_is_rebuilt_from_the_remaining_disks() {
     let scene = Scene::new();
     let archive = scene.open();
     recorded(&archive);
@@ -353,7 +353,7 @@ fn a_lost_index_and_a_lost_first_disk_are_made_anew_from_all_there_are() {
 }
 
 #[test]
-fn a_disk_that_was_not_there_when_the_index_was_lost_is_taken_in_later() {
+fn a_disk_missing_during_an_index_rebuild_is_indexed_when_it_returns() {
     let scene = Scene::new();
     let archive = scene.open_at(&["second"]);
     recorded(&archive);

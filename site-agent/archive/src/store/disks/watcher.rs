@@ -59,7 +59,7 @@ pub fn watch(archive: &Archive, owner: ArchiveOwner, workers: &Workers) -> Resul
 }
 
 /// How often a disk has failed recently, and when.
-pub(super) struct Trouble {
+pub(super) struct RecentFailures {
     times: u32,
     at: Instant,
 }
@@ -69,7 +69,7 @@ pub(super) struct DiskChecks {
     owner: ArchiveOwner,
     /// Disks whose failure is recorded in the index.
     away: BTreeSet<DiskNumber>,
-    pub(super) trouble: BTreeMap<PathBuf, Trouble>,
+    pub(super) trouble: BTreeMap<PathBuf, RecentFailures>,
 }
 
 impl DiskChecks {
@@ -103,12 +103,12 @@ impl DiskChecks {
             }
         }
         let now = wire::clock::now();
-        let may = |dir: &PathBuf, trouble: &BTreeMap<PathBuf, Trouble>| {
+        let may = |dir: &PathBuf, trouble: &BTreeMap<PathBuf, RecentFailures>| {
             trouble
                 .get(dir)
                 .is_none_or(|trouble| now.saturating_duration_since(trouble.at) >= wait(trouble.times))
         };
-        let tried = disks.find_those(&archive.inner.index, |dir| may(dir, &self.trouble))?;
+        let tried = disks.find_available_disks(&archive.inner.index, |dir| may(dir, &self.trouble))?;
         for disk in tried {
             let dir = disk.dir().to_owned();
             if let Err(error) = self.came_back(disk) {
@@ -140,7 +140,7 @@ impl DiskChecks {
 
     fn had_trouble(&mut self, dir: PathBuf) {
         let now = wire::clock::now();
-        let trouble = self.trouble.entry(dir).or_insert(Trouble { times: 0, at: now });
+        let trouble = self.trouble.entry(dir).or_insert(RecentFailures { times: 0, at: now });
         if now.saturating_duration_since(trouble.at) >= WELL {
             trouble.times = 0;
         }

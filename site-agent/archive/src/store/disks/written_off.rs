@@ -132,7 +132,7 @@ impl Archive {
 
 impl ChangeGroup<'_> {
     /// Of the entries in `among`, those on missing disks that may come back.
-    pub(in crate::store) fn coming_back(
+    pub(in crate::store) fn entries_on_missing_disks(
         &self,
         ledger: &LedgerId,
         away: RangeSet,

@@ -31,7 +31,7 @@ impl Index {
         options.set_iterate_upper_bound(time_key(site, stream, u8::MAX, to));
         let mut rows = self.db.raw_iterator_cf_opt(self.family("meta"), options);
         let mut found = Vec::new();
-        for (magnitude, earliest) in long_entries::reaching(from).skip(magnitude_min().into()) {
+        for (magnitude, earliest) in long_entries::earliest_starts(from).skip(magnitude_min().into()) {
             let end = time_key(site, stream, magnitude, to);
             rows.seek(time_key(site, stream, magnitude, earliest));
             while let Some((key, value)) = rows.item().filter(|(key, _)| *key < end.as_slice()) {

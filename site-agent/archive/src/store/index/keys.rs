@@ -24,7 +24,7 @@ pub(super) fn number_key(ledger: &LedgerId, number: SegmentNumber) -> Vec<u8> {
 }
 
 /// Parses the key of a segment.
-pub(super) fn segment_in(key: &[u8]) -> Option<(LedgerId, SegmentNumber)> {
+pub(super) fn parse_number_key(key: &[u8]) -> Option<(LedgerId, SegmentNumber)> {
     let (ledger, number) = key.split_last_chunk::<8>()?;
     Some((parse_ledger_key(ledger)?, SegmentNumber(u64::from_be_bytes(*number))))
 }

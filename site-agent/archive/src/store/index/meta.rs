@@ -3,7 +3,7 @@
 use rocksdb::{Direction, IteratorMode};
 use wire::{LedgerId, SegmentNumber, VaultId};
 
-use super::keys::{number, number_key, segment_in};
+use super::keys::{number, number_key, parse_number_key};
 use super::{Batch, Index};
 use crate::store::disk_number::DiskNumber;
 use crate::store::{ArchiveError, Result};
@@ -118,7 +118,8 @@ impl Index {
         may: impl Fn(&LedgerId, SegmentNumber) -> bool,
     ) -> Result<Vec<(LedgerId, SegmentNumber)>> {
         let prefix = [OUTDATED, &disk.to_be_bytes()].concat();
-        let rows = self.first_rows(&prefix, most, segment_in, |(ledger, number)| may(ledger, *number))?;
+        let rows =
+            self.first_rows(&prefix, most, parse_number_key, |(ledger, number)| may(ledger, *number))?;
         Ok(rows.into_iter().map(|(file, _)| file).collect())
     }
 
@@ -189,7 +190,7 @@ impl Index {
             let Some(rest) = key.strip_prefix(FREED).filter(|_| files.len() < most) else { break };
             let then = if value.is_empty() { FileDisposal::Delete } else { FileDisposal::Discard };
             let damaged = || ArchiveError::Damaged("a freed file".into(), format!("key {key:02x?}"));
-            let (ledger, number) = segment_in(rest).ok_or_else(damaged)?;
+            let (ledger, number) = parse_number_key(rest).ok_or_else(damaged)?;
             if may(&ledger, number)? {
                 files.push((ledger, number, then));
             }

@@ -127,7 +127,7 @@ mod tests {
         <d:XAddrs>https://10.0.0.5/x http://203.0.113.9:8000/onvif</d:XAddrs></d:ProbeMatch></d:ProbeMatches>";
 
     #[test]
-    fn a_device_is_where_its_answer_came_from() {
+    fn the_service_url_uses_the_source_address_of_the_response() {
         let device = parse_match(ANSWER, [10, 0, 0, 5].into()).unwrap();
         assert_eq!(device.service.as_str(), "http://10.0.0.5:8000/onvif");
         assert_eq!((device.name.as_str(), device.hardware.as_str()), ("Till 1", "M3&4"));

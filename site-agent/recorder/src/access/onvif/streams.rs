@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_is_at_the_device_and_without_credentials() {
+    fn stream_urls_use_the_device_host_and_drop_credentials() {
         let answer = "<t:Uri>rtsp://admin:secret@203.0.113.9:8554/cam?channel=1&amp;subtype=0</t:Uri>";
         let url = stream_url(answer, &"http://10.0.0.5/onvif".parse().unwrap()).unwrap();
         assert_eq!(url.as_str(), "rtsp://10.0.0.5:8554/cam?channel=1&subtype=0");

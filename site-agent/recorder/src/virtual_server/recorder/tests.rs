@@ -119,7 +119,7 @@ fn timeline_of_a_clock_set_by(by_us: i64) -> Vec<(i64, i64, String)> {
 }
 
 #[test]
-fn a_clock_that_is_set_leaves_no_time_unexplained_and_hides_nothing() {
+fn a_clock_step_leaves_no_unexplained_gap_and_hides_no_footage() {
     // Footage before the next keyframe has timestamps of the old clock.
     let expected = [(-S, 0, "NotScheduled"), (0, 3 * S, "Clock"), (3 * S, 6 * S, "recorded")];
     for by_us in [-7200 * S, 1200 * S] {

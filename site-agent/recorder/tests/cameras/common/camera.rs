@@ -25,7 +25,7 @@ pub(crate) struct CameraServer {
 
 /// A line of a camera's log: a frame that went out.
 #[derive(Clone, Debug, serde::Deserialize)]
-pub(crate) struct Logged {
+pub(crate) struct LoggedFrame {
     pub(crate) t: String,
     pub(crate) run: u32,
     pub(crate) n: u32,
@@ -88,11 +88,12 @@ impl CameraServer {
     }
 
     /// The frames of kind `t` (`video` or `audio`) that camera `name` sent in `run`.
-    pub(crate) fn log(&self, name: &str, t: &str, run: u32) -> Vec<Logged> {
+    pub(crate) fn log(&self, name: &str, t: &str, run: u32) -> Vec<LoggedFrame> {
         let text = std::fs::read_to_string(self.logs.path().join(format!("{name}.log"))).unwrap_or_default();
         let complete = &text[..text.rfind('\n').map_or(0, |end| end + 1)];
-        let lines =
-            complete.lines().map(|line| serde_json::from_str::<Logged>(line).expect("a line of the log"));
+        let lines = complete
+            .lines()
+            .map(|line| serde_json::from_str::<LoggedFrame>(line).expect("a line of the log"));
         lines.filter(|frame| frame.t == t && frame.run == run).collect()
     }
 }

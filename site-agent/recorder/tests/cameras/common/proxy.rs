@@ -9,7 +9,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 /// The faults to inject into each connection.
 #[derive(Clone, Default)]
-pub(crate) struct Meddling {
+pub(crate) struct ProxyFaults {
     /// In what the camera answers, this text is replaced by that one of the same length.
     pub(crate) replace: Option<(&'static str, &'static str)>,
     /// These packets of the first interleaved channel, counted from 0 in each connection, are lost.
@@ -65,7 +65,7 @@ fn renumber(packet: &mut [u8], by: u16) {
 
 /// The proxy's observations.
 #[derive(Clone, Default)]
-pub(crate) struct Seen {
+pub(crate) struct ProxyObservations {
     /// How many connections were made.
     pub(crate) connections: usize,
     /// The requests' methods, in order.
@@ -77,16 +77,16 @@ pub(crate) struct Seen {
 /// A listening proxy; ends when dropped.
 pub(crate) struct Proxy {
     port: u16,
-    seen: Arc<Mutex<Seen>>,
+    seen: Arc<Mutex<ProxyObservations>>,
     task: tokio::task::JoinHandle<()>,
 }
 
 impl Proxy {
     /// Listens at a free port for the camera server at `port`.
-    pub(crate) async fn start(port: u16, meddling: Meddling) -> Self {
+    pub(crate) async fn start(port: u16, meddling: ProxyFaults) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("listen");
         let own = listener.local_addr().expect("an address").port();
-        let seen = Arc::<Mutex<Seen>>::default();
+        let seen = Arc::<Mutex<ProxyObservations>>::default();
         let task = tokio::spawn(serve(listener, port, meddling, seen.clone()));
         Self { port: own, seen, task }
     }
@@ -95,7 +95,7 @@ impl Proxy {
         self.port
     }
 
-    pub(crate) fn seen(&self) -> Seen {
+    pub(crate) fn seen(&self) -> ProxyObservations {
         lock(&self.seen).clone()
     }
 }
@@ -106,11 +106,11 @@ impl Drop for Proxy {
     }
 }
 
-fn lock(seen: &Mutex<Seen>) -> MutexGuard<'_, Seen> {
+fn lock(seen: &Mutex<ProxyObservations>) -> MutexGuard<'_, ProxyObservations> {
     seen.lock().expect("no test panics while it counts")
 }
 
-async fn serve(listener: TcpListener, port: u16, meddling: Meddling, seen: Arc<Mutex<Seen>>) {
+async fn serve(listener: TcpListener, port: u16, meddling: ProxyFaults, seen: Arc<Mutex<ProxyObservations>>) {
     let mut connections = tokio::task::JoinSet::new(); // ends them with the proxy
     while let Ok((client, _)) = listener.accept().await {
         lock(&seen).connections += 1;
@@ -125,7 +125,7 @@ async fn requests(
     mut from: OwnedReadHalf,
     mut to: OwnedWriteHalf,
     hang_up_on: Option<&str>,
-    seen: Arc<Mutex<Seen>>,
+    seen: Arc<Mutex<ProxyObservations>>,
 ) {
     let mut pending = Vec::new();
     while from.read_buf(&mut pending).await.is_ok_and(|read| read > 0) {
@@ -142,13 +142,13 @@ async fn requests(
     }
 }
 
-fn note(request: &str, seen: &mut Seen) {
+fn note(request: &str, seen: &mut ProxyObservations) {
     let method = request.split(' ').next().unwrap_or_default();
     seen.log_ins += usize::from(method == "DESCRIBE" && request.contains("\r\nAuthorization:"));
     seen.methods.push(method.to_owned());
 }
 
-async fn answers(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, meddling: Meddling) {
+async fn answers(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, meddling: ProxyFaults) {
     let (mut pending, mut packets, mut counts) = (Vec::new(), 0, [0_usize; 256]);
     let (mut ended, mut begins) = (0, true);
     while from.read_buf(&mut pending).await.is_ok_and(|read| read > 0) {

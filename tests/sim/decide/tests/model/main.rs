@@ -66,7 +66,7 @@ fn two_sites_side_by_side() {
 }
 
 #[test]
-fn each_rule_is_missed_when_it_is_off() {
+fn disabling_any_rule_violates_an_invariant() {
     for mutant in [
         Mutant::SkipEpochCheck,
         Mutant::OneVoteIsEnough,
@@ -101,7 +101,7 @@ fn origins_and_tails_lose_nothing_that_either_side_had() {
 /// A power cut takes a fragment that the site had not synced and the hub had journaled. The next run recovers
 /// the rest and says so. Salvaging only what no entry speaks of forgets the hub's last fragment.
 #[test]
-fn a_tail_that_reaches_further_than_its_entry_has_to_be_salvaged_too() {
+fn a_tail_longer_than_its_entry_must_be_salvaged() {
     let checker = Tails(Salvage::Unknown).checker().target_max_depth(12).spawn_bfs().join();
     let path = checker.discovery(tail::KEPT).expect("the fragment is lost");
     println!("{:?}", path.into_actions());

@@ -41,7 +41,7 @@ pub(crate) struct Reached {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct World {
     state: ControlState,
-    backup: Option<Arc<(ControlState, Vec<Arc<Past>>)>>,
+    backup: Option<Arc<(ControlState, Vec<Arc<SiteHistory>>)>>,
     pub(crate) restores: u8,
     term: u64,
     /// The term of the last committed entry: nothing of an earlier one comes after it.
@@ -50,7 +50,7 @@ pub(crate) struct World {
     membership: u8,
     memberships: bool,
     /// Shared with the world before until they change: most steps are refused.
-    sites: Vec<Arc<Past>>,
+    sites: Vec<Arc<SiteHistory>>,
     pub(crate) reached: Reached,
     /// The violated invariant, if any.
     pub(crate) wrong: Option<&'static str>,
@@ -58,7 +58,7 @@ pub(crate) struct World {
 
 /// The observed history of one site.
 #[derive(Clone, Debug, PartialEq)]
-struct Past {
+struct SiteHistory {
     rounds: Vec<VoteRound>,
     epochs: Vec<Epoch>,
     given: BTreeMap<Epoch, HostId>,
@@ -171,7 +171,7 @@ impl World {
         }
         for n in 1..=sites {
             let epoch = world.state.site(&site(n)).unwrap().epoch;
-            world.sites.push(Arc::new(Past {
+            world.sites.push(Arc::new(SiteHistory {
                 rounds: Vec::new(),
                 epochs: vec![epoch],
                 given: [(epoch, home(n))].into(),
@@ -198,11 +198,11 @@ impl World {
         self.backup.is_some()
     }
 
-    fn past(&self, n: u64) -> &Past {
+    fn past(&self, n: u64) -> &SiteHistory {
         &self.sites[usize::try_from(n - 1).unwrap()]
     }
 
-    fn past_mut(&mut self, n: u64) -> &mut Past {
+    fn past_mut(&mut self, n: u64) -> &mut SiteHistory {
         Arc::make_mut(&mut self.sites[usize::try_from(n - 1).unwrap()])
     }
 
@@ -494,7 +494,7 @@ impl Hash for World {
     }
 }
 
-impl Past {
+impl SiteHistory {
     fn hash_beside<H: Hasher>(&self, state: &ControlState, at: usize, hasher: &mut H) {
         let Some(known) = state.site(&site(at as u64 + 1)) else { return };
         let rank = |epoch: Epoch| self.given.keys().filter(|given| **given < epoch).count();

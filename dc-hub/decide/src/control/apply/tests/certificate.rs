@@ -65,7 +65,7 @@ fn a_seen_certificate_is_revoked_regardless_of_its_issue_time() {
 
 /// The cameras are still there when the recorder is gone.
 #[test]
-fn the_standby_takes_over_from_a_stolen_machine_and_gives_back_to_the_next() {
+fn a_standby_takes_over_a_revoked_site_and_fails_back_to_its_new_machine() {
     let mut log = Log::fleet(1);
     log.must(config(100, 7, None));
     log.must(revoke(200));
@@ -80,7 +80,7 @@ fn the_standby_takes_over_from_a_stolen_machine_and_gives_back_to_the_next() {
 }
 
 #[test]
-fn a_stolen_machine_hosts_nobody_until_another_has_its_place() {
+fn a_revoked_machine_cannot_be_a_standby_until_it_is_replaced() {
     let mut log = Log::fleet(2);
     log.must(config(100, 7, Some(3)));
     let cameras = log.state.site(&site(2)).unwrap().cameras.clone();
@@ -114,7 +114,7 @@ fn a_stolen_machine_hosts_nobody_until_another_has_its_place() {
 }
 
 #[test]
-fn passwords_count_as_known_until_they_are_changed_at_the_new_machine() {
+fn passwords_stay_exposed_until_changed_on_the_new_machine() {
     let mut log = Log::fleet(1);
     log.must(config(100, 1_000_000, Some(3)));
     log.must(revoke(200));
@@ -156,7 +156,7 @@ fn revisions_cannot_be_exhausted_and_restart_with_a_new_certificate() {
 }
 
 #[test]
-fn an_approval_to_restore_is_for_one_certificate_and_has_an_end() {
+fn a_restore_approval_covers_one_certificate_and_expires() {
     let mut log = Log::fleet(1);
     log.must(config(100, 7, None));
     let approve = |day: i64| ControlCommand::AllowRestore {
@@ -191,7 +191,7 @@ fn remove(day: i64) -> ControlCommand {
 }
 
 #[test]
-fn nobody_stands_by_for_a_site_that_was_removed_and_a_new_certificate_brings_it_back() {
+fn a_removed_site_has_no_standby_until_it_returns_with_a_new_certificate() {
     let mut log = Log::fleet(2);
     log.must(ControlCommand::SetVault { site: site(1), node: NodeId(2) });
     log.must(config(100, 7, Some(3)));

@@ -35,7 +35,7 @@ fn running(log: &Log) -> u64 {
 }
 
 #[test]
-fn a_drill_begins_is_over_and_ends() {
+fn a_drill_finishes_only_after_its_simulated_failure_ends() {
     let mut log = Log::fleet(1);
     log.time = UnixMicros(7);
     log.must(drill(DrillKind::Recorder, true));
@@ -74,7 +74,7 @@ fn a_drill_begins_is_over_and_ends() {
 }
 
 #[test]
-fn a_drill_begins_only_where_all_is_well() {
+fn a_drill_is_refused_unless_its_preconditions_hold() {
     let refused = |prepare: &dyn Fn(&mut Log), why: CommandRefusal| {
         let mut log = Log::fleet(2);
         prepare(&mut log);
@@ -153,7 +153,7 @@ fn commands_for_another_drill_are_ignored_and_a_revoked_site_has_none() {
 }
 
 #[test]
-fn a_drill_through_which_more_than_one_node_led_is_interrupted_and_not_good() {
+fn a_leader_change_interrupts_and_fails_a_drill() {
     let quiet = |log: &mut Log| log.must(over(running(log), None));
     for when in 0..3 {
         let mut log = Log::fleet(1);
@@ -189,7 +189,7 @@ fn a_drill_counts_as_unreported_until_its_result_arrives() {
 }
 
 #[test]
-fn a_sites_operator_refuses_drills_and_the_others_go_on() {
+fn a_drill_policy_restricts_only_its_own_site() {
     let allow = |allowed| ControlCommand::AllowDrills { site: site(1), allowed };
     let mut log = Log::fleet(2);
     assert_eq!(log.apply(allow(DrillPolicy::All)), Err(CommandRefusal::NoChange));

@@ -146,7 +146,7 @@ fn a_hold_expires_only_when_the_log_time_agrees() {
 
 /// A revoked site's footage is evidence like any other's; nobody is left to confirm.
 #[test]
-fn what_the_hub_has_of_a_revoked_site_can_be_held_and_let_go() {
+fn holds_on_a_revoked_site_need_no_confirmation() {
     let mut log = Log::fleet(1);
     log.must(ControlCommand::RevokeSite { site: site(1), until: None });
     log.must(place(1, order("theft")));
@@ -169,7 +169,7 @@ fn holds_from_a_restored_log_supersede_earlier_ones() {
 }
 
 #[derive(Clone, Debug)]
-enum Act {
+enum HoldAction {
     Place(u8),
     Release(u8),
     Over(u8),
@@ -177,12 +177,12 @@ enum Act {
     Keep(usize),
 }
 
-fn act() -> impl Strategy<Value = Act> {
+fn act() -> impl Strategy<Value = HoldAction> {
     prop_oneof![
-        4 => (0..40u8).prop_map(Act::Place),
-        3 => any::<u8>().prop_map(Act::Release),
-        1 => any::<u8>().prop_map(Act::Over),
-        4 => (0..3usize).prop_map(Act::Keep),
+        4 => (0..40u8).prop_map(HoldAction::Place),
+        3 => any::<u8>().prop_map(HoldAction::Release),
+        1 => any::<u8>().prop_map(HoldAction::Over),
+        4 => (0..3usize).prop_map(HoldAction::Keep),
     ]
 }
 
@@ -203,13 +203,13 @@ proptest! {
             };
             let before = digest(&log, 1);
             let done = match act {
-                Act::Place(n) => log.apply(place(1, order(&n.to_string()))),
-                Act::Release(n) => { let id = some(n); log.apply(release(1, id)) }
-                Act::Over(n) => {
+                HoldAction::Place(n) => log.apply(place(1, order(&n.to_string()))),
+                HoldAction::Release(n) => { let id = some(n); log.apply(release(1, id)) }
+                HoldAction::Over(n) => {
                     let hold = HoldId(some(n));
                     log.apply(ControlCommand::ExpireHold { site: site(1), hold })
                 }
-                Act::Keep(ago) => {
+                HoldAction::Keep(ago) => {
                     let word = sent_digests[sent_digests.len().saturating_sub(1 + ago)];
                     let done = log.apply(kept(1, word));
                     prop_assert!(done.is_err() || word == before, "an old word confirmed something");

@@ -28,7 +28,7 @@ fn a_node_id_is_given_once() {
 }
 
 #[test]
-fn the_next_best_node_watches_too() {
+fn the_next_best_node_is_the_backup_prober() {
     let mut log = Log::fleet(2);
     assert_eq!(log.state.backup_prober(&site(1)), Some(&hub(2)), "beside hub-1, which has the place");
     let spec = SiteSpec { prefer: vec![hub(3)], ..site_spec(1) };
@@ -50,7 +50,7 @@ fn the_next_best_node_watches_too() {
 }
 
 #[test]
-fn a_host_stands_by_only_where_it_may() {
+fn an_ineligible_host_is_refused_as_standby() {
     let mut log = Log::fleet(2);
     assert_eq!(refused_for(&mut log, 1, home(2)), IneligibleReason::OtherSite);
     assert_eq!(refused_for(&mut log, 1, home(1)), IneligibleReason::HasAuthority);
@@ -73,7 +73,7 @@ fn a_host_stands_by_only_where_it_may() {
 }
 
 #[test]
-fn a_node_that_lost_its_disk_comes_back_under_its_name_and_nobody_else_takes_it() {
+fn a_host_name_is_reusable_only_after_its_node_is_removed() {
     let mut log = Log::fleet(1);
     let as_node =
         |n| ControlCommand::SetHost { host: hub(1), spec: host_spec(HostKind::Node(NodeId(n)), "dc-1", 20) };
@@ -94,7 +94,7 @@ fn a_node_that_lost_its_disk_comes_back_under_its_name_and_nobody_else_takes_it(
 }
 
 #[test]
-fn places_are_admitted_within_capacity_and_kept_while_a_standby_is_at_work() {
+fn standby_assignments_respect_capacity_and_are_kept_during_takeover() {
     let mut log = Log::fleet(1);
     log.must(ControlCommand::SetHost { host: hub(1), spec: host_spec(HostKind::Node(NodeId(1)), "dc-1", 2) });
     log.add_site(2);
@@ -149,7 +149,7 @@ fn no_site_reserves_all_the_room_of_a_host() {
 }
 
 #[test]
-fn a_draining_host_keeps_what_it_has_and_gets_nothing_new() {
+fn a_draining_host_keeps_its_sites_and_gets_no_new_ones() {
     let mut log = Log::fleet(1);
     log.add_site(2);
     let mut spec = host_spec(HostKind::Node(NodeId(1)), "dc-1", 20);
@@ -179,7 +179,7 @@ fn a_revoked_site_or_host_stays_so() {
 }
 
 #[test]
-fn a_configuration_only_gets_newer_and_a_home_never_moves() {
+fn stale_configurations_and_changes_of_the_home_host_are_refused() {
     let mut log = Log::fleet(2);
     let cameras = log.state.site(&site(1)).unwrap().cameras.clone();
     let old = log.apply(ControlCommand::SetSiteConfig {
@@ -290,7 +290,7 @@ fn votes_of_a_revoked_node_are_ignored() {
 }
 
 #[test]
-fn sites_whose_passwords_a_revoked_node_may_have_need_new_ones_until_all_are_changed() {
+fn revoking_a_node_marks_passwords_exposed_until_all_are_changed() {
     let mut log = Log::fleet(2);
     configured(&mut log, 1, 5, Some(0));
     let events = log.must(ControlCommand::RevokeHost { host: hub(2) });
@@ -309,7 +309,7 @@ fn sites_whose_passwords_a_revoked_node_may_have_need_new_ones_until_all_are_cha
 }
 
 #[test]
-fn a_witness_never_had_a_password() {
+fn revoking_a_witness_exposes_no_passwords() {
     let mut log = Log::fleet(1);
     configured(&mut log, 1, 2, Some(0));
     log.must(ControlCommand::AddNode { node: NodeId(9), role: NodeRole::Witness });
@@ -362,7 +362,7 @@ fn a_declared_colocated_host_may_forward_and_stand_by() {
 }
 
 #[test]
-fn a_neighbour_whose_footage_does_not_arrive_loses_its_place_until_some_does() {
+fn a_colocated_host_is_ineligible_while_its_footage_does_not_arrive() {
     let mut log = Log::fleet(2);
     let footage = |arrives| ControlCommand::ReportFootage { site: site(1), host: home(2), arrives };
     let refused = Err(CommandRefusal::NotColocated { site: site(1), host: home(2) });

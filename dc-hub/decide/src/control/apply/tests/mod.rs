@@ -2,8 +2,8 @@
 
 mod certificate;
 mod drill;
+mod failback;
 mod holds;
-mod home;
 mod join;
 mod members;
 mod random;

@@ -19,21 +19,21 @@ use crate::fixtures::{camera, origin};
 enum Step {
     /// With the true holder, or the false one.
     Suspect(u64, bool),
-    Silent(u64, u64, Age),
-    Heard(u64, u64, Age),
-    Lost(u64, Age, Age, u64, u64),
-    Dark(u64, Age, Age, u64),
-    Person(u64, Age, u64),
-    Planned(u64, Age),
+    Silent(u64, u64, Staleness),
+    Heard(u64, u64, Staleness),
+    Lost(u64, Staleness, Staleness, u64, u64),
+    Dark(u64, Staleness, Staleness, u64),
+    Person(u64, Staleness, u64),
+    Planned(u64, Staleness),
     Declare(u64, bool),
-    Heal(u64, Age),
-    Relapse(u64, Age),
-    Failback(u64, Age),
-    Return(u64, Age, u64),
+    Heal(u64, Staleness),
+    Relapse(u64, Staleness),
+    Failback(u64, Staleness),
+    Return(u64, Staleness, u64),
     Members(u8),
     NewTerm,
     Recover(u64),
-    Seen(u64, Age),
+    Seen(u64, Staleness),
     Place(u64, u64),
     Drill(u64),
     DrillEnd(u64, bool),
@@ -47,13 +47,13 @@ enum Step {
 
 /// Is a round or epoch named that is in force, or one that was?
 #[derive(Clone, Copy, Debug)]
-enum Age {
+enum Staleness {
     Now,
     Before,
 }
 
-fn age() -> impl Strategy<Value = Age> {
-    prop_oneof![5 => Just(Age::Now), 1 => Just(Age::Before)]
+fn age() -> impl Strategy<Value = Staleness> {
+    prop_oneof![5 => Just(Staleness::Now), 1 => Just(Staleness::Before)]
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -120,20 +120,20 @@ impl World {
         Self { log, rounds: BTreeMap::new(), epochs, given, removed: BTreeSet::new(), activations: 0 }
     }
 
-    fn round(&self, n: u64, age: Age) -> VoteRound {
+    fn round(&self, n: u64, age: Staleness) -> VoteRound {
         let rounds = self.rounds.get(&n).map_or(&[][..], |rounds| rounds);
         let back = match age {
-            Age::Now => 1,
-            Age::Before => 2,
+            Staleness::Now => 1,
+            Staleness::Before => 2,
         };
         rounds.len().checked_sub(back).map_or(VoteRound(0), |at| rounds[at])
     }
 
-    fn epoch(&self, n: u64, age: Age) -> Epoch {
+    fn epoch(&self, n: u64, age: Staleness) -> Epoch {
         let epochs = &self.epochs[&n];
         match age {
-            Age::Now => self.log.epoch(n),
-            Age::Before => epochs[epochs.len().saturating_sub(2)],
+            Staleness::Now => self.log.epoch(n),
+            Staleness::Before => epochs[epochs.len().saturating_sub(2)],
         }
     }
 
@@ -328,7 +328,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 512, ..ProptestConfig::default() })]
 
     #[test]
-    fn one_authority_per_epoch_no_way_back_no_verdict_without_a_majority(
+    fn random_logs_preserve_the_authority_and_majority_invariants(
         steps in prop::collection::vec(step(), 1..250)
     ) {
         let mut world = World::new();

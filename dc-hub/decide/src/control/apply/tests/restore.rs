@@ -10,7 +10,7 @@ fn recover(salt: u64) -> ControlCommand {
 }
 
 #[test]
-fn a_restored_log_is_above_every_epoch_and_deletes_nothing_until_a_person_looked() {
+fn a_restore_raises_epochs_and_suspends_deletion_until_confirmed() {
     let mut log = Log::fleet(2);
     let away = activate(&mut log, 1);
     suspect(&mut log, 2);
@@ -40,7 +40,7 @@ fn two_restores_of_one_backup_never_give_one_epoch_to_two_hosts() {
 }
 
 #[test]
-fn a_site_that_saw_more_raises_its_own_epoch_and_nobody_elses() {
+fn a_foreign_epoch_raises_only_the_reporting_sites_epoch() {
     let mut log = Log::fleet(2);
     let shown = Epoch { generation: Generation { count: 5, salt: 3 }, n: 40 };
     let other = log.epoch(2);

@@ -12,7 +12,7 @@ fn stage(log: &Log, n: u64) -> AuthorityStage {
 }
 
 #[test]
-fn a_majority_and_answering_cameras_move_authority_and_say_why() {
+fn a_majority_with_answering_cameras_moves_authority_and_records_the_reason() {
     let mut log = Log::fleet(1);
     let (round, before) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, round, 2));
@@ -53,7 +53,7 @@ fn a_duplicate_vote_counts_once() {
 }
 
 #[test]
-fn a_beat_before_the_verdict_wins_and_one_after_it_is_too_late() {
+fn a_heartbeat_prevents_a_takeover_only_before_the_verdict() {
     let mut log = Log::fleet(2);
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, round, 1));
@@ -119,7 +119,7 @@ fn a_verdict_decided_under_another_epoch_is_refused() {
 }
 
 #[test]
-fn both_sets_are_asked_while_the_membership_is_joint() {
+fn a_verdict_under_joint_membership_needs_both_majorities() {
     let mut log = Log::fleet(1);
     for n in 4..=5 {
         log.must(ControlCommand::AddNode { node: NodeId(n), role: NodeRole::Witness });
@@ -153,7 +153,7 @@ fn membership_is_evaluated_at_the_verdict_not_at_the_vote() {
 }
 
 #[test]
-fn a_node_id_that_comes_back_is_in_the_denominator_and_never_counts() {
+fn a_reused_node_id_counts_as_a_voter_but_its_votes_are_refused() {
     let mut log = Log::fleet(1);
     log.must(ControlCommand::Membership(Membership::of([1, 2].map(NodeId))));
     let events = log.must(ControlCommand::Membership(Membership::of([1, 2, 3].map(NodeId))));
@@ -165,7 +165,7 @@ fn a_node_id_that_comes_back_is_in_the_denominator_and_never_counts() {
 }
 
 #[test]
-fn nothing_is_activated_where_nothing_can_be_recorded() {
+fn a_takeover_is_refused_if_no_camera_answers() {
     let mut log = Log::fleet(1);
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
     log.must(silent(1, round, 1));
@@ -181,7 +181,7 @@ fn nothing_is_activated_where_nothing_can_be_recorded() {
 }
 
 #[test]
-fn a_dark_site_keeps_its_epoch_and_turns_into_a_lost_recorder_when_a_camera_answers() {
+fn a_dark_site_keeps_its_epoch_until_a_camera_answers() {
     // A site behind a cut WAN for 20 s: armed, then the WAN heals. Nothing it did meanwhile may be fenced.
     let mut log = Log::fleet(1);
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
@@ -226,7 +226,7 @@ fn a_dark_site_without_a_host_alerts_once_per_round() {
 }
 
 #[test]
-fn frozen_sites_are_not_armed_and_their_cameras_may_still_save_them() {
+fn frozen_sites_are_not_armed_but_are_taken_over_if_cameras_answer() {
     let mut log = Log::fleet(3);
     log.must(ControlCommand::Freeze { sites: (1..=3).map(site).collect(), total_sites: 3 });
     let (round, epoch) = (suspect(&mut log, 1), log.epoch(1));
@@ -241,7 +241,7 @@ fn frozen_sites_are_not_armed_and_their_cameras_may_still_save_them() {
 }
 
 #[test]
-fn only_the_recorder_with_authority_is_asked_about() {
+fn a_round_opens_only_for_the_recorder_with_authority() {
     let mut log = Log::fleet(1);
     let refused = log.apply(ControlCommand::OpenRound { site: site(1), holder: hub(1), answers: None });
     assert!(matches!(refused, Err(CommandRefusal::NoAuthority { .. })));

@@ -46,7 +46,7 @@ fn op() -> impl Strategy<Value = Op> {
 }
 
 /// The reference model of a file.
-struct Plain {
+struct ReferenceFile {
     inode: Inode,
     bytes: Vec<u8>,
     synced: Vec<u8>,
@@ -55,7 +55,7 @@ struct Plain {
     changed: bool,
 }
 
-impl Plain {
+impl ReferenceFile {
     fn sync(&mut self) {
         self.synced.clone_from(&self.bytes);
         (self.shortest, self.changed) = (self.bytes.len(), false);
@@ -94,7 +94,7 @@ impl Plain {
 struct Pair {
     model: Model,
     folders: Vec<Inode>,
-    files: Vec<Plain>,
+    files: Vec<ReferenceFile>,
     names: BTreeMap<Slot, usize>,
     /// The files that each unsynced name may refer to after a power cut.
     may: BTreeMap<Slot, BTreeSet<Option<usize>>>,
@@ -166,7 +166,7 @@ impl Pair {
             Op::SyncAll => {
                 self.model.sync_all();
                 self.may.clear();
-                self.files.iter_mut().for_each(Plain::sync);
+                self.files.iter_mut().for_each(ReferenceFile::sync);
                 Ok(())
             }
             Op::Cut(seed) => self.cut(seed),
@@ -182,7 +182,7 @@ impl Pair {
         }
         let inode = created.map_err(|refusal| TestCaseError::fail(format!("{refusal:?}")))?;
         let (bytes, synced) = (Vec::new(), Vec::new());
-        self.files.push(Plain { inode, bytes, synced, shortest: 0, changed: false });
+        self.files.push(ReferenceFile { inode, bytes, synced, shortest: 0, changed: false });
         self.name(slot, Some(self.files.len() - 1));
         Ok(())
     }

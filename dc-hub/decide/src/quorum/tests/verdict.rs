@@ -87,13 +87,13 @@ fn the_first_matching_rule_decides() {
 }
 
 #[test]
-fn both_sets_count_while_joint() {
+fn the_verdict_is_undecided_without_both_joint_majorities() {
     let tallies = vec![VoteTally { said: 2, voters: 3 }, VoteTally { said: 1, voters: 3 }];
     assert_eq!(site_verdict(&VerdictInputs { tallies, ..lost() }), SiteVerdict::Undecided);
 }
 
 #[test]
-fn silence_alone_does_not_accuse_on_a_path_that_has_just_reopened() {
+fn silence_alone_is_undecided_on_a_path_that_has_just_reopened() {
     // Two voters said Silent after 15 s of nothing; one second later the WAN is back, and cameras answer first.
     let alone = ObservedSilence { evidence: SilenceEvidence::SilenceOnly, ..quiet() };
     let votes = [(NodeId(1), quiet()), (NodeId(2), alone)].into();
@@ -110,8 +110,8 @@ fn a_camera_that_stalls_is_recorded_by_the_standby_and_authority_stays() {
     let took = world.until(secs(30), |world| !assisted(world).is_empty());
     assert!(took <= secs(7), "{took:?}");
     assert_eq!(world.last_verdicts[&1], SiteVerdict::SomeCamerasStalled);
-    world.pass(secs(600));
-    assert_eq!((world.stage(1), world.moves(1).len()), (AuthorityStage::Home, 0));
+    world.advance(secs(600));
+    assert_eq!((world.stage(1), world.authority_changes(1).len()), (AuthorityStage::Home, 0));
     world.places.get_mut(&1).unwrap().stuck.clear();
     let took = world.until(secs(60), |world| assisted(world).is_empty());
     assert!(took >= secs(9), "it must have been well for a while: {took:?}");

@@ -5,7 +5,7 @@ use rand::rngs::SmallRng;
 
 /// The faults injected during and after one run.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Troubles {
+pub(super) struct Faults {
     /// Limits free space to this many bytes, near the reserves for recording, indexing and freeing.
     pub(super) room: Option<u64>,
     /// One sync is blocked and then released.
@@ -16,7 +16,7 @@ pub(super) struct Troubles {
     pub(super) put_back: bool,
 }
 
-impl Troubles {
+impl Faults {
     pub(super) fn draw(chance: &mut SmallRng) -> Self {
         Self {
             room: chance.random_ratio(1, 6).then(|| chance.random_range(3 << 20..10 << 20)),

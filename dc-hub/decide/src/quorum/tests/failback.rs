@@ -18,18 +18,18 @@ fn away(seed: u64) -> World {
     let mut world = World::new(1, seed);
     world.places.get_mut(&1).unwrap().alive = false;
     world.until(secs(10), |world| world.stage(1) == AuthorityStage::Recording);
-    world.pass(secs(10));
+    world.advance(secs(10));
     world
 }
 
 fn bye(world: &mut World, bye: ShutdownNotice) {
-    world.say_bye(1, origin(1), bye);
+    world.announce_shutdown(1, origin(1), bye);
     world.places.get_mut(&1).unwrap().alive = false;
-    world.pass(ms(500));
+    world.advance(ms(500));
 }
 
 #[test]
-fn a_healed_site_gets_its_authority_back_after_five_and_ten_minutes() {
+fn a_healed_site_fails_back_after_ten_minutes() {
     let mut world = away(1);
     world.places.get_mut(&1).unwrap().restart();
     let took = world.until(secs(60), |world| world.stage(1) == AuthorityStage::Healing);
@@ -37,8 +37,8 @@ fn a_healed_site_gets_its_authority_back_after_five_and_ten_minutes() {
     let took = world.until(secs(1_000), |world| world.stage(1) == AuthorityStage::Home);
     assert!((secs(600)..secs(610)).contains(&took), "{took:?}");
     assert_eq!(world.holder(1), home(1));
-    assert_eq!(world.moves(1).len(), 2);
-    world.pass(secs(2));
+    assert_eq!(world.authority_changes(1).len(), 2);
+    world.advance(secs(2));
     assert_eq!(world.judged_hosts[&1], home(1), "the verdict is still about the standby");
 }
 
@@ -54,27 +54,27 @@ fn a_new_leader_goes_on_with_a_failback_that_has_begun() {
 }
 
 #[test]
-fn a_site_that_dies_while_it_is_given_back_stays_with_its_standby() {
+fn a_site_that_dies_during_failback_stays_with_its_standby() {
     let mut world = away(3);
     world.places.get_mut(&1).unwrap().restart();
     world.until(secs(700), |world| world.stage(1) == AuthorityStage::Failback);
     world.places.get_mut(&1).unwrap().alive = false;
-    world.pass(secs(20));
+    world.advance(secs(20));
     let stage = world.stage(1);
     assert!(matches!(stage, AuthorityStage::Recording | AuthorityStage::Home), "{stage:?}");
-    let before = world.moves(1).len();
-    world.pass(secs(60));
+    let before = world.authority_changes(1).len();
+    world.advance(secs(60));
     assert_eq!(world.stage(1), AuthorityStage::Recording, "given back or not, hub-1 has it now");
-    assert!(world.moves(1).len() <= before + 1);
+    assert!(world.authority_changes(1).len() <= before + 1);
 }
 
 #[test]
-fn the_standby_keeps_what_its_site_can_not_record() {
+fn failback_waits_until_the_site_records_every_camera() {
     let mut world = away(4);
     let place = world.places.get_mut(&1).unwrap();
     place.restart();
     place.stuck = [2].into();
-    world.pass(secs(2_000));
+    world.advance(secs(2_000));
     assert_eq!(
         world.stage(1),
         AuthorityStage::Healing,
@@ -87,7 +87,7 @@ fn the_standby_keeps_what_its_site_can_not_record() {
 }
 
 #[test]
-fn cameras_with_one_session_come_home_too() {
+fn failback_works_with_single_session_cameras() {
     // The standby has the only session. The site's recorder comes back and is refused by its cameras: were
     // that held against it, it would never come home, and the standby would never let go.
     let mut log = Log::fleet(1);
@@ -111,7 +111,7 @@ fn cameras_with_one_session_come_home_too() {
 
 /// Nobody declared that they do: the site is well, and refused by its cameras for as long as the standby has them.
 #[test]
-fn cameras_that_turn_out_to_serve_one_client_come_home_too() {
+fn failback_works_with_undeclared_single_session_cameras() {
     for automatic in [true, false] {
         let mut log = Log::fleet(1);
         if !automatic {
@@ -131,7 +131,7 @@ fn cameras_that_turn_out_to_serve_one_client_come_home_too() {
         let took = world.until(secs(1_000), |world| world.stage(1) == AuthorityStage::Home);
         let expected = if automatic { secs(600)..secs(640) } else { secs(60)..secs(120) };
         assert!(expected.contains(&took), "{took:?}");
-        assert_eq!((world.holder(1), world.moves(1).len()), (home(1), 2));
+        assert_eq!((world.holder(1), world.authority_changes(1).len()), (home(1), 2));
     }
 }
 
@@ -140,21 +140,24 @@ fn a_shutdown_hands_over_at_once() {
     let mut world = World::new(1, 5);
     bye(&mut world, ShutdownNotice::Shutdown);
     assert_eq!((world.stage(1), world.holder(1)), (AuthorityStage::Recording, hub(1)));
-    world.pass(secs(60));
-    assert_eq!(world.moves(1).len(), 1);
+    world.advance(secs(60));
+    assert_eq!(world.authority_changes(1).len(), 1);
     world.places.get_mut(&1).unwrap().restart();
     world.until(secs(700), |world| world.stage(1) == AuthorityStage::Home);
 }
 
 #[test]
-fn a_restart_is_waited_for_as_long_as_it_said() {
+fn an_announced_restart_delays_takeover_up_to_a_limit() {
     let mut world = World::new(1, 6);
     bye(&mut world, ShutdownNotice::Restart { back_in: secs(30) });
-    world.pass(secs(25));
-    assert!(world.moves(1).is_empty());
+    world.advance(secs(25));
+    assert!(world.authority_changes(1).is_empty());
     world.places.get_mut(&1).unwrap().restart();
-    world.pass(secs(60));
-    assert!(world.moves(1).is_empty() && world.log.state.site(&site(1)).unwrap().planned_outage.is_none());
+    world.advance(secs(60));
+    assert!(
+        world.authority_changes(1).is_empty()
+            && world.log.state.site(&site(1)).unwrap().planned_outage.is_none()
+    );
 
     let mut world = World::new(1, 7);
     bye(&mut world, ShutdownNotice::Restart { back_in: secs(30) });
@@ -175,9 +178,9 @@ fn maintenance_moves_recording_beforehand_and_back_when_it_is_over() {
     world.commit(ControlCommand::SetPlannedOutage { site: site(1), plan });
     let took = world.until(secs(10), |world| world.stage(1) == AuthorityStage::Recording);
     assert!(took <= secs(2), "{took:?}");
-    world.pass(secs(3_000));
+    world.advance(secs(3_000));
     assert_eq!(world.stage(1), AuthorityStage::Recording, "the recorder beats on, and is being worked on");
-    world.pass(secs(600));
+    world.advance(secs(600));
     let took = world.until(secs(1_000), |world| world.stage(1) == AuthorityStage::Home);
     assert!(took <= secs(620), "{took:?}");
 }
@@ -188,7 +191,7 @@ fn a_manual_takeover_lasts_until_a_manual_failback() {
     let reason = TakeoverReason::Person { by: "ada".into(), reason: "drill".into() };
     let expected = world.log.epoch(1);
     world.commit(ControlCommand::TakeOver { site: site(1), expected, host: hub(2), reason });
-    world.pass(secs(3_600));
+    world.advance(secs(3_600));
     assert_eq!((world.stage(1), world.holder(1)), (AuthorityStage::Healing, hub(2)));
     let expected = world.log.epoch(1);
     world.commit(ControlCommand::BeginFailback { site: site(1), expected, by: Some("ada".into()) });
@@ -208,7 +211,7 @@ fn manual_failback_stays_manual_when_the_standby_moves() {
     world.until(secs(10), |world| world.stage(1) == AuthorityStage::Recording);
     world.elect(2);
     world.places.get_mut(&1).unwrap().restart();
-    world.pass(secs(3_600));
+    world.advance(secs(3_600));
     assert_eq!(world.stage(1), AuthorityStage::Healing);
     world.kill(1, secs(3));
     world.until(secs(60), |world| world.holder(1) != hub(1));

@@ -10,7 +10,7 @@ use rand::rngs::SmallRng;
 use wire::entry::Entry;
 use wire::{LedgerId, SegmentNumber, Seq, SiteId};
 
-use super::broken::{Broken, Category};
+use super::broken::{BrokenPromise, Category};
 use super::promise::Promise;
 use super::recorder::SITE;
 
@@ -62,7 +62,7 @@ impl PromiseChecker {
     }
 
     /// Rolls back to `before`, remembering later promises as undone.
-    pub(super) fn put_back(&mut self, before: Self) {
+    pub(super) fn roll_back(&mut self, before: Self) {
         let after = std::mem::replace(self, before);
         self.undone_entries.extend(after.undone_entries);
         self.undone_fragments.extend(after.undone_fragments);
@@ -89,8 +89,8 @@ impl PromiseChecker {
     }
 
     /// Returns the promises that the archive breaks after a power cut.
-    pub(super) fn check(&self, dir: &Path) -> anyhow::Result<Vec<Broken>> {
-        let whole = |what| Ok(vec![Broken(Category::Archive, what)]);
+    pub(super) fn check(&self, dir: &Path) -> anyhow::Result<Vec<BrokenPromise>> {
+        let whole = |what| Ok(vec![BrokenPromise(Category::Archive, what)]);
         let report = match verify(dir, |_| {}) {
             Ok(report) => report,
             // The power was cut before the archive was created.
@@ -103,25 +103,27 @@ impl PromiseChecker {
         };
         let mut broken = self.files(&report.bad);
         for (place, promised) in &self.entries {
-            broken.extend(self.entry(&archive, place, promised)?.map(|what| Broken(Category::Entry, what)));
+            broken.extend(
+                self.entry(&archive, place, promised)?.map(|what| BrokenPromise(Category::Entry, what)),
+            );
         }
         for (place, promised) in &self.fragments {
             let lost = fragments(&archive, place, promised)?;
-            broken.extend(lost.map(|what| Broken(Category::Fragments, what)));
+            broken.extend(lost.map(|what| BrokenPromise(Category::Fragments, what)));
         }
-        broken.extend(self.names(&archive)?.into_iter().map(|what| Broken(Category::Name, what)));
+        broken.extend(self.names(&archive)?.into_iter().map(|what| BrokenPromise(Category::Name, what)));
         Ok(broken)
     }
 
     /// Checks that verification reported exactly the corrupted files.
-    fn files(&self, bad: &[String]) -> Vec<Broken> {
+    fn files(&self, bad: &[String]) -> Vec<BrokenPromise> {
         let rotten: Vec<_> = self.rotten.iter().map(|file| file.display().to_string()).collect();
         let of_rotten = |bad: &String| rotten.iter().any(|file| bad.contains(file));
         let others = bad.iter().filter(|bad| !of_rotten(bad));
-        let others = others.map(|bad| Broken(Category::File, format!("verify: {bad}")));
+        let others = others.map(|bad| BrokenPromise(Category::File, format!("verify: {bad}")));
         let unseen = rotten.iter().filter(|file| !bad.iter().any(|bad| bad.contains(*file)));
-        let unseen =
-            unseen.map(|file| Broken(Category::Archive, format!("{file} is corrupt, but verify missed it")));
+        let unseen = unseen
+            .map(|file| BrokenPromise(Category::Archive, format!("{file} is corrupt, but verify missed it")));
         others.chain(unseen).collect()
     }
 

@@ -75,7 +75,7 @@ fn a_goodbye_does_not_end_maintenance() {
 }
 
 #[test]
-fn failback_makes_before_it_breaks() {
+fn failback_completes_only_after_recordings_overlap() {
     let mut log = Log::fleet(1);
     let away = activate(&mut log, 1);
     let no_edge = InvalidTransition { from: AuthorityStage::Recording, to: AuthorityStage::Failback };
@@ -118,7 +118,7 @@ fn a_standby_that_is_gone_needs_no_overlap() {
 }
 
 #[test]
-fn a_camera_with_one_session_breaks_before_it_makes() {
+fn a_single_session_camera_needs_no_overlap_for_failback() {
     let mut log = Log::fleet(1);
     let mut cameras = log.state.site(&site(1)).unwrap().cameras.clone();
     cameras.get_mut(&camera(&site(1), 2)).unwrap().single_session = true;
@@ -136,7 +136,7 @@ fn a_camera_with_one_session_breaks_before_it_makes() {
 }
 
 #[test]
-fn a_site_that_dies_again_while_it_is_given_back_stays_away() {
+fn a_relapse_during_failback_leaves_authority_with_the_standby() {
     let mut log = Log::fleet(1);
     let expected = activate(&mut log, 1);
     heal(&mut log);
@@ -181,7 +181,7 @@ fn a_manual_takeover_needs_a_manual_failback() {
 }
 
 #[test]
-fn help_with_a_stalled_camera_leaves_authority_at_home() {
+fn assisting_a_stalled_camera_does_not_move_authority() {
     let mut log = Log::fleet(1);
     let epoch = log.epoch(1);
     let cameras = BTreeSet::from([camera(&site(1), 2), camera(&site(9), 1)]);

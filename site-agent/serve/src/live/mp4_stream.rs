@@ -79,7 +79,7 @@ pub(super) async fn watch_live(
     admission.check(&site, stream.camera()).await?;
     let withdrawn = async move {
         let _slot = slot;
-        admission.withdrawn(&site, stream.camera()).await;
+        admission.until_access_revoked(&site, stream.camera()).await;
     };
     let first = futures::stream::iter(first.into_iter().map(Ok::<_, Infallible>));
     let rest = futures::stream::unfold(viewer, |mut viewer| async move {

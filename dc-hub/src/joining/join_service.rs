@@ -88,7 +88,7 @@ impl JoinService {
     /// The hub's nodes, and those that have joined but don't vote yet.
     pub(super) fn nodes(&self, state: &ControlState) -> BTreeMap<NodeId, Member> {
         let mut nodes = self.log().members().borrow().clone();
-        nodes.extend(voters::waiting(state, &nodes));
+        nodes.extend(voters::pending_voters(state, &nodes));
         nodes
     }
 
@@ -109,7 +109,7 @@ impl JoinService {
     }
 
     /// Like [`Self::commit`]. A dry run applies the command to a copy of the state.
-    pub(super) async fn commit_unless(
+    pub(super) async fn commit_or_dry_run(
         &self,
         dry_run: DryRun,
         command: JoinCommand,

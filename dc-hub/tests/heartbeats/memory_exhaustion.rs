@@ -12,7 +12,7 @@ use wire::proto::{hub_message, site_message};
 use wire::transport::{Egress, TransportSettings, bind_site_endpoint, connect, site_dns_name};
 use wire::{LedgerId, OriginId, SiteId, frame, proto};
 
-use super::fixture::{Authority, Hub, PATIENCE, anywhere, until};
+use super::fixture::{Authority, Hub, PATIENCE, any_loopback_address, until};
 
 const MIB: usize = 1 << 20;
 
@@ -54,7 +54,7 @@ impl Client {
         }
         let reader = frame::Reader::new(receive, frame::CONTROL_BYTES_MAX);
         let mut client = Self { connection, _send: send, reader, ledger };
-        client.hear(|message| matches!(message, hub_message::Kind::Have(_)).then_some(())).await;
+        client.wait_for_message(|message| matches!(message, hub_message::Kind::Have(_)).then_some(())).await;
         client
     }
 
@@ -65,7 +65,7 @@ impl Client {
         frame::encode(&part).unwrap()
     }
 
-    async fn hear<T>(&mut self, mut of: impl FnMut(hub_message::Kind) -> Option<T>) -> T {
+    async fn wait_for_message<T>(&mut self, mut of: impl FnMut(hub_message::Kind) -> Option<T>) -> T {
         let next = async {
             loop {
                 let message: proto::HubMessage = self.reader.next().await.unwrap().expect("it goes on");
@@ -81,7 +81,7 @@ impl Client {
     async fn stored(&mut self, mut parts: usize) {
         while parts > 0 {
             parts -= self
-                .hear(|message| match message {
+                .wait_for_message(|message| match message {
                     hub_message::Kind::TailAck(ack) => Some(ack.acked.len()),
                     _ => None,
                 })
@@ -93,7 +93,8 @@ impl Client {
 #[tokio::test(flavor = "multi_thread")]
 async fn unfinished_parts_of_one_site_leave_the_others_their_memory() {
     let authority = Authority::new();
-    let hub = Hub::start(&authority, "hub-1", anywhere(), Arc::new(SingleNodeAuthority::new("hub-1")));
+    let hub =
+        Hub::start(&authority, "hub-1", any_loopback_address(), Arc::new(SingleNodeAuthority::new("hub-1")));
     let stolen = Client::connect(&authority, "shop-1", &hub).await;
     let mut streams = Vec::new();
     for _ in 0..100 {
@@ -121,9 +122,10 @@ async fn unfinished_parts_of_one_site_leave_the_others_their_memory() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn parts_that_wait_for_memory_do_not_keep_the_others_from_arriving() {
+async fn parts_waiting_for_memory_do_not_block_other_parts() {
     let authority = Authority::new();
-    let hub = Hub::start(&authority, "hub-1", anywhere(), Arc::new(SingleNodeAuthority::new("hub-1")));
+    let hub =
+        Hub::start(&authority, "hub-1", any_loopback_address(), Arc::new(SingleNodeAuthority::new("hub-1")));
     let mut site = Client::connect(&authority, "shop-1", &hub).await;
     // More streams than the connection's window has room for, each with more than a stream's window.
     let mut sending = JoinSet::new();
@@ -144,7 +146,7 @@ async fn a_part_that_does_not_arrive_is_dropped_once_another_needs_its_memory() 
     let authority = Authority::new();
     let memory = MemoryPools::with_arrival_timeout(256 << 20, 10, Duration::ZERO);
     let alone = Arc::new(SingleNodeAuthority::new("hub-1"));
-    let hub = Hub::start_with(&authority, "hub-1", anywhere(), alone, (memory, None));
+    let hub = Hub::start_with(&authority, "hub-1", any_loopback_address(), alone, (memory, None));
     let mut site = Client::connect(&authority, "shop-1", &hub).await;
     let mut stalled = site.connection.open_uni().await.unwrap();
     stalled.write_all(&site.part(0, 30 * MIB)[..1000]).await.unwrap();

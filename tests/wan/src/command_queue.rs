@@ -16,14 +16,14 @@ struct Queue<T> {
     closed: bool,
 }
 
-pub(crate) fn orders<T>() -> (CommandSender<T>, CommandReceiver<T>) {
+pub(crate) fn command_channel<T>() -> (CommandSender<T>, CommandReceiver<T>) {
     let queue = Arc::new(Mutex::new(Queue { orders: VecDeque::new(), closed: false }));
     (CommandSender(Arc::clone(&queue)), CommandReceiver(queue))
 }
 
 impl<T> CommandSender<T> {
     /// Enqueues a command. The caller must wake the receiver afterwards.
-    pub(crate) fn give(&self, order: T) {
+    pub(crate) fn send(&self, order: T) {
         let mut queue = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if !queue.closed {
             queue.orders.push_back(order);
@@ -56,9 +56,9 @@ mod tests {
 
     #[test]
     fn the_reader_does_not_wait_for_a_preempted_writer() {
-        let (orders, receiver) = orders();
-        orders.give(1);
-        orders.give(2);
+        let (orders, receiver) = command_channel();
+        orders.send(1);
+        orders.send(2);
         assert_eq!(receiver.take(), Some(1));
         let writer = orders.0.lock().unwrap();
         assert_eq!(receiver.take(), None, "a locked queue appears empty");
@@ -68,11 +68,11 @@ mod tests {
 
     #[test]
     fn dropping_the_receiver_unblocks_waiting_callers() {
-        let (orders, receiver) = orders();
+        let (orders, receiver) = command_channel();
         let (answer, answered) = std::sync::mpsc::channel::<()>();
-        orders.give(answer.clone());
+        orders.send(answer.clone());
         drop(receiver);
-        orders.give(answer);
+        orders.send(answer);
         assert!(answered.recv().is_err());
     }
 }

@@ -20,7 +20,7 @@ use wire::dial::{self, ATTEMPT_TIMEOUT, AddressBook, DialFailure, DialIdentity, 
 use wire::transport::{TcpError, peer_node, probe_when_silent};
 use wire::{frame, proto};
 
-use super::dialling::{Dialling, RetryDelays, resolve};
+use super::dialling::{DialContext, RetryDelays, resolve};
 use super::paths::{HeartbeatPath, HeartbeatTransport};
 use super::roster::{Member, Roster};
 use super::stream::send_heartbeats;
@@ -44,7 +44,10 @@ struct Target {
 
 impl HeartbeatSender {
     /// Keeps connections to all voters. Never returns.
-    pub(crate) async fn reach(self: &Arc<Self>, dialling: Dialling) -> std::convert::Infallible {
+    pub(crate) async fn maintain_connections(
+        self: &Arc<Self>,
+        dialling: DialContext,
+    ) -> std::convert::Infallible {
         let mut roster = self.roster.subscribe();
         let mut reached: Vec<(Option<Member>, AbortOnDropHandle<()>)> = Vec::new();
         loop {
@@ -97,7 +100,7 @@ impl HeartbeatSender {
         }
     }
 
-    async fn keep(self: Arc<Self>, member: Option<Member>, dialling: Dialling) {
+    async fn keep(self: Arc<Self>, member: Option<Member>, dialling: DialContext) {
         let announced = member.as_ref().map(|member| member.addresses.as_slice()).unwrap_or_default();
         let node = member.as_ref().map_or("", |member| &member.node);
         let mut books = Vec::new();
@@ -121,12 +124,12 @@ impl HeartbeatSender {
         }
     }
 
-    async fn keep_tcp(&self, path: PathIndex, target: &Target, dialling: &Dialling) {
+    async fn keep_tcp(&self, path: PathIndex, target: &Target, dialling: &DialContext) {
         self.keep_path(HeartbeatPath { path, transport: HeartbeatTransport::Tcp }, target, dialling).await;
     }
 
     /// Keeps a QUIC connection to a voter while the session isn't connected to it.
-    async fn keep_quic(&self, target: &Target, dialling: &Dialling) {
+    async fn keep_quic(&self, target: &Target, dialling: &DialContext) {
         let heartbeat_path =
             HeartbeatPath { path: PathIndex::default(), transport: HeartbeatTransport::Quic };
         let Some(member) = &target.member else { return std::future::pending().await };
@@ -140,7 +143,7 @@ impl HeartbeatSender {
     }
 
     /// Reopens a connection whenever it is lost.
-    async fn keep_path(&self, heartbeat_path: HeartbeatPath, target: &Target, dialling: &Dialling) {
+    async fn keep_path(&self, heartbeat_path: HeartbeatPath, target: &Target, dialling: &DialContext) {
         let mut retry_delays = RetryDelays::new();
         loop {
             let (stood, ended) = match heartbeat_path.transport {
@@ -173,7 +176,7 @@ impl HeartbeatSender {
         heartbeat_path: HeartbeatPath,
         retry_delays: &mut RetryDelays,
         target: &Target,
-        dialling: &Dialling,
+        dialling: &DialContext,
     ) -> (Duration, anyhow::Result<()>) {
         let dialler = dialling.tcp.with_egress(&self.path(heartbeat_path.path).egress);
         let dial = |address| dialler.connect(address, ATTEMPT_TIMEOUT);
@@ -190,7 +193,7 @@ impl HeartbeatSender {
         heartbeat_path: HeartbeatPath,
         retry_delays: &mut RetryDelays,
         target: &Target,
-        dialling: &Dialling,
+        dialling: &DialContext,
     ) -> (Duration, anyhow::Result<()>) {
         let path = [(heartbeat_path.path, &self.path(heartbeat_path.path).egress)];
         let caller =
@@ -214,7 +217,7 @@ impl HeartbeatSender {
         heartbeat_path: HeartbeatPath,
         target: &Target,
         connection: &quinn::Connection,
-        dialling: &Dialling,
+        dialling: &DialContext,
     ) -> anyhow::Result<()> {
         let node = peer_node(connection)?;
         let (mut send, receive) = connection.open_bi().await.context("open stream for heartbeats")?;
@@ -232,7 +235,7 @@ impl HeartbeatSender {
         heartbeat_path: HeartbeatPath,
         target: &Target,
         node: &str,
-        dialling: &Dialling,
+        dialling: &DialContext,
         receive: R,
         send: &mut W,
     ) -> anyhow::Result<()>
@@ -254,7 +257,7 @@ impl HeartbeatSender {
         &self,
         heartbeat_path: HeartbeatPath,
         node: &str,
-        dialling: &Dialling,
+        dialling: &DialContext,
         receive: R,
         send: &mut W,
     ) -> anyhow::Result<()>

@@ -37,12 +37,12 @@ fn grown(n: u64, revision: u64, cameras: u64, main_rate: BitsPerSecond) -> Contr
 }
 
 #[test]
-fn a_site_that_grows_loses_its_own_place_and_no_other() {
+fn a_site_that_outgrows_its_standby_host_displaces_no_other_site() {
     for (cameras, rate) in [(6, camera_spec().main_rate), (2, BitsPerSecond(u64::MAX))] {
         let mut world = World::with(full_hub(), 1);
         let before = world.events.len();
         world.commit(grown(1, 2, cameras, rate));
-        world.pass(secs(30));
+        world.advance(secs(30));
         let moved = |(_, event): &&(_, ControlEvent)| matches!(event, ControlEvent::StandbyAssigned { site: name, .. } if *name != site(1));
         assert_eq!(world.events[before..].iter().find(moved), None, "{cameras} cameras");
         assert_eq!(world.log.state.site(&site(1)).unwrap().placement, None);

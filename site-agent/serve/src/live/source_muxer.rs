@@ -7,13 +7,13 @@ use media::remux::LiveMuxer;
 use wire::UnixMicros;
 
 #[derive(Default)]
-pub(super) struct Pieces {
+pub(super) struct SourceMuxer {
     muxer: LiveMuxer,
     cursor: FrameCursor,
     epoch: UnixMicros,
 }
 
-impl Pieces {
+impl SourceMuxer {
     /// The time of day that belongs to time 0 of the MP4.
     pub(super) fn epoch(&self) -> UnixMicros {
         self.epoch

@@ -7,7 +7,7 @@ use recorder::settings::Camera;
 
 const MB: u64 = 1_000_000;
 
-pub(super) fn fits(archive: &ArchiveConfig, cameras: &[Camera], check: &mut Validator) {
+pub(super) fn check_retention(archive: &ArchiveConfig, cameras: &[Camera], check: &mut Validator) {
     let rates =
         || cameras.iter().map(|camera| camera.streams.iter().map(|stream| stream.rate_bps).sum::<u64>());
     let half_minute = rates().sum::<u64>() / 8 * 30;

@@ -15,11 +15,11 @@ fn every_dead_recorder_with_answering_cameras_is_taken_over_within_five_seconds(
         let mut world = World::new(1, seed);
         world.log_delay = ms([20, 50, 100, 200][seed as usize % 4]);
         let phase = world.random.random_range(0..1_000);
-        world.pass(ms(phase));
+        world.advance(ms(phase));
         world.places.get_mut(&1).unwrap().alive = false;
         let died = world.now;
         world.until(secs(10), |world| world.stage(1) == AuthorityStage::Recording);
-        let (at, to) = world.moves(1).pop().unwrap();
+        let (at, to) = world.authority_changes(1).pop().unwrap();
         assert_eq!(to, hub(1));
         took.push(at.since(died).as_millis());
     }
@@ -31,21 +31,21 @@ fn every_dead_recorder_with_answering_cameras_is_taken_over_within_five_seconds(
 
 /// The same, with the leader killed somewhere between the recorder's death and the activation.
 #[test]
-fn a_leader_lost_in_the_middle_delays_it_and_leaves_one_authority() {
+fn a_leader_failure_during_takeover_moves_authority_only_once() {
     for seed in 0..50 {
         let mut world = World::new(1, seed);
         world.log.state.site(&crate::fixtures::site(1)).unwrap();
         // The candidate host is node 1: let another lead, and die.
         world.elect(2);
-        world.pass(secs(20));
+        world.advance(secs(20));
         world.places.get_mut(&1).unwrap().alive = false;
         let after = world.random.random_range(0..3_000);
-        world.pass(ms(after));
+        world.advance(ms(after));
         let died = world.now;
         world.kill(2, secs(3));
         world.until(secs(30), |world| world.stage(1) == AuthorityStage::Recording);
-        world.pass(secs(30));
-        let moves = world.moves(1);
+        world.advance(secs(30));
+        let moves = world.authority_changes(1);
         assert_eq!(moves.len(), 1, "one authority: {moves:?}");
         let took = moves[0].0.since(died);
         assert!(took <= secs(10), "seed {seed}: {took:?}");
@@ -54,7 +54,7 @@ fn a_leader_lost_in_the_middle_delays_it_and_leaves_one_authority() {
 
 /// Links that flap for hours, over a recorder that lives: nobody activates anything.
 #[test]
-fn flapping_links_over_a_living_recorder_move_nothing() {
+fn flapping_links_cause_no_takeover_of_a_running_recorder() {
     for seed in 0..4 {
         let mut world = World::new(1, seed);
         for _ in 0..120 {
@@ -68,30 +68,30 @@ fn flapping_links_over_a_living_recorder_move_nothing() {
             if all {
                 place.cameras.clear();
             }
-            world.pass(ms(cut));
+            world.advance(ms(cut));
             // The cameras answer at once when it heals, the agent redials first: up to 10 s.
             let redial = if cut > 12_000 { world.random.random_range(0..10_000) } else { 0 };
             world.places.get_mut(&1).unwrap().cameras = [1, 2].into();
-            world.pass(ms(redial));
+            world.advance(ms(redial));
             world.places.get_mut(&1).unwrap().reaches = [1, 2, 3].into();
-            world.pass(ms(held));
+            world.advance(ms(held));
         }
-        assert!(world.moves(1).is_empty(), "seed {seed}: {:?}", world.moves(1));
+        assert!(world.authority_changes(1).is_empty(), "seed {seed}: {:?}", world.authority_changes(1));
         assert_eq!(world.stage(1), AuthorityStage::Home);
     }
 }
 
 /// A recorder that dies and comes back every minute for three hours: one activation in ten minutes at most.
 #[test]
-fn a_flapping_recorder_is_activated_once_in_a_window() {
+fn a_flapping_recorder_is_taken_over_at_most_every_ten_minutes() {
     let mut world = World::new(1, 5);
     for _ in 0..180 {
         world.places.get_mut(&1).unwrap().alive = false;
-        world.pass(secs(20));
+        world.advance(secs(20));
         world.places.get_mut(&1).unwrap().restart();
-        world.pass(secs(40));
+        world.advance(secs(40));
     }
-    let away: Vec<_> = world.moves(1).into_iter().filter(|(_, host)| *host == hub(1)).collect();
+    let away: Vec<_> = world.authority_changes(1).into_iter().filter(|(_, host)| *host == hub(1)).collect();
     assert!(!away.is_empty());
     for pair in away.windows(2) {
         assert!(pair[1].0.since(pair[0].0) >= secs(600), "{away:?}");

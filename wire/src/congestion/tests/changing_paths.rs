@@ -1,7 +1,7 @@
 //! A path that changes: capacity to a fifth and back, outages, a source that pauses.
 
 use super::flow::{Flow, Load, run};
-use super::path::{STREAM_BYTES, Spec, WIRE_BYTES};
+use super::path::{PathSpec, STREAM_BYTES, WIRE_BYTES};
 
 /// Seconds after `from` until goodput over a few round trips is 90 % of what `mbit` can carry.
 fn settles(flow: &Flow, from: f64, until: f64, mbit: f64, rtt: f64, kept: f64) -> Option<f64> {
@@ -15,7 +15,7 @@ fn settles(flow: &Flow, from: f64, until: f64, mbit: f64, rtt: f64, kept: f64) -
 }
 
 #[test]
-fn capacity_to_a_fifth_and_back_is_followed() {
+fn the_rate_follows_a_capacity_drop_and_recovery() {
     println!(
         "| path | loss | limit | queue gone after drop | back after rise | queue while narrow |\n|---|---|---|---|---|---|"
     );
@@ -23,8 +23,11 @@ fn capacity_to_a_fifth_and_back_is_followed() {
         for rtt_ms in [20.0, 100.0, 200.0] {
             for loss in [0.0, 1.0] {
                 let (down, back, end) = (12.0, 24.0, 34.0);
-                let spec = Spec::new(mbit, rtt_ms, 100.0).loss(loss).then(down, mbit / 5.0).then(back, mbit);
-                let mut flows = [Flow::ours(Load::Bulk, 0.0, end)];
+                let spec = PathSpec::new(mbit, rtt_ms, 100.0)
+                    .loss(loss)
+                    .with_rate_from(down, mbit / 5.0)
+                    .with_rate_from(back, mbit);
+                let mut flows = [Flow::holdfast(Load::Bulk, 0.0, end)];
                 let link = run(spec, &mut flows, 0.0, end);
                 let queue_ms = |from: f64, to: f64| {
                     let of = &link.queue[(from * 200.0) as usize..(to * 200.0) as usize];
@@ -56,9 +59,9 @@ fn capacity_to_a_fifth_and_back_is_followed() {
 
 /// Seconds from the heal of a 10 s outage to the first delivery, and to 85 % of the link.
 fn after_outage(rtt_ms: f64, wakes: f64) -> (f64, f64) {
-    let mut spec = Spec::new(50.0, rtt_ms, 100.0);
+    let mut spec = PathSpec::new(50.0, rtt_ms, 100.0);
     spec.outages = vec![(10.0, 20.0)];
-    let mut flows = [Flow::ours(Load::Bulk, 0.0, 40.0)];
+    let mut flows = [Flow::holdfast(Load::Bulk, 0.0, 40.0)];
     flows[0].wakes = wakes;
     run(spec, &mut flows, 0.0, 40.0);
     let reaches = |rate: f64| {
@@ -86,8 +89,8 @@ fn after_an_outage_sending_resumes_within_a_second() {
 fn app_limited_traffic_keeps_the_bandwidth_estimate() {
     for rtt_ms in [20.0, 100.0] {
         let live = Load::Live { rate: 125e3, from: 8.0, until: 68.0 };
-        let mut flows = [Flow::ours(live, 0.0, 72.0)];
-        let link = run(Spec::new(100.0, rtt_ms, 100.0), &mut flows, 8.5, 72.0);
+        let mut flows = [Flow::holdfast(live, 0.0, 72.0)];
+        let link = run(PathSpec::new(100.0, rtt_ms, 100.0), &mut flows, 8.5, 72.0);
         let stats = &flows[0].stats;
         assert!(stats.rate(30.0, 60.0) > 0.95 * 125e3, "the camera gets through");
         assert!(stats.rate(69.0, 70.0) > 0.88 * 12.5e6, "{rtt_ms}: {}", stats.rate(69.0, 70.0) / 125e3);
@@ -103,11 +106,11 @@ fn app_limited_traffic_keeps_the_bandwidth_estimate() {
 }
 
 #[test]
-fn the_ceiling_holds() {
+fn throughput_stays_below_the_configured_ceiling() {
     for mbit in [20.0, 80.0] {
         let ceiling = Some((mbit * 125e3) as u64);
-        let mut flows = [Flow::limited(ceiling, Load::Bulk, 0.0, 30.0)];
-        let link = run(Spec::new(100.0, 50.0, 100.0).loss(0.5), &mut flows, 5.0, 30.0);
+        let mut flows = [Flow::with_ceiling(ceiling, Load::Bulk, 0.0, 30.0)];
+        let link = run(PathSpec::new(100.0, 50.0, 100.0).loss(0.5), &mut flows, 5.0, 30.0);
         let got = flows[0].stats.rate(5.0, 30.0) / 125e3;
         let queue_ms = link.queue.iter().sum::<f32>() / link.queue.len() as f32 * 1e3;
         println!("ceiling {mbit} Mbit/s: {got:.1} Mbit/s of stream, queue {queue_ms:.1} ms");

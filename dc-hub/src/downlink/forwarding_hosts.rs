@@ -125,7 +125,7 @@ async fn session(
     served
         .tasks
         .spawn(async move { watch_permission(&peer, &holder, issued).await.map(|never| match never {}) });
-    served.ended().await
+    served.wait_for_end().await
 }
 
 /// The host's name in the control log.

@@ -22,7 +22,7 @@ pub struct Acked {
 
 /// The result of verifying the acked segments.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Fate {
+pub struct AckVerification {
     pub acked: usize,
     /// Missing at the hub.
     pub lost: usize,
@@ -43,9 +43,9 @@ impl Acked {
     }
 
     /// Verifies every acked segment. Both daemons must be stopped.
-    pub fn fate(&self, scene: &Scene) -> anyhow::Result<Fate> {
+    pub fn verify(&self, scene: &Scene) -> anyhow::Result<AckVerification> {
         let (ours, vault) = (open(&scene.rig.sites[0].archive)?, open(&scene.rig.vault)?);
-        let mut fate = Fate { acked: self.names.len(), ..Fate::default() };
+        let mut fate = AckVerification { acked: self.names.len(), ..AckVerification::default() };
         for name in &self.names {
             let ledger = LedgerId { origin: name.origin, stream: name.stream.clone() };
             if !vault.holds(&ledger, name.seq) {
