@@ -147,9 +147,9 @@ impl ControlStreamTask {
         let peer = self.peer.clone();
         let (vault, site, by) = (&peer.downlink.vault, &peer.site, &peer.sender);
         let offered = peer.ledgers.accepted();
-        let besides = self.partially_held(offer);
+        let partial_ledgers = self.partially_held(offer);
         self.session
-            .handle_offer((vault, &vault.sender_view(by)), claimed, besides, offer)
+            .handle_offer((vault, &vault.sender_view(by)), claimed, partial_ledgers, offer)
             .with_context(|| format!("offer of {site}"))?;
         if offer.settled.is_some() {
             vault.end_earlier_ledgers(by, peer.origin, &offered).await.context("end ledgers")?;

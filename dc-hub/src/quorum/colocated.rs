@@ -170,12 +170,12 @@ pub(super) mod tests {
     #[test]
     fn colocated_probes_count_for_as_long_as_the_host_was_continuously_heard() {
         let (host, name, site) = (HostId::new("shop-2").unwrap(), SiteId::new("shop-1").unwrap(), site());
-        let way = PathId::new("wan").unwrap();
-        let (mut besides, began) = (ColocatedHosts::default(), BootInstant(1_000_000_000));
+        let path = PathId::new("wan").unwrap();
+        let (mut colocated_hosts, began) = (ColocatedHosts::default(), BootInstant(1_000_000_000));
         let mut unbroken = |ms: u64| {
             let now = began + Duration::from_millis(ms);
-            let heard = besides.handle_heartbeat(now, &host, &way).unwrap();
-            besides.probe_results(now, (&name, &site), &host, &heard, &report()).path_up_for
+            let heard = colocated_hosts.handle_heartbeat(now, &host, &path).unwrap();
+            colocated_hosts.probe_results(now, (&name, &site), &host, &heard, &report()).path_up_for
         };
         assert_eq!(unbroken(0), Some(Duration::ZERO));
         assert_eq!((unbroken(1_000), unbroken(2_250)), (Some(S), Some(Duration::from_millis(2_250))));
@@ -200,12 +200,12 @@ pub(super) mod tests {
                 ..home.clone()
             }
         };
-        let way = PathId::new("wan").unwrap();
-        let (mut besides, began) = (ColocatedHosts::default(), BootInstant(1_000_000_000));
+        let path = PathId::new("wan").unwrap();
+        let (mut colocated_hosts, began) = (ColocatedHosts::default(), BootInstant(1_000_000_000));
         let mut at = |s: u32, site: &SiteRecord| {
             let now = began + s * S;
-            let heard = besides.handle_heartbeat(now, &host, &way).unwrap();
-            besides.probe_results(now, (&name, site), &host, &heard, &report())
+            let heard = colocated_hosts.handle_heartbeat(now, &host, &path).unwrap();
+            colocated_hosts.probe_results(now, (&name, site), &host, &heard, &report())
         };
         let (before, during, after) = (at(0, &home), at(1, &drilled), at(2, &home));
         assert_eq!((before.cameras.len(), during.cameras.len(), after.cameras.len()), (1, 0, 1));

@@ -95,7 +95,7 @@ pub(super) async fn run(
         peers,
         standby,
         site_authority,
-        besides: ColocatedHosts::default(),
+        colocated_hosts: ColocatedHosts::default(),
         footage: FootageClaims::default(),
         sites,
         marks,
@@ -183,7 +183,7 @@ struct Task {
     peers: HubPeers,
     standby: Option<StandbyHost>,
     site_authority: Arc<SiteAuthorityView>,
-    besides: ColocatedHosts,
+    colocated_hosts: ColocatedHosts,
     footage: FootageClaims,
     sites: Arc<SiteRegistry>,
     marks: mpsc::Sender<DrillUpdate>,
@@ -263,10 +263,11 @@ impl Task {
         if reported.is_empty() {
             return;
         }
-        let Some(way) = self.besides.handle_heartbeat(now, &host, path) else { return };
+        let Some(heard_path) = self.colocated_hosts.handle_heartbeat(now, &host, path) else { return };
         for (one, site) in reported {
             if state.probes_cameras_of(&one.site, &host) {
-                let answers = self.besides.probe_results(now, (&one.site, site), &host, &way, one);
+                let answers =
+                    self.colocated_hosts.probe_results(now, (&one.site, site), &host, &heard_path, one);
                 self.node.handle_probe_results(now, &answers);
                 self.publish_protection(now);
             }
@@ -342,7 +343,8 @@ impl Task {
         if now.since(self.shown_at) >= DISPLAY_INTERVAL {
             self.shown_at = now;
             let mut protection = self.standby.as_ref().map(StandbyHost::protection).unwrap_or_default();
-            protection.extend(self.besides.protection().map(|(camera, how)| (camera.clone(), how.clone())));
+            protection
+                .extend(self.colocated_hosts.protection().map(|(camera, how)| (camera.clone(), how.clone())));
             self.shown.send_replace(Arc::new(protection));
         }
     }
@@ -370,7 +372,7 @@ impl Task {
         if let Some(standby) = &self.standby {
             standby.handle_state(state.clone());
         }
-        self.besides.handle_applied(&state);
+        self.colocated_hosts.handle_applied(&state);
         self.report_to_drills(&state, &events);
         self.node.handle_applied(boot(), &state, &events);
         self.state = state;

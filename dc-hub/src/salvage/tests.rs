@@ -334,7 +334,7 @@ async fn only_the_recording_host_closes_its_tail() {
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 0);
     assert!(
         vault.unfinished_ledgers(&agent()).is_empty(),
-        "the site is not told of parts that are not its own"
+        "the hub must not list parts that the site did not send"
     );
     vault.end_earlier_ledgers(&agent(), NEW, &Default::default()).await.unwrap();
     assert!(!vault.archive().ledger(&ledger(OLD)).unwrap().ended, "nor does it end the run");

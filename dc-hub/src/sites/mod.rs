@@ -102,7 +102,7 @@ pub struct ColocatedRecording {
 struct Inner {
     sites: BTreeMap<SiteId, SiteState>,
     /// Reports of hosts about other sites.
-    besides: BTreeMap<SiteId, BTreeMap<String, ColocatedRecording>>,
+    colocated_recordings: BTreeMap<SiteId, BTreeMap<String, ColocatedRecording>>,
     /// When footage of a site last arrived from each host.
     brought: BTreeMap<LedgerSender, BootInstant>,
     connections: BTreeMap<SiteId, quinn::Connection>,
@@ -228,7 +228,7 @@ impl SiteRegistry {
 
     /// What a site's machine records for another site, if its last report is recent.
     pub(crate) fn colocated_recording(&self, machine: &SiteId, site: &SiteId) -> Option<ColocatedRecording> {
-        let report = self.lock().besides.get(machine)?.get(site.as_str()).cloned()?;
+        let report = self.lock().colocated_recordings.get(machine)?.get(site.as_str()).cloned()?;
         (wire::clock::wall().since(report.heard_us) < REPORT_VALIDITY).then_some(report)
     }
 
@@ -313,7 +313,7 @@ impl ColocatedRecording {
 impl Inner {
     fn update_colocated(&mut self, machine: &SiteId, heartbeat: &Beat, now: UnixMicros) {
         if heartbeat.colocated.is_empty() {
-            self.besides.remove(machine);
+            self.colocated_recordings.remove(machine);
             return;
         }
         let all = heartbeat
@@ -321,7 +321,7 @@ impl Inner {
             .iter()
             .take(HOSTS_MAX)
             .map(|report| (report.site.clone(), ColocatedRecording::of(report, now)));
-        self.besides.insert(machine.clone(), all.collect());
+        self.colocated_recordings.insert(machine.clone(), all.collect());
     }
 }
 

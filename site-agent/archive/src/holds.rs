@@ -106,10 +106,10 @@ impl SiteHolds {
     /// Applies and stores holds from the hub. Returns `Ok(true)` if they are new and on disk. Blocks for
     /// the disk and for the current step of retention. If they can't be written, they are applied
     /// nevertheless but not confirmed, and the hub's next message tries again.
-    pub fn apply_update(&self, told: &proto::Holds) -> io::Result<bool> {
-        check_limits(told).map_err(io::Error::other)?;
+    pub fn apply_update(&self, update: &proto::Holds) -> io::Result<bool> {
+        check_limits(update).map_err(io::Error::other)?;
         let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
-        if !self.note(told) {
+        if !self.note(update) {
             return Ok(false);
         }
         self.obey();

@@ -148,18 +148,18 @@ impl HubSession {
     }
 
     /// Handles an offer. The caller has checked that the ledgers belong to the site. The answer says what
-    /// the hub has, and where the digests of all other ledgers differ. `besides` are other ledgers of the
+    /// the hub has, and where the digests of all other ledgers differ. `partial_ledgers` are other ledgers of the
     /// site with incomplete segments; they are reported with the answer to the first offer.
     pub fn handle_offer(
         &mut self,
         (view, site): (&dyn VaultView, &dyn SiteVaultView),
         mut ledgers: Vec<LedgerId>,
-        besides: Vec<LedgerId>,
+        partial_ledgers: Vec<LedgerId>,
         offer: &proto::Offer,
     ) -> Result<(), TooManyBucketSplits> {
         self.offered.extend(ledgers.iter().cloned());
         if offer.settled.is_some() {
-            ledgers.extend(besides.into_iter().filter(|ledger| !self.offered.contains(ledger)));
+            ledgers.extend(partial_ledgers.into_iter().filter(|ledger| !self.offered.contains(ledger)));
         }
         let splits = self.splits(site, offer)?;
         self.complete = offer.last && splits.is_empty();

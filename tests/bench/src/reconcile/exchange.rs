@@ -153,8 +153,8 @@ async fn serve(vault: &Vault, (mut send, mut reader): Control<quinn::RecvStream>
                 for (ledger, state) in ledgers.iter().zip(&offer.ledgers) {
                     vault.claim(&site, ledger, state).await?;
                 }
-                let besides = vault.unfinished_ledgers(&site).into_iter().collect();
-                session.handle_offer((vault, &vault.sender_view(&site)), ledgers, besides, &offer)?;
+                let partial_ledgers = vault.unfinished_ledgers(&site).into_iter().collect();
+                session.handle_offer((vault, &vault.sender_view(&site)), ledgers, partial_ledgers, &offer)?;
             }
             other => bail!("nothing but offers was to come: {other:?}"),
         }

@@ -102,9 +102,11 @@ impl World {
             for ledger in &ledgers {
                 vault.store.claim(ledger, self.stage.oracle.ledger(ledger, vault.site), place);
             }
-            let (store, besides) = (&vault.store, vault.store.unfinished(place));
+            let (store, partial_ledgers) = (&vault.store, vault.store.unfinished(place));
             let of_place = PlaceView { store, place, policies: &policies };
-            if let Err(error) = downlink.session.handle_offer((store, &of_place), ledgers, besides, &offer) {
+            if let Err(error) =
+                downlink.session.handle_offer((store, &of_place), ledgers, partial_ledgers, &offer)
+            {
                 self.stage.violate(Invariant::Own, error.to_string());
             }
         }

@@ -248,8 +248,8 @@ impl Link {
                 let ledgers = ledgers_in_offer(&offer).unwrap();
                 let claimed: Vec<_> =
                     ledgers.into_iter().filter(|ledger| self.claim(ledger, vault)).collect();
-                let besides = vault.ledgers_with_tails();
-                self.hub.handle_offer((&*vault, &*vault), claimed, besides, &offer).unwrap();
+                let partial_ledgers = vault.ledgers_with_tails();
+                self.hub.handle_offer((&*vault, &*vault), claimed, partial_ledgers, &offer).unwrap();
             }
             Some(site_message::Kind::Opened(opened)) => {
                 let ledger = opened.ledger.unwrap().ledger;
