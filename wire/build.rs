@@ -4,6 +4,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let schema = protox::compile(["proto/holdfast.proto", "proto/gateway.proto"], ["proto"])?;
     let mut config = prost_build::Config::new();
     // A password is never printed: `wire::proto::LogIn` says itself how it shows.
+    // Most heartbeats lack it, and a hub decodes thousands.
+    config.boxed(".holdfast.v1.StreamBeat.findings");
     config.bytes(["."]).btree_map(["."]).skip_debug([".holdfast.v1.LogIn"]).compile_fds(schema)?;
     Ok(())
 }

@@ -369,6 +369,7 @@ fn stream_of(state: &crate::sites::StreamState) -> Option<StreamInfo> {
         state: state.state.to_owned(),
         detail: state.detail.clone(),
         not_recording,
+        findings: state.findings.clone(),
     })
 }
 

@@ -94,6 +94,7 @@ impl CameraInfoSource for TwoSites {
             camera: name.to_owned(),
             name: String::new(),
             streams: vec![StreamInfo {
+                findings: Default::default(),
                 stream: format!("{name}/main").parse().unwrap(),
                 state: "recording".into(),
                 detail: String::new(),

@@ -214,6 +214,7 @@ impl Agent {
         let config = self.config.now();
         let context = config.recorder(self.archive.clone(), self.live.clone());
         let server = VirtualServer::start(context, &config.cameras).await?;
+        self.camera_store.statuses.get_or_init(|| server.statuses());
         tracing::info!(site = %config.site.id, origin = %server.origin(), "recording started");
         Ok(server)
     }
@@ -298,6 +299,7 @@ impl Agent {
             status: self.uplink.clone(),
             hosted: hosted.collect(),
             cameras: Some(self.cameras.clone()),
+            memory: self.camera_store.memory.clone(),
         };
         Some(self.workers.spawn_graceful("hub connection", |worker| {
             let stop = worker.stop_token();

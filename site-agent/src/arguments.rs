@@ -32,7 +32,7 @@ pub enum Command {
     Check {
         #[command(flatten)]
         config: ConfigFile,
-        /// Also connect to each camera with its username and password
+        /// Also play each camera up to a keyframe, and show its codec, size, frame rate and bit rate
         #[arg(long)]
         cameras: bool,
         #[command(flatten)]

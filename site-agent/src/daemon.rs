@@ -349,7 +349,13 @@ fn stream_info(stream: wire::StreamId, status: &StreamStatus) -> StreamInfo {
         RecordingState::DiskFailed => Some((GapCause::DiskFailed, status.detail.clone())),
         _ => None,
     };
-    StreamInfo { stream, state: status.state_name().to_owned(), detail: status.detail.clone(), not_recording }
+    StreamInfo {
+        stream,
+        state: status.state_name().to_owned(),
+        detail: status.detail.clone(),
+        not_recording,
+        findings: status.observer.findings(),
+    }
 }
 
 /// Records the configured cameras until `stop`. Pauses while a drill simulates a failure of the recorder, but never longer than

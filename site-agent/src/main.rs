@@ -40,16 +40,17 @@ fn main() -> ExitCode {
 
 fn check(file: &Path, cameras: bool) -> ValidationResult<SiteConfig> {
     let loaded = config::load_site(file);
-    let mut unavailable = Vec::new();
+    let mut checked = startup::CheckedCameras::default();
     if let (true, Ok((config, _))) = (cameras, &loaded) {
         let runtime = tokio::runtime::Runtime::new();
         let runtime = runtime.map_err(|error| vec![ConfigProblem::with_key(file, "", error.to_string())])?;
-        unavailable = runtime.block_on(startup::check_cameras(file, config));
+        checked = runtime.block_on(startup::check_cameras(file, config));
     }
+    checked.pictures.iter().for_each(|line| eprintln!("{line}"));
     match run_all_checks(file, loaded, startup::check_machine) {
-        Ok(_) if !unavailable.is_empty() => Err(unavailable),
-        Err(problems) => Err([problems, unavailable].concat()),
-        usable => usable,
+        Ok(_) if !checked.problems.is_empty() => Err(checked.problems),
+        Err(problems) => Err([problems, checked.problems].concat()),
+        Ok((config, warnings)) => Ok((config, [warnings, checked.warnings].concat())),
     }
 }
 

@@ -4,6 +4,7 @@
 //!
 //! Start at [`proto`] for the messages, [`session`] for their order, [`chain`] for what is hashed.
 
+pub mod camera_tls;
 pub mod chain;
 pub mod clock;
 pub mod commit;

@@ -43,6 +43,7 @@ fn site() -> SiteId {
 #[test]
 fn camera_status_includes_the_recorders_report() {
     let refused = StreamState {
+        findings: Default::default(),
         stream: "c/main".to_owned(),
         state: "refused",
         last_durable_us: 0,

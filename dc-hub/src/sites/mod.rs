@@ -10,7 +10,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use archive::LedgerSender;
-use daemon_status::SiteOutlook;
+use daemon_status::{SiteOutlook, StreamFindings};
 use decide::{BootInstant, HostId};
 use recorder::settings::defaults::HOSTS_MAX;
 use sender::RestoreProgress;
@@ -82,6 +82,7 @@ pub struct StreamState {
     pub last_durable_us: i64,
     /// Details about the state.
     pub detail: String,
+    pub findings: StreamFindings,
 }
 
 /// All sites that have connected since this node was started.
@@ -351,7 +352,13 @@ impl Inner {
 
 impl StreamState {
     fn of(stream: &str) -> Self {
-        Self { stream: stream.to_owned(), state: "unknown", last_durable_us: 0, detail: String::new() }
+        Self {
+            stream: stream.to_owned(),
+            state: "unknown",
+            last_durable_us: 0,
+            detail: String::new(),
+            findings: StreamFindings::default(),
+        }
     }
 
     /// Updates in place, since heartbeats arrive by the thousand.
@@ -359,6 +366,9 @@ impl StreamState {
         self.state = recorder::virtual_server::state_name(report.state());
         self.last_durable_us = report.last_durable_us;
         self.detail.clone_from(&report.detail);
+        if let Some(findings) = report.findings.as_deref() {
+            self.findings = findings.into();
+        }
     }
 }
 

@@ -31,6 +31,7 @@ impl From<SiteState> for SiteLink {
             state: stream.state.to_owned(),
             last_durable_us: stream.last_durable_us,
             detail: stream.detail,
+            findings: stream.findings,
         });
         let twins = site.twins.map(|twins| {
             twins.map(|twin| DuplicateAgent { origin: twin.origin.to_string(), address: twin.address })

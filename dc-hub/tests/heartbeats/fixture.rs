@@ -250,6 +250,7 @@ impl Agent {
         let beats = HeartbeatSender::new(facts, config.uplink.paths.clone(), hub, voters);
         let beats = Arc::new(beats);
         let uplink = Uplink {
+            memory: Default::default(),
             cameras: None,
             replication: Arc::new(ReplicationRulesWatch::from_config(&config.replication_config())),
             config: RunningConfig::new(config.clone()),

@@ -193,7 +193,8 @@ impl Host {
             first.entry(stream.clone()).or_insert(start);
             first.len() == streams
         };
-        let mut done = open.iter().any(|part| take(&part.ledger.stream, part.start));
+        let mut done =
+            open.iter().map(|kept| kept.description()).any(|part| take(&part.ledger.stream, part.start));
         while !done {
             let part = tokio::time::timeout(SOON, parts.recv()).await.expect("a part in time").unwrap();
             done = take(&part.ledger.stream, part.start);

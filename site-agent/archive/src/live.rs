@@ -3,7 +3,8 @@
 //! The parts of each stream's open segment are kept, so that a new subscriber starts with the header and
 //! the latest keyframe. A stream can have two recorders at the same time (its own and a standby), each with
 //! its own open segment. Queues are limited: a slow subscriber loses parts and receives an error
-//! ([`RecvError::Lagged`]), but recording never waits.
+//! ([`RecvError::Lagged`]), but recording never waits. Fragments before the latest keyframe leave the memory
+//! if they can be read from the segment's file.
 //!
 //! At a hub, the memory for open segments is limited ([`LiveSegments::bounded`]). If it is exceeded, the site that
 //! uses the most loses its longest open segment, and new viewers of that stream have to wait for the next
@@ -18,6 +19,7 @@ use tokio::sync::broadcast;
 pub use tokio::sync::broadcast::error::RecvError;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros};
 
+use crate::WrittenPart;
 use crate::previews::SitePreviews;
 
 /// The queue of a subscriber of one stream: about a minute.
@@ -54,6 +56,41 @@ pub struct LivePart {
     pub since: Instant,
 }
 
+/// A part of an open segment, whose bytes may be in its file only.
+#[derive(Clone, Debug)]
+pub struct KeptPart {
+    /// Without `data` if it has left the memory.
+    part: Arc<LivePart>,
+    written: Option<WrittenPart>,
+}
+
+impl KeptPart {
+    /// Its `data` may be missing.
+    pub fn description(&self) -> &LivePart {
+        &self.part
+    }
+
+    /// May block. `None` if the file can't be read.
+    pub fn load(self) -> Option<Arc<LivePart>> {
+        match (self.in_memory(), &self.written) {
+            (None, Some(written)) => {
+                Some(Arc::new(LivePart { data: written.read().ok()?, ..LivePart::clone(&self.part) }))
+            }
+            (part, _) => part,
+        }
+    }
+
+    fn in_memory(&self) -> Option<Arc<LivePart>> {
+        (self.written.is_none() || !self.part.data.is_empty()).then(|| self.part.clone())
+    }
+
+    fn leave_memory(&mut self) {
+        if self.part.part > 0 && self.written.is_some() && !self.part.data.is_empty() {
+            self.part = Arc::new(LivePart { data: Bytes::new(), ..LivePart::clone(&self.part) });
+        }
+    }
+}
+
 #[derive(Debug)]
 struct Feed {
     /// The open segment of each recorder; the one updated last is at the end.
@@ -66,7 +103,7 @@ struct Feed {
 struct Open {
     ledger: LedgerId,
     segment: SegmentNumber,
-    parts: Vec<Arc<LivePart>>,
+    parts: Vec<KeptPart>,
     bytes: usize,
     /// The segment was too large: nothing more of it is kept.
     dropped: bool,
@@ -106,10 +143,16 @@ impl LiveSegments {
 
     /// Passes a part on to all subscribers.
     pub fn publish(&self, part: LivePart) {
+        self.publish_written(part, None);
+    }
+
+    /// Likewise, and says where the part can be read again.
+    pub fn publish_written(&self, part: LivePart, written: Option<WrittenPart>) {
         let part = Arc::new(part);
         let mut feeds = self.feeds();
-        let feed =
-            feeds.change((part.site.clone(), part.ledger.stream.clone()), |feed| feed.take(part.clone()));
+        let feed = feeds.change((part.site.clone(), part.ledger.stream.clone()), |feed| {
+            feed.take(KeptPart { part: part.clone(), written })
+        });
         let _ = feed.followers.send(part.clone()); // there may be no subscribers
         feeds.make_room();
         let _ = self.tap.send(part);
@@ -127,7 +170,7 @@ impl LiveSegments {
         }
     }
 
-    /// Subscribes to one stream. Returns the parts of the latest open segment; the receiver continues after
+    /// Subscribes to one stream. Returns what [`Self::open`] does of the latest open segment; the receiver continues after
     /// the last of them, with parts of all recorders.
     pub fn follow(
         &self,
@@ -136,7 +179,13 @@ impl LiveSegments {
     ) -> (Vec<Arc<LivePart>>, broadcast::Receiver<Arc<LivePart>>) {
         let mut feeds = self.feeds();
         let feed = feeds.of.entry((site.clone(), stream.clone())).or_insert_with(Feed::new);
-        let newest = feed.open.last().map(|open| open.parts.clone()).unwrap_or_default();
+        let newest = feed
+            .open
+            .last()
+            .into_iter()
+            .flat_map(|open| &open.parts)
+            .filter_map(KeptPart::in_memory)
+            .collect();
         (newest, feed.followers.subscribe())
     }
 
@@ -146,13 +195,18 @@ impl LiveSegments {
     }
 
     /// Subscribes to all streams.
-    pub fn tap(&self) -> (Vec<Arc<LivePart>>, broadcast::Receiver<Arc<LivePart>>) {
+    pub fn tap(&self) -> (Vec<KeptPart>, broadcast::Receiver<Arc<LivePart>>) {
         let feeds = self.feeds();
         (feeds.of.values().flat_map(Feed::parts).collect(), self.tap.subscribe())
     }
 
-    /// The parts of a stream's open segments.
+    /// Of each of a stream's open segments at least what a viewer needs: the header, and all from the latest keyframe on.
     pub fn open(&self, site: &SiteId, stream: &StreamId) -> Vec<Arc<LivePart>> {
+        self.kept(site, stream).iter().filter_map(KeptPart::in_memory).collect()
+    }
+
+    /// All parts of a stream's open segments.
+    pub fn kept(&self, site: &SiteId, stream: &StreamId) -> Vec<KeptPart> {
         let feeds = self.feeds();
         feeds.of.get(&(site.clone(), stream.clone())).map(|feed| feed.parts().collect()).unwrap_or_default()
     }
@@ -211,11 +265,12 @@ impl Feed {
         Self { open: Vec::new(), followers: broadcast::channel(FOLLOWER_PARTS).0 }
     }
 
-    fn parts(&self) -> impl Iterator<Item = Arc<LivePart>> {
+    fn parts(&self) -> impl Iterator<Item = KeptPart> {
         self.open.iter().flat_map(|open| open.parts.iter().cloned())
     }
 
-    fn take(&mut self, part: Arc<LivePart>) {
+    fn take(&mut self, kept: KeptPart) {
+        let part = &kept.part;
         let at = self.open.iter().position(|open| open.ledger == part.ledger);
         let known = at.map(|at| self.open.remove(at)).filter(|open| open.segment == part.segment);
         let now = part.since;
@@ -233,8 +288,11 @@ impl Feed {
         if open.bytes > OPEN_BYTES_MAX {
             open.drop_parts();
         }
+        if part.key {
+            open.parts.iter_mut().for_each(KeptPart::leave_memory);
+        }
         if !open.dropped {
-            open.parts.push(part);
+            open.parts.push(kept);
         }
         if self.open.len() >= RECORDERS_MAX {
             self.open.remove(0);
@@ -278,6 +336,27 @@ mod tests {
         assert!(live.feeds().kept.values().sum::<usize>() <= 1000);
         let fakes = (0..100).filter(|number| kept("shop-2", &format!("fake-{number}/main")) > 0);
         assert_eq!(fakes.count(), 2);
+    }
+
+    #[test]
+    fn fragments_before_the_latest_keyframe_are_read_from_their_file() {
+        let (dir, live) = (tempfile::tempdir().unwrap(), LiveSegments::default());
+        let one = part("shop-1", "till-1/main", 0, 0);
+        let mut file = crate::OpenSegment::create(dir.path(), &one.ledger, one.segment).unwrap();
+        for (number, key, is_written) in
+            [(0, false, true), (1, true, true), (2, false, false), (3, true, true), (4, false, true)]
+        {
+            let data = Bytes::from(vec![number as u8; 10 + number as usize]);
+            let written =
+                is_written.then(|| file.append(&data).map(|()| file.last_part(data.len())).unwrap());
+            live.publish_written(LivePart { part: number, key, data, ..one.clone() }, written);
+        }
+        let in_memory: Vec<_> =
+            live.open(&one.site, &one.ledger.stream).iter().map(|part| part.part).collect();
+        assert_eq!(in_memory, [0, 2, 3, 4]);
+        let loaded: Vec<_> =
+            live.tap().0.into_iter().map(|kept| kept.load().unwrap().data.to_vec()).collect();
+        assert_eq!(loaded, (0..5).map(|number| vec![number as u8; 10 + number]).collect::<Vec<_>>());
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros};
 
-use crate::live::{LivePart, LiveSegments};
+use crate::live::{KeptPart, LivePart, LiveSegments};
 
 /// The available part of an unfinished segment. There are several if parts are missing in between.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ impl UnfinishedSegments for NoUnfinishedSegments {
     }
 }
 
-/// The unfinished segments that a site's recorders keep in memory.
+/// The unfinished segments of a site's recorders.
 #[derive(Clone, Debug)]
 pub struct LiveUnfinishedSegments {
     live: Arc<LiveSegments>,
@@ -67,11 +67,12 @@ impl LiveUnfinishedSegments {
 
 impl UnfinishedSegments for LiveUnfinishedSegments {
     fn tails(&self, site: &SiteId, stream: &StreamId) -> Vec<UnfinishedSpan> {
-        let mut segments: BTreeMap<_, Vec<Arc<LivePart>>> = BTreeMap::new();
-        for part in self.live.open(site, stream).into_iter().filter(|part| part.part > 0) {
+        let mut segments: BTreeMap<_, Vec<&LivePart>> = BTreeMap::new();
+        let kept = self.live.kept(site, stream);
+        for part in kept.iter().map(KeptPart::description).filter(|part| part.part > 0) {
             segments.entry((part.ledger.clone(), part.segment)).or_default().push(part);
         }
-        let span = |((ledger, segment), parts): (_, Vec<Arc<LivePart>>)| {
+        let span = |((ledger, segment), parts): (_, Vec<&LivePart>)| {
             let fragments = parts.iter().map(|part| UnfinishedFragment {
                 part: part.part,
                 start: part.start,
@@ -89,9 +90,8 @@ impl UnfinishedSegments for LiveUnfinishedSegments {
     }
 
     fn read(&self, ledger: &LedgerId, segment: SegmentNumber, part: u32) -> Option<Bytes> {
-        let open = self.live.open(&self.site, &ledger.stream);
-        let found =
-            open.into_iter().find(|one| one.ledger == *ledger && one.segment == segment && one.part == part);
-        found.map(|part| part.data.clone())
+        let is_wanted = |one: &LivePart| one.ledger == *ledger && one.segment == segment && one.part == part;
+        let mut kept = self.live.kept(&self.site, &ledger.stream).into_iter();
+        Some(kept.find(|kept| is_wanted(kept.description()))?.load()?.data.clone())
     }
 }

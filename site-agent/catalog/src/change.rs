@@ -17,6 +17,28 @@ pub struct CameraSettings {
     pub audio: bool,
     pub priority: u8,
     pub single_session: bool,
+    /// `None` stands for the default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transport: Option<CameraTransport>,
+}
+
+/// How a camera sends its packets. For TLS, use an `rtsps://` URL with `tcp`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum CameraTransport {
+    /// Within the RTSP connection, or over UDP if the camera refuses that.
+    #[default]
+    Tcp,
+    Udp,
+}
+
+impl CameraTransport {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Tcp => "tcp",
+            Self::Udp => "udp",
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +64,8 @@ impl CameraEdit {
     pub fn untested_settings(&self) -> Option<&CameraSettings> {
         let after = self.after.as_ref()?;
         let is_same = |before: &CameraSettings| {
-            (&before.url, &before.sub_url, &before.login) == (&after.url, &after.sub_url, &after.login)
+            (&before.url, &before.sub_url, &before.login, before.transport)
+                == (&after.url, &after.sub_url, &after.login, after.transport)
         };
         (!self.before.as_ref().is_some_and(is_same)).then_some(after)
     }
@@ -61,6 +84,13 @@ pub struct CatalogChange {
     /// The site doesn't try the cameras first.
     pub force: bool,
     pub edits: Vec<CameraEdit>,
+}
+
+impl CatalogChange {
+    /// Before and after.
+    pub fn settings(&self) -> impl Iterator<Item = &CameraSettings> {
+        self.edits.iter().flat_map(|edit| edit.before.iter().chain(&edit.after))
+    }
 }
 
 /// Why a change had no effect.

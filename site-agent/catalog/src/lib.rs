@@ -12,6 +12,7 @@ mod tests;
 
 pub use catalog::{CAMERAS_MAX, Catalog, EDITS_MAX, Revision};
 pub use change::{
-    CameraEdit, CameraLogin, CameraSettings, CatalogChange, ChangeId, Rejection, SealedPassword,
+    CameraEdit, CameraLogin, CameraSettings, CameraTransport, CatalogChange, ChangeId, Rejection,
+    SealedPassword,
 };
 pub use mirror::{CatalogMirror, MirrorCommand};

@@ -18,6 +18,7 @@
 
 mod access_log;
 pub mod arguments;
+mod camera;
 mod challenge;
 pub mod commands;
 pub mod config;

@@ -8,6 +8,7 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
+use wire::camera_tls::Fingerprint;
 use wire::gateway::{CameraList, ListedStream, MacAddress, RecorderPublicKey, UrlPathHash};
 use wire::proto::{self, TunnelKind};
 use wire::{SiteId, StreamId, UnixMicros};
@@ -38,6 +39,7 @@ pub struct TunnelDestination {
     pub(crate) camera: String,
     pub(crate) address: SocketAddr,
     pub(crate) mac: Option<MacAddress>,
+    pub(crate) certificate: Option<Fingerprint>,
     pub(crate) service: CameraService,
 }
 
@@ -61,7 +63,8 @@ impl TunnelDestination {
             }
             TunnelKind::Unspecified => return None,
         };
-        Some(Self { camera: id.camera().to_owned(), address, mac: listed.mac, service })
+        let certificate = listed.certificate.filter(|_| kind != TunnelKind::Onvif);
+        Some(Self { camera: id.camera().to_owned(), address, mac: listed.mac, certificate, service })
     }
 }
 

@@ -1,37 +1,32 @@
 //! One stream from a hub node, carried to one camera.
 
-use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use quinn::{RecvStream, SendStream};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::tcp::{ReadHalf, WriteHalf};
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::time::timeout;
 use wire::gateway::{STREAMS_MAX, TUNNEL_MESSAGE_BYTES_MAX, UrlPathHash};
 use wire::proto::{OpenTunnel, TunnelAnswer};
 use wire::{clock, frame};
 
 use crate::access_log::Viewer;
+use crate::camera::{CameraConnection, connect};
 use crate::filter::{Request, ResponseReader, RtspFilter, Verdict, check_onvif, check_probe};
 use crate::limits::{TunnelPermit, lock};
-use crate::network::LocalNetwork;
 use crate::refusal::{Refusal, RefusalCode};
 use crate::shared::{NodeLink, SharedRtspFilter};
 use crate::state::{CameraService, TunnelDestination};
 use crate::uplink::{ANSWER_PRIORITY, VIDEO_PRIORITY, WaitingTime};
 
-/// For the node's first message, for connecting, and for the camera's last answer.
+/// For the node's first message, and for the camera's last answer.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Video that has waited this long is given up, which frees the camera's session.
 const STALL_TIMEOUT: Duration = Duration::from_secs(20);
 const ANSWER_BUFFER_BYTES: usize = 1 << 10;
 const VIDEO_BUFFER_BYTES: usize = 32 << 10;
-/// Without a limit, the kernel would queue megabytes for each camera while the uplink is full.
-const SOCKET_BUFFER_BYTES: u32 = 128 << 10;
 
 /// Why a tunnel ends before the camera has closed it.
 enum TunnelError {
@@ -79,8 +74,8 @@ async fn open_and_run(
     let answer = frame::encode(&TunnelAnswer { refusal }).map_err(broken)?;
     send.set_priority(ANSWER_PRIORITY).map_err(broken)?;
     write_answer(link, send, &answer).await?;
-    let Ok((tunnel, mut camera)) = opened else { return Ok(()) };
-    let (from_camera, to_camera) = camera.split();
+    let Ok((tunnel, camera)) = opened else { return Ok(()) };
+    let (from_camera, to_camera) = tokio::io::split(camera);
     let abandoned = send.stopped();
     let reply = tokio::select! {
         // The permission may have ended while connecting.
@@ -115,7 +110,7 @@ struct Tunnel<'a> {
 }
 
 impl<'a> Tunnel<'a> {
-    async fn open(link: &'a NodeLink, open: &'a OpenTunnel) -> Result<(Self, TcpStream), Refusal> {
+    async fn open(link: &'a NodeLink, open: &'a OpenTunnel) -> Result<(Self, CameraConnection), Refusal> {
         let destination = link.gateway.state.borrow().destination(&link.node, open)?;
         let permit = link.limits.admit_tunnel(&destination.camera)?;
         let camera = connect(link, &destination).await?;
@@ -150,7 +145,7 @@ impl<'a> Tunnel<'a> {
     async fn forward_requests(
         &self,
         mut node: RecvStream,
-        mut camera: WriteHalf<'_>,
+        mut camera: WriteHalf<CameraConnection>,
     ) -> Result<String, TunnelError> {
         // Bounded, because the parser refuses long requests.
         let mut input = Vec::new();
@@ -168,6 +163,7 @@ impl<'a> Tunnel<'a> {
                     Verdict::Reply(text) => return Ok(text),
                 };
                 camera.write_all(text.as_bytes()).await.map_err(broken)?;
+                camera.flush().await.map_err(broken)?;
                 input.drain(..length);
             }
         }
@@ -187,7 +183,7 @@ impl<'a> Tunnel<'a> {
 
     async fn forward_answers(
         &self,
-        mut camera: ReadHalf<'_>,
+        mut camera: ReadHalf<CameraConnection>,
         node: &mut SendStream,
     ) -> Result<(), TunnelError> {
         let (mut buffer, mut responses) = (vec![0; ANSWER_BUFFER_BYTES], ResponseReader::default());
@@ -251,32 +247,15 @@ impl Drop for Tunnel<'_> {
 }
 
 /// `None` if the camera has closed the connection.
-async fn read<'a>(camera: &mut ReadHalf<'_>, buffer: &'a mut [u8]) -> Result<Option<&'a [u8]>, TunnelError> {
-    let length = timeout(IDLE_TIMEOUT, camera.read(buffer)).await.map_err(broken)?.map_err(broken)?;
+async fn read<'a>(
+    camera: &mut ReadHalf<CameraConnection>,
+    buffer: &'a mut [u8],
+) -> Result<Option<&'a [u8]>, TunnelError> {
+    let length = match timeout(IDLE_TIMEOUT, camera.read(buffer)).await.map_err(broken)? {
+        Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => 0, // few cameras say goodbye in TLS
+        read => read.map_err(broken)?,
+    };
     Ok((length > 0).then_some(&buffer[..length]))
-}
-
-async fn connect(link: &NodeLink, destination: &TunnelDestination) -> Result<TcpStream, Refusal> {
-    let TunnelDestination { address, mac, .. } = *destination;
-    LocalNetwork::read()?.check_camera(address, mac, &link.gateway.config.camera_networks)?;
-    let connecting = async {
-        let socket = TcpSocket::new_v4()?;
-        socket.set_recv_buffer_size(SOCKET_BUFFER_BYTES)?;
-        socket.set_nodelay(true)?;
-        timeout(STEP_TIMEOUT, socket.connect(address)).await?
-    };
-    let failed = |code, error: io::Error| {
-        Refusal::new(code, format!("the gateway can't connect to {address}: {error}"))
-    };
-    match connecting.await {
-        Err(error) if error.kind() != io::ErrorKind::ConnectionRefused => {
-            Err(failed(RefusalCode::CameraUnreachable, error))
-        }
-        answered => {
-            LocalNetwork::read()?.check_device(address, mac)?;
-            answered.map_err(|error| failed(RefusalCode::CameraPortClosed, error))
-        }
-    }
 }
 
 /// What a filter has learnt is forgotten when the list changes the stream.

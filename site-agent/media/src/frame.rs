@@ -9,13 +9,26 @@ pub enum VideoCodec {
     H264,
     /// H.265 / HEVC. Samples are NAL units with four-byte lengths.
     H265,
+    /// Samples are JPEG files, and all are keyframes.
+    Mjpeg,
+}
+
+impl VideoCodec {
+    /// As people know it.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::H264 => "H.264",
+            Self::H265 => "H.265",
+            Self::Mjpeg => "MJPEG",
+        }
+    }
 }
 
 /// The parameters of a video track. When they change, a new segment begins.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VideoTrack {
     pub codec: VideoCodec,
-    /// The complete `avc1` or `hvc1` sample entry box, including parameter sets.
+    /// The complete `avc1`, `hvc1` or `mp4v` sample entry box, including parameter sets.
     pub sample_entry: Bytes,
     /// RFC 6381, for example `avc1.42c01f`.
     pub rfc6381: String,

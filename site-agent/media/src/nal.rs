@@ -15,15 +15,18 @@ pub fn units(avcc_sample: &[u8]) -> impl Iterator<Item = &[u8]> {
 }
 
 /// The coded slices of a sample: NAL units of types 1 to 5 (H.264) or 0 to 31 (H.265), including their
-/// headers. An export doesn't change them, so recordings are compared by them.
+/// headers; of MJPEG, the whole sample. An export doesn't change them, so recordings are compared by them.
 pub fn coded_slices(codec: VideoCodec, avcc_sample: &[u8]) -> impl Iterator<Item = &[u8]> {
-    units(avcc_sample).filter(move |unit| unit.first().is_some_and(|first| is_coded_slice(codec, *first)))
+    let whole = (codec == VideoCodec::Mjpeg).then_some(avcc_sample);
+    let is_slice = move |unit: &&[u8]| unit.first().is_some_and(|first| is_coded_slice(codec, *first));
+    whole.into_iter().chain(units(avcc_sample).filter(is_slice))
 }
 
 fn is_coded_slice(codec: VideoCodec, first_byte: u8) -> bool {
     match codec {
         VideoCodec::H264 => (1..=5).contains(&(first_byte & 0x1f)),
         VideoCodec::H265 => (first_byte >> 1) & 0x3f <= 31,
+        VideoCodec::Mjpeg => false,
     }
 }
 
@@ -35,6 +38,7 @@ pub fn begins_picture(codec: VideoCodec, avcc_sample: &[u8]) -> bool {
     let header = match codec {
         VideoCodec::H264 => 1,
         VideoCodec::H265 => 2,
+        VideoCodec::Mjpeg => return slice.starts_with(&[0xff, 0xd8]),
     };
     slice.get(header).is_some_and(|first| first & 0x80 != 0)
 }
@@ -63,6 +67,7 @@ pub fn parameter_sets(codec: VideoCodec, sample_entry: &[u8]) -> Option<Bytes> {
                 copy_sets(&mut cursor, count, &mut sets)?;
             }
         }
+        VideoCodec::Mjpeg => {}
     }
     Some(sets.into())
 }

@@ -1,10 +1,11 @@
 //! The bodies of requests.
 
-use catalog::CameraSettings;
+use catalog::{CameraSettings, CameraTransport};
 use input::url::without_passwords;
 use serde::{Deserialize, Serialize};
 use serve::Flag;
 use utoipa::{IntoParams, ToSchema};
+use wire::camera_tls::Fingerprint;
 
 use crate::password::CameraPassword;
 
@@ -36,6 +37,9 @@ pub struct CameraDefinition {
     pub priority: Option<u8>,
     /// Whether the camera serves only one client at a time.
     pub single_session: Option<bool>,
+    /// By default `tcp`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub transport: Option<CameraTransport>,
 }
 
 impl CameraDefinition {
@@ -53,6 +57,7 @@ impl CameraDefinition {
             audio: Some(settings.audio),
             priority: Some(settings.priority),
             single_session: Some(settings.single_session),
+            transport: settings.transport,
         }
     }
 }
@@ -94,6 +99,8 @@ pub struct CameraPatch {
     #[schema(maximum = 255)]
     pub priority: Option<u8>,
     pub single_session: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub transport: Option<CameraTransport>,
     /// Fail if the camera was changed after this revision.
     pub base_revision: Option<u64>,
     /// Only say what would happen.
@@ -117,6 +124,14 @@ pub struct CameraRollback {
     /// Don't try the cameras first.
     #[serde(default)]
     pub force: bool,
+}
+
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ConfirmedCertificate {
+    /// SHA-256 in hexadecimal digits, with or without colons.
+    #[schema(value_type = String)]
+    pub fingerprint: Fingerprint,
 }
 
 #[derive(Debug, Deserialize, IntoParams)]

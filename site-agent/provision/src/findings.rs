@@ -1,8 +1,10 @@
 //! The results of searching for cameras and of trying one.
 
+use daemon_status::{StreamFindings, StreamVideo};
 use recorder::camera::CameraFailureKind;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use wire::UnixMicros;
 
 use crate::bodies::CameraDefinition;
 
@@ -65,8 +67,45 @@ pub struct CameraTrial {
     pub codec: Option<String>,
     pub width: Option<u32>,
     pub height: Option<u32>,
+    pub video: Option<StreamVideo>,
     /// A JPEG as a `data:` URL. The site needs ffmpeg to make it.
     pub picture: Option<String>,
+}
+
+/// A stream that has passed the test before a change.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct TestedStream {
+    /// `CAMERA/STREAM`.
+    pub stream: String,
+    /// Null if only the login was tried, since playing could have disturbed a recording.
+    pub video: Option<StreamVideo>,
+}
+
+/// For a bug report. It contains no passwords and no pictures.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct CameraDiagnosis {
+    /// The site's agent.
+    pub software: String,
+    pub streams: Vec<StreamDiagnosis>,
+}
+
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct StreamDiagnosis {
+    /// `CAMERA/STREAM`.
+    pub stream: String,
+    pub state: String,
+    #[serde(flatten)]
+    pub findings: StreamFindings,
+    /// The recorder's latest session, after an earlier one.
+    pub sessions: Vec<CameraDialogue>,
+}
+
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct CameraDialogue {
+    #[schema(value_type = i64)]
+    pub began_us: UnixMicros,
+    /// Seconds since then, followed by `>` and what was sent, `<` and what was received, or `*` and a remark.
+    pub lines: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

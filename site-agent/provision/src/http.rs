@@ -14,8 +14,11 @@ use utoipa_axum::routes;
 use wire::text::excerpt;
 use wire::{SiteId, clock};
 
-use crate::bodies::{CameraDefinition, CameraPatch, CameraRollback, CameraSearch, NewCameras, RemovalQuery};
-use crate::findings::{CameraTrial, FoundDevices};
+use crate::bodies::{
+    CameraDefinition, CameraPatch, CameraRollback, CameraSearch, ConfirmedCertificate, NewCameras,
+    RemovalQuery,
+};
+use crate::findings::{CameraDiagnosis, CameraTrial, FoundDevices};
 use crate::messages::{Request, Response};
 use crate::plan::{Planner, check_login};
 use crate::provisioner::{Provisioner, SiteCatalogState, SubmitOutcome, rejection_error};
@@ -31,6 +34,8 @@ pub fn routes() -> OpenApiRouter<Arc<dyn Provisioner>> {
         .routes(routes!(try_camera))
         .routes(routes!(add_cameras))
         .routes(routes!(change_camera, remove_camera))
+        .routes(routes!(diagnose_camera))
+        .routes(routes!(confirm_camera_certificate))
         .routes(routes!(list_camera_settings))
         .routes(routes!(list_camera_revisions))
         .routes(routes!(roll_back_cameras))
@@ -144,6 +149,41 @@ async fn roll_back_cameras(
     Site::open(daemon, &site).await?.change(options, |planner| planner.catalog.roll_back(to)).await
 }
 
+/// What the site's recorder and a camera have said to each other, for a bug report
+///
+/// It opens no session of its own, so it disturbs no recording.
+#[utoipa::path(get, path = "/sites/{site}/cameras/{camera}/diagnosis", tag = "cameras",
+    responses((status = 200, body = CameraDiagnosis)))]
+async fn diagnose_camera(
+    daemon: Daemon,
+    Path((site, camera)): Path<(String, String)>,
+) -> Result<Json<CameraDiagnosis>, ApiError> {
+    match Site::open(daemon, &site).await?.ask(Request::Diagnose { camera: excerpt(&camera) }).await? {
+        Response::Diagnosed(diagnosis) => Ok(Json(diagnosis)),
+        other => Err(failure(other)),
+    }
+}
+
+/// Confirm the new certificate of a camera
+///
+/// The fingerprint must be that of the certificate which the camera shows now. Recording then resumes.
+#[utoipa::path(post, path = "/sites/{site}/cameras/{camera}/certificate", tag = "cameras", request_body = ConfirmedCertificate,
+    responses((status = 200, body = ConfirmedCertificate)))]
+async fn confirm_camera_certificate(
+    daemon: Daemon,
+    Path((site, camera)): Path<(String, String)>,
+    Json(confirmed @ ConfirmedCertificate { fingerprint }): Json<ConfirmedCertificate>,
+) -> Audited<ConfirmedCertificate> {
+    match Site::open(daemon, &site)
+        .await?
+        .ask(Request::Trust { camera: excerpt(&camera), fingerprint })
+        .await?
+    {
+        Response::Ok => audited(StatusCode::OK, format!("pinned {fingerprint}"), confirmed),
+        other => Err(failure(other)),
+    }
+}
+
 /// The cameras of a site, with their settings
 #[utoipa::path(get, path = "/sites/{site}/camera-settings", tag = "cameras",
     responses((status = 200, body = ConfiguredCameras)))]
@@ -203,8 +243,18 @@ impl Site {
         let change =
             CatalogChange { id: ChangeId(clock::seed()), by, at: clock::wall(), force: options.force, edits };
         self.cameras.mirror.check(&change).map_err(rejection_error)?;
-        let revision =
+        let (id, has_test) =
+            (change.id, !change.force && change.edits.iter().any(|edit| edit.untested_settings().is_some()));
+        let mut revision =
             if options.dry_run { self.preview(change).await? } else { self.submit(change).await? };
+        // The change stands, whatever becomes of this request.
+        if has_test
+            && self.cameras.connected
+            && revision.state != CameraRevisionState::Waiting
+            && let Ok(Response::Tested(tested)) = self.ask(Request::Tested(id)).await
+        {
+            revision.tested = tested;
+        }
         let status = if revision.state == CameraRevisionState::Waiting {
             StatusCode::ACCEPTED
         } else {
@@ -231,7 +281,16 @@ impl Site {
                 Err(rejection_error(rejection))
             }
             // The audit log gets the change as it was requested, whatever the site reports.
-            SubmitOutcome::Decided(revision) => Ok(CameraRevision::decided(&Revision { change, ..revision })),
+            SubmitOutcome::Decided(revision) => {
+                let chooses =
+                    |change: &CatalogChange| change.settings().any(|settings| settings.transport.is_some());
+                let is_ignored = chooses(&change) && !chooses(&revision.change);
+                let mut decided = CameraRevision::decided(&Revision { change, ..revision });
+                if is_ignored {
+                    decided.message += " The site has ignored the transport: update its agent.";
+                }
+                Ok(decided)
+            }
         }
     }
 }

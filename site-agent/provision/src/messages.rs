@@ -2,11 +2,12 @@
 
 use std::io;
 
-use catalog::{CameraSettings, Catalog, CatalogChange, Rejection};
+use catalog::{CameraSettings, Catalog, CatalogChange, ChangeId, Rejection};
 use serde::{Deserialize, Serialize};
+use wire::camera_tls::Fingerprint;
 
 use crate::bodies::CameraSearch;
-use crate::findings::{CameraTrial, FoundDevices, JPEG_DATA_URL_PREFIX};
+use crate::findings::{CameraDiagnosis, CameraTrial, FoundDevices, JPEG_DATA_URL_PREFIX, TestedStream};
 
 /// The largest valid catalog fits.
 pub const BYTES_MAX: usize = 1 << 20;
@@ -29,15 +30,27 @@ pub enum Request {
         camera: String,
         settings: Box<CameraSettings>,
     },
+    /// What the test of a recent change or preview has found.
+    Tested(ChangeId),
+    Diagnose {
+        camera: String,
+    },
+    /// Pins the certificate that the camera now shows.
+    Trust {
+        camera: String,
+        fingerprint: Fingerprint,
+    },
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Response {
-    /// The catalog is as the hub knows it, or the preview found nothing wrong.
+    /// The catalog is as the hub knows it, the preview found nothing wrong, or the certificate is pinned.
     Ok,
     Catalog(Catalog),
     Found(FoundDevices),
     Tried(CameraTrial),
+    Tested(Vec<TestedStream>),
+    Diagnosed(CameraDiagnosis),
     Rejected(Rejection),
     /// Nothing was changed. The request may succeed later.
     Failed(String),

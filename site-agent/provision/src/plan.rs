@@ -1,6 +1,6 @@
 //! Turns requests into edits of a catalog. Passwords are encrypted here, before anything is stored.
 
-use catalog::{CameraEdit, CameraLogin, CameraSettings, Catalog, EDITS_MAX, Rejection};
+use catalog::{CameraEdit, CameraLogin, CameraSettings, CameraTransport, Catalog, EDITS_MAX, Rejection};
 use input::pasted;
 use input::url::without_passwords;
 use recorder::settings::defaults;
@@ -39,6 +39,7 @@ impl Planner<'_> {
             audio: camera.audio.unwrap_or(defaults::AUDIO),
             priority: camera.priority.unwrap_or(defaults::PRIORITY as u8),
             single_session: camera.single_session.unwrap_or(defaults::SINGLE_SESSION),
+            transport: unless_default(camera.transport),
         };
         let login = self.login(&settings, non_empty(camera.username), camera.password);
         settings.login = login.map_err(|detail| invalid_settings(&camera.id, detail))?;
@@ -59,6 +60,7 @@ impl Planner<'_> {
             audio: patch.audio.unwrap_or(old.audio),
             priority: patch.priority.unwrap_or(old.priority),
             single_session: patch.single_session.unwrap_or(old.single_session),
+            transport: unless_default(patch.transport.or(old.transport)),
         };
         to_recorder_camera(id, &after)?;
         let old_username = before.login.as_ref().map(|login| login.username.clone());
@@ -109,6 +111,11 @@ pub(crate) fn check_login(username: Option<&str>, password: Option<&CameraPasswo
         (Some(_), None) => Err("password is missing; it is needed for every new username or host".to_owned()),
         (None, Some(_)) => Err("username is missing, but there is a password".to_owned()),
     }
+}
+
+/// So that a hub whose cameras all use the default keeps the format of its control log.
+fn unless_default(transport: Option<CameraTransport>) -> Option<CameraTransport> {
+    transport.filter(|transport| *transport != CameraTransport::default())
 }
 
 fn non_empty(text: Option<String>) -> Option<String> {
@@ -210,6 +217,7 @@ mod tests {
             (json!({ "url": "rtsp://10.0.0.5/1?pwd=secret" }), "contain a password"),
             (json!({ "password": "secret".repeat(20) }), "password must have"),
             (json!({ "name": "a\nb" }), "name must have"),
+            (json!({ "url": "rtsps://10.0.0.5/1", "transport": "udp" }), "unencrypted"),
             (json!({ "rate_bps": 0 }), "rate_bps must be"),
         ] {
             let error = patched(patch).unwrap_err().to_string();

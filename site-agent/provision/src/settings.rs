@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use catalog::{CameraSettings, Rejection};
+use catalog::{CameraSettings, CameraTransport, Rejection};
 use input::url::has_password_parameter;
 use recorder::camera::{AllowedAddresses, FailedLoginLimit, LoginLimiter, OnvifClient};
-use recorder::settings::urls::{onvif_url, rtsp_url};
-use recorder::settings::{Camera, Quirks, Stream, defaults};
+use recorder::settings::quirks::Transport;
+use recorder::settings::urls::{check_transport, onvif_url, rtsp_url};
+use recorder::settings::{Camera, Knowledge, Quirks, Stream, defaults};
 use wire::text::excerpt;
 use wire::{ReplicationMode, StreamId};
 
@@ -41,7 +42,15 @@ fn convert(id: &str, settings: &CameraSettings) -> Result<Camera, String> {
     if let Some(login) = &settings.login {
         check_text("username", &login.username)?;
     }
-    let streams = streams(id, settings)?;
+    let mut streams = streams(id, settings)?;
+    streams[0].is_rate_stated = settings.rate_bps.is_some();
+    for Stream { url, quirks, .. } in &mut streams {
+        quirks.transport = match settings.transport.unwrap_or_default() {
+            CameraTransport::Tcp => Transport::Tcp,
+            CameraTransport::Udp => Transport::Udp,
+        };
+        check_transport(url, quirks.transport).map_err(|why| format!("transport {why}"))?;
+    }
     let service = |url: &String| check_url(url).and_then(|()| onvif_url(url, &streams));
     let onvif = settings.onvif.as_ref().map(service).transpose().map_err(|error| format!("onvif {error}"))?;
     Ok(Camera {
@@ -88,10 +97,12 @@ fn stream(camera: &str, name: &str, url: &str, rate_mbit: f64) -> Result<Stream,
         id: StreamId::new(camera, name).map_err(|error| error.to_string())?,
         url,
         rate_bps: (rate_mbit * 1e6) as u64,
+        is_rate_stated: false,
         replicate: ReplicationMode::Live,
         credentials: None,
         connect_timeout: defaults::CONNECT_TIMEOUT,
         quirks: Quirks::default(),
+        knowledge: Knowledge::default(),
     })
 }
 

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::bodies::CameraDefinition;
+use crate::findings::TestedStream;
 use crate::password::is_sealed_to;
 use crate::provisioner::{SiteCatalogState, truncated_message};
 
@@ -58,6 +59,9 @@ pub struct CameraRevision {
     pub by: String,
     pub at_us: i64,
     pub changes: Vec<CameraChange>,
+    /// Only in the answer to the change itself.
+    #[serde(default)]
+    pub tested: Vec<TestedStream>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -155,7 +159,15 @@ impl CameraRevision {
         let changes: Vec<_> = change.edits.iter().map(CameraChange::of).collect();
         let summary = changes.iter().map(CameraChange::summary).collect::<Vec<_>>().join(", ");
         let message = format!("Revision {revision} ({summary}) {outcome}.");
-        Self { revision, state, message, by: change.by.clone(), at_us: change.at.0, changes }
+        Self {
+            revision,
+            state,
+            message,
+            by: change.by.clone(),
+            at_us: change.at.0,
+            changes,
+            tested: Vec::new(),
+        }
     }
 }
 
@@ -213,7 +225,7 @@ impl CameraChange {
 
 type ReadField = fn(&CameraSettings) -> Option<String>;
 
-const FIELDS: [(&str, ReadField); 10] = [
+const FIELDS: [(&str, ReadField); 11] = [
     ("name", |settings| Some(settings.name.clone())),
     ("url", |settings| Some(settings.url.clone())),
     ("sub_url", |settings| settings.sub_url.clone()),
@@ -224,4 +236,5 @@ const FIELDS: [(&str, ReadField); 10] = [
     ("audio", |settings| Some(settings.audio.to_string())),
     ("priority", |settings| Some(settings.priority.to_string())),
     ("single_session", |settings| Some(settings.single_session.to_string())),
+    ("transport", |settings| Some(settings.transport?.name().to_owned())),
 ];

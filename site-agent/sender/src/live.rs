@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use archive::ArchiveEvent;
-use archive::live::LivePart;
+use archive::live::{KeptPart, LivePart};
 use tokio::sync::broadcast::{self, error::RecvError};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -18,11 +18,13 @@ use crate::settings::TrafficClass;
 pub(crate) async fn watch_archive(
     shared: Arc<SenderContext>,
     mut events: broadcast::Receiver<ArchiveEvent>,
-    open: Vec<Arc<LivePart>>,
+    open: Vec<KeptPart>,
     mut parts: broadcast::Receiver<Arc<LivePart>>,
     new_queues: mpsc::Sender<LedgerId>,
 ) -> anyhow::Result<()> {
-    for part in open {
+    // What can't be read now is sent as backlog, once its segment is complete.
+    let load = move || open.into_iter().filter_map(KeptPart::load).collect::<Vec<_>>();
+    for part in tokio::task::spawn_blocking(load).await? {
         handle_part(&shared, part, &new_queues).await?;
     }
     loop {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use daemon_status::SiteOutlook;
+use daemon_status::{SiteOutlook, StreamFindings};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::proto::GapCause;
@@ -26,6 +26,7 @@ pub struct StreamInfo {
     pub detail: String,
     /// Why nothing is being recorded at the moment, if so.
     pub not_recording: Option<(GapCause, String)>,
+    pub findings: StreamFindings,
 }
 
 /// The state of a site, the worst first.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use access::Caller;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
+use daemon_status::StreamFindings;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use wire::{SiteId, StreamId};
@@ -45,6 +46,8 @@ pub(crate) struct Stream {
     detail: String,
     /// Whether and when it is sent to the hub: `live`, `scheduled`, `on_demand` or `never`.
     replicate: &'static str,
+    #[serde(flatten)]
+    findings: StreamFindings,
     #[serde(flatten)]
     footage: Footage,
 }
@@ -110,6 +113,7 @@ impl Camera {
                 state: info.map_or("not configured", |info| info.state.as_str()).to_owned(),
                 detail: info.map(|info| info.detail.clone()).unwrap_or_default(),
                 replicate: shared.served.cameras.replicate(&site, &stream).name(),
+                findings: info.map(|info| info.findings.clone()).unwrap_or_default(),
                 footage: holdings.describe(),
             });
         }

@@ -46,7 +46,7 @@ fn of_site(method: &str, path: &str) -> Right {
     match (method, path) {
         ("GET", "cameras/{camera}/export.mp4") | ("POST", "exports") => Right::Export,
         // They show the addresses and user names of cameras.
-        ("GET", "camera-settings" | "camera-revisions") => Right::Administer,
+        ("GET", "camera-settings" | "camera-revisions" | "cameras/{camera}/diagnosis") => Right::Administer,
         ("GET", _) | ("POST" | "DELETE", "access-code") => Right::View,
         ("POST", "actions" | "holds" | "holds/{hold}/release" | "scrub" | "cameras/{camera}/fetch") => {
             Right::Operate

@@ -22,7 +22,7 @@ function readHeader(bytes) {
     return { trak: trak.whole, trex: defaults[index].whole, timescale };
   });
   const [entry] = readBoxes(findBox(moov, "trak", "mdia", "minf", "stbl", "stsd").body.subarray(8));
-  const codec = { avc1: "h264", avc3: "h264", hvc1: "h265", hev1: "h265" }[entry?.kind];
+  const codec = { avc1: "h264", avc3: "h264", hvc1: "h265", hev1: "h265", mp4v: "mjpeg" }[entry?.kind];
   ensure(codec, "the video track in the header is invalid");
   const [mehd] = boxesOfKind(mvex, "mehd");
   const duration = mehd && new Cursor(mehd.body, 4).uint(8);
@@ -31,6 +31,7 @@ function readHeader(bytes) {
 
 /** The parameter sets as an export inserts them before each keyframe. */
 function parameterSets(codec, sampleEntry) {
+  if (codec === "mjpeg") return concat([]);
   const [kind, skip] = codec === "h264" ? ["avcC", 5] : ["hvcC", 22];
   const cursor = new Cursor(findBox(sampleEntry.body.subarray(78), kind).body, skip);
   const read = (length) => Array.from({ length }, () => cursor.take(cursor.uint(2)));
@@ -95,6 +96,7 @@ function hashFrames(codec, video, audio) {
 }
 
 function codedSlices(codec, sample) {
+  if (codec === "mjpeg") return [sample];
   const units = [];
   for (const cursor = new Cursor(sample); cursor.rest.length >= 4; ) {
     const length = cursor.uint(4);

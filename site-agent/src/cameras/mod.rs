@@ -5,14 +5,17 @@
 
 mod handover;
 mod hub_requests;
+mod recorded;
 mod search;
 mod store;
 mod trials;
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use catalog::{Catalog, CatalogChange, CatalogMirror, Revision};
+use catalog::{Catalog, CatalogChange, CatalogMirror, ChangeId, Rejection, Revision};
+use provision::findings::TestedStream;
 use provision::messages::{Request, Response, catalog_digest};
 use provision::{ProvisionFuture, Provisioner, SiteCatalogState, SubmitOutcome, rejection_error};
 use serve::{ApiError, ErrorKind};
@@ -29,17 +32,28 @@ use store::SaveError;
 const INSPECTIONS_MAX: usize = 4;
 /// How long further ones wait for their turn.
 const TURN_TIMEOUT: Duration = Duration::from_secs(20);
+/// Whoever has made a change asks for its test at once.
+const TESTS_KEPT: usize = 16;
+
+type ChangeTest = (ChangeId, Vec<TestedStream>);
 
 #[derive(Clone)]
 pub struct CameraService {
     store: Arc<CameraStore>,
     changing: Arc<Mutex<()>>,
     inspections: Arc<Semaphore>,
+    /// Of the latest changes and previews, oldest first.
+    tested: Arc<Mutex<VecDeque<ChangeTest>>>,
 }
 
 impl CameraService {
     pub fn new(store: Arc<CameraStore>) -> Self {
-        Self { store, changing: Arc::default(), inspections: Arc::new(Semaphore::new(INSPECTIONS_MAX)) }
+        Self {
+            store,
+            changing: Arc::default(),
+            inspections: Arc::new(Semaphore::new(INSPECTIONS_MAX)),
+            tested: Arc::default(),
+        }
     }
 
     /// Takes over the cameras of the machine that this one replaces, unless it has a catalog already. Call it before
@@ -67,8 +81,16 @@ impl CameraService {
             Request::Restore(copy) => tokio::spawn(service.restore(copy)),
             Request::Apply(change) => tokio::spawn(service.apply_from_hub(change)),
             Request::Search(query) => tokio::spawn(service.in_turn(search::run(store, query))),
-            Request::Preview(change) => tokio::spawn(service.in_turn(async move {
-                trials::check(&store, &change).await.map_or_else(Response::Rejected, |()| Response::Ok)
+            Request::Tested(id) => {
+                let tested = self.tested.lock().await.iter().find(|(change, _)| *change == id).cloned();
+                return Response::Tested(tested.map(|(_, streams)| streams).unwrap_or_default());
+            }
+            Request::Diagnose { camera } => return recorded::diagnose(&store, &camera),
+            Request::Trust { camera, fingerprint } => {
+                tokio::task::spawn_blocking(move || recorded::trust(&store, &camera, fingerprint))
+            }
+            Request::Preview(change) => tokio::spawn(self.clone().in_turn(async move {
+                service.test(&change).await.map_or_else(Response::Rejected, |()| Response::Ok)
             })),
             Request::Try { camera, settings } => tokio::spawn(service.in_turn(async move {
                 trials::picture(&store, &camera, &settings)
@@ -77,6 +99,16 @@ impl CameraService {
             })),
         };
         task.await.unwrap_or_else(|error| Response::Failed(error.to_string()))
+    }
+
+    async fn test(&self, change: &CatalogChange) -> Result<(), Rejection> {
+        let streams = trials::check(&self.store, change).await?;
+        let mut tested = self.tested.lock().await;
+        if tested.len() >= TESTS_KEPT {
+            tested.pop_front();
+        }
+        tested.push_back((change.id, streams));
+        Ok(())
     }
 
     async fn in_turn(self, inspection: impl Future<Output = Response>) -> Response {
@@ -125,7 +157,7 @@ impl CameraService {
             return Response::Catalog(catalog);
         }
         let trial = match catalog.check(&change.edits) {
-            Ok(()) => trials::check(&self.store, &change).await,
+            Ok(()) => self.test(&change).await,
             rejected => rejected,
         };
         let record = move |catalog: &mut Catalog| {
@@ -138,7 +170,7 @@ impl CameraService {
     async fn apply_here(self, change: CatalogChange) -> Result<Revision, ApiError> {
         let _changing = self.changing.lock().await;
         self.store.catalog().check(&change.edits).map_err(rejection_error)?;
-        trials::check(&self.store, &change).await.map_err(rejection_error)?;
+        self.test(&change).await.map_err(rejection_error)?;
         let saved = self.store.update(|catalog| catalog.record(change, Ok(()))).await;
         saved
             .inspect(log)

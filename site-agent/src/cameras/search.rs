@@ -10,7 +10,7 @@ use provision::findings::{DeviceState, FoundDevice, FoundDevices, FoundStream};
 use provision::messages::Response;
 use provision::settings::{TEXT_BYTES_MAX, to_recorder_camera};
 use recorder::camera::{Device, DeviceCamera, DeviceStreams, InspectError, VideoFormat, discover, inspect};
-use recorder::settings::{Camera, Credentials, defaults};
+use recorder::settings::{Camera, Credentials, address_of, defaults};
 use service::config::Secret;
 use url::Url;
 
@@ -141,8 +141,7 @@ fn cameras_of(
 
 /// Over ONVIF, devices add parameters that people leave out.
 fn is_same_stream(recorded: &Url, offered: &Url) -> bool {
-    let [recorded_place, offered_place] =
-        [recorded, offered].map(|url| (url.host_str(), url.port().unwrap_or(RTSP_PORT), url.path()));
+    let [recorded_place, offered_place] = [recorded, offered].map(|url| (address_of(url), url.path()));
     recorded_place == offered_place
         && recorded.query_pairs().all(|pair| offered.query_pairs().any(|other| other == pair))
 }

@@ -1,17 +1,19 @@
 //! Stores the site's catalog, and combines it with the configuration file into the running configuration.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use catalog::{CAMERAS_MAX, CameraSettings, Catalog, Rejection};
 use provision::password;
 use provision::settings::{camera_host, to_recorder_camera};
 use recorder::camera::LoginLimiter;
-use recorder::settings::{Camera, Credentials};
+use recorder::settings::{Camera, CameraMemory, Credentials};
+use recorder::virtual_server::{StreamStatus, StreamStatuses};
 use sender::replication::ReplicationRulesWatch;
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use tokio::sync::watch;
+use wire::StreamId;
 use wire::seal::OpeningKey;
 use wire::text::excerpt;
 use wire::transport::Identity;
@@ -39,6 +41,9 @@ pub(super) struct SaveError(#[from] io::Error);
 pub struct CameraStore {
     pub(super) config: RunningConfig,
     pub(super) login_limiter: Arc<LoginLimiter>,
+    pub(crate) memory: CameraMemory,
+    /// From the start of recording on.
+    pub(crate) statuses: OnceLock<Arc<StreamStatuses>>,
     replication: Arc<ReplicationRulesWatch>,
     file: StateFile<SavedCatalog>,
     secret: [u8; 32],
@@ -67,6 +72,8 @@ impl CameraStore {
         let store = Self {
             config,
             login_limiter: logins.own(),
+            memory: logins.memory.clone(),
+            statuses: OnceLock::new(),
             replication,
             file,
             secret,
@@ -116,8 +123,8 @@ impl CameraStore {
 
     /// The camera has no credentials if its password can't be decrypted. Its status then asks for one.
     pub(super) fn camera(&self, id: &str, settings: &CameraSettings) -> Result<Camera, Rejection> {
-        let mut camera =
-            Camera { login_limiter: self.login_limiter.clone(), ..to_recorder_camera(id, settings)? };
+        let mut camera = to_recorder_camera(id, settings)?;
+        camera.attach(&self.login_limiter, &self.memory);
         let credentials = settings.login.as_ref().and_then(|login| {
             let password = password::unseal(
                 &self.key,
@@ -166,6 +173,18 @@ impl CameraStore {
         catalog.in_file = names.take(CAMERAS_MAX).collect();
         self.config.replace(config);
         self.catalog.send_replace(catalog);
+        self.forget_other_cameras();
+    }
+
+    /// Those that were removed, or only tried.
+    pub(super) fn forget_other_cameras(&self) {
+        let config = self.config.now();
+        let streams = config.all_cameras().flat_map(|camera| &camera.streams);
+        self.memory.retain(streams.map(|stream| (&stream.id, &stream.url)));
+    }
+
+    pub(super) fn status(&self, stream: &StreamId) -> Option<StreamStatus> {
+        self.statuses.get()?.get(stream)
     }
 
     fn lock(&self) -> MutexGuard<'_, SiteConfig> {

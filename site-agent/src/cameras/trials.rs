@@ -7,29 +7,40 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use catalog::{CameraEdit, CameraSettings, CatalogChange, Rejection};
+use daemon_status::StreamVideo;
 use futures::future::join_all;
-use provision::findings::{CameraTrial, JPEG_DATA_URL_PREFIX};
+use provision::findings::{CameraTrial, JPEG_DATA_URL_PREFIX, TestedStream};
 use provision::settings::{camera_host, invalid_settings};
 use recorder::camera::{
     AllowedAddresses, CameraFailureKind, CameraSessionOptions, CameraUnavailable, FailedLoginLimit,
     StreamSample, sample, test_stream,
 };
-use recorder::settings::Camera;
+use recorder::settings::{Camera, Stream, address_of};
 use wire::ReplicationMode;
+use wire::proto::RecordingState;
 
 use super::store::CameraStore;
 
 const PICTURE_WIDTH: u32 = 640;
 
-/// Logs in to the cameras whose URL or login is new. This takes no session, so it doesn't disturb recording.
-pub(super) async fn check(store: &CameraStore, change: &CatalogChange) -> Result<(), Rejection> {
+/// Plays the streams whose URL, login or transport is new.
+pub(super) async fn check(
+    store: &CameraStore,
+    change: &CatalogChange,
+) -> Result<Vec<TestedStream>, Rejection> {
+    store.forget_other_cameras();
     let checks: Vec<_> = change.edits.iter().map(|edit| check_edit(store, edit, change.force)).collect();
-    join_all(checks).await.into_iter().collect()
+    Ok(join_all(checks).await.into_iter().collect::<Result<Vec<_>, _>>()?.concat())
 }
 
-async fn check_edit(store: &CameraStore, edit: &CameraEdit, force: bool) -> Result<(), Rejection> {
+async fn check_edit(
+    store: &CameraStore,
+    edit: &CameraEdit,
+    force: bool,
+) -> Result<Vec<TestedStream>, Rejection> {
     let Some(settings) = edit.untested_settings() else {
-        return edit.after.iter().try_for_each(|settings| store.camera(&edit.camera, settings).map(drop));
+        edit.after.iter().try_for_each(|settings| store.camera(&edit.camera, settings).map(drop))?;
+        return Ok(Vec::new());
     };
     let camera = candidate(store, &edit.camera, settings).await?;
     if edit.before.is_none() && camera.streams.iter().any(|stream| stream.replicate.stays_at_site()) {
@@ -38,21 +49,59 @@ async fn check_edit(store: &CameraStore, edit: &CameraEdit, force: bool) -> Resu
             "this id was used in site.toml for footage that must stay at the site: choose another id",
         ));
     }
-    if force {
-        return Ok(());
-    }
-    for stream in &camera.streams {
-        match test_stream(CameraSessionOptions::of(&camera, stream)).await {
-            Ok(()) => {}
+    let mut tested = Vec::new();
+    for stream in if force { &[] } else { &camera.streams[..] } {
+        let video = match test(store, &camera, stream).await {
+            Ok(video) => video,
             // The recorder itself may hold the camera's only session.
             Err(CameraUnavailable { problem: CameraFailureKind::NoSession, .. }) if edit.before.is_some() => {
+                None
             }
             Err(CameraUnavailable { detail, .. }) => {
                 return Err(Rejection::Unusable { camera: edit.camera.clone(), detail });
             }
+        };
+        tested.push(TestedStream { stream: stream.id.to_string(), video });
+    }
+    Ok(tested)
+}
+
+/// Only logs in if the recorder has the pictures already, or could lose its session.
+async fn test(
+    store: &CameraStore,
+    camera: &Camera,
+    stream: &Stream,
+) -> Result<Option<StreamVideo>, CameraUnavailable> {
+    let options = CameraSessionOptions::of(camera, stream);
+    match recording_in_the_way(store, camera, stream) {
+        None => Ok(Some(sample(options).await?.video)),
+        Some(known) => test_stream(options).await.map(|()| known),
+    }
+}
+
+/// The inner value is what the recorder receives, if it records this very stream.
+fn recording_in_the_way(
+    store: &CameraStore,
+    camera: &Camera,
+    stream: &Stream,
+) -> Option<Option<StreamVideo>> {
+    let mut found = None;
+    for other in &store.config.now().cameras {
+        for recorded in
+            other.streams.iter().filter(|recorded| address_of(&recorded.url) == address_of(&stream.url))
+        {
+            let status =
+                store.status(&recorded.id).filter(|status| status.state == RecordingState::Recording);
+            let Some(status) = status else { continue };
+            if (&recorded.url, recorded.quirks) == (&stream.url, stream.quirks) {
+                return Some(status.observer.findings().video);
+            }
+            if other.single_session || camera.single_session && other.id == camera.id {
+                found = Some(None);
+            }
         }
     }
-    Ok(())
+    found
 }
 
 pub(super) async fn picture(
@@ -60,8 +109,9 @@ pub(super) async fn picture(
     id: &str,
     settings: &CameraSettings,
 ) -> Result<CameraTrial, Rejection> {
+    store.forget_other_cameras();
     let camera = candidate(store, id, settings).await?;
-    let StreamSample { video, mp4 } =
+    let StreamSample { video, rfc6381, mp4 } =
         match sample(CameraSessionOptions::of(&camera, &camera.streams[0])).await {
             Ok(sample) => sample,
             Err(CameraUnavailable { problem, detail }) => {
@@ -73,9 +123,10 @@ pub(super) async fn picture(
         ok: true,
         problem: None,
         detail: jpeg.as_ref().err().map(ToString::to_string).unwrap_or_default(),
-        codec: Some(video.rfc6381),
-        width: Some(video.width.into()),
-        height: Some(video.height.into()),
+        codec: Some(rfc6381),
+        width: Some(video.width),
+        height: Some(video.height),
+        video: Some(video),
         picture: jpeg.ok().map(|jpeg| format!("{JPEG_DATA_URL_PREFIX}{}", BASE64.encode(jpeg))),
     })
 }

@@ -10,7 +10,7 @@ use archive::retention::plan::{self, DeletionRules, RetentionPolicy, UnackedPoli
 use archive::scrub::plan::ScrubRules;
 use jiff::tz::TimeZone;
 use recorder::camera::{FailedLoginLimit, LoginLimiter};
-use recorder::settings::{Camera, StandbySettings, Stream, standby_config};
+use recorder::settings::{Camera, CameraMemory, StandbySettings, Stream, standby_config};
 use recorder::virtual_server::VirtualServerContext;
 use sender::replication::ReplicationConfig;
 use sender::settings::{DailyWindow, Restore, TrafficClassLimit};
@@ -126,11 +126,12 @@ pub struct ArchiveConfig {
     pub restore_rate_max: Option<f64>,
 }
 
-/// The login history of all cameras: those of this site and those of other sites that are recorded here.
+/// What is known of the logins, certificates and rates of all cameras: those of this site and those of other sites that are recorded here.
 #[derive(Clone, Debug)]
 pub struct LoginHistory {
     own: Arc<LoginLimiter>,
     hosted: Arc<LoginLimiter>,
+    pub memory: CameraMemory,
 }
 
 impl LoginHistory {
@@ -140,11 +141,26 @@ impl LoginHistory {
 
     /// Stores the history in the archive's directory, so that it survives restarts.
     pub fn open(archive: &std::path::Path) -> Self {
+        Self::load(archive, true)
+    }
+
+    /// For a program beside the agent. It adds failed logins to the agent's files, so that no camera locks the agent out,
+    /// but creates none and pins no certificate.
+    pub fn share(archive: &std::path::Path) -> Self {
+        Self::load(archive, false)
+    }
+
+    fn load(archive: &std::path::Path, is_agent: bool) -> Self {
         // Whoever can read this directory can also read the configuration, which contains the passwords.
-        let open = |name, share| Arc::new(LoginLimiter::open(archive.join(name), [0; 32], share));
+        let open = |name, budget| match archive.join(name) {
+            file if is_agent || file.exists() => Arc::new(LoginLimiter::open(file, [0; 32], budget)),
+            _ => Arc::new(LoginLimiter::in_memory(budget)),
+        };
+        let memory = archive.join("camera-memory");
         Self {
             own: open("camera-log-ins", FailedLoginLimit::Site),
             hosted: open("host-log-ins", FailedLoginLimit::Standby),
+            memory: if is_agent { CameraMemory::open(memory) } else { CameraMemory::read(memory) },
         }
     }
 }
@@ -173,9 +189,14 @@ impl SiteConfig {
 
     /// Uses this login history for all cameras.
     pub fn use_login_history(&mut self, history: &LoginHistory) {
-        self.cameras.iter_mut().for_each(|camera| camera.login_limiter = history.own.clone());
+        self.cameras.iter_mut().for_each(|camera| camera.attach(&history.own, &history.memory));
         let cameras = self.hosts.iter_mut().flat_map(|host| &mut host.cameras);
-        cameras.for_each(|camera| camera.login_limiter = history.hosted.clone());
+        cameras.for_each(|camera| camera.attach(&history.hosted, &history.memory));
+    }
+
+    /// The site's own, then those that this machine records for other sites.
+    pub fn all_cameras(&self) -> impl Iterator<Item = &Camera> {
+        self.cameras.iter().chain(self.hosts.iter().flat_map(|host| &host.cameras))
     }
 
     /// The part of the configuration that standbys need.

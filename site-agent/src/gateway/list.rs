@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use recorder::camera::StreamEndpoint;
-use recorder::settings::{Camera, Stream, Tier, standby_config};
+use recorder::settings::{Camera, Stream, Tier, standby_config, uses_tls};
 use url::{Position, Url};
 use wire::gateway::{CameraList, ListedOnvifService, ListedStream, STREAMS_MAX, UrlPathHash};
 use wire::{ReplicationMode, StreamId, UnixMicros};
@@ -39,7 +39,8 @@ pub(super) fn streams(
         let same_device = before.filter(|before| (before.address, before.mac) == (address, mac));
         let onvif = onvif(camera, address, same_device.and_then(|before| before.onvif.as_ref()));
         let plaintext_login = camera.login_limiter.uses_plaintext(stream);
-        Some((stream.id.clone(), ListedStream { address, mac, path, onvif, plaintext_login }))
+        let certificate = if uses_tls(&stream.url) { Some(stream.facts().certificate?) } else { None };
+        Some((stream.id.clone(), ListedStream { address, mac, path, onvif, plaintext_login, certificate }))
     };
     let cameras = config.cameras.iter().filter(|_| config.standby.tier != Tier::None);
     let shared = cameras.flat_map(|camera| {

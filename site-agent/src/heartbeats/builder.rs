@@ -20,6 +20,8 @@ use crate::config::SiteConfig;
 const OUTLOOK_EVERY: u64 = 7;
 /// So do the first ones of a run, so that the hub knows the site's time zone as soon as it knows its cameras.
 const OUTLOOK_FIRST: u64 = 20;
+/// Likewise for what was found out about each stream.
+const FINDINGS_EVERY: u64 = 11;
 
 /// A recorder on this machine for the cameras of another site.
 pub trait ColocatedRecorder: Send + Sync {
@@ -112,7 +114,12 @@ impl HeartbeatBuilder {
     }
 
     pub(super) fn beat(&self, number: u64, announced: &HubState) -> proto::Beat {
-        let stream = |id| self.statuses.get(id).map(stream_beat).unwrap_or_default();
+        let has_findings = number < OUTLOOK_FIRST || number.is_multiple_of(FINDINGS_EVERY);
+        let with_findings = |status: StreamStatus| proto::StreamBeat {
+            findings: has_findings.then(|| Box::new(status.observer.findings().into())),
+            ..stream_beat(status)
+        };
+        let stream = |id| self.statuses.get(id).map(with_findings).unwrap_or_default();
         let (unacked, lag) = self.uplink.unacked_and_lag();
         proto::Beat {
             number,
@@ -170,5 +177,6 @@ pub(crate) fn stream_beat(status: StreamStatus) -> proto::StreamBeat {
         segment: segment.0,
         fragment,
         keyframes: status.keyframes,
+        findings: None,
     }
 }

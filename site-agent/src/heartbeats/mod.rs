@@ -194,6 +194,20 @@ impl HeartbeatSender {
         self.update_beat();
     }
 
+    /// Replaces what standbys receive, for the same cameras. Open connections send it with their next heartbeat.
+    pub(crate) fn update_configuration(&self, announced: Option<proto::Configuration>) {
+        let mut configured = self.configured.lock().unwrap_or_else(PoisonError::into_inner);
+        if let (Some((_, before)), Some(announced)) =
+            (&mut Arc::make_mut(&mut configured).configuration, announced)
+        {
+            *before = announced;
+        }
+    }
+
+    pub(crate) fn configuration_revision(&self) -> Option<u64> {
+        self.configured().configuration.as_ref().map(|(_, configuration)| configuration.revision)
+    }
+
     fn configured(&self) -> Arc<ReloadableSettings> {
         self.configured.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

@@ -35,24 +35,17 @@ where
 {
     let mut outgoing = heartbeats.listen();
     let open_path = voter.open(heartbeat_path);
-    match heartbeats.sealed_to(&sealing_key) {
-        Ok(Some(configuration)) => write(send, &configuration).await?,
-        Ok(None) => {}
-        // Heartbeats are sent nevertheless.
-        Err(error) => {
-            tracing::error!(
-                %error,
-                "can't send the camera configuration to a hub node, so that node can't be this site's standby"
-            )
-        }
-    }
     let (mut last, mut said_bye) = (0, false);
-    let mut last_list = 0;
+    let (mut last_list, mut last_revision) = (0, None);
     let mut unanswered = VecDeque::new();
     loop {
         // Subscribed before checking the state, so that no change is missed.
         let changed_ways = open_path.changed();
         let saying = outgoing.borrow_and_update().clone();
+        let revision = heartbeats.configuration_revision();
+        if std::mem::replace(&mut last_revision, revision) != revision {
+            send_configuration(heartbeats, &sealing_key, send).await?;
+        }
         if let Some(bye) = saying.bye.filter(|_| !said_bye) {
             write(send, &bye.frame).await?;
             said_bye = true;
@@ -92,6 +85,25 @@ where
             () = until_next_check(&open_path) => {}
         }
     }
+}
+
+async fn send_configuration(
+    heartbeats: &HeartbeatSender,
+    sealing_key: &[u8],
+    send: &mut (impl AsyncWrite + Unpin),
+) -> anyhow::Result<()> {
+    match heartbeats.sealed_to(sealing_key) {
+        Ok(Some(configuration)) => write(send, &configuration).await?,
+        Ok(None) => {}
+        // Heartbeats are sent nevertheless.
+        Err(error) => {
+            tracing::error!(
+                %error,
+                "can't send the camera configuration to a hub node, so that node can't be this site's standby"
+            )
+        }
+    }
+    Ok(())
 }
 
 fn handle_message(

@@ -11,7 +11,7 @@ use wire::transport::Identity;
 
 use crate::config::SiteConfig;
 
-pub use cameras::check_cameras;
+pub use cameras::{CheckedCameras, check_cameras};
 
 pub fn check_machine(config: &SiteConfig) -> StartupProblems {
     let mut found = StartupProblems::default();

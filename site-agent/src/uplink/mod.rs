@@ -19,6 +19,7 @@ use archive::retention::TombstoneDestination;
 use archive::scrub;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
+use recorder::settings::CameraMemory;
 use sender::replication::ReplicationRulesWatch;
 use sender::{RecorderKind, ReplicationSource, RestoreSettings, UplinkStatus};
 use service::workers::Worker;
@@ -67,6 +68,8 @@ pub struct Uplink {
     pub hosted: Vec<ReplicationSource>,
     /// Answers the hub's requests about cameras.
     pub cameras: Option<CameraService>,
+    /// Standbys are told what changes in it.
+    pub memory: CameraMemory,
 }
 
 impl Uplink {
@@ -102,19 +105,28 @@ impl Uplink {
         }
     }
 
-    /// Keeps all connections to the hub. Reconnects when the configuration is reloaded, since the hub learns about cameras only
+    /// Keeps all connections to the hub. Reconnects when the configuration is reloaded, since the hub learns which cameras there are only
     /// at the beginning of a connection.
     async fn follow_configuration(&self, mut dialling: DialContext, cancel: &CancellationToken) {
         let mut changes = self.config.changes();
         loop {
             let config = changes.borrow_and_update().clone();
             dialling.settings.congestion = config.uplink.congestion;
+            let mut learnt = self.memory.changes();
             self.heartbeats.configure(&config, self.standby_configuration(&config).await);
             let reloaded = async {
                 tokio::time::sleep(RECONNECT_INTERVAL_MIN).await;
                 changes.wait_for(|now| needs_new_connections(&config, now)).await.map(drop)
             };
+            let tell_standbys = async {
+                loop {
+                    learnt.next().await;
+                    self.heartbeats.update_configuration(self.standby_configuration(&config).await);
+                    tokio::time::sleep(RECONNECT_INTERVAL_MIN).await;
+                }
+            };
             tokio::select! {
+                () = tell_standbys => {}
                 () = self.keep_linked(dialling.clone(), cancel) => return,
                 _ = reloaded => {} // never fails: the sender exists
                 () = self.identity.replaced() => {}

@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::path::Path;
+use std::sync::Mutex;
 
 use prost::Message;
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,9 @@ const FILE: &str = "config-revision";
 
 /// Returns the configuration with its revision, which is saved before.
 pub fn assign_config_revision(config: &SiteConfig, dir: &Path, now: UnixMicros) -> io::Result<Configuration> {
+    // A call whose caller has given up goes on in its thread.
+    static ALONE: Mutex<()> = Mutex::new(());
+    let _alone = ALONE.lock();
     let mut config = config.for_standbys(0);
     if config.encoded_len() > frame::CONTROL_BYTES_MAX / 2 {
         return Err(io::Error::other("the camera configuration is too long to be sent to the hub"));

@@ -11,6 +11,7 @@ use crate::backlog::{PredictedFootageLoss, RestoreProgress};
 use crate::problem::Problem;
 use crate::process::{CertificateStatus, Worker};
 use crate::recording::SiteRecording;
+use crate::stream::StreamFindings;
 use crate::transport::Transport;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -164,6 +165,8 @@ pub struct RecordedStream {
     #[serde(default)]
     pub retimed_frames: u64,
     pub write_errors: u64,
+    #[serde(flatten)]
+    pub findings: StreamFindings,
 }
 
 /// Another site at the same location for which this machine is a standby.

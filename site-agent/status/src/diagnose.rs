@@ -14,6 +14,7 @@ use crate::human;
 use crate::problem::{Problem, ProblemKind as Kind};
 use crate::process::{CertificateStatus, Worker, WorkerState};
 use crate::recording::{CameraRecording, CurrentRecorder, SiteRecording};
+use crate::stream::StreamFindings;
 
 /// Three times the longest heartbeat interval.
 const HEARTBEAT_AGE_MAX: Duration = Duration::from_secs(30);
@@ -58,6 +59,7 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
             .push(Problem::new(Kind::HubAway, "", what, &agent.uplink.detail).since(agent.uplink.since_us));
     }
     for (name, stream) in &agent.streams {
+        problems.extend(findings(&format!("{}/{name}", agent.site), &stream.findings));
         let mut cameras = agent.recording.values().flat_map(|site| &site.cameras);
         if !cameras.any(|camera| camera.stream.as_ref() == Some(name)) {
             problems.extend(additional_stream(name, &stream.state, &stream.detail));
@@ -113,6 +115,24 @@ fn camera(site: &str, camera: &CameraRecording) -> Option<Problem> {
 fn additional_stream(name: &str, state: &str, detail: &str) -> Option<Problem> {
     let what = || format!("stream {name} is not recorded, it is {}", state.replace('_', " "));
     (state != "recording").then(|| Problem::new(Kind::StreamNotRecorded, name, what(), detail))
+}
+
+/// `stream` is `SITE/CAMERA/STREAM`.
+fn findings(stream: &str, found: &StreamFindings) -> impl Iterator<Item = Problem> {
+    let loss = found.frame_loss.map(|loss| {
+        let what = format!("stream {stream} loses {} of its frames", loss.percent());
+        Problem::about(Kind::FramesLost, stream, what, loss.cause.description())
+    });
+    let certificate = found.unconfirmed_certificate.map(|shown| {
+        let camera = stream.rsplit_once('/').map_or(stream, |(camera, _)| camera);
+        let what = format!("stream {stream} comes with a new certificate");
+        let how = format!(
+            "if it is the camera's, run `holdfast camera trust {} {shown}`",
+            camera.replace('/', " ")
+        );
+        Problem::about(Kind::CameraCertificateChanged, stream, what, &how)
+    });
+    loss.into_iter().chain(certificate)
 }
 
 fn control_log(hub: &HubStatus) -> Vec<Problem> {
@@ -184,6 +204,9 @@ fn link(name: &str, site: &SiteLink, now: UnixMicros) -> Vec<Problem> {
         problems.push(Problem::about(Kind::NoHeartbeat, name, what, "").since(heard));
     }
     problems.extend(site.outlook.first_loss_us.map(|at| loss(name, "footage", at.since(now))));
+    for stream in &site.cameras {
+        problems.extend(findings(&format!("{name}/{}", stream.stream), &stream.findings));
+    }
     for pair in site.cameras.windows(2).filter(|pair| pair[1].state != "recording") {
         let (previous, stream) = (&pair[0], &pair[1]);
         if previous.stream.split('/').next() == stream.stream.split('/').next() {

@@ -13,6 +13,7 @@ use crate::gateway::GatewayStatus;
 use crate::problem::Problem;
 use crate::process::{CertificateStatus, Worker};
 use crate::recording::{SiteRecording, StandbyCamera};
+use crate::stream::StreamFindings;
 use crate::transport::Transport;
 
 /// Maps are keyed by site unless stated otherwise.
@@ -209,6 +210,8 @@ pub struct ReportedStream {
     pub state: String,
     pub last_durable_us: i64,
     pub detail: String,
+    #[serde(flatten)]
+    pub findings: StreamFindings,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]

@@ -14,6 +14,7 @@ mod problem;
 mod process;
 mod recording;
 mod select;
+mod stream;
 mod transport;
 
 use serde::de::DeserializeOwned;
@@ -29,6 +30,7 @@ pub use hub::*;
 pub use problem::*;
 pub use process::*;
 pub use recording::*;
+pub use stream::*;
 pub use transport::*;
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

@@ -47,6 +47,8 @@ pub enum ProblemKind {
     NoMajority,
     WorkerFailed,
     Twins,
+    CameraCertificateChanged,
+    FramesLost,
     StreamNotRecorded,
     SiteAway,
     HubAway,
@@ -155,6 +157,16 @@ impl ProblemKind {
                 Critical,
                 "The agents keep disconnecting each other.",
                 "Stop one of them. If it isn't yours, revoke the site's certificate.",
+            ),
+            Self::CameraCertificateChanged => (
+                Critical,
+                "The camera gets no password and isn't recorded, since another device may have taken its address.",
+                "If it was reset or replaced, compare the fingerprint with the one on its own web page, and confirm it.",
+            ),
+            Self::FramesLost => (
+                Critical,
+                "The footage has holes, and after each the picture is damaged until the next keyframe.",
+                "Remove the cause. `holdfast camera diagnose` prints what a bug report needs.",
             ),
             Self::StreamNotRecorded => (
                 Warning,

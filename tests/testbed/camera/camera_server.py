@@ -41,6 +41,7 @@ DEFAULTS = {
     "sessions": "",
     "sub": "",
     "discovery": "0",
+    "transport": "",
 }
 ANONYMOUS = "anonymous"
 METADATA_PT = 107
@@ -79,8 +80,11 @@ class Spec:
                 raise ValueError(f"camera {name}: unknown setting {item!r}")
             values[key] = value
         self.codec = values["codec"]
-        if self.codec not in ("h264", "h265"):
-            raise ValueError(f"camera {name}: codec must be h264 or h265")
+        if self.codec not in ("h264", "h265", "mjpeg"):
+            raise ValueError(f"camera {name}: codec must be h264, h265 or mjpeg")
+        self.transport = values["transport"]
+        if self.transport not in ("", "udp", "tls"):
+            raise ValueError(f"camera {name}: transport must be udp or tls")
         self.scene = values["scene"] and os.path.join(os.path.dirname(__file__), "scenes", values["scene"] + ".jpg")
         if self.scene and not os.path.isfile(self.scene):
             raise ValueError(f"camera {name}: there is no scene {self.scene}")
@@ -143,6 +147,8 @@ class Spec:
                 "! video/x-h264,stream-format=byte-stream,alignment=au "
                 "! rtph264pay name=pay0 pt=96 config-interval=0"
             )
+        elif self.codec == "mjpeg":
+            encoder = "jpegenc ! rtpjpegpay name=pay0 pt=26"
         else:
             encoder = (
                 f"x265enc speed-preset=ultrafast {'tune=zerolatency' if not self.bframes else ''} "
@@ -223,6 +229,11 @@ def nal_units(data):
 
 def video_digest(codec, data):
     """(digest, number of bytes hashed, is a random access point) of the coded slices."""
+    if codec == "mjpeg":
+        # RTP carries only the scan; the receiver writes the headers anew.
+        at = data.index(b"\xff\xda") + 2
+        scan = data[at + int.from_bytes(data[at : at + 2], "big") :].removesuffix(b"\xff\xd9")
+        return hashlib.sha256(scan).hexdigest(), len(scan), True
     h = hashlib.sha256()
     size, key = 0, False
     for nal in nal_units(data):
@@ -424,6 +435,8 @@ class Camera:
         self.factory = GstRtspServer.RTSPMediaFactory()
         self.factory.set_launch(spec.launch())
         self.factory.set_shared(True)
+        if spec.transport == "udp":
+            self.factory.set_protocols(GstRtsp.RTSPLowerTrans.UDP)
         self.run = None
         self.clients = set()  # that have a session, if those are counted
         self.factory.connect("media-configure", self.configure)
@@ -546,6 +559,7 @@ def main():
     parser.add_argument("--address", default="127.0.0.1")
     parser.add_argument("--port", type=int, default=8554, help="0 takes any free port")
     parser.add_argument("--onvif-port", type=int, default=0, help="0 takes any free port")
+    parser.add_argument("--tls-port", type=int, default=0, help="0 takes any free port")
     parser.add_argument("--log-dir", required=True)
     parser.add_argument("--camera", action="append", required=True, metavar="NAME=SPEC")
     parser.add_argument("--auth", choices=("digest", "basic"), default="digest")
@@ -599,6 +613,11 @@ def main():
     host = f"[{args.address}]" if ":" in args.address else args.address
     port = server.get_bound_port()
     urls = [f"rtsp://{host}:{port}/{c.spec.name}" for c in cameras]
+    if any(s.transport == "tls" for s in specs):
+        import tls_front
+
+        tls_port = tls_front.start(args.address, args.tls_port, port, args.log_dir)
+        urls += [f"rtsps://{host}:{tls_port}/{s.name}" for s in specs if s.transport == "tls"]
     if any(s.onvif for s in specs):
         # Imported only here, so that cameras without ONVIF start sooner.
         import discovery_server

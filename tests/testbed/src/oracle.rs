@@ -234,8 +234,18 @@ pub fn sent_after_last(log: &[Sent], recorded: &Recorded) -> anyhow::Result<Vec<
 /// The hash of a recorded frame's coded slices.
 pub fn frame_hash(codec: VideoCodec, sample: &[u8]) -> Hash {
     let mut hasher = Sha256::new();
-    coded_slices(codec, sample).for_each(|slice| hasher.update(slice));
+    match codec {
+        VideoCodec::Mjpeg => hasher.update(jpeg_scan(sample).unwrap_or(sample)),
+        _ => coded_slices(codec, sample).for_each(|slice| hasher.update(slice)),
+    }
     hasher.finalize().into()
+}
+
+fn jpeg_scan(file: &[u8]) -> Option<&[u8]> {
+    let (length, rest) =
+        file[file.windows(2).position(|pair| pair == [0xff, 0xda])? + 2..].split_first_chunk()?;
+    let scan = rest.get(usize::from(u16::from_be_bytes(*length)).checked_sub(2)?..)?;
+    Some(scan.strip_suffix(&[0xff, 0xd9]).unwrap_or(scan))
 }
 
 struct Frame {

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::key::{Purpose, RecorderKey, RecorderPublicKey, SignatureError};
 use super::mac::MacAddress;
+use crate::camera_tls::Fingerprint;
 use crate::text::excerpt;
 use crate::{SiteId, StreamId, proto};
 
@@ -50,6 +51,9 @@ pub struct ListedStream {
     /// The camera asks the recorder for Basic authentication. Otherwise a hub never sends the password in plain
     /// text through a gateway, which could ask for it in the camera's name.
     pub plaintext_login: bool,
+    /// The gateway speaks TLS to the camera, and only if it shows this certificate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate: Option<Fingerprint>,
 }
 
 /// An ONVIF service at the stream's IP address that has answered the recorder.
@@ -126,6 +130,7 @@ impl ListedStream {
             mac: self.mac.map(|mac| Bytes::copy_from_slice(&mac.0)).unwrap_or_default(),
             path_digest: Bytes::copy_from_slice(&self.path.0),
             plaintext_login: self.plaintext_login,
+            certificate: Fingerprint::to_field(self.certificate),
             onvif_port: self.onvif.as_ref().map_or(0, |onvif| onvif.port.into()),
             onvif_paths: self.onvif.as_ref().map(|onvif| onvif.paths.clone()).unwrap_or_default(),
         }
@@ -135,6 +140,10 @@ impl ListedStream {
         let mac = match &stream.mac[..] {
             [] => None,
             mac => Some(MacAddress(mac.try_into().ok()?)),
+        };
+        let certificate = match &stream.certificate[..] {
+            [] => None,
+            certificate => Some(Fingerprint::from_bytes(certificate)?),
         };
         let port = u16::try_from(stream.onvif_port).ok()?;
         let onvif = (port != 0).then(|| ListedOnvifService { port, paths: stream.onvif_paths.clone() });
@@ -147,6 +156,7 @@ impl ListedStream {
                 path,
                 onvif,
                 plaintext_login: stream.plaintext_login,
+                certificate,
             },
         ))
     }

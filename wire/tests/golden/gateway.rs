@@ -13,6 +13,7 @@ fn frame(message: impl Message) -> Vec<u8> {
 
 fn camera_list(site: &SiteId, key: &RecorderKey) -> proto::SignedCameraList {
     let stream = ListedStream {
+        certificate: None,
         address: "192.168.1.20:554".parse().unwrap(),
         mac: Some(MacAddress([2, 0, 0, 0, 0, 20])),
         path: UrlPathHash::new(site, "/main"),

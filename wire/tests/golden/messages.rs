@@ -123,7 +123,7 @@ pub(crate) fn configuration() -> proto::Configuration {
         log_in: Some(proto::LogIn { username: "viewer".to_owned(), password: "secret".to_owned() }),
         quirks: vec![proto::Setting { name: "transport".to_owned(), word: "tcp".to_owned() }],
         connect_timeout_ms: 0,
-        max_timestamp_jump_s: 0,
+        ..Default::default()
     };
     let camera = proto::CameraConfiguration {
         id: "till-1".to_owned(),
@@ -246,6 +246,7 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
             segment: 4,
             fragment: 2,
             keyframes: 31,
+            findings: None,
         }],
         unacked_segments: 3,
         unacked_bytes: 0,

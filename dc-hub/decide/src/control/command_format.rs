@@ -1,6 +1,7 @@
 //! Which format of the log a command needs.
 
 use access::{AccountCommand, UserName};
+use catalog::{CameraSettings, MirrorCommand};
 
 use super::command::ControlCommand;
 use super::format::LogFormat;
@@ -11,9 +12,23 @@ impl ControlCommand {
         match self {
             Self::RaiseFormat { format } => LogFormat::BOUND_ACCOUNTS.max(*format),
             Self::Accounts(command) => of_account_command(command),
+            Self::Cameras { command, .. } => of_camera_command(command),
             _ => LogFormat::FIRST,
         }
     }
+}
+
+fn of_camera_command(command: &MirrorCommand) -> LogFormat {
+    let chooses = |settings: &CameraSettings| settings.transport.is_some();
+    let has_transport = match command {
+        MirrorCommand::Submit(change) => change.settings().any(chooses),
+        MirrorCommand::Report(catalog) => {
+            let earlier = catalog.history.iter().flat_map(|revision| revision.change.settings());
+            catalog.cameras.values().chain(earlier).any(chooses)
+        }
+        MirrorCommand::Stall(_) => false,
+    };
+    if has_transport { LogFormat::CAMERA_TRANSPORTS } else { LogFormat::FIRST }
 }
 
 fn of_account_command(command: &AccountCommand) -> LogFormat {

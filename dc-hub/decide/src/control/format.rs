@@ -19,7 +19,9 @@ impl LogFormat {
     pub const FIRST: Self = Self(1);
     /// Accounts are bound to users of an OpenID provider, and their names can be any email address.
     pub const BOUND_ACCOUNTS: Self = Self(2);
-    pub const NEWEST: Self = Self::BOUND_ACCOUNTS;
+    /// Cameras that were set up through the API have a transport.
+    pub const CAMERA_TRANSPORTS: Self = Self(2);
+    pub const NEWEST: Self = Self::CAMERA_TRANSPORTS;
 
     pub fn is_first(&self) -> bool {
         *self == Self::FIRST

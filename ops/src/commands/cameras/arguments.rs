@@ -1,5 +1,8 @@
 //! The command line of `holdfast camera`.
 
+use catalog::CameraTransport;
+use wire::camera_tls::Fingerprint;
+
 use crate::commands::target::TargetArgs;
 
 #[derive(clap::Subcommand, Clone, Debug)]
@@ -18,6 +21,10 @@ pub(super) enum Action {
     History(Site),
     /// Roll a site's camera settings back to an earlier revision
     Rollback(Rollback),
+    /// Print what the recorder and a camera have said to each other, for a bug report; without passwords or pictures
+    Diagnose(Diagnose),
+    /// Confirm the new TLS certificate of a camera, so that it is recorded again
+    Trust(Trust),
 }
 
 impl Action {
@@ -28,6 +35,8 @@ impl Action {
             | Self::Set(Set { site, .. })
             | Self::Remove(Remove { site, .. })
             | Self::Rollback(Rollback { site, .. })
+            | Self::Diagnose(Diagnose { site, .. })
+            | Self::Trust(Trust { site, .. })
             | Self::List(site)
             | Self::History(site) => site,
         }
@@ -118,8 +127,29 @@ pub(super) struct Rollback {
 }
 
 #[derive(clap::Args, Clone, Debug)]
+pub(super) struct Diagnose {
+    /// Camera id
+    #[arg(index = 2, value_parser = slug)]
+    pub(super) camera: String,
+    #[command(flatten)]
+    site: Site,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+pub(super) struct Trust {
+    /// Camera id
+    #[arg(index = 2, value_parser = slug)]
+    pub(super) camera: String,
+    /// SHA-256 of the certificate, from `holdfast status`; compare it with the one on the camera's own web page
+    #[arg(index = 3)]
+    pub(super) fingerprint: Fingerprint,
+    #[command(flatten)]
+    site: Site,
+}
+
+#[derive(clap::Args, Clone, Debug)]
 pub(super) struct Settings {
-    /// RTSP URL of the main stream
+    /// URL of the main stream: rtsp://…, or rtsps://… for TLS
     #[arg(long)]
     pub(super) url: Option<String>,
     /// RTSP URL of the low-resolution substream; "" for none
@@ -143,6 +173,9 @@ pub(super) struct Settings {
     /// Set to true if the camera allows only one RTSP session at a time
     #[arg(long, value_name = "BOOL")]
     pub(super) single_session: Option<bool>,
+    /// tcp, which changes to UDP if the camera refuses it, or udp [default: tcp]
+    #[arg(long, value_parser = transport)]
+    pub(super) transport: Option<CameraTransport>,
 }
 
 #[derive(clap::Args, Clone, Copy, Debug)]
@@ -157,4 +190,10 @@ pub(super) struct Mode {
 
 fn slug(text: &str) -> Result<String, wire::NameError> {
     wire::id::check_slug(text).map(|()| text.to_owned())
+}
+
+fn transport(text: &str) -> Result<CameraTransport, &'static str> {
+    let mut all = [CameraTransport::Tcp, CameraTransport::Udp].into_iter();
+    all.find(|known| known.name().eq_ignore_ascii_case(text.trim()))
+        .ok_or("write tcp or udp; for TLS, give an rtsps:// URL")
 }

@@ -4,7 +4,9 @@ mod arguments;
 mod render;
 
 use anyhow::{Context, ensure};
-use provision::bodies::{CameraDefinition, CameraPatch, CameraRollback, CameraSearch, NewCameras};
+use provision::bodies::{
+    CameraDefinition, CameraPatch, CameraRollback, CameraSearch, ConfirmedCertificate, NewCameras,
+};
 use provision::findings::{DeviceState, FoundDevices};
 use provision::password::CameraPassword;
 use serde::de::DeserializeOwned;
@@ -52,6 +54,20 @@ impl Session<'_> {
             Action::List(_) => self.show(self.client.get(&self.path("camera-settings"))?, render::cameras),
             Action::History(_) => {
                 self.show(self.client.get(&self.path("camera-revisions"))?, render::history)
+            }
+            Action::Diagnose(diagnose) => {
+                let path = self.path(&format!("cameras/{}/diagnosis", diagnose.camera));
+                self.show(self.client.get(&path)?, render::diagnosis)
+            }
+            Action::Trust(trust) => {
+                let path = self.path(&format!("cameras/{}/certificate", trust.camera));
+                let body = ConfirmedCertificate { fingerprint: trust.fingerprint };
+                self.show(self.client.post(&path, &json!(body))?, |pinned: &ConfirmedCertificate| {
+                    format!(
+                        "The certificate {} is pinned. Recording resumes within seconds.\n",
+                        pinned.fingerprint
+                    )
+                })
             }
             Action::Rollback(rollback) => {
                 let Mode { dry_run, force } = rollback.mode;
@@ -106,7 +122,7 @@ impl Session<'_> {
 
     fn set(&self, set: &Set) -> anyhow::Result<()> {
         note_doubts(&set.settings);
-        let Settings { url, sub_url, onvif, user, name, audio, priority, single_session } =
+        let Settings { url, sub_url, onvif, user, name, audio, priority, single_session, transport } =
             set.settings.clone();
         let patch = CameraPatch {
             name,
@@ -119,6 +135,7 @@ impl Session<'_> {
             audio,
             priority,
             single_session,
+            transport,
             base_revision: set.base_revision,
             dry_run: set.mode.dry_run,
             force: set.mode.force,
@@ -160,6 +177,7 @@ fn define(proposal: CameraDefinition, add: &Add, password: Option<CameraPassword
         audio: given.audio,
         priority: given.priority,
         single_session: given.single_session,
+        transport: given.transport,
         ..proposal
     }
 }

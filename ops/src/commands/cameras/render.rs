@@ -1,6 +1,6 @@
 //! The output of `holdfast camera` for people.
 
-use provision::findings::{DeviceState, FoundDevices};
+use provision::findings::{CameraDiagnosis, DeviceState, FoundDevices, StreamDiagnosis, TestedStream};
 use provision::views::{
     CameraAction, CameraRevision, CameraRevisionState, CameraRevisions, CameraSource, ConfiguredCameras,
 };
@@ -91,5 +91,31 @@ pub(super) fn revision(revision: &CameraRevision) -> String {
             table.row([cell(&change.camera), cell(&setting.field), cell(format!("{before} → {after}"))]);
         }
     }
-    format!("{}\n{}", clean(&revision.message), table.render(colours()))
+    let mut tested = Table::new("  ");
+    for TestedStream { stream, video } in &revision.tested {
+        let unplayed = || "logged in, but not played, since that could disturb its recording".to_owned();
+        tested.row([cell(stream), cell(video.as_ref().map_or_else(unplayed, ToString::to_string))]);
+        if let Some(pinned) = video.as_ref().and_then(|video| video.certificate) {
+            tested.row([cell(""), cell(format!("certificate {pinned}"))]);
+        }
+    }
+    format!("{}\n{}{}", clean(&revision.message), table.render(colours()), tested.render(colours()))
+}
+
+pub(super) fn diagnosis(diagnosis: &CameraDiagnosis) -> String {
+    let (mut lines, clock) = (vec![diagnosis.software.clone()], Clock::system());
+    for StreamDiagnosis { stream, state, findings, sessions } in &diagnosis.streams {
+        let video = findings.video.as_ref().map_or_else(|| "no picture yet".to_owned(), ToString::to_string);
+        lines.extend([String::new(), format!("{stream}: {state}; {video}")]);
+        lines.extend(
+            findings.frame_loss.map(|loss| {
+                format!("It loses {} of its frames: {}.", loss.percent(), loss.cause.description())
+            }),
+        );
+        for session in sessions {
+            lines.extend([String::new(), format!("Session of {}:", clock.full(session.began_us))]);
+            lines.extend(session.lines.iter().cloned());
+        }
+    }
+    lines.iter().map(|line| clean(line) + "\n").collect()
 }

@@ -58,8 +58,16 @@ fn link(site: &AgentStatus, hub: &str, view: &View<'_>, head: &mut Table) {
 }
 
 fn streams(site: &AgentStatus, view: &View<'_>) -> Table {
-    let mut table =
-        Table::with_heading(&["STREAM", "STATE", ">LAST FRAME", ">FRAMES", ">BYTES", "CODECS", "DETAIL"]);
+    let mut table = Table::with_heading(&[
+        "STREAM",
+        "STATE",
+        ">LAST FRAME",
+        ">FRAMES",
+        ">BYTES",
+        "CODECS",
+        "VIDEO",
+        "DETAIL",
+    ]);
     for (name, stream) in &site.streams {
         let age =
             stream.last_durable_us.map_or_else(|| "never".to_owned(), |at| format!("{} ago", view.age(at)));
@@ -70,6 +78,7 @@ fn streams(site: &AgentStatus, view: &View<'_>) -> Table {
             number(stream.frames),
             number(human::bytes(stream.bytes)),
             cell(&stream.codecs),
+            cell(stream.findings.video.as_ref().map(ToString::to_string).unwrap_or_default()),
             cell(notes(stream, site.replicate.get(name))),
         ]);
     }

@@ -26,7 +26,13 @@ fn camera(id: &str, recorded_now: Option<bool>, by: Option<&str>, detail: Option
 
 fn beat(stream: &str, state: &'static str, detail: &str) -> ReportedStream {
     let last_durable_us = if state == "recording" { ago(1).0 } else { 0 };
-    ReportedStream { stream: stream.into(), state: state.into(), last_durable_us, detail: detail.into() }
+    ReportedStream {
+        findings: Default::default(),
+        stream: stream.into(),
+        state: state.into(),
+        last_durable_us,
+        detail: detail.into(),
+    }
 }
 
 fn hub() -> Value {

@@ -2,9 +2,11 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::Write;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use service::failpoint;
 use wire::{LedgerId, SegmentNumber};
 
@@ -13,13 +15,29 @@ use super::{ArchiveError, Result, layout};
 
 pub struct OpenSegment {
     path: PathBuf,
-    file: File,
+    file: Arc<File>,
     /// The file's disk, if it belongs to an open archive.
     disk: Option<Arc<Disk>>,
     /// The length of all complete parts.
     length: u64,
     /// Does the file contain exactly what was written? False after a failed sync.
     sound: bool,
+}
+
+/// Where a part is in its file. It keeps the file open.
+#[derive(Clone, Debug)]
+pub struct WrittenPart {
+    file: Arc<File>,
+    offset: u64,
+    length: usize,
+}
+
+impl WrittenPart {
+    pub fn read(&self) -> std::io::Result<Bytes> {
+        let mut data = vec![0; self.length];
+        self.file.read_exact_at(&mut data, self.offset)?;
+        Ok(data.into())
+    }
 }
 
 impl OpenSegment {
@@ -38,14 +56,14 @@ impl OpenSegment {
         let path = layout::open_segment_path(archive, ledger, number);
         let folder = path.parent().unwrap_or(archive);
         layout::create_folder_synced(archive, folder)?;
-        let made = OpenOptions::new().create_new(true).append(true).open(&path);
+        let made = OpenOptions::new().create_new(true).append(true).read(true).open(&path);
         let file = made.map_err(|source| ArchiveError::Io {
             what: "create segment file",
             path: path.clone(),
             source,
         })?;
         layout::sync_folder(folder)?;
-        Ok(Self { path, file, disk: None, length: 0, sound: true })
+        Ok(Self { path, file: Arc::new(file), disk: None, length: 0, sound: true })
     }
 
     /// Is there space for this many more bytes?
@@ -67,7 +85,7 @@ impl OpenSegment {
         if !self.sound {
             return Err(failed(&self.path)(std::io::Error::other("an earlier write has failed")));
         }
-        if let Err(source) = self.file.write_all(part) {
+        if let Err(source) = (&*self.file).write_all(part) {
             self.sound = self.file.set_len(self.length).is_ok();
             if let Some(disk) = &self.disk {
                 disk.suspect_unless_full(&source);
@@ -85,6 +103,11 @@ impl OpenSegment {
         failpoint::reached("fragment/synced");
         self.length += part.len() as u64;
         Ok(())
+    }
+
+    /// The last `length` bytes that were appended.
+    pub fn last_part(&self, length: usize) -> WrittenPart {
+        WrittenPart { file: self.file.clone(), offset: self.length.saturating_sub(length as u64), length }
     }
 
     /// Does the file contain exactly the parts that were appended?

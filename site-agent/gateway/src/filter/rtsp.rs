@@ -135,7 +135,7 @@ fn start_request(request: &Request<'_>) -> Result<String, Refusal> {
 
 /// Everything after the host and port, not normalized.
 fn path_of(url: &str) -> Option<&str> {
-    let rest = url.strip_prefix("rtsp://")?;
+    let rest = url.strip_prefix("rtsp://").or_else(|| url.strip_prefix("rtsps://"))?;
     let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
     is_authority(authority).then_some(path)
 }

@@ -32,6 +32,7 @@ pub(crate) fn key(number: u8) -> RecorderKey {
 pub(crate) fn list(number: u64, addresses: &[&str]) -> CameraList {
     let streams = addresses.iter().enumerate().map(|(index, address)| {
         let stream = ListedStream {
+            certificate: None,
             address: format!("{address}:554").parse().unwrap(),
             mac: Some(MacAddress([2, 0, 0, 0, 0, 0x20])),
             path: UrlPathHash::new(&site(), "/live"),

@@ -76,6 +76,7 @@ fn video_track(moov: &[u8]) -> Option<VideoTrack> {
     let codec = match &entry.kind {
         b"avc1" | b"avc3" => VideoCodec::H264,
         b"hvc1" | b"hev1" => VideoCodec::H265,
+        b"mp4v" => VideoCodec::Mjpeg,
         _ => return None,
     };
     let sample_entry = Bytes::copy_from_slice(entry.whole);

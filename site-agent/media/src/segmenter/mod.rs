@@ -17,7 +17,7 @@ use wire::proto::Segment;
 use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros};
 
 use crate::VIDEO_TIMESCALE;
-use crate::frame::{ArrivalTime, AudioFrame, AudioTrack, VideoFrame, VideoTrack};
+use crate::frame::{ArrivalTime, AudioFrame, AudioTrack, VideoCodec, VideoFrame, VideoTrack};
 use crate::header::nominal_duration;
 use crate::preview::FragmentPreview;
 use crate::retime::Retimer;
@@ -272,7 +272,10 @@ impl Segmenter {
         let Some(segment) = &self.open else { return Vec::new() };
         let Some(fragment) = &segment.fragment else { return Vec::new() };
         let next = Some((time, frame.arrival.wall));
-        let fragment_is_full = frame.key || self.fragment_is_full(fragment, frame, time);
+        // A fragment for each JPEG would take a sync for each.
+        let begins_group =
+            frame.key && self.tracks.as_ref().is_some_and(|(video, _)| video.codec != VideoCodec::Mjpeg);
+        let fragment_is_full = begins_group || self.fragment_is_full(fragment, frame, time);
         let lasts_long = || lasts(segment.began, (time, frame.arrival), segment.target);
         let segment_is_full = frame.key && (clock_was_set || lasts_long())
             || fragment_is_full && segment.fragments() + 1 >= FRAGMENTS_MAX;

@@ -63,6 +63,7 @@ impl Clip {
         let (encoder, option, filter, format) = match codec {
             VideoCodec::H264 => ("libx264", "-x264-params", "h264_mp4toannexb", "h264"),
             VideoCodec::H265 => ("libx265", "-x265-params", "hevc_mp4toannexb", "hevc"),
+            VideoCodec::Mjpeg => unreachable!("it has no byte stream"),
         };
         let options = format!("aud=1:keyint=25:scenecut=0:open-gop=0:bframes={b_frames}:log-level=error");
         let options =
@@ -196,6 +197,7 @@ fn access_units(codec: VideoCodec, stream: &[u8]) -> Vec<(bool, Bytes)> {
         let (kind, delimiter, sets, key, slices) = match codec {
             VideoCodec::H264 => (nal[0] & 0x1f, 9, 7..=8, 5..=5, 1..=5),
             VideoCodec::H265 => ((nal[0] >> 1) & 0x3f, 35, 32..=34, 16..=21, 0..=31),
+            VideoCodec::Mjpeg => unreachable!("it has no byte stream"),
         };
         let unit = units.last_mut().unwrap();
         if kind == delimiter && unit.has_slice {

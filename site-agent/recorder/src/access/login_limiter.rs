@@ -28,7 +28,7 @@ use url::Url;
 use wire::{StreamId, UnixMicros, clock};
 
 use super::tunnel::TunnelDialer;
-use crate::stream::{Credentials, Stream};
+use crate::stream::{Credentials, Stream, uses_tls};
 
 /// Retry interval for a password that has worked before. It may have been changed at the camera, or the camera is still
 /// starting after a power cut.
@@ -300,6 +300,7 @@ pub(crate) struct LoginAttempt {
     camera: LoginKey,
     password: LoginKey,
     allows_plaintext: bool,
+    is_encrypted: bool,
     /// Held from sending the password until the outcome is known.
     guard: Mutex<Option<OwnedMutexGuard<()>>>,
 }
@@ -316,9 +317,19 @@ impl LoginAttempt {
         let allows_plaintext = tunnels.is_none_or(|dialer| dialer.allows_plaintext_login(&stream.id));
         let record = history.state().records.get(&password).copied().unwrap_or_default();
         record.may_log_in(*budget, clock::wall())?;
+        let is_encrypted = uses_tls(&stream.url);
         let (budget, history, stream) = (*budget, history.clone(), stream.id.clone());
         let guard = Mutex::default();
-        Ok(Arc::new(Self { budget, history, stream, camera, password, allows_plaintext, guard }))
+        Ok(Arc::new(Self {
+            budget,
+            history,
+            stream,
+            camera,
+            password,
+            allows_plaintext,
+            is_encrypted,
+            guard,
+        }))
     }
 
     /// Must succeed before a challenge is answered for the first time.
@@ -333,6 +344,7 @@ impl LoginAttempt {
         match scheme {
             AuthScheme::Basic if !self.allows_plaintext => return Err(LoginDenied::PlaintextInTunnel),
             AuthScheme::Basic if camera.used_digest => return Err(LoginDenied::PlaintextDowngrade),
+            AuthScheme::Basic if self.is_encrypted => {}
             AuthScheme::Basic => tracing::warn!(
                 stream = %self.stream,
                 "camera requests the password in plain text (Basic), so anybody on its network can read it; set the camera to Digest if possible"

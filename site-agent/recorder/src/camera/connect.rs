@@ -28,8 +28,14 @@ pub(super) async fn describe(
 ) -> Result<Described, Failure> {
     let log_in = LoginAttempt::new(&task.login_limiter, &task.stream, task.addresses.tunnels())
         .map_err(|why| context.failed(Step::Describe, RtspError::Denied(why)))?;
-    let options =
-        SessionOptions { stream: &task.stream, quirks: task.quirks(), addresses: &task.addresses, log_in };
+    let transcript = task.observer.begin_session(&task.stream);
+    let options = SessionOptions {
+        stream: &task.stream,
+        quirks: task.quirks(),
+        addresses: &task.addresses,
+        log_in,
+        transcript,
+    };
     in_time(task, context, Step::Describe, Described::open(options)).await
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use input::url::without_secrets;
 use url::Url;
+use wire::camera_tls::{Fingerprint, HandshakeError};
 use wire::proto::GapCause;
 
 use super::backoff::RetryDelay;
@@ -37,6 +38,7 @@ pub(super) struct Failure {
     pub(super) problem: CameraFailureKind,
     pub(super) retry: RetryDelay,
     pub(super) detail: String,
+    pub(super) unconfirmed_certificate: Option<Fingerprint>,
 }
 
 /// What was being done when the failure occurred.
@@ -65,6 +67,17 @@ impl FailureContext {
             RtspError::Address(why) => self.address_error(&why),
             RtspError::Unreachable(why) => {
                 self.down(&format!("is unreachable ({why}): check its power, cable and address"))
+            }
+            RtspError::Tls(why @ HandshakeError::Broken) => self.down(&why.to_string()),
+            RtspError::Tls(why) => self.unsupported(&why.to_string()),
+            RtspError::NewCertificate(shown) => {
+                let what = format!(
+                    "shows a new certificate, which somebody has to confirm with `holdfast camera trust`: {shown}"
+                );
+                Failure {
+                    unconfirmed_certificate: Some(shown),
+                    ..self.refused(CameraFailureKind::Down, RetryDelay::Short, &what)
+                }
             }
             RtspError::Closed => self.down("closed the connection"),
             RtspError::Broken(why) => self.down(&format!("lost its connection ({why})")),
@@ -121,22 +134,27 @@ impl FailureContext {
     pub(super) fn no_video(&self, offered: &[&str]) -> Failure {
         let offered = if offered.is_empty() { "no streams".to_owned() } else { short(&offered.join(", ")) };
         self.unsupported(&format!(
-            "offers {offered}, but H.264 or H.265 is required: change the encoding in its settings"
+            "offers {offered}, but H.264, H.265 or MJPEG is required: change the encoding in its settings"
         ))
     }
 
     pub(super) fn unsupported(&self, what: &str) -> Failure {
-        let (cause, problem) = (GapCause::Unsupported, CameraFailureKind::Unsupported);
-        Failure { cause, problem, retry: RetryDelay::Long, detail: format!("{} {what}", self.name) }
+        Failure {
+            cause: GapCause::Unsupported,
+            ..self.refused(CameraFailureKind::Unsupported, RetryDelay::Long, what)
+        }
     }
 
     fn down(&self, what: &str) -> Failure {
-        let (cause, problem) = (GapCause::CameraDown, CameraFailureKind::Down);
-        Failure { cause, problem, retry: RetryDelay::Short, detail: format!("{} {what}", self.name) }
+        Failure {
+            cause: GapCause::CameraDown,
+            ..self.refused(CameraFailureKind::Down, RetryDelay::Short, what)
+        }
     }
 
     fn refused(&self, problem: CameraFailureKind, retry: RetryDelay, what: &str) -> Failure {
-        Failure { cause: GapCause::CameraRefused, problem, retry, detail: format!("{} {what}", self.name) }
+        let detail = format!("{} {what}", self.name);
+        Failure { cause: GapCause::CameraRefused, problem, retry, detail, unconfirmed_certificate: None }
     }
 
     fn status(&self, step: Step, status: u16) -> Failure {

@@ -16,6 +16,9 @@
 mod backoff;
 mod connect;
 mod failure;
+mod losses;
+mod meter;
+mod observer;
 mod prepare;
 mod receive;
 mod run;
@@ -47,6 +50,7 @@ pub use crate::access::{AddressError, AddressRange, AllowedAddresses, RangeError
 pub use crate::access::{FailedLoginLimit, LoginLimiter};
 pub(crate) use crate::rtsp::arrival_now;
 pub use failure::CameraFailureKind;
+pub use observer::StreamObserver;
 pub use prepare::{CameraUnavailable, DescribedSession, prepare, test_stream};
 pub use run::{run, run_reconfigurable};
 pub use sample::{StreamSample, sample};
@@ -121,6 +125,7 @@ pub struct CameraSessionOptions {
     pub seed: u64,
     /// Ends such a delay, except after a refused login: another client has freed the camera's session.
     pub connect_now: Arc<Notify>,
+    pub observer: Arc<StreamObserver>,
 }
 
 impl CameraSessionOptions {
@@ -134,6 +139,7 @@ impl CameraSessionOptions {
             login_limiter: camera.login_limiter.clone(),
             seed: wire::clock::seed(),
             connect_now: Arc::default(),
+            observer: Arc::default(),
         }
     }
 

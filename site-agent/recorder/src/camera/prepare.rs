@@ -3,7 +3,7 @@
 //! After DESCRIBE the connection is open, the login is done and the streams are known; only SETUP and PLAY remain. No
 //! SETUP is sent: cameras have few sessions, and one that doesn't play would occupy the camera for about a minute.
 //!
-//! This is also enough to test whether a camera could be recorded: address, login, path and encoding are right.
+//! It also tests address, login, path and encoding without disturbing whoever records the camera.
 
 use std::time::{Duration, Instant};
 

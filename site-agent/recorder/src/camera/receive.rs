@@ -1,20 +1,25 @@
 //! Converts what a playing session delivers to events, until the session ends.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use media::VideoTrack;
+use daemon_status::{LossCause, StreamVideo};
 use media::nal::begins_picture;
+use media::{VIDEO_TIMESCALE, VideoFrame, VideoTrack};
 use tokio::sync::mpsc;
 use wire::clock;
 use wire::gateway::MacAddress;
 
 use super::connect::Playing;
 use super::failure::{Failure, FailureContext, Step};
+use super::meter::Meter;
 use super::{CameraEvent, CameraSessionOptions, StreamEndpoint};
 use crate::access::onvif::KeyframeRequester;
 use crate::rtsp::{Item, Picture, TrackKind};
+use crate::stream::quirks::Transport;
+use crate::stream::uses_tls;
 
 /// A camera that sends no video frame for this long is considered dead. TCP alone would notice only after minutes. The
 /// slowest time-lapse settings of common cameras send a frame every few seconds.
@@ -22,6 +27,9 @@ const FRAME_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for parameter sets. Cameras that send them only in band do so with each keyframe, which "smart"
 /// codecs delay by up to 20 s.
 const PARAMETERS_TIMEOUT: Duration = Duration::from_secs(30);
+/// Losses soon after the recorder has kept us waiting this long are its fault.
+const STALL_MIN: Duration = Duration::from_millis(500);
+const FAULTS_NOTED_MAX: usize = 20;
 
 pub(super) struct SessionEnd {
     pub(super) failure: Failure,
@@ -52,7 +60,11 @@ pub(super) async fn receive(
         last_frame: now,
         blocked: Duration::ZERO,
         unreadable_tracks: BTreeSet::new(),
-        frame_incomplete: false,
+        unreadable_packets: 0,
+        meter: Meter::default(),
+        last_pts_90k: 0,
+        last_stall: None,
+        faults_noted: 0,
         frames_lost: false,
     };
     let failure = receiver.run().await;
@@ -79,8 +91,13 @@ struct Receiver<'a> {
     blocked: Duration,
     /// Tracks with an unreadable packet. Each is logged once.
     unreadable_tracks: BTreeSet<TrackKind>,
-    /// Whether a packet of the next frame was unreadable.
-    frame_incomplete: bool,
+    /// Of the video since the last frame.
+    unreadable_packets: u32,
+    meter: Meter,
+    last_pts_90k: i64,
+    /// When sending an event last blocked for [`STALL_MIN`].
+    last_stall: Option<Instant>,
+    faults_noted: usize,
     /// Whether frames were lost since the last keyframe.
     frames_lost: bool,
 }
@@ -105,8 +122,10 @@ impl Receiver<'_> {
     }
 
     fn silent(&self) -> Failure {
-        let hint = match (self.frame_incomplete, self.playing.session.uses_udp() && self.connected.is_none())
-        {
+        let hint = match (
+            self.unreadable_packets > 0,
+            self.playing.session.uses_udp() && self.connected.is_none(),
+        ) {
             (true, _) => ", only video packets that can't be read",
             (false, true) => ", perhaps because a firewall drops its UDP packets",
             (false, false) => "",
@@ -128,7 +147,9 @@ impl Receiver<'_> {
                 self.send(CameraEvent::Metadata { arrival, content_type, body }).await;
             }
             Item::Unreadable { kind, why } => {
-                self.frame_incomplete |= kind == TrackKind::Video;
+                self.unreadable_packets =
+                    self.unreadable_packets.saturating_add((kind == TrackKind::Video).into());
+                self.note_fault(format_args!("an unreadable {} packet: {why}", kind.name()));
                 if self.unreadable_tracks.insert(kind) {
                     self.context.log_skipped_packets(kind.name(), &why);
                 }
@@ -140,13 +161,22 @@ impl Receiver<'_> {
     async fn picture(&mut self, Picture { frame, lost_packets }: Picture) -> Result<(), Failure> {
         self.last_frame = clock::now();
         self.blocked = Duration::ZERO;
-        let lost = std::mem::take(&mut self.frame_incomplete) || lost_packets > 0;
+        let unreadable_packets = std::mem::take(&mut self.unreadable_packets);
+        let lost = unreadable_packets > 0 || lost_packets > 0;
+        let step_90k = frame.pts_90k.saturating_sub(std::mem::replace(&mut self.last_pts_90k, frame.pts_90k));
         if lost && self.connected.is_some() {
             self.frames_lost = true;
             let detail = match lost_packets {
                 0 => "a video packet could not be read".to_owned(),
                 packets => format!("{packets} video packets were lost"),
             };
+            let pause = Duration::from_secs_f64(step_90k.max(0) as f64 / f64::from(VIDEO_TIMESCALE));
+            self.task.observer.add_loss(
+                self.loss_cause(lost_packets),
+                pause,
+                lost_packets.saturating_add(unreadable_packets),
+            );
+            self.note_fault(&detail);
             self.send(CameraEvent::FramesLost { detail }).await;
         }
         if let Some(track) = self.next_track.take().filter(|next| self.track.as_ref() != Some(next)) {
@@ -168,13 +198,57 @@ impl Receiver<'_> {
         if self.frames_lost {
             self.keyframes.request(self.task.onvif());
         }
+        self.measure(&frame);
         self.send(CameraEvent::Video(frame)).await;
         Ok(())
+    }
+
+    fn measure(&mut self, frame: &VideoFrame) {
+        let CameraSessionOptions { observer, stream, .. } = self.task;
+        observer.add_frame(self.last_frame, frame.key);
+        let Some(measured) = self.meter.add(frame) else { return };
+        observer.set_measurement(measured);
+        if let Some(memory) = stream.memory().filter(|_| measured.is_reliable) {
+            memory.note_rate(&stream.id, &stream.url, measured.rate_bps);
+        }
+    }
+
+    fn loss_cause(&self, lost_packets: u32) -> LossCause {
+        match lost_packets {
+            0 => LossCause::Unreadable,
+            _ if self.last_stall.is_some_and(|at| at.elapsed() < FRAME_TIMEOUT) => LossCause::Recorder,
+            _ if self.playing.session.uses_udp() => LossCause::Network,
+            _ => LossCause::Camera,
+        }
+    }
+
+    fn note_fault(&mut self, what: impl Display) {
+        if self.faults_noted < FAULTS_NOTED_MAX {
+            self.faults_noted += 1;
+            self.playing.session.transcript().note(what);
+        }
     }
 
     async fn change_track(&mut self, video: VideoTrack) {
         let new_session = self.track.replace(video.clone()).is_none();
         self.connected.get_or_insert(self.last_frame);
+        let (stream, udp) = (&self.task.stream, self.playing.session.uses_udp());
+        if let Some(memory) = stream.memory() {
+            memory.note_transport(
+                &stream.id,
+                &stream.url,
+                udp && self.task.quirks().transport == Transport::Tcp,
+            );
+        }
+        self.task.observer.set_video(StreamVideo {
+            codec: video.codec.name().to_owned(),
+            width: video.width.into(),
+            height: video.height.into(),
+            fps: None,
+            rate_bps: None,
+            udp,
+            certificate: stream.facts().certificate.filter(|_| uses_tls(&stream.url)),
+        });
         let source = self.playing.address.map(|address| {
             let mac = MacAddress::of_neighbor(address.ip()).ok().flatten();
             Arc::new(StreamEndpoint { url: self.task.stream.url.clone(), address, mac })
@@ -186,7 +260,9 @@ impl Receiver<'_> {
     async fn send(&mut self, event: CameraEvent) {
         let since = clock::now();
         send_event(self.events, event).await;
-        self.blocked += clock::now().saturating_duration_since(since);
+        let waited = since.elapsed();
+        self.blocked += waited;
+        self.last_stall = (waited >= STALL_MIN).then(clock::now).or(self.last_stall);
     }
 }
 

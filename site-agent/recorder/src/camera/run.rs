@@ -104,7 +104,9 @@ async fn keep_connected(
             connected: true,
             healthy_for: Duration::ZERO,
         });
-        let Failure { cause, problem, retry, detail } = ended.failure;
+        let is_accident = ended.failure != context.reconfigured();
+        let Failure { cause, problem, retry, detail, unconfirmed_certificate } = ended.failure;
+        task.observer.end_session(&detail, is_accident, unconfirmed_certificate);
         if ended.connected {
             reported = None;
         }

@@ -23,6 +23,7 @@ use wire::proto::TunnelKind;
 use crate::access::AllowedAddresses;
 use crate::access::tunnel::{ByteStream, CameraEndpoint};
 use crate::settings::Camera;
+use crate::stream::{address_of, uses_tls};
 
 pub use schedule::StreamTestRecord;
 pub use tester::CameraTester;
@@ -30,6 +31,8 @@ pub use tester::CameraTester;
 pub const INTERVAL: Duration = Duration::from_millis(500);
 /// Later responses count as missing, so that a broken network path is noticed within a second.
 pub const TIMEOUT: Duration = Duration::from_millis(500);
+/// Small cameras take seconds for a TLS handshake, so it goes on over several probes.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// For `tests/fuzz`.
 #[doc(hidden)]
@@ -52,6 +55,7 @@ pub struct ProbeTarget<I> {
     stream: StreamId,
     host: String,
     port: u16,
+    uses_tls: bool,
     addresses: AllowedAddresses,
 }
 
@@ -59,9 +63,16 @@ impl<I> ProbeTarget<I> {
     /// Probes the address of the camera's first stream.
     pub fn of(id: I, camera: &Camera) -> Option<Self> {
         let main = camera.streams.first()?;
-        let (stream, url) = (main.id.clone(), &main.url);
-        let host = url.host_str()?.trim_matches(['[', ']']).to_owned();
-        Some(Self { id, stream, host, port: url.port().unwrap_or(554), addresses: camera.addresses.clone() })
+        let (stream, (host, port)) = (main.id.clone(), address_of(&main.url));
+        let host = host.trim_matches(['[', ']']).to_owned();
+        Some(Self {
+            id,
+            stream,
+            host,
+            port,
+            uses_tls: uses_tls(&main.url),
+            addresses: camera.addresses.clone(),
+        })
     }
 
     pub fn id(&self) -> &I {
@@ -98,7 +109,8 @@ async fn probe_continuously<I>(
 {
     let mut ticks = tokio::time::interval_at(Instant::from_std(wire::clock::now()) + wait, INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut prober = Prober { target: target.clone(), lookup: None, connection: None, cseq: 0 };
+    let mut prober =
+        Prober { target: target.clone(), lookup: None, handshake: JoinSet::new(), connection: None, cseq: 0 };
     loop {
         ticks.tick().await;
         let answer = tokio::time::timeout(TIMEOUT, prober.probe()).await;
@@ -116,6 +128,8 @@ struct Prober<I> {
     target: Arc<ProbeTarget<I>>,
     /// A DNS lookup in progress; never two per camera.
     lookup: Option<JoinHandle<std::io::Result<CameraEndpoint>>>,
+    /// At most one.
+    handshake: JoinSet<std::io::Result<Box<dyn ByteStream>>>,
     connection: Option<Box<dyn ByteStream>>,
     cseq: u32,
 }
@@ -130,9 +144,21 @@ impl<I: Send + Sync + 'static> Prober<I> {
                 Err(_) => self.connection = None,
             }
         }
-        let endpoint = self.endpoint().await?;
-        let connection = self.connection.insert(endpoint.connect(TunnelKind::Probe).await?);
-        exchange(connection, &self.target, self.cseq).await
+        let connection = self.connect().await?;
+        exchange(self.connection.insert(connection), &self.target, self.cseq).await
+    }
+
+    async fn connect(&mut self) -> std::io::Result<Box<dyn ByteStream>> {
+        if self.handshake.is_empty() {
+            let endpoint = self.endpoint().await?;
+            let connection = endpoint.connect(TunnelKind::Probe).await?;
+            if !self.target.uses_tls {
+                return Ok(connection);
+            }
+            let securing = secure(connection, endpoint, self.target.clone());
+            self.handshake.spawn(async { tokio::time::timeout(HANDSHAKE_TIMEOUT, securing).await? });
+        }
+        self.handshake.join_next().await.ok_or(std::io::ErrorKind::NotConnected)??
     }
 
     async fn endpoint(&mut self) -> std::io::Result<CameraEndpoint> {
@@ -142,6 +168,20 @@ impl<I: Send + Sync + 'static> Prober<I> {
         self.lookup = None;
         found.map_err(std::io::Error::other)?
     }
+}
+
+/// Any certificate will do, since a probe says nothing secret.
+async fn secure<I>(
+    mut connection: Box<dyn ByteStream>,
+    endpoint: CameraEndpoint,
+    target: Arc<ProbeTarget<I>>,
+) -> std::io::Result<Box<dyn ByteStream>> {
+    if endpoint.address().is_some() {
+        return Ok(Box::new(wire::camera_tls::handshake(connection).await.map_err(std::io::Error::other)?.0));
+    }
+    // The first answer shows that the other end of the tunnel has finished its handshake.
+    exchange(&mut connection, &target, 0).await?;
+    Ok(connection)
 }
 
 async fn look_up<I>(target: Arc<ProbeTarget<I>>) -> std::io::Result<CameraEndpoint> {
@@ -155,7 +195,8 @@ async fn exchange<I>(
     cseq: u32,
 ) -> std::io::Result<ProbeAnswer> {
     let authority = format!("{}:{}", bracketed(&target.host), target.port);
-    connection.write_all(rtsp::request(&authority, cseq).as_bytes()).await?;
+    let scheme = if target.uses_tls { "rtsps" } else { "rtsp" };
+    connection.write_all(rtsp::request(&format!("{scheme}://{authority}"), cseq).as_bytes()).await?;
     let mut bytes = Vec::with_capacity(512);
     loop {
         if connection.read_buf(&mut bytes).await? == 0 {

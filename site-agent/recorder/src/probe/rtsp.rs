@@ -11,9 +11,9 @@ const BODY_BYTES_MAX: usize = 64 * 1024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct NotRtsp;
 
-/// `authority` is `host:port`.
-pub(super) fn request(authority: &str, cseq: u32) -> String {
-    format!("OPTIONS rtsp://{authority}/ RTSP/1.0\r\nCSeq: {cseq}\r\nUser-Agent: holdfast\r\n\r\n")
+/// `server` is `scheme://host:port`.
+pub(super) fn request(server: &str, cseq: u32) -> String {
+    format!("OPTIONS {server}/ RTSP/1.0\r\nCSeq: {cseq}\r\nUser-Agent: holdfast\r\n\r\n")
 }
 
 /// Parses the response at the beginning of `bytes`. Returns its length as well; `None` if it is incomplete.
@@ -82,7 +82,7 @@ mod tests {
     #[test]
     fn the_request_contains_no_secrets() {
         assert_eq!(
-            request("10.0.0.5:554", 7),
+            request("rtsp://10.0.0.5:554", 7),
             "OPTIONS rtsp://10.0.0.5:554/ RTSP/1.0\r\nCSeq: 7\r\nUser-Agent: holdfast\r\n\r\n"
         );
     }

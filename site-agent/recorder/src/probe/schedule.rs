@@ -115,6 +115,8 @@ mod tests {
             id: "till-1/main".parse().unwrap(),
             url: "rtsp://10.0.0.5/main".parse().unwrap(),
             rate_bps: 1,
+            is_rate_stated: true,
+            knowledge: Default::default(),
             replicate: wire::ReplicationMode::default(),
             credentials: Some(Credentials { username: "viewer".to_owned(), password: Secret::new(password) }),
             connect_timeout: Duration::from_secs(5),

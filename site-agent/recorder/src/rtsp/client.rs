@@ -174,6 +174,7 @@ impl Client {
     }
 
     pub(super) async fn write(&mut self, text: &str) -> Result<(), RtspError> {
+        self.route.transcript.sent(text);
         self.stream.write_all(text.as_bytes()).await.map_err(RtspError::Broken)?;
         self.stream.flush().await.map_err(RtspError::Broken)
     }
@@ -181,7 +182,15 @@ impl Client {
     /// A message that is here already.
     pub(super) fn buffered(&mut self) -> Option<Message> {
         let early = self.early.pop_front().map(|(channel, bytes)| Message::Packet { channel, bytes });
-        early.or_else(|| self.reader.next())
+        early.or_else(|| self.next_message())
+    }
+
+    fn next_message(&mut self) -> Option<Message> {
+        self.reader.next().inspect(|message| match message {
+            Message::Response(Response { head, body, .. }) => self.route.transcript.received(&head.0, body),
+            Message::Request(head) => self.route.transcript.received(&head.0, ""),
+            Message::Packet { .. } => {}
+        })
     }
 
     /// Waits for more bytes. Cancel safe.
@@ -190,13 +199,14 @@ impl Client {
         match self.stream.read_buf(&mut self.reader.buffer).await {
             Ok(0) => Err(RtspError::Closed),
             Ok(_) => Ok(()),
+            Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => Err(RtspError::Closed), // in TLS
             Err(error) => Err(RtspError::Broken(error)),
         }
     }
 
     pub(super) async fn read(&mut self) -> Result<Message, RtspError> {
         loop {
-            match self.reader.next() {
+            match self.next_message() {
                 Some(message) => return Ok(message),
                 None => self.fill().await?,
             }

@@ -2,6 +2,8 @@
 
 use std::io;
 
+use wire::camera_tls::{Fingerprint, HandshakeError};
+
 use crate::access::AddressError;
 use crate::access::login_limiter::LoginDenied;
 
@@ -10,6 +12,9 @@ pub(crate) enum RtspError {
     Address(AddressError),
     /// No connection could be made.
     Unreachable(io::Error),
+    Tls(HandshakeError),
+    /// It shows this one instead of the pinned one.
+    NewCertificate(Fingerprint),
     /// By the camera.
     Closed,
     Broken(io::Error),

@@ -7,12 +7,14 @@
 //! | `client` | one connection: requests, and their answers |
 //! | `session`, `playing`, `keep_alive`, `teardown` | a session from DESCRIBE to its end |
 //! | `transport` | how bytes and packets get here, one module for each way |
-//! | `rtp`, `source`, `video_repair`, `track` | from packets to frames (pure) |
+//! | `rtp`, `source`, `video_repair`, `jpeg_repair`, `track` | from packets to frames (pure) |
+//! | `transcript` | what was said, for a bug report |
 //!
 //! Whatever a camera answers, connections go only to allowed addresses, and the login only to the configured host.
 
 mod client;
 mod error;
+mod jpeg_repair;
 mod keep_alive;
 mod login;
 mod message;
@@ -24,6 +26,7 @@ mod session;
 mod source;
 mod teardown;
 mod track;
+mod transcript;
 mod transport;
 mod video_repair;
 
@@ -32,3 +35,4 @@ pub(crate) use playing::{Playing, arrival_now};
 pub(crate) use session::{Described, SessionOptions, TrackIndex};
 pub(crate) use teardown::Teardowns;
 pub(crate) use track::{Item, Picture, TrackKind};
+pub(crate) use transcript::Transcript;

@@ -7,6 +7,11 @@ pub(super) fn video(codec: VideoCodec, parameters: &VideoParameters) -> Result<V
     let sample_entry = parameters.mp4_sample_entry().build().map_err(|error| error.to_string())?.into();
     let side = |pixels: u32| u16::try_from(pixels).map_err(|_| format!("{pixels} pixels are too many"));
     let (width, height) = parameters.pixel_dimensions();
+    if codec == VideoCodec::Mjpeg && (width == 0 || height == 0) {
+        return Err(
+            "its JPEGs have more than 2040 pixels on a side; choose H.264 or a smaller size".to_owned()
+        );
+    }
     Ok(VideoTrack {
         codec,
         sample_entry,

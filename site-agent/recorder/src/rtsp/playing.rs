@@ -15,12 +15,14 @@ use super::keep_alive::{KeepAlive, Reaction};
 use super::message::Message;
 use super::teardown::OpenSession;
 use super::track::{Item, Track};
+use super::transcript::Transcript;
 use super::transport::Delivery;
 use crate::stream::Quirks;
 use crate::stream::quirks::UnassignedChannelData;
 
 /// Half a session's timeout, but no more often than this.
 const KEEP_ALIVE_MIN: Duration = Duration::from_secs(1);
+const PACKETS_NOTED_MAX: usize = 40;
 
 pub(crate) struct Playing {
     open: OpenSession,
@@ -33,6 +35,7 @@ pub(crate) struct Playing {
     items: VecDeque<Item>,
     /// Comes after `items`.
     end: Option<RtspError>,
+    packets_noted: usize,
 }
 
 /// Timestamps for something that arrives now.
@@ -53,11 +56,16 @@ impl Playing {
             arrival: arrival_now(),
             items: VecDeque::new(),
             end: None,
+            packets_noted: 0,
         }
     }
 
     pub(crate) fn uses_udp(&self) -> bool {
         self.tracks.iter().any(|(delivery, _)| matches!(delivery, Delivery::Udp(_)))
+    }
+
+    pub(crate) fn transcript(&mut self) -> &Transcript {
+        &self.open.client().route.transcript
     }
 
     /// After an error, or if this future is dropped, the session must be dropped too.
@@ -149,6 +157,14 @@ impl Playing {
 
     fn packet(&mut self, track: usize, is_rtcp: bool, bytes: Bytes) -> Result<(), RtspError> {
         let track = &mut self.tracks[track].1;
+        if self.packets_noted < PACKETS_NOTED_MAX {
+            self.packets_noted += 1;
+            self.open
+                .client()
+                .route
+                .transcript
+                .packet(if is_rtcp { "RTCP" } else { track.kind.name() }, &bytes);
+        }
         match is_rtcp {
             true => track.rtcp(&bytes),
             false => track.rtp(bytes, self.arrival, &mut self.items),

@@ -14,13 +14,13 @@ use super::playing::Playing;
 use super::sdp::{Description, base_url, control_url};
 use super::teardown::{OpenSession, Teardowns};
 use super::track::{Track, TrackKind};
+use super::transcript::Transcript;
 use super::transport::{Delivery, Route, udp};
 use crate::access::AllowedAddresses;
 use crate::access::login_limiter::LoginAttempt;
 use crate::stream::quirks::{InitialTimestamp, SessionId, Teardown, Transport};
-use crate::stream::{Quirks, Stream};
+use crate::stream::{Quirks, Stream, address_of};
 
-const RTSP_PORT: u16 = 554;
 const REDIRECTS_MAX: usize = 3;
 /// Of a session without requests, unless the camera names a shorter time.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(60);
@@ -30,6 +30,7 @@ pub(crate) struct SessionOptions<'a> {
     pub(crate) quirks: Quirks,
     pub(crate) addresses: &'a AllowedAddresses,
     pub(crate) log_in: Arc<LoginAttempt>,
+    pub(crate) transcript: Transcript,
 }
 
 /// A track's place in the camera's description.
@@ -49,6 +50,9 @@ pub(crate) struct Described {
 
 impl Described {
     pub(crate) async fn open(options: SessionOptions<'_>) -> Result<Self, RtspError> {
+        if options.addresses.tunnels().is_some() && options.stream.facts().udp_only {
+            return Err(no_udp_through_gateway());
+        }
         let (mut url, mut address) = (options.stream.url.clone(), None);
         for _ in 0..=REDIRECTS_MAX {
             let mut client = connect(&options, &url, address).await?;
@@ -94,9 +98,15 @@ impl Described {
         self.description.tracks.iter().map(|track| track.encoding.as_str()).collect()
     }
 
-    /// The first track of this kind that can be recorded.
+    /// The first track of this kind that can be recorded; MJPEG only if there is no other.
     pub(crate) fn find(&self, kind: TrackKind) -> Option<TrackIndex> {
-        self.description.tracks.iter().position(|media| TrackKind::of(media) == Some(kind)).map(TrackIndex)
+        let of_kind = self
+            .description
+            .tracks
+            .iter()
+            .enumerate()
+            .filter(|(_, media)| TrackKind::of(media) == Some(kind));
+        of_kind.min_by_key(|(_, media)| media.encoding == "jpeg").map(|(index, _)| TrackIndex(index))
     }
 
     /// The error says why the sound can't be recorded.
@@ -120,7 +130,10 @@ impl Described {
         let could_use_udp = self.tracks.is_empty() && self.quirks.transport == Transport::Tcp;
         if matches!(delivery, Err(RtspError::Status(461))) && could_use_udp {
             if self.address.is_none() {
-                let what = "sends only over UDP (461), which a gateway doesn't carry: the standby needs a route to it";
+                return Err(no_udp_through_gateway());
+            }
+            if self.open.client().route.uses_tls() {
+                let what = "sends only over UDP (461), which TLS doesn't protect: use its rtsp:// address";
                 return Err(RtspError::Unsupported(what.to_owned()));
             }
             self.quirks.transport = Transport::Udp;
@@ -196,6 +209,11 @@ impl Described {
     }
 }
 
+fn no_udp_through_gateway() -> RtspError {
+    let what = "sends only over UDP, which a gateway doesn't carry: the standby needs a route to it";
+    RtspError::Unsupported(what.to_owned())
+}
+
 fn successful(response: Response) -> Result<Response, RtspError> {
     if response.status < 300 { Ok(response) } else { Err(RtspError::Status(response.status)) }
 }
@@ -211,7 +229,7 @@ async fn connect(
     url: &Url,
     redirected_by: Option<SocketAddr>,
 ) -> Result<Client, RtspError> {
-    let (host, port) = (url.host_str().unwrap_or_default(), url.port().unwrap_or(RTSP_PORT));
+    let (host, port) = address_of(url);
     let endpoints =
         options.addresses.endpoints(&options.stream.id, host, port).await.map_err(RtspError::Address)?;
     let mut failed =
@@ -225,8 +243,16 @@ async fn connect(
         }
         let credentials = options.stream.credentials.clone().filter(|_| is_configured_host(options, url));
         let login = credentials.map(|credentials| Login { credentials, attempt: options.log_in.clone() });
-        match Client::connect(Route::new(endpoint), login).await {
+        match Client::connect(Route::new(endpoint, options.stream.clone(), options.transcript.clone()), login)
+            .await
+        {
             Err(error @ RtspError::Unreachable(_)) => failed = error,
+            Err(RtspError::NewCertificate(_)) if redirected_by.is_some() => {
+                let what = format!(
+                    "redirects to {host}, which has another certificate: configure the address of the stream itself"
+                );
+                return Err(RtspError::Unsupported(what));
+            }
             done => return done,
         }
     }

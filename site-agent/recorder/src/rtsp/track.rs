@@ -13,6 +13,7 @@ use retina::testutil::DepacketizeBuf;
 use retina::{PacketContext, Timestamp};
 
 use super::error::RtspError;
+use super::jpeg_repair::JpegTables;
 use super::parameters;
 use super::rtp::{self, Packet};
 use super::sdp::Media;
@@ -79,7 +80,10 @@ impl TrackKind {
     }
 }
 
-const VIDEO_ENCODINGS: [(&str, VideoCodec); 2] = [("h264", VideoCodec::H264), ("h265", VideoCodec::H265)];
+const VIDEO_ENCODINGS: [(&str, VideoCodec); 3] =
+    [("h264", VideoCodec::H264), ("h265", VideoCodec::H265), ("jpeg", VideoCodec::Mjpeg)];
+/// RFC 3551.
+const JPEG_PAYLOAD_TYPE: u8 = 26;
 
 fn video_codec(encoding: &str) -> Option<VideoCodec> {
     VIDEO_ENCODINGS.iter().find(|(name, _)| *name == encoding).map(|(_, codec)| *codec)
@@ -97,7 +101,7 @@ fn content_type(encoding: &str) -> Option<&'static str> {
 pub(super) struct Track {
     /// With the encoding that is really sent.
     media: Media,
-    kind: TrackKind,
+    pub(super) kind: TrackKind,
     /// `None` unless it is video.
     codec: Option<VideoCodec>,
     clock_rate: NonZeroU32,
@@ -105,6 +109,7 @@ pub(super) struct Track {
     source: Source,
     own: Vec<Packet>,
     marks: Marks,
+    jpeg_tables: JpegTables,
     depacketizer: Depacketizer,
     buffer: DepacketizeBuf,
     /// Since the last frame.
@@ -148,6 +153,7 @@ impl Track {
             source: Source::new(media.payload_type),
             own: Vec::new(),
             marks: Marks::default(),
+            jpeg_tables: JpegTables::default(),
             pending_bytes: 0,
             lost_packets: 0,
             skipping: None,
@@ -195,14 +201,19 @@ impl Track {
         if sender.is_some() && sender != self.source.ssrc() {
             self.report = None; // it was about other timestamps
         }
-        for packet in own.drain(..) {
-            let Some(codec) = self.codec.map(|announced| codec_of(&packet.payload).unwrap_or(announced))
-            else {
+        for mut packet in own.drain(..) {
+            let is_jpeg = packet.payload_type == JPEG_PAYLOAD_TYPE
+                && self.media.payload_type != Some(JPEG_PAYLOAD_TYPE);
+            let sent = if is_jpeg { Some(VideoCodec::Mjpeg) } else { codec_of(&packet.payload) };
+            let Some(codec) = self.codec.map(|announced| sent.unwrap_or(announced)) else {
                 self.depacketize(&packet, items)?;
                 continue;
             };
             if Some(codec) != self.codec {
                 self.change_codec(codec, items);
+            }
+            if codec == VideoCodec::Mjpeg {
+                packet.payload = self.jpeg_tables.complete(packet.payload);
             }
             for packet in self.marks.push(codec, packet).into_iter().flatten() {
                 self.depacketize(&packet, items)?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use archive::retention::plan::RetentionPolicy;
 
 use crate::access::{AllowedAddresses, LoginLimiter, OnvifClient};
-use crate::stream::Stream;
+use crate::stream::{CameraMemory, Knowledge, Stream};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Camera {
@@ -30,4 +30,12 @@ pub struct Camera {
     pub keep: Option<RetentionPolicy>,
     /// At least one; the first is the main stream.
     pub streams: Vec<Stream>,
+}
+
+impl Camera {
+    /// Shares what this machine has learnt from cameras.
+    pub fn attach(&mut self, login_limiter: &Arc<LoginLimiter>, memory: &CameraMemory) {
+        self.login_limiter = login_limiter.clone();
+        self.streams.iter_mut().for_each(|stream| stream.knowledge = Knowledge::Own(memory.clone()));
+    }
 }

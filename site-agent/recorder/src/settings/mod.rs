@@ -7,7 +7,10 @@ pub mod standby;
 pub mod standby_config;
 pub mod urls;
 
-pub use crate::stream::{Credentials, Quirks, Stream, quirks};
+pub use crate::stream::{
+    CameraMemory, ConfirmError, Credentials, Knowledge, MemoryChanges, Quirks, Stream, StreamFacts,
+    address_of, quirks, uses_tls,
+};
 pub use camera::Camera;
 pub use standby::{Drills, StandbySettings, StandbyStream, Tier};
 pub use standby_config::StandbyConfig;

@@ -16,10 +16,10 @@ use wire::{ReplicationMode, StreamId};
 
 use super::camera::Camera;
 use super::defaults::{self, CAMERAS_MAX, STREAMS_MAX, TEXT_BYTES_MAX};
-use super::urls::{onvif_url, rtsp_url};
+use super::urls::{check_transport, onvif_url, rtsp_url};
 use crate::access::{AllowedAddresses, FailedLoginLimit, LoginLimiter, OnvifClient};
 use crate::stream::quirks::Quirks;
-use crate::stream::{Credentials, Stream};
+use crate::stream::{Credentials, Knowledge, Stream, uses_tls};
 
 #[derive(Deserialize, Default)]
 #[serde(expecting = "a section, [[camera]]", default)]
@@ -190,7 +190,7 @@ fn stream(
     let id = name.and_then(|name| check.parsed(&at("name"), &name, |name| StreamId::new(camera, name)));
     let url = check.required(&at("url"), section.url, "url = \"rtsp://10.0.0.5:554/stream1\"");
     let url = url.and_then(|url| check.noted(&at("url"), &url, rtsp_url));
-    if url.as_ref().is_some_and(has_password_parameter) {
+    if url.as_ref().is_some_and(|url| has_password_parameter(url) && !uses_tls(url)) {
         let message = "seems to contain a password, which is sent unencrypted; use username and password \
                        if the camera takes them";
         check.warn(&at("url"), message);
@@ -199,6 +199,9 @@ fn stream(
         transport: check.choice(&at("transport"), section.transport),
         ..Quirks::configured(&at("quirks"), &section.quirks.unwrap_or_default(), check)
     };
+    if let Some(Err(why)) = url.as_ref().map(|url| check_transport(url, quirks.transport)) {
+        check.problem(&at("transport"), why);
+    }
     let rate = check.number(&at("rate_mbit"), section.rate_mbit, defaults::STREAM_RATE_MBIT_RANGE);
     let rate_bps = (rate.unwrap_or(rate_mbit) * 1e6) as u64;
     let ReplicateChoice(replicate) = check.choice(&at("replicate"), section.replicate);
@@ -207,10 +210,12 @@ fn stream(
         id: id?,
         url: url?,
         rate_bps,
+        is_rate_stated: rate.is_some(),
         replicate,
         credentials,
         connect_timeout: defaults::CONNECT_TIMEOUT,
         quirks,
+        knowledge: Knowledge::default(),
     })
 }
 

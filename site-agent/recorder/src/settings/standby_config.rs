@@ -11,6 +11,7 @@ use std::time::Duration;
 use service::config::Secret;
 use service::config::check::EnumSetting;
 use url::Url;
+use wire::camera_tls::Fingerprint;
 use wire::id::check_slug;
 use wire::{SiteId, StreamId, proto};
 
@@ -19,7 +20,7 @@ use super::defaults::{self, CAMERAS_MAX, STREAMS_MAX, TEXT_BYTES_MAX};
 use super::standby::{Drills, StandbySettings, StandbyStream, Tier};
 use super::urls::{onvif_url, rtsp_url};
 use crate::access::{AllowedAddresses, FailedLoginLimit, LoginLimiter, OnvifClient};
-use crate::stream::{Credentials, Quirks, Stream};
+use crate::stream::{Credentials, Knowledge, Quirks, Stream, StreamFacts};
 
 /// The camera configuration received from a site.
 #[derive(Clone, Debug)]
@@ -172,11 +173,11 @@ pub fn standby_streams(camera: &Camera, wanted: StandbyStream) -> Vec<&Stream> {
 }
 
 fn stream_to_proto(stream: &Stream) -> proto::StreamConfiguration {
-    let quirks = stream.quirks.key_values().into_iter();
+    let (quirks, facts) = (stream.quirks.key_values().into_iter(), stream.facts());
     proto::StreamConfiguration {
         name: stream.id.stream().to_owned(),
         url: stream.url.to_string(),
-        rate_bps: stream.rate_bps,
+        rate_bps: stream.planned_rate_bps(),
         log_in: stream.credentials.as_ref().map(|known| proto::LogIn {
             username: known.username.clone(),
             password: known.password.reveal().to_owned(),
@@ -184,6 +185,8 @@ fn stream_to_proto(stream: &Stream) -> proto::StreamConfiguration {
         quirks: quirks.map(|(name, word)| proto::Setting { name: name.to_owned(), word }).collect(),
         connect_timeout_ms: as_millis(stream.connect_timeout),
         max_timestamp_jump_s: stream.quirks.max_timestamp_jump_s.map_or(0, NonZeroU32::get),
+        certificate: Fingerprint::to_field(facts.certificate),
+        udp_only: facts.udp_only,
     }
 }
 
@@ -246,9 +249,15 @@ fn stream(camera: &str, config: &proto::StreamConfiguration) -> Result<Stream, S
         url: address(&config.url).map_err(|what| format!("the URL of `{id}` {what}"))?,
         id,
         rate_bps: config.rate_bps,
+        is_rate_stated: true,
         credentials,
         connect_timeout: connect_timeout(config.connect_timeout_ms),
         quirks,
+        knowledge: Knowledge::Told(StreamFacts {
+            certificate: Fingerprint::from_bytes(&config.certificate),
+            udp_only: config.udp_only,
+            rate_bps: None,
+        }),
     })
 }
 

@@ -4,17 +4,28 @@ use input::Noted;
 use input::url::{UrlError, read_stored};
 use url::Url;
 
-use crate::stream::Stream;
+use crate::stream::quirks::Transport;
+use crate::stream::{Stream, uses_tls};
 
 pub fn rtsp_url(text: &str) -> Result<Noted<Url>, String> {
-    let url = read_stored(text, "rtsp").map_err(|error| explain(&error, "rtsp"))?;
+    let mut url = read_stored(text, "rtsp").map_err(|error| explain(&error, "rtsp"))?;
     match url.value.scheme() {
-        "rtsp" => Ok(url),
-        "rtsps" => {
-            Err("rtsps is not supported; use rtsp, on a network that only cameras and this agent share"
-                .into())
+        // UniFi consoles show it, and then encrypt the packets a second time.
+        "rtsps" if url.value.query() == Some("enableSrtp") => url.value.set_query(None),
+        "rtsp" | "rtsps" => {}
+        other => {
+            return Err(format!(
+                "is {other}, but cameras are reached over RTSP; write rtsp://… or rtsps://…"
+            ));
         }
-        other => Err(format!("is {other}, but cameras are reached over rtsp; write rtsp://…")),
+    }
+    Ok(url)
+}
+
+pub fn check_transport(url: &Url, transport: Transport) -> Result<(), &'static str> {
+    match transport == Transport::Udp && uses_tls(url) {
+        true => Err("is udp, which would send the pictures of an rtsps URL unencrypted; use tcp"),
+        false => Ok(()),
     }
 }
 

@@ -1,5 +1,6 @@
 //! Settings of one stream of a camera.
 
+mod memory;
 pub mod quirks;
 
 use std::time::Duration;
@@ -8,7 +9,17 @@ use service::config::Secret;
 use url::Url;
 use wire::{ReplicationMode, StreamId};
 
+pub use memory::{CameraMemory, ConfirmError, MemoryChanges, StreamFacts};
 pub use quirks::Quirks;
+
+/// Host and port of an RTSP URL.
+pub fn address_of(url: &Url) -> (&str, u16) {
+    (url.host_str().unwrap_or_default(), url.port().unwrap_or(if uses_tls(url) { 322 } else { 554 }))
+}
+
+pub fn uses_tls(url: &Url) -> bool {
+    url.scheme() == "rtsps"
+}
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Stream {
@@ -18,18 +29,54 @@ pub struct Stream {
     pub url: Url,
     /// Approximate, in bits per second.
     pub rate_bps: u64,
+    /// Whether somebody has stated `rate_bps`. Otherwise it is a guess.
+    pub is_rate_stated: bool,
     /// Whether and when the stream is sent to the hub.
     pub replicate: ReplicationMode,
     pub credentials: Option<Credentials>,
     /// Timeout of each request until the stream plays.
     pub connect_timeout: Duration,
     pub quirks: Quirks,
+    pub knowledge: Knowledge,
+}
+
+/// Where the [`StreamFacts`] of a stream come from.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Knowledge {
+    /// This machine finds them out.
+    Own(CameraMemory),
+    /// From the site's recorder. A hub node pins no certificate itself, since its way to the camera is the less safe one.
+    Told(StreamFacts),
+}
+
+impl Default for Knowledge {
+    fn default() -> Self {
+        Self::Own(CameraMemory::default())
+    }
 }
 
 impl Stream {
     /// Whether URL, login and quirks are equal, so that results for one stream are valid for the other.
     pub fn has_same_access(&self, other: &Self) -> bool {
-        (&self.url, &self.credentials, &self.quirks) == (&other.url, &other.credentials, &other.quirks)
+        (&self.url, &self.credentials, &self.quirks, &self.knowledge)
+            == (&other.url, &other.credentials, &other.quirks, &other.knowledge)
+    }
+
+    pub fn facts(&self) -> StreamFacts {
+        match &self.knowledge {
+            Knowledge::Own(memory) => memory.facts(&self.id, &self.url),
+            Knowledge::Told(facts) => *facts,
+        }
+    }
+
+    /// What a standby has to reserve: the measured rate, unless a higher one is stated.
+    pub fn planned_rate_bps(&self) -> u64 {
+        let stated_bps = if self.is_rate_stated { self.rate_bps } else { 0 };
+        self.facts().rate_bps.map_or(self.rate_bps, |measured_bps| measured_bps.max(stated_bps))
+    }
+
+    pub(crate) fn memory(&self) -> Option<&CameraMemory> {
+        if let Knowledge::Own(memory) = &self.knowledge { Some(memory) } else { None }
     }
 }
 

@@ -230,8 +230,13 @@ impl VirtualServer {
             live: self.context.live.clone(),
             status: self.statuses.add(&stream.id),
         };
+        let observer = status::lock(&recorder_context.status).observer.clone();
         let recorder = Recorder::new(recorder_context, segmenter, state);
-        let recording = Recording::start(CameraSessionOptions::of(camera, stream), prepared, recorder)?;
+        let recording = Recording::start(
+            CameraSessionOptions { observer, ..CameraSessionOptions::of(camera, stream) },
+            prepared,
+            recorder,
+        )?;
         self.started += 1;
         self.recordings.insert(stream.id.clone(), recording);
         Ok(())

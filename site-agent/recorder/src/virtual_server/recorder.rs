@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use archive::live::{LivePart, LiveSegments};
 use archive::timeline::runs;
-use archive::{Archive, ArchiveChange, ArchiveError, OpenSegment};
+use archive::{Archive, ArchiveChange, ArchiveError, OpenSegment, WrittenPart};
 use media::{ArrivalTime, SegmentPart, Segmenter, SegmenterConfig, SegmenterOutput};
 use tokio::sync::mpsc;
 use wire::entry::{ENTRY_BYTES_MAX, part_lengths};
@@ -318,7 +318,8 @@ impl Recorder {
             self.next_segment = SegmentNumber(part.segment.0 + 1);
             self.open = self.create(part.segment);
         }
-        let durable = self.write(&part);
+        let written = self.write(&part);
+        let durable = written.is_some();
         let mut status = lock(&self.context.status);
         let state = match self.disk_error.0 {
             _ if durable => RecordingState::Recording,
@@ -341,7 +342,7 @@ impl Recorder {
             let line = self.states.handle_state(wire::clock::now(), State::Recorded);
             self.log_state(line);
         }
-        self.publish(part);
+        self.publish(part, written);
     }
 
     fn create(&mut self, number: SegmentNumber) -> Option<OpenFile> {
@@ -350,17 +351,17 @@ impl Recorder {
         Some(OpenFile { file, parts: 0, running_hash: [0; 32], end: UnixMicros::MIN, cut_short: false })
     }
 
-    /// Writes a part and syncs it to disk; `false` if that failed. The file then ends before this part. What it contains is
+    /// Writes a part and syncs it to disk; `None` if that failed. The file then ends before this part. What it contains is
     /// entered when the segment ends or, if the disk has failed, recovered at the next start.
-    fn write(&mut self, part: &SegmentPart) -> bool {
-        let Some(mut open) = self.open.take() else { return false };
+    fn write(&mut self, part: &SegmentPart) -> Option<WrittenPart> {
+        let mut open = self.open.take()?;
         if open.cut_short {
             self.open = Some(open);
-            return false;
+            return None;
         }
         let written = self.with_disk(|context| {
             check_space(context, &open.file, part.data.len() as u64)?;
-            open.file.append(&part.data).map(Some)
+            open.file.append(&part.data).map(|()| Some(open.file.last_part(part.data.len())))
         });
         if written.is_some() {
             self.logged_error = None;
@@ -368,21 +369,21 @@ impl Recorder {
             open.end = part.last_arrival.wall;
         } else if open.parts < 2 {
             open.file.discard(); // it doesn't contain a single fragment
-            return false;
+            return None;
         } else if open.file.is_intact() {
             open.cut_short = true;
         } else {
-            return false;
+            return None;
         }
         self.open = Some(open);
-        written.is_some()
+        written
     }
 
     /// Sends a part to live viewers and the hub, even if it couldn't be written: the hub may be able to store it.
-    fn publish(&self, part: SegmentPart) {
+    fn publish(&self, part: SegmentPart, written: Option<WrittenPart>) {
         let now = wire::clock::now();
         let age = wire::clock::boot_us().saturating_sub(part.first_arrival.boot_us);
-        self.context.live.publish(LivePart {
+        let part = LivePart {
             site: self.context.site.clone(),
             ledger: self.context.ledger.clone(),
             segment: part.segment,
@@ -393,7 +394,8 @@ impl Recorder {
             start: part.first_arrival.wall,
             end: part.last_arrival.wall,
             since: now.checked_sub(Duration::from_micros(age)).unwrap_or(now),
-        });
+        };
+        self.context.live.publish_written(part, written);
     }
 
     fn finish_closing(&mut self, next_frame: Option<UnixMicros>) {

@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use archive::ArchiveError;
-use tokio::sync::{Notify, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -21,7 +21,6 @@ const TICK: Duration = Duration::from_secs(1);
 pub(super) struct Recording {
     cancel: CancellationToken,
     task: watch::Sender<Arc<CameraSessionOptions>>,
-    connect_now: Arc<Notify>,
     stop_reason: Arc<OnceLock<StopReason>>,
     tasks: [JoinHandle<()>; 2],
     recorder: std::thread::JoinHandle<RecorderState>,
@@ -44,12 +43,12 @@ impl Recording {
                 path: task.stream.id.as_str().into(),
                 source,
             })?;
-        let (cancel, connect_now) = (CancellationToken::new(), task.connect_now.clone());
+        let cancel = CancellationToken::new();
         let (events, received) = mpsc::channel(16);
         let (task, tasks) = watch::channel(Arc::new(task));
         let camera = tokio::spawn(camera::run_reconfigurable(tasks, prepared, events, cancel.clone()));
         let tasks = [camera, tokio::spawn(forward(received, inputs))];
-        Ok(Self { cancel, task, connect_now, stop_reason, tasks, recorder: thread })
+        Ok(Self { cancel, task, stop_reason, tasks, recorder: thread })
     }
 
     /// Stops it. Returns immediately; the recorder commits what is open in the background.
@@ -60,8 +59,8 @@ impl Recording {
 
     /// Applies new settings; does nothing if they are unchanged.
     pub(super) fn reconfigure(&self, mut new: CameraSessionOptions) {
-        new.connect_now = self.connect_now.clone();
         self.task.send_if_modified(|task| {
+            (new.connect_now, new.observer) = (task.connect_now.clone(), task.observer.clone());
             let changed = !new.is_equivalent(task);
             if changed {
                 *task = Arc::new(new);
@@ -72,7 +71,7 @@ impl Recording {
 
     /// Ends the delay before the next connection attempt, if there is one.
     pub(super) fn connect_now(&self) {
-        self.connect_now.notify_one();
+        self.task.borrow().connect_now.notify_one();
     }
 
     pub(super) fn is_stopping(&self) -> bool {

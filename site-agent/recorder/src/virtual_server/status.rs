@@ -8,7 +8,7 @@ use service::metrics::Encoder;
 use wire::proto::RecordingState;
 use wire::{SegmentNumber, StreamId, UnixMicros};
 
-use crate::camera::StreamEndpoint;
+use crate::camera::{StreamEndpoint, StreamObserver};
 
 #[derive(Clone, Debug, Serialize)]
 pub struct StreamStatus {
@@ -43,6 +43,8 @@ pub struct StreamStatus {
     /// Frames that were placed by their arrival, because the camera's timestamps contradicted it.
     pub retimed_frames: u64,
     pub write_errors: u64,
+    #[serde(flatten, serialize_with = "serialize_findings")]
+    pub observer: Arc<StreamObserver>,
 }
 
 impl StreamStatus {
@@ -75,6 +77,7 @@ impl Default for StreamStatus {
             holes: 0,
             retimed_frames: 0,
             write_errors: 0,
+            observer: Arc::default(),
         }
     }
 }
@@ -130,6 +133,11 @@ impl StreamStatuses {
                 "Frames placed by their arrival since the start, because their timestamps were wrong.",
             )
             .values(each(|status| status.retimed_frames));
+        metrics.gauge("holdfast_camera_lost_frames_ratio", "Share of the frames of the last five minutes that were lost; 0 unless the camera keeps losing them.").values(
+            streams.iter().map(|(stream, status)| {
+                ([("stream", stream.as_str())], status.observer.findings().frame_loss.map_or(0.0, |loss| f64::from(loss.share)))
+            }),
+        );
         metrics
             .counter("holdfast_write_errors", "Failed writes since the start.")
             .values(each(|status| status.write_errors));
@@ -154,4 +162,11 @@ pub fn state_name(state: RecordingState) -> &'static str {
 
 fn serialize_state<S: serde::Serializer>(state: &RecordingState, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(state_name(*state))
+}
+
+fn serialize_findings<S: serde::Serializer>(
+    observer: &StreamObserver,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    observer.findings().serialize(serializer)
 }

@@ -32,6 +32,8 @@ fn task(server: &CameraServer, name: &str, password: Option<&str>) -> CameraSess
             credentials: password.map(|password| Credentials { username: "recorder".to_owned(), password }),
             connect_timeout: Duration::from_secs(10),
             quirks: Quirks::default(),
+            is_rate_stated: false,
+            knowledge: Default::default(),
         },
         audio: false,
         metadata: false,
@@ -40,6 +42,7 @@ fn task(server: &CameraServer, name: &str, password: Option<&str>) -> CameraSess
         login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
         seed: 1,
         connect_now: Arc::default(),
+        observer: Arc::default(),
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod common;
 mod descriptions;
+mod findings;
 mod keyframe;
 mod logins;
 mod odd_camera;

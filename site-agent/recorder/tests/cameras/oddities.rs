@@ -1,49 +1,88 @@
 //! No oddity of a camera ends its session or costs a frame.
 
+use std::time::Duration;
+
+use bytes::Bytes;
 use futures::future::join_all;
-use media::VideoCodec;
+use media::export::{Exporter, read_export_fragments};
 use media::nal::coded_slices;
+use media::read::Header;
+use media::{Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec, VideoFrame, VideoTrack};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use recorder::camera::{AllowedAddresses, CameraSessionOptions, test_stream};
+use wire::{LedgerId, OriginId};
 
 use crate::odd_camera::{FRAMES, ODDITIES, OddCamera, Oddity, PASSWORD, Script, slices};
 use crate::watch::{Watch, with_password};
 
-async fn every_frame_arrives_in_one_session(seed: u64, oddities: Vec<Oddity>) {
+async fn every_frame_is_in_the_export(seed: u64, oddities: Vec<Oddity>) {
     let what = format!("seed {seed}, {oddities:?}");
     let script =
         Script { oddities: oddities.into_iter().collect(), seed, wants_login: true, redirects_to: None };
     let camera = OddCamera::start("127.0.0.1", script).await;
-    let recording = tokio::spawn(record(with_password(camera.url.clone(), PASSWORD)));
-    let frames = recording.await.unwrap_or_else(|_| panic!("{what}"));
-    for (number, frame) in (0..).zip(&frames) {
-        assert!(coded_slices(VideoCodec::H264, &frame.data).eq(slices(number)), "frame {number}, {what}");
-        assert_eq!((frame.pts_90k, frame.key), (i64::from(number) * 3600, number % 20 == 0), "{what}");
+    let task = with_password(camera.url.clone(), PASSWORD);
+    let observer = task.observer.clone();
+    let (video, frames) = tokio::spawn(record(task)).await.unwrap_or_else(|_| panic!("{what}"));
+    let wall_s = frames[frames.len() - 1].arrival.wall.since(frames[0].arrival.wall).as_secs_f64();
+    let (file, length) = export(video, frames);
+    let samples: Vec<_> = read_export_fragments(&file)
+        .expect("an export")
+        .flat_map(|fragment| fragment.expect("a fragment").video)
+        .collect();
+    assert_eq!(samples.len(), FRAMES as usize, "{what}");
+    for (number, sample) in (0..).zip(&samples) {
+        let sent = slices(number, camera.is_key(number));
+        assert!(coded_slices(VideoCodec::H264, &sample.data).eq(sent), "frame {number}, {what}");
+        assert_eq!(sample.key, camera.is_key(number), "frame {number}, {what}");
     }
+    // On a busy machine frames arrive late, and their right timestamps count instead.
+    let nominal_s = f64::from(FRAMES) / 25.0;
+    let expected_s = wall_s.min(nominal_s) - 0.5..wall_s.max(nominal_s) + 0.5;
+    assert!(expected_s.contains(&length.as_secs_f64()), "{length:?} in {wall_s} s, {what}");
     let observed = camera.observed();
     assert!(observed.plays == 1 && observed.keep_alives > 0, "{what}");
+    assert_eq!(observer.findings().frame_loss, None, "{what}");
 }
 
-async fn record(task: CameraSessionOptions) -> Vec<media::VideoFrame> {
+async fn record(task: CameraSessionOptions) -> (VideoTrack, Vec<VideoFrame>) {
     let mut watch = Watch::start(task, 16);
-    assert_eq!(watch.connected().await.0.codec, VideoCodec::H264);
-    watch.collect(|got| got.video.len() >= FRAMES as usize).await.video
+    (watch.connected().await.0, watch.collect(|got| got.video.len() >= FRAMES as usize).await.video)
+}
+
+fn export(video: VideoTrack, frames: Vec<VideoFrame>) -> (Bytes, Duration) {
+    let second = Duration::from_secs(1);
+    let ledger = LedgerId { origin: OriginId([1; 16]), stream: "cam/main".parse().expect("a stream") };
+    let mut segmenter = Segmenter::new(
+        ledger,
+        SegmenterConfig { segment: second, fragment: second / 2, first_segment: second },
+        0,
+    );
+    let mut outputs = segmenter.connected(video, None);
+    outputs.extend(frames.into_iter().flat_map(|frame| segmenter.video(frame)));
+    outputs.extend(segmenter.cut());
+    let mut parts = outputs
+        .into_iter()
+        .filter_map(|output| if let SegmenterOutput::Part(part) = output { Some(part) } else { None });
+    let header = Header::parse(&parts.next().expect("a header").data).expect("a valid header");
+    let (mut exporter, start) = Exporter::begin(&header, None, None);
+    let mut file = start.to_vec();
+    for part in parts.filter(|part| part.part > 0) {
+        file.extend(exporter.fragment(&header, &part.data).expect("a valid fragment").data);
+    }
+    (file.into(), exporter.duration())
 }
 
 #[tokio::test]
 async fn each_oddity_alone_costs_no_frame() {
-    join_all(ODDITIES.map(|oddity| every_frame_arrives_in_one_session(1, vec![oddity]))).await;
+    join_all(ODDITIES.map(|oddity| every_frame_is_in_the_export(1, vec![oddity]))).await;
 }
 
 #[tokio::test]
 async fn random_mixes_of_oddities_cost_no_frame() {
     let mix = |seed| {
         let mut random = StdRng::seed_from_u64(seed);
-        every_frame_arrives_in_one_session(
-            seed,
-            ODDITIES.into_iter().filter(|_| random.random_bool(0.4)).collect(),
-        )
+        every_frame_is_in_the_export(seed, ODDITIES.into_iter().filter(|_| random.random_bool(0.4)).collect())
     };
     join_all((0..40).map(mix)).await;
 }

@@ -99,6 +99,8 @@ pub(crate) fn task(url: url::Url) -> CameraSessionOptions {
             id: StreamId::new("cam", "main").expect("a stream"),
             url,
             rate_bps: 4_000_000,
+            is_rate_stated: false,
+            knowledge: Default::default(),
             replicate: wire::ReplicationMode::Live,
             credentials: None,
             connect_timeout: Duration::from_secs(10),
@@ -111,6 +113,7 @@ pub(crate) fn task(url: url::Url) -> CameraSessionOptions {
         login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
         seed: 1,
         connect_now: Arc::default(),
+        observer: Arc::default(),
     }
 }
 

@@ -41,7 +41,7 @@ pub(super) struct Preferences {
     pub(super) small: bool,
 }
 
-/// What is sent to a client that can't decode the camera's H.265.
+/// What is sent to a client that can't decode the camera's H.265 or MJPEG.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum LiveFallback {

@@ -93,7 +93,11 @@ impl Sources {
     }
 
     fn needs_transcoder(&self, source: &Source) -> bool {
-        source.track.codec == VideoCodec::H265 && !self.preferences.h265
+        match source.track.codec {
+            VideoCodec::H264 => false,
+            VideoCodec::H265 => !self.preferences.h265,
+            VideoCodec::Mjpeg => true,
+        }
     }
 
     /// The preferred size has the lowest rank.

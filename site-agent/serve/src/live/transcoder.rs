@@ -1,4 +1,4 @@
-//! Converts live H.265 to H.264 for browsers that can't decode it.
+//! Converts live H.265 and MJPEG to H.264 for browsers that can't decode it.
 
 use std::io;
 use std::process::Stdio;

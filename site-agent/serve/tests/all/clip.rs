@@ -68,6 +68,7 @@ impl Clip {
             VideoCodec::H264 => {
                 ("libx264", "-x264-params", "h264_mp4toannexb", "h264", "avc1", "avc1.64000d")
             }
+            VideoCodec::Mjpeg => unreachable!("it has no byte stream"),
             VideoCodec::H265 => {
                 ("libx265", "-x265-params", "hevc_mp4toannexb", "hevc", "hvc1", "hvc1.1.6.L60.90")
             }
@@ -154,6 +155,7 @@ fn pictures(codec: VideoCodec, stream: &[u8]) -> Vec<(bool, Bytes)> {
         }
         let (kind, delimiter, sets, key, slices) = match codec {
             VideoCodec::H264 => (unit[0] & 0x1f, 9, 7..=8, 5..=5, 1..=5),
+            VideoCodec::Mjpeg => unreachable!("it has no byte stream"),
             VideoCodec::H265 => ((unit[0] >> 1) & 0x3f, 35, 32..=34, 16..=21, 0..=31),
         };
         if kind == delimiter && has_slice {

@@ -186,6 +186,7 @@ impl CameraInfoSource for OneCamera {
 
     fn cameras(&self) -> Vec<CameraInfo> {
         let streams = vec![StreamInfo {
+            findings: Default::default(),
             stream: stream(),
             state: "recording".into(),
             detail: String::new(),

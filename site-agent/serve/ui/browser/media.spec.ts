@@ -28,8 +28,8 @@ test('live pictures continue from the standby while the recorder is dead', async
   expect(sockets).toBe(1);
   // The archive's fragments last a second.
   expect(percentiles(await pieceLengthsMs(page, 'shop-1', 'clock', 20)).p50).toBeLessThanOrEqual(200);
-  await expect(picture(page, 'till')).toContainText('Sub stream instead of H.265');
-  await expect(picture(page, 'yard')).toContainText('Converted from H.265');
+  await expect(picture(page, 'till')).toContainText('Sub stream in H.264');
+  await expect(picture(page, 'yard')).toContainText('Converted to H.264');
   const clock = picture(page, 'clock');
   await expect(clock).not.toContainClass('standby');
 

@@ -43,6 +43,7 @@ const FREE_LOW_MB: u64 = 12;
 const CAMERA_PORT: u16 = 8554;
 /// The ONVIF port of cameras whose `spec` has `onvif`.
 const ONVIF_PORT: u16 = CAMERA_PORT + 1;
+const TLS_PORT: u16 = CAMERA_PORT + 2;
 
 /// One site, running or not.
 pub struct Site {
@@ -347,6 +348,10 @@ impl Rig {
         Ok(self.hub.as_ref().context("the hub is not running")?.id())
     }
 
+    pub fn agent_process_id(&self, site: usize) -> anyhow::Result<u32> {
+        Ok(self.sites[site].agent.as_ref().context("the agent is not running")?.id())
+    }
+
     pub fn hub_config(&self) -> &Path {
         &self.hub_config
     }
@@ -358,7 +363,10 @@ impl Rig {
 }
 
 fn camera_plan(camera: &CameraPlan, address: Ipv4Addr) -> init::PlannedCamera {
-    let url = format!("rtsp://{address}:{CAMERA_PORT}/{}", camera.id);
+    let url = match camera.spec.contains("transport=tls") {
+        true => format!("rtsps://{address}:{TLS_PORT}/{}", camera.id),
+        false => format!("rtsp://{address}:{CAMERA_PORT}/{}", camera.id),
+    };
     let mut planned = init::PlannedCamera::new(&camera.id, url);
     planned.audio = camera.audio;
     if camera.spec.split(',').any(|setting| setting.starts_with("onvif=")) {

@@ -166,7 +166,7 @@ pub mod programs {
         Ok([&program, Path::new("run"), Path::new("--config"), config].map(text).into())
     }
 
-    /// The camera server, listening at `address`; for ONVIF at the next port.
+    /// The camera server, listening at `address`; for ONVIF at the next port, for TLS at the one after.
     pub fn cameras(
         address: &str,
         port: u16,
@@ -181,6 +181,8 @@ pub mod programs {
             port.to_string(),
             "--onvif-port".into(),
             (port + 1).to_string(),
+            "--tls-port".into(),
+            (port + 2).to_string(),
             "--log-dir".into(),
             text(logs),
         ]);

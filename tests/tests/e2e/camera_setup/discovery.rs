@@ -84,7 +84,7 @@ fn failed_logins(rig: &Rig, camera: &str) -> anyhow::Result<usize> {
         log.split_once("GetStreamUri").context("the camera was never asked for its streams")?;
     let failed = "\"failed_login\": true";
     // When the recorder requests keyframes, it offers a token before HTTP digest, which then succeeds.
-    let later = after.lines().zip(after.lines().skip(1).chain([""]));
+    let later = after.lines().zip(after.lines().skip(1)); // the last request may be under way
     let later = later.filter(|(line, next)| line.contains(failed) && !next.contains("\"status\": 200"));
     Ok(before.matches(failed).count() + later.count())
 }

@@ -3,6 +3,7 @@
 mod churn;
 mod discovery;
 mod outcomes;
+mod transports;
 
 use std::io::Write;
 use std::process::{Command, Stdio};

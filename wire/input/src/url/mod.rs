@@ -77,7 +77,7 @@ pub fn read(typed: &str, scheme: &str) -> Result<Noted<Url>, UrlError> {
     }
     let (host, port) = parts.host_and_port();
     // `rtsp:/HOST` and `rtsp//HOST` would name a host `rtsp`.
-    let is_scheme = ["rtsp", "http", "https"].iter().any(|scheme| host.eq_ignore_ascii_case(scheme));
+    let is_scheme = ["rtsp", "rtsps", "http", "https"].iter().any(|scheme| host.eq_ignore_ascii_case(scheme));
     if host.is_empty() || (typed.scheme.is_none() && is_scheme && port.is_none_or(str::is_empty)) {
         return Err(UrlError::NoHost);
     }

@@ -33,7 +33,7 @@ pub(super) enum OnvifError {
     UnsupportedLogin(String),
     #[error("none of its ONVIF profiles has a video encoder")]
     NoProfile,
-    #[error("it offers no H.264 or H.265 stream over ONVIF: change its encoding, or add it by URL")]
+    #[error("it offers no H.264, H.265 or MJPEG stream over ONVIF: change its encoding, or add it by URL")]
     NoStream,
     #[error("its ONVIF service didn't respond in time")]
     TimedOut,
@@ -133,7 +133,7 @@ pub(super) struct Client<'a> {
     deadline: Instant,
     response_timeout: Duration,
     /// Logs in with HTTP digest alone, without trying a token first.
-    is_digest_only: bool,
+    is_digest_only: Cell<bool>,
     dialect: Cell<Dialect>,
 }
 
@@ -153,7 +153,7 @@ impl<'a> Client<'a> {
             log_in,
             deadline,
             response_timeout: RESPONSE_TIMEOUT,
-            is_digest_only: false,
+            is_digest_only: Cell::default(),
             dialect: Cell::default(),
         }
     }
@@ -168,8 +168,8 @@ impl<'a> Client<'a> {
         if !soap::is_login_fault(&answer) && self.adapt(response.status().as_u16(), &answer) {
             return self.greet(service);
         }
-        self.is_digest_only =
-            self.log_in.is_some_and(|log_in| digest_authorization(&response, log_in, service).is_ok());
+        self.is_digest_only
+            .set(self.log_in.is_some_and(|log_in| digest_authorization(&response, log_in, service).is_ok()));
         let location =
             response.headers().get(header::LOCATION).filter(|_| response.status().is_redirection());
         Ok(location.and_then(|location| service.join(location.to_str().ok()?).ok()))
@@ -210,7 +210,7 @@ impl<'a> Client<'a> {
         clock_offset_s: Option<i64>,
     ) -> Result<Element, OnvifError> {
         let log_in = self.log_in.filter(|_| clock_offset_s.is_some());
-        let token = log_in.filter(|_| !self.is_digest_only).map(|known| {
+        let token = log_in.filter(|_| !self.is_digest_only.get()).map(|known| {
             soap::username_token(
                 known,
                 &clock::random_id(),
@@ -224,6 +224,8 @@ impl<'a> Client<'a> {
             let answer = digest_authorization(&response, log_in, at)?;
             // Without the token in the body: some cameras refuse two logins in one request.
             response = self.post(at, request, &request.envelope(None), Some(&answer))?;
+            // The camera may count each further token as a failed login.
+            self.is_digest_only.set(self.is_digest_only.get() || response.status().is_success());
         }
         let status = response.status().as_u16();
         let answer = read(&mut response)?;

@@ -43,7 +43,7 @@ impl Device {
         let scheme = if url.scheme() == "https" || url.port() == Some(443) { "https" } else { "http" };
         let usual = |place: &str| format!("{scheme}://{place}/onvif/device_service");
         let service = match url.scheme() {
-            "rtsp" => usual(url.host_str().unwrap_or_default()),
+            "rtsp" | "rtsps" => usual(url.host_str().unwrap_or_default()),
             "http" | "https" if is_page || url.path() == "/" || url.fragment().is_some() => {
                 usual(url.authority())
             }

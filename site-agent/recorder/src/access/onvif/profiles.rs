@@ -30,8 +30,8 @@ impl VideoFormat {
         }
     }
 
-    fn can_be_recorded(&self) -> bool {
-        ["H264", "H265"].iter().any(|codec| self.codec.starts_with(codec))
+    fn is_one_of(&self, codecs: [&str; 2]) -> bool {
+        codecs.iter().any(|codec| self.codec.starts_with(codec))
     }
 
     fn pixels(&self) -> u64 {
@@ -53,7 +53,7 @@ pub(super) struct Profile {
 pub(super) struct Choice {
     /// The main stream, then the smallest. Empty if none can be recorded.
     pub(super) streams: Vec<Profile>,
-    /// A stream that is larger than these, but can't be recorded.
+    /// A stream that is larger than these, but has a worse codec.
     pub(super) larger: Option<VideoFormat>,
     /// It may be the main stream, if the device has a URL for it.
     pub(super) undescribed: Option<Profile>,
@@ -97,9 +97,13 @@ pub(super) fn choose(profiles: Vec<Profile>) -> Vec<Choice> {
 fn choose_of_source(profiles: Vec<Profile>) -> Choice {
     let pixels = |profile: &Profile| profile.format.as_ref().map_or(0, VideoFormat::pixels);
     let first = profiles.first().cloned();
-    let (mut usable, others): (Vec<_>, Vec<_>) = profiles
-        .into_iter()
-        .partition(|profile| profile.format.as_ref().is_some_and(VideoFormat::can_be_recorded));
+    let has =
+        |profile: &Profile, codecs| profile.format.as_ref().is_some_and(|format| format.is_one_of(codecs));
+    // MJPEG takes ten times the space, so it is the last resort.
+    let has_better = profiles.iter().any(|profile| has(profile, ["H264", "H265"]));
+    let wanted = if has_better { ["H264", "H265"] } else { ["JPEG", "MJPEG"] };
+    let (mut usable, others): (Vec<_>, Vec<_>) =
+        profiles.into_iter().partition(|profile| has(profile, wanted));
     usable.sort_by_key(|profile| Reverse(pixels(profile)));
     usable.dedup_by_key(|profile| pixels(profile));
     let is_larger = |pixels_of_other: u64| usable.first().is_none_or(|main| pixels(main) < pixels_of_other);
@@ -127,7 +131,8 @@ mod tests {
             (2, "h.264", 320),
             (1, "H265", 2688),
             (1, "H264", 1280),
-            (3, "JPEG", 99),
+            (3, "MPEG4", 99),
+            (4, "JPEG", 98),
         ];
         let answer = profiles.map(|(source, codec, width)| {
             format!(
@@ -140,9 +145,9 @@ mod tests {
         let tokens = |choice: &Choice| {
             choice.streams.iter().map(|stream| &*stream.token).collect::<Vec<_>>().join(" ")
         };
-        assert_eq!(chosen.iter().map(tokens).collect::<Vec<_>>(), ["p2688 p640", "p320", ""]);
+        assert_eq!(chosen.iter().map(tokens).collect::<Vec<_>>(), ["p2688 p640", "p320", "", "p98"]);
         let left_out: Vec<_> =
             chosen.iter().map(|choice| choice.larger.as_ref().map(|format| format.width)).collect();
-        assert_eq!(left_out, [Some(4000), None, Some(99)]);
+        assert_eq!(left_out, [Some(4000), None, Some(99), None]);
     }
 }

@@ -176,7 +176,7 @@ impl Asked<'_> {
             streams = streams.pop().into_iter().collect();
         } else if let Some(VideoFormat { codec, width, height, .. }) = larger {
             camera.remark = format!(
-                "its largest stream ({width}x{height}) is {codec}, which can't be recorded: set it to H.264 or H.265"
+                "its largest stream ({width}x{height}) is {codec}, which isn't chosen: set it to H.264 or H.265"
             );
         } else if streams.is_empty() {
             camera.remark = OnvifError::NoStream.to_string();
@@ -198,8 +198,9 @@ impl Asked<'_> {
 
 /// Always at the service's host: the login must not go anywhere else, and behind NAT devices report internal addresses.
 pub(super) fn stream_url(answer: &Element, service: &Url) -> Option<Url> {
-    let mut url =
-        Url::parse(answer.text("Uri")?).ok().filter(|url| url.scheme() == "rtsp" && url.has_host())?;
+    let mut url = Url::parse(answer.text("Uri")?)
+        .ok()
+        .filter(|url| matches!(url.scheme(), "rtsp" | "rtsps") && url.has_host())?;
     url.set_host(service.host_str()).ok()?;
     url.set_password(None).and(url.set_username("")).ok()?;
     Some(url)

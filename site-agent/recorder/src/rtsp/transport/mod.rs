@@ -2,6 +2,7 @@
 
 mod reorder;
 mod tcp;
+mod tls;
 pub(super) mod udp;
 
 use std::net::SocketAddr;
@@ -9,17 +10,21 @@ use std::net::SocketAddr;
 use wire::proto::TunnelKind;
 
 use super::error::RtspError;
+use super::transcript::Transcript;
 use crate::access::tunnel::{ByteStream, CameraEndpoint};
+use crate::stream::{Stream, uses_tls};
 
 /// Where all connections of one session go, whatever the camera's answers name.
 pub(super) struct Route {
     endpoint: CameraEndpoint,
     pace: tcp::Pace,
+    stream: Stream,
+    pub(super) transcript: Transcript,
 }
 
 impl Route {
-    pub(super) fn new(endpoint: CameraEndpoint) -> Self {
-        Self { endpoint, pace: tcp::Pace::default() }
+    pub(super) fn new(endpoint: CameraEndpoint, stream: Stream, transcript: Transcript) -> Self {
+        Self { endpoint, pace: tcp::Pace::default(), stream, transcript }
     }
 
     /// `None` through a tunnel.
@@ -28,11 +33,21 @@ impl Route {
     }
 
     pub(super) async fn open(&self) -> Result<Box<dyn ByteStream>, RtspError> {
-        let opened = match self.address() {
-            Some(address) => tcp::connect(address, self.pace.clone()).await,
-            None => self.endpoint.connect(TunnelKind::Rtsp).await,
+        // The other end of a tunnel speaks TLS itself.
+        let Some(address) = self.address() else {
+            return self.endpoint.connect(TunnelKind::Rtsp).await.map_err(RtspError::Unreachable);
         };
-        opened.map_err(RtspError::Unreachable)
+        self.transcript.note(format_args!("connecting to {address}"));
+        let connection = tcp::connect(address, self.pace.clone()).await.map_err(RtspError::Unreachable)?;
+        if self.uses_tls() {
+            tls::secure(connection, &self.stream, &self.transcript).await
+        } else {
+            Ok(connection)
+        }
+    }
+
+    pub(super) fn uses_tls(&self) -> bool {
+        uses_tls(&self.stream.url)
     }
 
     pub(super) fn read_in_batches(&self) {

@@ -1,4 +1,5 @@
 import { t } from '../texts';
+import type { Schemas } from './api';
 
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'];
 
@@ -6,6 +7,12 @@ export function formatBytes(bytes: number): string {
   const rounded = Number(bytes.toPrecision(3));
   const power = Math.min(UNITS.length - 1, Math.floor(Math.log10(Math.max(1, rounded)) / 3));
   return `${t.number(rounded / 1000 ** power)} ${UNITS[power]}`;
+}
+
+export function formatVideo({ codec, width, height, fps, rate_bps, udp, certificate }: Schemas['StreamVideo']): string {
+  const transport = udp ? 'UDP' : certificate && 'TLS';
+  const parts = [codec, `${width} × ${height}`, fps && t.cameras.fps(fps), rate_bps && t.cameras.rate(rate_bps)];
+  return [...parts, transport].filter(Boolean).join(' · ');
 }
 
 /** What was typed with commas, semicolons or spaces in between. */

@@ -1,6 +1,7 @@
 <!-- @component Edits a camera, or adds one. There is no preview while typing: half-typed passwords could lock the camera. -->
 <script lang="ts">
   import { untrack } from 'svelte';
+  import Choice from '../../components/Choice.svelte';
   import Dialog from '../../components/Dialog.svelte';
   import Field from '../../components/Field.svelte';
   import Form from '../../components/Form.svelte';
@@ -24,6 +25,7 @@
     sub_url: camera?.sub_url ?? '',
     username: camera?.username ?? '',
     password: '',
+    transport: camera?.transport ?? 'tcp',
   }));
   const form = $state({ ...before });
   let id = $state('');
@@ -46,8 +48,19 @@
       {#if !camera}<Field label={t.cameras.id} placeholder="till-1" required bind:value={id} />{/if}
       <Field label={t.common.name} bind:value={form.name} />
     </div>
-    <Field label={t.cameras.url} placeholder="rtsp://10.7.1.20/main" required bind:value={form.url} />
+    <Field
+      label={t.cameras.url}
+      hint={t.cameras.urlHint}
+      placeholder="rtsp://10.7.1.20/main"
+      required
+      bind:value={form.url}
+    />
     <Field label={t.cameras.subUrl} bind:value={form.sub_url} />
+    <Choice
+      label={t.cameras.transport}
+      options={(['tcp', 'udp'] as const).map((name) => [name, t.cameras.transports[name]] as const)}
+      bind:value={form.transport}
+    />
     <div class="two">
       <Field label={t.common.userName} bind:value={form.username} />
       <Field

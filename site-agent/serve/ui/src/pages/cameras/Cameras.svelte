@@ -6,8 +6,9 @@
   import Previewed from '../../components/Previewed.svelte';
   import Prose from '../../components/Prose.svelte';
   import Still from '../../components/Still.svelte';
-  import { api, ok } from '../../lib/api';
+  import { api, ok, type Schemas } from '../../lib/api';
   import { fleet } from '../../lib/fleet.svelte';
+  import { formatVideo } from '../../lib/format';
   import { href } from '../../lib/links';
   import { Resource } from '../../lib/resource.svelte';
   import { session } from '../../lib/session.svelte';
@@ -26,11 +27,12 @@
   let editing = $state.raw<{ camera?: CameraSettings; revision?: number }>();
   let removing = $state<string>();
   let done = $state('');
+  let tested = $state.raw<Schemas['TestedStream'][]>([]);
 
   const close = () => (editing = removing = undefined);
 
-  function ondone({ message }: { message: string }) {
-    done = message;
+  function ondone(answer: { message: string; tested?: Schemas['TestedStream'][] }) {
+    [done, tested] = [answer.message, answer.tested ?? []];
     close();
     void settings.reload();
   }
@@ -45,6 +47,12 @@
   </Head>
   {#if done}<p class="preview" role="status">
       <Prose text={done} /> <a href={href('/live', { site })}>{t.cameras.watch}</a>
+      {#each tested as { stream, video } (stream)}
+        <br /><small>
+          {stream}: {video ? formatVideo(video) : t.cameras.notPlayed}
+          {#if video?.certificate}· {t.site.certificate}: {video.certificate.replaceAll(':', ' ')}{/if}
+        </small>
+      {/each}
     </p>{/if}
 
   <Loaded of={settings}>

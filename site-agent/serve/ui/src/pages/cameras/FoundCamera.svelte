@@ -4,6 +4,7 @@
   import Form from '../../components/Form.svelte';
   import Prose from '../../components/Prose.svelte';
   import { ApiError, sentence } from '../../lib/api';
+  import { formatVideo } from '../../lib/format';
   import { Resource } from '../../lib/resource.svelte';
   import { t } from '../../texts';
 
@@ -40,7 +41,8 @@
     </span>
     <label>
       <input type="checkbox" bind:checked={candidate.chosen} />{name}<small>
-        {#if device.streams[0]?.width}{device.streams[0].width} × {device.streams[0].height}{/if}
+        {#if trial.value?.video}{formatVideo(trial.value.video)}{:else if device.streams[0]?.width}{device.streams[0]
+            .width} × {device.streams[0].height}{/if}
       </small>
     </label>
     {#if device.detail}<small>{sentence(device.detail)}</small>{/if}

@@ -12,6 +12,7 @@
   import { session } from '../../lib/session.svelte';
   import { formatRecent } from '../../lib/time';
   import { t } from '../../texts';
+  import StreamFindings from './StreamFindings.svelte';
 
   let { site, why }: { site: string; why?: Schemas['SiteExplanation'] } = $props();
   const recent = new RecentFootage(() => site);
@@ -68,6 +69,7 @@
                     <span class="state {shape}">{word}</span>
                   </p>
                   <small>{detail}</small>
+                  <StreamFindings {site} camera={info} />
                 </td>
                 <td class="day"><Bar spans={bars.get(camera)} {fromUs} {toUs} /></td>
                 {#if session.isHub}

@@ -1,25 +1,26 @@
 //! A scripted camera that does what owners of real ones have reported. Its frames are numbered bytes, not pictures.
 
+mod sender;
+
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD as BASE64;
+use rand::SeedableRng;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-use tokio::net::tcp::OwnedWriteHalf;
+use recorder::camera::ByteStream;
+use rustls::pki_types::PrivateKeyDer;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, WriteHalf};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::task::JoinSet;
+use tokio_rustls::TlsAcceptor;
+use wire::camera_tls::Fingerprint;
 
 use crate::common::camera::sha256;
+use sender::Sender;
 
 pub(crate) const FRAMES: u32 = 60;
 pub(crate) const PASSWORD: &str = "p@ss";
-const SPS: &str = "Z0LAHtkDxWhAAAADAEAAAAwDxYuS";
-const PPS: &str = "aMuMsg==";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Oddity {
@@ -38,9 +39,28 @@ pub(crate) enum Oddity {
     PlaysBeforeAnswering,
     SendsAnEarlierSession,
     AsksWhetherWeAreThere,
+    /// Its answer to SETUP doesn't name TCP, and that to PLAY has the SSRC in decimal.
+    MisdescribesItsSession,
+    /// With a line for another payload type that names H.265.
+    PayloadType35,
+    StartCodesInAUnit,
+    /// They come with the timestamp of the frame before.
+    MarksParameterSets,
+    SeiAfterPictures,
+    /// Now and then a frame is stamped hours back.
+    StrayTimestamps,
+    ClockJumps,
+    BFrames,
+    OnlyOneKeyframe,
+    /// Unless it has only UDP.
+    Tls,
+    SkipsFrames,
+    GarblesFrames,
+    HangsUp,
 }
 
-pub(crate) const ODDITIES: [Oddity; 12] = {
+/// Those that lose no frame.
+pub(crate) const ODDITIES: [Oddity; 22] = {
     use Oddity::*;
     [
         BentGrammar,
@@ -55,12 +75,22 @@ pub(crate) const ODDITIES: [Oddity; 12] = {
         PlaysBeforeAnswering,
         SendsAnEarlierSession,
         AsksWhetherWeAreThere,
+        MisdescribesItsSession,
+        PayloadType35,
+        StartCodesInAUnit,
+        MarksParameterSets,
+        SeiAfterPictures,
+        StrayTimestamps,
+        ClockJumps,
+        BFrames,
+        OnlyOneKeyframe,
+        Tls,
     ]
 };
 
 /// The two slices of a frame.
-pub(crate) fn slices(number: u32) -> [Vec<u8>; 2] {
-    let kind = if number.is_multiple_of(20) { 0x65 } else { 0x41 };
+pub(crate) fn slices(number: u32, is_key: bool) -> [Vec<u8>; 2] {
+    let kind = if is_key { 0x65 } else { 0x41 };
     [0x88, 0x48].map(|first| [&[kind, first], format!("frame {number};").repeat(200).as_bytes()].concat())
 }
 
@@ -84,6 +114,7 @@ pub(crate) struct Script {
 struct State {
     script: Script,
     observed: Mutex<Observed>,
+    tls: Mutex<Option<TlsAcceptor>>,
 }
 
 pub(crate) struct OddCamera {
@@ -96,9 +127,11 @@ impl OddCamera {
     /// `host` is a loopback address.
     pub(crate) async fn start(host: &str, script: Script) -> Self {
         let listener = TcpListener::bind((host, 0)).await.expect("listen");
+        let state = Arc::new(State { script, observed: Mutex::default(), tls: Mutex::default() });
+        let uses_tls = state.has(Oddity::Tls) && !state.has(Oddity::UdpOnly);
+        let scheme = if uses_tls { "rtsps" } else { "rtsp" };
         let url =
-            format!("rtsp://{}/cam", listener.local_addr().expect("an address")).parse().expect("a URL");
-        let state = Arc::new(State { script, observed: Mutex::default() });
+            format!("{scheme}://{}/cam", listener.local_addr().expect("an address")).parse().expect("a URL");
         let (shared, mut serving) = (state.clone(), JoinSet::new());
         serving.spawn(async move {
             let mut connections = JoinSet::new();
@@ -106,7 +139,27 @@ impl OddCamera {
                 connections.spawn(serve(connection, shared.clone()));
             }
         });
-        Self { url, state, _serving: serving }
+        let camera = Self { url, state, _serving: serving };
+        if uses_tls {
+            camera.new_certificate();
+        }
+        camera
+    }
+
+    /// For the connections from now on.
+    pub(crate) fn new_certificate(&self) -> Fingerprint {
+        let made = rcgen::generate_simple_self_signed(["camera.invalid".to_owned()]).expect("a certificate");
+        let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
+        let config =
+            rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+        let config = config.with_safe_default_protocol_versions().expect("versions").with_no_client_auth();
+        let config = config.with_single_cert(vec![made.cert.der().clone()], key).expect("its key");
+        *self.state.tls.lock().expect("nothing panics with it") = Some(Arc::new(config).into());
+        Fingerprint::of(made.cert.der())
+    }
+
+    pub(crate) fn is_key(&self, number: u32) -> bool {
+        self.state.is_key(number)
     }
 
     pub(crate) fn observed(&self) -> MutexGuard<'_, Observed> {
@@ -121,6 +174,14 @@ impl State {
 
     fn observed(&self) -> MutexGuard<'_, Observed> {
         self.observed.lock().expect("no test panics while it counts")
+    }
+
+    fn is_key(&self, number: u32) -> bool {
+        number == 0 || number.is_multiple_of(20) && !self.has(Oddity::OnlyOneKeyframe)
+    }
+
+    fn payload_type(&self) -> u8 {
+        if self.has(Oddity::PayloadType35) { 35 } else { 96 }
     }
 
     fn expire_nonce(&self) {
@@ -145,21 +206,31 @@ impl State {
 
     fn description(&self) -> String {
         let codec = if self.has(Oddity::AnnouncesH265) { "H265" } else { "H264" };
-        let media = "m=video 0 RTP/AVP 96\r\na=control:one\r\n";
+        let number = self.payload_type();
+        let stray = if number == 35 { "a=rtpmap:102 H265/90000\r\n" } else { "" };
+        let media = format!("m=video 0 RTP/AVP {number}\r\n{stray}a=control:one\r\n");
         match self.has(Oddity::BentGrammar) && codec == "H264" {
             true => format!("v=0\nnonsense\n{media}\0"),
             false => {
-                format!("v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=cam\r\n{media}a=rtpmap:96 {codec}/90000\r\n")
+                format!(
+                    "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=cam\r\n{media}a=rtpmap:{number} {codec}/90000\r\n"
+                )
             }
         }
     }
 }
 
-type Writer = Arc<tokio::sync::Mutex<OwnedWriteHalf>>;
+type Writer = Arc<tokio::sync::Mutex<WriteHalf<Box<dyn ByteStream>>>>;
 
 async fn serve(connection: TcpStream, state: Arc<State>) -> std::io::Result<()> {
     let (own, client) = (connection.local_addr()?.ip(), connection.peer_addr()?.ip());
-    let (reader, writer) = connection.into_split();
+    let tls = state.tls.lock().expect("nothing panics with it").clone();
+    let connection: Box<dyn ByteStream> = match tls {
+        Some(tls) => Box::new(tls.accept(connection).await?),
+        None => Box::new(connection),
+    };
+    let (reader, writer) = tokio::io::split(connection);
+    let misdescribed = |header| if state.has(Oddity::MisdescribesItsSession) { header } else { "" };
     let (mut reader, writer) = (BufReader::new(reader), Writer::new(writer.into()));
     let (mut udp, mut playing) = (None, JoinSet::new());
     loop {
@@ -187,12 +258,13 @@ async fn serve(connection: TcpStream, state: Arc<State>) -> std::io::Result<()> 
                 None if state.has(Oddity::UdpOnly) => (461, String::new()),
                 port => {
                     udp = port.map(|port| SocketAddr::new(client, port));
-                    (200, "Session: 7;timeout=2\r\n".to_owned())
+                    let transport = misdescribed("Transport: RTP/AVP;unicast;interleaved=0-1\r\n");
+                    (200, format!("Session: 7;timeout=2\r\n{}", if udp.is_none() { transport } else { "" }))
                 }
             },
             ("PLAY", _) => {
                 state.observed().plays += 1;
-                (200, String::new())
+                (200, misdescribed("RTP-Info: url=one;seq=1;rtptime=5;ssrc=4294967295\r\n").to_owned())
             }
             ("GET_PARAMETER", _) if state.has(Oddity::RefusesKeepAlives) => (400, String::new()),
             _ => {
@@ -229,83 +301,5 @@ async fn serve(connection: TcpStream, state: Arc<State>) -> std::io::Result<()> 
         if status == 401 && method == "DESCRIBE" && state.has(Oddity::ClosesAfter401) {
             return Ok(());
         }
-    }
-}
-
-struct Sender {
-    state: Arc<State>,
-    writer: Writer,
-    udp: Option<(UdpSocket, SocketAddr)>,
-    random: StdRng,
-    ssrc: u32,
-    sequence: u16,
-    next: u32,
-}
-
-impl Sender {
-    async fn run(mut self) -> std::io::Result<()> {
-        let mut frames = tokio::time::interval(Duration::from_millis(40));
-        loop {
-            frames.tick().await;
-            self.send_frame().await?;
-        }
-    }
-
-    fn packet(&mut self, number: u32, payload: &[u8], is_last: bool) -> Vec<u8> {
-        self.sequence = self.sequence.wrapping_add(1);
-        let mark = u8::from(is_last || self.state.has(Oddity::MarksEveryPacket)) << 7;
-        let time = number.wrapping_sub(9).wrapping_mul(3600);
-        [
-            &[0x80, mark | 96][..],
-            &self.sequence.to_be_bytes(),
-            &time.to_be_bytes(),
-            &self.ssrc.to_be_bytes(),
-            payload,
-        ]
-        .concat()
-    }
-
-    async fn send_frame(&mut self) -> std::io::Result<()> {
-        let (number, state) = (self.next, self.state.clone());
-        self.next += 1;
-        if state.has(Oddity::ChangesSsrc) && number == 33 {
-            (self.ssrc, self.sequence) = (2, 20_000);
-        }
-        let sets = [SPS, PPS].map(|set| BASE64.decode(set).expect("base64"));
-        let mut payloads: Vec<Vec<u8>> = sets.into_iter().filter(|_| number % 20 == 0).collect();
-        for slice in slices(number) {
-            let (first, second) = slice[1..].split_at(900);
-            let fragment =
-                |flag: u8, part: &[u8]| [&[slice[0] & 0x60 | 28, flag | slice[0] & 0x1f], part].concat();
-            payloads.extend([fragment(0x80, first), fragment(0x40, second)]);
-        }
-        let last = payloads.len() - 1;
-        let mut packets: Vec<_> = payloads
-            .iter()
-            .enumerate()
-            .map(|(at, payload)| self.packet(number, payload, at == last))
-            .collect();
-        if let Some((socket, to)) = &self.udp {
-            packets.swap(self.random.random_range(1..=last), last);
-            for packet in packets {
-                socket.send_to(&packet, to).await?;
-            }
-            return Ok(());
-        }
-        let interleaved = |channel: u8, packet: &[u8]| {
-            [&[b'$', channel], &(packet.len() as u16).to_be_bytes(), packet].concat()
-        };
-        let mut bytes: Vec<u8> = packets.iter().flat_map(|packet| interleaved(0, packet)).collect();
-        if state.has(Oddity::SendsAnEarlierSession) && number % 7 == 3 {
-            let foreign = [0x80, 0xe0, 9, number as u8, 0, 0, 0, number as u8, 9, 9, 9, 9, 0x41, 0x88];
-            bytes.extend([0, 6].into_iter().flat_map(|channel| interleaved(channel, &foreign)));
-        }
-        if state.has(Oddity::AsksWhetherWeAreThere) && number % 25 == 5 {
-            bytes.extend(b"OPTIONS * RTSP/1.0\r\nCSeq: 1\r\n\r\n");
-        }
-        if state.has(Oddity::StrayBytes) && self.random.random_bool(0.2) {
-            bytes.extend((0..self.random.random_range(1..300)).map(|_| self.random.random::<u8>()));
-        }
-        self.writer.lock().await.write_all(&bytes).await
     }
 }

@@ -1,0 +1,59 @@
+//! Requests about a camera that is configured already, in the file or in the catalog.
+
+use catalog::Rejection;
+use provision::findings::{CameraDiagnosis, CameraDialogue, StreamDiagnosis};
+use provision::messages::Response;
+use provision::settings::invalid_settings;
+use recorder::settings::{ConfirmError, Stream, uses_tls};
+use wire::camera_tls::Fingerprint;
+use wire::text::excerpt;
+
+use super::store::CameraStore;
+
+pub(super) fn diagnose(store: &CameraStore, id: &str) -> Response {
+    let config = store.config.now();
+    let Some(camera) = config.cameras.iter().find(|camera| camera.id == id) else {
+        return Response::Rejected(Rejection::UnknownCamera(excerpt(id)));
+    };
+    let diagnose = |stream: &Stream| {
+        let status = store.status(&stream.id).unwrap_or_default();
+        let dialogue = |(began_us, text): (_, String)| CameraDialogue {
+            began_us,
+            lines: text.lines().map(str::to_owned).collect(),
+        };
+        StreamDiagnosis {
+            stream: stream.id.to_string(),
+            state: status.state_name().to_owned(),
+            findings: status.observer.findings(),
+            sessions: status.observer.dialogues().into_iter().map(dialogue).collect(),
+        }
+    };
+    Response::Diagnosed(CameraDiagnosis {
+        software: concat!("holdfast site-agent ", env!("CARGO_PKG_VERSION")).to_owned(),
+        streams: camera.streams.iter().map(diagnose).collect(),
+    })
+}
+
+/// Also for a camera that this machine records for another site. Blocks.
+pub(super) fn trust(store: &CameraStore, id: &str, fingerprint: Fingerprint) -> Response {
+    let config = store.config.now();
+    let mut streams =
+        config.all_cameras().filter(|camera| camera.id == id).flat_map(|camera| &camera.streams).peekable();
+    if streams.peek().is_none() {
+        return Response::Rejected(Rejection::UnknownCamera(excerpt(id)));
+    }
+    let (mut is_pinned, mut refusal) = (false, ConfirmError::NothingNew);
+    for stream in streams.filter(|stream| uses_tls(&stream.url)) {
+        match store.memory.confirm(&stream.id, &stream.url, fingerprint) {
+            Ok(()) => is_pinned = true,
+            Err(ConfirmError::NothingNew) => {}
+            Err(error @ ConfirmError::Other(_)) => refusal = error,
+            Err(error @ ConfirmError::Save(_)) => return Response::Failed(error.to_string()),
+        }
+    }
+    if !is_pinned {
+        return Response::Rejected(invalid_settings(id, refusal.to_string()));
+    }
+    tracing::info!(camera = id, %fingerprint, "the camera's new certificate was confirmed");
+    Response::Ok
+}
