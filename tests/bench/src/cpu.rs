@@ -1,9 +1,10 @@
-//! Processor time of process trees, from `/proc`.
+//! Processor time and memory of process trees, from `/proc`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::time::Duration;
 
+use anyhow::Context;
 use serde::{Deserialize, Serialize};
 
 /// The length of a `/proc` tick on current Linux (`USER_HZ`).
@@ -103,6 +104,16 @@ pub(crate) fn tree(root: u32) -> BTreeSet<u32> {
             return tree;
         }
     }
+}
+
+/// The sum of a field of `smaps_rollup` over the process and its descendants.
+pub(crate) fn memory_mb(root: u32, field: &str) -> anyhow::Result<f64> {
+    let of_process = |process| {
+        let text = std::fs::read_to_string(format!("/proc/{process}/smaps_rollup"))?;
+        let kib = text.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next());
+        Ok(kib.with_context(|| format!("process {process} has no {field}"))?.parse::<f64>()? * 1024e-6)
+    };
+    tree(root).into_iter().map(of_process).sum()
 }
 
 fn numbers(folder: &str) -> Vec<u32> {

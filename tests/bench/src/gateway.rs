@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde_json::json;
 use testbed::rig::{CameraPlan, Process};
 
-use crate::cpu::{Snapshot, tree};
+use crate::cpu::{Snapshot, memory_mb};
 use crate::lab::{CameraAccess, Lab, LabOptions, LabSite, PATIENCE, SiteOptions};
 use crate::wan_bench::peers::Ssh;
 
@@ -134,13 +134,4 @@ fn measure(site: &LabSite, process: u32, args: &Args) -> anyhow::Result<Cost> {
     cost.cores = Snapshot::take(process).since(&cpu, began.elapsed()).cores;
     cost.mbit = (sent()? - bytes) as f64 * 8e-6 / began.elapsed().as_secs_f64();
     Ok(cost)
-}
-
-fn memory_mb(root: u32, field: &str) -> anyhow::Result<f64> {
-    let of_process = |process| {
-        let text = std::fs::read_to_string(format!("/proc/{process}/smaps_rollup"))?;
-        let kib = text.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next());
-        Ok(kib.with_context(|| format!("process {process} has no {field}"))?.parse::<f64>()? * 1024e-6)
-    };
-    tree(root).into_iter().map(of_process).sum()
 }

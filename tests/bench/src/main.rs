@@ -13,6 +13,7 @@ mod gateway;
 mod lab;
 mod latency;
 mod reconcile;
+mod record;
 mod report;
 mod results;
 mod series;
@@ -41,6 +42,8 @@ enum Command {
     Failover(failover::Args),
     /// CPU and memory of a camera gateway while a standby records through it, beside `ssh -L`; needs root
     Gateway(gateway::Args),
+    /// CPU and memory of a site that records and replicates, beside ffmpeg and MediaMTX; needs root
+    Record(record::Args),
     /// Beats of many sites at one hub node: what that costs it
     Fleet(fleet::Args),
     /// Two archives, nearly equal: what it costs to find out what is wanted
@@ -67,6 +70,7 @@ fn main() -> ExitCode {
         Command::Soak(args) => soak::run(&args),
         Command::Failover(args) => failover::run(&args),
         Command::Gateway(args) => gateway::run(&args),
+        Command::Record(args) => record::run(&args),
         Command::Fleet(args) => fleet::run(&args),
         Command::Reconcile(args) => reconcile::run(&args),
         Command::Archive(args) => archive::run(&args),
