@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::status::Status;
 use archive::live::LiveSegments;
 use archive::retention;
 use archive::scrub;
 use archive::unfinished::{LiveUnfinishedSegments, UnfinishedFragment, UnfinishedSegments, UnfinishedSpan};
 use audit::AuditLog;
 use bytes::Bytes;
-use daemon_status::Status;
 use decide::recording::{OutageCause, RecordedBy};
 use decide::{CameraId, control};
 use sender::reconcile::{BacklogCache, BacklogPlanner, LinkConditions, PlannerSide};

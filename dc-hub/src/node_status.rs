@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
-use archive::{LedgerRecord, LedgerSender, retention, scrub};
-use control_log::ControlLog;
-use daemon_status::{
+use api::status::{
     CertificateStatus, ControlLogHealth, HubStatus, IncomingTransfer, QuarantinedLedger, StandbyTransfers,
     VaultStatus, convert_snapshot,
 };
+use archive::{LedgerRecord, LedgerSender, retention, scrub};
+use control_log::ControlLog;
 use decide::control::ControlState;
 use sender::storage::StorageUsage;
 use service::certificates;

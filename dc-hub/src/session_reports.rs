@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use daemon_status::SiteLink;
+use api::status::SiteLink;
 use decide::NodeId;
 use decide::control::ControlState;
 use service::workers::Workers;

@@ -5,7 +5,7 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use anyhow::Context;
-use daemon_status::Status;
+use api::status::Status;
 use serde_json::{Value, json};
 use service::compat::{RELEASE_HEADER, Release};
 use service::config::check::EnumSetting;

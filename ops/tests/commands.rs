@@ -16,10 +16,10 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 
+use api::status::{HubStatus, Status, convert_snapshot};
 use archive::retention::TombstoneDestination;
 use archive::scrub;
 use archive::unfinished::NoUnfinishedSegments;
-use daemon_status::{HubStatus, Status, convert_snapshot};
 use dc_hub::config::defaults as hub_defaults;
 use serde_json::{Value, json};
 use serve::{
@@ -83,7 +83,7 @@ impl CameraInfoSource for TwoSites {
     fn figures(&self, _: &SiteId) -> serve::SiteFigures {
         let time_zone = Some("Europe/Berlin".to_owned());
         serve::SiteFigures {
-            outlook: daemon_status::SiteOutlook { time_zone, ..Default::default() },
+            outlook: api::status::SiteOutlook { time_zone, ..Default::default() },
             ..Default::default()
         }
     }

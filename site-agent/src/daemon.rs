@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::status::{AgentHolds, AgentStatus, ArchiveStatus, SiteOutlook, Status, convert_snapshot};
 use archive::holds::SiteHolds;
 use archive::live::LiveSegments;
 use archive::retention;
@@ -14,7 +15,6 @@ use archive::{Archive, LedgerRecord};
 use audit::AuditLog;
 use axum::Json;
 use axum::extract::State;
-use daemon_status::{AgentHolds, AgentStatus, ArchiveStatus, SiteOutlook, Status, convert_snapshot};
 use recorder::settings::Camera;
 use recorder::virtual_server::{StreamStatus, StreamStatuses, VirtualServer};
 use sender::forecast::{ForecastCache, Forecaster};

@@ -1,6 +1,6 @@
 //! Where an access code can be used. A site may listen only on its own machine, which nobody should find out during an outage.
 
-use daemon_status::SiteListener;
+use api::status::SiteListener;
 use serde::Serialize;
 use utoipa::ToSchema;
 use wire::SiteId;

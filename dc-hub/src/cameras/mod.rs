@@ -5,7 +5,7 @@ mod site_status;
 mod snapshot;
 mod stored_footage;
 
-use daemon_status::{CameraRecording, RecorderKind, SiteRecording};
+use api::status::{CameraRecording, RecorderKind, SiteRecording};
 use decide::control::ControlState;
 use decide::recording::{CameraStatus, NotRecordedReason, RecordedBy};
 use decide::{CameraId, HostId, NodeId, SiteId};

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use access::{Caller, Right};
+use api::status::human;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
-use daemon_status::human;
 use decide::SiteId;
 use serde::{Deserialize, Serialize};
 use serve::{ApiError, AuditDetails, DryRun, ErrorKind, Outcome};

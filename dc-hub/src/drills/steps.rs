@@ -1,6 +1,6 @@
 //! A drill's report as steps with times. Pure.
 
-use daemon_status::human;
+use api::status::human;
 use serde::Serialize;
 use utoipa::ToSchema;
 use wire::UnixMicros;

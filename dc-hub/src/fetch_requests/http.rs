@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use access::{Caller, Right};
+use api::status::human;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
-use daemon_status::human;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use serve::{ApiError, AuditDetails, DryRun, ErrorKind, Outcome};

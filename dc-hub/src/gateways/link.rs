@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use daemon_status::GatewayRefusal;
+use api::status::GatewayRefusal;
 use decide::PathId;
 use wire::gateway::{RecorderPublicKey, VerifiedCameraList};
 use wire::proto::GatewayRefusalCode;

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use daemon_status::{GatewaySandbox, GatewayState, GatewayStatus};
+use api::status::{GatewaySandbox, GatewayState, GatewayStatus};
 use decide::control::ControlState;
 use service::metrics::Encoder;
 use wire::transport::{Carrier, peer_address};

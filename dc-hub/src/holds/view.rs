@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use daemon_status::HoldCounts;
+use api::status::HoldCounts;
 use decide::SiteId;
 use decide::control::{ControlState, Hold, HoldId, HoldState, SiteRecord};
 use serde::Serialize;

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use access::{Caller, Right};
+use api::status::ExposedCameraPasswords;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use control_log::MembershipChangeError;
-use daemon_status::ExposedCameraPasswords;
 use serde::Deserialize;
 use serve::{ApiError, AuditDetails, ErrorKind};
 use service::metrics::Encoder;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use daemon_status::SiteRemoval;
+use api::status::SiteRemoval;
 use utoipa::ToSchema;
 
 /// A site's record in the control log. Times are Unix time in microseconds.

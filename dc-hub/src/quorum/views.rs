@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api::status::{ExposedCameraPasswords, GatewayStatus, SiteRecording, StandbyCamera};
 use control_log::ReplicaStatus;
-use daemon_status::{ExposedCameraPasswords, GatewayStatus, SiteRecording, StandbyCamera};
 use decide::authority::{AuthorityStage, AuthorityState};
 use decide::control::{
     Drill, HostRecord, PlannedOutage, RemovedSite, RestoreApproval, SiteRecord, StandbyTier,
@@ -111,7 +111,7 @@ pub(super) struct ControlledSite {
     #[schema(value_type = Option<schemas::RestoreApproval>)]
     restore: Option<RestoreApproval>,
     revoked: bool,
-    #[schema(value_type = Option<daemon_status::SiteRemoval>)]
+    #[schema(value_type = Option<api::status::SiteRemoval>)]
     removed: Option<RemovedSite>,
 }
 

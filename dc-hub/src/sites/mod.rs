@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use api::status::{SiteOutlook, StreamFindings};
 use archive::LedgerSender;
-use daemon_status::{SiteOutlook, StreamFindings};
 use decide::{BootInstant, HostId};
 use recorder::settings::defaults::HOSTS_MAX;
 use sender::RestoreProgress;

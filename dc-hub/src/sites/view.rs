@@ -1,6 +1,6 @@
 //! A site's state as the API shows it.
 
-use daemon_status::{DuplicateAgent, ReportedStream, RestoreProgress, SiteLink, SiteListener, SiteOutlook};
+use api::status::{DuplicateAgent, ReportedStream, RestoreProgress, SiteLink, SiteListener, SiteOutlook};
 use sender::storage::DAY_S;
 use wire::{UnixMicros, proto};
 

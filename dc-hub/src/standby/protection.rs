@@ -1,6 +1,6 @@
 //! Whether the standby could record each camera of a site if the site's own recorder failed now.
 
-use daemon_status::StandbyCamera;
+use api::status::StandbyCamera;
 use decide::standby::{StandbyReadiness, StreamTestOutcome, UnprotectedReason};
 use recorder::camera::CameraFailureKind;
 use recorder::probe::StreamTestRecord;

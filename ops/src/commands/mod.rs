@@ -44,8 +44,9 @@ pub mod why;
 use std::io::{self, IsTerminal, Write};
 
 use anyhow::Context;
-use daemon_status::human;
+use api::status::human;
 use indicatif::{ProgressBar, ProgressStyle};
+use serde::Serialize;
 use serde_json::json;
 
 /// Writes to standard output. A closed pipe, as after `| head`, is not an error.
@@ -57,8 +58,19 @@ fn print(text: &str) -> anyhow::Result<()> {
     }
 }
 
-fn print_json(value: &serde_json::Value) -> anyhow::Result<()> {
-    print(&format!("{value}\n"))
+fn print_json(value: &impl Serialize) -> anyhow::Result<()> {
+    print(&format!("{}\n", serde_json::to_value(value)?))
+}
+
+/// The last line of `--json`: the members of `result`, and `ok`.
+fn print_result(ok: bool, result: &impl Serialize) -> anyhow::Result<()> {
+    #[derive(Serialize)]
+    struct Line<'a, T> {
+        #[serde(flatten)]
+        result: &'a T,
+        ok: bool,
+    }
+    print_json(&Line { result, ok })
 }
 
 /// Prints an error as JSON too if `json` was requested.

@@ -1,6 +1,6 @@
 //! Whether a standby could record a camera, as reported by hub nodes.
 
-use daemon_status::{GatewaySandbox, GatewayStatus, StandbyCamera};
+use api::status::{GatewaySandbox, GatewayStatus, StandbyCamera};
 
 use super::time::Clock;
 
@@ -25,7 +25,7 @@ pub(super) fn describe_gateway(gateway: &GatewayStatus, clock: &Clock) -> String
     }
     let since = clock.minute(gateway.since_us);
     text += &format!(", on uplink {} since {since}, version {}", gateway.line, gateway.version);
-    text += daemon_status::Transport::remark(gateway.transport);
+    text += api::status::Transport::remark(gateway.transport);
     for (applies, note) in [
         (gateway.outdated, " (OUTDATED)"),
         (gateway.uplink_full, ", uplink saturated"),

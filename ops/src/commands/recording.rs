@@ -1,6 +1,6 @@
 //! Who records each camera; shared by `status` and `why`.
 
-use daemon_status::{CameraRecording, CurrentRecorder, RecorderKind, SiteRecording};
+use api::status::{CameraRecording, CurrentRecorder, RecorderKind, SiteRecording};
 use serde::Serialize;
 
 use super::human;

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use anyhow::Context;
-use daemon_status::{CameraRecording, CurrentRecorder, GatewayStatus, SiteRecording, StandbyCamera};
+use api::status::{CameraRecording, CurrentRecorder, GatewayStatus, SiteRecording, StandbyCamera};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use wire::UnixMicros;

@@ -1,6 +1,6 @@
 //! The results of searching for cameras and of trying one.
 
-use daemon_status::{StreamFindings, StreamVideo};
+use api::status::{StreamFindings, StreamVideo};
 use recorder::camera::CameraFailureKind;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

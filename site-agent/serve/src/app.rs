@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use api::status::Status;
 use archive::Archive;
 use archive::live::LiveSegments;
 use archive::scrub;
 use archive::unfinished::UnfinishedSegments;
 use audit::AuditLog;
 use axum::extract::State;
-use daemon_status::Status;
 use service::metrics::Metrics;
 use wire::SiteId;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use daemon_status::{SiteOutlook, StreamFindings};
+use api::status::{SiteOutlook, StreamFindings};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::proto::GapCause;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use access::Caller;
+use api::status::StreamFindings;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
-use daemon_status::StreamFindings;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use wire::{SiteId, StreamId};

@@ -1,9 +1,9 @@
 //! Lists the archive's disks, and gives up a lost one.
 
+use api::status::{Disk, convert_snapshot, human};
 use archive::WriteOffError;
 use axum::extract::State;
 use axum::{Extension, Json};
-use daemon_status::{Disk, convert_snapshot, human};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use api::status::Backlog;
 use archive::Result;
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use daemon_status::Backlog;
 use serde::Deserialize;
 use serde_json::Value;
 use utoipa::IntoParams;

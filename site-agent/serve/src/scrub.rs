@@ -1,8 +1,8 @@
 //! Re-reading this daemon's own archive.
 
+use api::status::{Scrub, convert_snapshot, human};
 use axum::Json;
 use axum::extract::{Query, State};
-use daemon_status::{Scrub, convert_snapshot, human};
 
 use crate::app::App;
 use crate::dry_run::{DryRun, Outcome};

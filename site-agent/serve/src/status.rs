@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use access::{Caller, Right};
+use api::status::{ArchiveStatus, Problem, Status, convert_snapshot};
 use archive::{Archive, retention, scrub};
 use axum::Extension;
 use axum::extract::{Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use daemon_status::{ArchiveStatus, Problem, Status, convert_snapshot};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use wire::SiteId;

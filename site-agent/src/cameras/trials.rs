@@ -4,10 +4,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::status::StreamVideo;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use catalog::{CameraEdit, CameraSettings, CatalogChange, Rejection};
-use daemon_status::StreamVideo;
 use futures::future::join_all;
 use provision::findings::{CameraTrial, JPEG_DATA_URL_PREFIX, TestedStream};
 use provision::settings::{camera_host, invalid_settings};

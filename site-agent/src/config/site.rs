@@ -166,8 +166,8 @@ impl LoginHistory {
 }
 
 impl SiteConfig {
-    pub fn listener(&self) -> daemon_status::SiteListener {
-        daemon_status::SiteListener { address: self.http.listen, https: self.http.tls.is_some() }
+    pub fn listener(&self) -> api::status::SiteListener {
+        api::status::SiteListener { address: self.http.listen, https: self.http.tls.is_some() }
     }
 
     /// The rules for what is sent to the hub, when and how fast.

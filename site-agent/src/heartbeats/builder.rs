@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use api::status::SiteListener;
 use bytes::Bytes;
-use daemon_status::SiteListener;
 use recorder::settings::Camera;
 use recorder::virtual_server::{StreamStatus, StreamStatuses};
 use sender::UplinkStatus;

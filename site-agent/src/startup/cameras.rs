@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use daemon_status::StreamVideo;
+use api::status::StreamVideo;
 use futures::future::join_all;
 use recorder::camera::{CameraFailureKind, CameraSessionOptions, CameraUnavailable, sample, test_stream};
 use recorder::settings::{Camera, Stream};

@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use api::status::Status;
 use archive::Archive;
 use archive::unfinished::NoUnfinishedSegments;
-use daemon_status::Status;
 use ops::client::Client;
 use serde_json::json;
 use serve::{ApiSources, CameraInfo, CameraInfoSource, DaemonRole, DaemonRoutes, SiteStatus, Token};

@@ -1,6 +1,6 @@
 //! The status of a hub and its sites.
 
-use daemon_status::{GatewayState, HoldCounts, HubStatus, Retention, Transport, VaultStatus};
+use api::status::{GatewayState, HoldCounts, HubStatus, Retention, Transport, VaultStatus};
 
 use super::super::table::{Table, Tone, cell, number};
 use super::super::{human, protection};

@@ -8,7 +8,7 @@ mod site;
 mod tests;
 mod workers;
 
-use daemon_status::{CurrentRecorder, SiteRecording, Status, Storage, WorkerState};
+use api::status::{CurrentRecorder, SiteRecording, Status, Storage, WorkerState};
 use serde_json::json;
 use service::compat::Release;
 use wire::UnixMicros;

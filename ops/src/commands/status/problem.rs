@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use daemon_status::{Problem, ProblemKind};
+use api::status::{Problem, ProblemKind};
 
 /// One line for each problem. Cameras of a site with the same problem share a line.
 pub(super) fn summary(problems: &[Problem]) -> Vec<String> {

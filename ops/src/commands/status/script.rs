@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use daemon_status::{AgentStatus, HubStatus, ReportedStream, Status};
+use api::status::{AgentStatus, HubStatus, ReportedStream, Status};
 use serde::Serialize;
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 //! The status of a site, from its own agent.
 
-use daemon_status::{AgentStatus, LinkMetrics, RecordedStream, Transport};
+use api::status::{AgentStatus, LinkMetrics, RecordedStream, Transport};
 
 use super::super::human;
 use super::super::table::{Table, Tone, cell, number};

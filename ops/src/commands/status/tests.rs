@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use daemon_status::{AgentStatus, HubStatus, ReportedStream, SiteLink};
+use api::status::{AgentStatus, HubStatus, ReportedStream, SiteLink};
 use recorder::virtual_server::StreamStatus;
 use sender::{LinkMetrics, LinkState};
 use serde_json::Value;

@@ -1,6 +1,6 @@
 //! The background workers of a daemon.
 
-use daemon_status::{Worker, WorkerState};
+use api::status::{Worker, WorkerState};
 
 use super::super::table::{Table, Tone, cell, number};
 use super::View;

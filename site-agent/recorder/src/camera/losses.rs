@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
-use daemon_status::{FrameLoss, LossCause};
+use api::status::{FrameLoss, LossCause};
 
 const WINDOW: Duration = Duration::from_secs(300);
 const PERIOD: Duration = Duration::from_secs(15);

@@ -3,7 +3,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use daemon_status::{LossCause, StreamFindings, StreamVideo};
+use api::status::{LossCause, StreamFindings, StreamVideo};
 use wire::camera_tls::Fingerprint;
 use wire::{UnixMicros, clock};
 

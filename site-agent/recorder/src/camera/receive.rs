@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use daemon_status::{LossCause, StreamVideo};
+use api::status::{LossCause, StreamVideo};
 use media::nal::begins_picture;
 use media::{VIDEO_TIMESCALE, VideoFrame, VideoTrack};
 use tokio::sync::mpsc;

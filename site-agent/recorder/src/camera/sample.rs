@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use daemon_status::StreamVideo;
+use api::status::StreamVideo;
 use media::{Segmenter, SegmenterConfig, SegmenterOutput, VideoFrame, VideoTrack};
 use tokio::sync::mpsc;
 use tokio::time::timeout;

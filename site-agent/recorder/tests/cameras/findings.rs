@@ -1,6 +1,6 @@
 //! What the recorder finds out about a stream: its format, its certificate, and lost frames.
 
-use daemon_status::LossCause;
+use api::status::LossCause;
 use recorder::camera::{CameraSessionOptions, sample, test_stream};
 use recorder::settings::{CameraMemory, Knowledge, StreamFacts};
 

@@ -15,10 +15,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::status::{AgentStatus, Status};
 use archive::live::LiveSegments;
 use archive::unfinished::LiveUnfinishedSegments;
 use archive::{Archive, ArchiveChange, OpenSegment};
-use daemon_status::{AgentStatus, Status};
 use media::{Segmenter, SegmenterConfig, SegmenterOutput};
 use serve::{
     ApiSources, CameraCounts, CameraInfo, CameraInfoSource, DaemonRole, SiteStatus, StreamInfo, Token,

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::hub::{HubStatus, OmittedSites, SiteLink};
-use crate::problem::ProblemKind;
+use super::hub::{HubStatus, OmittedSites, SiteLink};
+use super::problem::ProblemKind;
 
 /// A brief status of a hub with more sites lists only those with problems.
 const SITES_LISTED_MAX: usize = 40;

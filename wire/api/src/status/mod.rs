@@ -1,7 +1,6 @@
 //! The status that hubs and sites report, and the problems that follow from it.
 //!
-//! The daemons write these types, the API describes them, and the command line reads them. Problems are derived here
-//! and nowhere else, so all clients show the same ones. This crate does no I/O.
+//! Problems are derived here and nowhere else, so all clients show the same ones.
 
 mod agent;
 mod archive;

@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
-use crate::archive::ArchiveStatus;
-use crate::backlog::{PredictedFootageLoss, RestoreProgress};
-use crate::problem::Problem;
-use crate::process::{CertificateStatus, Worker};
-use crate::recording::SiteRecording;
-use crate::stream::StreamFindings;
-use crate::transport::Transport;
+use super::archive::ArchiveStatus;
+use super::backlog::{PredictedFootageLoss, RestoreProgress};
+use super::problem::Problem;
+use super::process::{CertificateStatus, Worker};
+use super::recording::SiteRecording;
+use super::stream::StreamFindings;
+use super::transport::Transport;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct AgentStatus {

@@ -1,5 +1,7 @@
 //! HTTP client for hubs and sites, used by the commands and the tests.
 
+mod typed;
+
 use std::fmt;
 use std::io::{self, Read};
 use std::path::Path;
@@ -16,6 +18,7 @@ use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use wire::UnixMicros;
 
 use crate::compat;
+pub(crate) use typed::Verbatim;
 
 const CONNECT: Duration = Duration::from_secs(10);
 /// The largest answer that is read into memory; downloads are not limited.

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
-use crate::problem::{Problem, ProblemKind};
-use crate::transport::Transport;
+use super::problem::{Problem, ProblemKind};
+use super::transport::Transport;
 
 /// Long enough for a refusal at night to be seen in the morning.
 const REFUSAL_REPORTED_FOR: Duration = Duration::from_secs(24 * 3600);

@@ -5,16 +5,16 @@ use std::time::Duration;
 use wire::UnixMicros;
 use wire::time::ClockOffset;
 
-use crate::Status;
-use crate::agent::AgentStatus;
-use crate::archive::{ArchiveStatus, Disk, IndexDamage, IndexRepair};
-use crate::backlog::PredictedFootageLoss;
-use crate::hub::{HubStatus, SiteLink, VaultStatus};
-use crate::human;
-use crate::problem::{Problem, ProblemKind as Kind};
-use crate::process::{CertificateStatus, Worker, WorkerState};
-use crate::recording::{CameraRecording, CurrentRecorder, SiteRecording};
-use crate::stream::StreamFindings;
+use super::Status;
+use super::agent::AgentStatus;
+use super::archive::{ArchiveStatus, Disk, IndexDamage, IndexRepair};
+use super::backlog::PredictedFootageLoss;
+use super::hub::{HubStatus, SiteLink, VaultStatus};
+use super::human;
+use super::problem::{Problem, ProblemKind as Kind};
+use super::process::{CertificateStatus, Worker, WorkerState};
+use super::recording::{CameraRecording, CurrentRecorder, SiteRecording};
+use super::stream::StreamFindings;
 
 /// Three times the longest heartbeat interval.
 const HEARTBEAT_AGE_MAX: Duration = Duration::from_secs(30);

@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
-use crate::archive::ArchiveStatus;
-use crate::backlog::RestoreProgress;
-use crate::gateway::GatewayStatus;
-use crate::problem::Problem;
-use crate::process::{CertificateStatus, Worker};
-use crate::recording::{SiteRecording, StandbyCamera};
-use crate::stream::StreamFindings;
-use crate::transport::Transport;
+use super::archive::ArchiveStatus;
+use super::backlog::RestoreProgress;
+use super::gateway::GatewayStatus;
+use super::problem::Problem;
+use super::process::{CertificateStatus, Worker};
+use super::recording::{SiteRecording, StandbyCamera};
+use super::stream::StreamFindings;
+use super::transport::Transport;
 
 /// Maps are keyed by site unless stated otherwise.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]

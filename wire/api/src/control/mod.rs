@@ -1,0 +1,1 @@
+//! Authority over sites, the hub's nodes, and the plan for standbys.

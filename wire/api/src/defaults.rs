@@ -1,0 +1,1 @@
+//! Defaults of the daemons that the command line needs to know.

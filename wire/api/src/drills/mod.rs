@@ -1,0 +1,1 @@
+//! Failure drills and their reports.

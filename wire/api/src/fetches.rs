@@ -1,0 +1,1 @@
+//! Requests for footage that is still at its site.

@@ -1,0 +1,1 @@
+//! Sites and cameras with their footage: coverage, gaps, events, exports, disks.

@@ -1,0 +1,1 @@
+//! Footage that must not be deleted.

@@ -1,0 +1,1 @@
+//! Invitations for sites, nodes and gateways.

@@ -1,0 +1,17 @@
+//! Every request and answer of the HTTP API.
+//!
+//! The daemons fill these types and the command line reads them; the OpenAPI description and the browser's types are generated
+//! from them. A member is never renamed or removed, and a new one has a default, since daemons of earlier releases lack it.
+//! This crate does no I/O, and knows neither the control log nor an archive.
+
+pub mod accounts;
+pub mod audit;
+pub mod cameras;
+pub mod control;
+pub mod defaults;
+pub mod drills;
+pub mod fetches;
+pub mod footage;
+pub mod holds;
+pub mod joining;
+pub mod status;
