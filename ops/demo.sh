@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The main job on this machine: a hub, two sites, two real cameras each, a WAN that is cut and healed, a recorder
+# The main job on this machine: a hub, two sites, two simulated cameras each, a WAN that is cut and healed, a recorder
 # that is killed and taken over through a camera gateway, every frame accounted for. Sets up and builds what it needs first.
 #
 #   ops/demo.sh [--for 60s | --stay] [--json] [--keep DIR]

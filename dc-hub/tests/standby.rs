@@ -1,4 +1,4 @@
-//! A standby host on real cameras, fed with a control log that the test writes itself.
+//! A standby host on simulated cameras, fed with a control log that the test writes itself.
 
 #![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
 

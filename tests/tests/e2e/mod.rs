@@ -1,4 +1,4 @@
-//! Holdfast end to end: real daemons, real cameras, networks that are cut, processes that are killed. At the
+//! Holdfast end to end: real daemons, simulated cameras, networks that are cut, processes that are killed. At the
 //! end of each test everything is stopped and accounted for, frame by frame.
 //!
 //! Run with `ops/test.sh`; needs root, for networks of its own.

@@ -1,5 +1,5 @@
 //! Recording that begins in the middle of a long group of pictures: what a keyframe asked for over ONVIF saves, and that
-//! a camera that doesn't answer delays nothing. Real cameras, whose encoders make the keyframe.
+//! a camera that doesn't answer delays nothing. Simulated cameras, whose encoders make the keyframe.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The recorder with real cameras.
+//! The recorder with simulated cameras.
 
 mod common;
 mod descriptions;

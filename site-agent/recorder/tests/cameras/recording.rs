@@ -1,4 +1,4 @@
-//! Recording from real cameras: what comes out is what the camera says it sent, and when nothing comes
+//! Recording from simulated cameras: what comes out is what the camera says it sent, and when nothing comes
 //! the reason is right.
 
 use std::time::Duration;
