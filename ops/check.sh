@@ -17,12 +17,14 @@ ops/setup.sh --checks
 . ops/env.sh
 ui() { npm run --silent --prefix site-agent/serve/ui "$1"; }
 if $fix; then
+    ops/lint/run.sh --fix || true # what is left is reported below
     ui format
     cargo clippy --fix --allow-dirty --allow-staged --locked --workspace --all-targets
     cargo fmt --all
 fi
 ui format:check
 ui check
+ops/lint/run.sh
 cargo fmt --all --check
 cargo clippy --locked --workspace --all-targets -- -D warnings
 # Advisories come from a database on the network, so CI can't ask for them: run `cargo deny check advisories` by hand.

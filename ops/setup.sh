@@ -5,7 +5,7 @@
 #
 #   ops/setup.sh           the daemons, the holdfast command, and what the demo needs
 #   ops/setup.sh --tests   what the tests need: players, a name server, the test runner
-#   ops/setup.sh --checks  what ops/check.sh needs: cargo-deny
+#   ops/setup.sh --checks  what ops/check.sh needs: cargo-deny, ShellCheck, ruff, mypy, ESLint
 #   ops/setup.sh --packages  what ops/package.sh needs: cargo-deb
 #   ops/setup.sh --bench   all programs optimised, also benchmarks, simulator and torture, and what Holdfast is measured beside
 set -euo pipefail
@@ -32,7 +32,10 @@ case ${1:-} in
         tools+=(cargo-nextest@0.9.143)
         packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium-headless-shell dnsmasq-base python3-venv "${peers[@]}")
         ;;
-    --checks) tools+=(cargo-deny@0.20.2) ;;
+    --checks)
+        tools+=(cargo-deny@0.20.2)
+        packages+=(shellcheck python3-venv) # Debian 12 stays at ShellCheck 0.9.0
+        ;;
     --packages)
         packages+=(dpkg-dev xz-utils)
         tools+=(cargo-deb@3.8.0)
@@ -132,13 +135,25 @@ if [ "${1:-}" = --tests ] && ! cmp -s tests/openid/package-lock.json "$openid/pa
     npm ci --prefix "$openid" --ignore-scripts --no-audit --no-fund --silent
     cp tests/openid/package-lock.json "$openid"
 fi
-# The API is tested against its description.
-venv=$HOLDFAST_TOOLS/schemathesis
-if [ "${1:-}" = --tests ] && ! cmp -s tests/schemathesis/requirements.txt "$venv/requirements.txt"; then
-    echo "installing schemathesis into $venv"
+# Installs a folder's requirements.txt into an environment with the folder's name.
+python_tools() {
+    local requirements=$1/requirements.txt venv=$HOLDFAST_TOOLS/${1##*/}
+    ! cmp -s "$requirements" "$venv/requirements.txt" || return 0
+    echo "installing $requirements into $venv"
     /usr/bin/python3 -m venv --clear "$venv"
-    "$venv/bin/pip" install --quiet --no-deps --only-binary :all: --requirement tests/schemathesis/requirements.txt
-    cp tests/schemathesis/requirements.txt "$venv"
+    "$venv/bin/pip" install --quiet --no-deps --only-binary :all: --requirement "$requirements"
+    cp "$requirements" "$venv"
+}
+# The API is tested against its description.
+[ "${1:-}" != --tests ] || python_tools tests/schemathesis
+if [ "${1:-}" = --checks ]; then
+    python_tools ops/lint
+    # Apart from the web interface's libraries, which every build installs.
+    if ! cmp -s ops/lint/package-lock.json ops/lint/node_modules/.installed; then
+        echo "installing ESLint"
+        npm ci --prefix ops/lint --loglevel error
+        cp ops/lint/package-lock.json ops/lint/node_modules/.installed
+    fi
 fi
 
 if [ ${#build[@]} -gt 0 ]; then
