@@ -1,14 +1,24 @@
 #!/usr/bin/env bash
 # Every test. `--long` adds the long suites. Sets up and builds what it needs first; needs root, since the
 # end-to-end tests make networks of their own.
+#
+# `--quick` runs the tests that need neither root nor a browser and take little time (.config/nextest.toml). It installs
+# nothing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 arguments=()
 case ${1:-} in
     --long) arguments+=(--run-ignored all) ;;
+    --quick)
+        . ops/env.sh
+        for program in cargo-nextest ffmpeg node; do
+            command -v $program >/dev/null || { echo "$program is missing: run ops/setup.sh --tests once" >&2; exit 1; }
+        done
+        exec cargo nextest run --locked --workspace --profile quick
+        ;;
     "") ;;
     *)
-        echo "usage: ops/test.sh [--long]" >&2
+        echo "usage: ops/test.sh [--quick | --long]" >&2
         exit 2
         ;;
 esac
