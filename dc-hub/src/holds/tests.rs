@@ -8,7 +8,7 @@ use service::metrics::Metrics;
 
 use super::*;
 use crate::fixtures::log_of_one_node;
-use crate::quorum::{DeletionBody, Quorum};
+use crate::quorum::Quorum;
 
 async fn until(what: &str, holds: impl Fn() -> bool) {
     let waited = async {
@@ -35,7 +35,7 @@ async fn after_a_restore_nothing_is_deleted_until_a_person_confirms() {
     until("what is held is known", || !obeyed.is_unknown()).await;
     assert!(counts(&log.state()).deletion_suspended.is_none());
     let quorum = Quorum::of_log(log.clone());
-    let asked = |dry_run| DeletionBody { by: "ada".to_owned(), dry_run };
+    let asked = |dry_run| api::control::DeletionBody { by: "ada".to_owned(), dry_run };
     let early = quorum.resume_deletion(asked(false)).await.unwrap_err();
     assert!(early.to_string().contains("nothing to confirm"), "{early}");
 

@@ -4,37 +4,21 @@ use std::sync::Arc;
 
 use access::Caller;
 use anyhow::anyhow;
+use api::joining::{CreatedJoinToken, GatewayTokenRequest, RemainingGateways};
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use decide::control::join::{Invitation, JoinCommand, QualifiedGatewayName};
-use serde::{Deserialize, Serialize};
 use serve::{ApiError, DryRun, ErrorKind, Outcome};
-use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::transport::GatewayId;
 
-use super::bodies::{CreatedJoinToken, JoinTokenOptions};
 use super::join_service::{App, JoinService, refused};
 use super::networks::site_id;
 use super::tokens::{Done, Origin, TokenDraft};
 
 pub(super) fn routes() -> OpenApiRouter<Arc<JoinService>> {
     OpenApiRouter::default().routes(routes!(create_gateway_token)).routes(routes!(revoke_gateway))
-}
-
-#[derive(Deserialize, ToSchema)]
-struct GatewayTokenRequest {
-    site: String,
-    /// A gateway of the site with the same name is revoked when the new one joins.
-    name: String,
-    #[serde(flatten)]
-    options: JoinTokenOptions,
-}
-
-#[derive(Serialize, ToSchema)]
-struct RemainingGateways {
-    gateways: Vec<String>,
 }
 
 /// Create the command with which a machine becomes a site's camera gateway

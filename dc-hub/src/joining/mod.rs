@@ -12,7 +12,6 @@
 //! | [`networks`] | the address ranges of cameras that administrators have allowed |
 
 mod address;
-mod bodies;
 mod gateways;
 mod handover;
 mod join_service;

@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
+use api::joining::CameraNetworks;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use control_log::ControlLog;
 use decide::control::join::{JoinCommand, JoinRegistry};
 use recorder::camera::AddressRange;
-use serde::{Deserialize, Serialize};
 use serve::{ApiError, DryRun, Outcome};
 use service::compat::Release;
-use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::SiteId;
@@ -24,12 +23,6 @@ const NETWORKS_MAX: usize = 32;
 
 pub(super) fn routes() -> OpenApiRouter<Arc<JoinService>> {
     OpenApiRouter::default().routes(routes!(get_camera_networks, set_camera_networks))
-}
-
-#[derive(Serialize, Deserialize, ToSchema)]
-struct CameraNetworks {
-    /// Address ranges such as `10.7.1.0/24`.
-    networks: Vec<String>,
 }
 
 /// Where standbys may connect to a site's cameras, besides the ranges in the nodes' configurations

@@ -18,9 +18,9 @@ use utoipa_axum::routes;
 use wire::transport::{CertificateSubject, GatewayId};
 
 use super::address::NodeAddress;
-use super::bodies::machine_kind;
 use super::handover::Handover;
 use super::join_service::{App, JoinService, refused};
+use super::tokens::machine_kind;
 
 /// Operations for which nobody has to be signed in.
 pub fn public_routes() -> OpenApiRouter<Arc<JoinService>> {

@@ -5,13 +5,18 @@ use std::time::Duration;
 
 use access::Caller;
 use anyhow::anyhow;
+use api::control::{SiteRequest, SiteRequestBody};
+use api::joining::{
+    CreatedJoinToken, JoinTokenList, JoinTokenOptions, JoinTokenState, JoinTokenSummary, MachineKind,
+    NodeTokenRequest, SiteTokenRequest,
+};
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, Uri, header};
 use axum::{Extension, Json};
 use decide::HostId;
 use decide::control::NodeRole;
 use decide::control::join::{
-    Invitation, JoinCommand, JoinRefusal, JoinToken, NodeInvitation, SiteInvitation,
+    Invitation, JoinCommand, JoinRefusal, JoinRegistry, JoinToken, NodeInvitation, SiteInvitation,
 };
 use enroll::authority::check_https_name;
 use enroll::client::HubUrl;
@@ -23,13 +28,9 @@ use wire::id::check_slug;
 use wire::{SiteId, UnixMicros};
 
 use super::address::NodeAddress;
-use super::bodies::{
-    CreatedJoinToken, JoinTokenList, JoinTokenOptions, NodeTokenRequest, SiteTokenRequest, machine_kind,
-};
 use super::handover::Handover;
 use super::join_service::{App, JoinService, refused};
 use super::networks::{self, site_id};
-use crate::quorum::{SiteRequest, SiteRequestBody};
 
 const VALID_S: u64 = 24 * 3600;
 const VALID_S_MAX: u64 = 30 * VALID_S;
@@ -47,7 +48,33 @@ pub(super) fn routes() -> OpenApiRouter<Arc<JoinService>> {
 /// Recent join tokens, without their secrets
 #[utoipa::path(get, path = "/join-tokens", tag = "hub", responses((status = 200, body = JoinTokenList)))]
 async fn list_join_tokens(State(registrar): App) -> Json<JoinTokenList> {
-    Json(JoinTokenList::of(registrar.log().state().joins()))
+    Json(token_list(registrar.log().state().joins()))
+}
+
+fn token_list(joins: &JoinRegistry) -> JoinTokenList {
+    let now = wire::clock::wall();
+    let summary = |token: &JoinToken| JoinTokenSummary {
+        name: token.invitation.name().into_owned(),
+        kind: machine_kind(&token.invitation),
+        state: match token.check_usable(now) {
+            Ok(()) => JoinTokenState::Open,
+            Err(JoinRefusal::Used(_)) => JoinTokenState::Used,
+            Err(JoinRefusal::Expired(_)) => JoinTokenState::Expired,
+            Err(_) => JoinTokenState::Cancelled,
+        },
+        by: token.by.clone(),
+        expires_us: token.expires.0,
+        used_us: token.used.map(|used| used.0),
+    };
+    JoinTokenList { tokens: joins.tokens.iter().map(summary).collect() }
+}
+
+pub(super) fn machine_kind(invitation: &Invitation) -> MachineKind {
+    match invitation {
+        Invitation::Site(_) => MachineKind::Site,
+        Invitation::Node(_) => MachineKind::Node,
+        Invitation::Gateway(_) => MachineKind::Gateway,
+    }
 }
 
 /// Cancel the unused join token of a site or hub node
@@ -66,7 +93,7 @@ async fn cancel_join_token(
     check_slug(&name).map_err(|error| ApiError::invalid("name", error))?;
     let message = format!("the join token of {name} stops working");
     let state = registrar.commit_or_dry_run(dry_run, JoinCommand::CancelToken { name }).await?;
-    Ok(dry_run.outcome(JoinTokenList::of(state.joins()), message))
+    Ok(dry_run.outcome(token_list(state.joins()), message))
 }
 
 /// Create the command with which a machine joins as a new site, or replaces a site's machine

@@ -2,43 +2,23 @@
 
 use std::collections::BTreeMap;
 
+use api::control::EvidenceStep;
 use decide::authority::AuthorityStage;
 use decide::control::{
     AuthorityDecision, AuthorityReason, ControlEvent, PlannedOutage, SiteRecord, VoteRoundRecord,
 };
 use decide::recording::{CameraStatus, RecordedBy};
 use decide::{CameraId, SiteId};
-use serde::Serialize;
-use utoipa::ToSchema;
 use wire::UnixMicros;
 
-use super::history::Decision;
+use super::history::AppliedEvent;
 use crate::cameras::RecordingSnapshot;
-
-/// Something that happened.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(super) struct EvidenceStep {
-    #[schema(value_type = i64)]
-    pub(super) at_us: UnixMicros,
-    pub(super) text: String,
-    /// Whether this is the decision that led to the present state.
-    pub(super) is_decision: bool,
-}
-
-impl EvidenceStep {
-    fn new(at_us: UnixMicros, text: impl Into<String>) -> Self {
-        Self { at_us, text: text.into(), is_decision: false }
-    }
-
-    fn decision(at_us: UnixMicros, text: impl Into<String>) -> Self {
-        Self { is_decision: true, ..Self::new(at_us, text) }
-    }
-}
 
 /// The events that led to the site's present state, oldest first. `decided`: recent decisions about the site.
 pub(super) fn evidence(
-    (name, site): (&SiteId, &SiteRecord),
-    decided: &[Decision],
+    name: &SiteId,
+    site: &SiteRecord,
+    decided: &[AppliedEvent],
     snapshot: &RecordingSnapshot,
 ) -> Vec<EvidenceStep> {
     let mut steps = Vec::new();
@@ -46,7 +26,7 @@ pub(super) fn evidence(
         steps.extend(of_decision(site, decision));
     }
     let last = site.last_decision.as_ref().map_or(UnixMicros::MIN, |decision| decision.decided_at);
-    let is_back = |one: &&Decision| {
+    let is_back = |one: &&AppliedEvent| {
         one.at_us >= last
             && matches!(&one.event, ControlEvent::StageChanged { to: AuthorityStage::Healing, .. })
     };

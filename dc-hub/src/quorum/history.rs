@@ -7,8 +7,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use decide::SiteId;
 use decide::control::ControlEvent;
 use decide::quorum::{SiteVerdict, VerdictReport};
-use serde::Serialize;
-use utoipa::ToSchema;
 use wire::UnixMicros;
 
 use super::testimony::Testimonies;
@@ -17,14 +15,11 @@ use super::testimony::Testimonies;
 const DECISIONS_MAX: usize = 512;
 
 /// A recent change of the control log's state.
-#[derive(Clone, Debug, Serialize, ToSchema)]
-pub struct Decision {
-    /// The entry of the log.
+#[derive(Clone, Debug)]
+pub struct AppliedEvent {
     pub index: u64,
-    /// When it was applied here, by this node's wall clock.
-    #[schema(value_type = i64)]
+    /// By this node's wall clock.
     pub at_us: UnixMicros,
-    #[schema(value_type = Value)]
     pub event: ControlEvent,
 }
 
@@ -35,7 +30,7 @@ pub struct DecisionHistory(Mutex<Inner>);
 #[derive(Debug, Default)]
 struct Inner {
     verdicts: BTreeMap<SiteId, (UnixMicros, VerdictReport)>,
-    decided: VecDeque<Decision>,
+    decided: VecDeque<AppliedEvent>,
     testimonies: Testimonies,
 }
 
@@ -46,8 +41,8 @@ impl DecisionHistory {
     }
 
     /// Recent decisions about one site or all sites, oldest first.
-    pub fn decisions(&self, site: Option<&SiteId>) -> Vec<Decision> {
-        let of = |was: &&Decision| site.is_none() || was.event.site() == site;
+    pub fn decisions(&self, site: Option<&SiteId>) -> Vec<AppliedEvent> {
+        let of = |was: &&AppliedEvent| site.is_none() || was.event.site() == site;
         self.lock().decided.iter().filter(of).cloned().collect()
     }
 
@@ -78,7 +73,7 @@ impl DecisionHistory {
             if inner.decided.len() == DECISIONS_MAX {
                 inner.decided.pop_front();
             }
-            inner.decided.push_back(Decision { index, at_us, event: event.clone() });
+            inner.decided.push_back(AppliedEvent { index, at_us, event: event.clone() });
         }
     }
 

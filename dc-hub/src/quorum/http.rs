@@ -3,25 +3,25 @@
 use std::collections::BTreeMap;
 
 use access::{Caller, Right};
+use api::control::{
+    CapacityPlan, ControlLogBackup, ControlState, DeletionBody, NodeFailures, NodeRequestBody,
+    NodeRequestOutcome, RequestOutcome, SiteExplanation, SiteRequestBody,
+};
 use api::status::ExposedCameraPasswords;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use control_log::MembershipChangeError;
-use serde::Deserialize;
 use serve::{ApiError, AuditDetails, ErrorKind};
 use service::metrics::Encoder;
 use tokio::sync::Semaphore;
-use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::SiteId;
 
 use super::Quorum;
-use super::node_requests::{NodeRejection, NodeRequestBody, NodeRequestOutcome};
-use super::plan::CapacityPlan;
-use super::schemas::ControlLogBackup;
-use super::site_requests::{DeletionBody, Rejection, RequestOutcome, SiteRequestBody};
-use super::views::{ControlState, SiteExplanation, exposed_passwords};
+use super::node_requests::NodeRejection;
+use super::site_requests::Rejection;
+use super::views::exposed_passwords;
 
 /// An answer, and what the audit log says about it.
 type Done<T> = Result<(Extension<AuditDetails>, Json<T>), ApiError>;
@@ -112,14 +112,6 @@ fn answer(outcome: Result<RequestOutcome, Rejection>) -> Done<RequestOutcome> {
             Err(ApiError::new(kind, rejection.to_string()))
         }
     }
-}
-
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(crate) struct NodeFailures {
-    /// How many nodes fail at once: 0 to 3, by default 1.
-    #[param(maximum = 3)]
-    lose: Option<usize>,
 }
 
 /// Whether the remaining nodes could stand by for every site if some fail

@@ -15,7 +15,7 @@
 //! | `footage` | checks that footage arrives from such hosts (pure) |
 //! | `node_requests` | operators' requests about hub nodes |
 //! | `plan` | where standbys would run if nodes were lost (pure) |
-//! | `http`, `views`, `schemas` | the HTTP API, its answers, and descriptions of the control log's types in them |
+//! | `http`, `views`, `site_record` | the HTTP API, and its answers, filled from the control log's types |
 //!
 //! It makes no decisions itself: those are in `dc-hub/decide`.
 
@@ -28,8 +28,8 @@ mod node_requests;
 mod plan;
 mod proposals;
 mod registration;
-mod schemas;
 mod site_authority;
+mod site_record;
 mod site_requests;
 mod task;
 mod testimony;
@@ -39,6 +39,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use anyhow::Context;
+use api::control::ColocatedRecording;
 use archive::retention;
 use control_log::ControlLog;
 use decide::control::{ControlState, SiteRecord};
@@ -55,14 +56,12 @@ use crate::drills::DrillUpdate;
 use crate::gateways::Gateways;
 use crate::heartbeats::InboundMessageReceiver;
 use crate::peers::{HubPeers, PeerMessage};
-use crate::sites::{ColocatedRecording, SiteRegistry};
+use crate::sites::SiteRegistry;
 use crate::standby::{CameraProtection, SiteStandbySpec, StandbyHost, StandbyReportReceivers};
 
-pub use history::{Decision, DecisionHistory};
-pub use node_requests::{NodeRequest, NodeRequestBody};
+pub use history::DecisionHistory;
 pub use registration::LocalNode;
 pub use site_authority::SiteAuthorityView;
-pub use site_requests::{DeletionBody, SiteRequest, SiteRequestBody};
 
 /// Everything that a [`Quorum`] needs.
 pub struct QuorumDependencies {
@@ -216,10 +215,10 @@ impl Quorum {
         &self,
         name: &SiteId,
         site: &SiteRecord,
-    ) -> BTreeMap<HostId, ColocatedRecording> {
+    ) -> BTreeMap<String, ColocatedRecording> {
         let reported = |host: &HostId| {
             let machine = SiteId::new(host.as_str()).ok()?;
-            Some((host.clone(), self.sites.colocated_recording(&machine, name)?))
+            Some((host.to_string(), self.sites.colocated_recording(&machine, name)?))
         };
         site.colocated_hosts.iter().filter_map(reported).collect()
     }

@@ -3,14 +3,13 @@
 
 use std::time::Duration;
 
+use api::control::{NodeRequest, NodeRequestBody, NodeRequestOutcome};
 use control_log::{Member, MembershipChangeError, ProposeError, TwoVoterPolicy};
 use decide::control::{
     CommandRefusal, ControlCommand, ControlEvent, ControlState, HostKind, HostSpec, LogPosition, NodeRole,
     RecordingLoad,
 };
 use decide::{HostId, NodeId, SiteId};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use wire::id::check_slug;
 
 use super::Quorum;
@@ -20,58 +19,6 @@ const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time for retries of a change of the voters.
 const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
-
-/// A request about one hub node.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, ToSchema)]
-#[serde(tag = "action", rename_all = "kebab-case")]
-pub enum NodeRequest {
-    /// Adds a running node to the voters.
-    Add {
-        /// Its id: higher than any used before.
-        node: u64,
-        name: String,
-        /// Where sites and the other nodes reach it: `host:port`.
-        address: String,
-        /// It only votes and stores no footage.
-        #[serde(default)]
-        witness: bool,
-    },
-    /// Removes a node from the voters permanently.
-    Remove {
-        name: String,
-        /// Remove it even if it keeps vaults or runs standbys, since it is lost.
-        #[serde(default)]
-        lost: bool,
-    },
-    /// Revokes a node permanently: its keys may be in the wrong hands.
-    Revoke {
-        name: String,
-        /// Revoke it even if it keeps vaults or runs standbys.
-        #[serde(default)]
-        lost: bool,
-    },
-}
-
-/// The body of a request.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, ToSchema)]
-pub struct NodeRequestBody {
-    #[serde(flatten)]
-    pub request: NodeRequest,
-    /// The operator's name. Only whoever has the daemon's own token may choose it.
-    #[serde(default)]
-    pub by: String,
-    /// Accept two voters, although the hub then stops whenever one of them does.
-    #[serde(default)]
-    pub two_voters: bool,
-    /// Only report what would happen.
-    #[serde(default)]
-    pub dry_run: bool,
-}
-
-#[derive(Clone, Debug, Serialize, ToSchema)]
-pub struct NodeRequestOutcome {
-    pub message: String,
-}
 
 /// Why a request was rejected.
 #[derive(Debug, thiserror::Error)]

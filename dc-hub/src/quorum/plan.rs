@@ -2,60 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api::control::{CapacityPlan, HostCapacity, LossCase, StandbyLoad};
 use decide::control::{ControlState, RecordingLoad};
 use decide::standby::admission::{
     combinations, hub_standby_hosts, placement_after_host_loss, reserved_by_host,
 };
-use decide::{CameraId, HostId, SiteId};
-use serde::Serialize;
-use utoipa::ToSchema;
+use decide::{HostId, SiteId};
 
 use super::StandbyProtection;
 
 /// With more lost hosts there would be too many combinations.
 pub(super) const LOSE_MAX: usize = 3;
-
-/// Covers the sites that you may see.
-#[derive(Serialize, ToSchema)]
-pub(super) struct CapacityPlan {
-    /// Every site has a standby in every case.
-    ok: bool,
-    lose: usize,
-    #[schema(value_type = BTreeMap<String, HostCapacity>)]
-    hosts: BTreeMap<HostId, HostCapacity>,
-    cases: Vec<LossCase>,
-    /// Cameras that their standby couldn't record now, and why.
-    #[schema(value_type = BTreeMap<String, String>)]
-    not_protected: BTreeMap<CameraId, String>,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(super) struct HostCapacity {
-    capacity: StandbyLoad,
-    reserved: StandbyLoad,
-    at_work: StandbyLoad,
-    /// The failure domain.
-    domain: String,
-    draining: bool,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(super) struct StandbyLoad {
-    streams: u32,
-    rate_bps: u64,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(super) struct LossCase {
-    #[schema(value_type = Vec<String>)]
-    lost: BTreeSet<HostId>,
-    /// The standby host of each site.
-    #[schema(value_type = BTreeMap<String, String>)]
-    placed: BTreeMap<SiteId, HostId>,
-    /// Sites without one, with the reason for each host.
-    #[schema(value_type = BTreeMap<String, BTreeMap<String, String>>)]
-    unplaced: BTreeMap<SiteId, BTreeMap<HostId, String>>,
-}
 
 /// Plans the standbys of all sites for every combination of `lose` lost hub nodes.
 pub(super) fn plan(
@@ -75,7 +32,7 @@ pub(super) fn plan(
                 |loads: &BTreeMap<&HostId, RecordingLoad>| load(loads.get(id).copied().unwrap_or_default());
             let (reserved, at_work) = (of(&reserved), of(&at_work));
             let (capacity, domain, draining) = (load(spec.capacity), spec.domain.clone(), spec.draining);
-            Some((id.clone(), HostCapacity { capacity, reserved, at_work, domain, draining }))
+            Some((id.to_string(), HostCapacity { capacity, reserved, at_work, domain, draining }))
         })
         .collect();
     let cases: Vec<_> =
@@ -85,7 +42,7 @@ pub(super) fn plan(
         .iter()
         .filter(|(_, known)| known.needs_attention())
         .filter(|(camera, _)| SiteId::new(camera.site()).is_ok_and(|site| is_visible(&site)))
-        .map(|(camera, known)| (camera.clone(), known.description().to_owned()))
+        .map(|(camera, known)| (camera.to_string(), known.description().to_owned()))
         .collect();
     CapacityPlan { ok, lose, hosts: shown, cases, not_protected }
 }
@@ -95,23 +52,17 @@ fn loss_case(
     lost: &BTreeSet<HostId>,
     is_visible: &dyn Fn(&SiteId) -> bool,
 ) -> LossCase {
-    let mut placement = placement_after_host_loss(state, lost);
-    placement.placed.retain(|site, _| is_visible(site));
-    placement.unplaced.retain(|site, _| is_visible(site));
-    let unplaced: BTreeMap<_, _> = placement
-        .unplaced
-        .iter()
-        .map(|(site, why)| {
-            let reasons: BTreeMap<_, _> = why
-                .reasons
-                .iter()
-                .filter(|(host, _)| !is_a_sites(state, host))
-                .map(|(host, why)| (host.clone(), why.to_string()))
-                .collect();
-            (site.clone(), reasons)
-        })
-        .collect();
-    LossCase { lost: lost.clone(), placed: placement.placed, unplaced }
+    let placement = placement_after_host_loss(state, lost);
+    let placed = placement.placed.iter().filter(|(site, _)| is_visible(site));
+    let unplaced = placement.unplaced.iter().filter(|(site, _)| is_visible(site)).map(|(site, why)| {
+        let reasons = why.reasons.iter().filter(|(host, _)| !is_a_sites(state, host));
+        (site.to_string(), reasons.map(|(host, why)| (host.to_string(), why.to_string())).collect())
+    });
+    LossCase {
+        lost: lost.iter().map(HostId::to_string).collect(),
+        placed: placed.map(|(site, host)| (site.to_string(), host.to_string())).collect(),
+        unplaced: unplaced.collect(),
+    }
 }
 
 /// Machines of other sites are left out: there may be hundreds.

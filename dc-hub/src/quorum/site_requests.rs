@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use api::control::{DeletionBody, HostName, Internal, RequestOutcome, SiteRequest, SiteRequestBody};
 use control_log::ProposeError;
 use decide::authority::AuthorityState;
 use decide::control::{
@@ -11,8 +12,6 @@ use decide::control::{
 };
 use decide::quorum::{HeartbeatHeardBy, VerdictInputs};
 use decide::{HostId, SiteId};
-use serde::Deserialize;
-use utoipa::ToSchema;
 use wire::UnixMicros;
 use wire::transport::CERTIFICATE_BACKDATE;
 
@@ -30,90 +29,6 @@ const NEW_CERTIFICATE_AGE_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 /// revocation stays valid.
 const SIGNER_CLOCK_SLACK: Duration = Duration::from_secs(60);
 
-/// A request about one site.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, ToSchema)]
-#[serde(tag = "action", rename_all = "kebab-case")]
-pub enum SiteRequest {
-    /// The standby takes over now and keeps authority until an operator returns it.
-    Failover {
-        /// `None`: the site's standby host.
-        #[schema(value_type = Option<String>)]
-        to: Option<HostId>,
-        reason: String,
-    },
-    /// Returns authority to the site as soon as both have recorded in parallel.
-    Failback,
-    /// Moves authority from the standby to another host.
-    Relocate {
-        #[schema(value_type = String)]
-        to: HostId,
-        reason: String,
-    },
-    /// Sets the preferred standby hosts.
-    Prefer {
-        #[schema(value_type = Vec<String>)]
-        hosts: Vec<HostId>,
-    },
-    /// Announces that the site's recorder will be silent.
-    Maintenance {
-        /// For how long; `None` ends the maintenance.
-        for_s: Option<u64>,
-    },
-    /// Allows the site's present machine to fetch what earlier ones recorded.
-    AllowRestore {
-        /// At most 30 days.
-        for_s: u64,
-    },
-    EndRestore,
-    /// Revokes the certificates of the site's machine, for example because it was stolen.
-    Revoke {
-        /// Revoke the site permanently: its name can't be used again, and it has no standby.
-        #[serde(default)]
-        for_ever: bool,
-    },
-    /// Takes the site out of service until a machine with a new certificate connects.
-    Remove {
-        reason: String,
-        /// Remove it even if its recorder is running.
-        #[serde(default)]
-        running: bool,
-    },
-}
-
-impl SiteRequest {
-    /// Whether it decides which machines belong to the site and what they may have.
-    pub(super) fn is_for_administrators(&self) -> bool {
-        matches!(
-            self,
-            Self::AllowRestore { .. } | Self::EndRestore | Self::Revoke { .. } | Self::Remove { .. }
-        )
-    }
-}
-
-/// The body of a request.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, ToSchema)]
-pub struct SiteRequestBody {
-    #[serde(flatten)]
-    pub request: SiteRequest,
-    /// The operator's name. Only whoever has the daemon's own token may choose it.
-    #[serde(default)]
-    pub by: String,
-    /// Only report what would happen.
-    #[serde(default)]
-    pub dry_run: bool,
-}
-
-/// The body of a request to resume deletion after the control log was restored.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, ToSchema)]
-pub struct DeletionBody {
-    /// The operator's name. Only whoever has the daemon's own token may choose it.
-    #[serde(default)]
-    pub by: String,
-    /// Only report what would happen.
-    #[serde(default)]
-    pub dry_run: bool,
-}
-
 /// Why a request was rejected.
 #[derive(Debug, thiserror::Error)]
 pub enum Rejection {
@@ -128,17 +43,6 @@ pub enum Rejection {
     /// The command was not committed, or that is unknown.
     #[error("{0}")]
     NotCommitted(#[from] ProposeError),
-}
-
-/// The result of a request.
-#[derive(Debug, serde::Serialize, ToSchema)]
-pub struct RequestOutcome {
-    /// The log index of the command; `None` for a dry run.
-    pub index: Option<u64>,
-    /// The immediate changes.
-    #[schema(value_type = Vec<Object>)]
-    pub events: Vec<ControlEvent>,
-    pub message: String,
 }
 
 impl Quorum {
@@ -186,11 +90,10 @@ impl Quorum {
             %site, by = body.by, request = ?body.request, dry_run = body.dry_run,
             "an operator requested an action on a site"
         );
-        let mut came = self.commit(command, says, body.dry_run).await?;
-        came.message += &new_passwords(&state, &came.events);
+        let came = self.commit(command, says, body.dry_run).await?;
         match &body.request {
             SiteRequest::Prefer { hosts } if !known.is_taken_over() => {
-                Ok(self.assign_preferred(site, hosts, came, body.dry_run).await)
+                Ok(self.assign_preferred(site, &host_ids(hosts)?, came, body.dry_run).await)
             }
             _ => Ok(came),
         }
@@ -239,17 +142,26 @@ impl Quorum {
         message: String,
         dry_run: bool,
     ) -> Result<RequestOutcome, Rejection> {
-        if dry_run {
-            // Applied to a copy of the present state.
-            let mut copy = (*self.log().state()).clone();
-            let stamp = copy.at().map(|at| decide::control::LogPosition { index: at.index + 1, ..at });
+        let state = self.log().state();
+        let (index, events, message) = if dry_run {
+            let stamp = state.at().map(|at| decide::control::LogPosition { index: at.index + 1, ..at });
             let stamp = stamp.ok_or_else(|| Rejection::Impossible("the control log is empty".to_owned()))?;
-            let events = copy.apply(stamp, &command)?;
-            return Ok(RequestOutcome { index: None, events, message: format!("would: {message}") });
-        }
-        let proposed = self.log().propose(command).await?;
-        Ok(RequestOutcome { index: Some(proposed.index), events: proposed.outcome?, message })
+            (None, (*state).clone().apply(stamp, &command)?, format!("would: {message}"))
+        } else {
+            let proposed = self.log().propose(command).await?;
+            (Some(proposed.index), proposed.outcome?, message)
+        };
+        let message = message + &new_passwords(&state, &events);
+        Ok(RequestOutcome { index, events: events.iter().map(Internal::of).collect(), message })
     }
+}
+
+fn host_id(name: &HostName) -> Result<HostId, Rejection> {
+    HostId::new(&name.0).map_err(|error| Rejection::Impossible(error.to_string()))
+}
+
+fn host_ids(names: &[HostName]) -> Result<Vec<HostId>, Rejection> {
+    names.iter().map(host_id).collect()
 }
 
 /// A message about cameras whose passwords a revoked machine may know.
@@ -291,7 +203,7 @@ fn command(
                     known.holder()
                 ));
             }
-            let Some(host) = to.clone().or_else(|| known.placement.clone()) else {
+            let Some(host) = to.as_ref().map(host_id).transpose()?.or_else(|| known.placement.clone()) else {
                 return no(format!("{site} has no standby host: see `holdfast why {site}`"));
             };
             let says = format!("{host} takes over {site} until `holdfast failback {site}`");
@@ -305,8 +217,9 @@ fn command(
                 ));
             }
             let reason = TakeoverReason::Person { by, reason: reason.clone() };
-            let says = format!("{to} takes over {site} from {}", known.holder());
-            (ControlCommand::TakeOver { site, expected, host: to.clone(), reason }, says)
+            let host = host_id(to)?;
+            let says = format!("{host} takes over {site} from {}", known.holder());
+            (ControlCommand::TakeOver { site, expected, host, reason }, says)
         }
         SiteRequest::Failback => {
             if !known.is_taken_over() {
@@ -317,6 +230,7 @@ fn command(
             (ControlCommand::BeginFailback { site, expected, by: Some(by) }, says)
         }
         SiteRequest::Prefer { hosts } => {
+            let hosts = host_ids(hosts)?;
             let says = match hosts.is_empty() {
                 true => format!("{site} has no preferred standby host any more"),
                 false => format!(
@@ -324,7 +238,7 @@ fn command(
                     hosts.iter().map(HostId::as_str).collect::<Vec<_>>().join(", ")
                 ),
             };
-            let spec = SiteSpec { prefer: hosts.clone(), ..known.spec.clone() };
+            let spec = SiteSpec { prefer: hosts, ..known.spec.clone() };
             (ControlCommand::SetSite { site, spec }, says)
         }
         SiteRequest::Maintenance { for_s: Some(seconds) } => {

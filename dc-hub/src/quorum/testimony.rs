@@ -4,32 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::control::{GatewayTestimony, RecorderResponse};
 use decide::{BootInstant, PathId, SiteId};
-use serde::Serialize;
-use utoipa::ToSchema;
 
 use crate::heartbeats::GatewayEvidence;
 
 /// Anything older is not shown. Longer than two intervals between challenges.
 const VALIDITY: Duration = Duration::from_secs(12);
-
-/// What a gateway that this node hears finds at the recorder's address.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(super) struct GatewayTestimony {
-    gateway: String,
-    /// The line that the gateway says it uses.
-    line: String,
-    recorder: RecorderResponse,
-}
-
-/// `signs`: the recorder is running. `machine_only`: its machine answers, which delays no takeover.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-enum RecorderResponse {
-    Signs,
-    MachineOnly,
-    Silent,
-}
 
 #[derive(Debug)]
 struct HeardGateway {

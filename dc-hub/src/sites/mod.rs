@@ -9,13 +9,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use api::control::ColocatedRecording;
 use api::status::{SiteOutlook, StreamFindings};
 use archive::LedgerSender;
 use decide::{BootInstant, HostId};
 use recorder::settings::defaults::HOSTS_MAX;
 use sender::RestoreProgress;
-use serde::Serialize;
-use utoipa::ToSchema;
 use wire::proto::{Beat, Hello, StreamBeat};
 use wire::time::ClockOffset;
 use wire::transport::{Carrier, SiteCertificate, peer_address, peer_certificate_expiry};
@@ -88,20 +87,6 @@ pub struct StreamState {
 /// All sites that have connected since this node was started.
 #[derive(Debug, Default)]
 pub struct SiteRegistry(Mutex<Inner>);
-
-/// What a host records for another site at its location, by its last heartbeat.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub struct ColocatedRecording {
-    /// Number of cameras that it is configured to record.
-    pub cameras: usize,
-    pub recording: usize,
-    /// The oldest of the times of the last durable frames of these cameras.
-    #[schema(value_type = i64)]
-    pub last_durable_us: UnixMicros,
-    /// When the heartbeat arrived, by the hub's clock.
-    #[schema(value_type = i64)]
-    pub heard_us: UnixMicros,
-}
 
 #[derive(Debug, Default)]
 struct Inner {
@@ -321,17 +306,15 @@ impl SiteState {
     }
 }
 
-impl ColocatedRecording {
-    fn of(report: &proto::ColocatedSiteReport, now: UnixMicros) -> Self {
-        let recorders = report.cameras.iter().filter_map(|camera| camera.recorder.as_ref());
-        let recording = recorders.filter(|recorder| recorder.state() == proto::RecordingState::Recording);
-        let durable: Vec<_> = recording.map(|recorder| recorder.last_durable_us).collect();
-        Self {
-            cameras: report.cameras.len(),
-            recording: durable.len(),
-            last_durable_us: UnixMicros(durable.into_iter().min().unwrap_or(0)),
-            heard_us: now,
-        }
+fn colocated_recording(report: &proto::ColocatedSiteReport, now: UnixMicros) -> ColocatedRecording {
+    let recorders = report.cameras.iter().filter_map(|camera| camera.recorder.as_ref());
+    let recording = recorders.filter(|recorder| recorder.state() == proto::RecordingState::Recording);
+    let durable: Vec<_> = recording.map(|recorder| recorder.last_durable_us).collect();
+    ColocatedRecording {
+        cameras: report.cameras.len(),
+        recording: durable.len(),
+        last_durable_us: UnixMicros(durable.into_iter().min().unwrap_or(0)),
+        heard_us: now,
     }
 }
 
@@ -345,7 +328,7 @@ impl Inner {
             .colocated
             .iter()
             .take(HOSTS_MAX)
-            .map(|report| (report.site.clone(), ColocatedRecording::of(report, now)));
+            .map(|report| (report.site.clone(), colocated_recording(report, now)));
         self.colocated_recordings.insert(machine.clone(), all.collect());
     }
 }

@@ -1,1 +1,0 @@
-//! Invitations for sites, nodes and gateways.
