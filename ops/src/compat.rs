@@ -1,11 +1,12 @@
 //! What the command line of release 2be55a4 offered, and how a daemon of that release is recognised.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use anyhow::Context;
-use api::status::Status;
+use api::status::{SiteLink, Status};
 use serde_json::{Value, json};
 use service::compat::{RELEASE_HEADER, Release};
 use service::config::check::EnumSetting;
@@ -54,6 +55,11 @@ pub(crate) fn status_json(status: &Status, at: &str) -> serde_json::Result<Value
     let mut value = serde_json::to_value(status)?;
     (value["ok"], value["at"], value["problems"]) = (json!(problems.is_empty()), json!(at), json!(problems));
     Ok(value)
+}
+
+/// The sites in a hub's status. Those of release 2be55a4 have another form, and are left out.
+pub(crate) fn site_links(status: &Value) -> BTreeMap<String, SiteLink> {
+    serde::Deserialize::deserialize(&status["sites"]).unwrap_or_default()
 }
 
 /// The message for an error or an unreadable status, if it comes from a daemon that still runs release 2be55a4.

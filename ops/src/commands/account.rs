@@ -11,7 +11,7 @@ use super::password::read_password;
 use super::table::{Table, cell};
 use super::target::TargetArgs;
 use super::time::Clock;
-use super::{colours, finish, print, print_json};
+use super::{colours, finish, print};
 use crate::client::Client;
 
 #[derive(clap::Args, Clone, Debug)]
@@ -170,19 +170,13 @@ enum AdminCommand {
 }
 
 impl CommonArgs {
-    pub(super) fn run(
+    pub(super) fn run<T: serde::Serialize>(
         &self,
-        act: impl FnOnce(&Client) -> anyhow::Result<(Value, String)>,
+        act: impl FnOnce(&Client) -> anyhow::Result<(T, String)>,
     ) -> anyhow::Result<bool> {
         let done = || {
-            let (mut answer, text) = act(&self.target.open()?)?;
-            answer["ok"] = json!(true);
-            if self.json {
-                print_json(&answer)?
-            } else {
-                print(&text)?
-            }
-            Ok(true)
+            let (answer, text) = act(&self.target.open()?)?;
+            if self.json { super::print_result(true, &answer) } else { print(&text) }.map(|()| true)
         };
         finish(self.json, done())
     }

@@ -1,6 +1,7 @@
 //! `holdfast gateway add` and `revoke`.
 
-use serde_json::json;
+use api::joining::{GatewayTokenRequest, RemainingGateways};
+use ureq::http::Method;
 use wire::SiteId;
 use wire::transport::GatewayId;
 
@@ -40,11 +41,14 @@ enum Action {
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     match &args.action {
         Action::Add { site, name, invite } => {
-            invite.run("/gateway-tokens", json!({ "site": site, "name": name }))
+            let request =
+                GatewayTokenRequest { site: site.clone(), name: name.clone(), options: invite.options() };
+            invite.run("/gateway-tokens", &request)
         }
         Action::Revoke { site, name, common } => common.run(|hub| {
             let GatewayId { site, name } = GatewayId::new(SiteId::new(site)?, name)?;
-            let answer = hub.delete(&format!("/gateways/{site}/{name}"))?;
+            let path = format!("/gateways/{site}/{name}");
+            let answer = hub.call::<RemainingGateways>(Method::DELETE, &path, None::<&()>)?;
             Ok((
                 answer,
                 format!(

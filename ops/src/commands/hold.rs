@@ -72,8 +72,10 @@ impl HoldArgs {
                 let (from, to, until) = self.times(&clock)?;
                 let request = json!({
                     "cameras": self.cameras, "from_us": from, "to_us": to, "until_us": until, "reason": self.reason,
+                    "by": self.common.user(), "dry_run": self.common.dry_run,
                 });
-                let mut answer = self.common.post_to(&format!("/sites/{}/holds", self.site), request)?;
+                let mut answer =
+                    self.common.target.open()?.post(&format!("/sites/{}/holds", self.site), &request)?;
                 if self.common.json {
                     answer["ok"] = json!(true);
                     print_json(&answer)?;
@@ -131,7 +133,10 @@ impl ListHoldsArgs {
 
 impl ReleaseArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
-        self.common.send_to(&format!("/sites/{}/holds/{}/release", self.site, self.hold), json!({}))
+        let request = json!({ "by": self.common.user(), "dry_run": self.common.dry_run });
+        let path = format!("/sites/{}/holds/{}/release", self.site, self.hold);
+        let answer = self.common.post_to::<Value>(&path, &request);
+        self.common.report(answer, |done| done["message"].as_str().unwrap_or_default())
     }
 }
 

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use anyhow::Context;
-use serde_json::{Value, json};
+use api::joining::{CreatedJoinToken, JoinTokenOptions};
+use serde::Serialize;
+use ureq::http::Method;
 
 use super::account::CommonArgs;
 use crate::duration;
@@ -21,22 +22,23 @@ pub(super) struct InviteArgs {
 }
 
 impl InviteArgs {
+    pub(super) fn options(&self) -> JoinTokenOptions {
+        JoinTokenOptions { valid_s: Some(self.valid.as_secs()), url: self.url.clone() }
+    }
+
     /// Only the command goes to standard output, so that scripts can pass it on.
-    pub(super) fn run(&self, path: &str, mut request: Value) -> anyhow::Result<bool> {
-        (request["valid_s"], request["url"]) = (json!(self.valid.as_secs()), json!(self.url));
+    pub(super) fn run(&self, path: &str, request: &impl Serialize) -> anyhow::Result<bool> {
         self.common.run(|hub| {
-            let answer = hub.post(path, &request)?;
-            let command = answer["command"].as_str().with_context(|| hub.unexpected("no command"))?;
-            let expires =
-                jiff::Timestamp::from_microsecond(answer["expires_us"].as_i64().unwrap_or_default())?;
-            if let Some(message) = answer["message"].as_str().filter(|message| !message.is_empty()) {
-                eprintln!("{message}");
+            let answer = hub.call::<CreatedJoinToken>(Method::POST, path, Some(request))?;
+            let expires = jiff::Timestamp::from_microsecond(answer.expires_us)?;
+            if !answer.message.is_empty() {
+                eprintln!("{}", answer.message);
             }
             eprintln!(
                 "Run this as root on the new machine. It works once, until {}:",
                 expires.strftime("%F %R UTC")
             );
-            let line = format!("{command}\n");
+            let line = format!("{}\n", answer.command);
             Ok((answer, line))
         })
     }

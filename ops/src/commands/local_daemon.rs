@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use dc_hub::config::defaults::{CA, HUB_HTTP_LISTEN};
 use dc_hub::joining::NodeAddress;
 use enroll::install::PACKAGE_FOLDER;
-use serde_json::Value;
+use serde::Deserialize;
 use service::config::loader;
 use site_agent::config::defaults::SITE_HTTP_LISTEN;
 
@@ -18,18 +18,51 @@ pub(super) struct LocalDaemon {
     pub ca: Option<PathBuf>,
 }
 
+/// The keys of a daemon's configuration that tell where its API is.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Config {
+    http: Http,
+    identity: Identity,
+    hub: Node,
+    control: Control,
+}
+
+#[derive(Default, Deserialize)]
+struct Http {
+    listen: Option<String>,
+    certificate: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+struct Identity {
+    ca: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+struct Node {
+    name: Option<String>,
+    address: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+struct Control {
+    #[serde(default)]
+    member: Vec<Node>,
+}
+
 /// `None` if there is no configuration that this user can read.
 pub(super) fn find() -> Option<LocalDaemon> {
     let folder = Path::new(PACKAGE_FOLDER);
     [("hub.toml", HUB_HTTP_LISTEN), ("site.toml", SITE_HTTP_LISTEN)].into_iter().find_map(
         |(name, default)| {
-            let config = loader::load::<Value>(&folder.join(name), loader::environment()).value?;
-            let mut listen = input::address::socket(config["http"]["listen"].as_str().unwrap_or(default))?;
+            let config = loader::load::<Config>(&folder.join(name), std::iter::empty()).value?;
+            let mut listen = input::address::socket(config.http.listen.as_deref().unwrap_or(default))?;
             if listen.ip().is_unspecified() {
                 listen.set_ip(Ipv4Addr::LOCALHOST.into());
             }
-            let is_https = config["http"]["certificate"].is_string();
-            let ca = is_https.then(|| folder.join(config["identity"]["ca"].as_str().unwrap_or(CA)));
+            let is_https = config.http.certificate.is_some();
+            let ca = is_https.then(|| folder.join(config.identity.ca.as_deref().unwrap_or(CA)));
             let public = own_address(&config).filter(|_| is_https);
             let public_url =
                 public.map(|own| format!("https://{}", NodeAddress { port: listen.port(), ..own }));
@@ -42,7 +75,7 @@ pub(super) fn find() -> Option<LocalDaemon> {
     )
 }
 
-fn own_address(config: &Value) -> Option<NodeAddress> {
-    let mut members = config["control"]["member"].as_array()?.iter();
-    members.find(|member| member["name"] == config["hub"]["name"])?["address"].as_str()?.parse().ok()
+fn own_address(config: &Config) -> Option<NodeAddress> {
+    let mut members = config.control.member.iter();
+    members.find(|member| member.name == config.hub.name)?.address.as_ref()?.parse().ok()
 }

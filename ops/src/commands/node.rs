@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 
 use anyhow::Context;
-use serde_json::json;
+use api::control::{ControlLogBackup, NodeRequest, NodeRequestBody, NodeRequestOutcome};
+use api::joining::NodeTokenRequest;
 use service::private_file;
 
 use super::invite::InviteArgs;
@@ -98,46 +99,39 @@ struct Revoke {
 }
 
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    match &args.what {
-        NodeCommand::Invite(Invite { name, address, witness, invite }) => {
-            invite.run("/node-tokens", json!({ "name": name, "address": address, "witness": witness }))
-        }
-        NodeCommand::Add(add) => {
-            let (name, address) = add
-                .node
+    match args.what.clone() {
+        NodeCommand::Invite(Invite { name, address, witness, invite }) => invite
+            .run("/node-tokens", &NodeTokenRequest { name, address, witness, options: invite.options() }),
+        NodeCommand::Add(Add { node, id, witness, two_voters, common }) => {
+            let (name, address) = node
                 .split_once('=')
-                .with_context(|| format!("`{}` has no address: write NAME=HOST:PORT", add.node))?;
-            let request = json!({
-                "action": "add", "node": add.id, "name": name, "address": address,
-                "witness": add.witness, "two_voters": add.two_voters,
-            });
-            add.common.send_to("/nodes", request)
+                .with_context(|| format!("`{node}` has no address: write NAME=HOST:PORT"))?;
+            let request = NodeRequest::Add { node: id, name: name.into(), address: address.into(), witness };
+            ask(&common, request, two_voters)
         }
-        NodeCommand::Remove(remove) => {
-            let request = json!({
-                "action": "remove", "name": remove.name, "lost": remove.lost, "two_voters": remove.two_voters,
-            });
-            remove.common.send_to("/nodes", request)
+        NodeCommand::Remove(Remove { name, lost, two_voters, common }) => {
+            ask(&common, NodeRequest::Remove { name, lost }, two_voters)
         }
         NodeCommand::Backup(backup) => backup.save().map(|()| true),
-        NodeCommand::Revoke(revoke) => {
-            let request = json!({ "action": "revoke", "name": revoke.name, "lost": revoke.lost });
-            revoke.common.send_to("/nodes", request)
+        NodeCommand::Revoke(Revoke { name, lost, common }) => {
+            ask(&common, NodeRequest::Revoke { name, lost }, false)
         }
     }
+}
+
+fn ask(common: &RequestArgs, request: NodeRequest, two_voters: bool) -> anyhow::Result<bool> {
+    let body = NodeRequestBody { request, by: common.user(), two_voters, dry_run: common.dry_run };
+    common.report(common.post_to::<NodeRequestOutcome>("/nodes", &body), |done| &done.message)
 }
 
 impl Backup {
     /// Replaces the file atomically, since backups usually overwrite the previous one.
     fn save(&self) -> anyhow::Result<()> {
-        let export = self.target.open()?.get("/control/export")?;
-        let sites = export["state"]["sites"].as_object().context("unexpected answer from the hub")?.len();
+        let export = self.target.open()?.fetch::<ControlLogBackup>("/control/export")?.value;
         let text = serde_json::to_vec_pretty(&export)?;
         private_file::replace(&self.file, &text).with_context(|| format!("write {}", self.file.display()))?;
-        super::print(&format!(
-            "{}: saved the state of {sites} sites at Raft index {}\n",
-            self.file.display(),
-            export["state"]["at"]["index"]
-        ))
+        let (file, sites) = (self.file.display(), export.state.sites.len());
+        let index = export.state.at.as_ref().map_or("null".to_owned(), |at| at.index.to_string());
+        super::print(&format!("{file}: saved the state of {sites} sites at Raft index {index}\n"))
     }
 }

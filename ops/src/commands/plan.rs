@@ -1,6 +1,6 @@
 //! `holdfast plan`: whether every site has a standby, also after the loss of hub nodes.
 
-use serde_json::Value;
+use api::control::{CapacityPlan, LossCase};
 
 use super::table::{Table, Tone, cell, number};
 use super::target::TargetArgs;
@@ -25,50 +25,41 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 }
 
 fn show(args: &Args) -> anyhow::Result<bool> {
-    let plan = args.target.open()?.get(&format!("/plan?lose={}", args.lose))?;
+    let plan = args.target.open()?.fetch::<CapacityPlan>(&format!("/plan?lose={}", args.lose))?.value;
     if args.json {
         print_json(&plan)?;
     } else {
         print(&describe(&plan, colours()))?;
     }
-    Ok(plan["ok"] == true)
+    Ok(plan.ok)
 }
 
-fn describe(plan: &Value, colours: bool) -> String {
+fn describe(plan: &CapacityPlan, colours: bool) -> String {
     let headings = ["NODE", ">MAX STREAMS", ">RESERVED", ">RECORDING", ">MAX MBIT/S", ">RESERVED MBIT/S"];
     let mut hosts = Table::with_heading(&headings);
-    for (name, host) in plan["hosts"].as_object().into_iter().flatten() {
-        let streams = |of: &str| number(host[of]["streams"].as_u64().unwrap_or(0));
-        let mbit = |of: &str| number(host[of]["rate_bps"].as_u64().unwrap_or(0) / 1_000_000);
-        let figures = [
-            streams("capacity"),
-            streams("reserved"),
-            streams("at_work"),
-            mbit("capacity"),
-            mbit("reserved"),
-        ];
-        hosts.row([cell(name)].into_iter().chain(figures));
+    for (name, host) in &plan.hosts {
+        let streams = [&host.capacity, &host.reserved, &host.at_work].map(|load| u64::from(load.streams));
+        let mbit = [&host.capacity, &host.reserved].map(|load| load.rate_bps / 1_000_000);
+        hosts.row([cell(name)].into_iter().chain(streams.into_iter().chain(mbit).map(number)));
     }
     let mut text = hosts.render(colours);
-    for case in plan["cases"].as_array().into_iter().flatten() {
+    for case in &plan.cases {
         text += &format!("{}\n", self::case(case, colours));
     }
-    if plan["cases"].as_array().is_none_or(Vec::is_empty) {
+    if plan.cases.is_empty() {
         text += "the hub has fewer nodes than --lose\n";
     }
-    for (camera, says) in plan["not_protected"].as_object().into_iter().flatten() {
-        let line = format!("camera {camera} is {}", says.as_str().unwrap_or("NOT protected"));
+    for (camera, says) in &plan.not_protected {
+        let line = format!("camera {camera} is {says}");
         text += &format!("{}\n", Tone::Bad.paint(&crate::client::clean(&line), colours));
     }
     text
 }
 
-fn case(case: &Value, colours: bool) -> String {
-    let lost: Vec<&str> = case["lost"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+fn case(case: &LossCase, colours: bool) -> String {
+    let (lost, placed, unplaced) = (&case.lost, case.placed.len(), &case.unplaced);
     let lost =
         if lost.is_empty() { "with all nodes".to_owned() } else { format!("without {}", lost.join(" and ")) };
-    let unplaced = case["unplaced"].as_object().cloned().unwrap_or_default();
-    let placed = case["placed"].as_object().map_or(0, serde_json::Map::len);
     if unplaced.is_empty() {
         return Tone::Good.paint(&format!("{lost}: all {placed} sites have a standby"), colours);
     }
@@ -77,9 +68,7 @@ fn case(case: &Value, colours: bool) -> String {
         colours,
     );
     for (site, reasons) in unplaced.iter().take(LISTED_MAX) {
-        let reasons = reasons.as_object().into_iter().flatten();
-        let reasons: Vec<String> =
-            reasons.map(|(host, why)| format!("{host}: {}", why.as_str().unwrap_or("?"))).collect();
+        let reasons: Vec<String> = reasons.iter().map(|(host, why)| format!("{host}: {why}")).collect();
         let reasons = match reasons.is_empty() {
             true => "no other node can be its standby".to_owned(),
             false => reasons.join("; "),
@@ -107,7 +96,7 @@ mod tests {
             "ok": false, "lose": 1,
             "hosts": { "hub-1": {
                 "capacity": { "streams": 8, "rate_bps": 40_000_000 }, "reserved": { "streams": 4, "rate_bps": 16_000_000 },
-                "at_work": { "streams": 0, "rate_bps": 0 },
+                "at_work": { "streams": 0, "rate_bps": 0 }, "domain": "a", "draining": false,
             } },
             "cases": [
                 { "lost": ["hub-2"], "placed": { "shop-1": "hub-1" }, "unplaced": { "shop-2": { "hub-1": "it has no free capacity" } } },
@@ -115,7 +104,7 @@ mod tests {
             ],
             "not_protected": { "shop-1/till-1": "NOT protected: the camera rejects the username or password" },
         });
-        let text = describe(&plan, false);
+        let text = describe(&serde_json::from_value(plan).unwrap(), false);
         assert!(text.contains("hub-1"), "{text}");
         assert!(
             text.contains(
@@ -135,9 +124,10 @@ mod tests {
     #[test]
     fn a_hub_of_one_node_explains_missing_standbys() {
         let plan = json!({
-            "ok": false, "hosts": {}, "cases": [{ "lost": ["hub-1"], "placed": {}, "unplaced": { "shop-1": {} } }],
+            "ok": false, "lose": 1, "hosts": {},
+            "cases": [{ "lost": ["hub-1"], "placed": {}, "unplaced": { "shop-1": {} } }],
         });
-        let text = describe(&plan, false);
+        let text = describe(&serde_json::from_value(plan).unwrap(), false);
         assert!(text.contains("\n  shop-1: no other node can be its standby\n"), "{text}");
     }
 }

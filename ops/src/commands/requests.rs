@@ -4,11 +4,15 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use api::control::{ControlState, DeletionBody, HostName, RequestOutcome, SiteRequest, SiteRequestBody};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use service::compat::Release;
+use ureq::http::Method;
 
 use super::target::TargetArgs;
-use super::{finish, print, print_json};
+use super::{finish, print, print_result};
+use crate::client::Verbatim;
 use crate::duration;
 
 /// Options of every such command.
@@ -129,32 +133,36 @@ enum Switch {
 
 impl FailoverArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
-        self.common.ask(&self.site, json!({ "action": "failover", "to": self.to, "reason": self.reason }))
+        let request =
+            SiteRequest::Failover { to: self.to.clone().map(HostName), reason: self.reason.clone() };
+        self.common.ask(&self.site, request)
     }
 }
 
 impl FailbackArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
-        self.common.ask(&self.site, json!({ "action": "failback" }))
+        self.common.ask(&self.site, SiteRequest::Failback)
     }
 }
 
 impl RelocateArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
-        self.common.ask(&self.site, json!({ "action": "relocate", "to": self.to, "reason": self.reason }))
+        let request = SiteRequest::Relocate { to: HostName(self.to.clone()), reason: self.reason.clone() };
+        self.common.ask(&self.site, request)
     }
 }
 
 impl PreferArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
-        self.common.ask(&self.site, json!({ "action": "prefer", "hosts": self.hosts }))
+        let hosts = self.hosts.iter().cloned().map(HostName).collect();
+        self.common.ask(&self.site, SiteRequest::Prefer { hosts })
     }
 }
 
 impl RevokeArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         match self.is_for_ever() {
-            Ok(for_ever) => self.common.ask(&self.site, json!({ "action": "revoke", "for_ever": for_ever })),
+            Ok(for_ever) => self.common.ask(&self.site, SiteRequest::Revoke { for_ever }),
             failed => finish(self.common.json, failed),
         }
     }
@@ -169,45 +177,54 @@ impl RevokeArgs {
 
 impl ResumeDeletionArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
-        self.common.send_to("/resume-deletion", json!({}))
+        let body = DeletionBody { by: self.common.user(), dry_run: self.common.dry_run };
+        self.common
+            .report(self.common.post_to::<RequestOutcome>("/resume-deletion", &body), |done| &done.message)
     }
 }
 
+/// What `holdfast maintenance --json` prints.
+#[derive(Serialize)]
+struct Maintained {
+    sites: Vec<MaintainedSite>,
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum MaintainedSite {
+    Done { site: String, ok: bool, message: String, says: String },
+    Failed { site: String, ok: bool, error: String },
+}
+
 impl MaintenanceArgs {
-    /// Sends one request per site; a refusal doesn't affect the other sites.
     pub fn run(&self) -> anyhow::Result<bool> {
+        finish(self.common.json, self.ask_each())
+    }
+
+    /// Sends one request per site; a refusal doesn't affect the other sites.
+    fn ask_each(&self) -> anyhow::Result<bool> {
         let common = &self.common;
         let for_s = (self.switch == Switch::On).then_some(self.length.as_secs());
-        let request = json!({ "action": "maintenance", "for_s": for_s });
-        finish(
-            common.json,
-            (|| {
-                let sites = if self.all { common.sites()? } else { self.sites.clone() };
-                let mut answers = Vec::new();
-                let mut ok = true;
-                for site in &sites {
-                    match common.post(site, request.clone()) {
-                        Ok(answer) => {
-                            common.say(&answer)?;
-                            let message = &answer["message"];
-                            answers.push(
-                                json!({ "site": site, "ok": true, "message": message, "says": message }),
-                            );
-                        }
-                        Err(error) => {
-                            ok = false;
-                            let error = wire::text::format_error_chain(&*error);
-                            eprintln!("{site}: {error}");
-                            answers.push(json!({ "site": site, "ok": false, "error": error }));
-                        }
-                    }
+        let (mut sites, mut ok) = (Vec::new(), true);
+        for site in if self.all { common.sites()? } else { self.sites.clone() } {
+            match common.post(&site, SiteRequest::Maintenance { for_s }) {
+                Ok(answer) => {
+                    let message = answer.typed.message;
+                    common.say(&message)?;
+                    sites.push(MaintainedSite::Done { site, ok: true, says: message.clone(), message });
                 }
-                if common.json {
-                    print_json(&json!({ "ok": ok, "sites": answers }))?;
+                Err(error) => {
+                    ok = false;
+                    let error = wire::text::format_error_chain(&*error);
+                    eprintln!("{site}: {error}");
+                    sites.push(MaintainedSite::Failed { site, ok, error });
                 }
-                Ok(ok)
-            })(),
-        )
+            }
+        }
+        if common.json {
+            print_result(ok, &Maintained { sites })?;
+        }
+        Ok(ok)
     }
 }
 
@@ -216,49 +233,46 @@ impl RequestArgs {
         self.by.clone().unwrap_or_else(login)
     }
 
-    pub(super) fn ask(&self, site: &str, request: Value) -> anyhow::Result<bool> {
-        self.send_to(&format!("/sites/{site}/actions"), request)
+    pub(super) fn ask(&self, site: &str, request: SiteRequest) -> anyhow::Result<bool> {
+        self.report(self.post(site, request), |done| &done.message)
     }
 
-    /// Sends the request and prints the answer.
-    pub(super) fn send_to(&self, path: &str, request: Value) -> anyhow::Result<bool> {
-        finish(
-            self.json,
-            (|| {
-                let mut answer = self.post_to(path, request)?;
-                if self.json {
-                    answer["ok"] = json!(true);
-                    print_json(&answer)?;
-                } else {
-                    self.say(&answer)?;
-                }
-                Ok(true)
-            })(),
-        )
+    /// Prints the answer or the failure.
+    pub(super) fn report<T>(
+        &self,
+        answer: anyhow::Result<Verbatim<T>>,
+        message: impl Fn(&T) -> &str,
+    ) -> anyhow::Result<bool> {
+        let printed = answer.and_then(|answer| match self.json {
+            true => print_result(true, &answer),
+            false => self.say(message(&answer)),
+        });
+        finish(self.json, printed.map(|()| true))
     }
 
-    fn post(&self, site: &str, request: Value) -> anyhow::Result<Value> {
-        self.post_to(&format!("/sites/{site}/actions"), request)
+    fn post(&self, site: &str, request: SiteRequest) -> anyhow::Result<Verbatim<RequestOutcome>> {
+        let body = SiteRequestBody { request, by: self.user(), dry_run: self.dry_run };
+        self.post_to(&format!("/sites/{site}/actions"), &body)
     }
 
-    /// Sends the request with the user's name.
-    pub(super) fn post_to(&self, path: &str, mut request: Value) -> anyhow::Result<Value> {
-        request["by"] = json!(self.user());
-        request["dry_run"] = json!(self.dry_run);
-        self.target.open()?.post(path, &request)
+    pub(super) fn post_to<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+    ) -> anyhow::Result<Verbatim<T>> {
+        self.target.open()?.call(Method::POST, path, Some(body))
     }
 
-    fn say(&self, answer: &Value) -> anyhow::Result<()> {
+    fn say(&self, message: &str) -> anyhow::Result<()> {
         if self.json {
             return Ok(());
         }
-        print(&format!("{}\n", crate::client::clean(answer["message"].as_str().unwrap_or_default())))
+        print(&format!("{}\n", crate::client::clean(message)))
     }
 
     fn sites(&self) -> anyhow::Result<Vec<String>> {
-        let control = self.target.open()?.get("/control")?;
-        let sites = control["sites"].as_object().into_iter().flatten();
-        Ok(sites.filter(|(_, known)| known["revoked"] != true).map(|(site, _)| site.clone()).collect())
+        let sites = self.target.open()?.fetch::<ControlState>("/control")?.value.typed.sites;
+        Ok(sites.into_iter().filter(|(_, known)| !known.revoked).map(|(site, _)| site).collect())
     }
 }
 

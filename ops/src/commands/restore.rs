@@ -2,16 +2,15 @@
 
 use std::time::Duration;
 
-use anyhow::Context;
-use serde_json::{Value, json};
-use wire::UnixMicros;
+use api::control::{ControlState, RestoreApproval, SiteRequest};
+use serde::Serialize;
 
 use super::requests::RequestArgs;
 use super::table::{Table, cell};
 use super::target::TargetArgs;
 use super::time::Clock;
-use super::{colours, finish, print, print_json};
-use crate::duration;
+use super::{colours, finish, print, print_result};
+use crate::{compat, duration};
 
 /// Arguments of `holdfast restore`.
 #[derive(clap::Args, Clone, Debug)]
@@ -63,46 +62,56 @@ struct List {
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     match &args.what {
         RestoreCommand::Allow(allow) => {
-            let request = json!({ "action": "allow-restore", "for_s": allow.length.as_secs() });
-            allow.common.ask(&allow.site, request)
+            allow.common.ask(&allow.site, SiteRequest::AllowRestore { for_s: allow.length.as_secs() })
         }
-        RestoreCommand::End(end) => end.common.ask(&end.site, json!({ "action": "end-restore" })),
+        RestoreCommand::End(end) => end.common.ask(&end.site, SiteRequest::EndRestore),
         RestoreCommand::List(list) => finish(list.json, list.run()),
     }
+}
+
+/// What `holdfast restore list --json` prints.
+#[derive(Serialize)]
+struct Listed {
+    restore: Vec<ListedSite>,
+}
+
+#[derive(Serialize)]
+struct ListedSite {
+    site: String,
+    allowed: Option<RestoreApproval>,
+    asks: bool,
 }
 
 impl List {
     fn run(&self) -> anyhow::Result<bool> {
         let hub = self.target.open()?;
-        let (control, status) = (hub.get("/control")?, hub.get("/status")?);
-        let sites = control["sites"].as_object().with_context(|| hub.unexpected("no list of sites"))?;
-        let asks = |site: &str| status["sites"][site]["needs_restore_approval"] == true;
-        let listed = sites.iter().filter(|(site, known)| !known["restore"].is_null() || asks(site));
-        let listed: Vec<Value> = listed
-            .map(|(site, known)| json!({ "site": site, "allowed": known["restore"], "asks": asks(site) }))
-            .collect();
+        let sites = hub.fetch::<ControlState>("/control")?.value.typed.sites;
+        let links = compat::site_links(&hub.get("/status")?);
+        let listed = sites.into_iter().map(|(site, known)| {
+            let asks = links.get(&site).is_some_and(|link| link.needs_restore_approval);
+            ListedSite { site, allowed: known.restore, asks }
+        });
+        let restore: Vec<_> = listed.filter(|one| one.allowed.is_some() || one.asks).collect();
         match self.json {
-            true => print_json(&json!({ "ok": true, "restore": listed }))?,
-            false => print(&describe(&listed, &Clock::system()))?,
+            true => print_result(true, &Listed { restore })?,
+            false => print(&describe(&restore, &Clock::system()))?,
         }
         Ok(true)
     }
 }
 
-fn describe(listed: &[Value], clock: &Clock) -> String {
+fn describe(listed: &[ListedSite], clock: &Clock) -> String {
     if listed.is_empty() {
         return "No site is allowed to restore footage, and none requests it.\n".to_owned();
     }
     let mut table = Table::with_heading(&["SITE", "ALLOWED UNTIL", "BY", "REQUESTED"]);
-    for one in listed {
-        let until = one["allowed"]["until"].as_i64().map(UnixMicros);
-        let until = until.map_or("–".to_owned(), |until| match until <= clock.now {
-            true => format!("{} (expired)", clock.full(until)),
-            false => clock.full(until),
+    for ListedSite { site, allowed, asks } in listed {
+        let until = allowed.as_ref().map_or("–".to_owned(), |allowed| match allowed.until <= clock.now {
+            true => format!("{} (expired)", clock.full(allowed.until)),
+            false => clock.full(allowed.until),
         });
-        let text = |value: &Value| value.as_str().unwrap_or("–").to_owned();
-        let asks = if one["asks"] == true { "yes" } else { "no" };
-        table.row([cell(text(&one["site"])), cell(until), cell(text(&one["allowed"]["by"])), cell(asks)]);
+        let by = allowed.as_ref().map_or("–", |allowed| &allowed.by);
+        table.row([cell(site), cell(until), cell(by), cell(if *asks { "yes" } else { "no" })]);
     }
     table.render(colours())
 }
@@ -114,10 +123,14 @@ mod tests {
     #[test]
     fn shows_approved_and_requested_restores() {
         let clock = Clock::system();
-        let allowed = json!({ "until": (clock.now + Duration::from_secs(60)).0, "by": "ada" });
+        let allowed = RestoreApproval {
+            until: clock.now + Duration::from_secs(60),
+            by: "ada".into(),
+            certificate: clock.now,
+        };
         let listed = [
-            json!({ "site": "shop-1", "allowed": allowed, "asks": false }),
-            json!({ "site": "shop-2", "allowed": null, "asks": true }),
+            ListedSite { site: "shop-1".into(), allowed: Some(allowed), asks: false },
+            ListedSite { site: "shop-2".into(), allowed: None, asks: true },
         ];
         let text = describe(&listed, &clock);
         let line = |site: &str| text.lines().find(|line| line.contains(site)).unwrap().to_owned();

@@ -1,6 +1,9 @@
 //! `holdfast site add`, `replace`, `cancel`, `allow` and `remove`.
 
-use serde_json::{Value, json};
+use api::control::SiteRequest;
+use api::joining::{CameraNetworks, SiteTokenRequest};
+use serde::de::IgnoredAny;
+use ureq::http::Method;
 use wire::SiteId;
 
 use super::account::CommonArgs;
@@ -84,34 +87,45 @@ struct Remove {
 /// `holdfast site`
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     match &args.action {
-        Action::Add(machine) => machine.invite(json!({})),
+        Action::Add(machine) => machine.invite.run("/join-tokens", &machine.request()),
         Action::Replace { stolen, with_footage, machine } => {
-            machine.invite(json!({ "replace": true, "stolen": stolen, "restore": with_footage }))
+            let request = SiteTokenRequest {
+                replace: true,
+                stolen: *stolen,
+                restore: *with_footage,
+                ..machine.request()
+            };
+            machine.invite.run("/join-tokens", &request)
         }
         Action::Cancel { site, common } => common.run(|hub| {
-            hub.delete(&format!("/join-tokens/{}", SiteId::new(site)?))?;
-            Ok((json!({}), format!("The join token for {site} is cancelled.\n")))
+            let path = format!("/join-tokens/{}", SiteId::new(site)?);
+            hub.call::<IgnoredAny>(Method::DELETE, &path, None::<&()>)?;
+            Ok(((), format!("The join token for {site} is cancelled.\n")))
         }),
         Action::Allow { site, ranges, common, .. } => common.run(|hub| {
-            let answer =
-                hub.put(&format!("/camera-networks/{}", SiteId::new(site)?), &json!({ "networks": ranges }))?;
-            let ranges: Vec<String> =
-                serde_json::from_value(answer["networks"].clone()).unwrap_or_else(|_| ranges.clone());
-            let ranges = if ranges.is_empty() { "none".to_owned() } else { ranges.join(", ") };
+            let path = format!("/camera-networks/{}", SiteId::new(site)?);
+            let request = CameraNetworks { networks: ranges.clone() };
+            let answer = hub.call::<CameraNetworks>(Method::PUT, &path, Some(&request))?;
+            let ranges =
+                if answer.networks.is_empty() { "none".to_owned() } else { answer.networks.join(", ") };
             Ok((answer, format!("Camera networks of {site}, besides those in hub.toml: {ranges}\n")))
         }),
-        Action::Remove(remove) => {
-            let request = json!({ "action": "remove", "reason": remove.reason, "running": remove.running });
-            remove.common.ask(&remove.site, request)
+        Action::Remove(Remove { site, reason, running, common }) => {
+            common.ask(site, SiteRequest::Remove { reason: reason.clone(), running: *running })
         }
     }
 }
 
 impl NewMachine {
-    fn invite(&self, mut request: Value) -> anyhow::Result<bool> {
-        request["site"] = json!(self.site);
-        request["camera_networks"] = json!(self.cameras);
-        request["https_names"] = json!(self.https_name);
-        self.invite.run("/join-tokens", request)
+    fn request(&self) -> SiteTokenRequest {
+        SiteTokenRequest {
+            site: self.site.clone(),
+            camera_networks: self.cameras.clone(),
+            https_names: self.https_name.clone(),
+            replace: false,
+            stolen: false,
+            restore: false,
+            options: self.invite.options(),
+        }
     }
 }

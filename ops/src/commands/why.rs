@@ -2,16 +2,19 @@
 
 use std::fmt::Write;
 
-use anyhow::Context;
-use api::status::{CameraRecording, CurrentRecorder, GatewayStatus, SiteRecording, StandbyCamera};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use api::control::{
+    AuthorityState, ColocatedRecording, GatewayTestimony, RecorderResponse, SiteExplanation, SiteRecord,
+    SiteVerdict, StandbyMode, Tier,
+};
+use api::status::{CameraRecording, CurrentRecorder, SiteRecording, SiteRemoval};
+use serde::Serialize;
 use wire::UnixMicros;
 
 use super::target::TargetArgs;
 use super::time::Clock;
-use super::{finish, human, print, print_json};
+use super::{finish, human, print, print_result};
 use super::{protection, recording};
+use crate::client::Verbatim;
 
 /// Arguments of `holdfast why`.
 #[derive(clap::Args, Clone, Debug)]
@@ -30,81 +33,74 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     finish(args.json, show(args))
 }
 
+#[derive(Serialize)]
+struct ForScripts<'a> {
+    #[serde(flatten)]
+    answer: &'a Verbatim<SiteExplanation>,
+    cameras: Vec<recording::ScriptCamera>,
+}
+
 fn show(args: &Args) -> anyhow::Result<bool> {
-    let target = args.target.open()?;
-    let response = target.ask(&format!("/sites/{}/why", args.site))?;
-    let mut answer = response.value;
-    let recording = SiteRecording::deserialize(&answer["recording"]);
-    let recording = recording.with_context(|| target.unexpected("no recording state"))?;
+    let response = args.target.open()?.fetch::<SiteExplanation>(&format!("/sites/{}/why", args.site))?;
+    let answer = &response.value;
     if args.json {
-        answer["ok"] = json!(true);
-        answer["cameras"] = json!(recording::for_scripts(recording));
-        print_json(&answer)?;
+        print_result(
+            true,
+            &ForScripts { answer, cameras: recording::for_scripts(answer.recording.clone()) },
+        )?;
     } else {
-        let clock = Clock::system().at(response.now);
-        print(&crate::client::clean_lines(&describe(&answer, &recording, &clock)))?;
+        print(&crate::client::clean_lines(&describe(answer, &Clock::system().at(response.now))))?;
     }
     Ok(true)
 }
 
 /// The text output: first who records, then why.
-fn describe(answer: &Value, recording: &SiteRecording, clock: &Clock) -> String {
-    let known = &answer["known"];
-    let site = text(&answer["site"]);
-    let ago = |at: &Value| human::duration(clock.now.since(UnixMicros(at.as_i64().unwrap_or_default())));
-    if let Some(removed) = known["removed"].as_object() {
-        let (at, by, reason) = (ago(&removed["at"]), text(&removed["by"]), text(&removed["reason"]));
+fn describe(answer: &SiteExplanation, clock: &Clock) -> String {
+    let SiteExplanation { site, known, .. } = answer;
+    let ago = |at: UnixMicros| human::duration(clock.now.since(at));
+    if let Some(SiteRemoval { at, by, reason }) = &known.removed {
+        let at = ago(*at);
         return format!(
             "{site}: removed {at} ago by {by} ({reason}); its footage is kept, and a new certificate puts it back into service\n"
         );
     }
-    let mut out = headline(site, recording, clock);
+    let mut out = headline(site, &answer.recording, clock);
+    let (generation, n) = (known.epoch.generation.count, known.epoch.n);
     // Writing to a string can't fail.
-    let _ = writeln!(out, "in charge: {}, epoch {}", authority(&known["life"]), epoch(&known["epoch"]));
-    let _ = writeln!(out, "decided by: {}", text(&answer["quorum"]));
+    let _ = writeln!(out, "in charge: {}, epoch {generation}.{n}", authority(&known.life));
+    let _ = writeln!(out, "decided by: {}", answer.quorum);
     // The site's last certificate was revoked, and it has not connected with a new one.
-    if known["revoked_until"].as_i64().is_some_and(|until| known["certificate"].as_i64() <= Some(until)) {
+    if known.revoked_until.is_some_and(|until| known.certificate <= until) {
         out += "the site's machine is revoked: the next one needs a new certificate, see `holdfast init`\n";
     }
     let _ = writeln!(out, "next standby: {}", next_standby(known));
-    for host in known["neighbours"].as_array().into_iter().flatten().map(text) {
-        let _ = writeln!(out, "colocated recorder {host}: {}", colocated_text(&answer["beside"][host], ago));
-        let doubted = known["no_footage_from"].as_array().into_iter().flatten().any(|other| other == host);
-        if doubted {
+    for host in &known.neighbours {
+        let _ = writeln!(out, "colocated recorder {host}: {}", colocated_text(answer.beside.get(host), ago));
+        if known.no_footage_from.contains(host) {
             out += "  no footage arrives from it, so its heartbeats are ignored: check that machine\n";
         }
     }
-    for (camera, known) in answer["standby_cameras"].as_object().into_iter().flatten() {
-        if let Ok(known) = StandbyCamera::deserialize(known) {
-            let _ = writeln!(out, "  {camera}: {}", protection::describe(&known, clock));
-        }
+    for (camera, known) in &answer.standby_cameras {
+        let _ = writeln!(out, "  {camera}: {}", protection::describe(known, clock));
     }
     out += &gateways(answer, clock);
-    let verdict = &answer["verdict"];
-    if let Some(line) = verdict["telling"]["line"].as_str() {
-        let holder = text(&verdict["telling"]["facts"]["holder"]);
-        let _ = writeln!(out, "heartbeats: {} (for {})", heartbeats(line, holder), ago(&verdict["since_us"]));
+    if let Some(verdict) = &answer.verdict {
+        let heard = heartbeats(&verdict.telling.line, &verdict.telling.facts.holder);
+        let _ = writeln!(out, "heartbeats: {heard} (for {})", ago(verdict.since_us));
     }
-    for witness in answer["witnesses"].as_array().into_iter().flatten() {
+    for witness in &answer.witnesses {
         let _ = writeln!(out, "{}", testimony(witness));
     }
-    if answer["frozen"] == true {
+    if answer.frozen {
         out += "failover is frozen: too many sites became unreachable at once; check the network first\n";
     }
-    if let Some(order) = known["drill"]["order"].as_object() {
-        let shadow = if order["shadow"] == true { ", simulated only" } else { "" };
-        let _ = writeln!(
-            out,
-            "drill running: {}{shadow}, requested by {}",
-            text(&order["kind"]),
-            text(&order["by"])
-        );
+    if let Some(order) = known.drill.as_ref().map(|drill| &drill.order) {
+        let shadow = if order.shadow { ", simulated only" } else { "" };
+        let _ = writeln!(out, "drill running: {}{shadow}, requested by {}", order.kind, order.by);
     }
-    let steps = answer["evidence"].as_array().into_iter().flatten();
-    for (number, step) in steps.enumerate() {
-        let at = UnixMicros(step["at_us"].as_i64().unwrap_or_default());
+    for (number, step) in answer.evidence.iter().enumerate() {
         let heading = if number == 0 { "what happened:\n" } else { "" };
-        let _ = writeln!(out, "{heading}  {}  {}", clock.short(at), text(&step["text"]));
+        let _ = writeln!(out, "{heading}  {}  {}", clock.short(step.at_us), step.text);
     }
     out
 }
@@ -146,106 +142,93 @@ fn headline(site: &str, recording: &SiteRecording, clock: &Clock) -> String {
     out
 }
 
-fn testimony(witness: &Value) -> String {
-    let finding = match text(&witness["recorder"]) {
-        "signs" => "the recorder is running (signed reply)",
-        "machine_only" => "the recorder's machine answers, but the recorder doesn't",
+fn testimony(witness: &GatewayTestimony) -> String {
+    let finding = match witness.recorder {
+        RecorderResponse::Signs => "the recorder is running (signed reply)",
+        RecorderResponse::MachineOnly => "the recorder's machine answers, but the recorder doesn't",
         _ => "no answer from the recorder; if it is running, let the gateway reach its UDP port 7445",
     };
-    format!("seen from gateway {} (uplink {}): {finding}", text(&witness["gateway"]), text(&witness["line"]))
+    format!("seen from gateway {} (uplink {}): {finding}", witness.gateway, witness.line)
 }
 
 /// The site's gateways and what they have refused, or how to install one if the standby needs it.
-fn gateways(answer: &Value, clock: &Clock) -> String {
+fn gateways(answer: &SiteExplanation, clock: &Clock) -> String {
     let mut out = String::new();
-    for gateway in Vec::<GatewayStatus>::deserialize(&answer["gateways"]).unwrap_or_default() {
-        let _ = writeln!(out, "gateway {}: {}", gateway.name, protection::describe_gateway(&gateway, clock));
+    for gateway in &answer.gateways {
+        let _ = writeln!(out, "gateway {}: {}", gateway.name, protection::describe_gateway(gateway, clock));
         for refusal in &gateway.refusals {
             let _ = writeln!(out, "  {}  {}", clock.short(refusal.at_us), refusal.description());
         }
     }
-    if answer["needs_gateway"] == true {
-        let _ = writeln!(out, "no gateway: {}", protection::gateway_advice(text(&answer["site"])));
+    if answer.needs_gateway {
+        let _ = writeln!(out, "no gateway: {}", protection::gateway_advice(&answer.site));
     }
     out
 }
 
-fn next_standby(known: &Value) -> String {
-    match known["placement"].as_str() {
-        Some(host) => host.to_owned(),
-        None if known["spec"]["tier"] == "None" => {
+fn next_standby(known: &SiteRecord) -> String {
+    match &known.placement {
+        Some(host) => host.clone(),
+        None if matches!(known.spec.tier, Tier::None) => {
             "none: configured without a standby (standby.tier)".to_owned()
         }
-        None if known["revision"] == 0 => "none: cameras not known yet".to_owned(),
+        None if known.revision == 0 => "none: cameras not known yet".to_owned(),
         None => "none: no host has capacity".to_owned(),
     }
 }
 
 /// What a recorder at the same location does for the site.
-fn colocated_text(report: &Value, ago: impl Fn(&Value) -> String) -> String {
-    match (report["recording"].as_u64(), &report["cameras"]) {
-        (None, _) => "no recent report".to_owned(),
-        (Some(0), _) => "not recording".to_owned(),
-        (Some(recording), cameras) => {
-            format!(
-                "recording {recording} of {cameras} cameras, stored up to {} ago",
-                ago(&report["last_durable_us"])
-            )
+fn colocated_text(report: Option<&ColocatedRecording>, ago: impl Fn(UnixMicros) -> String) -> String {
+    match report {
+        None => "no recent report".to_owned(),
+        Some(ColocatedRecording { recording: 0, .. }) => "not recording".to_owned(),
+        Some(ColocatedRecording { recording, cameras, last_durable_us, .. }) => {
+            format!("recording {recording} of {cameras} cameras, stored up to {} ago", ago(*last_durable_us))
         }
     }
 }
 
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or("?")
-}
-
-fn epoch(value: &Value) -> String {
-    let (generation, n) = (&value["generation"]["count"], &value["n"]);
-    format!("{}.{}", generation.as_u64().unwrap_or(0), n.as_u64().unwrap_or(0))
-}
-
 /// Who has authority over the site. This doesn't tell who records.
-fn authority(life: &Value) -> String {
-    let within = |name: &str| life.get(name);
-    if let Some(standby) = within("Standby") {
-        let host = text(&standby["host"]);
-        return match text(&standby["mode"]) {
-            "Armed" => format!("the site; {host} is ready to take over, but can't reach any camera"),
-            _ => host.to_string(),
-        };
-    }
-    if let Some(healing) = within("Healing") {
-        return format!(
-            "{}; the site's recorder is back, and takes over again once it has been stable for a while",
-            text(&healing["host"])
-        );
-    }
-    if let Some(failback) = within("Failback") {
-        return format!("{}, failing back to the site", text(&failback["host"]));
-    }
-    match life.as_str() {
-        Some("Suspect") => "the site; its recorder may be down, the hub nodes are voting on it".to_owned(),
-        _ => "the site".to_owned(),
+fn authority(life: &AuthorityState) -> String {
+    match life {
+        AuthorityState::Standby { host, mode: StandbyMode::Armed, .. } => {
+            format!("the site; {host} is ready to take over, but can't reach any camera")
+        }
+        AuthorityState::Standby { host, .. } => host.clone(),
+        AuthorityState::Healing { host, .. } => format!(
+            "{host}; the site's recorder is back, and takes over again once it has been stable for a while"
+        ),
+        AuthorityState::Failback { host, .. } => format!("{host}, failing back to the site"),
+        AuthorityState::Suspect => {
+            "the site; its recorder may be down, the hub nodes are voting on it".to_owned()
+        }
+        AuthorityState::Home | AuthorityState::Unknown(_) => "the site".to_owned(),
     }
 }
 
 /// The heartbeats of `holder`, the host with authority.
-fn heartbeats(line: &str, holder: &str) -> String {
+fn heartbeats(line: &SiteVerdict, holder: &str) -> String {
     match line {
-        "Planned" => format!("none from {holder}: planned outage"),
-        "Abstain" => {
+        SiteVerdict::Planned => format!("none from {holder}: planned outage"),
+        SiteVerdict::Abstain => {
             "unknown: this node was overloaded or suspended, or its control log's disk is slow".to_owned()
         }
-        "Well" => format!("received from {holder}"),
-        "Isolated" => {
+        SiteVerdict::Well => format!("received from {holder}"),
+        SiteVerdict::Isolated => {
             format!("none from {holder}, but it is reachable through its gateway: check its uplink")
         }
-        "PathFault" => format!("from {holder} to some nodes only: a network path is down"),
-        "Gray" => format!("received from {holder}, but it is not recording some reachable cameras"),
-        "RecorderLost" => format!("none from {holder} at a majority of nodes; its cameras are reachable"),
-        "Dark" => format!("none from {holder} at a majority of nodes; its cameras are unreachable too"),
-        "Open" => format!("none from {holder} at this node; waiting for the other nodes"),
-        other => other.to_owned(),
+        SiteVerdict::PathFault => format!("from {holder} to some nodes only: a network path is down"),
+        SiteVerdict::Gray => {
+            format!("received from {holder}, but it is not recording some reachable cameras")
+        }
+        SiteVerdict::RecorderLost => {
+            format!("none from {holder} at a majority of nodes; its cameras are reachable")
+        }
+        SiteVerdict::Dark => {
+            format!("none from {holder} at a majority of nodes; its cameras are unreachable too")
+        }
+        SiteVerdict::Open => format!("none from {holder} at this node; waiting for the other nodes"),
+        SiteVerdict::Unknown => "in a state that this program doesn't know: see --json".to_owned(),
     }
 }
 

@@ -1,20 +1,30 @@
 //! The text output of `holdfast why`.
 
+use serde::Deserialize;
+use serde_json::{Value, json};
+
 use super::*;
 
 const NOW: UnixMicros = UnixMicros(1_700_000_000_000_000);
 
+fn epoch() -> Value {
+    json!({ "generation": { "count": 1 }, "n": 2 })
+}
+
 fn described(life: Value, tier: &str, cameras: Value) -> String {
     let response = json!({
-        "site": "shop-1", "quorum": "a single node",
+        "site": "shop-1", "quorum": "a single node", "recording": { "cameras": cameras },
         "known": {
-            "life": life, "epoch": { "generation": { "count": 1 }, "n": 2 }, "revision": 3, "placement": null,
-            "spec": { "tier": tier },
+            "life": life, "epoch": epoch(), "revision": 3, "placement": null,
+            "spec": { "tier": tier, "home": "shop-1", "priority": 0, "failback": "Manual", "uplink": 1, "prefer": [] },
+            "cameras": {}, "pinned": false, "revoked": false, "drilled": {}, "drills": "all", "certificate": 0,
+            "neighbours": [], "no_footage_from": [],
         },
         "verdict": { "since_us": NOW, "telling": { "line": "Well", "facts": { "holder": "hub-1" } } },
+        "evidence": [], "frozen": false, "witnesses": [], "beside": {}, "protection": {}, "standby_cameras": {},
+        "gateways": [], "needs_gateway": false, "decided": [],
     });
-    let recording = SiteRecording::deserialize(json!({ "cameras": cameras })).unwrap();
-    describe(&response, &recording, &Clock::utc(NOW))
+    describe(&SiteExplanation::deserialize(response).unwrap(), &Clock::utc(NOW))
 }
 
 fn camera(id: &str, recorded_now: Value, by: Value, detail: Value) -> Value {
@@ -26,7 +36,7 @@ fn camera(id: &str, recorded_now: Value, by: Value, detail: Value) -> Value {
 
 #[test]
 fn an_idle_standby_with_authority_is_not_shown_as_recording() {
-    let life = json!({ "Standby": { "host": "hub-1", "mode": "Recording" } });
+    let life = json!({ "Standby": { "epoch": epoch(), "host": "hub-1", "mode": "Recording" } });
     let down = "the site's recorder is down; the site's configuration wants no standby";
     let cameras = json!([camera("till-1", json!(false), Value::Null, json!(down))]);
     let text = described(life.clone(), "None", cameras);
@@ -55,4 +65,12 @@ fn cameras_that_differ_are_listed_separately() {
                     door: NOT RECORDED since 22:11:50 UTC (1 min 30 s): the camera does not answer\n  \
                     till-1: recorded by the site\nin charge: the site, epoch 1.2\n";
     assert!(text.starts_with(expected), "{text}");
+}
+
+#[test]
+fn states_of_a_later_release_do_not_hide_the_rest() {
+    for life in [json!("Later"), json!({ "Later": { "host": "hub-1" } })] {
+        let text = described(life, "Later", json!([]));
+        assert!(text.contains("heartbeats: received from hub-1"), "{text}");
+    }
 }
