@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use api::Outcome;
 use archive::Archive;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use serde::Serialize;
-use serve::{ApiError, DryRun, ErrorKind, Outcome};
+use serve::{ApiError, Audited, DryRun, ErrorKind};
 use tokio::sync::{mpsc, oneshot};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
@@ -148,7 +149,7 @@ async fn start_site_scrub(
     State(shared): State<ScrubApiState>,
     Path(site): Path<String>,
     Query(dry_run): Query<DryRun>,
-) -> Result<Outcome<SiteScrub>, ApiError> {
+) -> Result<Audited<SiteScrub>, ApiError> {
     let Json(scrub) = shared.ask(site, !dry_run.is_set()).await?;
     let message = format!("{} re-reads its whole archive at full speed", scrub.site);
     Ok(dry_run.outcome(scrub, message))

@@ -12,15 +12,13 @@ use access::{
     ACCESS_CODES_MAX, AccessCode, AccessCodeRecord, Caller, FailedAttempts, Grant, Role, Scope, SecretHash,
     Session, SessionKey, UserName,
 };
+use api::accounts::{SignIn, SignInOptions, SignedIn};
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
-use serve::{
-    ApiError, AuditDetails, Authenticator, Credentials, ErrorKind, RemoteClient, SignIn, SignInOptions,
-    SignedIn, Token,
-};
+use serve::{ApiError, AuditDetails, Authenticator, Credentials, ErrorKind, RemoteClient, Token};
 use service::state_file::{self, StateFile};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;

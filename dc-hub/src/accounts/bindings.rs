@@ -3,19 +3,19 @@
 use std::sync::Arc;
 
 use access::{AccountCommand, Caller, UserName};
+use api::Outcome;
+use api::accounts::{Changed, FormerIssuer, LinkRequest, MovedIssuer, NewIdentity, StartedLink, UserView};
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use serde::{Deserialize, Serialize};
-use serve::{ApiError, AuditDetails, DryRun, ErrorKind, Outcome, RemoteClient};
+use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind, RemoteClient};
 use url::Url;
-use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::AccountService;
-use super::http::{App, Changed, UserView};
+use super::http::{App, user_view};
 use super::provider::issuer_name;
 use super::sessions::own_session;
 
@@ -26,12 +26,6 @@ pub(super) fn routes() -> OpenApiRouter<Arc<AccountService>> {
         .routes(routes!(bind_user, unbind_user))
         .routes(routes!(move_issuer))
         .routes(routes!(get_own_identity, link_own_account, unlink_own_account))
-}
-
-#[derive(Deserialize, ToSchema)]
-pub(super) struct NewIdentity {
-    /// The claim `sub` of a user of this hub's provider.
-    subject: String,
 }
 
 /// Let one user of the OpenID provider enter an account, instead of any other
@@ -49,7 +43,7 @@ async fn bind_user(
     Extension(caller): Extension<Caller>,
     Path(user): Path<UserName>,
     Json(body): Json<NewIdentity>,
-) -> Result<Outcome<Changed>, ApiError> {
+) -> Result<Audited<Changed>, ApiError> {
     let identity = service.provider()?.identity(&body.subject);
     let identity = identity.map_err(|error| ApiError::invalid("subject", error))?;
     tracing::info!(%user, %identity, by = caller.name(), dry_run = dry_run.is_set(), "binding an account");
@@ -73,7 +67,7 @@ async fn unbind_user(
     Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
     Path(user): Path<UserName>,
-) -> Result<Outcome<Changed>, ApiError> {
+) -> Result<Audited<Changed>, ApiError> {
     tracing::info!(%user, by = caller.name(), dry_run = dry_run.is_set(), "unbinding an account");
     unbind(&service, dry_run, user).await
 }
@@ -82,23 +76,12 @@ async fn unbind(
     service: &AccountService,
     dry_run: DryRun,
     user: UserName,
-) -> Result<Outcome<Changed>, ApiError> {
+) -> Result<Audited<Changed>, ApiError> {
     let identity = service.log.state().accounts().users().get(&user).and_then(|user| user.identity.clone());
     let from = identity.map_or_else(String::new, |identity| format!(" from {identity}"));
     let message = format!("account {user} is unbound{from}, and its sessions and access codes end");
     service.change_unless(dry_run, AccountCommand::UnbindUser { user: user.clone() }).await?;
     Ok(dry_run.outcome(Changed { user }, message))
-}
-
-#[derive(Deserialize, ToSchema)]
-pub(super) struct FormerIssuer {
-    /// The provider's former address.
-    from: String,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(super) struct MovedIssuer {
-    issuer: String,
 }
 
 /// Keep all accounts bound after the OpenID provider has got a new address
@@ -117,7 +100,7 @@ async fn move_issuer(
     Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
     Json(body): Json<FormerIssuer>,
-) -> Result<Outcome<MovedIssuer>, ApiError> {
+) -> Result<Audited<MovedIssuer>, ApiError> {
     let to = issuer_name(&service.provider()?.config.issuer).to_owned();
     let from = Url::parse(&body.from).ok().filter(|from| from.as_str().len() <= ISSUER_BYTES_MAX);
     let from =
@@ -145,20 +128,8 @@ async fn move_issuer(
 #[utoipa::path(get, path = "/session/identity", tag = "accounts", responses((status = 200, body = UserView)))]
 async fn get_own_identity(State(service): App, headers: HeaderMap) -> Result<Json<UserView>, ApiError> {
     let user = own_session(&service, &headers)?.user;
-    let account = service.log.state().accounts().users().get_key_value(&user).map(UserView::new);
+    let account = service.log.state().accounts().users().get_key_value(&user).map(user_view);
     account.map(Json).ok_or_else(|| ApiError::not_found("your account has just been removed"))
-}
-
-#[derive(Deserialize, ToSchema)]
-pub(super) struct LinkRequest {
-    /// The present password of your account.
-    password: String,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(super) struct StartedLink {
-    /// The provider's page, to be opened with the cookie of this answer.
-    url: String,
 }
 
 /// Begin to link your account to single sign-on. Whoever then signs in at the provider can enter it
@@ -195,7 +166,7 @@ async fn unlink_own_account(
     State(service): App,
     Query(dry_run): Query<DryRun>,
     headers: HeaderMap,
-) -> Result<Outcome<Changed>, ApiError> {
+) -> Result<Audited<Changed>, ApiError> {
     let user = own_session(&service, &headers)?.user;
     if service.log.state().accounts().users().get(&user).is_none_or(|account| account.password.is_none()) {
         let detail = "your account has no password, so only an administrator can unbind it";

@@ -1,16 +1,18 @@
 //! HTTP API for accounts and API tokens.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{AccountCommand, ApiToken, Caller, Grant, LabelName, ProviderIdentity, Secret, UserName};
+use access::{AccountCommand, ApiToken, Caller, Grant, Secret, UserName};
+use api::Outcome;
+use api::accounts::{
+    Changed, CreatedToken, Labels, Link, NewLabels, NewPassword, NewToken, NewUser, RemovedToken, TokenList,
+    TokenView, UserList, UserView,
+};
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use control_log::ProposeError;
-use serde::{Deserialize, Serialize};
-use serve::{ApiError, AuditDetails, DryRun, ErrorKind, Outcome};
-use utoipa::ToSchema;
+use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::{SiteId, UnixMicros};
@@ -36,44 +38,13 @@ pub fn routes() -> OpenApiRouter<Arc<AccountService>> {
         .routes(routes!(get_labels, set_labels))
 }
 
-/// An account.
-#[derive(Serialize, ToSchema)]
-pub(super) struct UserView {
-    #[schema(value_type = String)]
-    user: UserName,
-    grants: Vec<Grant>,
-    has_password: bool,
-    /// Who enters it through an OpenID provider.
-    identity: Option<ProviderIdentity>,
-}
-
-impl UserView {
-    pub(super) fn new((user, account): (&UserName, &access::User)) -> Self {
-        Self {
-            user: user.clone(),
-            grants: account.grants.clone(),
-            has_password: account.password.is_some(),
-            identity: account.identity.clone(),
-        }
+pub(super) fn user_view((user, account): (&UserName, &access::User)) -> UserView {
+    UserView {
+        user: user.clone(),
+        grants: account.grants.clone(),
+        has_password: Some(account.password.is_some()),
+        identity: account.identity.clone(),
     }
-}
-
-#[derive(Serialize, ToSchema)]
-pub(super) struct UserList {
-    users: Vec<UserView>,
-}
-
-/// The account that was changed.
-#[derive(Serialize, ToSchema)]
-pub(super) struct Changed {
-    #[schema(value_type = String)]
-    pub(super) user: UserName,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(super) struct Link {
-    /// What follows `/welcome#` in the address. It works once, for 24 hours. Empty for a dry run.
-    link: String,
 }
 
 /// Create a link with which somebody becomes administrator
@@ -90,7 +61,7 @@ async fn create_admin_link(
     State(service): App,
     Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
-) -> Result<Outcome<Link>, ApiError> {
+) -> Result<Audited<Link>, ApiError> {
     let mut link = String::new();
     if !dry_run.is_set() {
         link = service.offer_admin_link().await?.reveal().to_owned();
@@ -103,16 +74,7 @@ async fn create_admin_link(
 /// All accounts
 #[utoipa::path(get, path = "/users", tag = "accounts", responses((status = 200, body = UserList)))]
 async fn list_users(State(service): App) -> Json<UserList> {
-    Json(UserList { users: service.log.state().accounts().users().iter().map(UserView::new).collect() })
-}
-
-#[derive(Deserialize, ToSchema)]
-pub(super) struct NewUser {
-    #[schema(value_type = String)]
-    user: UserName,
-    /// Leave it out for somebody who signs in with OpenID Connect.
-    password: Option<String>,
-    grants: Vec<Grant>,
+    Json(UserList { users: service.log.state().accounts().users().iter().map(user_view).collect() })
 }
 
 /// Create an account
@@ -129,7 +91,7 @@ async fn create_user(
     Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
     Json(body): Json<NewUser>,
-) -> Result<Outcome<Changed>, ApiError> {
+) -> Result<Audited<Changed>, ApiError> {
     let password = match body.password {
         Some(password) => Some(service.hash(&body.user, password).await?),
         None => None,
@@ -154,7 +116,7 @@ async fn remove_user(
     Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
     Path(user): Path<UserName>,
-) -> Result<Outcome<Changed>, ApiError> {
+) -> Result<Audited<Changed>, ApiError> {
     tracing::info!(%user, by = caller.name(), dry_run = dry_run.is_set(), "removing an account");
     let message = format!("account {user} is removed, and its sessions end");
     service.change_unless(dry_run, AccountCommand::RemoveUser { user: user.clone() }).await?;
@@ -176,16 +138,11 @@ async fn set_grants(
     Extension(caller): Extension<Caller>,
     Path(user): Path<UserName>,
     Json(grants): Json<Vec<Grant>>,
-) -> Result<Outcome<Changed>, ApiError> {
+) -> Result<Audited<Changed>, ApiError> {
     tracing::info!(%user, ?grants, by = caller.name(), dry_run = dry_run.is_set(), "changing an account's permissions");
     let message = format!("the roles of {user} become: {}", described(&grants));
     service.change_unless(dry_run, AccountCommand::SetGrants { user: user.clone(), grants }).await?;
     Ok(dry_run.outcome(Changed { user }, message))
-}
-
-#[derive(Deserialize, ToSchema)]
-pub(super) struct NewPassword {
-    password: String,
 }
 
 /// Set the password of somebody else. He is signed out
@@ -203,28 +160,12 @@ async fn set_password(
     Extension(caller): Extension<Caller>,
     Path(user): Path<UserName>,
     Json(body): Json<NewPassword>,
-) -> Result<Outcome<Changed>, ApiError> {
+) -> Result<Audited<Changed>, ApiError> {
     let password = service.hash(&user, body.password).await?;
     tracing::info!(%user, by = caller.name(), dry_run = dry_run.is_set(), "setting the password of an account");
     let message = format!("account {user} gets a new password, and its sessions end");
     service.change_unless(dry_run, AccountCommand::SetPassword { user: user.clone(), password }).await?;
     Ok(dry_run.outcome(Changed { user }, message))
-}
-
-/// An API token, without the token itself.
-#[derive(Serialize, ToSchema)]
-pub(super) struct TokenView {
-    #[schema(value_type = String)]
-    name: UserName,
-    grants: Vec<Grant>,
-    #[schema(value_type = i64)]
-    expires_us: UnixMicros,
-    created_by: String,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(super) struct TokenList {
-    tokens: Vec<TokenView>,
 }
 
 /// All API tokens
@@ -238,27 +179,6 @@ async fn list_tokens(State(service): App) -> Json<TokenList> {
         created_by: token.created_by.clone(),
     };
     Json(TokenList { tokens: state.accounts().tokens().iter().map(view).collect() })
-}
-
-#[derive(Deserialize, ToSchema)]
-pub(super) struct NewToken {
-    #[schema(value_type = String)]
-    name: UserName,
-    grants: Vec<Grant>,
-    /// It expires after so many days: 1 to 731.
-    #[schema(minimum = 1, maximum = 731)]
-    days: u32,
-}
-
-/// A new API token.
-#[derive(Serialize, ToSchema)]
-pub(super) struct CreatedToken {
-    #[schema(value_type = String)]
-    name: UserName,
-    /// It isn't shown again. Empty for a dry run.
-    token: String,
-    #[schema(value_type = i64)]
-    expires_us: UnixMicros,
 }
 
 /// Create an API token for a program
@@ -275,7 +195,7 @@ async fn create_token(
     Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
     Json(body): Json<NewToken>,
-) -> Result<Outcome<CreatedToken>, ApiError> {
+) -> Result<Audited<CreatedToken>, ApiError> {
     if !(1..=TOKEN_DAYS_MAX).contains(&body.days) {
         return Err(ApiError::invalid("days", format!("must be from 1 to {TOKEN_DAYS_MAX}")));
     }
@@ -291,12 +211,6 @@ async fn create_token(
     Ok(dry_run.outcome(created, message))
 }
 
-#[derive(Serialize, ToSchema)]
-pub(super) struct RemovedToken {
-    #[schema(value_type = String)]
-    name: UserName,
-}
-
 /// Remove an API token. It stops working at once
 #[utoipa::path(
     delete,
@@ -310,27 +224,17 @@ async fn remove_token(
     Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
     Path(name): Path<UserName>,
-) -> Result<Outcome<RemovedToken>, ApiError> {
+) -> Result<Audited<RemovedToken>, ApiError> {
     tracing::info!(%name, by = caller.name(), dry_run = dry_run.is_set(), "removing an API token");
     let message = format!("token {name} stops working");
     service.change_unless(dry_run, AccountCommand::RemoveToken { name: name.clone() }).await?;
     Ok(dry_run.outcome(RemovedToken { name }, message))
 }
 
-/// Names and values, for example `{"region": "north"}`.
-#[derive(Deserialize, Serialize, ToSchema)]
-#[schema(value_type = BTreeMap<String, String>)]
-pub(super) struct Labels(BTreeMap<LabelName, String>);
-
 /// The labels of a site
 #[utoipa::path(get, path = "/sites/{site}/labels", tag = "sites", responses((status = 200, body = Labels)))]
 async fn get_labels(State(service): App, Path(site): Path<SiteId>) -> Json<Labels> {
     Json(Labels(service.log.state().accounts().labels(&site).cloned().unwrap_or_default()))
-}
-
-#[derive(Serialize, ToSchema)]
-pub(super) struct NewLabels {
-    labels: Labels,
 }
 
 /// Replace the labels of a site, by which sites are grouped and roles given
@@ -347,7 +251,7 @@ async fn set_labels(
     Query(dry_run): Query<DryRun>,
     Path(site): Path<SiteId>,
     Json(Labels(labels)): Json<Labels>,
-) -> Result<Outcome<NewLabels>, ApiError> {
+) -> Result<Audited<NewLabels>, ApiError> {
     let pairs: Vec<_> = labels.iter().map(|(name, value)| format!("{name}={value}")).collect();
     let message = format!("the labels of {site} become: {}", pairs.join(", "));
     service.change_unless(dry_run, AccountCommand::SetLabels { site, labels: labels.clone() }).await?;

@@ -4,23 +4,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{AccessCode, AccountCommand, Caller, Session, UserName};
+use api::Outcome;
+use api::accounts::{Changed, NewAccessCode, OwnPassword, SignIn, SignInOptions, SignedIn, UseAdminLink};
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use serde::{Deserialize, Serialize};
-use serve::{
-    ApiError, AuditDetails, DryRun, ErrorKind, Outcome, RemoteClient, SignIn, SignInOptions, SignedIn,
-    bearer_token, session_cookie,
-};
-use utoipa::ToSchema;
+use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind, RemoteClient, bearer_token, session_cookie};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::SiteId;
 
 use super::AccountService;
-use super::http::{App, Changed, Done};
-use super::site_sign_in::SiteSignIn;
+use super::http::{App, Done};
+use super::site_sign_in::site_sign_in;
 use crate::sites::SiteRegistry;
 
 /// Operations for which nobody has to be signed in.
@@ -57,15 +54,6 @@ async fn sign_in(
     let (session, token) = signed_in.map_err(|error| ApiError::from(error).with_user(body.user.as_str()))?;
     let note = AuditDetails { who: Some(body.user.to_string()), ..AuditDetails::default() };
     Ok((Extension(note), client.start_session(&session, &token)).into_response())
-}
-
-#[derive(Deserialize, ToSchema)]
-pub(super) struct UseAdminLink {
-    /// What follows `/welcome#` in the address.
-    link: String,
-    #[schema(value_type = String)]
-    user: UserName,
-    password: String,
 }
 
 /// Become administrator with a link of `holdfast admin link`
@@ -116,12 +104,6 @@ async fn sign_out(
     Ok(([(header::SET_COOKIE, cookie)], Json(Changed { user: session.user })).into_response())
 }
 
-#[derive(Deserialize, ToSchema)]
-pub(super) struct OwnPassword {
-    old: String,
-    new: String,
-}
-
 /// Change your own password. All your sessions end
 #[utoipa::path(
     put,
@@ -143,18 +125,6 @@ async fn change_own_password(
     Ok(Json(Changed { user }))
 }
 
-/// A code with which you sign in at a site while it isn't connected to the hub.
-#[derive(Serialize, ToSchema)]
-pub(super) struct NewAccessCode {
-    #[schema(value_type = String)]
-    user: UserName,
-    /// It isn't shown again. The site learns it when it is connected. Empty for a dry run.
-    #[schema(example = "7M2QK-0XVTA-9D4HB-C1WJN")]
-    code: String,
-    #[serde(flatten)]
-    sign_in: SiteSignIn,
-}
-
 /// Create your access code for a site
 ///
 /// With it you sign in at the site itself while its connection to the hub is down. It replaces an earlier one.
@@ -171,12 +141,12 @@ async fn create_access_code(
     Extension(caller): Extension<Caller>,
     Extension(sites): Extension<Arc<SiteRegistry>>,
     Path(site): Path<SiteId>,
-) -> Result<Outcome<NewAccessCode>, ApiError> {
+) -> Result<Audited<NewAccessCode>, ApiError> {
     let (user, code) = (own_account(&service, &caller)?, AccessCode::random());
     let message = format!("{user} gets a new access code for {site}, which replaces any earlier one");
     let listener = sites.state(&site).and_then(|state| state.outlook.listener);
     let https_names = service.log.state().joins().sites.get(&site).map(|joined| joined.https_names.clone());
-    let sign_in = SiteSignIn::new(&site, listener, https_names.as_deref());
+    let sign_in = site_sign_in(&site, listener, https_names.as_deref());
     service
         .change_unless(dry_run, AccountCommand::SetAccessCode { site, user: user.clone(), code: code.hash() })
         .await?;
@@ -197,7 +167,7 @@ async fn remove_access_code(
     Query(dry_run): Query<DryRun>,
     Extension(caller): Extension<Caller>,
     Path(site): Path<SiteId>,
-) -> Result<Outcome<Changed>, ApiError> {
+) -> Result<Audited<Changed>, ApiError> {
     let user = own_account(&service, &caller)?;
     let message = format!("the access code of {user} stops working once {site} is connected");
     service.change_unless(dry_run, AccountCommand::RemoveAccessCode { site, user: user.clone() }).await?;

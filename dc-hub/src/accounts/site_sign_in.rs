@@ -1,40 +1,31 @@
 //! Where an access code can be used. A site may listen only on its own machine, which nobody should find out during an outage.
 
+use api::accounts::SiteSignIn;
 use api::status::SiteListener;
-use serde::Serialize;
-use utoipa::ToSchema;
 use wire::SiteId;
 
-#[derive(Debug, Serialize, ToSchema)]
-pub(super) struct SiteSignIn {
-    /// Whether the site listens for other machines. Null if it hasn't told this node.
-    reachable: Option<bool>,
-    /// Where to sign in, or why that isn't possible and what to do.
-    advice: String,
-}
-
-impl SiteSignIn {
-    /// `https_names` are those of a site that has joined with a token.
-    pub(super) fn new(site: &SiteId, listener: Option<SiteListener>, https_names: Option<&[String]>) -> Self {
-        let Some(listener) = listener else {
-            let likely = match https_names {
-                Some([]) => {
-                    " It was added without an address, so it probably listens only on its own machine."
-                }
-                _ => "",
-            };
-            let advice = format!(
-                "{site} hasn't told this hub node where it listens.{likely} Try the code there before you need it."
-            );
-            return Self { reachable: None, advice };
+/// `https_names` are those of a site that has joined with a token.
+pub(super) fn site_sign_in(
+    site: &SiteId,
+    listener: Option<SiteListener>,
+    https_names: Option<&[String]>,
+) -> SiteSignIn {
+    let Some(listener) = listener else {
+        let likely = match https_names {
+            Some([]) => " It was added without an address, so it probably listens only on its own machine.",
+            _ => "",
         };
-        let is_reachable = !listener.address.ip().to_canonical().is_loopback();
-        let advice = match is_reachable {
-            true => where_to_sign_in(site, listener, https_names.unwrap_or_default()),
-            false => how_to_open(site, listener, https_names.is_some()),
-        };
-        Self { reachable: Some(is_reachable), advice }
-    }
+        let advice = format!(
+            "{site} hasn't told this hub node where it listens.{likely} Try the code there before you need it."
+        );
+        return SiteSignIn { reachable: None, advice };
+    };
+    let is_reachable = !listener.address.ip().to_canonical().is_loopback();
+    let advice = match is_reachable {
+        true => where_to_sign_in(site, listener, https_names.unwrap_or_default()),
+        false => how_to_open(site, listener, https_names.is_some()),
+    };
+    SiteSignIn { reachable: Some(is_reachable), advice }
 }
 
 fn where_to_sign_in(
@@ -87,7 +78,7 @@ mod tests {
         ] {
             let listener =
                 listens.map(|(address, https)| SiteListener { address: address.parse().unwrap(), https });
-            let found = SiteSignIn::new(&SiteId::new("shop-1").unwrap(), listener, names);
+            let found = site_sign_in(&SiteId::new("shop-1").unwrap(), listener, names);
             assert!(found.reachable == reachable && found.advice.contains(advice), "{found:?}");
         }
     }

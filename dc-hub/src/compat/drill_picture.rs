@@ -3,11 +3,9 @@
 use std::fmt::{Display, Write};
 use std::time::Duration;
 
-use decide::control::DrillKind;
+use api::drills::{CameraReport, DrillKind, Report, Span, TakeoverDecision};
 use jiff::Timestamp;
 use wire::UnixMicros;
-
-use crate::drills::{CameraReport, Report, Span, TakeoverDecision};
 
 const WIDTH: f64 = 1200.0;
 /// Bars and lines are between these.
@@ -110,9 +108,10 @@ pub(super) fn draw(report: &Report) -> String {
 
 fn head(report: &Report) -> String {
     let what = match report.kind {
-        DrillKind::Recorder => "the recorder is lost",
-        DrillKind::Wan => "the site's line is cut",
-        DrillKind::Site => "the whole site is lost",
+        Some(DrillKind::Recorder) => "the recorder is lost",
+        Some(DrillKind::Wan) => "the site's line is cut",
+        Some(DrillKind::Site) => "the whole site is lost",
+        None => "a failure that this release does not know",
     };
     let how = if report.shadow { "simulated: recording was not affected" } else { "for real" };
     let (word, colour) = if report.ok { ("PASSED", GOOD) } else { ("FAILED", BAD) };

@@ -1,23 +1,25 @@
 //! HTTP API for drills.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use access::{Caller, Right};
+use api::Outcome;
+use api::drills::{
+    DrillDetails, DrillList, DrillOutcome, DrillRequest, DrillSummary, Report, StopDrill, StoppedDrill,
+};
 use api::status::human;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use decide::SiteId;
-use serde::{Deserialize, Serialize};
-use serve::{ApiError, AuditDetails, DryRun, ErrorKind, Outcome};
+use serde::Deserialize;
+use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind};
 use service::metrics::Encoder;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::requests::DrillOutcome;
-use super::steps::SiteDrill;
-use super::summary::{DrillSummary, KnownDrills, summarize};
-use super::{DrillRequest, DrillService, Report, requests};
+use super::summary::{KnownDrills, summarize};
+use super::{DrillService, requests, steps};
 
 /// Number of drills on a page of the list.
 const LISTED_MAX: usize = 100;
@@ -61,21 +63,6 @@ async fn start_drill(
     Ok((Extension(note), Json(outcome)))
 }
 
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct StopDrill {
-    /// The operator's name. Only whoever has the daemon's own token may choose it.
-    #[serde(default)]
-    by: String,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(super) struct StoppedDrill {
-    id: String,
-    /// `stopped`, or why not.
-    #[schema(value_type = BTreeMap<String, String>)]
-    sites: BTreeMap<SiteId, String>,
-}
-
 /// End a drill before its time, at the sites that you may operate
 #[utoipa::path(
     post,
@@ -91,7 +78,7 @@ async fn stop_drill(
     Path(id): Path<String>,
     Query(dry_run): Query<DryRun>,
     Json(StopDrill { by }): Json<StopDrill>,
-) -> Result<Outcome<StoppedDrill>, ApiError> {
+) -> Result<Audited<StoppedDrill>, ApiError> {
     let mut running = requests::running(&drills.log().state(), &id);
     running.retain(|site, _| caller.may(Right::Operate, site));
     if running.is_empty() {
@@ -113,14 +100,6 @@ struct DrillFilter {
     site: Option<SiteId>,
     /// Continue where a page ended: its `next`.
     cursor: Option<String>,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(super) struct DrillList {
-    /// The latest first, at most 100.
-    drills: Vec<DrillSummary>,
-    /// The `cursor` of the next page.
-    next: Option<String>,
 }
 
 /// The latest drills and their results
@@ -159,19 +138,6 @@ fn results(
     (!reports.is_empty() || !elsewhere.is_empty()).then(|| (summarize(id, &reports, &elsewhere), reports))
 }
 
-#[derive(Serialize, ToSchema)]
-pub(super) struct DrillDetails {
-    #[serde(flatten)]
-    summary: DrillSummary,
-    /// Sites at which it is still running.
-    #[schema(value_type = Vec<String>)]
-    running: Vec<SiteId>,
-    /// Sites whose recordings are being compared.
-    #[schema(value_type = Vec<String>)]
-    measured: Vec<SiteId>,
-    reports: Vec<SiteDrill>,
-}
-
 /// A drill with the report of each site
 #[utoipa::path(get, path = "/drills/{id}", tag = "drills", responses((status = 200, body = DrillDetails)))]
 async fn get_drill(
@@ -189,7 +155,7 @@ async fn get_drill(
             summary,
             running,
             measured,
-            reports: reports.into_iter().map(SiteDrill::from).collect(),
+            reports: reports.into_iter().map(steps::with_steps).collect(),
         })
     });
     shown.await?.map(Json).ok_or_else(|| {

@@ -5,51 +5,24 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use anyhow::Context;
+use api::drills::{FrameComparison, RecordedSpans, Span};
 use archive::{Archive, StoredEntry};
 use bytes::Bytes;
 use media::read::{picture_hash, segment_frames};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use wire::{SegmentNumber, SiteId, StreamId, UnixMicros};
-
-/// Start and end.
-pub type Span = (UnixMicros, UnixMicros);
 
 /// The longest gap between consecutive segments of one recorder: the duration of a frame or two.
 pub(super) const SEGMENT_GAP_MAX: Duration = Duration::from_millis(500);
 
-/// Who recorded a stream when. Adjacent spans are merged.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct RecordedSpans {
-    #[schema(value_type = Vec<Vec<i64>>)]
-    pub site: Vec<Span>,
-    #[schema(value_type = Vec<Vec<i64>>)]
-    pub standby: Vec<Span>,
-}
-
-impl RecordedSpans {
-    /// Removes what the standby recorded before its last pause before `at`: that had another reason. Returns
-    /// when that pause began.
-    pub(super) fn drop_earlier_takeover(&mut self, at: UnixMicros) -> Option<UnixMicros> {
-        let paused = |index: usize| {
-            let (end, next) = (self.standby[index].1, self.standby.get(index + 1));
-            end <= at && next.is_none_or(|next| next.0.since(end) > SEGMENT_GAP_MAX)
-        };
-        let last = (0..self.standby.len()).rev().find(|index| paused(*index))?;
-        self.standby.drain(..=last).next_back().map(|(_, end)| end)
-    }
-}
-
-/// A comparison of the frames of site and standby by checksum, between the first and the last frame that both
-/// have.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct FrameComparison {
-    /// Frames of the site's recording.
-    pub compared: u64,
-    /// Frames missing in the standby's recording.
-    pub lost: u64,
-    /// Frames of the standby that the site doesn't have.
-    pub altered: u64,
+/// Removes what the standby recorded before its last pause before `at`: that had another reason. Returns
+/// when that pause began.
+pub(super) fn drop_earlier_takeover(recorded: &mut RecordedSpans, at: UnixMicros) -> Option<UnixMicros> {
+    let paused = |index: usize| {
+        let (end, next) = (recorded.standby[index].1, recorded.standby.get(index + 1));
+        end <= at && next.is_none_or(|next| next.0.since(end) > SEGMENT_GAP_MAX)
+    };
+    let last = (0..recorded.standby.len()).rev().find(|index| paused(*index))?;
+    recorded.standby.drain(..=last).next_back().map(|(_, end)| end)
 }
 
 /// All streams of a site that were recorded in this time.
@@ -202,7 +175,7 @@ mod tests {
         let left = |standby: &[(i64, i64)], drill| {
             let standby = standby.iter().map(|(from, to)| (at(*from), at(*to))).collect();
             let mut recorded = RecordedSpans { site: Vec::new(), standby };
-            let earlier = recorded.drop_earlier_takeover(at(drill));
+            let earlier = drop_earlier_takeover(&mut recorded, at(drill));
             (earlier, recorded.standby.first().map(|span| span.0))
         };
         assert_eq!(left(&[(0, 4), (4, 9), (15, 30)], 13), (Some(at(9)), Some(at(15))));

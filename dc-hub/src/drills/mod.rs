@@ -3,6 +3,7 @@
 //! | module | |
 //! |---|---|
 //! | `requests` | starting and stopping drills |
+//! | `kinds` | the kinds of drills in the API and in the control log |
 //! | `timeline` | what happened when, according to the control log (pure) |
 //! | `measure` | who recorded when, and a comparison of the frames |
 //! | `report` | whether everything happened as expected (pure) |
@@ -17,6 +18,7 @@
 //! it.
 
 pub mod http;
+mod kinds;
 mod measure;
 mod report;
 mod requests;
@@ -32,6 +34,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use api::drills::{DrillTimeline, Report, Span};
 use archive::Archive;
 use control_log::ControlLog;
 use decide::control::{ControlCommand, ControlEvent, ControlState, Drill, DrillKind};
@@ -40,12 +43,8 @@ use service::workers::Workers;
 use tokio::sync::mpsc;
 use wire::UnixMicros;
 
-pub use measure::{FrameComparison, RecordedSpans, Span};
-pub use report::{CameraReport, Report};
-pub use requests::{DrillOutcome, DrillRequest};
 pub use schedule::{ScheduledDrill, ScheduledDrills};
 pub use store::ReportStore;
-pub use timeline::{DrillTimeline, TakeoverDecision};
 
 use report::ReportInput;
 
@@ -160,32 +159,36 @@ impl DrillService {
                 ActiveDrill { course: self.course(drill, begins.then_some(mark.at)), drill: drill.clone(), cameras }
             });
             let last_beat = mark.last_beats.get(name).copied();
-            known.course.note_leader_change(drill, &mark.state);
+            timeline::note_leader_change(&mut known.course, drill, &mark.state);
             mark.events
                 .iter()
                 .filter(about)
-                .for_each(|event| known.course.handle_event(mark.at, event, last_beat));
+                .for_each(|event| timeline::handle_event(&mut known.course, mark.at, event, last_beat));
             // Events may have been missed.
-            known.course.drill(mark.at, Some(drill));
+            timeline::note_drill(&mut known.course, mark.at, Some(drill));
         }
     }
 
     fn handle_drill_end(&self, (site, mut running): (SiteId, ActiveDrill), mark: &DrillUpdate) {
         let about = |event: &&ControlEvent| event.site() == Some(&site);
-        mark.events.iter().filter(about).for_each(|event| running.course.handle_event(mark.at, event, None));
-        running.course.drill(mark.at, None);
-        running.course.note_leader_change(&running.drill, &mark.state);
+        mark.events
+            .iter()
+            .filter(about)
+            .for_each(|event| timeline::handle_event(&mut running.course, mark.at, event, None));
+        timeline::note_drill(&mut running.course, mark.at, None);
+        timeline::note_leader_change(&mut running.course, &running.drill, &mark.state);
         self.report_on(site, running);
     }
 
     /// Begins the timeline of a drill. If it did not begin just now, this node has missed a part of it.
     fn course(&self, drill: &Drill, begun: Option<UnixMicros>) -> DrillTimeline {
         let before = || drill.begun.map_or_else(wire::clock::wall, |at| at.time);
-        let mut course = DrillTimeline::new(begun.unwrap_or_else(before));
-        if begun.is_none() {
-            course.set_interrupted(format!("{} was not running for the whole drill", self.inner.node));
+        let missed = || format!("{} was not running for the whole drill", self.inner.node);
+        DrillTimeline {
+            begun_us: begun.unwrap_or_else(before),
+            interrupted: begun.is_none().then(missed),
+            ..DrillTimeline::default()
         }
-        course
     }
 
     /// Measures an ended drill and reports it, in the background.
@@ -283,7 +286,9 @@ impl Inner {
         let doubted = course.suspect_us.unwrap_or(course.begun_us);
         let earlier: BTreeMap<_, _> = recorded
             .iter_mut()
-            .filter_map(|(stream, recorded)| Some((stream.clone(), recorded.drop_earlier_takeover(doubted)?)))
+            .filter_map(|(stream, recorded)| {
+                Some((stream.clone(), measure::drop_earlier_takeover(recorded, doubted)?))
+            })
             .collect();
         let mut compared = BTreeMap::new();
         if drill.order.kind == DrillKind::Recorder {
@@ -304,7 +309,7 @@ impl Inner {
             compared,
             earlier,
         };
-        let mut report = Report::new(facts);
+        let mut report = report::draw_up(facts);
         for camera in report.cameras.iter_mut().filter(|_| drill.order.shadow) {
             let count = |gap| measure::site_frames(&self.archive, site, &camera.stream, gap);
             camera.frames_missing = camera.gap.map(count).transpose()?;

@@ -3,14 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use api::drills::{CameraReport, DrillTimeline, FrameComparison, RecordedSpans, Report, TakeoverDecision};
 use decide::CameraId;
 use decide::control::{Drill, DrillKind};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
-use super::measure::{FrameComparison, RecordedSpans, SEGMENT_GAP_MAX, Span, longest_gap};
-use super::timeline::{DrillTimeline, TakeoverDecision};
+use super::kinds;
+use super::measure::{SEGMENT_GAP_MAX, longest_gap};
 
 /// The allowed time from the last heartbeat of a failed recorder until a standby has taken over
 /// (docs/design/quorum.md, goal 3).
@@ -20,72 +19,8 @@ const DETECTION_MAX: Duration = Duration::from_secs(25);
 /// A drill that ended earlier by this much was ended early.
 const EARLY_END_MIN: Duration = Duration::from_secs(1);
 
-/// The report of a drill at one site.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-#[schema(as = DrillReport)]
-pub struct Report {
-    /// Shared by all sites that were drilled together.
-    pub id: String,
-    #[schema(value_type = String)]
-    pub site: SiteId,
-    /// The node whose vault was examined.
-    pub node: String,
-    #[schema(value_type = String)]
-    pub kind: DrillKind,
-    /// Whether the failure was only simulated at the hub.
-    pub shadow: bool,
-    pub by: String,
-    /// The requested length.
-    pub length_s: u64,
-    /// Whether everything happened as expected.
-    pub ok: bool,
-    /// Deviations from the expected outcome.
-    pub problems: Vec<String>,
-    /// Remarks about the figures.
-    #[serde(default)]
-    pub notes: Vec<String>,
-    pub course: DrillTimeline,
-    /// From the last heartbeat until all voters were asked.
-    pub detect_ms: Option<u64>,
-    /// From then until the decision.
-    pub decide_ms: Option<u64>,
-    /// From then until the first durable frame of the slowest camera.
-    pub record_ms: Option<u64>,
-    /// From the end of the simulated failure until the site had its authority back.
-    pub failback_ms: Option<u64>,
-    /// The longest gap of a camera.
-    pub gap_ms: Option<u64>,
-    /// Frames that the standby missed or altered while both recorded.
-    pub frames_lost: u64,
-    pub frames_compared: u64,
-    pub cameras: Vec<CameraReport>,
-}
-
-/// The results of one camera.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct CameraReport {
-    /// Which stream of which camera.
-    #[schema(value_type = String)]
-    pub stream: StreamId,
-    /// When the first frame of the standby became durable.
-    #[schema(value_type = Option<i64>)]
-    pub first_frame_us: Option<UnixMicros>,
-    /// From the decision until then.
-    pub record_ms: Option<u64>,
-    /// How long nobody recorded it; in a shadow drill, how long nobody would have recorded it.
-    pub gap_ms: Option<u64>,
-    /// Start and end of that gap.
-    #[schema(value_type = Option<Vec<i64>>)]
-    pub gap: Option<Span>,
-    /// In a shadow drill: the frames that the site recorded during that gap.
-    pub frames_missing: Option<u64>,
-    /// How the standby's frames compare with the site's.
-    pub frames: FrameComparison,
-    pub recorded: RecordedSpans,
-}
-
 /// The data for a report.
-pub struct ReportInput<'a> {
+pub(super) struct ReportInput<'a> {
     pub site: &'a SiteId,
     /// The node whose vault was examined.
     pub node: &'a str,
@@ -101,125 +36,122 @@ pub struct ReportInput<'a> {
     pub earlier: Option<UnixMicros>,
 }
 
-impl Report {
-    pub fn new(facts: ReportInput<'_>) -> Self {
-        let ReportInput { site, node, drill, course, cameras, recorded, compared, earlier } = facts;
-        let order = &drill.order;
-        let took_over = course.verdict == Some(TakeoverDecision::RecorderLost);
-        let cameras: Vec<CameraReport> = cameras
-            .iter()
-            .filter_map(|camera| stream_of(camera, &recorded))
-            .map(|stream| camera_report(stream, &course, order.shadow, &recorded, &compared))
-            .collect();
-        let between = |from: Option<UnixMicros>, to: Option<UnixMicros>| Some(ms(to?.since(from?)));
-        let verdict_us = course.verdict_us.filter(|_| took_over);
-        let mut report = Self {
-            id: order.id.clone(),
-            site: site.clone(),
-            node: node.to_owned(),
-            kind: order.kind,
-            shadow: order.shadow,
-            by: order.by.clone(),
-            length_s: order.length.as_secs(),
-            ok: false,
-            problems: Vec::new(),
-            notes: earlier.map(|earlier| left_out(earlier, course.begun_us)).into_iter().collect(),
-            detect_ms: between(course.last_beat_us, course.suspect_us),
-            decide_ms: between(course.suspect_us, course.verdict_us),
-            record_ms: verdict_us.and_then(|_| cameras.iter().filter_map(|camera| camera.record_ms).max()),
-            failback_ms: between(course.over_us, course.home_us),
-            gap_ms: cameras.iter().filter_map(|camera| camera.gap_ms).max(),
-            frames_lost: cameras.iter().map(|camera| camera.frames.lost + camera.frames.altered).sum(),
-            frames_compared: cameras.iter().map(|camera| camera.frames.compared).sum(),
-            cameras,
-            course,
-        };
-        report.problems = report.find_problems();
-        report.ok = report.problems.is_empty();
-        report
-    }
+pub(super) fn draw_up(facts: ReportInput<'_>) -> Report {
+    let ReportInput { site, node, drill, course, cameras, recorded, compared, earlier } = facts;
+    let order = &drill.order;
+    let took_over = course.verdict == Some(TakeoverDecision::RecorderLost);
+    let cameras: Vec<CameraReport> = cameras
+        .iter()
+        .filter_map(|camera| stream_of(camera, &recorded))
+        .map(|stream| camera_report(stream, &course, order.shadow, &recorded, &compared))
+        .collect();
+    let between = |from: Option<UnixMicros>, to: Option<UnixMicros>| Some(ms(to?.since(from?)));
+    let verdict_us = course.verdict_us.filter(|_| took_over);
+    let mut report = Report {
+        id: order.id.clone(),
+        site: site.clone(),
+        node: node.to_owned(),
+        kind: Some(kinds::shown(order.kind)),
+        shadow: order.shadow,
+        by: order.by.clone(),
+        length_s: order.length.as_secs(),
+        ok: false,
+        problems: Vec::new(),
+        notes: earlier.map(|earlier| left_out(earlier, course.begun_us)).into_iter().collect(),
+        detect_ms: between(course.last_beat_us, course.suspect_us),
+        decide_ms: between(course.suspect_us, course.verdict_us),
+        record_ms: verdict_us.and_then(|_| cameras.iter().filter_map(|camera| camera.record_ms).max()),
+        failback_ms: between(course.over_us, course.home_us),
+        gap_ms: cameras.iter().filter_map(|camera| camera.gap_ms).max(),
+        frames_lost: cameras.iter().map(|camera| camera.frames.lost + camera.frames.altered).sum(),
+        frames_compared: cameras.iter().map(|camera| camera.frames.compared).sum(),
+        cameras,
+        course,
+    };
+    report.problems = find_problems(&report, order.kind);
+    report.ok = report.problems.is_empty();
+    report
+}
 
-    fn find_problems(&self) -> Vec<String> {
-        let mut problems = match self.kind {
-            DrillKind::Recorder => self.takeover_problems(),
-            DrillKind::Wan | DrillKind::Site => self.interference_problems(),
-        };
-        if let Some(why) = &self.course.interrupted {
-            problems.insert(0, format!("interrupted: {why}"));
-        }
-        if let Some(over) = self.course.over_us.filter(|_| self.course.interrupted.is_none())
-            && over.since(self.course.begun_us) + EARLY_END_MIN < Duration::from_secs(self.length_s)
-        {
-            let why = "it ended early: an operator stopped it, or no camera answered the standby";
-            problems.push(why.to_owned());
-        }
-        if self.cameras.is_empty() {
-            problems.push("nothing was recorded of any camera".to_owned());
-        }
-        if self.course.home_us.is_none()
-            && self.course.verdict.is_some_and(|found| found != TakeoverDecision::Frozen)
-        {
-            problems.push("recording did not fail back to the site".to_owned());
-        }
-        problems
+fn find_problems(report: &Report, kind: DrillKind) -> Vec<String> {
+    let mut problems = match kind {
+        DrillKind::Recorder => takeover_problems(report),
+        DrillKind::Wan | DrillKind::Site => interference_problems(report, kind),
+    };
+    if let Some(why) = &report.course.interrupted {
+        problems.insert(0, format!("interrupted: {why}"));
     }
+    if let Some(over) = report.course.over_us.filter(|_| report.course.interrupted.is_none())
+        && over.since(report.course.begun_us) + EARLY_END_MIN < Duration::from_secs(report.length_s)
+    {
+        let why = "it ended early: an operator stopped it, or no camera answered the standby";
+        problems.push(why.to_owned());
+    }
+    if report.cameras.is_empty() {
+        problems.push("nothing was recorded of any camera".to_owned());
+    }
+    if report.course.home_us.is_none()
+        && report.course.verdict.is_some_and(|found| found != TakeoverDecision::Frozen)
+    {
+        problems.push("recording did not fail back to the site".to_owned());
+    }
+    problems
+}
 
-    /// Checks a drill in which the recorder failed.
-    fn takeover_problems(&self) -> Vec<String> {
-        let course = &self.course;
-        let mut problems = Vec::new();
-        if course.suspect_us.is_none() {
-            return vec!["the failure was not noticed: does the site run an older version?".to_owned()];
-        }
-        if course.verdict != Some(TakeoverDecision::RecorderLost) {
-            return vec!["no standby took over".to_owned()];
-        }
-        let took = course.last_beat_us.zip(course.verdict_us).map(|(from, to)| to.since(from));
-        if let Some(took) = took.filter(|took| *took > TAKEOVER_MAX) {
-            problems.push(format!("it took {:.1} s for a standby to take over", took.as_secs_f64()));
-        }
-        if course.host.as_ref().is_some_and(|host| host.as_str() != self.node) {
-            let host = course.host.as_ref().map(ToString::to_string).unwrap_or_default();
-            let node = &self.node;
-            problems.push(format!(
-                "the recordings of {host} are stored on that node: {node} can't compare the frames"
-            ));
-            return problems;
-        }
-        for camera in &self.cameras {
-            let stream = &camera.stream;
-            if camera.first_frame_us.is_none() {
-                problems.push(format!("{stream} was not recorded by the standby"));
-            } else if camera.frames.compared == 0 {
-                problems.push(format!("{stream}: no frame could be compared"));
-            }
-            if camera.frames.lost + camera.frames.altered > 0 {
-                let FrameComparison { lost, altered, .. } = camera.frames;
-                problems.push(format!("{stream}: the standby missed {lost} frames and altered {altered}"));
-            }
-        }
-        problems
+/// Checks a drill in which the recorder failed.
+fn takeover_problems(report: &Report) -> Vec<String> {
+    let course = &report.course;
+    let mut problems = Vec::new();
+    if course.suspect_us.is_none() {
+        return vec!["the failure was not noticed: does the site run an older version?".to_owned()];
     }
+    if course.verdict != Some(TakeoverDecision::RecorderLost) {
+        return vec!["no standby took over".to_owned()];
+    }
+    let took = course.last_beat_us.zip(course.verdict_us).map(|(from, to)| to.since(from));
+    if let Some(took) = took.filter(|took| *took > TAKEOVER_MAX) {
+        problems.push(format!("it took {:.1} s for a standby to take over", took.as_secs_f64()));
+    }
+    if let Some(host) = course.host.as_ref().filter(|host| **host != report.node) {
+        let node = &report.node;
+        problems.push(format!(
+            "the recordings of {host} are stored on that node: {node} can't compare the frames"
+        ));
+        return problems;
+    }
+    for camera in &report.cameras {
+        let stream = &camera.stream;
+        if camera.first_frame_us.is_none() {
+            problems.push(format!("{stream} was not recorded by the standby"));
+        } else if camera.frames.compared == 0 {
+            problems.push(format!("{stream}: no frame could be compared"));
+        }
+        if camera.frames.lost + camera.frames.altered > 0 {
+            let FrameComparison { lost, altered, .. } = camera.frames;
+            problems.push(format!("{stream}: the standby missed {lost} frames and altered {altered}"));
+        }
+    }
+    problems
+}
 
-    /// Checks a drill in which the site couldn't be reached: no standby may take over.
-    fn interference_problems(&self) -> Vec<String> {
-        let mut problems = Vec::new();
-        if self.course.moves > 0 {
-            problems.push("a standby took over, though no camera could be reached".to_owned());
-        }
-        let noticed = self.course.verdict.is_some();
-        if !noticed && Duration::from_secs(self.length_s) >= DETECTION_MAX {
-            problems.push("nobody noticed that the site was down".to_owned());
-        }
-        let recorded_on = self.kind == DrillKind::Wan || self.shadow;
-        for camera in self.cameras.iter().filter(|_| recorded_on) {
-            if let Some((from, to)) = camera.gap {
-                let gap = to.since(from).as_secs_f64();
-                problems.push(format!("{}: its site did not record it for {gap:.1} s", camera.stream));
-            }
-        }
-        problems
+/// Checks a drill in which the site couldn't be reached: no standby may take over.
+fn interference_problems(report: &Report, kind: DrillKind) -> Vec<String> {
+    let mut problems = Vec::new();
+    if report.course.moves > 0 {
+        problems.push("a standby took over, though no camera could be reached".to_owned());
     }
+    let noticed = report.course.verdict.is_some();
+    if !noticed && Duration::from_secs(report.length_s) >= DETECTION_MAX {
+        problems.push("nobody noticed that the site was down".to_owned());
+    }
+    let recorded_on = kind == DrillKind::Wan || report.shadow;
+    for camera in report.cameras.iter().filter(|_| recorded_on) {
+        if let Some((from, to)) = camera.gap {
+            let gap = to.since(from).as_secs_f64();
+            problems.push(format!("{}: its site did not record it for {gap:.1} s", camera.stream));
+        }
+    }
+    problems
 }
 
 fn left_out(earlier: UnixMicros, begun: UnixMicros) -> String {
@@ -274,7 +206,6 @@ fn ms(time: Duration) -> u64 {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use decide::HostId;
     use decide::control::DrillSpec;
 
     use super::*;
@@ -295,7 +226,7 @@ pub(super) mod tests {
             suspect_us: Some(at(2.0)),
             verdict_us: Some(at(2.2)),
             verdict: Some(TakeoverDecision::RecorderLost),
-            host: Some(HostId::new("hub-1").unwrap()),
+            host: Some("hub-1".to_owned()),
             over_us: Some(at(30.0)),
             heard_us: Some(at(30.5)),
             failback_us: Some(at(31.0)),
@@ -322,7 +253,7 @@ pub(super) mod tests {
         };
         let camera = |name: &str| CameraId::new(format!("shop-1/{name}")).unwrap();
         let other = RecordedSpans { site: vec![(at(-60.0), at(40.0))], standby: recorded.standby.clone() };
-        Report::new(ReportInput {
+        draw_up(ReportInput {
             site: &SiteId::new("shop-1").unwrap(),
             node: "hub-1",
             drill: &Drill { index: 9, order, begun: None, failure_over: true },
@@ -385,7 +316,7 @@ pub(super) mod tests {
             "no standby took over",
         );
         problem(DrillTimeline { verdict_us: Some(at(10.1)), ..course() }, beside(), FRAMES, "it took 10.1 s");
-        let other = HostId::new("hub-2").ok();
+        let other = Some("hub-2".to_owned());
         problem(
             DrillTimeline { host: other, ..course() },
             beside(),

@@ -3,70 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use api::drills::{DrillOutcome, DrillRequest, SiteOutcome};
 use control_log::{CommittedProposal, ProposeError};
 use decide::SiteId;
 use decide::control::{ControlCommand, ControlState, DrillKind, DrillSpec};
 use futures::future::join_all;
 use jiff::Timestamp;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use wire::UnixMicros;
 
-use super::DrillService;
+use super::{DrillService, kinds};
 
 /// How long to wait until a new log entry is applied on this node.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, ToSchema)]
-pub struct DrillRequest {
-    /// Empty: all sites that you may operate.
-    #[serde(default)]
-    #[schema(value_type = Vec<String>)]
-    pub sites: Vec<SiteId>,
-    /// `recorder`, `wan` or `site`.
-    #[schema(value_type = String)]
-    pub kind: DrillKind,
-    /// Only simulate the failure at the hub.
-    #[serde(default)]
-    pub shadow: bool,
-    pub length_s: u64,
-    #[serde(default)]
-    pub by: String,
-    /// Accept that nobody records a site that is really disconnected.
-    #[serde(default)]
-    pub accept_loss: bool,
-    /// Only report what would happen.
-    #[serde(default)]
-    pub dry_run: bool,
-}
-
-#[derive(Clone, Debug, Serialize, ToSchema)]
-pub struct DrillOutcome {
-    /// Identifies the drill and its reports.
-    pub id: String,
-    /// Whether it began (or would begin) at every site.
-    pub ok: bool,
-    #[schema(value_type = BTreeMap<String, SiteOutcome>)]
-    pub sites: BTreeMap<SiteId, SiteOutcome>,
-}
-
-/// The result at one site.
-#[derive(Clone, Debug, Serialize, ToSchema)]
-pub struct SiteOutcome {
-    /// Whether it began.
-    pub ok: bool,
-    /// What happens, or why it didn't begin.
-    pub message: String,
-    /// The node that will write the report.
-    pub vault: Option<String>,
-    /// Whether that is this node.
-    pub here: bool,
-}
-
 impl DrillService {
     /// Starts a drill at every site that allows it.
     pub async fn request_drill(&self, asked: DrillRequest) -> Result<DrillOutcome, String> {
-        if asked.kind == DrillKind::Site && !asked.shadow && !asked.accept_loss {
+        let kind = kinds::logged(asked.kind);
+        if kind == DrillKind::Site && !asked.shadow && !asked.accept_loss {
             return Err(
                 "nobody would record the site while this drill lasts: use --shadow, or accept the loss with --accept-loss"
                     .to_owned(),
@@ -85,15 +39,12 @@ impl DrillService {
         let id = new_id(wire::clock::wall(), wire::clock::seed());
         let order = DrillSpec {
             id: id.clone(),
-            kind: asked.kind,
+            kind,
             shadow: asked.shadow,
             length: Duration::from_secs(asked.length_s),
             by: asked.by.clone(),
         };
-        tracing::info!(
-            id, by = asked.by, kind = ?asked.kind, shadow = asked.shadow, ?sites,
-            "starting a failover drill"
-        );
+        tracing::info!(id, by = asked.by, ?kind, shadow = asked.shadow, ?sites, "starting a failover drill");
         let each = sites.iter().map(|site| self.ask_one(&state, site, order.clone(), asked.dry_run));
         let sites: BTreeMap<_, _> = sites.iter().cloned().zip(join_all(each).await).collect();
         Ok(DrillOutcome { id, ok: sites.values().all(|site| site.ok), sites })

@@ -6,12 +6,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::drills::DrillRequest;
 use decide::SiteId;
 use decide::control::{ControlState, DrillKind};
 use futures::future::join_all;
 use wire::UnixMicros;
 
-use super::{DrillRequest, DrillService};
+use super::{DrillService, kinds};
 
 /// How often to check for drills that are due.
 const POLL_INTERVAL: Duration = Duration::from_secs(20);
@@ -101,7 +102,7 @@ impl DrillService {
     async fn begin(&self, plan: &ScheduledDrill, sites: BTreeSet<SiteId>) {
         let asked = DrillRequest {
             sites: sites.into_iter().collect(),
-            kind: plan.kind,
+            kind: kinds::shown(plan.kind),
             shadow: plan.shadow,
             length_s: plan.length.as_secs(),
             by: "schedule".to_owned(),

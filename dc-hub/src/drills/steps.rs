@@ -1,74 +1,34 @@
 //! A drill's report as steps with times. Pure.
 
+use api::drills::{DrillStep, DrillStepName, Report, SiteDrill, TakeoverDecision};
 use api::status::human;
-use serde::Serialize;
-use utoipa::ToSchema;
 use wire::UnixMicros;
 
-use super::report::Report;
-use super::timeline::TakeoverDecision;
-
-#[derive(Serialize, ToSchema)]
-pub(super) struct SiteDrill {
-    #[serde(flatten)]
-    report: Report,
-    /// In order. Steps that didn't happen are left out.
-    steps: Vec<DrillStep>,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(super) struct DrillStep {
-    name: DrillStepName,
-    #[schema(value_type = i64)]
-    from_us: UnixMicros,
-    #[schema(value_type = i64)]
-    to_us: UnixMicros,
-    text: String,
-}
-
-#[derive(Debug, PartialEq, Serialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-enum DrillStepName {
-    Detect,
-    Agree,
-    Record,
-    Failback,
-}
-
-impl From<Report> for SiteDrill {
-    fn from(report: Report) -> Self {
-        use DrillStepName::{Agree, Detect, Failback, Record};
-        let course = &report.course;
-        let step = |name, from: Option<UnixMicros>, to: Option<UnixMicros>, text: &str| {
-            // A hot standby records before the decision.
-            Some(DrillStep { name, from_us: from?, to_us: to?.max(from?), text: text.to_owned() })
-        };
-        let decision = match course.verdict {
-            Some(TakeoverDecision::RecorderLost) => "The hub nodes agreed that the recorder was lost.",
-            Some(TakeoverDecision::Frozen) => {
-                "Too many sites were silent at once, so an operator was alerted."
-            }
-            _ => "The hub nodes agreed that the site could not be reached.",
-        };
-        let first_frames = || report.cameras.iter().filter_map(|camera| camera.first_frame_us);
-        let host = course.host.as_ref().map_or("The standby", |host| host.as_str());
-        let recorded = format!(
-            "{host} connected to {} and began to record.",
-            human::count(first_frames().count(), "camera")
-        );
-        let steps = [
-            step(
-                Detect,
-                course.last_beat_us,
-                course.suspect_us,
-                "The hub noticed that heartbeats had stopped.",
-            ),
-            step(Agree, course.suspect_us, course.verdict_us, decision),
-            step(Record, report.record_ms.and(course.verdict_us), first_frames().max(), &recorded),
-            step(Failback, course.over_us, course.home_us, "The site returned to normal operation."),
-        ];
-        Self { steps: steps.into_iter().flatten().collect(), report }
-    }
+pub(super) fn with_steps(report: Report) -> SiteDrill {
+    use DrillStepName::{Agree, Detect, Failback, Record};
+    let course = &report.course;
+    let step = |name, from: Option<UnixMicros>, to: Option<UnixMicros>, text: &str| {
+        // A hot standby records before the decision.
+        Some(DrillStep { name, from_us: from?, to_us: to?.max(from?), text: text.to_owned() })
+    };
+    let decision = match course.verdict {
+        Some(TakeoverDecision::RecorderLost) => "The hub nodes agreed that the recorder was lost.",
+        Some(TakeoverDecision::Frozen) => "Too many sites were silent at once, so an operator was alerted.",
+        _ => "The hub nodes agreed that the site could not be reached.",
+    };
+    let first_frames = || report.cameras.iter().filter_map(|camera| camera.first_frame_us);
+    let host = course.host.as_deref().unwrap_or("The standby");
+    let recorded = format!(
+        "{host} connected to {} and began to record.",
+        human::count(first_frames().count(), "camera")
+    );
+    let steps = [
+        step(Detect, course.last_beat_us, course.suspect_us, "The hub noticed that heartbeats had stopped."),
+        step(Agree, course.suspect_us, course.verdict_us, decision),
+        step(Record, report.record_ms.and(course.verdict_us), first_frames().max(), &recorded),
+        step(Failback, course.over_us, course.home_us, "The site returned to normal operation."),
+    ];
+    SiteDrill { steps: steps.into_iter().flatten().collect(), report }
 }
 
 #[cfg(test)]
@@ -80,7 +40,7 @@ mod tests {
     #[test]
     fn step_durations_match_the_report() {
         let lengths = |report: Report| -> Vec<_> {
-            let steps = SiteDrill::from(report).steps.into_iter();
+            let steps = with_steps(report).steps.into_iter();
             steps.map(|step| (step.name, step.to_us.since(step.from_us).as_millis())).collect()
         };
         assert_eq!(

@@ -6,13 +6,17 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use api::drills::Report;
+use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use wire::SiteId;
 use wire::id::check_slug;
 
-use super::report::Report;
+#[derive(Serialize, Deserialize)]
+#[serde(transparent)]
+struct StoredReport(Report);
 
-impl VersionedState for Report {}
+impl VersionedState for StoredReport {}
 
 #[derive(Clone, Debug)]
 pub struct ReportStore {
@@ -29,7 +33,7 @@ impl ReportStore {
     pub fn save(&self, report: &Report) -> io::Result<()> {
         let folder = self.dir.join(&report.id);
         fs::create_dir_all(&folder)?;
-        StateFile::new(folder.join(format!("{}.json", report.site))).save(report)
+        StateFile::new(folder.join(format!("{}.json", report.site))).save(&StoredReport(report.clone()))
     }
 
     /// The reports of a drill, site by site.
@@ -45,18 +49,20 @@ impl ReportStore {
         let reports =
             reports.filter(|path| path.file_stem().and_then(|site| site.to_str()).is_some_and(&is_wanted));
         let read = reports.filter_map(|path| {
-            let report = StateFile::<Report>::new(&path).load();
+            let report = StateFile::<StoredReport>::new(&path).load();
             report.unwrap_or_else(|error| {
                 tracing::warn!(path = %path.display(), %error, "can't read the report of a drill");
                 None
             })
         });
-        let by_site: BTreeMap<_, _> = read.map(|report| (report.site.clone(), report)).collect();
+        let by_site: BTreeMap<_, _> =
+            read.map(|StoredReport(report)| (report.site.clone(), report)).collect();
         by_site.into_values().collect()
     }
 
     pub fn report(&self, id: &str, site: &SiteId) -> Option<Report> {
-        StateFile::new(self.folder(id)?.join(format!("{site}.json"))).load().ok()?
+        let file = StateFile::<StoredReport>::new(self.folder(id)?.join(format!("{site}.json")));
+        Some(file.load().ok()??.0)
     }
 
     /// All stored drills, latest first.

@@ -3,71 +3,47 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use api::drills::{DrillSummary, RemoteReport, Report, Spread};
 use control_log::ControlLog;
-use decide::control::{self, DrillKind, DrillSpec};
+use decide::control::{self, DrillSpec};
 use decide::{NodeId, SiteId};
-use serde::Serialize;
-use utoipa::ToSchema;
 use wire::UnixMicros;
 
-use super::report::Report;
+use super::kinds;
 
-/// Figures cover the sites that you may see and whose reports are on this node.
-#[derive(Serialize, ToSchema)]
-pub(super) struct DrillSummary {
-    id: String,
-    /// Null while a result is missing and no site has failed.
-    ok: Option<bool>,
-    /// `recorder`, `wan` or `site`.
-    #[schema(value_type = Option<String>)]
-    kind: Option<DrillKind>,
-    shadow: Option<bool>,
-    by: Option<String>,
-    #[schema(value_type = Option<i64>)]
-    begun_us: Option<UnixMicros>,
-    /// Whether each site passed.
-    sites: BTreeMap<String, Option<bool>>,
-    elsewhere: BTreeMap<String, RemoteReport>,
-    cameras: usize,
-    detect_ms: Option<Spread>,
-    decide_ms: Option<Spread>,
-    record_ms: Option<Spread>,
-    failback_ms: Option<Spread>,
-    gap_ms: Option<Spread>,
-    frames_compared: u64,
-    frames_lost: u64,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(super) struct Spread {
-    p50: u64,
-    p99: u64,
-    max: u64,
+/// A drilled site whose report is on another node.
+pub(super) struct RemoteDrill {
+    report: RemoteReport,
+    begun_us: UnixMicros,
+    order: DrillSpec,
 }
 
 /// Combines the reports of all sites of a drill.
 pub(super) fn summarize(
     id: &str,
     reports: &[Report],
-    elsewhere: &BTreeMap<String, RemoteReport>,
+    elsewhere: &BTreeMap<String, RemoteDrill>,
 ) -> DrillSummary {
     let all = |value: fn(&Report) -> Option<u64>| spread(reports.iter().filter_map(value).collect());
     let gaps = reports.iter().flat_map(|report| &report.cameras).filter_map(|camera| camera.gap_ms).collect();
     let (first, other) = (reports.first(), elsewhere.values().next());
     let begun_here = reports.iter().map(|report| report.course.begun_us);
     let sites = reports.iter().map(|report| (report.site.to_string(), Some(report.ok)));
-    let sites = sites.chain(elsewhere.iter().map(|(site, at)| (site.clone(), at.ok)));
-    let results: Vec<Option<bool>> =
-        reports.iter().map(|report| Some(report.ok)).chain(elsewhere.values().map(|at| at.ok)).collect();
+    let sites = sites.chain(elsewhere.iter().map(|(site, at)| (site.clone(), at.report.ok)));
+    let results: Vec<Option<bool>> = reports
+        .iter()
+        .map(|report| Some(report.ok))
+        .chain(elsewhere.values().map(|at| at.report.ok))
+        .collect();
     DrillSummary {
         id: id.to_owned(),
         ok: passed(&results),
-        kind: first.map(|report| report.kind).or(other.map(|at| at.order.kind)),
+        kind: first.and_then(|report| report.kind).or(other.map(|at| kinds::shown(at.order.kind))),
         shadow: first.map(|report| report.shadow).or(other.map(|at| at.order.shadow)),
         by: first.map(|report| &report.by).or(other.map(|at| &at.order.by)).cloned(),
         begun_us: begun_here.chain(elsewhere.values().map(|at| at.begun_us)).min(),
         sites: sites.collect(),
-        elsewhere: elsewhere.clone(),
+        elsewhere: elsewhere.iter().map(|(site, at)| (site.clone(), at.report.clone())).collect(),
         cameras: reports.iter().map(|report| report.cameras.len()).sum::<usize>(),
         detect_ms: all(|report| report.detect_ms),
         decide_ms: all(|report| report.decide_ms),
@@ -87,24 +63,6 @@ fn passed(results: &[Option<bool>]) -> Option<bool> {
         _ if results.contains(&None) => None,
         _ => Some(true),
     }
-}
-
-/// A drilled site whose report is on another node.
-#[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
-pub(super) struct RemoteReport {
-    /// The node that has or will have the report.
-    node: Option<String>,
-    /// Whether it passed, if that is known.
-    ok: Option<bool>,
-    /// Whether the leader changed during the drill.
-    interrupted: bool,
-    /// Whether the node failed to report the drill.
-    #[serde(rename = "untold")]
-    unreported: bool,
-    #[serde(skip)]
-    begun_us: UnixMicros,
-    #[serde(skip)]
-    order: DrillSpec,
 }
 
 /// What every node knows about drills: the last one of each kind and site.
@@ -131,7 +89,7 @@ impl KnownDrills {
     }
 
     /// Sites of a drill whose reports are not among `here`.
-    pub(super) fn remote_reports(&self, id: &str, here: &[Report]) -> BTreeMap<String, RemoteReport> {
+    pub(super) fn remote_reports(&self, id: &str, here: &[Report]) -> BTreeMap<String, RemoteDrill> {
         let missing = |site: &SiteId| here.iter().all(|report| report.site != *site);
         let sites = self.state.sites().iter().filter(|(name, _)| missing(name));
         let last =
@@ -140,8 +98,8 @@ impl KnownDrills {
             let order = last.order.clone().filter(|order| order.id == id)?;
             let node = last.measured_by.or(site.vault).and_then(|node| self.nodes.get(&node).cloned());
             let unreported = last.passed.is_some() && last.measured_by.is_none();
-            let (ok, interrupted, begun_us) = (last.passed, last.interrupted, last.begun);
-            Some((name.to_string(), RemoteReport { node, ok, interrupted, unreported, begun_us, order }))
+            let report = RemoteReport { node, ok: last.passed, interrupted: last.interrupted, unreported };
+            Some((name.to_string(), RemoteDrill { report, begun_us: last.begun, order }))
         });
         ages.collect()
     }
@@ -171,7 +129,10 @@ mod tests {
             nodes: nodes.clone(),
         };
         let results = known(&state).remote_reports("x", &[]);
-        assert_eq!((results.len(), results["shop-1"].ok, results["shop-1"].unreported), (1, None, false));
+        assert_eq!(
+            (results.len(), results["shop-1"].report.ok, results["shop-1"].report.unreported),
+            (1, None, false)
+        );
         assert_eq!(summarize("x", &[], &results).ok, None, "nobody knows yet");
         assert_eq!(passed(&[None, Some(false)]), Some(false));
         assert_eq!(known(&state).drill_specs().count(), 0, "nor is it listed");
@@ -185,7 +146,10 @@ mod tests {
         };
         state.apply(at, &good).unwrap();
         let results = known(&state).remote_reports("x", &[]);
-        assert_eq!((results["shop-1"].node.as_deref(), results["shop-1"].ok), (Some("hub-1"), Some(true)));
+        assert_eq!(
+            (results["shop-1"].report.node.as_deref(), results["shop-1"].report.ok),
+            (Some("hub-1"), Some(true))
+        );
         let shown = json!(summarize("x", &[], &results));
         assert_eq!(
             (&shown["ok"], &shown["by"], &shown["sites"]["shop-1"]),

@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use access::{Caller, Right};
+use api::Outcome;
+use api::fetches::{FetchList, FetchProgress, FetchView, NewFetch};
 use api::status::human;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use serve::{ApiError, AuditDetails, DryRun, ErrorKind, Outcome};
-use utoipa::ToSchema;
+use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId};
 
 use super::{FetchRequestRecord, FetchRequests, RANGE_MAX};
 use crate::sites::SiteRegistry;
@@ -32,65 +32,6 @@ pub fn routes() -> OpenApiRouter<FetchApiState> {
         .routes(routes!(get_fetch, cancel_fetch))
 }
 
-/// Which footage to fetch.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct NewFetch {
-    /// By default `main`.
-    #[serde(default = "main")]
-    stream: String,
-    from_us: i64,
-    to_us: i64,
-}
-
-fn main() -> String {
-    "main".to_owned()
-}
-
-/// A request to a site for footage.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct FetchView {
-    /// 0 for a dry run.
-    id: u64,
-    #[schema(value_type = String)]
-    site: SiteId,
-    camera: String,
-    stream: String,
-    #[schema(value_type = i64)]
-    from_us: UnixMicros,
-    #[schema(value_type = i64)]
-    to_us: UnixMicros,
-    #[schema(value_type = i64)]
-    asked_us: UnixMicros,
-    done: bool,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct FetchList {
-    fetches: Vec<FetchView>,
-}
-
-/// How far a fetch is.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct FetchProgress {
-    #[serde(flatten)]
-    fetch: FetchView,
-    connected: bool,
-    /// Why the site is late.
-    late: Option<String>,
-    /// Whether it isn't known yet what the site has recorded.
-    pending: bool,
-    held: Amount,
-    left: Amount,
-    recorded_s: f64,
-    gaps_s: f64,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Amount {
-    segments: u64,
-    bytes: u64,
-}
-
 /// Have a site send footage that stays there otherwise
 #[utoipa::path(
     post,
@@ -105,13 +46,13 @@ async fn fetch_footage(
     Path((site, camera)): Path<(String, String)>,
     Query(dry_run): Query<DryRun>,
     Json(new): Json<NewFetch>,
-) -> Result<(Extension<AuditDetails>, Outcome<FetchProgress>), ApiError> {
-    let note = AuditDetails::of_footage(UnixMicros(new.from_us), UnixMicros(new.to_us));
+) -> Result<(Extension<AuditDetails>, Audited<FetchProgress>), ApiError> {
+    let note = AuditDetails::of_footage(new.from_us, new.to_us);
     let Json(progress) = blocking(move || {
         let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
         let stream =
             StreamId::new(&camera, &new.stream).map_err(|error| ApiError::invalid("stream", error))?;
-        let (from, to) = (UnixMicros(new.from_us), UnixMicros(new.to_us).min(wire::clock::wall()));
+        let (from, to) = (new.from_us, new.to_us.min(wire::clock::wall()));
         if from >= to {
             return Err(ApiError::invalid("from_us", "must be before to_us and not in the future"));
         }
@@ -162,7 +103,7 @@ async fn cancel_fetch(
     Extension(caller): Extension<Caller>,
     Path(id): Path<u64>,
     Query(dry_run): Query<DryRun>,
-) -> Result<Outcome<FetchProgress>, ApiError> {
+) -> Result<Audited<FetchProgress>, ApiError> {
     blocking(move || {
         let fetch = shared.find(&caller, id)?;
         if !caller.may(Right::Operate, &fetch.site) {
@@ -185,13 +126,13 @@ async fn list_fetches(
 ) -> Json<FetchList> {
     let mut fetches = shared.requests.all();
     fetches.retain(|fetch| caller.may(Right::View, &fetch.site));
-    Json(FetchList { fetches: fetches.iter().map(FetchView::new).collect() })
+    Json(FetchList { fetches: fetches.iter().map(view).collect() })
 }
 
 /// All fetches, for clients that follow changes.
 pub fn views_by_id(requests: &FetchRequests) -> BTreeMap<String, Value> {
     let fetches = requests.all();
-    fetches.iter().map(|fetch| (fetch.id.to_string(), json!(FetchView::new(fetch)))).collect()
+    fetches.iter().map(|fetch| (fetch.id.to_string(), json!(view(fetch)))).collect()
 }
 
 fn unknown() -> ApiError {
@@ -204,18 +145,16 @@ async fn blocking<T: Send + 'static>(
     tokio::task::spawn_blocking(work).await.map_err(ApiError::internal)?
 }
 
-impl FetchView {
-    fn new(fetch: &FetchRequestRecord) -> Self {
-        Self {
-            id: fetch.id,
-            site: fetch.site.clone(),
-            camera: fetch.stream.camera().to_owned(),
-            stream: fetch.stream.stream().to_owned(),
-            from_us: fetch.from,
-            to_us: fetch.to,
-            asked_us: fetch.at,
-            done: fetch.done,
-        }
+fn view(fetch: &FetchRequestRecord) -> FetchView {
+    FetchView {
+        id: fetch.id,
+        site: fetch.site.clone(),
+        camera: fetch.stream.camera().to_owned(),
+        stream: fetch.stream.stream().to_owned(),
+        from_us: fetch.from,
+        to_us: fetch.to,
+        asked_us: fetch.at,
+        done: fetch.done,
     }
 }
 
@@ -234,14 +173,13 @@ impl FetchApiState {
     fn describe(&self, fetch: &FetchRequestRecord) -> Result<Json<FetchProgress>, ApiError> {
         let late = self.sites.delay_reason(&fetch.site);
         let progress = self.requests.progress(fetch, late.clone())?;
-        let (held, left) = (progress.held, progress.missing_amount);
         Ok(Json(FetchProgress {
-            fetch: FetchView { done: progress.is_over(), ..FetchView::new(fetch) },
+            fetch: FetchView { done: progress.is_over(), ..view(fetch) },
             connected: late.is_none(),
             late,
             pending: progress.pending,
-            held: Amount { segments: held.segments, bytes: held.bytes },
-            left: Amount { segments: left.segments, bytes: left.bytes },
+            held: progress.held,
+            left: progress.missing_amount,
             recorded_s: progress.totals.recorded.as_secs_f64(),
             gaps_s: progress.totals.gaps.as_secs_f64(),
         }))

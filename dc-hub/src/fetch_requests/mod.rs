@@ -205,7 +205,7 @@ impl FetchRequests {
     /// The progress of a request; `late` tells why its site can't send, if so. Reads the index.
     pub fn progress(&self, fetch: &FetchRequestRecord, late: Option<String>) -> Result<FetchProgress> {
         let replicate = self.policies.replicate(&fetch.site, &fetch.stream);
-        let look = progress::measure(&self.archive, &*self.tails, fetch, (replicate, late))?;
+        let look = progress::measure(&self.archive, &*self.tails, fetch, replicate, late)?;
         if look.is_over() {
             self.mark_done(fetch.id);
         }

@@ -1,5 +1,6 @@
 //! The progress of a fetch request, from the index and the timeline.
 
+use api::fetches::Amount;
 use archive::coverage::{CoverageState, CoverageTotals, Viewpoint, totals};
 use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::UnfinishedSegments;
@@ -8,26 +9,12 @@ use wire::{LedgerId, ReplicationMode, Seq, UnixMicros};
 
 use super::FetchRequestRecord;
 
-/// Number and size of segments.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct SegmentTotals {
-    pub segments: u64,
-    pub bytes: u64,
-}
-
-impl SegmentTotals {
-    fn add(&mut self, bytes: u64) {
-        self.segments += 1;
-        self.bytes += bytes;
-    }
-}
-
 /// The progress of a fetch request.
 #[derive(Clone, Debug)]
 pub struct FetchProgress {
-    pub held: SegmentTotals,
+    pub held: Amount,
     /// Segments that only the site has.
-    pub missing_amount: SegmentTotals,
+    pub missing_amount: Amount,
     /// The missing segments.
     pub missing: Vec<(LedgerId, Seq)>,
     /// The site may still send entries for the range.
@@ -46,21 +33,22 @@ pub(super) fn measure(
     archive: &Archive,
     tails: &dyn UnfinishedSegments,
     fetch: &FetchRequestRecord,
-    (replicate, late): (ReplicationMode, Option<String>),
+    replicate: ReplicationMode,
+    late: Option<String>,
 ) -> Result<FetchProgress> {
     let &FetchRequestRecord { ref site, ref stream, from, to, .. } = fetch;
-    let (mut held, mut left, mut missing) = (SegmentTotals::default(), SegmentTotals::default(), Vec::new());
+    let (mut held, mut left, mut missing) = (Amount::default(), Amount::default(), Vec::new());
     for located in archive.query(site, stream, from, to)? {
         let Some(segment) = located.entry.segment().filter(|_| is_within(&located, (from, to))) else {
             continue;
         };
         if located.held {
-            held.add(segment.bytes);
+            held += segment.bytes;
             continue;
         }
         let Some(record) = archive.ledger(&located.ledger) else { continue };
         if !record.is_written_here() && !record.gone().contains(located.seq.0) {
-            left.add(segment.bytes);
+            left += segment.bytes;
             // The site may have changed its replication policy. Forwarding hosts send everything without
             // being asked.
             if replicate != ReplicationMode::Never && record.is_recorded_by_site() {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use access::{Caller, Right};
+use api::holds::{Covered, HoldList, NewHold, PlacedHold, ReleaseHold, ReleasedHold};
 use archive::Archive;
 use archive::coverage::{SpanKind, Viewpoint};
 use archive::retention::{Availability, availability};
@@ -14,17 +15,13 @@ use axum::{Extension, Json};
 use control_log::ProposeError;
 use decide::control::{CommandRefusal, ControlCommand, ControlState, HoldId, HoldSpec};
 use decide::{CameraId, SiteId};
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use serve::{ApiError, AuditDetails, ErrorKind, PageQuery, cause_name};
 use tokio::sync::Semaphore;
-use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::{StreamId, UnixMicros};
 
-use super::view::{self, HoldView};
-use crate::fetch_requests::http::Amount;
+use super::view;
 use crate::quorum::Quorum;
 
 /// Number of ranges that are examined at the same time.
@@ -60,14 +57,6 @@ pub fn routes() -> OpenApiRouter<Arc<HoldApiState>> {
         .routes(routes!(release_hold))
 }
 
-/// Footage that must not be deleted.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct HoldList {
-    holds: Vec<HoldView>,
-    /// The `cursor` of the next page.
-    next: Option<String>,
-}
-
 /// The holds of all sites that you may see
 #[utoipa::path(get, path = "/holds", tag = "holds", params(PageQuery), responses((status = 200, body = HoldList)))]
 async fn list_holds(
@@ -77,7 +66,7 @@ async fn list_holds(
 ) -> Result<Json<HoldList>, ApiError> {
     let state = shared.parts.quorum.log().state();
     let holds = view::list(&state, |site| caller.may(Right::View, site), wire::clock::wall());
-    let (holds, next) = page.take(holds, HoldView::position)?;
+    let (holds, next) = page.take(holds, view::position)?;
     Ok(Json(HoldList { holds, next }))
 }
 
@@ -87,57 +76,6 @@ async fn list_site_holds(State(shared): App, Path(site): Path<String>) -> Result
     let (site, state) = (named(&site)?, shared.parts.quorum.log().state());
     known(&state, &site)?;
     Ok(Json(HoldList { holds: view::list(&state, |other| *other == site, wire::clock::wall()), next: None }))
-}
-
-/// Which footage to keep, until when, and why.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct NewHold {
-    /// Ids of cameras. Empty: all cameras of the site.
-    #[serde(default)]
-    cameras: BTreeSet<String>,
-    #[schema(value_type = i64)]
-    from_us: UnixMicros,
-    #[schema(value_type = i64)]
-    to_us: UnixMicros,
-    /// When the hold ends by itself.
-    #[schema(value_type = i64)]
-    until_us: UnixMicros,
-    reason: String,
-    /// The operator's name. Only whoever has the daemon's own token may choose it.
-    #[serde(default)]
-    by: String,
-    /// Only say what would happen.
-    #[serde(default)]
-    dry_run: bool,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct PlacedHold {
-    /// Its number. `null` for a dry run.
-    hold: Option<u64>,
-    #[schema(value_type = String)]
-    site: SiteId,
-    /// What happened, or would happen.
-    message: String,
-    /// The footage that it covers, by stream.
-    found: BTreeMap<String, Covered>,
-}
-
-/// How much footage of a stream a hold covers.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Covered {
-    /// Segments and bytes at the hub.
-    #[schema(value_type = Amount)]
-    at_hub: Value,
-    /// At the site, by what it has reported.
-    #[schema(value_type = Amount)]
-    at_site: Value,
-    /// At neither any more.
-    #[schema(value_type = Amount)]
-    gone: Value,
-    /// Seconds of the range by state or cause of the gap, for ranges up to 31 days.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    seconds: Option<BTreeMap<String, f64>>,
 }
 
 /// Keep footage from being deleted
@@ -203,26 +141,6 @@ fn message(site: &SiteId, hold: Option<u64>, asked: &NewHold) -> String {
         ),
         None => format!("would: place a hold on {what}"),
     }
-}
-
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct ReleaseHold {
-    /// The operator's name. Only whoever has the daemon's own token may choose it.
-    #[serde(default)]
-    by: String,
-    /// Only say what would happen.
-    #[serde(default)]
-    dry_run: bool,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ReleasedHold {
-    hold: u64,
-    #[schema(value_type = String)]
-    site: SiteId,
-    /// The entry of the control log. `null` for a dry run.
-    index: Option<u64>,
-    message: String,
 }
 
 /// End a hold, so that its footage may be deleted
@@ -306,7 +224,7 @@ async fn survey(
     let parts = shared.clone();
     let looked = tokio::task::spawn_blocking(move || {
         let covered = streams.iter().map(|stream| {
-            let covered = covered(&parts.parts, (&site, stream), range)?;
+            let covered = covered(&parts.parts, &site, stream, range)?;
             Ok((stream.to_string(), covered))
         });
         covered.collect::<archive::Result<_>>()
@@ -316,12 +234,12 @@ async fn survey(
 
 fn covered(
     parts: &HoldApiDependencies,
-    (site, stream): (&SiteId, &StreamId),
+    site: &SiteId,
+    stream: &StreamId,
     (from, to): (UnixMicros, UnixMicros),
 ) -> archive::Result<Covered> {
     let Availability { at_hub, at_site, gone } = availability(&parts.archive, (site, stream), (from, to))?;
-    let covered =
-        Covered { at_hub: json!(at_hub), at_site: json!(at_site), gone: json!(gone), seconds: None };
+    let covered = Covered { at_hub, at_site, gone, seconds: None };
     if to.since(from) > TIMELINE_MAX {
         return Ok(covered);
     }

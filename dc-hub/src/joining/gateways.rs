@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use access::Caller;
 use anyhow::anyhow;
+use api::Outcome;
 use api::joining::{CreatedJoinToken, GatewayTokenRequest, RemainingGateways};
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use decide::control::join::{Invitation, JoinCommand, QualifiedGatewayName};
-use serve::{ApiError, DryRun, ErrorKind, Outcome};
+use serve::{ApiError, Audited, DryRun, ErrorKind};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::transport::GatewayId;
@@ -74,7 +75,7 @@ async fn revoke_gateway(
     State(registrar): App,
     Path((site, name)): Path<(String, String)>,
     Query(dry_run): Query<DryRun>,
-) -> Result<Outcome<RemainingGateways>, ApiError> {
+) -> Result<Audited<RemainingGateways>, ApiError> {
     let gateway = gateway_name(&site, &name)?;
     if !is_known(&registrar, &gateway) {
         let why = format!("site {site} has no gateway {name}: `holdfast why {site}` lists its gateways");

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use api::Outcome;
 use api::joining::CameraNetworks;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use control_log::ControlLog;
 use decide::control::join::{JoinCommand, JoinRegistry};
 use recorder::camera::AddressRange;
-use serve::{ApiError, DryRun, Outcome};
+use serve::{ApiError, Audited, DryRun};
 use service::compat::Release;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -49,7 +50,7 @@ async fn set_camera_networks(
     Path(site): Path<String>,
     Query(dry_run): Query<DryRun>,
     Json(body): Json<CameraNetworks>,
-) -> Result<Outcome<CameraNetworks>, ApiError> {
+) -> Result<Audited<CameraNetworks>, ApiError> {
     let body = CameraNetworks { networks: read_networks(&body.networks)? };
     registrar.commit_or_dry_run(dry_run, set_command(site_id(&site)?, &body.networks)?).await?;
     let message = format!("the camera networks of {site} become [{}]", body.networks.join(", "));

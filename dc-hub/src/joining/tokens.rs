@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use access::Caller;
 use anyhow::anyhow;
+use api::Outcome;
 use api::control::{SiteRequest, SiteRequestBody};
 use api::joining::{
     CreatedJoinToken, JoinTokenList, JoinTokenOptions, JoinTokenState, JoinTokenSummary, MachineKind,
@@ -21,7 +22,7 @@ use decide::control::join::{
 use enroll::authority::check_https_name;
 use enroll::client::HubUrl;
 use enroll::token::Token;
-use serve::{ApiError, AuditDetails, DryRun, Outcome, RemoteClient};
+use serve::{ApiError, AuditDetails, Audited, DryRun, RemoteClient};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::id::check_slug;
@@ -89,7 +90,7 @@ async fn cancel_join_token(
     State(registrar): App,
     Path(name): Path<String>,
     Query(dry_run): Query<DryRun>,
-) -> Result<Outcome<JoinTokenList>, ApiError> {
+) -> Result<Audited<JoinTokenList>, ApiError> {
     check_slug(&name).map_err(|error| ApiError::invalid("name", error))?;
     let message = format!("the join token of {name} stops working");
     let state = registrar.commit_or_dry_run(dry_run, JoinCommand::CancelToken { name }).await?;

@@ -3,26 +3,28 @@
 use std::sync::Arc;
 
 use access::Caller;
+use api::cameras::{
+    CameraDefinition, CameraDiagnosis, CameraPatch, CameraRevision, CameraRevisionState, CameraRevisions,
+    CameraRollback, CameraSearch, CameraTrial, ConfiguredCameras, ConfirmedCertificate, FoundDevices,
+    NewCameras,
+};
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::{Extension, Json};
 use catalog::{CameraEdit, CatalogChange, ChangeId, Rejection, Revision};
 use recorder::camera::Device;
-use serve::{ApiError, AuditDetails, ErrorKind};
+use serde::Deserialize;
+use serve::{ApiError, AuditDetails, ErrorKind, Flag};
+use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::text::excerpt;
 use wire::{SiteId, clock};
 
-use crate::bodies::{
-    CameraDefinition, CameraPatch, CameraRollback, CameraSearch, ConfirmedCertificate, NewCameras,
-    RemovalQuery,
-};
-use crate::findings::{CameraDiagnosis, CameraTrial, FoundDevices};
 use crate::messages::{Request, Response};
 use crate::plan::{Planner, check_login};
 use crate::provisioner::{Provisioner, SiteCatalogState, SubmitOutcome, rejection_error};
-use crate::views::{CameraRevision, CameraRevisionState, CameraRevisions, ConfiguredCameras};
+use crate::views;
 
 type Daemon = State<Arc<dyn Provisioner>>;
 type Audited<T> = Result<(StatusCode, Extension<AuditDetails>, Json<T>), ApiError>;
@@ -117,6 +119,16 @@ async fn change_camera(
     Site::open(daemon, &site).await?.change(options, |planner| planner.change(&camera, patch)).await
 }
 
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct RemovalQuery {
+    /// Fail if the camera was changed after this revision.
+    base_revision: Option<u64>,
+    /// Only say what would happen.
+    #[param(value_type = Option<bool>)]
+    dry_run: Option<Flag>,
+}
+
 /// Stop recording a camera
 ///
 /// Its footage is kept.
@@ -191,7 +203,7 @@ async fn list_camera_settings(
     daemon: Daemon,
     Path(site): Path<String>,
 ) -> Result<Json<ConfiguredCameras>, ApiError> {
-    Ok(Json(ConfiguredCameras::of(&Site::open(daemon, &site).await?.cameras)))
+    Ok(Json(views::cameras(&Site::open(daemon, &site).await?.cameras)))
 }
 
 /// The latest changes to the cameras of a site
@@ -201,7 +213,7 @@ async fn list_camera_revisions(
     daemon: Daemon,
     Path(site): Path<String>,
 ) -> Result<Json<CameraRevisions>, ApiError> {
-    Ok(Json(CameraRevisions::of(&Site::open(daemon, &site).await?.cameras)))
+    Ok(Json(views::revisions(&Site::open(daemon, &site).await?.cameras)))
 }
 
 struct Options {
@@ -264,7 +276,7 @@ impl Site {
     }
 
     async fn preview(&self, change: CatalogChange) -> Result<CameraRevision, ApiError> {
-        let preview = CameraRevision::preview(&self.cameras, &change);
+        let preview = views::preview(&self.cameras, &change);
         if !self.cameras.connected {
             return Ok(preview);
         }
@@ -276,7 +288,7 @@ impl Site {
 
     async fn submit(&self, change: CatalogChange) -> Result<CameraRevision, ApiError> {
         match self.daemon.submit(&self.id, change.clone()).await? {
-            SubmitOutcome::Waiting(cameras) => Ok(CameraRevision::waiting(&cameras, &change)),
+            SubmitOutcome::Waiting(cameras) => Ok(views::waiting(&cameras, &change)),
             SubmitOutcome::Decided(Revision { rejection: Some(rejection), .. }) => {
                 Err(rejection_error(rejection))
             }
@@ -285,7 +297,7 @@ impl Site {
                 let chooses =
                     |change: &CatalogChange| change.settings().any(|settings| settings.transport.is_some());
                 let is_ignored = chooses(&change) && !chooses(&revision.change);
-                let mut decided = CameraRevision::decided(&Revision { change, ..revision });
+                let mut decided = views::decided(&Revision { change, ..revision });
                 if is_ignored {
                     decided.message += " The site has ignored the transport: update its agent.";
                 }

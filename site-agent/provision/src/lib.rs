@@ -1,8 +1,6 @@
 //! The API that finds, tries, adds, changes and removes cameras. A site and its hub serve the same operations;
 //! each implements [`Provisioner`] for them. See `docs/design/cameras.md`.
 
-pub mod bodies;
-pub mod findings;
 mod http;
 pub mod messages;
 pub mod password;

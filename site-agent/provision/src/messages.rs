@@ -2,12 +2,12 @@
 
 use std::io;
 
+use api::cameras::{
+    CameraDiagnosis, CameraSearch, CameraTrial, FoundDevices, JPEG_DATA_URL_PREFIX, TestedStream,
+};
 use catalog::{CameraSettings, Catalog, CatalogChange, ChangeId, Rejection};
 use serde::{Deserialize, Serialize};
 use wire::camera_tls::Fingerprint;
-
-use crate::bodies::CameraSearch;
-use crate::findings::{CameraDiagnosis, CameraTrial, FoundDevices, JPEG_DATA_URL_PREFIX, TestedStream};
 
 /// The largest valid catalog fits.
 pub const BYTES_MAX: usize = 1 << 20;

@@ -4,40 +4,17 @@
 //! changing a camera's URL, even with full control of the hub, doesn't send its password elsewhere.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
+use api::cameras::CameraPassword;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use catalog::{CameraSettings, Catalog, SealedPassword};
 use prost::Message;
-use serde::{Deserialize, Serialize};
 use service::config::Secret;
-use utoipa::ToSchema;
 use wire::seal::{OpeningKey, SealingKey};
 use wire::{SiteId, proto};
 
 use crate::settings::camera_host;
-
-/// Never part of an answer.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(try_from = "serde_json::Value")]
-#[schema(value_type = String, format = Password)]
-pub struct CameraPassword(pub String);
-
-impl TryFrom<serde_json::Value> for CameraPassword {
-    type Error = &'static str;
-
-    /// serde's own message would quote a password that was sent as a number.
-    fn try_from(value: serde_json::Value) -> Result<Self, Self::Error> {
-        value.as_str().map(|text| Self(text.to_owned())).ok_or("a password must be a string")
-    }
-}
-
-impl fmt::Debug for CameraPassword {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("CameraPassword(…)")
-    }
-}
 
 /// The form in which a catalog holds the key.
 pub fn encode_sealing_key(key: &SealingKey) -> String {
@@ -112,13 +89,6 @@ mod tests {
         assert_eq!(unseal(&other, &site, "10.0.0.5", &sealed), None);
         assert!(
             is_sealed_to(&key, &sealed) && !is_sealed_to(&encode_sealing_key(other.sealing_key()), &sealed)
-        );
-    }
-
-    #[test]
-    fn an_error_does_not_quote_the_password() {
-        assert!(
-            !serde_json::from_str::<CameraPassword>("123456").unwrap_err().to_string().contains("123456")
         );
     }
 }

@@ -1,5 +1,6 @@
 //! Turns requests into edits of a catalog. Passwords are encrypted here, before anything is stored.
 
+use api::cameras::{CameraDefinition, CameraPassword, CameraPatch};
 use catalog::{CameraEdit, CameraLogin, CameraSettings, CameraTransport, Catalog, EDITS_MAX, Rejection};
 use input::pasted;
 use input::url::without_passwords;
@@ -8,8 +9,7 @@ use recorder::settings::urls::entered_url;
 use wire::SiteId;
 use wire::text::excerpt;
 
-use crate::bodies::{CameraDefinition, CameraPatch};
-use crate::password::{self, CameraPassword};
+use crate::password;
 use crate::settings::{camera_host, check_text, invalid_settings, to_recorder_camera};
 
 pub(crate) struct Planner<'a> {

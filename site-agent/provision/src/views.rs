@@ -2,172 +2,88 @@
 
 use std::collections::BTreeSet;
 
+use api::cameras::{
+    CameraAction, CameraChange, CameraDefinition, CameraRevision, CameraRevisionState, CameraRevisions,
+    CameraSource, ChangedSetting, ConfiguredCamera, ConfiguredCameras,
+};
 use catalog::{CameraEdit, CameraSettings, CatalogChange, Revision};
 use input::url::{without_passwords, without_secrets};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
-use crate::bodies::CameraDefinition;
-use crate::findings::TestedStream;
 use crate::password::is_sealed_to;
 use crate::provisioner::{SiteCatalogState, truncated_message};
 
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct ConfiguredCameras {
-    /// The latest one, including those that wait for the site.
-    pub revision: u64,
-    /// If not, changes wait at the hub, and those made at the site are not shown yet.
-    pub connected: bool,
-    pub cameras: Vec<ConfiguredCamera>,
-}
-
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct ConfiguredCamera {
-    pub id: String,
-    pub name: String,
-    pub source: CameraSource,
-    /// `settings` have no effect, because site.toml has a camera with this id.
-    pub overridden: bool,
-    /// The site has yet to apply these settings, or to remove the camera.
-    pub waiting: bool,
-    /// The password was entered for an earlier machine of the site. Enter it again.
-    pub needs_password: bool,
-    /// Null for a camera that is only in site.toml.
-    pub settings: Option<CameraDefinition>,
-}
-
-/// Where the settings in effect come from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum CameraSource {
-    Api,
-    File,
-}
-
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct CameraRevisions {
-    /// Newest first: those that wait, and up to 20 before them.
-    pub revisions: Vec<CameraRevision>,
-}
-
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct CameraRevision {
-    /// The number of a waiting revision rises if changes made at the site come first.
-    pub revision: u64,
-    pub state: CameraRevisionState,
-    pub message: String,
-    pub by: String,
-    pub at_us: i64,
-    pub changes: Vec<CameraChange>,
-    /// Only in the answer to the change itself.
-    #[serde(default)]
-    pub tested: Vec<TestedStream>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum CameraRevisionState {
-    Preview,
-    Waiting,
-    Applied,
-    Rejected,
-}
-
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct CameraChange {
-    pub camera: String,
-    pub action: CameraAction,
-    pub fields: Vec<ChangedSetting>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum CameraAction {
-    Add,
-    Change,
-    Remove,
-}
-
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct ChangedSetting {
-    pub field: String,
-    pub before: Option<String>,
-    pub after: Option<String>,
-}
-
-impl ConfiguredCameras {
-    pub fn of(SiteCatalogState { mirror, connected }: &SiteCatalogState) -> Self {
-        let (now, expected) = (&mirror.catalog, mirror.expected());
-        let ids: BTreeSet<_> =
-            now.cameras.keys().chain(expected.cameras.keys()).chain(now.in_file.keys()).collect();
-        let show = |id: &String| {
-            let (settings, in_file) = (expected.cameras.get(id).or(now.cameras.get(id)), now.in_file.get(id));
-            let login = settings.and_then(|settings| settings.login.as_ref());
-            ConfiguredCamera {
-                id: id.clone(),
-                name: in_file.or(settings.map(|settings| &settings.name)).unwrap_or(id).clone(),
-                source: if in_file.is_some() { CameraSource::File } else { CameraSource::Api },
-                overridden: in_file.is_some() && settings.is_some(),
-                waiting: expected.cameras.get(id) != now.cameras.get(id),
-                needs_password: login.is_some_and(|login| !is_sealed_to(&now.sealing_key, &login.password)),
-                settings: settings.map(|settings| CameraDefinition::of(id, settings.clone())),
-            }
-        };
-        Self {
-            revision: expected.revision(),
-            connected: *connected,
-            cameras: ids.into_iter().map(show).collect(),
+pub fn cameras(SiteCatalogState { mirror, connected }: &SiteCatalogState) -> ConfiguredCameras {
+    let (now, expected) = (&mirror.catalog, mirror.expected());
+    let ids: BTreeSet<_> =
+        now.cameras.keys().chain(expected.cameras.keys()).chain(now.in_file.keys()).collect();
+    let show = |id: &String| {
+        let (settings, in_file) = (expected.cameras.get(id).or(now.cameras.get(id)), now.in_file.get(id));
+        let login = settings.and_then(|settings| settings.login.as_ref());
+        ConfiguredCamera {
+            id: id.clone(),
+            name: in_file.or(settings.map(|settings| &settings.name)).unwrap_or(id).clone(),
+            source: if in_file.is_some() { CameraSource::File } else { CameraSource::Api },
+            overridden: in_file.is_some() && settings.is_some(),
+            waiting: expected.cameras.get(id) != now.cameras.get(id),
+            needs_password: login.is_some_and(|login| !is_sealed_to(&now.sealing_key, &login.password)),
+            settings: settings.map(|settings| CameraDefinition::of(id, settings.clone())),
         }
+    };
+    ConfiguredCameras {
+        revision: expected.revision(),
+        connected: *connected,
+        cameras: ids.into_iter().map(show).collect(),
     }
 }
 
-impl CameraRevisions {
-    pub fn of(site: &SiteCatalogState) -> Self {
-        let decided = site.mirror.catalog.history.iter().map(CameraRevision::decided);
-        let waiting = site.mirror.waiting.iter().map(|change| CameraRevision::waiting(site, change));
-        Self { revisions: decided.chain(waiting).rev().collect() }
+pub fn revisions(site: &SiteCatalogState) -> CameraRevisions {
+    let past = site.mirror.catalog.history.iter().map(decided);
+    let queued = site.mirror.waiting.iter().map(|change| waiting(site, change));
+    CameraRevisions { revisions: past.chain(queued).rev().collect() }
+}
+
+pub(crate) fn decided(Revision { number, change, rejection }: &Revision) -> CameraRevision {
+    match rejection {
+        None => describe(*number, CameraRevisionState::Applied, change, "was applied"),
+        Some(why) => describe(
+            *number,
+            CameraRevisionState::Rejected,
+            change,
+            &format!("was rejected: {}", without_secrets(&truncated_message(why))),
+        ),
     }
 }
 
-impl CameraRevision {
-    pub(crate) fn decided(Revision { number, change, rejection }: &Revision) -> Self {
-        match rejection {
-            None => Self::new(*number, CameraRevisionState::Applied, change, "was applied"),
-            Some(why) => Self::new(
-                *number,
-                CameraRevisionState::Rejected,
-                change,
-                &format!("was rejected: {}", without_secrets(&truncated_message(why))),
-            ),
-        }
-    }
+pub(crate) fn waiting(site: &SiteCatalogState, change: &CatalogChange) -> CameraRevision {
+    let outcome = format!("waits at the hub: {}", outlook(site, change));
+    describe(expected_number(site, change), CameraRevisionState::Waiting, change, &outcome)
+}
 
-    pub(crate) fn waiting(site: &SiteCatalogState, change: &CatalogChange) -> Self {
-        let outcome = format!("waits at the hub: {}", outlook(site, change));
-        Self::new(expected_number(site, change), CameraRevisionState::Waiting, change, &outcome)
-    }
+pub(crate) fn preview(site: &SiteCatalogState, change: &CatalogChange) -> CameraRevision {
+    let outcome = match site.connected && site.mirror.stalled.is_none() {
+        true => "would be applied".to_owned(),
+        false => format!("would wait at the hub: {}", outlook(site, change)),
+    };
+    describe(expected_number(site, change), CameraRevisionState::Preview, change, &outcome)
+}
 
-    pub(crate) fn preview(site: &SiteCatalogState, change: &CatalogChange) -> Self {
-        let outcome = match site.connected && site.mirror.stalled.is_none() {
-            true => "would be applied".to_owned(),
-            false => format!("would wait at the hub: {}", outlook(site, change)),
-        };
-        Self::new(expected_number(site, change), CameraRevisionState::Preview, change, &outcome)
-    }
-
-    fn new(revision: u64, state: CameraRevisionState, change: &CatalogChange, outcome: &str) -> Self {
-        let changes: Vec<_> = change.edits.iter().map(CameraChange::of).collect();
-        let summary = changes.iter().map(CameraChange::summary).collect::<Vec<_>>().join(", ");
-        let message = format!("Revision {revision} ({summary}) {outcome}.");
-        Self {
-            revision,
-            state,
-            message,
-            by: change.by.clone(),
-            at_us: change.at.0,
-            changes,
-            tested: Vec::new(),
-        }
+fn describe(
+    revision: u64,
+    state: CameraRevisionState,
+    change: &CatalogChange,
+    outcome: &str,
+) -> CameraRevision {
+    let changes: Vec<_> = change.edits.iter().map(camera_change).collect();
+    let summary = changes.iter().map(summary).collect::<Vec<_>>().join(", ");
+    let message = format!("Revision {revision} ({summary}) {outcome}.");
+    CameraRevision {
+        revision,
+        state,
+        message,
+        by: change.by.clone(),
+        at_us: change.at.0,
+        changes,
+        tested: Vec::new(),
     }
 }
 
@@ -190,36 +106,34 @@ fn outlook(site: &SiteCatalogState, change: &CatalogChange) -> String {
     )
 }
 
-impl CameraChange {
-    fn of(CameraEdit { camera, before, after }: &CameraEdit) -> Self {
-        let action = match (before, after) {
-            (None, _) => CameraAction::Add,
-            (_, None) => CameraAction::Remove,
-            _ => CameraAction::Change,
+fn camera_change(CameraEdit { camera, before, after }: &CameraEdit) -> CameraChange {
+    let action = match (before, after) {
+        (None, _) => CameraAction::Add,
+        (_, None) => CameraAction::Remove,
+        _ => CameraAction::Change,
+    };
+    let changed = |(field, read): &(&str, ReadField)| {
+        let (before, after) = (before.as_ref().and_then(read), after.as_ref().and_then(read));
+        let show = |value: String| match *field {
+            "password" => "(hidden)".to_owned(),
+            "url" | "sub_url" | "onvif" => without_passwords(&value),
+            _ => value,
         };
-        let changed = |(field, read): &(&str, ReadField)| {
-            let (before, after) = (before.as_ref().and_then(read), after.as_ref().and_then(read));
-            let show = |value: String| match *field {
-                "password" => "(hidden)".to_owned(),
-                "url" | "sub_url" | "onvif" => without_passwords(&value),
-                _ => value,
-            };
-            (before != after).then(|| ChangedSetting {
-                field: (*field).to_owned(),
-                before: before.map(show),
-                after: after.map(show),
-            })
-        };
-        Self { camera: camera.clone(), action, fields: FIELDS.iter().filter_map(changed).collect() }
-    }
+        (before != after).then(|| ChangedSetting {
+            field: (*field).to_owned(),
+            before: before.map(show),
+            after: after.map(show),
+        })
+    };
+    CameraChange { camera: camera.clone(), action, fields: FIELDS.iter().filter_map(changed).collect() }
+}
 
-    fn summary(&self) -> String {
-        let fields: Vec<_> = self.fields.iter().map(|changed| changed.field.as_str()).collect();
-        match self.action {
-            CameraAction::Add => format!("add {}", self.camera),
-            CameraAction::Change => format!("change {} of {}", fields.join(" and "), self.camera),
-            CameraAction::Remove => format!("remove {}", self.camera),
-        }
+fn summary(change: &CameraChange) -> String {
+    let fields: Vec<_> = change.fields.iter().map(|changed| changed.field.as_str()).collect();
+    match change.action {
+        CameraAction::Add => format!("add {}", change.camera),
+        CameraAction::Change => format!("change {} of {}", fields.join(" and "), change.camera),
+        CameraAction::Remove => format!("remove {}", change.camera),
     }
 }
 

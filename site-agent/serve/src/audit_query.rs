@@ -1,11 +1,11 @@
 //! Reads the audit log.
 
+use api::audit::{AuditOutcome, AuditRecord, AuditRecords, RecordId};
 use audit::{Cursor, Filter, MatchedRecord, Outcome};
 use axum::Json;
 use axum::extract::{Query, State};
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
-use wire::UnixMicros;
+use serde::Deserialize;
+use utoipa::IntoParams;
 
 use crate::app::{App, blocking};
 use crate::error::ApiError;
@@ -34,49 +34,6 @@ pub(crate) struct AuditFilter {
     #[serde(default)]
     #[param(value_type = Option<bool>)]
     without_stills: Flag,
-}
-
-/// Who did what, the newest first.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct AuditRecords {
-    records: Vec<AuditRecord>,
-    /// The `cursor` of the next page. A page may have fewer records than asked for, and still not be the last one.
-    next: Option<String>,
-    /// Records that were changed, or that follow a removed one.
-    broken: Vec<RecordId>,
-}
-
-/// A record's place.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct RecordId {
-    /// The log of the daemon that wrote it.
-    log: String,
-    number: u64,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct AuditRecord {
-    #[serde(flatten)]
-    id: RecordId,
-    #[schema(value_type = i64)]
-    at_us: UnixMicros,
-    /// An account, `token NAME`, or `root` for whoever has the daemon's own token.
-    who: String,
-    /// The address that the request came from.
-    from: Option<String>,
-    /// The `operationId` of the operation.
-    action: String,
-    /// `done`, `refused` or `failed`.
-    #[schema(value_type = String)]
-    outcome: Outcome,
-    site: Option<String>,
-    camera: Option<String>,
-    /// The footage that was seen or taken away.
-    #[schema(value_type = Option<i64>)]
-    footage_from_us: Option<UnixMicros>,
-    #[schema(value_type = Option<i64>)]
-    footage_to_us: Option<UnixMicros>,
-    detail: String,
 }
 
 /// Who did what, and saw which footage: the newest first
@@ -111,7 +68,7 @@ pub(super) async fn list_audit_records(
         };
         let page = log.search(&filter, before.as_ref(), limit).map_err(ApiError::internal)?;
         Ok(Json(AuditRecords {
-            records: page.records.into_iter().map(AuditRecord::new).collect(),
+            records: page.records.into_iter().map(shown).collect(),
             next: page.next.map(|next| next.encode()),
             broken: page.broken.into_iter().map(|(log, number)| RecordId { log, number }).collect(),
         }))
@@ -119,20 +76,22 @@ pub(super) async fn list_audit_records(
     .await
 }
 
-impl AuditRecord {
-    fn new(MatchedRecord { log, number, record }: MatchedRecord) -> Self {
-        Self {
-            id: RecordId { log, number },
-            at_us: record.at_us,
-            who: record.who,
-            from: record.from.map(|address| address.to_string()),
-            action: record.action,
-            outcome: record.outcome,
-            site: record.site,
-            camera: record.camera,
-            footage_from_us: record.footage_us.map(|(from, _)| from),
-            footage_to_us: record.footage_us.map(|(_, to)| to),
-            detail: record.detail,
-        }
+fn shown(MatchedRecord { log, number, record }: MatchedRecord) -> AuditRecord {
+    AuditRecord {
+        id: RecordId { log, number },
+        at_us: record.at_us,
+        who: record.who,
+        from: record.from.map(|address| address.to_string()),
+        action: record.action,
+        outcome: match record.outcome {
+            Outcome::Done => AuditOutcome::Done,
+            Outcome::Refused => AuditOutcome::Refused,
+            Outcome::Failed => AuditOutcome::Failed,
+        },
+        site: record.site,
+        camera: record.camera,
+        footage_from_us: record.footage_us.map(|(from, _)| from),
+        footage_to_us: record.footage_us.map(|(_, to)| to),
+        detail: record.detail,
     }
 }

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use api::Outcome;
 use axum::body::{Body, to_bytes};
 use axum::extract::{MatchedPath, Query, Request, State};
 use axum::middleware::Next;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use axum::{Extension, Json};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::Value;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 
 use crate::audit_details::AuditDetails;
 use crate::error::{ApiError, ErrorKind};
@@ -28,28 +29,17 @@ pub struct DryRun {
     dry_run: Option<Flag>,
 }
 
-/// The result of an action. Its message also goes into the audit log.
-#[derive(Serialize, ToSchema)]
-pub struct Outcome<T> {
-    #[serde(flatten)]
-    result: T,
-    /// What happened, or would happen.
-    message: String,
-}
+/// An outcome whose message also goes into the audit log.
+pub type Audited<T> = (Extension<AuditDetails>, Json<Outcome<T>>);
 
 impl DryRun {
     pub fn is_set(self) -> bool {
         self.dry_run.is_some_and(|flag| flag.0)
     }
 
-    pub fn outcome<T>(self, result: T, message: String) -> Outcome<T> {
-        Outcome { result, message: if self.is_set() { format!("would: {message}") } else { message } }
-    }
-}
-
-impl<T: Serialize> IntoResponse for Outcome<T> {
-    fn into_response(self) -> Response {
-        (Extension(AuditDetails::new(&self.message)), Json(self)).into_response()
+    pub fn outcome<T>(self, result: T, message: String) -> Audited<T> {
+        let message = if self.is_set() { format!("would: {message}") } else { message };
+        (Extension(AuditDetails::new(&message)), Json(Outcome { result, message }))
     }
 }
 

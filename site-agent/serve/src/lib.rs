@@ -69,7 +69,7 @@ pub use camera_info::{
 pub use change_log::TopicSnapshotFn;
 pub use client::{ListenerInfo, RemoteClient};
 pub use coverage::{Period, cause_name};
-pub use dry_run::{DryRun, Outcome};
+pub use dry_run::{Audited, DryRun};
 pub use error::{ApiError, ErrorKind};
 pub use export::{ExportError, ExportSummary, export_range};
 pub use openapi::openapi_document;
@@ -77,7 +77,6 @@ pub use page::PageQuery;
 pub use params::{Flag, Range, TimeParam};
 pub use router::{DaemonRoutes, archive_routes, router};
 pub use server::{ReloadingCertificate, bind, serve};
-pub use sign_in::{SignIn, SignInOptions, SignedIn};
 pub use status::archive_status;
 pub use still::decoder::decode as decode_still;
 pub use token::Token;

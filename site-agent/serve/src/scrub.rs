@@ -1,11 +1,12 @@
 //! Re-reading this daemon's own archive.
 
+use api::Outcome;
 use api::status::{Scrub, convert_snapshot, human};
 use axum::Json;
 use axum::extract::{Query, State};
 
 use crate::app::App;
-use crate::dry_run::{DryRun, Outcome};
+use crate::dry_run::{Audited, DryRun};
 use crate::error::ApiError;
 
 /// What re-reading the archive has found
@@ -21,7 +22,7 @@ pub(crate) async fn get_scrub(State(shared): App) -> Result<Json<Scrub>, ApiErro
 pub(crate) async fn start_scrub(
     State(shared): App,
     Query(dry_run): Query<DryRun>,
-) -> Result<Outcome<Scrub>, ApiError> {
+) -> Result<Audited<Scrub>, ApiError> {
     let size = human::bytes(shared.served.archive.stored_bytes());
     if !dry_run.is_set() {
         tracing::info!("verification of the whole archive was requested");

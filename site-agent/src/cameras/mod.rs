@@ -14,8 +14,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::cameras::TestedStream;
 use catalog::{Catalog, CatalogChange, CatalogMirror, ChangeId, Rejection, Revision};
-use provision::findings::TestedStream;
 use provision::messages::{Request, Response, catalog_digest};
 use provision::{ProvisionFuture, Provisioner, SiteCatalogState, SubmitOutcome, rejection_error};
 use serve::{ApiError, ErrorKind};

@@ -1,7 +1,7 @@
 //! Requests about a camera that is configured already, in the file or in the catalog.
 
+use api::cameras::{CameraDiagnosis, CameraDialogue, StreamDiagnosis};
 use catalog::Rejection;
-use provision::findings::{CameraDiagnosis, CameraDialogue, StreamDiagnosis};
 use provision::messages::Response;
 use provision::settings::invalid_settings;
 use recorder::settings::{ConfirmError, Stream, uses_tls};

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use api::cameras::{CameraDefinition, CameraSearch, DeviceState, FoundDevice, FoundDevices, FoundStream};
 use catalog::CameraSettings;
 use futures::StreamExt;
-use provision::bodies::{CameraDefinition, CameraSearch};
-use provision::findings::{DeviceState, FoundDevice, FoundDevices, FoundStream};
 use provision::messages::Response;
 use provision::settings::{TEXT_BYTES_MAX, to_recorder_camera};
 use recorder::camera::{Device, DeviceCamera, DeviceStreams, InspectError, VideoFormat, discover, inspect};

@@ -4,12 +4,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::cameras::{CameraTestFailure, CameraTrial, JPEG_DATA_URL_PREFIX, TestedStream};
 use api::status::StreamVideo;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use catalog::{CameraEdit, CameraSettings, CatalogChange, Rejection};
 use futures::future::join_all;
-use provision::findings::{CameraTrial, JPEG_DATA_URL_PREFIX, TestedStream};
 use provision::settings::{camera_host, invalid_settings};
 use recorder::camera::{
     AllowedAddresses, CameraFailureKind, CameraSessionOptions, CameraUnavailable, FailedLoginLimit,
@@ -115,7 +115,11 @@ pub(super) async fn picture(
         match sample(CameraSessionOptions::of(&camera, &camera.streams[0])).await {
             Ok(sample) => sample,
             Err(CameraUnavailable { problem, detail }) => {
-                return Ok(CameraTrial { problem: Some(problem.into()), detail, ..CameraTrial::default() });
+                return Ok(CameraTrial {
+                    problem: Some(test_failure(problem)),
+                    detail,
+                    ..CameraTrial::default()
+                });
             }
         };
     let jpeg = serve::decode_still(mp4, Duration::ZERO, PICTURE_WIDTH).await;
@@ -181,4 +185,14 @@ pub(super) async fn check_may_leave_site(
         }
     }
     Ok(())
+}
+
+fn test_failure(problem: CameraFailureKind) -> CameraTestFailure {
+    match problem {
+        CameraFailureKind::Down | CameraFailureKind::AddressNotAllowed => CameraTestFailure::Unreachable,
+        CameraFailureKind::LogInRefused => CameraTestFailure::LoginRefused,
+        CameraFailureKind::NoSuchStream => CameraTestFailure::NoSuchStream,
+        CameraFailureKind::NoSession => CameraTestFailure::NoSession,
+        CameraFailureKind::Unsupported => CameraTestFailure::Unsupported,
+    }
 }

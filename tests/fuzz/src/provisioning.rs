@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::{Catalog, CatalogMirror};
 use provision::SiteCatalogState;
 use provision::messages::{Request, Response};
-use provision::views::{CameraRevisions, ConfiguredCameras};
+use provision::views;
 
 pub(crate) fn messages(input: &[u8]) -> bool {
     let mirror = match (serde_json::from_slice(input), Response::decode(input)) {
@@ -18,6 +18,6 @@ pub(crate) fn messages(input: &[u8]) -> bool {
     let catalog: Catalog = mirror.expected();
     let _ = catalog.roll_back(0).and_then(|edits| catalog.check(&edits));
     let site = SiteCatalogState { mirror: Arc::new(mirror), connected: true };
-    let _ = (ConfiguredCameras::of(&site), CameraRevisions::of(&site));
+    let _ = (views::cameras(&site), views::revisions(&site));
     catalog.cameras.iter().all(|(id, settings)| provision::settings::to_recorder_camera(id, settings).is_ok())
 }

@@ -1,1 +1,76 @@
 //! Requests for footage that is still at its site.
+
+use std::ops::AddAssign;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::{SiteId, UnixMicros};
+
+/// Which footage to fetch.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct NewFetch {
+    /// By default `main`.
+    #[serde(default = "main")]
+    pub stream: String,
+    #[schema(value_type = i64)]
+    pub from_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to_us: UnixMicros,
+}
+
+fn main() -> String {
+    "main".to_owned()
+}
+
+/// A request to a site for footage.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct FetchView {
+    /// 0 for a dry run.
+    pub id: u64,
+    #[schema(value_type = String)]
+    pub site: SiteId,
+    pub camera: String,
+    pub stream: String,
+    #[schema(value_type = i64)]
+    pub from_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub asked_us: UnixMicros,
+    pub done: bool,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct FetchList {
+    pub fetches: Vec<FetchView>,
+}
+
+/// How far a fetch is.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct FetchProgress {
+    #[serde(flatten)]
+    pub fetch: FetchView,
+    pub connected: bool,
+    /// Why the site is late.
+    pub late: Option<String>,
+    /// Whether it isn't known yet what the site has recorded.
+    pub pending: bool,
+    pub held: Amount,
+    pub left: Amount,
+    pub recorded_s: f64,
+    pub gaps_s: f64,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Amount {
+    pub segments: u64,
+    pub bytes: u64,
+}
+
+/// Counts a segment of so many bytes.
+impl AddAssign<u64> for Amount {
+    fn add_assign(&mut self, bytes: u64) {
+        self.segments += 1;
+        self.bytes += bytes;
+    }
+}

@@ -14,4 +14,7 @@ pub mod fetches;
 pub mod footage;
 pub mod holds;
 pub mod joining;
+mod outcome;
 pub mod status;
+
+pub use outcome::Outcome;

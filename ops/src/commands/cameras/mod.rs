@@ -3,18 +3,18 @@
 mod arguments;
 mod render;
 
-use anyhow::{Context, ensure};
-use provision::bodies::{
-    CameraDefinition, CameraPatch, CameraRollback, CameraSearch, ConfirmedCertificate, NewCameras,
+use anyhow::ensure;
+use api::cameras::{
+    CameraDefinition, CameraPassword, CameraPatch, CameraRevision, CameraRollback, CameraSearch,
+    ConfirmedCertificate, DeviceState, FoundDevice, FoundDevices, NewCameras,
 };
-use provision::findings::{DeviceState, FoundDevices};
-use provision::password::CameraPassword;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use ureq::http::Method;
 
 use super::password::read_password;
-use super::{finish, print, print_json};
-use crate::client::Client;
+use super::{finish, print, print_result};
+use crate::client::{Client, Verbatim};
 use arguments::{Action, Add, Mode, Set, Settings, Site};
 
 /// Arguments of `holdfast camera`.
@@ -29,6 +29,14 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     let site = args.action.site();
     let done = site.target.open().and_then(|client| Session { client, site }.run(&args.action));
     finish(site.json, done.map(|()| true))
+}
+
+/// The result of adding cameras that a search has found.
+#[derive(Serialize)]
+struct Added<'a> {
+    #[serde(flatten)]
+    revision: Verbatim<CameraRevision>,
+    devices: &'a [FoundDevice],
 }
 
 struct Session<'a> {
@@ -49,20 +57,18 @@ impl Session<'_> {
             Action::Set(set) => self.set(set),
             Action::Remove(remove) => {
                 let path = self.path(&format!("cameras/{}?dry_run={}", remove.camera, remove.dry_run));
-                self.show(self.client.delete(&path)?, render::revision)
+                self.show(self.client.call(Method::DELETE, &path, None::<&()>)?, render::revision)
             }
-            Action::List(_) => self.show(self.client.get(&self.path("camera-settings"))?, render::cameras),
-            Action::History(_) => {
-                self.show(self.client.get(&self.path("camera-revisions"))?, render::history)
-            }
+            Action::List(_) => self.show(self.get("camera-settings")?, render::cameras),
+            Action::History(_) => self.show(self.get("camera-revisions")?, render::history),
             Action::Diagnose(diagnose) => {
-                let path = self.path(&format!("cameras/{}/diagnosis", diagnose.camera));
-                self.show(self.client.get(&path)?, render::diagnosis)
+                let path = format!("cameras/{}/diagnosis", diagnose.camera);
+                self.show(self.get(&path)?, render::diagnosis)
             }
             Action::Trust(trust) => {
-                let path = self.path(&format!("cameras/{}/certificate", trust.camera));
+                let path = format!("cameras/{}/certificate", trust.camera);
                 let body = ConfirmedCertificate { fingerprint: trust.fingerprint };
-                self.show(self.client.post(&path, &json!(body))?, |pinned: &ConfirmedCertificate| {
+                self.show(self.post(&path, &body)?, |pinned: &ConfirmedCertificate| {
                     format!(
                         "The certificate {} is pinned. Recording resumes within seconds.\n",
                         pinned.fingerprint
@@ -72,7 +78,7 @@ impl Session<'_> {
             Action::Rollback(rollback) => {
                 let Mode { dry_run, force } = rollback.mode;
                 let body = CameraRollback { to: rollback.revision, base_revision: None, dry_run, force };
-                self.show(self.client.post(&self.path("camera-rollback"), &json!(body))?, render::revision)
+                self.show(self.post("camera-rollback", &body)?, render::revision)
             }
         }
     }
@@ -84,7 +90,7 @@ impl Session<'_> {
             let cameras =
                 proposals.into_iter().map(|proposal| define(proposal, add, password.clone())).collect();
             let body = NewCameras { cameras, dry_run: add.mode.dry_run, force: add.mode.force };
-            self.client.post(&self.path("cameras"), &json!(body))
+            self.post("cameras", &body)
         };
         if let Some(url) = add.settings.url.clone() {
             return self.show(
@@ -93,8 +99,7 @@ impl Session<'_> {
             );
         }
         let (username, address) = (add.settings.user.clone(), add.address.clone());
-        let answer = self.search(&CameraSearch { username, password: password.clone(), address })?;
-        let found: FoundDevices = self.parse(&answer)?;
+        let found = self.search(&CameraSearch { username, password: password.clone(), address })?;
         if !self.site.json {
             print(&render::devices(&found))?;
         }
@@ -106,7 +111,7 @@ impl Session<'_> {
                 all_added && !found.devices.is_empty(),
                 "found no new camera that can be recorded with this login"
             );
-            return self.show(answer, |_: &FoundDevices| "There is nothing new to add.\n".to_owned());
+            return self.show(found, |_: &FoundDevices| "There is nothing new to add.\n".to_owned());
         }
         if add.camera.is_some() && proposals.len() > 1 {
             eprintln!(
@@ -115,9 +120,11 @@ impl Session<'_> {
             );
             proposals.truncate(1);
         }
-        let mut revision = submit(proposals)?;
-        revision["devices"] = json!(found.devices);
-        self.show(revision, render::revision)
+        let revision = submit(proposals)?;
+        match self.site.json {
+            true => print_result(true, &Added { revision, devices: &found.devices }),
+            false => print(&render::revision(&revision)),
+        }
     }
 
     fn set(&self, set: &Set) -> anyhow::Result<()> {
@@ -141,22 +148,24 @@ impl Session<'_> {
             force: set.mode.force,
         };
         let path = self.path(&format!("cameras/{}", set.camera));
-        self.show(self.client.patch(&path, &json!(patch))?, render::revision)
+        self.show(self.client.call(Method::PATCH, &path, Some(&patch))?, render::revision)
     }
 
-    fn search(&self, search: &CameraSearch) -> anyhow::Result<Value> {
+    fn search(&self, search: &CameraSearch) -> anyhow::Result<Verbatim<FoundDevices>> {
         eprintln!("Searching for cameras at {}…", self.site.site);
-        self.client.post(&self.path("camera-search"), &json!(search))
+        self.post("camera-search", search)
     }
 
-    fn show<T: DeserializeOwned>(&self, mut answer: Value, render: fn(&T) -> String) -> anyhow::Result<()> {
-        let parsed = self.parse(&answer)?;
-        answer["ok"] = true.into();
-        if self.site.json { print_json(&answer) } else { print(&render(&parsed)) }
+    fn get<T: DeserializeOwned>(&self, rest: &str) -> anyhow::Result<Verbatim<T>> {
+        Ok(self.client.fetch(&self.path(rest))?.value)
     }
 
-    fn parse<T: DeserializeOwned>(&self, answer: &Value) -> anyhow::Result<T> {
-        T::deserialize(answer).with_context(|| self.client.unexpected("no camera data"))
+    fn post<T: DeserializeOwned>(&self, rest: &str, body: &impl Serialize) -> anyhow::Result<Verbatim<T>> {
+        self.client.call(Method::POST, &self.path(rest), Some(body))
+    }
+
+    fn show<T>(&self, answer: Verbatim<T>, render: fn(&T) -> String) -> anyhow::Result<()> {
+        if self.site.json { print_result(true, &answer) } else { print(&render(&answer)) }
     }
 
     fn path(&self, rest: &str) -> String {

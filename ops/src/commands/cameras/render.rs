@@ -1,8 +1,8 @@
 //! The output of `holdfast camera` for people.
 
-use provision::findings::{CameraDiagnosis, DeviceState, FoundDevices, StreamDiagnosis, TestedStream};
-use provision::views::{
-    CameraAction, CameraRevision, CameraRevisionState, CameraRevisions, CameraSource, ConfiguredCameras,
+use api::cameras::{
+    CameraAction, CameraDiagnosis, CameraRevision, CameraRevisionState, CameraRevisions, CameraSource,
+    ConfiguredCameras, DeviceState, FoundDevices, StreamDiagnosis, TestedStream,
 };
 use wire::UnixMicros;
 

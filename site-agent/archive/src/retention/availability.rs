@@ -1,10 +1,9 @@
 //! How much footage of a range is available, before somebody asks to keep it: at the hub, at the site, or
 //! already deleted. Times that were never recorded are only in the timeline.
 
-use std::ops::AddAssign;
 use std::time::Duration;
 
-use serde::Serialize;
+use api::fetches::Amount;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, RangeSet, Seq, SiteId, StreamId, UnixMicros};
 
@@ -13,27 +12,14 @@ use crate::store::{Archive, LedgerRecord, Result, StoredEntry};
 /// How far a site's clock may be ahead of ours, with a margin.
 const AHEAD: Duration = Duration::from_secs(12 * 3600);
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct SegmentTotals {
-    pub segments: u64,
-    pub bytes: u64,
-}
-
-impl AddAssign<u64> for SegmentTotals {
-    fn add_assign(&mut self, bytes: u64) {
-        self.segments += 1;
-        self.bytes += bytes;
-    }
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Availability {
     /// In the vault, or on another machine of the hub that will forward it.
-    pub at_hub: SegmentTotals,
+    pub at_hub: Amount,
     /// At the site, according to its entries.
-    pub at_site: SegmentTotals,
+    pub at_site: Amount,
     /// Recorded, but deleted in both places.
-    pub gone: SegmentTotals,
+    pub gone: Amount,
 }
 
 /// Searches a vault for what it and the site have of a stream.

@@ -37,7 +37,7 @@ use crate::store::{
     TOMBSTONE_SPAN_MAX,
 };
 
-pub use availability::{Availability, SegmentTotals, availability};
+pub use availability::{Availability, availability};
 pub use emergency_deletions::allows_emergency_deletion;
 pub use holds::Holds;
 pub use status::{RetentionSnapshot, RetentionStatus};

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use access::Caller;
+use api::Outcome;
 use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
@@ -13,7 +14,7 @@ use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{ApiState, App, blocking};
 use crate::audit_details::AuditDetails;
-use crate::dry_run::{DryRun, Outcome};
+use crate::dry_run::DryRun;
 use crate::error::{ApiError, ErrorKind};
 use crate::export_jobs::Job;
 use crate::params::{StreamQuery, resolve_stream};

@@ -3,11 +3,10 @@
 use catalog::{CameraSettings, CameraTransport};
 use input::url::without_passwords;
 use serde::{Deserialize, Serialize};
-use serve::Flag;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::ToSchema;
 use wire::camera_tls::Fingerprint;
 
-use crate::password::CameraPassword;
+use super::password::CameraPassword;
 
 /// A camera and how to reach it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -132,14 +131,4 @@ pub struct ConfirmedCertificate {
     /// SHA-256 in hexadecimal digits, with or without colons.
     #[schema(value_type = String)]
     pub fingerprint: Fingerprint,
-}
-
-#[derive(Debug, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(crate) struct RemovalQuery {
-    /// Fail if the camera was changed after this revision.
-    pub(crate) base_revision: Option<u64>,
-    /// Only say what would happen.
-    #[param(value_type = Option<bool>)]
-    pub(crate) dry_run: Option<Flag>,
 }

@@ -1,12 +1,11 @@
 //! The results of searching for cameras and of trying one.
 
-use api::status::{StreamFindings, StreamVideo};
-use recorder::camera::CameraFailureKind;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
-use crate::bodies::CameraDefinition;
+use super::bodies::CameraDefinition;
+use crate::status::{StreamFindings, StreamVideo};
 
 /// How every [`CameraTrial::picture`] begins.
 pub const JPEG_DATA_URL_PREFIX: &str = "data:image/jpeg;base64,";
@@ -116,16 +115,4 @@ pub enum CameraTestFailure {
     NoSuchStream,
     NoSession,
     Unsupported,
-}
-
-impl From<CameraFailureKind> for CameraTestFailure {
-    fn from(problem: CameraFailureKind) -> Self {
-        match problem {
-            CameraFailureKind::Down | CameraFailureKind::AddressNotAllowed => Self::Unreachable,
-            CameraFailureKind::LogInRefused => Self::LoginRefused,
-            CameraFailureKind::NoSuchStream => Self::NoSuchStream,
-            CameraFailureKind::NoSession => Self::NoSession,
-            CameraFailureKind::Unsupported => Self::Unsupported,
-        }
-    }
 }

@@ -1,0 +1,49 @@
+//! API tokens.
+
+use access::{Grant, UserName};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::UnixMicros;
+
+/// An API token, without the token itself.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct TokenView {
+    #[schema(value_type = String)]
+    pub name: UserName,
+    pub grants: Vec<Grant>,
+    #[schema(value_type = i64)]
+    pub expires_us: UnixMicros,
+    pub created_by: String,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct TokenList {
+    pub tokens: Vec<TokenView>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct NewToken {
+    #[schema(value_type = String)]
+    pub name: UserName,
+    pub grants: Vec<Grant>,
+    /// It expires after so many days: 1 to 731.
+    #[schema(minimum = 1, maximum = 731)]
+    pub days: u32,
+}
+
+/// A new API token.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct CreatedToken {
+    #[schema(value_type = String)]
+    pub name: UserName,
+    /// It isn't shown again. Empty for a dry run.
+    pub token: String,
+    #[schema(value_type = i64)]
+    pub expires_us: UnixMicros,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct RemovedToken {
+    #[schema(value_type = String)]
+    pub name: UserName,
+}
