@@ -207,8 +207,8 @@ impl Client {
     }
 
     /// Signs in with a user name and a password. Returns the session's token.
-    pub(crate) fn sign_in(&self, body: &Value) -> anyhow::Result<String> {
-        let response = self.send(Method::POST, "/sign-in", Some(body))?;
+    pub(crate) fn sign_in(&self, body: &api::accounts::SignIn) -> anyhow::Result<String> {
+        let response = self.send(Method::POST, "/sign-in", Some(&serde_json::to_value(body)?))?;
         let cookie = response.headers().get(header::SET_COOKIE).and_then(|cookie| cookie.to_str().ok());
         let token = cookie.and_then(|cookie| cookie.split(';').next()?.split_once('='));
         Ok(token.with_context(|| self.unexpected("no session"))?.1.to_owned())

@@ -2,10 +2,10 @@
 
 use std::ops::Deref;
 
-use anyhow::anyhow;
+use anyhow::{Context, anyhow};
 use serde::de::DeserializeOwned;
 use serde::{Serialize, Serializer};
-use serde_json::Value;
+use serde_json::{Map, Value};
 use ureq::http::Method;
 
 use super::{Answer, Client};
@@ -16,6 +16,13 @@ use crate::compat;
 pub(crate) struct Verbatim<T> {
     pub(crate) typed: T,
     sent: Value,
+}
+
+impl<T> Verbatim<T> {
+    /// One member as it came, to be passed on.
+    pub(crate) fn member(&self, name: &str) -> impl Serialize {
+        self.sent.get(name).cloned()
+    }
 }
 
 impl<T> Deref for Verbatim<T> {
@@ -43,6 +50,25 @@ impl<'de, T: DeserializeOwned> serde::Deserialize<'de> for Verbatim<T> {
 impl Client {
     pub(crate) fn fetch<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Answer<Verbatim<T>>> {
         self.get_typed("answer that this program understands", path)
+    }
+
+    /// All pages of an answer as one: their lists are joined, and `next` is left out.
+    pub(crate) fn fetch_pages<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Verbatim<T>> {
+        let (mut all, mut address) = (Map::new(), path.to_owned());
+        loop {
+            let mut page = self.get_typed::<Map<String, Value>>("list", &address)?.value;
+            let next = page.remove("next");
+            for (name, member) in page {
+                match (all.entry(name).or_insert(Value::Null), member) {
+                    (Value::Array(earlier), Value::Array(later)) => earlier.extend(later),
+                    (earlier, later) => *earlier = later,
+                }
+            }
+            let Some(Value::String(next)) = next else { break };
+            let cursor: String = url::form_urlencoded::byte_serialize(next.as_bytes()).collect();
+            address = format!("{path}{}cursor={cursor}", if path.contains('?') { '&' } else { '?' });
+        }
+        serde_json::from_value(Value::Object(all)).with_context(|| self.unexpected("no list"))
     }
 
     /// A request without a body takes `None::<&()>`.

@@ -2,17 +2,33 @@
 
 use std::collections::BTreeSet;
 
-use access::{Grant, LabelName, ProviderIdentity, Role, Scope};
-use anyhow::{Context, bail};
-use serde_json::{Value, json};
+use access::{Grant, LabelName, ProviderIdentity, Role, Scope, UserName};
+use anyhow::Context;
+use api::Outcome;
+use api::accounts::{
+    Changed, CreatedToken, FormerIssuer, Link, MovedIssuer, NewAccessCode, NewIdentity, NewPassword,
+    NewToken, NewUser, RemovedToken, TokenList, TokenView, UserList, UserView,
+};
+use serde::Serialize;
+use ureq::http::Method;
 use wire::SiteId;
 
 use super::password::read_password;
 use super::table::{Table, cell};
 use super::target::TargetArgs;
 use super::time::Clock;
-use super::{colours, finish, print};
-use crate::client::Client;
+use super::{colours, finish, print, print_result};
+use crate::client::{Client, Verbatim};
+
+/// The body of an action that takes no arguments.
+#[derive(Serialize)]
+struct Empty {}
+
+/// The result of `holdfast admin link`.
+#[derive(Serialize)]
+struct WelcomeLink {
+    url: String,
+}
 
 #[derive(clap::Args, Clone, Debug)]
 pub(super) struct CommonArgs {
@@ -170,13 +186,13 @@ enum AdminCommand {
 }
 
 impl CommonArgs {
-    pub(super) fn run<T: serde::Serialize>(
+    pub(super) fn run<T: Serialize>(
         &self,
         act: impl FnOnce(&Client) -> anyhow::Result<(T, String)>,
     ) -> anyhow::Result<bool> {
         let done = || {
             let (answer, text) = act(&self.target.open()?)?;
-            if self.json { super::print_result(true, &answer) } else { print(&text) }.map(|()| true)
+            if self.json { print_result(true, &answer) } else { print(&text) }.map(|()| true)
         };
         finish(self.json, done())
     }
@@ -208,44 +224,45 @@ impl UserArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         match &self.what {
             UserCommand::List(common) => common.run(|hub| {
-                let answer = hub.get("/users")?;
-                let text = describe(
-                    &answer["users"],
-                    "user",
-                    "No accounts. Create an administrator with `holdfast admin link`.\n",
-                )?;
-                Ok((answer, text))
+                let list = hub.fetch::<UserList>("/users")?.value;
+                let text = describe_users(&list.users);
+                Ok((list, text))
             }),
             UserCommand::Add { name, single_sign_on, grant, common } => common.run(|hub| {
-                let grants = [grant.grant()?];
+                let (user, grants) = (UserName::new(name)?, vec![grant.grant()?]);
                 let password = match single_sign_on {
                     true => None,
                     false => Some(read_password(&format!("Password for {name}: "))?),
                 };
-                let body = json!({ "user": name, "password": password, "grants": grants });
-                Ok((hub.post("/users", &body)?, format!("Created {name}.\n")))
+                let answer = change(hub, Method::POST, "/users", Some(&NewUser { user, password, grants }))?;
+                Ok((answer, format!("Created {name}.\n")))
             }),
             UserCommand::Set { name, grant, common } => common.run(|hub| {
-                let answer =
-                    hub.put(&format!("/users/{}/grants", segment(name)?), &json!([grant.grant()?]))?;
+                let path = format!("/users/{}/grants", segment(name)?);
+                let answer = change(hub, Method::PUT, &path, Some(&[grant.grant()?]))?;
                 Ok((answer, format!("Changed {name}; this also applies to active sessions.\n")))
             }),
             UserCommand::Password { name, common } => common.run(|hub| {
-                let body = json!({ "password": read_password(&format!("New password for {name}: "))? });
-                let answer = hub.put(&format!("/users/{}/password", segment(name)?), &body)?;
+                let body = NewPassword { password: read_password(&format!("New password for {name}: "))? };
+                let answer =
+                    change(hub, Method::PUT, &format!("/users/{}/password", segment(name)?), Some(&body))?;
                 Ok((answer, format!("Set the password of {name} and ended its sessions.\n")))
             }),
             UserCommand::Bind { name, subject, common } => common.run(|hub| {
                 let path = format!("/users/{}/identity", segment(name)?);
-                Ok(with_message(hub.put(&path, &json!({ "subject": subject }))?))
+                change(hub, Method::PUT, &path, Some(&NewIdentity { subject: subject.clone() }))
+                    .map(with_message)
             }),
-            UserCommand::Unbind { name, common } => common
-                .run(|hub| Ok(with_message(hub.delete(&format!("/users/{}/identity", segment(name)?))?))),
-            UserCommand::MoveIssuer { from, common } => {
-                common.run(|hub| Ok(with_message(hub.post("/move-issuer", &json!({ "from": from }))?)))
-            }
+            UserCommand::Unbind { name, common } => common.run(|hub| {
+                let path = format!("/users/{}/identity", segment(name)?);
+                change(hub, Method::DELETE, &path, None::<&()>).map(with_message)
+            }),
+            UserCommand::MoveIssuer { from, common } => common.run(|hub| {
+                let body = FormerIssuer { from: from.clone() };
+                hub.call(Method::POST, "/move-issuer", Some(&body)).map(with_message::<MovedIssuer>)
+            }),
             UserCommand::Remove { name, common } => common.run(|hub| {
-                let answer = hub.delete(&format!("/users/{}", segment(name)?))?;
+                let answer = change(hub, Method::DELETE, &format!("/users/{}", segment(name)?), None::<&()>)?;
                 Ok((answer, format!("Removed {name}.\n")))
             }),
         }
@@ -256,19 +273,20 @@ impl TokenArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         match &self.what {
             TokenCommand::List(common) => common.run(|hub| {
-                let answer = hub.get("/tokens")?;
-                let text = describe(&answer["tokens"], "name", "No API tokens.\n")?;
-                Ok((answer, text))
+                let list = hub.fetch::<TokenList>("/tokens")?.value;
+                let text = describe_tokens(&list.tokens);
+                Ok((list, text))
             }),
             TokenCommand::Add { name, days, grant, common } => common.run(|hub| {
-                let body = json!({ "name": name, "days": days, "grants": [grant.grant()?] });
-                let answer = hub.post("/tokens", &body)?;
-                let token = answer["token"].as_str().with_context(|| hub.unexpected("no token"))?.to_owned();
+                let body = NewToken { name: UserName::new(name)?, days: *days, grants: vec![grant.grant()?] };
+                let answer = hub.call::<Outcome<CreatedToken>>(Method::POST, "/tokens", Some(&body))?;
                 eprintln!("This token is shown only once; it expires in {days} days:");
-                Ok((answer, format!("{token}\n")))
+                let text = format!("{}\n", answer.result.token);
+                Ok((answer, text))
             }),
             TokenCommand::Remove { name, common } => common.run(|hub| {
-                let answer = hub.delete(&format!("/tokens/{}", segment(name)?))?;
+                let path = format!("/tokens/{}", segment(name)?);
+                let answer = hub.call::<Outcome<RemovedToken>>(Method::DELETE, &path, None::<&()>)?;
                 Ok((answer, format!("Removed {name}.\n")))
             }),
         }
@@ -279,13 +297,13 @@ impl AdminLinkArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         let AdminCommand::Link(common) = &self.what;
         common.run(|hub| {
-            let answer = hub.post("/admin-link", &json!({}))?;
-            let link = answer["link"].as_str().with_context(|| hub.unexpected("no link"))?;
+            let answer = hub.call::<Outcome<Link>>(Method::POST, "/admin-link", Some(&Empty {}))?;
             let local = super::local_daemon::find().filter(|local| local.url == hub.base());
             let base = local.and_then(|local| local.public_url).unwrap_or_else(|| hub.base().to_owned());
-            let url = format!("{base}/welcome#{link}");
+            let url = format!("{base}/welcome#{}", answer.result.link);
             eprintln!("Open this link within 24 hours to create an administrator. It works once:");
-            Ok((json!({ "url": url }), format!("{url}\n")))
+            let text = format!("{url}\n");
+            Ok((WelcomeLink { url }, text))
         })
     }
 }
@@ -307,33 +325,44 @@ pub struct AccessCodeArgs {
 impl AccessCodeArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         let path = format!("/sites/{}/access-code", self.site);
+        if self.remove {
+            let text = format!("Your access code for {} is removed.\n", self.site);
+            return self.common.run(|hub| Ok((change(hub, Method::DELETE, &path, None::<&()>)?, text)));
+        }
         self.common.run(|hub| {
-            if self.remove {
-                return Ok((hub.delete(&path)?, format!("Your access code for {} is removed.\n", self.site)));
-            }
-            let answer = hub.post(&path, &json!({}))?;
-            let code = answer["code"].as_str().with_context(|| hub.unexpected("no code"))?.to_owned();
-            if let Some(advice) = answer["advice"].as_str() {
-                eprintln!("{}", crate::client::clean(advice));
+            let answer = hub.call::<Outcome<NewAccessCode>>(Method::POST, &path, Some(&Empty {}))?;
+            let NewAccessCode { code, sign_in, .. } = &answer.result;
+            if !sign_in.advice.is_empty() {
+                eprintln!("{}", crate::client::clean(&sign_in.advice));
             }
             eprintln!(
                 "Your access code for {}, for signing in there while it can't reach the hub. It is shown \
                  only once:",
                 self.site
             );
-            Ok((answer, format!("{code}\n")))
+            let text = format!("{code}\n");
+            Ok((answer, text))
         })
     }
 }
 
-fn with_message(answer: Value) -> (Value, String) {
-    let text = format!("Done: {}.\n", answer["message"].as_str().unwrap_or_default());
+fn change(
+    hub: &Client,
+    method: Method,
+    path: &str,
+    body: Option<&impl Serialize>,
+) -> anyhow::Result<Verbatim<Outcome<Changed>>> {
+    hub.call(method, path, body)
+}
+
+fn with_message<T>(answer: Verbatim<Outcome<T>>) -> (Verbatim<Outcome<T>>, String) {
+    let text = format!("Done: {}.\n", answer.message);
     (answer, text)
 }
 
 /// A name as a part of a path.
 fn segment(name: &str) -> anyhow::Result<String> {
-    let name = access::UserName::new(name)?;
+    let name = UserName::new(name)?;
     Ok(name.as_str().bytes().fold(String::new(), |text, byte| match byte {
         b if b.is_ascii_alphanumeric() || b"-._".contains(&b) => {
             text + char::from(b).encode_utf8(&mut [0; 4])
@@ -342,36 +371,35 @@ fn segment(name: &str) -> anyhow::Result<String> {
     }))
 }
 
-fn describe(listed: &Value, key: &str, none: &str) -> anyhow::Result<String> {
-    let Some(listed) = listed.as_array() else { bail!("unexpected answer: no list") };
-    if listed.is_empty() {
-        return Ok(none.to_owned());
-    }
-    let (clock, expires) = (Clock::system(), listed.iter().any(|one| one["expires_us"].is_i64()));
-    let heading: &[&str] = match (expires, listed.iter().any(|one| one["has_password"].is_boolean())) {
-        (true, _) => &["NAME", "PERMISSIONS", "EXPIRES"],
-        (false, true) => &["NAME", "PERMISSIONS", "SIGNS IN WITH"],
-        (false, false) => &["NAME", "PERMISSIONS"],
+fn describe_users(users: &[UserView]) -> String {
+    let mut table = match users.first().map(|user| user.has_password) {
+        None => return "No accounts. Create an administrator with `holdfast admin link`.\n".to_owned(),
+        Some(Some(_)) => Table::with_heading(&["NAME", "PERMISSIONS", "SIGNS IN WITH"]),
+        Some(None) => Table::with_heading(&["NAME", "PERMISSIONS"]),
     };
-    let mut table = Table::with_heading(heading);
-    for one in listed {
-        let grants: Vec<Grant> =
-            serde_json::from_value(one["grants"].clone()).context("unexpected grants")?;
-        let may: Vec<_> = grants.iter().map(in_words).collect();
-        let mut row = vec![cell(one[key].as_str().unwrap_or_default()), cell(may.join("; "))];
-        if let Some(at) = one["expires_us"].as_i64() {
-            row.push(cell(clock.full(wire::UnixMicros(at))));
-        }
-        if let Some(has_password) = one["has_password"].as_bool() {
-            let identity = serde_json::from_value(one["identity"].clone()).context("unexpected identity")?;
-            row.push(cell(ways_in(has_password, identity)));
-        }
-        table.row(row);
+    for UserView { user, grants, has_password, identity } in users {
+        let ways_in = has_password.map(|has_password| cell(ways_in(has_password, identity.as_ref())));
+        table.row([cell(user.as_str()), cell(permissions(grants))].into_iter().chain(ways_in));
     }
-    Ok(table.render(colours()))
+    table.render(colours())
 }
 
-fn ways_in(has_password: bool, identity: Option<ProviderIdentity>) -> String {
+fn describe_tokens(tokens: &[TokenView]) -> String {
+    if tokens.is_empty() {
+        return "No API tokens.\n".to_owned();
+    }
+    let (mut table, clock) = (Table::with_heading(&["NAME", "PERMISSIONS", "EXPIRES"]), Clock::system());
+    for TokenView { name, grants, expires_us, .. } in tokens {
+        table.row([cell(name.as_str()), cell(permissions(grants)), cell(clock.full(*expires_us))]);
+    }
+    table.render(colours())
+}
+
+fn permissions(grants: &[Grant]) -> String {
+    grants.iter().map(in_words).collect::<Vec<_>>().join("; ")
+}
+
+fn ways_in(has_password: bool, identity: Option<&ProviderIdentity>) -> String {
     match (has_password, identity) {
         (true, None) => "password".to_owned(),
         (true, Some(identity)) => format!("password, or {identity}"),
@@ -396,6 +424,8 @@ fn in_words(grant: &Grant) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{from_value, json};
+
     use super::*;
 
     #[test]
@@ -404,9 +434,10 @@ mod tests {
             { "role": "operator", "scope": { "sites": ["shop-1", "shop-2"] }, "export": true },
             { "role": "viewer", "scope": "all" },
         ]);
-        let text = describe(&json!([{ "user": "ada", "grants": grants }]), "user", "").unwrap();
+        let text = describe_users(&[from_value(json!({ "user": "ada", "grants": grants })).unwrap()]);
         assert!(text.contains("operator of shop-1, shop-2, with export; viewer of all sites"), "{text}");
-        assert_eq!(describe(&json!([]), "user", "none").unwrap(), "none");
+        assert!(!text.contains("SIGNS IN WITH"), "release 1928378e doesn't say: {text}");
+        assert!(describe_users(&[]).starts_with("No accounts."));
     }
 
     #[test]

@@ -1,16 +1,13 @@
 //! `holdfast audit`.
 
-use anyhow::Context;
-use serde::Deserialize;
-use serde_json::json;
+use api::audit::{AuditOutcome, AuditRecord, AuditRecords, RecordId};
 use url::form_urlencoded::Serializer;
-use wire::UnixMicros;
 
 use super::range::RangeArgs;
 use super::table::{Table, Tone, cell};
 use super::target::TargetArgs;
 use super::time::{Clock, FORMS};
-use super::{finish, print, print_json};
+use super::{finish, print, print_result};
 use crate::client::clean;
 
 /// Arguments of `holdfast audit`.
@@ -41,33 +38,6 @@ pub struct Args {
     target: TargetArgs,
 }
 
-#[derive(Debug, Deserialize)]
-struct Page {
-    records: Vec<Record>,
-    next: Option<String>,
-    broken: Vec<RecordId>,
-}
-
-#[derive(Debug, Deserialize)]
-struct RecordId {
-    log: String,
-    number: u64,
-}
-
-#[derive(Debug, Deserialize)]
-struct Record {
-    at_us: UnixMicros,
-    who: String,
-    from: Option<String>,
-    action: String,
-    outcome: String,
-    site: Option<String>,
-    camera: Option<String>,
-    footage_from_us: Option<UnixMicros>,
-    footage_to_us: Option<UnixMicros>,
-    detail: String,
-}
-
 /// `holdfast audit`. Fails if the log was tampered with.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     finish(args.json, show(args))
@@ -79,71 +49,57 @@ fn show(args: &Args) -> anyhow::Result<bool> {
     let target = args.target.open()?;
     let (from, to) =
         args.site.as_ref().map_or((range.from, range.to), |site| range.at_site(site, &target, &clock));
-    let (mut records, mut broken, mut cursor) = (Vec::new(), Vec::new(), String::new());
-    let mut table = Table::with_heading(&["TIME", "WHO", "FROM", "ACTION", "TARGET", "DETAIL"]);
-    loop {
-        let mut query = Serializer::new("/audit?".to_owned());
-        query.append_pair("from", &from.0.to_string()).append_pair("to", &to.0.to_string());
-        let filters = [("who", &args.who), ("site", &args.site), ("action", &args.action)];
-        for (name, value) in filters.into_iter().filter_map(|(name, value)| Some((name, value.as_ref()?))) {
-            query.append_pair(name, value);
-        }
-        if args.refused {
-            query.append_pair("outcome", "refused");
-        }
-        if args.without_stills {
-            query.append_pair("without_stills", "true");
-        }
-        let mut answer = target.get(&query.append_pair("cursor", &cursor).finish().replacen("?&", "?", 1))?;
-        let page = Page::deserialize(&answer).with_context(|| target.unexpected("no audit log"))?;
-        if let serde_json::Value::Array(found) = answer["records"].take() {
-            records.extend(found);
-        }
-        page.records.iter().for_each(|record| record.add_to(&mut table, &clock));
-        broken.extend(page.broken);
-        let Some(next) = page.next else { break };
-        cursor = next;
-    }
-    let ok = broken.is_empty();
+    let mut query = Serializer::new(String::new());
+    query.append_pair("from", &from.0.to_string()).append_pair("to", &to.0.to_string());
+    let filters = [
+        ("who", args.who.as_deref()),
+        ("site", args.site.as_deref()),
+        ("action", args.action.as_deref()),
+        ("outcome", args.refused.then_some("refused")),
+        ("without_stills", args.without_stills.then_some("true")),
+    ];
+    query.extend_pairs(filters.into_iter().filter_map(|(name, value)| Some((name, value?))));
+    let found = target.fetch_pages::<AuditRecords>(&format!("/audit?{}", query.finish()))?;
+    let ok = found.broken.is_empty();
     if args.json {
-        let broken: Vec<_> = broken.iter().map(|id| json!({ "log": id.log, "number": id.number })).collect();
-        print_json(&json!({ "ok": ok, "records": records, "broken": broken }))?;
-        return Ok(ok);
+        return print_result(ok, &found).map(|()| ok);
     }
-    let mut text = if records.is_empty() {
+    let mut table = Table::with_heading(&["TIME", "WHO", "FROM", "ACTION", "TARGET", "DETAIL"]);
+    found.records.iter().for_each(|record| add_to(record, &mut table, &clock));
+    let mut text = if found.records.is_empty() {
         "No audit records in this time range.\n".to_owned()
     } else {
         table.render(super::colours())
     };
-    for RecordId { log, number } in broken {
+    for RecordId { log, number } in &found.broken {
         text += &format!("! record {number} of {log} was changed, or the one before it was removed\n");
     }
     print(&text)?;
     Ok(ok)
 }
 
-impl Record {
-    fn add_to(&self, table: &mut Table, clock: &Clock) {
-        let place = match (&self.site, &self.camera) {
-            (Some(site), Some(camera)) => format!("{site}/{camera}"),
-            (site, _) => site.clone().unwrap_or_default(),
-        };
-        let footage = match (self.footage_from_us, self.footage_to_us) {
-            (Some(from), Some(to)) if from < to => clock.show_range(from, to),
-            _ => String::new(),
-        };
-        let action = match self.outcome.as_str() {
-            "done" => self.action.clone(),
-            outcome => format!("{} {}", self.action, outcome.to_uppercase()),
-        };
-        let detail = [footage, self.detail.clone()].into_iter().filter(|part| !part.is_empty());
-        table.row([
-            cell(clock.full(self.at_us)),
-            cell(clean(&self.who)),
-            cell(self.from.clone().unwrap_or_default()),
-            cell(action).tone(Tone::of(self.outcome == "done")),
-            cell(place),
-            cell(clean(&detail.collect::<Vec<_>>().join("; "))),
-        ]);
-    }
+fn add_to(record: &AuditRecord, table: &mut Table, clock: &Clock) {
+    let place = match (&record.site, &record.camera) {
+        (Some(site), Some(camera)) => format!("{site}/{camera}"),
+        (site, _) => site.clone().unwrap_or_default(),
+    };
+    let footage = match (record.footage_from_us, record.footage_to_us) {
+        (Some(from), Some(to)) if from < to => clock.show_range(from, to),
+        _ => String::new(),
+    };
+    let action = match &record.outcome {
+        AuditOutcome::Done => record.action.clone(),
+        AuditOutcome::Refused => format!("{} REFUSED", record.action),
+        AuditOutcome::Failed => format!("{} FAILED", record.action),
+        AuditOutcome::Other(outcome) => format!("{} {}", record.action, outcome.to_uppercase()),
+    };
+    let detail = [footage, record.detail.clone()].into_iter().filter(|part| !part.is_empty());
+    table.row([
+        cell(clock.full(record.at_us)),
+        cell(clean(&record.who)),
+        cell(record.from.clone().unwrap_or_default()),
+        cell(action).tone(Tone::of(record.outcome == AuditOutcome::Done)),
+        cell(place),
+        cell(clean(&detail.collect::<Vec<_>>().join("; "))),
+    ]);
 }

@@ -6,12 +6,18 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use serde_json::{Value, json};
+use api::Outcome;
+use api::drills::{
+    DrillDetails, DrillKind, DrillOutcome, DrillRequest, RemoteReport, Report, StopDrill, StoppedDrill,
+};
+use serde::Serialize;
+use ureq::http::Method;
+use wire::SiteId;
 
 use super::requests::RequestArgs;
 use super::table::{Table, Tone, cell, number};
-use super::{colours, finish, print, print_json};
-use crate::client::{Client, clean};
+use super::{colours, finish, print, print_json, print_result};
+use crate::client::{Client, Verbatim, clean};
 use crate::duration;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -63,6 +69,15 @@ enum Kind {
     Site,
 }
 
+/// The results of a drill that this command has started.
+#[derive(Serialize)]
+struct Finished<'a, T> {
+    #[serde(flatten)]
+    details: &'a Verbatim<DrillDetails>,
+    /// How each site has answered the request.
+    asked: T,
+}
+
 /// `holdfast drill`. Returns whether it succeeded at every site.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     finish(args.common.json, drill(args))
@@ -72,56 +87,63 @@ fn drill(args: &Args) -> anyhow::Result<bool> {
     let RequestArgs { dry_run, json, target, .. } = &args.common;
     let (target, by) = (target.open()?, args.common.user());
     if let Some(id) = &args.stop {
-        return stop(&target, id, &by, *json);
+        return stop(&target, id, by, *json);
     }
     if let Some(id) = &args.show {
-        let answer = target.get(&format!("/drills/{id}"))?;
-        let ok = answer["ok"] == true;
-        return show(&target, args, &answer).map(|()| ok);
+        let details = target.fetch::<DrillDetails>(&format!("/drills/{id}"))?.value;
+        let ok = details.summary.ok == Some(true);
+        show(&target, args, &details)?;
+        if *json {
+            print_json(&details)?;
+        }
+        return Ok(ok);
     }
-    let kind = match args.kind {
-        Kind::Recorder => "recorder",
-        Kind::Wan => "wan",
-        Kind::Site => "site",
+    let request = DrillRequest {
+        sites: args.sites.iter().map(SiteId::new).collect::<Result<_, _>>().context("SITE")?,
+        kind: match args.kind {
+            Kind::Recorder => DrillKind::Recorder,
+            Kind::Wan => DrillKind::Wan,
+            Kind::Site => DrillKind::Site,
+        },
+        shadow: args.shadow,
+        length_s: args.length.as_secs(),
+        by,
+        accept_loss: args.accept_loss,
+        dry_run: *dry_run,
     };
-    let asked = json!({
-        "sites": args.sites, "kind": kind, "shadow": args.shadow, "length_s": args.length.as_secs(), "by": by,
-        "accept_loss": args.accept_loss, "dry_run": dry_run,
-    });
-    let accepted = target.post("/drills", &asked)?;
+    let accepted = target.call::<DrillOutcome>(Method::POST, "/drills", Some(&request))?;
     let begun = print_outcomes(&accepted);
     if *dry_run {
         if *json {
             print_json(&accepted)?;
         }
-        return Ok(accepted["ok"] == true);
+        return Ok(accepted.ok);
     }
     if begun.is_empty() {
         bail!("the drill could not be started at any site");
     }
-    let mut answer = await_reports(&target, text(&accepted["id"]), &begun, args.length + REPORT_TIMEOUT)?;
-    let ok = accepted["ok"] == true && answer["ok"] == true && begun.len() == reported_sites(&answer).count();
-    answer["ok"] = json!(ok);
-    answer["asked"] = accepted["sites"].clone();
-    show(&target, args, &answer)?;
+    let details = await_reports(&target, &accepted.id, &begun, args.length + REPORT_TIMEOUT)?;
+    let ok =
+        accepted.ok && details.summary.ok == Some(true) && begun.len() == reported_sites(&details).count();
+    show(&target, args, &details)?;
+    if *json {
+        print_result(ok, &Finished { details: &details, asked: accepted.member("sites") })?;
+    }
     Ok(ok)
 }
 
-fn show(target: &Client, args: &Args, answer: &Value) -> anyhow::Result<()> {
+/// Everything but the line of `--json`.
+fn show(target: &Client, args: &Args, details: &DrillDetails) -> anyhow::Result<()> {
     if let Some(folder) = &args.svg {
-        save_pictures(target, answer, folder)?;
+        save_pictures(target, details, folder)?;
     }
-    match args.common.json {
-        true => print_json(answer),
-        false => print(&describe(answer, colours())),
-    }
+    if args.common.json { Ok(()) } else { print(&describe(details, colours())) }
 }
 
-fn save_pictures(target: &Client, answer: &Value, folder: &Path) -> anyhow::Result<()> {
+fn save_pictures(target: &Client, details: &DrillDetails, folder: &Path) -> anyhow::Result<()> {
     std::fs::create_dir_all(folder).with_context(|| format!("make the folder {}", folder.display()))?;
-    for report in reports(answer) {
-        let site = wire::SiteId::new(text(&report["site"]))?; // it becomes a file's name
-        let (_, mut picture) = target.download(&format!("/drills/{}/{site}.svg", text(&answer["id"])))?;
+    for Report { site, .. } in reports(details) {
+        let (_, mut picture) = target.download(&format!("/drills/{}/{site}.svg", details.summary.id))?;
         let file = folder.join(format!("{site}.svg"));
         let saved = std::fs::File::create(&file).and_then(|mut file| std::io::copy(&mut picture, &mut file));
         saved.with_context(|| format!("write {}", file.display()))?;
@@ -130,30 +152,27 @@ fn save_pictures(target: &Client, answer: &Value, folder: &Path) -> anyhow::Resu
     Ok(())
 }
 
-fn stop(target: &Client, id: &str, by: &str, json: bool) -> anyhow::Result<bool> {
-    let mut stopped = target.post(&format!("/drills/{id}/stop"), &json!({ "by": by }))?;
+fn stop(target: &Client, id: &str, by: String, json: bool) -> anyhow::Result<bool> {
+    let path = format!("/drills/{id}/stop");
+    let stopped = target.call::<Outcome<StoppedDrill>>(Method::POST, &path, Some(&StopDrill { by }))?;
     if json {
-        stopped["ok"] = json!(true);
-        print_json(&stopped)?;
-        return Ok(true);
+        return print_result(true, &stopped).map(|()| true);
     }
-    for (site, message) in stopped["sites"].as_object().into_iter().flatten() {
-        print(&format!("{}\n", clean(&format!("{site}: {}", text(message)))))?;
+    for (site, message) in &stopped.result.sites {
+        print(&format!("{site}: {}\n", clean(message)))?;
     }
     Ok(true)
 }
 
 /// Prints whether the drill starts at each site. Returns the sites where it does.
-fn print_outcomes(accepted: &Value) -> BTreeSet<String> {
+fn print_outcomes(accepted: &DrillOutcome) -> BTreeSet<&str> {
     let mut begun = BTreeSet::new();
-    for (site, outcome) in accepted["sites"].as_object().into_iter().flatten() {
-        let message = text(&outcome["message"]);
-        eprintln!(
-            "{}",
-            clean(&if outcome["ok"] == true { message.to_owned() } else { format!("{site}: {message}") })
-        );
-        if outcome["ok"] == true {
-            begun.insert(site.clone());
+    for (site, outcome) in &accepted.sites {
+        if outcome.ok {
+            eprintln!("{}", clean(&outcome.message));
+            begun.insert(site.as_str());
+        } else {
+            eprintln!("{site}: {}", clean(&outcome.message));
         }
     }
     begun
@@ -163,23 +182,18 @@ fn print_outcomes(accepted: &Value) -> BTreeSet<String> {
 fn await_reports(
     target: &Client,
     id: &str,
-    sites: &BTreeSet<String>,
+    sites: &BTreeSet<&str>,
     within: Duration,
-) -> anyhow::Result<Value> {
+) -> anyhow::Result<Verbatim<DrillDetails>> {
     let (began, mut last_message) = (wire::clock::now(), String::new());
     loop {
-        let answer = target.get(&format!("/drills/{id}"))?;
-        let there: BTreeSet<&str> = reported_sites(&answer).collect();
-        if sites.iter().all(|site| there.contains(site.as_str())) {
-            return Ok(answer);
+        let details = target.fetch::<DrillDetails>(&format!("/drills/{id}"))?.value;
+        let there: BTreeSet<&str> = reported_sites(&details).collect();
+        if sites.is_subset(&there) {
+            return Ok(details);
         }
-        let count = |key: &str| answer[key].as_array().map_or(0, Vec::len);
-        let message = format!(
-            "{} running, {} being measured, {} done",
-            count("running"),
-            count("measured"),
-            there.len()
-        );
+        let (running, measured) = (details.running.len(), details.measured.len());
+        let message = format!("{running} running, {measured} being measured, {} done", there.len());
         if message != last_message {
             eprintln!("{message}");
             last_message = message;
@@ -191,61 +205,48 @@ fn await_reports(
     }
 }
 
-fn reports(answer: &Value) -> impl Iterator<Item = &Value> {
-    answer["reports"].as_array().into_iter().flatten()
+fn reports(details: &DrillDetails) -> impl Iterator<Item = &Report> {
+    details.reports.iter().map(|site| &site.report)
 }
 
 /// Results of sites whose report is at another node.
-fn remote_reports(answer: &Value) -> impl Iterator<Item = (&str, &Value)> {
-    let known = answer["elsewhere"].as_object().into_iter().flatten();
-    known.filter(|(_, at)| at["ok"].is_boolean()).map(|(site, at)| (site.as_str(), at))
+fn remote_reports(details: &DrillDetails) -> impl Iterator<Item = (&String, &RemoteReport)> {
+    details.summary.elsewhere.iter().filter(|(_, at)| at.ok.is_some())
 }
 
 /// Sites whose result is known.
-fn reported_sites(answer: &Value) -> impl Iterator<Item = &str> {
-    reports(answer).map(|report| text(&report["site"])).chain(remote_reports(answer).map(|(site, _)| site))
+fn reported_sites(details: &DrillDetails) -> impl Iterator<Item = &str> {
+    let here = reports(details).map(|report| report.site.as_str());
+    here.chain(remote_reports(details).map(|(site, _)| site.as_str()))
 }
 
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-fn describe(answer: &Value, colours: bool) -> String {
+fn describe(details: &DrillDetails, colours: bool) -> String {
+    let id = &details.summary.id;
     let headings =
         ["SITE", "RESULT", ">DETECT", ">DECIDE", ">FIRST FRAME", ">LONGEST GAP", ">FAILBACK", ">FRAMES LOST"];
     let mut table = Table::with_heading(&headings);
     let mut problems = String::new();
-    for report in reports(answer) {
-        let good = report["ok"] == true;
-        let time = |key: &str| number(seconds(&report[key]));
-        let frames = format!("{} of {}", report["frames_lost"], report["frames_compared"]);
-        table.row([
-            cell(text(&report["site"])),
-            result(good),
-            time("detect_ms"),
-            time("decide_ms"),
-            time("record_ms"),
-            time("gap_ms"),
-            time("failback_ms"),
-            number(frames),
-        ]);
-        let lines = ["problems", "notes"].map(|key| report[key].as_array().into_iter().flatten());
-        for line in lines.into_iter().flatten() {
+    for report in reports(details) {
+        let times = [report.detect_ms, report.decide_ms, report.record_ms, report.gap_ms, report.failback_ms];
+        let frames = format!("{} of {}", report.frames_lost, report.frames_compared);
+        let figures = times.map(seconds).into_iter().chain([frames]).map(number);
+        table.row([cell(report.site.as_str()), result(report.ok)].into_iter().chain(figures));
+        for line in report.problems.iter().chain(&report.notes) {
             // Writing to a string can't fail.
-            let _ = writeln!(problems, "{}: {}", clean(text(&report["site"])), clean(text(line)));
+            let _ = writeln!(problems, "{}: {}", report.site, clean(line));
         }
     }
-    for (site, at) in remote_reports(answer) {
+    for (site, at) in remote_reports(details) {
         let none = || cell("-");
-        let columns = [cell(site), result(at["ok"] == true), none(), none(), none(), none(), none(), none()];
+        let columns =
+            [cell(site), result(at.ok == Some(true)), none(), none(), none(), none(), none(), none()];
         table.row(columns);
-        let _ =
-            writeln!(problems, "{}", clean(&format!("{site}: {}", remote_report(at, text(&answer["id"])))));
+        let _ = writeln!(problems, "{}", clean(&format!("{site}: {}", remote_report(at, id))));
     }
     format!(
         "{}{problems}drill {}: reports and timelines are kept at the hub\n",
         table.render(colours),
-        clean(text(&answer["id"]))
+        clean(id)
     )
 }
 
@@ -254,18 +255,17 @@ fn result(good: bool) -> super::table::Cell {
     cell(word).tone(tone)
 }
 
-fn remote_report(at: &Value, id: &str) -> String {
-    let node = at["node"].as_str().unwrap_or("a removed node");
-    let interrupted =
-        if at["interrupted"] == true { "the hub's leader changed during the drill; " } else { "" };
-    match at["untold"] == true {
+fn remote_report(at: &RemoteReport, id: &str) -> String {
+    let node = at.node.as_deref().unwrap_or("a removed node");
+    let interrupted = if at.interrupted { "the hub's leader changed during the drill; " } else { "" };
+    match at.unreported {
         true => format!("{interrupted}no report from {node}, which stores its footage"),
         false => format!("{interrupted}its report is at {node}: run `holdfast drill --show {id}` there"),
     }
 }
 
-fn seconds(ms: &Value) -> String {
-    match ms.as_u64() {
+fn seconds(ms: Option<u64>) -> String {
+    match ms {
         None => "-".to_owned(),
         Some(ms @ ..1000) => format!("{ms} ms"),
         Some(ms) => format!("{:.2} s", ms as f64 / 1000.0),
@@ -274,18 +274,22 @@ fn seconds(ms: &Value) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{from_value, json};
+
     use super::*;
 
     #[test]
     fn a_report_stored_on_another_node_names_that_node() {
-        let answer = json!({
-            "id": "d-1", "reports": [],
+        let answer: DrillDetails = from_value(json!({
+            "id": "d-1", "reports": [], "running": [], "measured": [], "kind": "of-a-later-release",
+            "sites": {}, "cameras": 0, "frames_compared": 0, "frames_lost": 0,
             "elsewhere": {
                 "shop-1": { "node": "hub-2", "ok": true, "interrupted": false, "untold": false },
                 "shop-2": { "node": "hub-3", "ok": false, "interrupted": true, "untold": true },
                 "shop-3": { "node": "hub-3", "ok": null, "interrupted": false, "untold": false },
             },
-        });
+        }))
+        .unwrap();
         assert_eq!(
             reported_sites(&answer).collect::<Vec<_>>(),
             ["shop-1", "shop-2"],

@@ -4,7 +4,9 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use serde_json::{Value, json};
+use api::fetches::{FetchProgress, FetchView, NewFetch};
+use serde::Serialize;
+use ureq::http::Method;
 
 use super::camera::{CameraArgs, SelectedStream};
 use super::coverage::Coverage;
@@ -12,8 +14,8 @@ use super::human;
 use super::range::RangeArgs;
 use super::target::TargetArgs;
 use super::time::{Clock, FORMS};
-use super::{colours, finish, print, print_json, progress};
-use crate::client::{Client, clean};
+use super::{colours, finish, print, print_result, progress};
+use crate::client::{Client, Verbatim, clean};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -35,6 +37,13 @@ pub struct Args {
     target: TargetArgs,
 }
 
+#[derive(Serialize)]
+struct Fetched<T> {
+    #[serde(flatten)]
+    progress: Verbatim<FetchProgress>,
+    coverage: T,
+}
+
 /// `holdfast fetch`. Returns whether the hub has all footage of the range that the site has, and there is
 /// any.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
@@ -47,11 +56,11 @@ fn fetch(args: &Args) -> anyhow::Result<bool> {
     let range = args.range.read(&clock)?;
     let camera = args.camera.choose(&target)?;
     let (from, to) = range.at_site(&camera.site, &target, &clock);
-    let request = json!({ "stream": camera.stream, "from_us": from, "to_us": to });
+    let request = NewFetch { stream: camera.stream.clone(), from_us: from, to_us: to };
     let path = format!("/sites/{}/cameras/{}/fetch", camera.site, camera.camera);
-    let begun = target.post(&path, &request)?;
-    let id = begun["id"].as_u64().with_context(|| target.unexpected("no fetch"))?;
-    if let (Some(late), false) = (begun["late"].as_str(), begun["done"] == true) {
+    let begun = target.call::<FetchProgress>(Method::POST, &path, Some(&request))?;
+    let id = begun.fetch.id;
+    if let (Some(late), false) = (&begun.late, begun.fetch.done) {
         bail!(
             "{camera}: {}. Fetch {id} is queued, and begins when the site connects; run the command again to \
              follow it",
@@ -59,15 +68,12 @@ fn fetch(args: &Args) -> anyhow::Result<bool> {
         );
     }
     let last = follow(&target, args, &camera, begun)?;
-    let path = format!("coverage?summary=1&from={}&to={}", last["from_us"], last["to_us"]);
+    let FetchView { from_us, to_us, done, .. } = last.fetch;
+    let path = format!("coverage?summary=1&from={}&to={}", from_us.0, to_us.0);
     let coverage = target.get(&camera.path(&path))?;
-    let done = last["done"] == true;
-    let ok = done && last["recorded_s"].as_f64().is_some_and(|seconds| seconds > 0.0);
+    let ok = done && last.recorded_s > 0.0;
     if args.json {
-        let mut answer = last;
-        answer["ok"] = ok.into();
-        answer["coverage"] = coverage;
-        print_json(&answer)?;
+        print_result(ok, &Fetched { progress: last, coverage })?;
     } else {
         let missing = Coverage::read(&coverage).with_context(|| target.unexpected("no timeline"))?;
         print(&describe(&camera, &last, &missing.without_recorded(), &clock))?;
@@ -76,21 +82,25 @@ fn fetch(args: &Args) -> anyhow::Result<bool> {
 }
 
 /// Waits until it is done, or for the timeout.
-fn follow(target: &Client, args: &Args, camera: &SelectedStream, begun: Value) -> anyhow::Result<Value> {
+fn follow(
+    target: &Client,
+    args: &Args,
+    camera: &SelectedStream,
+    begun: Verbatim<FetchProgress>,
+) -> anyhow::Result<Verbatim<FetchProgress>> {
     let (began, mut last) = (wire::clock::now(), begun);
     let bar = progress();
-    let held_before = amount(&last["held"]["bytes"]);
+    let held_before = last.held.bytes;
     loop {
-        let (held, left) =
-            (amount(&last["held"]["bytes"]).saturating_sub(held_before), amount(&last["left"]["bytes"]));
+        let (held, left) = (last.held.bytes.saturating_sub(held_before), last.left.bytes);
         bar.set_length(held + left);
         bar.set_position(held);
-        bar.set_message(match (last["late"].is_null(), left) {
+        bar.set_message(match (last.late.is_none(), left) {
             (false, _) => format!("{camera}: waiting for the site"),
             (true, 0) => format!("{camera}: waiting for the end of the current segment"),
             (true, _) => camera.to_string(),
         });
-        if last["done"] == true {
+        if last.fetch.done {
             bar.finish_and_clear();
             return Ok(last);
         }
@@ -99,23 +109,22 @@ fn follow(target: &Client, args: &Args, camera: &SelectedStream, begun: Value) -
             return Ok(last);
         }
         std::thread::sleep(POLL_INTERVAL);
-        last = target.get(&format!("/fetches/{}", last["id"]))?;
+        last = target.fetch(&format!("/fetches/{}", last.fetch.id))?.value;
     }
 }
 
-fn describe(camera: &SelectedStream, last: &Value, rest: &Coverage, clock: &Clock) -> String {
-    let (held, left) = (&last["held"], &last["left"]);
-    let bytes = |of: &Value| human::bytes(amount(&of["bytes"]));
-    let mut text = match (last["done"] == true, amount(&held["segments"])) {
+fn describe(camera: &SelectedStream, last: &FetchProgress, rest: &Coverage, clock: &Clock) -> String {
+    let (held, left) = (last.held, last.left);
+    let mut text = match (last.fetch.done, held.segments) {
         (true, 0) => format!("{camera}: the site has no footage of that time\n"),
         (true, count) => {
-            format!("{camera}: complete: {count} segments, {}\n", bytes(held))
+            format!("{camera}: complete: {count} segments, {}\n", human::bytes(held.bytes))
         }
         (false, count) => format!(
             "{camera}: incomplete: {count} segments fetched, {} ({}) remaining; the transfer continues in \
              the background\n",
-            amount(&left["segments"]),
-            bytes(left)
+            left.segments,
+            human::bytes(left.bytes)
         ),
     };
     if !rest.is_empty() {
@@ -125,12 +134,10 @@ fn describe(camera: &SelectedStream, last: &Value, rest: &Coverage, clock: &Cloc
     text
 }
 
-fn amount(value: &Value) -> u64 {
-    value.as_u64().unwrap_or(0)
-}
-
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, from_value, json};
+
     use super::*;
 
     #[test]
@@ -141,9 +148,16 @@ mod tests {
             {"from_us": 3_600_000_000_i64, "to_us": 3_640_000_000_i64, "state": "gap", "cause": "expired", "detail": "x"}],
             "recorded_s": 3600.0, "arriving_s": 0.0, "at_site_s": 0.0, "gaps_s": 40.0, "unexplained_s": 0.0, "pending_s": 0.0});
         let rest = || Coverage::read(&coverage).unwrap().without_recorded();
-        let text_of = |last: Value| describe(&camera, &last, &rest(), &Clock::system());
+        let text_of = |figures: Value| {
+            let mut last = json!({
+                "id": 1, "site": "shop-1", "camera": "till-1", "stream": "main", "from_us": 0, "to_us": 1, "asked_us": 2,
+                "connected": true, "pending": false, "recorded_s": 0.0, "gaps_s": 0.0,
+            });
+            last.as_object_mut().unwrap().extend(figures.as_object().unwrap().clone());
+            describe(&camera, &from_value(last).unwrap(), &rest(), &Clock::system())
+        };
         let here = text_of(
-            json!({"done": true, "held": {"segments": 6, "bytes": 3_000_000}, "left": {"segments": 0}}),
+            json!({"done": true, "held": {"segments": 6, "bytes": 3_000_000}, "left": {"segments": 0, "bytes": 0}}),
         );
         assert!(here.starts_with("shop-1/till-1/main: complete: 6 segments, "), "{here}");
         assert!(here.contains("not at the hub (") && here.contains("gap: expired"), "{here}");
@@ -155,8 +169,9 @@ mod tests {
             partly.contains("6 segments fetched, 2 (") && partly.contains("transfer continues"),
             "{partly}"
         );
-        let none =
-            text_of(json!({"done": true, "held": {"segments": 0, "bytes": 0}, "left": {"segments": 0}}));
+        let none = text_of(
+            json!({"done": true, "held": {"segments": 0, "bytes": 0}, "left": {"segments": 0, "bytes": 0}}),
+        );
         assert!(none.contains("no footage of that time"), "{none}");
     }
 }

@@ -1,10 +1,14 @@
 //! `holdfast hold`, `holds` and `release`: footage that must not be deleted.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
+use api::fetches::Amount;
+use api::holds::{Covered, HoldList, HoldState, HoldView, NewHold, PlacedHold, ReleaseHold, ReleasedHold};
+use api::status::AgentHolds;
 use input::time::Role;
-use serde_json::{Map, Value, json};
+use serde::Deserialize;
 use wire::UnixMicros;
 
 use super::range::Range;
@@ -12,7 +16,8 @@ use super::requests::RequestArgs;
 use super::table::{Table, Tone, cell, number};
 use super::target::TargetArgs;
 use super::time::{Clock, FORMS, micros};
-use super::{colours, finish, human, print, print_json};
+use super::{colours, finish, human, print, print_result};
+use crate::client::{clean, clean_lines};
 
 /// Arguments of `holdfast hold`.
 #[derive(clap::Args, Clone, Debug)]
@@ -62,33 +67,34 @@ pub struct ReleaseArgs {
     common: RequestArgs,
 }
 
+/// Hubs and sites answer `GET /holds` differently.
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Holds {
+    Hub(HoldList),
+    Site(AgentHolds),
+}
+
 impl HoldArgs {
     /// Places the hold, and shows the footage it covers.
     pub fn run(&self) -> anyhow::Result<bool> {
-        finish(
-            self.common.json,
-            (|| {
-                let clock = Clock::system();
-                let (from, to, until) = self.times(&clock)?;
-                let request = json!({
-                    "cameras": self.cameras, "from_us": from, "to_us": to, "until_us": until, "reason": self.reason,
-                    "by": self.common.user(), "dry_run": self.common.dry_run,
-                });
-                let mut answer =
-                    self.common.target.open()?.post(&format!("/sites/{}/holds", self.site), &request)?;
-                if self.common.json {
-                    answer["ok"] = json!(true);
-                    print_json(&answer)?;
-                    return Ok(true);
-                }
-                let range = clock.show_range(from, to);
-                let mut text = format!("{}\n", answer["message"].as_str().unwrap_or_default());
-                let _ = writeln!(text, "footage {range}, until {}\n", clock.full(until));
-                text += &describe_found(answer["found"].as_object());
-                print(&crate::client::clean_lines(&text))?;
-                Ok(true)
-            })(),
-        )
+        finish(self.common.json, self.place().map(|()| true))
+    }
+
+    fn place(&self) -> anyhow::Result<()> {
+        let clock = Clock::system();
+        let (from_us, to_us, until_us) = self.times(&clock)?;
+        let (cameras, reason) = (self.cameras.iter().cloned().collect(), self.reason.clone());
+        let (by, dry_run) = (self.common.user(), self.common.dry_run);
+        let request = NewHold { cameras, from_us, to_us, until_us, reason, by, dry_run };
+        let path = format!("/sites/{}/holds", self.site);
+        let placed = self.common.post_to::<PlacedHold>(&path, &request)?;
+        if self.common.json {
+            return print_result(true, &placed);
+        }
+        let (range, until) = (clock.show_range(from_us, to_us), clock.full(until_us));
+        let found = describe_found(&placed.found);
+        print(&clean_lines(&format!("{}\nfootage {range}, until {until}\n\n{found}", placed.message)))
     }
 
     fn times(&self, clock: &Clock) -> anyhow::Result<(UnixMicros, UnixMicros, UnixMicros)> {
@@ -103,68 +109,63 @@ impl HoldArgs {
 impl ListHoldsArgs {
     /// Lists holds. Returns whether all are confirmed.
     pub fn run(&self) -> anyhow::Result<bool> {
-        finish(
-            self.json,
-            (|| {
-                let path =
-                    self.site.as_ref().map_or("/holds".to_owned(), |site| format!("/sites/{site}/holds"));
-                let target = self.target.open()?;
-                let mut answer = target.get(&path)?;
-                if answer["next"].is_string() {
-                    answer = json!({ "holds": target.list(&path, "holds")? });
-                }
-                let held = answer["holds"]
-                    .as_array()
-                    .cloned()
-                    .with_context(|| target.unexpected("no list of holds"))?;
-                // Sites report no state: their holds are in force.
-                let ok = held.iter().all(|hold| hold["state"] == "confirmed" || hold["state"].is_null());
-                if self.json {
-                    answer["ok"] = json!(ok);
-                    print_json(&answer)?;
-                } else {
-                    print(&describe(&held, &Clock::system(), colours()))?;
-                }
-                Ok(ok)
-            })(),
-        )
+        finish(self.json, self.list())
+    }
+
+    fn list(&self) -> anyhow::Result<bool> {
+        let path = self.site.as_ref().map_or("/holds".to_owned(), |site| format!("/sites/{site}/holds"));
+        let target = self.target.open()?;
+        let mut holds = target.fetch::<Holds>(&path)?.value;
+        if matches!(*holds, Holds::Hub(HoldList { next: Some(_), .. })) {
+            holds = target.fetch_pages(&path)?;
+        }
+        let ok = match &*holds {
+            Holds::Hub(list) => list.holds.iter().all(|hold| hold.state == HoldState::Confirmed),
+            // Sites report no state: their holds are in force.
+            Holds::Site(_) => true,
+        };
+        match self.json {
+            true => print_result(ok, &holds)?,
+            false => print(&describe(&holds, &Clock::system(), colours()))?,
+        }
+        Ok(ok)
     }
 }
 
 impl ReleaseArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
-        let request = json!({ "by": self.common.user(), "dry_run": self.common.dry_run });
         let path = format!("/sites/{}/holds/{}/release", self.site, self.hold);
-        let answer = self.common.post_to::<Value>(&path, &request);
-        self.common.report(answer, |done| done["message"].as_str().unwrap_or_default())
+        let request = ReleaseHold { by: self.common.user(), dry_run: self.common.dry_run };
+        self.common.report(self.common.post_to::<ReleasedHold>(&path, &request), |done| &done.message)
     }
 }
 
-fn describe_found(found: Option<&Map<String, Value>>) -> String {
-    let Some(found) = found.filter(|found| !found.is_empty()) else {
+fn describe_found(found: &BTreeMap<String, Covered>) -> String {
+    if found.is_empty() {
         return "the hub knows of no recordings of that time\n".to_owned();
-    };
+    }
     let mut table = Table::with_heading(&["STREAM", ">AT HUB", ">AT SITE", ">LOST", "NOT RECORDED"]);
-    for (stream, coverage) in found {
-        let amount = |of: &str| {
-            let (segments, bytes) = (&coverage[of]["segments"], &coverage[of]["bytes"]);
-            let count = human::count(segments.as_u64().unwrap_or(0), "segment");
-            number(format!("{count}, {}", human::bytes(bytes.as_u64().unwrap_or(0))))
-        };
-        let rest = cell(rest(coverage["seconds"].as_object()));
-        table.row([cell(stream), amount("at_hub"), amount("at_site"), amount("gone"), rest]);
+    let amount =
+        |of: &Amount| number(format!("{}, {}", human::count(of.segments, "segment"), human::bytes(of.bytes)));
+    for (stream, Covered { at_hub, at_site, gone, seconds }) in found {
+        table.row([
+            cell(stream),
+            amount(at_hub),
+            amount(at_site),
+            amount(gone),
+            cell(rest(seconds.as_ref())),
+        ]);
     }
     table.render(colours())
 }
 
 /// The time without recordings, by cause.
-fn rest(seconds: Option<&Map<String, Value>>) -> String {
+fn rest(seconds: Option<&BTreeMap<String, f64>>) -> String {
     let Some(seconds) = seconds else { return "not checked: the range is longer than 31 days".to_owned() };
     let recorded = ["recorded", "tail", "arriving"];
     let others = seconds.iter().filter(|(what, _)| !recorded.contains(&what.as_str()));
     let parts = others.map(|(what, length)| {
-        let length =
-            std::time::Duration::try_from_secs_f64(length.as_f64().unwrap_or(0.0)).unwrap_or_default();
+        let length = std::time::Duration::try_from_secs_f64(*length).unwrap_or_default();
         let what = match what.as_str() {
             "future" => "in the future".to_owned(),
             "pending" => "not known yet".to_owned(),
@@ -175,30 +176,45 @@ fn rest(seconds: Option<&Map<String, Value>>) -> String {
     parts.collect::<Vec<_>>().join(", ")
 }
 
-fn describe(holds: &[Value], clock: &Clock, colours: bool) -> String {
-    if holds.is_empty() {
+fn describe(holds: &Holds, clock: &Clock, colours: bool) -> String {
+    let (at_hub, at_site) = match holds {
+        Holds::Hub(list) => (&list.holds[..], &[][..]),
+        Holds::Site(list) => (&[][..], &list.holds[..]),
+    };
+    if at_hub.is_empty() && at_site.is_empty() {
         return "no holds\n".to_owned();
     }
     let mut table =
         Table::with_heading(&["HOLD", "SITE", "CAMERAS", "FOOTAGE", "UNTIL", "STATE", "BY", "REASON"]);
-    let text = |value: &Value| crate::client::clean(value.as_str().unwrap_or_default());
-    let at = |value: &Value| UnixMicros(value.as_i64().unwrap_or_default());
-    let mut notes = std::collections::BTreeSet::new();
-    for hold in holds {
-        let cameras: Vec<_> = hold["cameras"].as_array().into_iter().flatten().map(text).collect();
+    let cameras =
+        |ids: &[String]| cell(if ids.is_empty() { "all".to_owned() } else { clean(&ids.join(", ")) });
+    let mut notes = BTreeSet::new();
+    for hold in at_hub {
         let (state, tone) = state(hold);
-        if let Some(note) = hold["detail"].as_str().filter(|note| !note.is_empty()) {
-            notes.insert(format!("{state}: {note}"));
+        if !hold.detail.is_empty() {
+            notes.insert(format!("{state}: {}", hold.detail));
         }
         table.row([
-            cell(hold["hold"].as_u64().or(hold["id"].as_u64()).map_or_else(String::new, |id| id.to_string())),
-            cell(text(&hold["site"])),
-            cell(if cameras.is_empty() { "all".to_owned() } else { cameras.join(", ") }),
-            cell(clock.show_range(at(&hold["from_us"]), at(&hold["to_us"]))),
-            cell(clock.full(at(&hold["until_us"]))),
+            cell(hold.hold.to_string()),
+            cell(hold.site.as_str()),
+            cameras(&hold.cameras),
+            cell(clock.show_range(hold.from_us, hold.to_us)),
+            cell(clock.full(hold.until_us)),
             cell(state).tone(tone),
-            cell(text(&hold["by"])),
-            cell(text(&hold["reason"])),
+            cell(clean(&hold.by)),
+            cell(clean(&hold.reason)),
+        ]);
+    }
+    for hold in at_site {
+        table.row([
+            cell(hold.id.to_string()),
+            cell(""),
+            cameras(&hold.cameras),
+            cell(clock.show_range(hold.from_us, hold.to_us)),
+            cell(clock.full(hold.until_us)),
+            cell("active").tone(Tone::Good),
+            cell(""),
+            cell(clean(&hold.reason)),
         ]);
     }
     let mut shown = table.render(colours);
@@ -208,50 +224,69 @@ fn describe(holds: &[Value], clock: &Clock, colours: bool) -> String {
     shown
 }
 
-fn state(hold: &Value) -> (&'static str, Tone) {
-    match hold["state"].as_str() {
-        _ if hold["over"] == true => ("expired", Tone::Dim),
-        Some("confirmed") => ("confirmed", Tone::Good),
-        Some("pending") => ("PENDING", Tone::Bad),
-        Some("releasing") => ("releasing", Tone::Dim),
-        None => ("active", Tone::Good),
-        Some(_) => ("?", Tone::Bad),
+fn state(hold: &HoldView) -> (&'static str, Tone) {
+    match hold.state {
+        _ if hold.over => ("expired", Tone::Dim),
+        HoldState::Confirmed => ("confirmed", Tone::Good),
+        HoldState::Pending => ("PENDING", Tone::Bad),
+        HoldState::Releasing => ("releasing", Tone::Dim),
+        HoldState::Unknown => ("?", Tone::Bad),
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, from_value, json};
+
     use super::*;
+
+    fn shown(answer: Value) -> String {
+        describe(&from_value(answer).unwrap(), &Clock::system(), false)
+    }
 
     fn hold(id: u64, state: &str, detail: &str) -> Value {
         json!({
             "hold": id, "site": "shop-1", "cameras": ["till-1"], "from_us": 0, "to_us": 60_000_000,
             "until_us": 1_000_000_000_000_i64, "reason": "theft", "by": "ada", "state": state, "over": false,
-            "detail": detail,
+            "detail": detail, "placed_us": 0,
         })
     }
 
     #[test]
     fn each_hold_has_one_row_and_a_pending_reason_is_shown_once() {
         let held = [hold(7, "confirmed", ""), hold(8, "pending", "not yet"), hold(9, "pending", "not yet")];
-        let text = describe(&held, &Clock::system(), false);
+        let text = shown(json!({ "holds": held }));
         let lines: Vec<_> = text.lines().collect();
         assert_eq!(lines.len(), 6, "{text}");
         assert!(lines[1].starts_with("7     shop-1  till-1") && lines[1].contains("confirmed"), "{text}");
         assert_eq!((lines[5], text.matches("not yet").count()), ("PENDING: not yet", 1));
-        assert_eq!(describe(&[], &Clock::system(), false), "no holds\n");
+        assert_eq!(shown(json!({ "holds": [] })), "no holds\n");
+    }
+
+    #[test]
+    fn the_holds_of_a_site_and_of_a_later_hub_are_listed() {
+        let held =
+            json!({ "id": 7, "cameras": [], "from_us": 0, "to_us": 1, "until_us": 2, "reason": "theft" });
+        let text = shown(json!({
+            "told": true, "revision": 1, "confirmed": true, "holds": [held], "left_of_other_histories": [],
+        }));
+        assert!(text.contains("\n7 ") && text.contains(" all ") && text.contains(" active "), "{text}");
+        assert!(shown(json!({ "holds": [hold(8, "archived", "")] })).contains(" ? "));
     }
 
     #[test]
     fn footage_that_a_hold_cannot_keep_is_reported() {
         let seconds = json!({ "recorded": 50.0, "expired": 600.0, "camera_down": 5.0, "future": 7200.0 });
-        assert_eq!(rest(seconds.as_object()), "5.0 s camera down, 10 min expired, 2 h in the future");
+        assert_eq!(
+            rest(Some(&from_value(seconds.clone()).unwrap())),
+            "5.0 s camera down, 10 min expired, 2 h in the future"
+        );
         let found = json!({ "till-1/main": {
             "at_hub": { "segments": 3, "bytes": 3_000_000 }, "at_site": { "segments": 1, "bytes": 1_000_000 },
             "gone": { "segments": 0, "bytes": 0 }, "seconds": seconds,
         }});
-        let text = describe_found(found.as_object());
+        let text = describe_found(&from_value(found).unwrap());
         assert!(text.contains("3 segments, 3.0 MB") && text.contains("1 segment, 1.0 MB"), "{text}");
-        assert!(describe_found(Some(&Map::new())).contains("no recordings"));
+        assert!(describe_found(&BTreeMap::new()).contains("no recordings"));
     }
 }

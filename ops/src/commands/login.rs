@@ -2,8 +2,10 @@
 
 use std::fs;
 
+use access::UserName;
 use anyhow::{Context, ensure};
-use serde_json::json;
+use api::accounts::{Changed, SignIn};
+use ureq::http::Method;
 
 use super::password::read_password;
 use super::print;
@@ -30,7 +32,7 @@ impl LoginArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         let hub = self.target.open()?;
         let password = read_password(&format!("Password for {} at {}: ", self.user, hub.base()))?;
-        let session = hub.sign_in(&json!({ "user": self.user, "password": password }))?;
+        let session = hub.sign_in(&SignIn { user: UserName::new(&self.user)?, password })?;
         let file = session_file::path(hub.base())?;
         session_file::write(&file, &session).with_context(|| format!("write {}", file.display()))?;
         print(&format!("Signed in to {} as {} for 12 hours.\n", hub.base(), self.user))?;
@@ -43,7 +45,7 @@ impl LogoutArgs {
         let hub = self.target.open()?;
         let file = session_file::path(hub.base())?;
         ensure!(file.exists(), "not signed in to {}", hub.base());
-        let ended = hub.delete("/session");
+        let ended = hub.call::<Changed>(Method::DELETE, "/session", None::<&()>);
         fs::remove_file(&file).with_context(|| format!("delete {}", file.display()))?;
         ended.context("signed out here, but the hub may accept the session until it expires")?;
         print(&format!("Signed out of {}.\n", hub.base()))?;
