@@ -6,7 +6,8 @@ use bytes::Bytes;
 use media::proof::verify_export;
 use media::read::rebuild_entry;
 use media::{ArrivalTime, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec, VideoFrame, VideoTrack};
-use serve::export_range;
+use playback::StreamFootage;
+use playback::export::export_range;
 use wire::session::hub::AssemblyResult;
 use wire::session::site::recovered_from;
 use wire::{SiteId, UnixMicros};
@@ -103,8 +104,12 @@ async fn salvaged_footage_exports_with_a_valid_proof() {
     }
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
     let (mut file, stream, range) = (Vec::new(), ledger(OLD).stream, (UnixMicros(0), UnixMicros(3_000_000)));
-    export_range(vault.archive(), &NoUnfinishedSegments, (&site(), &stream), range, false, &mut file)
-        .unwrap();
+    export_range(
+        &StreamFootage::new(vault.archive(), &NoUnfinishedSegments, &site(), &stream),
+        range,
+        &mut file,
+    )
+    .unwrap();
     let report = verify_export(file.as_slice());
     assert_eq!((report.ok, report.proven, report.fragments), (true, 3, 3), "{:?}", report.problems);
 }

@@ -9,6 +9,7 @@ use archive::scrub;
 use archive::unfinished::UnfinishedSegments;
 use audit::AuditLog;
 use axum::extract::State;
+use playback::still::PictureCache;
 use service::metrics::Metrics;
 use wire::SiteId;
 
@@ -17,7 +18,6 @@ use crate::camera_info::CameraInfoSource;
 use crate::change_log::Changes;
 use crate::error::ApiError;
 use crate::export_jobs::Exports;
-use crate::picture_cache::PictureCache;
 use crate::slots::Slots;
 use crate::work_queue::WorkQueue;
 
@@ -61,6 +61,7 @@ pub struct ApiState {
     pub(crate) statuses: WorkQueue,
     pub(crate) strips: Strips,
     pub(crate) stills: PictureCache,
+    pub(crate) still_queue: WorkQueue,
     pub(crate) exports: Arc<Exports>,
     pub(crate) changes: Arc<Changes>,
     /// Requests that read a lot.

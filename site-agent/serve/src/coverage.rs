@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+pub use archive::coverage::cause_name;
 use archive::coverage::{GapCause, RecordingOverlap, Span, SpanKind, SummarySpan, summary, totals};
 use archive::timeline::Timeline;
 use axum::Json;
@@ -172,12 +173,6 @@ impl ConflictingPeriod {
         let period = Period::new(conflict.start, conflict.end);
         Self { period, first: conflict.first.origin, later: conflict.later.origin }
     }
-}
-
-/// The name of a cause in the API, such as `camera_down`.
-pub fn cause_name(cause: GapCause) -> String {
-    let name = cause.as_str_name();
-    name.strip_prefix("GAP_CAUSE_").unwrap_or(name).to_ascii_lowercase()
 }
 
 impl CoverageSpan {

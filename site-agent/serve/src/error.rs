@@ -7,6 +7,7 @@ use axum::extract::Request;
 use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use playback::PlaybackError;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 use utoipa::ToSchema;
@@ -202,6 +203,22 @@ impl std::fmt::Display for ApiError {
 impl From<ArchiveError> for ApiError {
     fn from(error: ArchiveError) -> Self {
         Self::internal(error)
+    }
+}
+
+impl From<PlaybackError> for ApiError {
+    fn from(error: PlaybackError) -> Self {
+        let kind = match error {
+            PlaybackError::NotFound(_) => ErrorKind::NotFound,
+            PlaybackError::NothingRecorded(_) => ErrorKind::NothingRecorded,
+            PlaybackError::TooLarge(_) => ErrorKind::TooLarge,
+            PlaybackError::ViewerLimit(_) => ErrorKind::TooManyRequests,
+            PlaybackError::Busy(_) => ErrorKind::Busy,
+            PlaybackError::Archive(_) | PlaybackError::Export(_) | PlaybackError::Io(_) => {
+                return Self::internal(error);
+            }
+        };
+        Self::new(kind, error.to_string())
     }
 }
 

@@ -3,13 +3,25 @@
 use archive::Result;
 use archive::coverage::Viewpoint;
 use archive::timeline::runs::SiteRunIndex;
-use archive::timeline::{Overview, Timeline, TimelineContext, overview, timeline};
+use archive::timeline::{Overview, Timeline, TimelineContext, overview};
+use playback::StreamFootage;
+use playback::live::LiveFootage;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{ApiState, DaemonRole};
 use crate::camera_info::StreamInfo;
 
 impl ApiState {
+    pub(super) fn footage<'a>(&'a self, site: &'a SiteId, stream: &'a StreamId) -> StreamFootage<'a> {
+        let info = self.served.cameras.stream_info(site, stream);
+        let context = self.present(site, stream, info.as_ref(), wire::clock::wall());
+        StreamFootage { archive: &self.served.archive, tails: &*self.served.tails, site, stream, context }
+    }
+
+    pub(super) fn live_footage(&self) -> LiveFootage {
+        LiveFootage { archive: self.served.archive.clone(), live: self.served.live.clone() }
+    }
+
     /// The current timeline of a stream.
     pub(super) fn timeline(
         &self,
@@ -17,9 +29,7 @@ impl ApiState {
         stream: &StreamId,
         range: (UnixMicros, UnixMicros),
     ) -> Result<Timeline> {
-        let info = self.served.cameras.stream_info(site, stream);
-        let present = self.present(site, stream, info.as_ref(), wire::clock::wall());
-        timeline(&self.served.archive, &*self.served.tails, (site, stream), range, present)
+        self.footage(site, stream).timeline(range)
     }
 
     /// Like [`Self::timeline`], without single segments, and fast for any range.

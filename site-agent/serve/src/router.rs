@@ -95,7 +95,7 @@ pub fn archive_routes() -> OpenApiRouter<Arc<ApiState>> {
 }
 
 pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
-    crate::ffmpeg::sandbox_gaps(); // logs them now, not at the first request
+    playback::ffmpeg::sandbox_gaps(); // logs them now, not at the first request
     let exports = Arc::new(Exports::load(served.archive.dir()));
     let shared = Arc::new(ApiState {
         exports,
@@ -107,6 +107,7 @@ pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
         backgrounds: WorkQueue::new("searches for gaps", 1, QUERIES_WAITING_MAX),
         strips: Default::default(),
         stills: Default::default(),
+        still_queue: still::queue(),
         changes: Default::default(),
     });
     let (workers, state) = (extras.workers, || Arc::downgrade(&shared));

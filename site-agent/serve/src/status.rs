@@ -110,7 +110,7 @@ async fn with_status<T: Serialize>(
 impl ApiState {
     pub(crate) fn status(&self) -> Result<Status, ApiError> {
         let mut status = (self.served.status)().map_err(ApiError::internal)?.diagnosed(wire::clock::wall());
-        if let Some(why) = crate::ffmpeg::sandbox_gaps() {
+        if let Some(why) = playback::ffmpeg::sandbox_gaps() {
             status.add_unconfined_ffmpeg(why);
         }
         Ok(status)

@@ -122,7 +122,7 @@ pub(super) async fn picture(
                 });
             }
         };
-    let jpeg = serve::decode_still(mp4, Duration::ZERO, PICTURE_WIDTH).await;
+    let jpeg = playback::still::decode(mp4, Duration::ZERO, PICTURE_WIDTH).await;
     Ok(CameraTrial {
         ok: true,
         problem: None,

@@ -14,6 +14,7 @@ pub mod fetches;
 pub mod footage;
 pub mod holds;
 pub mod joining;
+pub mod live;
 mod outcome;
 pub mod status;
 

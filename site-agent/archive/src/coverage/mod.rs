@@ -226,3 +226,9 @@ pub struct StreamHistory {
     pub replicate: ReplicationMode,
     pub now: UnixMicros,
 }
+
+/// The name of a cause in the API, such as `camera_down`.
+pub fn cause_name(cause: GapCause) -> String {
+    let name = cause.as_str_name();
+    name.strip_prefix("GAP_CAUSE_").unwrap_or(name).to_ascii_lowercase()
+}

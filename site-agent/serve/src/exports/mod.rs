@@ -12,13 +12,12 @@ use std::path::Path;
 use std::sync::Weak;
 use std::time::Duration;
 
-use media::proof::rfc3339;
+use playback::export::{Export, ExportError, ExportPlan};
 use wire::StreamId;
 
 use crate::app::ApiState;
 use crate::background;
 use crate::error::ApiError;
-use crate::export::{Export, ExportError, ExportPlan};
 use crate::export_jobs::{ExportedFile, Job, JobState};
 
 pub(crate) use http::{
@@ -99,14 +98,12 @@ impl ApiState {
         report: &dyn Fn(f64) -> bool,
     ) -> Result<Option<ExportedFile>, ApiError> {
         let range = (job.from_us, job.to_us);
-        let timeline = self.timeline(&job.site, stream, range)?;
-        let (archive, tails) = (&self.served.archive, &*self.served.tails);
-        let plan = match ExportPlan::make(archive, tails, (&job.site, stream), range, &timeline, false) {
+        let footage = self.footage(&job.site, stream);
+        let plan = match ExportPlan::make(&footage, range, &footage.timeline(range)?, false) {
             Err(ExportError::Nothing) => return Ok(None),
             plan => plan.map_err(ApiError::internal)?,
         };
-        let began = rfc3339(plan.from).replace([':', '.'], "-");
-        let name = format!("{}_{}_{began}.mp4", job.site, stream.as_str().replace('/', "_"));
+        let name = plan.file_name();
         let (gaps, stopped) = (plan.gaps(), plan.stop.as_ref().map(|stop| stop.why.to_owned()));
         let path = folder.join(&name);
         let written = self.write_export(plan, &path, report);

@@ -1,11 +1,6 @@
-//! Recorded footage as HLS (RFC 8216). `docs/design/video.md` gives the reasons.
+//! Playlists and their segments over HTTP.
 
 mod byte_range;
-mod footage;
-mod growing;
-mod playlist;
-mod playlist_file;
-mod render;
 mod segments;
 
 use std::sync::Arc;
@@ -16,6 +11,7 @@ use axum::Extension;
 use axum::extract::{Path, Query, RawQuery, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
+use playback::hls::{GrowingPlaylists, Player, playlist};
 use serde::Deserialize;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
@@ -24,11 +20,8 @@ use utoipa_axum::routes;
 use crate::app::{ApiState, App, blocking};
 use crate::audit_details::AuditDetails;
 use crate::auth::query_token;
-use crate::error::{ApiError, ErrorKind};
+use crate::error::ApiError;
 use crate::params::{Flag, Range, StreamQuery, resolve_stream};
-use growing::GrowingPlaylists;
-use playlist::Playlist;
-use render::Player;
 
 const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
 
@@ -76,20 +69,14 @@ async fn play(
         .extend_pairs(query_token(query.as_deref()).map(|token| ("token", token)))
         .finish();
     let agent = request.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
-    let player = Player { query, is_vlc: agent.is_some_and(|agent| agent.contains("LibVLC")) };
+    let player = Player {
+        caller: caller.name().to_owned(),
+        query,
+        is_vlc: agent.is_some_and(|agent| agent.contains("LibVLC")),
+    };
     let text = blocking(&shared, move |shared| {
         let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
-        if let Some(text) =
-            growing.render(shared, (site.clone(), stream.clone(), range), (caller.name(), &player), now)?
-        {
-            return Ok(text);
-        }
-        let playlist = Playlist::finished(&footage::recordings(shared, (&site, &stream), range)?);
-        if playlist.segments.is_empty() {
-            let detail = format!("nothing of {site}/{stream} is recorded in this range");
-            return Err(ApiError::new(ErrorKind::NothingRecorded, detail));
-        }
-        Ok(render::render(&playlist, &player))
+        Ok(playlist(&shared.footage(&site, &stream), &growing, range, &player, now)?)
     })
     .await?;
     let headers =

@@ -1,14 +1,9 @@
 //! Live video: an endless MP4 for players, and a WebSocket with many cameras for browsers (`docs/design/video.md`).
 
 mod admission;
-mod messages;
 mod mp4_stream;
 mod outage;
 mod socket;
-mod source_muxer;
-mod sources;
-mod tile;
-mod transcoder;
 
 use std::sync::Arc;
 

@@ -1,18 +1,34 @@
 //! Explains why a camera has no live picture.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use archive::coverage::cause_name;
 use archive::timeline::recorded_periods;
+use playback::live::tile::{Outage, Outages, Subscription};
 use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
 
-use crate::app::{ApiState, DaemonRole};
-use crate::coverage::cause_name;
+use crate::app::{ApiState, DaemonRole, blocking};
 
 /// How far back the last picture is searched.
 const SEARCHED: Duration = Duration::from_secs(24 * 3600);
 
+pub(super) struct DaemonOutages(pub(super) Arc<ApiState>);
+
+impl Outages for DaemonOutages {
+    async fn explain(&self, camera: Arc<Subscription>, earlier: Option<Outage>) -> Option<Outage> {
+        let explained = blocking(&self.0, move |shared| {
+            let Subscription { site, streams, .. } = &*camera;
+            let since = earlier.map_or_else(|| last_picture(shared, site, streams), |earlier| earlier.since);
+            let (cause, detail) = explain(shared, site, streams);
+            Ok(Outage { cause, detail, since })
+        });
+        explained.await.ok()
+    }
+}
+
 /// The cause for programs, and details for people.
-pub(super) fn explain(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> (String, String) {
+fn explain(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> (String, String) {
     let cameras = &shared.served.cameras;
     let not_recorded = |stream| match cameras.unrecorded(site, stream) {
         Some((_, cause, detail)) => Some((cause, detail)),
@@ -33,7 +49,7 @@ pub(super) fn explain(shared: &ApiState, site: &SiteId, streams: &[StreamId]) ->
 }
 
 /// The end of the latest footage that is here. Reads the index.
-pub(super) fn last_picture(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> Option<UnixMicros> {
+fn last_picture(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> Option<UnixMicros> {
     let now = wire::clock::wall();
     let of_stream = |stream| {
         let recorded = recorded_periods(&shared.served.archive, (site, stream), (now - SEARCHED, now));

@@ -5,19 +5,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::Caller;
+use api::live::{LiveEvent, Preferences, Request, TileId};
 use axum::Extension;
 use axum::extract::State;
 use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_code};
 use axum::response::Response;
+use playback::live::tile::{self, Subscription, TileMessage};
+use playback::live::transcoder_permits;
 use tokio::sync::Semaphore;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_stream::{StreamExt, StreamMap};
 use wire::SiteId;
 
 use super::admission::{Admission, CHECK_INTERVAL, SESSION_ENDED};
-use super::messages::{LiveEvent, Preferences, Request, TileId};
-use super::tile::{self, Subscription};
-use super::transcoder;
+use super::outage::DaemonOutages;
 use crate::app::{ApiState, App, blocking};
 use crate::error::{ApiError, ErrorKind};
 use crate::slots::Slots;
@@ -45,7 +46,7 @@ impl Default for Limits {
                 CONNECTIONS_MAX,
                 CONNECTIONS_PER_CALLER_MAX,
             )),
-            transcoders: Arc::new(transcoder::permits()),
+            transcoders: Arc::new(transcoder_permits()),
         }
     }
 }
@@ -79,7 +80,7 @@ struct Viewer {
     limits: Limits,
     admission: Admission,
     cameras: BTreeMap<TileId, (SiteId, String)>,
-    tiles: StreamMap<TileId, ReceiverStream<Message>>,
+    tiles: StreamMap<TileId, ReceiverStream<TileMessage>>,
 }
 
 impl Viewer {
@@ -92,7 +93,7 @@ impl Viewer {
                     Some(Ok(_)) => continue,
                     Some(Err(_)) | None => return,
                 },
-                Some((_, message)) = self.tiles.next() => vec![message],
+                Some((tile, message)) = self.tiles.next() => vec![encode(tile, message)],
                 _ = checks.tick() => self.check_rights().await,
             };
             for message in messages {
@@ -142,7 +143,8 @@ impl Viewer {
         }
         self.cameras.insert(tile, (site.clone(), camera));
         let subscription = Subscription { tile, site, streams, preferences };
-        let messages = tile::spawn(self.shared.clone(), self.limits.transcoders.clone(), subscription);
+        let (footage, outages) = (self.shared.live_footage(), DaemonOutages(self.shared.clone()));
+        let messages = tile::spawn(footage, outages, self.limits.transcoders.clone(), subscription);
         self.tiles.insert(tile, ReceiverStream::new(messages));
         Ok(())
     }
@@ -156,7 +158,7 @@ impl Viewer {
         if !self.admission.is_signed_in() {
             return vec![close(close_code::POLICY, SESSION_ENDED)];
         }
-        let mut messages = vec![LiveEvent::Alive.into()];
+        let mut messages = vec![text(&LiveEvent::Alive)];
         for (tile, (site, camera)) in self.cameras.clone() {
             if let Err(error) = self.admission.check(&site, &camera).await {
                 self.stop(tile);
@@ -167,9 +169,22 @@ impl Viewer {
     }
 }
 
+fn encode(tile: TileId, message: TileMessage) -> Message {
+    match message {
+        TileMessage::Event(event) => text(&event),
+        TileMessage::Video { epoch, mp4 } => {
+            Message::binary([&tile.to_be_bytes()[..], &epoch.0.to_be_bytes(), &mp4].concat())
+        }
+    }
+}
+
+fn text(event: &LiveEvent) -> Message {
+    Message::text(serde_json::json!(event).to_string())
+}
+
 fn refusal(tile: TileId, error: &ApiError) -> Message {
     let cause = if error.kind() == ErrorKind::TooManyRequests { "rate_limited" } else { "refused" };
-    LiveEvent::Unavailable { tile, cause: cause.to_owned(), detail: error.to_string(), since_us: None }.into()
+    text(&LiveEvent::Unavailable { tile, cause: cause.to_owned(), detail: error.to_string(), since_us: None })
 }
 
 fn close(code: u16, reason: &'static str) -> Message {

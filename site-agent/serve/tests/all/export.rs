@@ -3,8 +3,8 @@ use std::io::Cursor;
 use archive::Archive;
 use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::{LiveUnfinishedSegments, NoUnfinishedSegments};
-use serve::export::{Export, ExportPlan};
-use serve::{ExportError, ExportSummary, export_range};
+use playback::StreamFootage;
+use playback::export::{Export, ExportError, ExportPlan, ExportSummary, export_range};
 use wire::SegmentNumber;
 
 use crate::clip::{count_frames, h264, h265};
@@ -15,8 +15,8 @@ use crate::verifiers::verify_export;
 fn export(archive: &Archive, from: f64, to: f64) -> Result<(Vec<u8>, ExportSummary), ExportError> {
     let mut file = Vec::new();
     let (site, stream) = (site(), stream());
-    let summary =
-        export_range(archive, &NoUnfinishedSegments, (&site, &stream), (at(from), at(to)), false, &mut file)?;
+    let footage = StreamFootage::new(archive, &NoUnfinishedSegments, &site, &stream);
+    let summary = export_range(&footage, (at(from), at(to)), &mut file)?;
     assert_eq!(summary.bytes, file.len() as u64);
     Ok((file, summary))
 }
@@ -163,7 +163,8 @@ async fn a_segment_that_is_committed_during_an_export_is_exported() {
     let context = TimelineContext { now: at(4.0), ..TimelineContext::default() };
     let timeline = timeline(archive, &tails, camera, range, context).unwrap();
     let begin = || {
-        let plan = ExportPlan::make(archive, &tails, camera, range, &timeline, true).unwrap();
+        let footage = StreamFootage::new(archive, &tails, camera.0, camera.1);
+        let plan = ExportPlan::make(&footage, range, &timeline, true).unwrap();
         Export::begin(archive, &tails, plan)
     };
     let (planned, mut half_written) = (begin(), begin());

@@ -10,8 +10,9 @@ use media::SegmenterOutput;
 use media::export::{Exporter, find_proof, proof_box};
 use media::proof::Report;
 use media::read::Header;
+use playback::StreamFootage;
+use playback::export::export_range;
 use serde_json::{Value, json};
-use serve::export_range;
 use wire::proto::entry::Kind;
 use wire::proto::{Gap, GapCause};
 
@@ -65,8 +66,9 @@ async fn proof(early: bool) -> Value {
     scene.append(A, 17.0, Kind::Gap(gap)).await;
     scene.enter(A, second).await;
     let mut file = Vec::new();
-    let of = (&site(), &stream());
-    export_range(&scene.archive, &NoUnfinishedSegments, of, (at(0.0), at(28.96)), false, &mut file).unwrap();
+    let (site, stream) = (site(), stream());
+    let footage = StreamFootage::new(&scene.archive, &NoUnfinishedSegments, &site, &stream);
+    export_range(&footage, (at(0.0), at(28.96)), &mut file).unwrap();
     let report = verify_export(Cursor::new(&file));
     assert_eq!((report.ok, report.proven), (true, 24), "{:?}", report.problems);
     assert_eq!(report.unproven.len(), if early { 2 } else { 0 });

@@ -8,8 +8,9 @@ use bytes::Bytes;
 use media::export::find_proof;
 use media::proof::Report;
 use media::read::{frames_hash, rebuild_entry, segment_frames};
+use playback::StreamFootage;
+use playback::export::export_range;
 use serde_json::{Value, json};
-use serve::export_range;
 use wire::entry::Entry;
 use wire::proto::Segment;
 use wire::proto::entry::Kind;
@@ -130,8 +131,9 @@ async fn segments_of_every_release_are_exported_again_with_all_pictures_and_soun
     for (sample, _, codecs) in samples() {
         let (scene, (ledger, entry)) = (sample.archive().await, sample.entry());
         let (range, mut file) = ((UnixMicros(entry.start_us), UnixMicros(entry.end_us)), Vec::new());
-        let of = (&site(), &ledger.stream);
-        export_range(&scene.archive, &NoUnfinishedSegments, of, range, false, &mut file).unwrap();
+        let site = site();
+        let footage = StreamFootage::new(&scene.archive, &NoUnfinishedSegments, &site, &ledger.stream);
+        export_range(&footage, range, &mut file).unwrap();
         assert_eq!(verified(&file).format, Some(2));
 
         let path = scene.dir.path().join("again.mp4");

@@ -39,7 +39,7 @@ pub(crate) fn sandboxed_command(input_options: &[&str], cpu_seconds_max: u64) ->
 }
 
 /// What an installed `ffmpeg` can do here although it shouldn't, and why. The first call finds out, and logs it.
-pub(crate) fn sandbox_gaps() -> Option<&'static str> {
+pub fn sandbox_gaps() -> Option<&'static str> {
     static GAPS: LazyLock<Option<String>> = LazyLock::new(|| {
         find_gaps()
             .inspect(|why| tracing::warn!(why, "ffmpeg, which decodes what cameras send, is not confined"))

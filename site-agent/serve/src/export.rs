@@ -8,12 +8,12 @@ use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use media::proof::rfc3339;
+use playback::export::{Export, ExportError, ExportPlan};
 use serde::Deserialize;
 use serde_json::json;
 use utoipa::IntoParams;
 use wire::{SiteId, StreamId, UnixMicros};
 
-use super::{Export, ExportError, ExportPlan};
 use crate::app::{ApiState, App, blocking};
 use crate::audit_details::AuditDetails;
 use crate::coverage::Coverage;
@@ -72,9 +72,9 @@ fn plan(
     range: (UnixMicros, UnixMicros),
     with_tails: bool,
 ) -> Result<ExportPlan, ApiError> {
-    let timeline = shared.timeline(site, stream, range)?;
-    let (archive, tails) = (&shared.served.archive, &*shared.served.tails);
-    match ExportPlan::make(archive, tails, (site, stream), range, &timeline, with_tails) {
+    let footage = shared.footage(site, stream);
+    let timeline = footage.timeline(range)?;
+    match ExportPlan::make(&footage, range, &timeline, with_tails) {
         Ok(plan) => Ok(plan),
         Err(ExportError::Nothing) => {
             let detail = "nothing in this range can be exported; see `coverage`";
@@ -86,8 +86,7 @@ fn plan(
 }
 
 fn headers(plan: &ExportPlan) -> impl IntoResponse + use<> {
-    let began = rfc3339(plan.from).replace([':', '.'], "-");
-    let name = format!("{}_{}_{began}.mp4", plan.site, plan.stream.as_str().replace('/', "_"));
+    let name = plan.file_name();
     let headers = [
         (header::CONTENT_TYPE.as_str(), "video/mp4".to_owned()),
         (header::CACHE_CONTROL.as_str(), "no-store".to_owned()),

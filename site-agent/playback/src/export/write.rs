@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::ops::Deref;
 
-use archive::coverage::RecordingOverlap;
+use archive::coverage::{RecordingOverlap, cause_name};
 use archive::unfinished::UnfinishedSegments;
 use archive::{Archive, read_at};
 use bytes::Bytes;
@@ -304,7 +304,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             from_us: part.start.0,
             to_us: part.end.0,
             state: part.state.to_owned(),
-            cause: part.cause.map(crate::coverage::cause_name),
+            cause: part.cause.map(cause_name),
             detail: part.detail.clone(),
         });
         ProofDocument {

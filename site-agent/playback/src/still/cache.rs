@@ -6,21 +6,16 @@ use std::sync::{Mutex, PoisonError};
 use bytes::Bytes;
 use wire::{SiteId, StreamId, UnixMicros};
 
-use crate::work_queue::WorkQueue;
-
-/// Pictures that are made at once. Others wait.
-const CONCURRENT_MAX: usize = 2;
-const WAITING_MAX: usize = 256;
 /// Pictures that are kept, and their size.
 const CACHED_MAX: usize = 500;
 const CACHED_BYTES_MAX: usize = 32 << 20;
 
 /// Which picture of which camera.
-pub(crate) type PictureKey = (SiteId, StreamId, UnixMicros, u32);
+pub type PictureKey = (SiteId, StreamId, UnixMicros, u32);
 
 /// Pictures that were made lately.
-pub(crate) struct PictureCache {
-    pub(crate) queue: WorkQueue,
+#[derive(Default)]
+pub struct PictureCache {
     cache: Mutex<Cache>,
 }
 
@@ -31,14 +26,8 @@ struct Cache {
     used: u64,
 }
 
-impl Default for PictureCache {
-    fn default() -> Self {
-        Self { queue: WorkQueue::new("still pictures", CONCURRENT_MAX, WAITING_MAX), cache: Mutex::default() }
-    }
-}
-
 impl PictureCache {
-    pub(crate) fn cached(&self, key: &PictureKey) -> Option<Bytes> {
+    pub fn cached(&self, key: &PictureKey) -> Option<Bytes> {
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         cache.used += 1;
         let used = cache.used;
@@ -47,7 +36,7 @@ impl PictureCache {
         Some(picture.clone())
     }
 
-    pub(crate) fn keep(&self, key: PictureKey, picture: Bytes) {
+    pub fn keep(&self, key: PictureKey, picture: Bytes) {
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         cache.used += 1;
         cache.bytes += picture.len();

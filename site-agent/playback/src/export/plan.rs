@@ -6,15 +6,16 @@ use std::time::Duration;
 use archive::Archive;
 use archive::coverage::{RecordingCompleteness, RecordingOverlap, Span, SpanKind};
 use archive::timeline::Timeline;
-use archive::unfinished::{UnfinishedFragment, UnfinishedSegments, UnfinishedSpan};
+use archive::unfinished::{UnfinishedFragment, UnfinishedSpan};
 use bytes::Bytes;
 use media::AudioTrack;
-use media::proof::{DAMAGED, MIN_DURATION, fragment_times};
+use media::proof::{DAMAGED, MIN_DURATION, fragment_times, rfc3339};
 use media::read::Header;
 use wire::proto::{GapCause, Segment};
 use wire::{LedgerId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 use super::ExportError;
+use crate::footage::StreamFootage;
 
 /// BLAKE3 hash of an MP4 header.
 pub(super) type HeaderHash = [u8; 32];
@@ -90,15 +91,14 @@ struct CandidateFragment {
 }
 
 impl ExportPlan {
-    /// Plans the export of a timeline.
+    /// Plans the export of a timeline. `with_tails` includes the latest footage, which can't be proven yet.
     pub fn make(
-        archive: &Archive,
-        tails: &dyn UnfinishedSegments,
-        (site, stream): (&SiteId, &StreamId),
+        footage: &StreamFootage<'_>,
         asked: (UnixMicros, UnixMicros),
         timeline: &Timeline,
         with_tails: bool,
     ) -> Result<Self, ExportError> {
+        let StreamFootage { archive, tails, site, stream, .. } = *footage;
         let mut plan = Self {
             site: site.clone(),
             stream: stream.clone(),
@@ -154,6 +154,11 @@ impl ExportPlan {
             _ => return Err(ExportError::Nothing),
         }
         Ok(plan)
+    }
+
+    pub fn file_name(&self) -> String {
+        let began = rfc3339(self.from).replace([':', '.'], "-");
+        format!("{}_{}_{began}.mp4", self.site, self.stream.as_str().replace('/', "_"))
     }
 
     /// Number of missing parts within the file.

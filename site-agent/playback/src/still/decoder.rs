@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::error::{ApiError, ErrorKind};
+use crate::error::PlaybackError;
 use crate::ffmpeg;
 
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -14,19 +14,16 @@ const CPU_SECONDS_MAX: u64 = 10;
 const PICTURE_BYTES_MAX: u64 = 8 << 20;
 
 /// The picture after `skip` in an MP4, as JPEG.
-pub async fn decode(footage: Vec<u8>, skip: Duration, width: u32) -> Result<Bytes, ApiError> {
+pub async fn decode(footage: Vec<u8>, skip: Duration, width: u32) -> Result<Bytes, PlaybackError> {
     // ffmpeg takes the first frame that begins after the time, so the last frame has to be repeated.
     let filter = format!("tpad=stop_mode=clone:stop_duration=1,scale={width}:-2");
     let seek = format!("{:.3}", skip.as_secs_f64());
-    let mut command = ffmpeg::sandboxed_command(&[], CPU_SECONDS_MAX).map_err(ApiError::internal)?;
+    let mut command = ffmpeg::sandboxed_command(&[], CPU_SECONDS_MAX)?;
     command
         .args(["-ss", &seek, "-frames:v", "1", "-vf", &filter, "-q:v", "4"])
         .args(["-f", "mjpeg", "pipe:1"]);
     let mut child = command.spawn().map_err(|error| {
-        ApiError::new(
-            ErrorKind::Busy,
-            format!("can't run ffmpeg, which makes pictures: {error}; is it installed?"),
-        )
+        PlaybackError::Busy(format!("can't run ffmpeg, which makes pictures: {error}; is it installed?"))
     })?;
     let (mut input, output) = (child.stdin.take(), child.stdout.take());
     let write = async {
@@ -43,15 +40,15 @@ pub async fn decode(footage: Vec<u8>, skip: Duration, width: u32) -> Result<Byte
     };
     let (_, picture) = tokio::time::timeout(PATIENCE, async { tokio::join!(write, read) })
         .await
-        .map_err(|_| ApiError::new(ErrorKind::Busy, "making the picture took too long"))?;
-    let picture = picture.map_err(ApiError::internal)?;
+        .map_err(|_| PlaybackError::Busy("making the picture took too long".to_owned()))?;
+    let picture = picture?;
     if picture.is_empty() {
         let mut why = String::new();
         if let Some(errors) = child.stderr.take() {
             let _ = tokio::time::timeout(PATIENCE, errors.take(500).read_to_string(&mut why)).await;
         }
         tracing::warn!(why = why.trim(), "can't decode a still image from the video");
-        return Err(ApiError::new(ErrorKind::NothingRecorded, "there is no picture at this time"));
+        return Err(PlaybackError::NothingRecorded("there is no picture at this time".to_owned()));
     }
     Ok(picture.into())
 }

@@ -7,11 +7,13 @@ use super::playlist::{Playlist, SECOND_90K};
 /// Sound may begin before the picture, and times in MP4 can't be negative.
 const FIRST_POSITION_90K: i64 = 10 * SECOND_90K;
 
-pub(super) struct Player {
+pub struct Player {
+    /// The account or token against whose limit a growing playlist counts.
+    pub caller: String,
     /// Added to every address.
-    pub(super) query: String,
+    pub query: String,
     /// VLC 3 forgets the initialization section at a discontinuity and stops, unless the next segment repeats it.
-    pub(super) is_vlc: bool,
+    pub is_vlc: bool,
 }
 
 pub(super) fn render(playlist: &Playlist, player: &Player) -> String {

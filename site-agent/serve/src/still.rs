@@ -1,7 +1,5 @@
 //! Still pictures, made on demand.
 
-pub(crate) mod decoder;
-
 use std::time::Duration;
 
 use axum::Extension;
@@ -9,25 +7,27 @@ use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use playback::still::{PictureKey, decode, read};
 use serde::Deserialize;
 use utoipa::IntoParams;
-use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{ApiState, App, blocking};
 use crate::audit_details::AuditDetails;
-use crate::error::{ApiError, ErrorKind};
-use crate::export::{Export, ExportError, ExportPlan};
+use crate::error::ApiError;
 use crate::params::{StreamQuery, TimeParam, resolve_stream};
-use crate::picture_cache::PictureKey;
+use crate::work_queue::WorkQueue;
 
 const WIDTH_MAX: u32 = 1920;
 const WIDTH: u32 = 640;
 /// The latest footage may not be on disk yet.
 const LIVE_DELAY: Duration = Duration::from_secs(2);
-/// How much footage is read for a picture. It begins at a keyframe, which may be earlier.
-const LENGTH: Duration = Duration::from_millis(100);
-/// More footage than that isn't decoded for a picture.
-const FOOTAGE_BYTES_MAX: usize = 64 << 20;
+/// Pictures that are made at once. Others wait.
+const CONCURRENT_MAX: usize = 2;
+const WAITING_MAX: usize = 256;
+
+pub(crate) fn queue() -> WorkQueue {
+    WorkQueue::new("still pictures", CONCURRENT_MAX, WAITING_MAX)
+}
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -69,42 +69,11 @@ pub(super) async fn get_still(
 }
 
 async fn make(shared: &std::sync::Arc<ApiState>, key: PictureKey) -> Result<Bytes, ApiError> {
-    let _turn = shared.stills.queue.turn().await?;
+    let _turn = shared.still_queue.turn().await?;
     let (site, stream, at, width) = key.clone();
-    let (footage, skip) = blocking(shared, move |shared| read(shared, (&site, &stream), at)).await?;
-    let picture = decoder::decode(footage, skip, width).await?;
+    let (footage, skip) =
+        blocking(shared, move |shared| Ok(read(&shared.footage(&site, &stream), at)?)).await?;
+    let picture = decode(footage, skip, width).await?;
     shared.stills.keep(key, picture.clone());
     Ok(picture)
-}
-
-/// Footage from the keyframe before a time, and how much of it to skip.
-fn read(
-    shared: &ApiState,
-    (site, stream): (&SiteId, &StreamId),
-    at: UnixMicros,
-) -> Result<(Vec<u8>, Duration), ApiError> {
-    let range = (at, at + LENGTH);
-    let timeline = shared.timeline(site, stream, range)?;
-    let (archive, tails) = (&shared.served.archive, &*shared.served.tails);
-    let to_api_error = |error| match error {
-        ExportError::Nothing => ApiError::new(
-            ErrorKind::NothingRecorded,
-            format!("{site}/{stream} was not recorded at this time"),
-        ),
-        error => ApiError::internal(error),
-    };
-    let plan =
-        ExportPlan::make(archive, tails, (site, stream), range, &timeline, true).map_err(to_api_error)?;
-    let skip = at.since(plan.from);
-    let mut footage = Vec::new();
-    for piece in Export::begin(archive, tails, plan) {
-        footage.extend_from_slice(&piece.map_err(to_api_error)?);
-        if footage.len() > FOOTAGE_BYTES_MAX {
-            return Err(ApiError::new(
-                ErrorKind::TooLarge,
-                "the last keyframe is too far away for a picture",
-            ));
-        }
-    }
-    Ok((footage, skip))
 }

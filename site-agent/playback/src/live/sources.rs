@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use api::live::{LiveFallback, Preferences, Recorder};
 use media::{VideoCodec, VideoTrack};
 use wire::LedgerId;
-
-use super::messages::{LiveFallback, Preferences, Recorder};
 
 /// A source whose next fragment is this late gives way to another one.
 const LATE: Duration = Duration::from_millis(1500);

@@ -19,7 +19,7 @@ const QUEUED_PIECES_MAX: usize = 16;
 const READ_BYTES: usize = 64 << 10;
 
 /// One transcoder for every two cores, so that recording always has the others.
-pub(super) fn permits() -> Semaphore {
+pub fn permits() -> Semaphore {
     Semaphore::new(std::thread::available_parallelism().map_or(1, |cores| (cores.get() / 2).clamp(1, 8)))
 }
 

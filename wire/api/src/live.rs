@@ -1,23 +1,21 @@
-//! The messages on the WebSocket.
+//! The messages on the WebSocket for live pictures.
 
-use axum::extract::ws::Message;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use wire::UnixMicros;
 
 /// Chosen by the client for each camera that it watches.
-pub(super) type TileId = u32;
+pub type TileId = u32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Recorder {
+pub enum Recorder {
     Site,
     Standby,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-pub(super) enum Request {
+pub enum Request {
     Watch {
         tile: TileId,
         site: String,
@@ -32,19 +30,19 @@ pub(super) enum Request {
 
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Preferences {
+pub struct Preferences {
     /// Whose picture to show while both record. By default the site's.
-    pub(super) recorder: Option<Recorder>,
+    pub recorder: Option<Recorder>,
     /// Whether the client can decode H.265.
-    pub(super) h265: bool,
+    pub h265: bool,
     /// Whether the smallest stream is enough.
-    pub(super) small: bool,
+    pub small: bool,
 }
 
 /// What is sent to a client that can't decode the camera's H.265 or MJPEG.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum LiveFallback {
+pub enum LiveFallback {
     SubStream,
     Transcoded,
 }
@@ -52,7 +50,7 @@ pub(crate) enum LiveFallback {
 /// A text message of the server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(tag = "type", rename_all = "snake_case")]
-pub(crate) enum LiveEvent {
+pub enum LiveEvent {
     /// A new MP4 stream begins in the tile's binary messages.
     Start { tile: u32, codec: String, recorder: Recorder, stream: String, fallback: Option<LiveFallback> },
     /// Who has a picture of this camera now.
@@ -69,15 +67,4 @@ pub(crate) enum LiveEvent {
     },
     /// Sent every few seconds, since a page can't see pings.
     Alive,
-}
-
-impl From<LiveEvent> for Message {
-    fn from(event: LiveEvent) -> Self {
-        Self::text(serde_json::json!(event).to_string())
-    }
-}
-
-/// `epoch` is the time of day that belongs to time 0 of the MP4 stream.
-pub(super) fn video(tile: TileId, epoch: UnixMicros, mp4: &[u8]) -> Message {
-    Message::binary([&tile.to_be_bytes()[..], &epoch.0.to_be_bytes(), mp4].concat())
 }

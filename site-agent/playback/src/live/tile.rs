@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use api::live::{LiveEvent, LiveFallback, Preferences, Recorder, TileId};
 use archive::live::LivePart;
 use archive::previews::PreviewSubscription;
-use axum::extract::ws::Message;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::SelectAll;
@@ -16,12 +16,10 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::BroadcastStream;
 use wire::{LedgerId, SiteId, StreamId, UnixMicros};
 
-use super::messages::{self, LiveEvent, LiveFallback, Preferences, Recorder, TileId};
-use super::outage;
+use super::footage::LiveFootage;
 use super::source_muxer::SourceMuxer;
 use super::sources::{Source, Sources};
 use super::transcoder::{self, Transcoder};
-use crate::app::{ApiState, blocking};
 
 /// Messages that wait for the connection.
 const QUEUED_MAX: usize = 8;
@@ -31,22 +29,52 @@ const TICK: Duration = Duration::from_millis(250);
 const RETRY: Duration = Duration::from_secs(2);
 
 /// A camera that the viewer may see.
-pub(super) struct Subscription {
-    pub(super) tile: TileId,
-    pub(super) site: SiteId,
-    pub(super) streams: Vec<StreamId>,
-    pub(super) preferences: Preferences,
+pub struct Subscription {
+    pub tile: TileId,
+    pub site: SiteId,
+    pub streams: Vec<StreamId>,
+    pub preferences: Preferences,
+}
+
+pub enum TileMessage {
+    Event(LiveEvent),
+    /// The next bytes of an MP4 stream. `epoch` is the time of day that belongs to its time 0.
+    Video {
+        epoch: UnixMicros,
+        mp4: Bytes,
+    },
+}
+
+/// Why a camera has no picture.
+#[derive(Clone)]
+pub struct Outage {
+    pub cause: String,
+    pub detail: String,
+    /// The time of the last picture.
+    pub since: Option<UnixMicros>,
+}
+
+/// What the daemon knows about cameras without a picture.
+pub trait Outages: Send + Sync + 'static {
+    /// `earlier` is the last answer during the same outage. `None` if there is no answer at the moment.
+    fn explain(
+        &self,
+        camera: Arc<Subscription>,
+        earlier: Option<Outage>,
+    ) -> impl Future<Output = Option<Outage>> + Send;
 }
 
 /// Sends the camera until the receiver is dropped.
-pub(super) fn spawn(
-    shared: Arc<ApiState>,
+pub fn spawn(
+    footage: LiveFootage,
+    outages: impl Outages,
     transcoders: Arc<Semaphore>,
     camera: Subscription,
-) -> mpsc::Receiver<Message> {
+) -> mpsc::Receiver<TileMessage> {
     let (viewer, messages) = mpsc::channel(QUEUED_MAX);
     let tile = Tile {
-        shared,
+        footage,
+        outages,
         transcoders,
         sources: Sources::new(camera.preferences),
         camera: Arc::new(camera),
@@ -59,16 +87,18 @@ pub(super) fn spawn(
     messages
 }
 
-struct Tile {
-    shared: Arc<ApiState>,
+struct Tile<O> {
+    footage: LiveFootage,
+    outages: O,
     transcoders: Arc<Semaphore>,
     camera: Arc<Subscription>,
-    viewer: mpsc::Sender<Message>,
+    viewer: mpsc::Sender<TileMessage>,
     sources: Sources,
     shown: Option<ActiveSource>,
     /// As last reported.
     recorders: Vec<Recorder>,
-    outage: Option<Outage>,
+    /// With the time of its last report.
+    outage: Option<(Outage, Instant)>,
 }
 
 struct ActiveSource {
@@ -86,14 +116,9 @@ enum SourceEvent {
     TranscoderEnded,
 }
 
-struct Outage {
-    since: Option<UnixMicros>,
-    reported: Instant,
-}
-
-impl Tile {
+impl<O: Outages> Tile<O> {
     async fn run(mut self) {
-        let (live, camera) = (self.shared.served.live.clone(), self.camera.clone());
+        let (live, camera) = (self.footage.live.clone(), self.camera.clone());
         let mut parts = SelectAll::new();
         for stream in &camera.streams {
             parts.push(BroadcastStream::new(live.follow(&camera.site, stream).1));
@@ -110,7 +135,7 @@ impl Tile {
                 },
                 Some(event) = next_event(&mut self.shown) => match event {
                     SourceEvent::Preview(ledger, frames) => self.forward(&ledger, |pieces| pieces.handle_preview(&frames)),
-                    SourceEvent::Transcoded(epoch, mp4) => self.send(messages::video(camera.tile, epoch, &mp4)).await,
+                    SourceEvent::Transcoded(epoch, mp4) => self.send(TileMessage::Video { epoch, mp4: mp4.into() }).await,
                     SourceEvent::TranscoderEnded => self.report_transcoder("the transcoder has ended".to_owned()).await,
                 },
                 () = self.viewer.closed() => {}
@@ -123,9 +148,7 @@ impl Tile {
         if part.part > 0 {
             self.sources.handle_fragment(&part.ledger, part.end.since(part.start), heard);
         } else if let Ok(header) = Header::parse(&part.data) {
-            let is_standby =
-                self.shared.served.archive.ledger(&part.ledger).is_some_and(|record| record.standby);
-            let recorder = if is_standby { Recorder::Standby } else { Recorder::Site };
+            let recorder = self.footage.recorder(&part.ledger);
             self.sources
                 .handle_header(Source { ledger: part.ledger.clone(), recorder, track: header.video }, heard);
         }
@@ -143,14 +166,14 @@ impl Tile {
         } else if let Ok(room) = self.viewer.try_reserve()
             && let Some(piece) = make(&mut shown.pieces)
         {
-            room.send(messages::video(self.camera.tile, shown.pieces.epoch(), &piece));
+            room.send(TileMessage::Video { epoch: shown.pieces.epoch(), mp4: piece });
         }
     }
 
     async fn choose_source(&mut self) {
         let now = wire::clock::now();
         let shown = self.shown.as_ref().map(|shown| &shown.source);
-        let is_due = self.outage.as_ref().is_none_or(|outage| now >= outage.reported + RETRY);
+        let is_due = self.outage.as_ref().is_none_or(|(_, reported)| now >= *reported + RETRY);
         match self.sources.best(shown.map(|shown| &shown.ledger), now) {
             Some(best) => {
                 let fallback = self.sources.fallback(best, now);
@@ -167,7 +190,7 @@ impl Tile {
         let recorders = self.sources.recorders(now);
         if recorders != self.recorders {
             self.recorders.clone_from(&recorders);
-            self.send(LiveEvent::Recorders { tile: self.camera.tile, recorders }.into()).await;
+            self.send(TileMessage::Event(LiveEvent::Recorders { tile: self.camera.tile, recorders })).await;
         }
     }
 
@@ -181,12 +204,19 @@ impl Tile {
         };
         let codec = if is_transcoded { transcoder::CODEC.to_owned() } else { source.track.rfc6381.clone() };
         let (tile, stream) = (self.camera.tile, source.ledger.stream.stream().to_owned());
-        self.send(LiveEvent::Start { tile, codec, recorder: source.recorder, stream, fallback }.into()).await;
+        self.send(TileMessage::Event(LiveEvent::Start {
+            tile,
+            codec,
+            recorder: source.recorder,
+            stream,
+            fallback,
+        }))
+        .await;
         // Nobody else sends, so the room remains for the header, which must not be dropped.
         drop(self.viewer.reserve().await);
 
-        let previews = self.shared.served.live.previews(&self.camera.site).subscribe(&source.ledger);
-        let mut open = self.shared.served.live.open(&self.camera.site, &source.ledger.stream);
+        let previews = self.footage.live.previews(&self.camera.site).subscribe(&source.ledger);
+        let mut open = self.footage.live.open(&self.camera.site, &source.ledger.stream);
         open.retain(|part| part.ledger == source.ledger);
         let keyframe = open.iter().rposition(|part| part.key).unwrap_or(open.len());
         let (ledger, mut mp4) = (source.ledger.clone(), vec![init_segment(&source.track, None)]);
@@ -204,27 +234,24 @@ impl Tile {
     }
 
     async fn report_outage(&mut self) {
-        let (camera, known) = (self.camera.clone(), self.outage.as_ref().map(|outage| outage.since));
-        let explained = blocking(&self.shared, move |shared| {
-            let since = known.unwrap_or_else(|| outage::last_picture(shared, &camera.site, &camera.streams));
-            Ok((outage::explain(shared, &camera.site, &camera.streams), since))
-        });
-        if let Ok((reason, since)) = explained.await {
-            self.report(reason, since).await;
+        let earlier = self.outage.as_ref().map(|(outage, _)| outage.clone());
+        if let Some(outage) = self.outages.explain(self.camera.clone(), earlier).await {
+            self.report(outage).await;
         }
     }
 
     async fn report_transcoder(&mut self, detail: String) {
-        self.report(("no_transcoder".to_owned(), detail), None).await;
+        self.report(Outage { cause: "no_transcoder".to_owned(), detail, since: None }).await;
     }
 
-    async fn report(&mut self, (cause, detail): (String, String), since: Option<UnixMicros>) {
-        (self.shown, self.outage) = (None, Some(Outage { since, reported: wire::clock::now() }));
+    async fn report(&mut self, outage: Outage) {
+        (self.shown, self.outage) = (None, Some((outage.clone(), wire::clock::now())));
+        let Outage { cause, detail, since } = outage;
         let (tile, since_us) = (self.camera.tile, since.map(|since| since.0));
-        self.send(LiveEvent::Unavailable { tile, cause, detail, since_us }.into()).await;
+        self.send(TileMessage::Event(LiveEvent::Unavailable { tile, cause, detail, since_us })).await;
     }
 
-    async fn send(&self, message: Message) {
+    async fn send(&self, message: TileMessage) {
         let _ = self.viewer.send(message).await; // `run` ends if the viewer is gone
     }
 }

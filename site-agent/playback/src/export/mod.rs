@@ -6,18 +6,15 @@
 //! The range is extended to whole fragments, and back to a keyframe where a recording starts. The file ends before a change of
 //! the video codec or of the audio parameters, since one file supports only one set.
 
-mod http;
 mod plan;
 mod write;
 
 use std::io;
 
-use archive::timeline::{TimelineContext, timeline};
-use archive::unfinished::UnfinishedSegments;
-use archive::{Archive, ArchiveError};
-use wire::{SiteId, StreamId, UnixMicros};
+use archive::ArchiveError;
+use wire::UnixMicros;
 
-pub(super) use http::{__path_export, export};
+use crate::footage::StreamFootage;
 pub use plan::{ExportCutoff, ExportGap, ExportPlan};
 pub use write::{Export, ExportSummary};
 
@@ -36,20 +33,14 @@ pub enum ExportError {
     Write(#[from] io::Error),
 }
 
-/// Exports a range to a writer. `with_tails` includes the latest footage, which isn't in the ledger yet and therefore can't
-/// be proven.
+/// Exports a range to a writer, without the latest footage, which isn't in the ledger yet and therefore can't be proven.
 pub fn export_range(
-    archive: &Archive,
-    tails: &dyn UnfinishedSegments,
-    (site, stream): (&SiteId, &StreamId),
-    (from, to): (UnixMicros, UnixMicros),
-    with_tails: bool,
+    footage: &StreamFootage<'_>,
+    range: (UnixMicros, UnixMicros),
     into: &mut impl io::Write,
 ) -> Result<ExportSummary, ExportError> {
-    let present = TimelineContext { now: wire::clock::wall(), ..TimelineContext::default() };
-    let timeline = timeline(archive, tails, (site, stream), (from, to), present)?;
-    let plan = ExportPlan::make(archive, tails, (site, stream), (from, to), &timeline, with_tails)?;
-    let mut export = Export::begin(archive, tails, plan);
+    let plan = ExportPlan::make(footage, range, &footage.timeline(range)?, false)?;
+    let mut export = Export::begin(footage.archive, footage.tails, plan);
     for piece in &mut export {
         into.write_all(&piece?)?;
     }

@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::UnixMicros;
 
-use super::footage::recordings;
 use super::playlist::Playlist;
 use super::playlist_file;
+use super::recordings::recordings;
 use super::render::{Player, render};
-use crate::app::ApiState;
-use crate::error::{ApiError, ErrorKind};
+use crate::error::PlaybackError;
+use crate::footage::StreamFootage;
 
 /// Players reload a playlist every few seconds.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(120);
@@ -30,7 +30,6 @@ const LAST_FOOTAGE: Duration = Duration::from_secs(5);
 /// This much earlier footage is searched for the camera's keyframe interval.
 const EXAMPLES: Duration = Duration::from_secs(60);
 
-type Key = (SiteId, StreamId, (UnixMicros, UnixMicros));
 type Slot = Arc<Mutex<Option<Playlist>>>;
 
 struct RememberedPlaylist {
@@ -43,22 +42,22 @@ struct RememberedPlaylist {
 
 /// By the paths of their files.
 #[derive(Default)]
-pub(super) struct GrowingPlaylists(OnceLock<Mutex<BTreeMap<PathBuf, RememberedPlaylist>>>);
+pub struct GrowingPlaylists(OnceLock<Mutex<BTreeMap<PathBuf, RememberedPlaylist>>>);
 
 impl GrowingPlaylists {
     /// Brings the playlist up to date. `None` if the range is over and no player has seen it grow.
     pub(super) fn render(
         &self,
-        shared: &ApiState,
-        key: Key,
-        (caller, player): (&str, &Player),
+        footage: &StreamFootage<'_>,
+        (from, to): (UnixMicros, UnixMicros),
+        player: &Player,
         now: UnixMicros,
-    ) -> Result<Option<String>, ApiError> {
-        let (site, stream, (from, to)) = key;
-        let folder = shared.served.archive.dir().join(FOLDER);
+    ) -> Result<Option<String>, PlaybackError> {
+        let StreamFootage { archive, site, stream, .. } = *footage;
+        let folder = archive.dir().join(FOLDER);
         let path = folder.join(format!("{site}_{}_{}_{}_{}", stream.camera(), stream.stream(), from.0, to.0));
         let playlists = self.0.get_or_init(|| Mutex::new(of_previous_run(&folder, now)));
-        let Some(slot) = find_or_add(&mut lock(playlists), &path, (from, to), caller, now)? else {
+        let Some(slot) = find_or_add(&mut lock(playlists), &path, (from, to), &player.caller, now)? else {
             return Ok(None);
         };
         let mut slot = lock(&slot);
@@ -67,13 +66,13 @@ impl GrowingPlaylists {
         let playlist = match &mut *slot {
             Some(playlist) => playlist,
             None => {
-                let examples = recordings(shared, (&site, &stream), (from.min(now - EXAMPLES), now))?;
+                let examples = recordings(footage, (from.min(now - EXAMPLES), now))?;
                 slot.insert(Playlist::growing(&examples))
             }
         };
         if !playlist.has_ended {
             let from = playlist.end().unwrap_or(from);
-            let new = if from < to { recordings(shared, (&site, &stream), (from, to))? } else { Vec::new() };
+            let new = if from < to { recordings(footage, (from, to))? } else { Vec::new() };
             let listed = playlist.segments.len();
             playlist.extend(&new, now >= to + LAST_FOOTAGE);
             if (is_new || playlist.has_ended || playlist.segments.len() > listed)
@@ -105,7 +104,7 @@ fn find_or_add(
     (from, to): (UnixMicros, UnixMicros),
     caller: &str,
     now: UnixMicros,
-) -> Result<Option<Slot>, ApiError> {
+) -> Result<Option<Slot>, PlaybackError> {
     playlists.retain(|path, playlist| {
         let is_played = now.since(playlist.used) < FORGOTTEN_AFTER;
         if !is_played {
@@ -123,11 +122,11 @@ fn find_or_add(
         _ if to <= now => return Ok(None),
         _ if own_minutes + minutes > MINUTES_PER_CALLER_MAX => {
             let detail = format!("{caller} is playing too many growing playlists; {ADVICE}");
-            return Err(ApiError::new(ErrorKind::TooManyRequests, detail));
+            return Err(PlaybackError::ViewerLimit(detail));
         }
         _ if all_minutes + minutes > MINUTES_MAX => {
             let detail = format!("too many growing playlists are being played; {ADVICE}");
-            return Err(ApiError::new(ErrorKind::Busy, detail));
+            return Err(PlaybackError::Busy(detail));
         }
         _ => Slot::default(),
     };

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use archive::Archive;
 use archive::coverage::{RecordingCompleteness, Span, SpanKind};
 use media::proof::{MIN_DURATION, fragment_times};
 use media::read::fragment_info;
-use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
+use wire::{LedgerId, SegmentNumber, UnixMicros, proto};
 
 use super::playlist::{File, Fragment, Recording};
-use crate::app::ApiState;
+use crate::footage::StreamFootage;
 
 /// An unfinished segment without a new fragment for this long is listed to its end: its recorder may have died.
 const ABANDONED_AFTER: Duration = Duration::from_secs(5);
@@ -17,26 +18,25 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(5);
 type Contents = ([u8; 32], Vec<Fragment>);
 
 pub(super) fn recordings(
-    shared: &ApiState,
-    (site, stream): (&SiteId, &StreamId),
+    footage: &StreamFootage<'_>,
     range: (UnixMicros, UnixMicros),
 ) -> archive::Result<Vec<Recording>> {
-    let archive = &shared.served.archive;
+    let StreamFootage { archive, site, stream, .. } = *footage;
     let standbys = archive.map_site_ledgers(site, |ledger, record| {
         (record.is_recorded_by_standby() && ledger.stream == *stream).then_some(ledger.origin)
     });
     let mut recordings = Vec::new();
-    for span in shared.timeline(site, stream, range)?.spans {
+    for span in footage.timeline(range)?.spans {
         let SpanKind::Recorded { ledger, segment: number, place, .. } = &span.what else { continue };
         let open = if *place == RecordingCompleteness::Tail {
-            unfinished(shared, site, (ledger, *number), &span)
+            unfinished(footage, ledger, *number, &span)
         } else {
             None
         };
         let is_open = open.is_some();
         // An unfinished segment may have been committed in the meantime.
         let contents =
-            if is_open { open } else { held(shared, ledger, *number)?.as_ref().and_then(committed) };
+            if is_open { open } else { held(archive, ledger, *number)?.as_ref().and_then(committed) };
         let Some((header_hash, fragments)) = contents else { continue };
         let is_open = is_open && wire::clock::wall().since(span.end) < ABANDONED_AFTER;
         let by_standby = standbys.contains(&ledger.origin);
@@ -48,11 +48,10 @@ pub(super) fn recordings(
 
 /// The entry of a segment whose file is here.
 pub(super) fn held(
-    shared: &ApiState,
+    archive: &Archive,
     ledger: &LedgerId,
     number: SegmentNumber,
 ) -> archive::Result<Option<proto::Segment>> {
-    let archive = &shared.served.archive;
     let Some(seq) = archive.seq_of(ledger, number)?.filter(|seq| archive.holds(ledger, *seq)) else {
         return Ok(None);
     };
@@ -71,12 +70,12 @@ fn committed(segment: &proto::Segment) -> Option<Contents> {
 }
 
 fn unfinished(
-    shared: &ApiState,
-    site: &SiteId,
-    (ledger, number): (&LedgerId, SegmentNumber),
+    footage: &StreamFootage<'_>,
+    ledger: &LedgerId,
+    number: SegmentNumber,
     span: &Span,
 ) -> Option<Contents> {
-    let tails = &shared.served.tails;
+    let StreamFootage { tails, site, .. } = *footage;
     let mut runs = tails.tails(site, &ledger.stream).into_iter();
     let run = runs.find(|run| run.ledger == *ledger && run.segment == number && span.start <= run.end)?;
     let fragments = run.fragments.iter().map(|fragment| {

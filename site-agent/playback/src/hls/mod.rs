@@ -1,0 +1,36 @@
+//! Recorded footage as HLS (RFC 8216). `docs/design/video.md` gives the reasons.
+
+mod growing;
+mod playlist;
+mod playlist_file;
+mod recordings;
+mod render;
+mod segments;
+
+use wire::UnixMicros;
+
+use crate::error::PlaybackError;
+use crate::footage::StreamFootage;
+pub use growing::GrowingPlaylists;
+use playlist::Playlist;
+pub use render::Player;
+pub use segments::{MediaSegment, Repackaging, StoredSegment};
+
+/// The text of a playlist. If the range ends after `now`, the playlist keeps growing at its end.
+pub fn playlist(
+    footage: &StreamFootage<'_>,
+    growing: &GrowingPlaylists,
+    range: (UnixMicros, UnixMicros),
+    player: &Player,
+    now: UnixMicros,
+) -> Result<String, PlaybackError> {
+    if let Some(text) = growing.render(footage, range, player, now)? {
+        return Ok(text);
+    }
+    let playlist = Playlist::finished(&recordings::recordings(footage, range)?);
+    if playlist.segments.is_empty() {
+        let detail = format!("nothing of {}/{} is recorded in this range", footage.site, footage.stream);
+        return Err(PlaybackError::NothingRecorded(detail));
+    }
+    Ok(render::render(&playlist, player))
+}

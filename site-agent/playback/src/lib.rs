@@ -1,0 +1,15 @@
+//! Turns the footage of one archive into what viewers get: live pictures, playlists, exports and stills.
+//!
+//! It knows neither the protocol that carries them nor who may see what. Functions that aren't `async` read files and the
+//! index, so a server calls them on blocking threads, and limits how many run at once.
+
+mod error;
+pub mod export;
+pub mod ffmpeg;
+mod footage;
+pub mod hls;
+pub mod live;
+pub mod still;
+
+pub use error::PlaybackError;
+pub use footage::StreamFootage;

@@ -1,0 +1,12 @@
+//! Live video: one stream as an endless MP4, or a camera as a tile that follows its best source (`docs/design/video.md`).
+
+mod footage;
+mod source_muxer;
+mod sources;
+pub mod tile;
+mod transcoder;
+mod viewer;
+
+pub use footage::LiveFootage;
+pub use transcoder::permits as transcoder_permits;
+pub use viewer::Viewer;
