@@ -9,9 +9,9 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::PoisonError;
 
-use archive::{ArchiveChange, ArchiveError, read_at};
+use archive::{ArchiveChange, ArchiveError};
 use service::failpoint;
-use wire::entry::{Entry, part_count, part_offset_and_length};
+use wire::entry::{Entry, part_count};
 use wire::session::hub::AssemblyResult;
 use wire::session::site::recovered_from;
 use wire::{LedgerId, SegmentNumber, Seq, proto};
@@ -194,11 +194,11 @@ impl Vault {
         (before, number): &(LedgerId, SegmentNumber),
     ) -> Option<u32> {
         let parts = self.journal().parts(before, *number);
-        let file = self.archive().open_file(ledger, SegmentNumber(segment.number)).ok();
+        let file = self.archive().reader(ledger, segment).ok();
         let is_held = |part: u32| {
-            let (file, (offset, length)) = file.as_ref().zip(part_offset_and_length(segment, part))?;
+            let file = file.as_ref().filter(|_| part < part_count(segment))?;
             match self.journal().read_intact(before, *number, part) {
-                Ok(Some(data)) => read_at(file, offset, length).ok().map(|held| held == data),
+                Ok(Some(data)) => file.part(part).ok().map(|held| held == data),
                 Ok(None) => Some(true), // it is damaged, and of no use to anybody
                 Err(_) => None,
             }

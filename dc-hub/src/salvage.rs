@@ -245,8 +245,7 @@ fn header(vault: &Vault, tail: &JournaledSegment) -> Result<Option<Bytes>, Vault
     let Some(nearest) = alike.min_by_key(|segment| segment.number.abs_diff(tail.segment.0)) else {
         return Ok(None);
     };
-    let read = archive.read(&tail.ledger, SegmentNumber(nearest.number), 0, nearest.header_bytes.into())?;
-    Ok(Some(read.into()))
+    Ok(Some(archive.reader(&tail.ledger, nearest)?.part(0)?))
 }
 
 #[cfg(test)]

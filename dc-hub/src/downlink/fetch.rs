@@ -7,14 +7,12 @@
 //! amount for repairs. More of it needs an approval by an operator, since the certificate may be in the wrong
 //! hands.
 
-use std::fs::File;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
 use archive::compare::{FileCheckResult, check};
-use archive::{ArchiveChange, SegmentEntry, read_at};
-use bytes::Bytes;
+use archive::{ArchiveChange, SegmentEntry, SegmentReader};
 use tokio::sync::Semaphore;
 use wire::proto::{Chunk, Fetch, Fetched, FetchedCode, Recall};
 use wire::transport::SiteCertificate;
@@ -59,7 +57,7 @@ pub(super) struct RecallRequest {
 
 /// The answer to a request.
 enum FetchAnswer {
-    Held(Box<SegmentEntry>, File),
+    Held(Box<SegmentEntry>, SegmentReader),
     Refused(FetchedCode, String),
 }
 
@@ -126,11 +124,10 @@ fn find(downlink: &Downlink, certificate: &SiteCertificate, request: &Fetch) -> 
     {
         return no(FetchedCode::NeedsApproval, &why);
     }
-    let number = SegmentNumber(segment.number);
-    let path = archive.segment_path(&ledger, number)?;
+    let path = archive.segment_path(&ledger, SegmentNumber(segment.number))?;
     match check(&path, &segment, &mut |_, _| true) {
         FileCheckResult::Intact => {
-            let file = archive.open_file(&ledger, number)?;
+            let file = archive.reader(&ledger, &segment)?;
             Ok(FetchAnswer::Held(Box::new(SegmentEntry { ledger, seq, segment }), file))
         }
         FileCheckResult::Unknown(error) => no(FetchedCode::Unspecified, &error.to_string()),
@@ -169,12 +166,12 @@ fn check_approval(
     Err(format!("an approval at the hub for {what}: `holdfast restore allow {site} --for 24h`"))
 }
 
-async fn send_file(send: &mut quinn::SendStream, file: File, bytes: u64) -> anyhow::Result<()> {
+async fn send_file(send: &mut quinn::SendStream, file: SegmentReader, bytes: u64) -> anyhow::Result<()> {
     let file = Arc::new(file);
     for offset in (0..bytes).step_by(CHUNK as usize) {
         let (file, length) = (Arc::clone(&file), CHUNK.min(bytes - offset));
-        let read = tokio::task::spawn_blocking(move || read_at(&file, offset, length));
-        let data = Bytes::from(read.await.context("read segment")?.context("read segment")?);
+        let read = tokio::task::spawn_blocking(move || file.range(offset, length));
+        let data = read.await.context("read segment")??;
         let sent = tokio::time::timeout(SEND_TIMEOUT, frame::write(send, &Chunk { data })).await;
         sent.context("timeout while sending")?.context("send segment")?;
     }

@@ -7,9 +7,8 @@ use std::time::Duration;
 use anyhow::Context;
 use api::drills::{FrameComparison, RecordedSpans, Span};
 use archive::{Archive, StoredEntry};
-use bytes::Bytes;
 use media::read::{picture_hash, segment_frames};
-use wire::{SegmentNumber, SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, UnixMicros};
 
 /// The longest gap between consecutive segments of one recorder: the duration of a frame or two.
 pub(super) const SEGMENT_GAP_MAX: Duration = Duration::from_millis(500);
@@ -59,8 +58,8 @@ pub(super) fn compare(
             continue;
         }
         let Some(segment) = located.entry.segment() else { continue };
-        let file = archive.read(&located.ledger, SegmentNumber(segment.number), 0, segment.bytes)?;
-        let read = segment_frames(segment, &Bytes::from(file)).context("read a segment")?;
+        let file = archive.reader(&located.ledger, segment)?.whole()?;
+        let read = segment_frames(segment, &file).context("read a segment")?;
         let hashes = if standby { &mut theirs } else { &mut ours };
         for sample in read.fragments.iter().flat_map(|fragment| &fragment.video) {
             hashes.push(*picture_hash(read.codec, &sample.data).as_bytes());

@@ -14,9 +14,9 @@ use anyhow::Context;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use wire::entry::part_offset_and_length;
+use wire::entry::part_count;
 use wire::transport::TransportSettings;
-use wire::{LedgerId, SegmentNumber, Seq, frame, proto};
+use wire::{LedgerId, Seq, frame, proto};
 
 use super::context::{SenderContext, priority};
 use crate::settings::TrafficClass;
@@ -33,10 +33,8 @@ pub(crate) struct Job {
 pub(crate) struct QueuedPart {
     ledger: LedgerId,
     seq: Seq,
-    segment: SegmentNumber,
+    segment: Arc<proto::Segment>,
     part: u32,
-    offset: u64,
-    length: u64,
     class: TrafficClass,
     /// The segment is completely sent when all clones of this sender are dropped.
     _unfinished: mpsc::Sender<Infallible>,
@@ -91,11 +89,11 @@ fn missing_parts(
     let entry = shared.source.archive.entry(ledger, seq)?;
     let Some(segment) = entry.as_ref().and_then(|entry| entry.segment()) else { return Ok(Vec::new()) };
     let missing = shared.session().missing(ledger, segment);
+    let segment = Arc::new(segment.clone());
     let part = |part: u64| {
-        let part = u32::try_from(part).ok()?;
-        let (offset, length) = part_offset_and_length(segment, part)?;
-        let (ledger, segment) = (ledger.clone(), SegmentNumber(segment.number));
-        Some(QueuedPart { ledger, seq, segment, part, offset, length, class, _unfinished: job.clone() })
+        let part = u32::try_from(part).ok().filter(|part| *part < part_count(&segment))?;
+        let (ledger, segment) = (ledger.clone(), segment.clone());
+        Some(QueuedPart { ledger, seq, segment, part, class, _unfinished: job.clone() })
     };
     Ok(missing.values().filter_map(part).collect())
 }
@@ -159,11 +157,11 @@ async fn send_part(
     part: &QueuedPart,
 ) -> anyhow::Result<()> {
     let archive = shared.source.archive.clone();
-    let QueuedPart { ledger, seq, segment, part, offset, length, class, .. } = part;
-    let (read_ledger, segment, offset, length) = (ledger.clone(), *segment, *offset, *length);
-    let read = move || archive.read(&read_ledger, segment, offset, length);
+    let QueuedPart { ledger, seq, segment, part, class, .. } = part;
+    let (read_ledger, read_segment, read_part) = (ledger.clone(), segment.clone(), *part);
+    let read = move || archive.reader(&read_ledger, &read_segment)?.part(read_part);
     let data = match tokio::task::spawn_blocking(read).await.context("read segment")? {
-        Ok(data) => Bytes::from(data),
+        Ok(data) => data,
         Err(_) if !shared.source.archive.holds(ledger, *seq) => return Ok(()), // deleted since it was planned
         Err(error) => {
             // One unreadable segment must not block the others.
@@ -171,9 +169,10 @@ async fn send_part(
             return Ok(());
         }
     };
+    let length = data.len() as u64;
     let message = proto::Part {
         ledger: Some(ledger.to_proto()),
-        segment: segment.0,
+        segment: segment.number,
         part: *part,
         running_hash: Bytes::new(), // the entry, which is sent first, has the hash of the whole segment
         data,

@@ -16,7 +16,7 @@ use media::read::segment_frames;
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
 use wire::proto::entry::Kind;
-use wire::{SegmentNumber, SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId, UnixMicros};
 
 /// SHA-256.
 pub type Hash = [u8; 32];
@@ -79,8 +79,7 @@ pub fn read_open_archive(archive: &Archive, site: &SiteId, stream: &StreamId) ->
     let mut recorded = Recorded::default();
     for located in archive.query(site, stream, UnixMicros(0), UnixMicros::MAX)? {
         if let Some(segment) = located.entry.segment().filter(|_| located.held) {
-            let number = SegmentNumber(segment.number);
-            let file = Bytes::from(archive.read(&located.ledger, number, 0, segment.bytes)?);
+            let file = archive.reader(&located.ledger, segment)?.whole()?;
             recorded.add_segment(segment, &file)?;
         } else if let Some(Kind::Gap(_) | Kind::Tombstone(_)) = located.entry.kind() {
             recorded.gaps.push((located.start, located.end));

@@ -53,6 +53,7 @@ mod recover;
 mod released_tests;
 mod restored;
 pub mod segment_files;
+mod segment_reader;
 mod settled;
 mod site_ledgers;
 mod staging;
@@ -88,6 +89,7 @@ pub use query::StoredEntry;
 pub(crate) use query::in_ranges;
 pub use records::{LedgerRecord, LedgerSender};
 pub use recover::{PreviousRunLeftovers, RecoveredFile, recover, recover_standby_runs};
+pub use segment_reader::SegmentReader;
 pub use usage::Usage;
 
 use index::Index;
@@ -488,28 +490,6 @@ impl Archive {
         Ok(layout::segment_path(self.disk_of(ledger, number)?.dir(), &record.site()?, ledger, number))
     }
 
-    /// Opens a segment's file. It can be read completely even if it is deleted meanwhile.
-    pub fn open_file(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<File> {
-        let path = self.segment_path(ledger, number)?;
-        File::open(&path).map_err(|source| ArchiveError::Io { what: "open segment", path, source })
-    }
-
-    /// Reads `length` bytes at `offset` of a segment's file.
-    pub fn read(
-        &self,
-        ledger: &LedgerId,
-        number: SegmentNumber,
-        offset: u64,
-        length: u64,
-    ) -> Result<Vec<u8>> {
-        let file = self.open_file(ledger, number)?;
-        read_at(&file, offset, length).map_err(|source| ArchiveError::Io {
-            what: "read segment",
-            path: self.segment_path(ledger, number).unwrap_or_default(),
-            source,
-        })
-    }
-
     /// Ledgers whose run hasn't ended.
     pub fn open_ledgers(&self) -> Vec<LedgerId> {
         self.inner
@@ -545,14 +525,6 @@ impl Inner {
             tracing::error!(archive = %self.dir.display(), why, "a write has failed: the archive doesn't accept changes any more; restart the daemon to recover");
         }
     }
-}
-
-/// Reads `length` bytes at `offset`.
-pub fn read_at(file: &File, offset: u64, length: u64) -> std::io::Result<Vec<u8>> {
-    use std::os::unix::fs::FileExt;
-    let mut bytes = vec![0; usize::try_from(length).unwrap_or(usize::MAX)];
-    file.read_exact_at(&mut bytes, offset)?;
-    Ok(bytes)
 }
 
 /// A random id for a new run.

@@ -35,7 +35,7 @@ fn an_archive_of_1928378e_on_three_disks_opens_whole() {
     for run in 1..=RUNS {
         let record = archive.ledger(&ledger(run)).unwrap();
         assert_eq!((record.ended, record.acked().len()), (run < RUNS, 1), "run {run}");
-        assert!(archive.open_file(&ledger(run), SegmentNumber(1)).is_ok());
+        assert!(archive.segment_path(&ledger(run), SegmentNumber(1)).unwrap().is_file());
         assert!(matches!(archive.entry(&ledger(run), Seq(2)).unwrap().unwrap().kind(), Some(Kind::Gap(_))));
     }
     assert!(archive.ledger(&ledger(1)).unwrap().gone().contains(0));

@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use media::read::{Header, fragment_info};
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, StreamId, UnixMicros};
 
-use super::{Result, layout, read_at};
+use super::segment_reader::read_at;
+use super::{Result, layout};
 
 /// Enough for the header and the metadata of the first fragment, which are a few kB.
 const BEGINNING_BYTES: u64 = 64 << 10;

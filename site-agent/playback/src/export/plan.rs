@@ -192,7 +192,7 @@ impl ExportPlan {
         let choices = segment_choices(segment);
         let Some((first, last)) = self.choose(&choices, span, ledger, number) else { return Ok(()) };
         let Ok(hash) = HeaderHash::try_from(segment.header_hash.as_ref()) else { return Ok(()) };
-        let read = || archive.read(ledger, number, 0, segment.header_bytes.into()).ok().map(Bytes::from);
+        let read = || archive.reader(ledger, segment).ok()?.part(0).ok();
         let lasts = (first.part..=last.part).map(|part| {
             let index = usize::try_from(part).unwrap_or(usize::MAX).saturating_sub(1);
             segment.fragments.get(index).map_or(0, |fragment| u64::from(fragment.duration_90k))

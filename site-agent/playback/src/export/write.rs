@@ -1,11 +1,10 @@
 //! Writes a planned export, one fragment at a time.
 
-use std::fs::File;
 use std::ops::Deref;
 
 use archive::coverage::{RecordingOverlap, cause_name};
 use archive::unfinished::UnfinishedSegments;
-use archive::{Archive, read_at};
+use archive::{Archive, SegmentReader};
 use bytes::Bytes;
 use media::export::{Exporter, proof_box};
 use media::proof::{
@@ -14,7 +13,7 @@ use media::proof::{
 };
 use media::read::{Header, parse_fragment};
 use wire::UnixMicros;
-use wire::entry::{Entry, part_offset_and_length};
+use wire::entry::Entry;
 use wire::proto::{FragmentBox, GapCause};
 
 use super::plan::FragmentRange;
@@ -63,7 +62,7 @@ struct CurrentSegment {
     header: Header,
     entry: Option<Entry>,
     /// Stays readable even if retention deletes the file.
-    file: Option<File>,
+    file: Option<SegmentReader>,
 }
 
 impl CurrentSegment {
@@ -231,20 +230,17 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             return Ok(None);
         }
         let Some(header) = self.plan.headers.get(&piece.header).cloned() else { return Ok(None) };
-        let file = entry.as_ref().and_then(|_| self.archive.open_file(&piece.ledger, piece.number).ok());
+        let segment = entry.as_ref().and_then(Entry::segment);
+        let file = segment.and_then(|segment| self.archive.reader(&piece.ledger, segment).ok());
         Ok(Some(CurrentSegment { index, piece: FragmentRange { seq, ..piece.clone() }, header, entry, file }))
     }
 
     /// Reads from the open segment. At the hub, its ledger entry can arrive before its file is complete.
     fn read(&self, fragment: u32) -> Option<Bytes> {
         let open = self.open.as_ref()?;
-        let (ledger, number) = (&open.piece.ledger, open.piece.number);
-        match open.entry.as_ref().and_then(Entry::segment).zip(open.file.as_ref()) {
-            Some((segment, file)) => {
-                let (offset, length) = part_offset_and_length(segment, fragment)?;
-                read_at(file, offset, length).ok().map(Bytes::from)
-            }
-            None => self.tails.read(ledger, number, fragment),
+        match &open.file {
+            Some(file) => file.part(fragment).ok(),
+            None => self.tails.read(&open.piece.ledger, open.piece.number, fragment),
         }
     }
 

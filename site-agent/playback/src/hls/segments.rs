@@ -1,12 +1,11 @@
 //! The segments of playlists: recorded fragments, repackaged for players.
 
-use std::fs::File;
-
+use archive::SegmentReader;
 use bytes::Bytes;
 use media::proof::{MIN_DURATION, original_segment_name};
 use media::read::{Header, ParsedFragment, parse_fragment};
 use media::remux::{init_segment, media_segment, playable_audio, truncate};
-use wire::entry::part_offset_and_length;
+use wire::entry::part_lengths;
 use wire::{LedgerId, OriginId, SegmentNumber, UnixMicros, proto};
 
 use super::playlist::SEGMENT_BYTES_MAX;
@@ -92,9 +91,9 @@ impl<'a> StoredSegment<'a> {
     }
 
     /// The entry and the file of a finished segment, whatever its size.
-    pub fn unchanged(&self) -> Result<(&proto::Segment, File), PlaybackError> {
+    pub fn unchanged(&self) -> Result<(&proto::Segment, SegmentReader), PlaybackError> {
         let entry = self.entry.as_ref().ok_or_else(|| self.missing())?;
-        Ok((entry, self.footage.archive.open_file(&self.ledger, self.number)?))
+        Ok((entry, self.footage.archive.reader(&self.ledger, entry)?))
     }
 
     pub fn header(&self) -> Result<Header, PlaybackError> {
@@ -146,18 +145,22 @@ impl<'a> StoredSegment<'a> {
 
     fn read(&self, part: u32) -> Result<Bytes, PlaybackError> {
         let StreamFootage { archive, tails, .. } = *self.footage;
-        let span = match &self.entry {
-            Some(entry) => part_offset_and_length(entry, part),
+        let committed;
+        let entry = match &self.entry {
+            Some(entry) => entry,
             None => match tails.read(&self.ledger, self.number, part) {
                 Some(data) => return Ok(data),
-                // It may have been committed in the meantime.
-                None => held(archive, &self.ledger, self.number)?
-                    .and_then(|entry| part_offset_and_length(&entry, part)),
+                None => {
+                    // It may have been committed in the meantime.
+                    committed = held(archive, &self.ledger, self.number)?;
+                    committed.as_ref().ok_or_else(|| self.missing())?
+                }
             },
         };
-        let (offset, length) =
-            span.filter(|(_, length)| *length <= SEGMENT_BYTES_MAX).ok_or_else(|| self.missing())?;
-        Ok(archive.read(&self.ledger, self.number, offset, length)?.into())
+        if part_lengths(entry).nth(part as usize).is_none_or(|length| length > SEGMENT_BYTES_MAX) {
+            return Err(self.missing());
+        }
+        Ok(archive.reader(&self.ledger, entry)?.part(part)?)
     }
 
     fn missing(&self) -> PlaybackError {

@@ -6,12 +6,10 @@
 use std::io::Cursor;
 
 use access::Caller;
-use archive::read_at;
 use axum::Extension;
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
-use bytes::Bytes;
 use playback::hls::{MediaSegment, Repackaging, StoredSegment};
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -151,9 +149,8 @@ fn send_unchanged(stored: &StoredSegment<'_>, slot: Slot, request: &HeaderMap) -
     let length = usize::try_from(entry.bytes.saturating_sub(header_bytes)).map_err(ApiError::internal)?;
     let body = byte_range::respond_with(request, length, |range| {
         let end = range.end;
-        let piece = move |start: usize| {
-            read_at(&file, header_bytes + start as u64, PIECE_BYTES.min(end - start) as u64).map(Bytes::from)
-        };
+        let piece =
+            move |start: usize| file.range(header_bytes + start as u64, PIECE_BYTES.min(end - start) as u64);
         stream::body(slot, range.step_by(PIECE_BYTES).map(piece))
     });
     let note = AuditDetails::of_footage(UnixMicros(entry.start_us), UnixMicros(entry.end_us));

@@ -141,7 +141,7 @@ fn segments_go_to_every_disk_and_are_found_after_a_restart() {
     assert!(verify_with_disks(&scene.path("first"), &disk_dirs, |_| {}).unwrap().ok);
     let archive = scene.open_at(&["third", "was-second"]);
     assert!(all(&archive));
-    assert!((1..=RUNS).all(|run| archive.open_file(&ledger(run), SegmentNumber(1)).is_ok()));
+    assert!((1..=RUNS).all(|run| archive.segment_path(&ledger(run), SegmentNumber(1)).unwrap().is_file()));
 }
 
 #[test]
@@ -234,7 +234,7 @@ fn segments_received_again_are_not_stored_twice() {
     checks.run_once().unwrap();
     assert!(archive.holds(&lost, Seq(1)) && old.is_file());
     assert_eq!(archive.delete_freed_files(9).unwrap(), 1);
-    assert!(!old.exists() && archive.open_file(&lost, SegmentNumber(0)).is_ok());
+    assert!(!old.exists() && archive.segment_path(&lost, SegmentNumber(0)).unwrap().is_file());
     assert_eq!(archive.delete_freed_files(9).unwrap(), 0);
     drop((checks, archive));
     let report = verify(&scene.path("first"), |_| {}).unwrap();

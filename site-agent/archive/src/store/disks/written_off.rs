@@ -264,7 +264,7 @@ mod tests {
         open_ledger(&archive, &more);
         record(&archive, &more, 7).unwrap();
         let on = archive.disk_number(&more, SegmentNumber(7)).unwrap();
-        assert!(on != before && archive.open_file(&more, SegmentNumber(7)).is_ok());
+        assert!(on != before && archive.segment_path(&more, SegmentNumber(7)).unwrap().is_file());
     }
 
     #[test]
