@@ -21,6 +21,8 @@ use serve::{
 use service::metrics::Metrics;
 use service::workers::{Task, Workers};
 use utoipa_axum::router::OpenApiRouter;
+use vault::Vault;
+use vault::journal::{JournaledFragment, JournaledSegment};
 use wire::proto::GapCause;
 use wire::{LedgerId, ReplicationMode, SegmentNumber, SiteId, StreamId, UnixMicros};
 
@@ -32,13 +34,11 @@ use crate::downlink::Downlink;
 use crate::drills::{self, DrillService};
 use crate::forwarding::ForwarderStatus;
 use crate::joining::{self, JoinService};
-use crate::journal::{JournaledFragment, JournaledSegment};
 use crate::node_status::{NodeStatus, RetentionRules};
 use crate::policies::SitePolicies;
 use crate::quorum::{self, Quorum};
 use crate::session_reports::SessionReports;
 use crate::sites::{SiteRegistry, SiteState};
-use crate::vault::Vault;
 use crate::{compat, fetch_requests, holds, scrubs};
 
 /// How long a recorder may have kept recording after its last heartbeat.

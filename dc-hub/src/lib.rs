@@ -4,10 +4,6 @@
 //! |---|---|---|
 //! | [`arguments`] | the command line | what the commands do |
 //! | [`config`] | the TOML, its checks | what runs with it |
-//! | [`journal`] | parts of unfinished segments, group-synced | archives, networks |
-//! | [`vault`] | the archive of complete segments and the journal of unfinished ones | networks |
-//! | `assemble` | assembles segments from their parts | networks |
-//! | [`salvage`] | saves unfinished segments whose recorder is lost | networks |
 //! | [`heartbeats`] | heartbeats and other messages of sites, verified and decoded | what silence means |
 //! | [`downlink`] | sites' connections | HTTP |
 //! | [`fetch_requests`] | user requests for footage that only a site has | connections |
@@ -39,7 +35,6 @@
 pub mod accounts;
 pub mod api;
 pub mod arguments;
-mod assemble;
 pub mod audit_log;
 pub mod camera_lists;
 pub mod cameras;
@@ -59,7 +54,6 @@ pub mod heartbeats;
 pub mod holds;
 mod index_rebuild;
 pub mod joining;
-pub mod journal;
 pub mod node;
 mod node_status;
 pub mod peers;
@@ -67,11 +61,9 @@ pub mod policies;
 mod protocol;
 pub mod provisioning;
 pub mod quorum;
-pub mod quota;
 pub mod reload;
 mod removed;
 pub mod restore;
-pub mod salvage;
 pub mod scrubs;
 pub mod session_reports;
 pub mod setup;
@@ -79,4 +71,3 @@ pub mod sites;
 pub mod standby;
 pub mod startup;
 mod topics;
-pub mod vault;

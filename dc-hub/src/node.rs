@@ -20,6 +20,7 @@ use service::signals::Signals;
 use service::workers::{Thread, Workers, stop_threads};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
+use vault::Vault;
 use wire::dial::CAMERA_PATH;
 use wire::transport::{Identity, QuicHandle, TransportSettings};
 
@@ -46,7 +47,6 @@ use crate::reload::Reloader;
 use crate::session_reports::SessionReports;
 use crate::sites::SiteRegistry;
 use crate::standby::{self, SiteStandbySpec, StandbyConfigStore, StandbyHost, StandbyReportReceivers};
-use crate::vault::Vault;
 use crate::{audit_log, founding, holds};
 
 /// Size of the queue of messages from sites: one second of 2,000 sites.

@@ -7,11 +7,11 @@ use service::reload::{self, KeysRequiringRestart};
 use service::signals::Signals;
 use service::startup::run_startup_checks;
 use service::workers::Worker;
+use vault::Vault;
 use wire::transport::Identity;
 
 use crate::config::{self, HubConfig, RunningConfig};
 use crate::startup;
-use crate::vault::Vault;
 
 /// The parts that a reload changes.
 pub struct Reloader {

@@ -5,9 +5,8 @@ use std::sync::{Mutex, PoisonError};
 
 use archive::{Archive, LedgerRecord};
 use decide::SiteId;
+use vault::Vault;
 use wire::{LedgerId, UnixMicros};
-
-use crate::vault::Vault;
 
 /// Entries read at once. The last segment is usually among the last entries of a ledger.
 const BATCH: u64 = 32;

@@ -11,15 +11,15 @@ use sender::batch::unpack;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
+use vault::VaultError;
+use vault::salvage::salvage_unfinished_segments;
 use wire::session::hub::{AssemblyResult, HubAction, HubSession, VaultView, ledgers_in_offer};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, frame, proto};
 
 use super::session_locks::SessionLock;
 use super::site_connection::{SiteConnection, StoredPart};
 use crate::heartbeats;
-use crate::salvage::salvage_unfinished_segments;
 use crate::scrubs::{PendingScrubCalls, ScrubCall};
-use crate::vault::VaultError;
 
 /// Number of refused ledgers in one connection. The site is disconnected if it offers more.
 const REFUSED_MAX: usize = 100_000;

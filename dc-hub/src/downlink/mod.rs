@@ -30,6 +30,7 @@ use archive::live::LiveSegments;
 use service::workers::Workers;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use vault::Vault;
 use wire::transport::{self, HubTcpListener, Identity, QuicHandle, TransportSettings};
 
 use crate::config::{HubConfig, PerSiteLimits};
@@ -39,7 +40,6 @@ use crate::heartbeats::HeartbeatService;
 use crate::policies::SitePolicies;
 use crate::provisioning::ProvisioningService;
 use crate::scrubs::ScrubRequestSenders;
-use crate::vault::Vault;
 
 pub use connection::ProtocolHandlers;
 pub use connection_limits::ConnectionLimits;

@@ -12,12 +12,12 @@ use futures::stream::FuturesUnordered;
 use media::read::fragment_info;
 use quinn::VarInt;
 use tokio::task::JoinSet;
+use vault::journal::NewJournalPart;
 use wire::{LedgerId, SegmentNumber, UnixMicros, frame, proto};
 
 use super::memory::Reservation;
 use super::previews;
 use super::site_connection::{SiteConnection, StoredPart};
-use crate::journal::NewJournalPart;
 
 /// How long a part may arrive before the message that offers its ledger.
 const LEDGER_TIMEOUT: Duration = Duration::from_secs(10);

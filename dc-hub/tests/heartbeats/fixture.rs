@@ -18,7 +18,6 @@ use dc_hub::heartbeats::{
 use dc_hub::policies::SitePolicies;
 use dc_hub::sites::SiteRegistry;
 use dc_hub::standby::{CameraAddressPolicy, SiteStandbySpec, StandbyConfigStore};
-use dc_hub::vault::Vault;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use recorder::virtual_server::VirtualServer;
 use sender::UplinkStatus;
@@ -30,6 +29,7 @@ use site_agent::uplink::Uplink;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
+use vault::Vault;
 use wire::transport::{
     HubTcpListener, Identity, QuicHandle, SiteCertificate, bind_hub_endpoint, hub_dns_names, site_dns_name,
 };

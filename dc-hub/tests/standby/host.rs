@@ -13,7 +13,6 @@ use dc_hub::standby::{
     CameraAddressPolicy, CameraProtection, StandbyConfigStore, StandbyHost, StandbyHostOptions,
     StandbyReportReceivers,
 };
-use dc_hub::vault::Vault;
 use decide::evidence::CameraProbeResults;
 use decide::heartbeat::Heartbeat;
 use decide::standby::{StandbyReadiness, StandbyRunnerSettings};
@@ -22,6 +21,7 @@ use prost::Message;
 use service::workers::Workers;
 use tempfile::TempDir;
 use url::Url;
+use vault::Vault;
 use wire::seal::OpeningKey;
 use wire::transport::SiteCertificate;
 use wire::{UnixMicros, proto};

@@ -1,11 +1,11 @@
 //! The site's own recorder, whose footage the test copies to the vault.
 
 use archive::{Archive, ArchiveChange, layout};
-use dc_hub::vault::Vault;
 use recorder::virtual_server::VirtualServer;
 use site_agent::config::load_site;
 use tempfile::TempDir;
 use url::Url;
+use vault::Vault;
 use wire::{OriginId, SegmentNumber, Seq};
 
 pub(crate) struct Recorder {

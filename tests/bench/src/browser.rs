@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use anyhow::Context;
 use archive::ArchiveChange;
-use dc_hub::vault::Vault;
 use holdfast_tests::browser;
 use holdfast_tests::scene::{Scene, site, try_play};
 use testbed::rig::{CameraPlan, Settings};
+use vault::Vault;
 use wire::proto::entry::Kind;
 use wire::proto::{Gap, GapCause};
 use wire::{LedgerId, OriginId, UnixMicros};

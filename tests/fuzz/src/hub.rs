@@ -6,10 +6,10 @@ use std::sync::OnceLock;
 
 use bytes::Bytes;
 use dc_hub::heartbeats::HeartbeatDecoder;
-use dc_hub::journal::SegmentJournal;
 use prost::Message;
 use recorder::settings::StandbyConfig;
 use sender::batch;
+use vault::journal::SegmentJournal;
 use wire::chain::ChainHead;
 use wire::entry::{Entry, part_count};
 use wire::proto::{self, SiteMessage, site_message};

@@ -5,7 +5,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use dc_hub::journal::{NewJournalPart, SegmentJournal};
 use media::export::{Exporter, proof_box};
 use media::preview::FragmentPreview;
 use media::proof::{ProofDocument, SegmentProof};
@@ -14,6 +13,7 @@ use media::{
     ArrivalTime, AudioCodec, AudioFrame, AudioTrack, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec,
     VideoFrame, VideoTrack,
 };
+use vault::journal::{NewJournalPart, SegmentJournal};
 use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::{Segment, entry::Kind};

@@ -9,7 +9,7 @@ use archive::retention::plan::DeletionRules;
 use archive::retention::{self, Holds, RetentionSettings, TombstoneDestination};
 use archive::verify::verify;
 use archive::{Archive, ArchiveChange, ArchiveError, ArchiveEvent, ChangeOutcome, OpenSegment};
-use dc_hub::journal::{JournalError, NewJournalPart, SegmentJournal};
+use vault::journal::{JournalError, NewJournalPart, SegmentJournal};
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, UnixMicros, proto};

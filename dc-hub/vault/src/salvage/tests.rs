@@ -454,9 +454,9 @@ async fn standby_footage_is_reindexed_after_the_index_was_lost() {
     let name = entry.segment().and_then(recovered_from).expect("it names what it was");
     assert_eq!(name, (ledger(OLD), SegmentNumber(0)));
     assert_eq!(vault.adopt_unindexed_files(&site()).await.unwrap(), 0, "once is enough");
-    crate::index_rebuild::enter_files(&vault, |_| false).await.unwrap();
+    vault.adopt_files_of_absent_sites(|_| false).await.unwrap();
     assert!(vault.archive().is_index_lost(), "it may still connect");
-    crate::index_rebuild::enter_files(&vault, |removed| *removed == other).await.unwrap();
+    vault.adopt_files_of_absent_sites(|removed| *removed == other).await.unwrap();
     assert!(!vault.archive().is_index_lost());
     drop(vault);
     let report = verify(dir.path(), |_| {}).unwrap();

@@ -1,6 +1,6 @@
 //! The vault: the archive of complete segments and the journal of unfinished ones.
 //!
-//! It implements [`VaultView`] for replication sessions, based on durable data only. [`crate::assemble`]
+//! It implements [`VaultView`] for replication sessions, based on durable data only. `assemble`
 //! assembles the segments.
 
 mod metrics;
@@ -330,6 +330,23 @@ impl Vault {
         Ok(entering.await.unwrap_or(Err(ArchiveError::Closed))?)
     }
 
+    /// The same for the sites that will never connect to this node.
+    pub async fn adopt_files_of_absent_sites(
+        &self,
+        stays_away: impl Fn(&SiteId) -> bool,
+    ) -> Result<(), VaultError> {
+        let archive = self.archive.clone();
+        let sites = tokio::task::spawn_blocking(move || archive.sites_on_disk()).await;
+        let sites = sites.unwrap_or(Err(ArchiveError::Closed))?;
+        if sites.is_empty() {
+            self.archive.finish_index_rebuild(0)?;
+        }
+        for site in sites.into_iter().filter(stays_away) {
+            self.adopt_unindexed_files(&site).await?;
+        }
+        Ok(())
+    }
+
     /// Stores a part durably in the journal.
     pub async fn store_part(&self, part: &NewJournalPart) -> Result<(), VaultError> {
         self.admit(&part.site, IncomingDataKind::Media).await;
@@ -342,7 +359,7 @@ impl Vault {
     }
 
     /// Waits until there is room on the disk.
-    pub(crate) async fn wait_for_space(&self) {
+    pub async fn wait_for_space(&self) {
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
             let _look = self.looks.lock().await;

@@ -1,0 +1,19 @@
+//! What a hub node keeps of its sites: an archive of complete segments, and a journal of unfinished ones.
+//!
+//! | module | content |
+//! |---|---|
+//! | [`Vault`] | both together, as replication sessions see them |
+//! | [`journal`] | parts of unfinished segments, group-synced |
+//! | `assemble` | assembles segments from their parts |
+//! | [`salvage`] | saves unfinished segments whose recorder is lost |
+//! | [`quota`] | how much room a site may take |
+//!
+//! It knows neither networks nor the control log.
+
+mod assemble;
+pub mod journal;
+pub mod quota;
+pub mod salvage;
+mod vault;
+
+pub use vault::{SenderVaultView, Vault, VaultError};
