@@ -13,15 +13,15 @@ use archive::live::LiveSegments;
 use archive::{Archive, ArchiveEvent, LedgerRecord};
 use control_log::ControlLog;
 use decide::NodeId;
+use sender::hosted::{Forwarder, Route};
 use sender::replication::ReplicationRulesWatch;
-use sender::{RecorderKind, ReplicationSource, UplinkStatus, hosted};
+use sender::{RecorderKind, ReplicationSource, UplinkStatus};
 use serde_json::{Value, json};
 use service::metrics::Encoder;
 use service::workers::{Task, Workers};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use wire::dial::ReconnectBackoff;
 use wire::transport::{Identity, Protocol, TlsError, TransportSettings, forwarder_quic_config};
 use wire::{OriginId, SiteId};
 
@@ -223,44 +223,35 @@ async fn forward(shared: &Shared, site: &SiteId, keeper: &PeerAddress, cancel: &
     };
     let shown = ForwardingStatus { to: keeper.name.clone(), status: status.clone() };
     shared.shown().insert(site.clone(), shown);
-    let mut redial = ReconnectBackoff::new(wire::clock::now());
-    loop {
-        // Random, so that not all nodes reconnect at the same moment.
-        let pause = redial.pause(wire::clock::now(), (wire::clock::seed() % 1000) as f64 / 1000.0);
-        tokio::select! {
-            () = tokio::time::sleep(pause) => {}
-            () = cancel.cancelled() => return,
-        }
-        let (served, lasted) = session(shared, &source, keeper, cancel).await;
-        let Err(error) = served else { return };
-        let why = wire::text::format_error_chain(&*error);
-        if source.status.set_down(&why) {
+    let forwarder = Forwarder { source: &source, origin: shared.options.origin, software: SOFTWARE };
+    forwarder.run(&ToVaultNode { shared, source: &source, keeper }, cancel).await;
+}
+
+struct ToVaultNode<'a> {
+    shared: &'a Shared,
+    source: &'a ReplicationSource,
+    keeper: &'a PeerAddress,
+}
+
+impl Route for ToVaultNode<'_> {
+    type Node = PeerAddress;
+
+    async fn nodes(&self) -> Vec<PeerAddress> {
+        vec![self.keeper.clone()]
+    }
+
+    async fn connect(&self, node: PeerAddress) -> anyhow::Result<quinn::Connection> {
+        let own = (&self.shared.options.endpoint, &self.shared.identity, &self.shared.settings);
+        node.connect(Protocol::Forwarder, own, HANDSHAKE_TIMEOUT).await.map_err(anyhow::Error::msg)
+    }
+
+    fn report_failure(&self, why: &str) {
+        if self.source.status.set_down(why) {
             tracing::warn!(
-                %site, to = keeper.name, why,
+                site = %self.source.site, to = self.keeper.name, why,
                 "can't send the standby's footage to the hub node that stores this site's footage; keeping \
                  it here and trying again"
             );
         }
-        redial.connection_ended(wire::clock::now(), lasted);
-    }
-}
-
-/// One connection; `Ok` once nothing is left, or at `cancel`. Also returns how long it was open.
-async fn session(
-    shared: &Shared,
-    source: &ReplicationSource,
-    keeper: &PeerAddress,
-    cancel: &CancellationToken,
-) -> (anyhow::Result<()>, Duration) {
-    let own = (&shared.options.endpoint, &shared.identity, &shared.settings);
-    let connection = match keeper.connect(Protocol::Forwarder, own, HANDSHAKE_TIMEOUT).await {
-        Ok(connection) => connection,
-        Err(why) => return (Err(anyhow::Error::msg(why)), Duration::ZERO),
-    };
-    let (began, rest) = (wire::clock::now(), cancel.child_token());
-    let who = (shared.options.origin, SOFTWARE);
-    tokio::select! {
-        served = hosted::forward_recordings(source, &connection, who, &rest) => (served, began.elapsed()),
-        never = source.cancel_when_idle(&rest) => match never {},
     }
 }

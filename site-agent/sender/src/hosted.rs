@@ -1,18 +1,99 @@
 //! Sends to the hub what this machine has recorded as a standby for another site.
 //!
-//! This is an ordinary replication session over an existing connection. This module doesn't know who chose the standby,
-//! nor how the hub node was found.
+//! This is an ordinary replication session, opened again until nothing is left. This module doesn't know who chose the
+//! standby, nor how a hub node is found.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use wire::dial::PathIndex;
+use wire::dial::{PathIndex, ReconnectBackoff};
 use wire::{OriginId, proto};
 
 use super::context::SessionHooks;
 use super::control::check_welcome;
 use super::session::ReplicationSession;
 use super::source::ReplicationSource;
+
+/// How this machine reaches the hub node that stores a site's footage.
+pub trait Route: Sync {
+    type Node: Send;
+
+    /// The nodes to try, in order. It may wait until trying makes sense.
+    fn nodes(&self) -> impl Future<Output = Vec<Self::Node>> + Send;
+
+    fn connect(&self, node: Self::Node) -> impl Future<Output = anyhow::Result<quinn::Connection>> + Send;
+
+    /// Returns the reason if an attempt or a session has to be given up at once.
+    fn interrupted(&self) -> impl Future<Output = anyhow::Error> + Send {
+        std::future::pending()
+    }
+
+    /// No node has taken the footage.
+    fn report_failure(&self, why: &str);
+}
+
+pub struct Forwarder<'a> {
+    pub source: &'a ReplicationSource,
+    /// The run of this machine.
+    pub origin: OriginId,
+    pub software: &'a str,
+}
+
+impl Forwarder<'_> {
+    /// Sends existing and new recordings until nothing was left for a while or, after a goodbye, until `cancel`.
+    pub async fn run(&self, route: &impl Route, cancel: &CancellationToken) {
+        let mut backoff = ReconnectBackoff::new(wire::clock::now());
+        loop {
+            // Random, so that not all machines reconnect at the same moment.
+            let pause = backoff.pause(wire::clock::now(), (wire::clock::seed() % 1000) as f64 / 1000.0);
+            tokio::select! {
+                () = tokio::time::sleep(pause) => {}
+                () = cancel.cancelled() => return,
+            }
+            let (mut why, mut lasted) = ("no address of the hub is known".to_owned(), Duration::ZERO);
+            for node in route.nodes().await {
+                let mut opened = None;
+                let attempt = async {
+                    let connection = route.connect(node).await?;
+                    opened = Some(wire::clock::now());
+                    let session = cancel.child_token();
+                    tokio::select! {
+                        sent = self.send(&connection, &session) => sent,
+                        never = self.source.cancel_when_idle(&session) => match never {},
+                    }
+                };
+                let sent = tokio::select! {
+                    sent = attempt => sent,
+                    error = route.interrupted() => Err(error),
+                };
+                let Err(error) = sent else { return };
+                lasted = lasted.max(opened.map_or(Duration::ZERO, |opened| opened.elapsed()));
+                why = wire::text::format_error_chain(&*error);
+            }
+            route.report_failure(&why);
+            backoff.connection_ended(wire::clock::now(), lasted);
+        }
+    }
+
+    async fn send(&self, connection: &quinn::Connection, cancel: &CancellationToken) -> anyhow::Result<()> {
+        let hello = proto::Hello {
+            protocol_min: wire::PROTOCOL,
+            protocol_max: wire::PROTOCOL,
+            software: self.software.to_owned(),
+            origin: bytes::Bytes::copy_from_slice(&self.origin.0),
+            purpose: proto::Purpose::Host.into(),
+            hosted: self.source.site.as_str().to_owned(),
+            ..Default::default()
+        };
+        let owner =
+            (Arc::new(Host { source: self.source.clone() }) as Arc<dyn SessionHooks>, self.source.clone());
+        let connection = (PathIndex::default(), connection.clone());
+        let mut session = ReplicationSession::start(owner, connection, hello, cancel).await?;
+        let ended = session.wait().await;
+        session.close(ended).await.map_err(|(error, _)| error)
+    }
+}
 
 struct Host {
     source: ReplicationSource,
@@ -26,28 +107,4 @@ impl SessionHooks for Host {
     fn path_name(&self, _: PathIndex) -> String {
         String::new()
     }
-}
-
-/// Sends existing and new recordings until the connection breaks or, after a goodbye, until `cancel`. `origin` is the run
-/// of this machine, `software` its version.
-pub async fn forward_recordings(
-    source: &ReplicationSource,
-    connection: &quinn::Connection,
-    (origin, software): (OriginId, &str),
-    cancel: &CancellationToken,
-) -> anyhow::Result<()> {
-    let hello = proto::Hello {
-        protocol_min: wire::PROTOCOL,
-        protocol_max: wire::PROTOCOL,
-        software: software.to_owned(),
-        origin: bytes::Bytes::copy_from_slice(&origin.0),
-        purpose: proto::Purpose::Host.into(),
-        hosted: source.site.as_str().to_owned(),
-        ..Default::default()
-    };
-    let owner = (Arc::new(Host { source: source.clone() }) as Arc<dyn SessionHooks>, source.clone());
-    let connection = (PathIndex::default(), connection.clone());
-    let mut session = ReplicationSession::start(owner, connection, hello, cancel).await?;
-    let ended = session.wait().await;
-    session.close(ended).await.map_err(|(error, _)| error)
 }

@@ -73,7 +73,7 @@ impl ReplicationSource {
     }
 
     /// Cancels the session when there was nothing to send for a while.
-    pub async fn cancel_when_idle(&self, session: &CancellationToken) -> Infallible {
+    pub(crate) async fn cancel_when_idle(&self, session: &CancellationToken) -> Infallible {
         let mut since = wire::clock::now();
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
