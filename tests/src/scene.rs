@@ -131,7 +131,7 @@ impl Scene {
     }
 
     /// Starts everything and waits until the hub knows that every camera is recorded.
-    pub fn start(&mut self) -> anyhow::Result<()> {
+    pub fn start(&self) -> anyhow::Result<()> {
         self.rig.start()?;
         (0..self.rig.sites.len()).try_for_each(|site| self.await_recording(site))
     }
@@ -197,7 +197,7 @@ impl Scene {
 
     /// The hub's report of who has authority over a site, and why.
     pub fn why(&self, site: usize) -> anyhow::Result<Value> {
-        self.rig.hub()?.get(&format!("/sites/{}/why", self.rig.sites[site].id))
+        self.rig.why(0, site)
     }
 
     /// Waits until the hub could take over every camera of a site, and has no reason to.
@@ -335,14 +335,7 @@ impl Drop for Scene {
             return;
         }
         self.dir.disable_cleanup(true);
-        eprintln!("everything is kept in {}", self.dir.path().display());
-        let logs = std::fs::read_dir(self.dir.path().join("logs")).into_iter().flatten().flatten();
-        for log in logs.map(|log| log.path()) {
-            let text = std::fs::read_to_string(&log).unwrap_or_default();
-            let lines: Vec<_> = text.lines().collect();
-            eprintln!("--- the end of {}", log.display());
-            lines.iter().skip(lines.len().saturating_sub(25)).for_each(|line| eprintln!("{line}"));
-        }
+        self.rig.print_logs();
     }
 }
 

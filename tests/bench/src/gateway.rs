@@ -6,10 +6,10 @@ use std::time::Duration;
 use anyhow::Context;
 use serde::Serialize;
 use serde_json::json;
-use testbed::rig::{CameraPlan, Process};
+use testbed::rig::{CAMERA_PORT, CameraPlan, Process};
 
 use crate::cpu::{Snapshot, memory_mb};
-use crate::lab::{CameraAccess, Lab, LabOptions, LabSite, PATIENCE, SiteOptions};
+use crate::lab::{CameraAccess, Lab, LabOptions, PATIENCE, SiteOptions};
 use crate::wan_bench::peers::Ssh;
 
 const CAMERA: &str = "yard";
@@ -59,7 +59,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let rtt = Duration::from_millis(args.rtt_ms);
     let mut lab =
         Lab::new(&LabOptions { voters: VOTERS, sites: 1, rtt, through: CameraAccess::Gateway, site })?;
-    let costs = through_gateway(&mut lab, args).and_then(|gateway| Ok((gateway, through_ssh(&lab, args)?)));
+    let costs = through_gateway(&lab, args).and_then(|gateway| Ok((gateway, through_ssh(&lab, args)?)));
     let (gateway, ssh) = costs.inspect_err(|_| eprintln!("logs are kept in {}", lab.keep().display()))?;
     let offered_mbit = f64::from(args.cameras) * f64::from(args.kbit) / 1000.0;
     let mut problems = Vec::new();
@@ -86,23 +86,22 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
 }
 
 /// Kills the recorder, so that the uplink carries only what the standby records.
-fn through_gateway(lab: &mut Lab, args: &Args) -> anyhow::Result<Cost> {
+fn through_gateway(lab: &Lab, args: &Args) -> anyhow::Result<Cost> {
     lab.start()?;
-    let site = &mut lab.sites[0];
-    let killed = site.kill_agent()?;
-    site.await_standby(&lab.hub, killed, 1.0)?;
-    let mut gateway = site.gateway.take().context("the site has a gateway")?;
-    let cost = measure(site, gateway.process()?.id(), args)?;
-    lab.hub.stop()?;
+    let killed = lab.sites[0].kill()?;
+    lab.await_standby(0, killed, 1.0)?;
+    let gateway = lab.gateway(0)?;
+    let cost = measure(lab, gateway.process_id()?, args)?;
+    lab.stop_daemons()?;
     gateway.stop()?;
     Ok(cost)
 }
 
 /// The gateway's machine runs sshd, and ffmpeg reads the cameras at the hub.
 fn through_ssh(lab: &Lab, args: &Args) -> anyhow::Result<Cost> {
-    let (site, hub, port) = (&lab.sites[0], Some(lab.hub.namespace.as_str()), LabSite::CAMERA_PORT);
-    let (lan, log) = (&site.network.lan, lab.dir().join("ssh.log"));
-    site.network.add_route()?;
+    let (site, hub, port) = (&lab.sites[0], Some(lab.network.hub_namespace.as_str()), CAMERA_PORT);
+    let (lan, log) = (site.lan.as_ref().context("the site has a LAN")?, lab.dir().join("ssh.log"));
+    lab.network.add_route(lan, &site.cable)?;
     let ssh = Ssh::make(lab.dir(), lan.gateway.address)?;
     let sshd = ssh.start(&lan.gateway.namespace)?;
     let forward = ssh.forward(&format!("{port}:{}:{port}", lan.cameras.address));
@@ -116,14 +115,14 @@ fn through_ssh(lab: &Lab, args: &Args) -> anyhow::Result<Cost> {
     for reader in &mut readers {
         reader.await_line("Output #0", PATIENCE)?;
     }
-    let cost = measure(site, sshd.id(), args);
+    let cost = measure(lab, sshd.id(), args);
     Ssh::end(client, sshd);
     cost
 }
 
-fn measure(site: &LabSite, process: u32, args: &Args) -> anyhow::Result<Cost> {
+fn measure(lab: &Lab, process: u32, args: &Args) -> anyhow::Result<Cost> {
     std::thread::sleep(WARM_UP);
-    let sent = || site.network.wan.report().map(|report| report.a_to_b.bytes_out);
+    let sent = || lab.sites[0].cable.wan.report().map(|report| report.a_to_b.bytes_out);
     let (began, cpu, bytes) = (wire::clock::now(), Snapshot::take(process), sent()?);
     let mut cost = Cost::default();
     for _ in 0..args.length_s {

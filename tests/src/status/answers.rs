@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::Context;
 use serde_json::Value;
-use testbed::rig::programs;
+use testbed::rig::{Daemon, programs};
 
 use super::files::ObservedSite;
 use super::history::{Answer, Recorder, Source};
@@ -25,6 +25,10 @@ pub struct Hub {
 }
 
 impl Hub {
+    pub fn of(node: &Daemon) -> Self {
+        Self { url: node.url(), token: node.token_file(), namespace: node.namespace.clone() }
+    }
+
     /// Queries a source about all cameras. Omits those that it doesn't list, and returns none while the hub is unreachable.
     pub(super) fn ask(
         &self,

@@ -2,7 +2,7 @@
 //!
 //! | module | holds |
 //! |---|---|
-//! | [`rig`] | a whole installation on one machine |
+//! | [`rig`] | a whole installation on one machine, with a choice of networks |
 //! | [`machine`] | a fresh machine with systemd, for installing packages |
 //! | [`oracle`] | compares what cameras sent with what was recorded |
 

@@ -156,12 +156,12 @@ fn hub_nodes_work_without_udp_and_each_knows_when_footage_reaches_none() {
         let killed = cluster.sites[0].kill()?;
         let standby = cluster.await_standby((others[0], 0))?;
         cluster.await_recorded(&cluster.hubs[standby], 0, wall(), 3.0)?;
-        cluster.start_hub(keeper)?;
+        cluster.hubs[keeper].start()?;
         wait_until("the standby's footage is forwarded", PATIENCE, || {
             let brought = cluster.hubs[keeper].get("/status")?["standbys"]["brought"].take();
             Ok(brought[0]["site"] == "shop-1" && cluster.recorded_s(&cluster.hubs[keeper], 0, killed)? >= 3.0)
         })?;
-        cluster.start_site(0)?;
+        cluster.start_agent(0)?;
         cluster.await_home(0)
     });
 }

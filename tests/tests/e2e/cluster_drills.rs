@@ -41,7 +41,7 @@ fn drills_are_visible_on_all_nodes_and_interrupted_by_a_leader_change() {
         })?;
         let took = wire::clock::wall().since(began);
         ensure!(took < Duration::from_secs(110), "it went on for {took:?}");
-        cluster.start_hub(leader)?;
+        cluster.hubs[leader].start()?;
         for hub in 0..3 {
             let response = await_reported(cluster, hub, &cut_short)?;
             ensure!(response["ok"] == false, "{response:#}");
@@ -58,13 +58,13 @@ fn drills_are_visible_on_all_nodes_and_interrupted_by_a_leader_change() {
 #[test]
 fn only_drills_that_the_site_allows_are_started() {
     play(1, 2, |cluster| {
-        let file = cluster.sites[0].config();
+        let file = &cluster.sites[0].config;
         let text = std::fs::read_to_string(file).context("read the configuration")?;
         let changed = text.replace("\n[standby]\n", "\n[standby]\ndrills = \"shadow\"\n");
         ensure!(changed != text, "there is no [standby]");
         std::fs::write(file, changed).context("write the configuration")?;
         cluster.sites[0].kill()?;
-        cluster.start_site(0)?;
+        cluster.start_agent(0)?;
         cluster.await_node_view((0, 0), "the log knows it", |known| known["drills"] == "shadow")?;
         (0..2).try_for_each(|site| cluster.await_home(site))?;
         let real = json!({ "sites": [], "kind": "recorder", "length_s": 8, "by": "tester" });

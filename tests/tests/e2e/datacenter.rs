@@ -20,13 +20,13 @@ fn a_datacenter_that_was_off_comes_back_and_takes_over_none_of_its_sites() {
         let before = epochs(cluster)?;
         ensure!(before.len() == usize::from(SITES), "{before:?}");
         let off = wire::clock::wall();
-        cluster.hubs.iter_mut().try_for_each(|hub| hub.kill().map(drop))?;
+        cluster.hubs.iter().try_for_each(|hub| hub.kill().map(drop))?;
         for site in &cluster.sites {
             wait_until("the site has noticed", PATIENCE, || {
                 Ok(site.get("/status")?["uplink"]["connected"] == false)
             })?;
         }
-        (0..3).try_for_each(|hub| cluster.start_hub(hub))?;
+        (0..3).try_for_each(|hub| cluster.hubs[hub].start())?;
         for site in 0..usize::from(SITES) {
             cluster.await_home(site)?;
             for hub in 0..3 {
@@ -53,7 +53,7 @@ fn a_node_that_lost_its_control_log_must_rejoin_under_a_new_id() {
         let name = cluster.hubs[lost].name.clone();
         cluster.hubs[lost].kill()?;
         std::fs::remove_dir_all(cluster.control_dir(lost)).context("lose the control log")?;
-        let started = cluster.start_hub(lost).err().context("it began without its control log")?;
+        let started = cluster.hubs[lost].start().err().context("it began without its control log")?;
         let says = format!("{started:#}");
         ensure!(
             says.contains("the control log of this node is missing") && says.contains("node add"),
@@ -66,7 +66,7 @@ fn a_node_that_lost_its_control_log_must_rejoin_under_a_new_id() {
         cluster.change_nodes(&remove)?;
         let number = format!("\nnode = {}\n", lost + 1);
         cluster.hubs[lost].change(|text| text.replace(&number, "\nnode = 4\n"))?;
-        cluster.start_hub(lost)?;
+        cluster.hubs[lost].start()?;
         let address = format!("{}:7443", cluster.hubs[lost].address());
         let add = json!({"action": "add", "node": 4, "name": name, "address": address, "by": "tester"});
         cluster.change_nodes(&add)?;

@@ -20,7 +20,7 @@ fn only_the_recorders_signature_prevents_a_takeover() {
         let (cut_off, killed) = (0, 1);
         scene.start()?;
         rotate_key(scene, cut_off)?;
-        scene.rig.gateway(cut_off)?.process()?.signal("HUP")?; // must not end it
+        scene.rig.gateway(cut_off)?.signal("HUP")?; // must not end it
         for site in [cut_off, killed] {
             scene.await_protected(site)?;
             await_testimony(scene, site, "signs")?;

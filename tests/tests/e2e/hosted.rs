@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::cluster::{CAMERA, Cluster, Layout, Machine, play_with};
+use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play_with};
 use holdfast_tests::scene::PATIENCE;
 use media::proof::verify_export;
 use serde_json::Value;
-use testbed::rig::wait_until;
+use testbed::rig::{Daemon, wait_until};
 use wire::UnixMicros;
 
 /// Upper bound for taking over a dead recorder.
@@ -32,7 +32,7 @@ fn remote_standby_footage_reaches_the_vault_and_the_site() {
         // Its vault's timeline and export have the standby's recording, with proof.
         let file = export(&cluster.hubs[keeper], taken, 4)?;
         ensure!(file > 0, "an empty export");
-        cluster.start_site(0)?;
+        cluster.start_agent(0)?;
         cluster.await_home(0)?;
         let home = wire::clock::wall();
         cluster.await_recorded(&cluster.sites[0], 0, home, 3.0)?;
@@ -63,12 +63,12 @@ fn a_host_that_is_cut_off_and_dies_forwards_everything_after_a_restart() {
         cluster.await_recorded(&cluster.hubs[host], 0, cut, 8.0)?;
         // Kill it during a segment that the vault has only partly, if at all.
         let died = cluster.hubs[host].kill()?;
-        cluster.hubs.iter().try_for_each(Machine::heal)?;
-        cluster.start_hub(host)?;
+        cluster.hubs.iter().try_for_each(Daemon::heal)?;
+        cluster.hubs[host].start()?;
         // Expect everything recorded during the cut, except the last fragment.
         let cut_off = died.since(cut).as_secs_f64() - 1.0;
         cluster.await_recorded(&cluster.hubs[keeper], 0, cut, cut_off)?;
-        cluster.start_site(0)?;
+        cluster.start_agent(0)?;
         cluster.await_home(0)?;
         let home = wire::clock::wall();
         cluster.await_recorded(&cluster.sites[0], 0, home, 2.0)?;
@@ -121,7 +121,7 @@ fn await_restored(cluster: &Cluster, (from, to): (UnixMicros, UnixMicros)) -> an
 }
 
 /// Exports `seconds` of footage, checks that it is gapless and fully proven, and returns its size.
-fn export(machine: &Machine, from: UnixMicros, seconds: u64) -> anyhow::Result<usize> {
+fn export(machine: &Daemon, from: UnixMicros, seconds: u64) -> anyhow::Result<usize> {
     let (from, to) = (from + Duration::from_secs(1), from + Duration::from_secs(1 + seconds));
     let path = format!("/sites/shop-1/cameras/{CAMERA}/export.mp4?from={}&to={}", from.0, to.0);
     let file = machine.download(&path)?;
@@ -135,7 +135,7 @@ fn export(machine: &Machine, from: UnixMicros, seconds: u64) -> anyhow::Result<u
 }
 
 /// Checks that the chosen machines have every frame, except while no recorder was running.
-fn has_all(cluster: &Cluster, chosen: impl Fn(&Machine) -> bool, killed: UnixMicros) -> anyhow::Result<()> {
+fn has_all(cluster: &Cluster, chosen: impl Fn(&Daemon) -> bool, killed: UnixMicros) -> anyhow::Result<()> {
     for account in cluster.account_in(chosen)?.into_values() {
         let short = account.holes.iter().all(|(from, to)| to.since(*from) < TAKEOVER);
         let first = account.holes.first().is_none_or(|(from, _)| *from + Duration::from_secs(3) > killed);

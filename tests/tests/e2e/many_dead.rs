@@ -12,7 +12,7 @@ const TAKEOVER: Duration = Duration::from_secs(20);
 #[test]
 fn twenty_recorders_that_die_at_once_are_all_taken_over() {
     play_with(Layout { hubs: 3, sites: SITES, one_camera: true, ..Layout::default() }, |cluster| {
-        for site in &mut cluster.sites {
+        for site in &cluster.sites {
             site.kill()?;
         }
         let died = wire::clock::wall();

@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::cluster::{Account, CAMERA, Cluster, Layout, Machine, play_with, recorder};
+use holdfast_tests::cluster::{Account, CAMERA, Cluster, Layout, play_with, recorder};
 use holdfast_tests::scene::PATIENCE;
 use media::proof::verify_export;
-use testbed::rig::wait_until;
+use testbed::rig::{Daemon, wait_until};
 use wire::UnixMicros;
 
 /// Covers about 2 s of silence, a voting round, the order and connecting to the camera. Silence alone would take 15 s.
@@ -29,7 +29,7 @@ fn a_colocated_hot_standby_leaves_no_gap() {
         // Restart the host midway. Its open segments are recovered into a separate run.
         cluster.sites[1].kill()?;
         let died = wire::clock::wall();
-        cluster.start_site(1)?;
+        cluster.start_agent(1)?;
         cluster.await_recorded(&cluster.hubs[0], 0, died, 4.0)?;
         let file = cluster.hubs[0].download(&format!(
             "/sites/shop-1/cameras/{CAMERA}/export.mp4?from={}&to={}",
@@ -129,8 +129,8 @@ fn a_preferred_colocated_host_takes_over_and_fails_back() {
         // Losing the leader is harmless: the other nodes also get the machine's heartbeats.
         let leader = cluster.leader()?;
         cluster.hubs[leader].kill()?;
-        cluster.start_hub(leader)?;
-        cluster.start_site(0)?;
+        cluster.hubs[leader].start()?;
+        cluster.start_agent(0)?;
         wait_until("the site has its authority back", 2 * PATIENCE, || {
             Ok(cluster.why(0, 0).is_ok_and(|why| why["known"]["life"] == "Home"))
         })?;
@@ -162,7 +162,7 @@ fn await_two_runs(cluster: &Cluster, from: UnixMicros) -> anyhow::Result<()> {
 
 /// Restarts the site's recorder and waits until it has the hub's footage.
 fn come_home(cluster: &mut Cluster, began: UnixMicros) -> anyhow::Result<()> {
-    cluster.start_site(0)?;
+    cluster.start_agent(0)?;
     cluster.await_home(0)?;
     let home = wire::clock::wall();
     cluster.await_recorded(&cluster.sites[0], 0, home, 3.0)?;
@@ -176,7 +176,7 @@ fn come_home(cluster: &mut Cluster, began: UnixMicros) -> anyhow::Result<()> {
 }
 
 /// Stops everything and evaluates the first site's camera in the chosen machines' stores.
-fn settled(cluster: &mut Cluster, chosen: impl Fn(&Machine) -> bool) -> anyhow::Result<Account> {
+fn settled(cluster: &mut Cluster, chosen: impl Fn(&Daemon) -> bool) -> anyhow::Result<Account> {
     cluster.stop()?;
     cluster.account_of("shop-1", chosen)
 }

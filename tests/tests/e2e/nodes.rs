@@ -4,6 +4,7 @@ use anyhow::{Context, ensure};
 use holdfast_tests::browser;
 use holdfast_tests::cluster::play;
 use holdfast_tests::scene::PATIENCE;
+use holdfast_tests::status::Hub;
 use testbed::rig::wait_until;
 
 #[test]
@@ -32,7 +33,7 @@ fn a_node_joins_another_leaves_and_a_dead_recorder_is_taken_over() {
         cluster.sites[0].kill()?;
         let standby = cluster.await_standby((cluster.leader()?, 0))?;
         cluster.await_recorded(&cluster.hubs[standby], 0, wire::clock::wall(), 2.0)?;
-        cluster.start_site(0)?;
+        cluster.start_agent(0)?;
         cluster.await_home(0)
     });
 }
@@ -42,12 +43,12 @@ fn a_follower_that_is_left_alone_reports_that_there_is_no_majority() {
     play(3, 1, |cluster| {
         let leader = cluster.leader()?;
         let (follower, other) = ((leader + 1) % 3, (leader + 2) % 3);
-        let (hub, dir) = (cluster.hubs[follower].cli_target(), tempfile::tempdir()?);
+        let (hub, dir) = (Hub::of(&cluster.hubs[follower]), tempfile::tempdir()?);
         let rig = serde_json::json!({"hub": hub.url, "tokenFile": hub.token});
         browser::run_described("no-majority", dir.path(), rig, hub.namespace.as_deref(), |action| {
             [leader, other].into_iter().try_for_each(|node| match action.starts_with("kill-hub") {
                 true => cluster.hubs[node].kill().map(drop),
-                false => cluster.start_hub(node),
+                false => cluster.hubs[node].start(),
             })
         })
     });

@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use holdfast_tests::cluster::{Cluster, Layout, Machine, play, play_with, recorder};
+use holdfast_tests::cluster::{Cluster, Layout, play, play_with, recorder};
+use testbed::rig::Daemon;
 use wire::UnixMicros;
 
 /// A way to cut a WAN.
@@ -27,7 +28,7 @@ fn a_leader_that_cannot_send_activates_nothing_and_the_majority_does() {
 }
 
 /// Partitions the leader from the other nodes and kills a recorder.
-fn the_majority_takes_over(part: impl Fn(&Machine, &Machine) -> anyhow::Result<()>) {
+fn the_majority_takes_over(part: impl Fn(&Daemon, &Daemon) -> anyhow::Result<()>) {
     play(3, 1, |cluster| {
         let lone = cluster.leader()?;
         let others: Vec<usize> = (0..3).filter(|hub| *hub != lone).collect();
@@ -77,14 +78,14 @@ fn a_leader_whose_disk_hangs_is_replaced() {
     play_with(Layout { hubs: 3, sites: 1, own_disks: true, ..Layout::default() }, |cluster| {
         let hanging = cluster.leader()?;
         let witness = (hanging + 1) % 3;
-        cluster.hubs[hanging].disk()?.hang()?;
+        cluster.disk(hanging)?.hang()?;
         let killed = cluster.sites[0].kill()?;
         let standby = cluster.await_standby((witness, 0))?;
         ensure!(standby != hanging, "a node that can't write has authority");
         let taken = wire::clock::wall();
         ensure!(taken.since(killed) < TAKEOVER, "it took {:?}", taken.since(killed));
         cluster.await_recorded(&cluster.hubs[standby], 0, taken, 3.0)?;
-        cluster.hubs[hanging].disk()?.resume()?;
+        cluster.disk(hanging)?.resume()?;
         let agreed = cluster.await_agreement(0)?;
         ensure!(recorder(&agreed) == Some(&cluster.hubs[standby].name), "{agreed:#}");
         come_home(cluster, witness, 2)
@@ -163,12 +164,12 @@ fn no_kind_of_wan_cut_moves_authority() {
 }
 
 fn heal_all(cluster: &Cluster) -> anyhow::Result<()> {
-    cluster.hubs.iter().chain(&cluster.sites).try_for_each(|machine| machine.heal())
+    cluster.daemons().try_for_each(|machine| machine.heal())
 }
 
 /// Restarts the site's recorder and waits for failback. Checks that footage is missing only where no recorder was running.
 fn come_home(cluster: &mut Cluster, witness: usize, moves: usize) -> anyhow::Result<()> {
-    cluster.start_site(0)?;
+    cluster.start_agent(0)?;
     cluster.await_home(0)?;
     let seen = cluster.authority_changes(witness, 0)?;
     ensure!(seen == moves, "authority moved {seen} times: {:#}", cluster.why(witness, 0)?);

@@ -58,8 +58,8 @@ fn standby_footage_is_restored_to_the_site() {
         scene.await_acked(0, (began, healed))?;
         // After a restart, restored footage is neither treated as the site's own nor fetched again. The signal announces a
         // restart without a takeover, which would produce more footage to restore.
-        scene.rig.signal_agent(0, "USR2")?;
-        ensure!(scene.rig.await_agent_end(0, PATIENCE), "the agent goes on");
+        scene.rig.sites[0].signal("USR2")?;
+        ensure!(scene.rig.sites[0].await_end(PATIENCE), "the agent goes on");
         scene.rig.start_agent(0)?;
         scene.await_link(0, true)?;
         await_restored(scene, (began, back))?;

@@ -73,7 +73,7 @@ fn a_revoked_node_is_cut_off_and_its_passwords_must_be_changed() {
         let standby = cluster.await_standby((asked, 0))?;
         ensure!(standby != gone, "the revoked node stands by");
         log_in(cluster, Some("secret"), "changed")?;
-        cluster.start_site(0)?;
+        cluster.start_agent(0)?;
         wait_until("the new passwords are noticed", PATIENCE, || {
             Ok(control(cluster, asked)?["sites"]["shop-1"]["new_passwords"].is_null())
         })?;
@@ -111,7 +111,7 @@ fn the_node_that_leads_can_be_revoked() {
         cluster.sites[0].kill()?;
         let standby = cluster.await_standby((asked, 0))?;
         ensure!(standby != gone, "the revoked node stands by");
-        cluster.start_site(0)?;
+        cluster.start_agent(0)?;
         wait_until("authority is home", PATIENCE, || Ok(cluster.why(asked, 0)?["known"]["life"] == "Home"))?;
         Ok(())
     });
@@ -135,7 +135,7 @@ fn await_protected(cluster: &Cluster, asked: usize, gone: usize) -> anyhow::Resu
 /// Restarts the site's agent with the current configuration.
 fn restart(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.sites[0].kill()?;
-    cluster.start_site(0)?;
+    cluster.start_agent(0)?;
     let known = |site: &Value| site["known"]["log_ins_since"].is_number();
     wait_until("the log knows of the log-in", PATIENCE, || Ok(known(&cluster.why(0, 0)?)))?;
     cluster.await_home(0)
@@ -143,7 +143,7 @@ fn restart(cluster: &mut Cluster) -> anyhow::Result<()> {
 
 /// Adds credentials to the site's configuration. The camera doesn't require them.
 fn log_in(cluster: &Cluster, before: Option<&str>, password: &str) -> anyhow::Result<()> {
-    let file = cluster.sites[0].config();
+    let file = &cluster.sites[0].config;
     let text = std::fs::read_to_string(file).context("read the configuration")?;
     let line = |password: &str| format!("username = \"viewer\"\npassword = \"{password}\"\n");
     let text = match before {

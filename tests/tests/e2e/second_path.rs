@@ -30,7 +30,7 @@ fn traffic_moves_to_the_second_path_during_a_wan_cut() {
             let why = cluster.why(hub, 0)?;
             ensure!(cluster.authority_changes(hub, 0)? == 0 && why["known"]["life"] == "Home", "{why:#}");
         }
-        cluster.hubs.iter().chain(&cluster.sites).try_for_each(|machine| machine.heal())?;
+        cluster.daemons().try_for_each(|machine| machine.heal())?;
         await_path(cluster, "wan")?;
         cluster.await_home(0)?;
         let account = cluster.account()?;

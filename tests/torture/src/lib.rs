@@ -80,8 +80,8 @@ impl Victim {
 
     fn await_end(self, scene: &mut Scene, limit: Duration) -> bool {
         match self {
-            Self::Agent => scene.rig.await_agent_end(0, limit),
-            Self::Hub => scene.rig.await_hub_end(limit),
+            Self::Agent => scene.rig.sites[0].await_end(limit),
+            Self::Hub => scene.rig.hubs[0].await_end(limit),
         }
     }
 }

@@ -96,8 +96,8 @@ fn a_node_with_a_full_control_log_is_replaced_as_standby_and_recovers() {
         ensure!(standby != 0, "a node with a stopped control log was given authority");
         disk.set_free(128 * MIB);
         ensure!(cluster.hubs[0].await_end(PATIENCE), "the node did not exit once it had space again");
-        cluster.start_hub(0)?;
-        cluster.start_site(0)?;
+        cluster.hubs[0].start()?;
+        cluster.start_agent(0)?;
         cluster.await_home(0)?;
         ensure!(cluster.hubs[0].health()? == "ok", "{}", cluster.hubs[0].health()?);
         Ok(())

@@ -134,7 +134,7 @@ fn run_through(
     let site = SiteOptions { tier: args.tier.name(), cameras, copies: 0 };
     let rtt = Duration::from_millis(args.rtt_ms.into());
     let mut lab = Lab::new(&LabOptions { voters: args.voters, sites: args.sites(), rtt, through, site })?;
-    let result = trials::measure(&mut lab, args)
+    let result = trials::measure(&lab, args)
         .map(|(samples, frames)| (summary::conclude(args, through, &samples, &frames, with_route), samples));
     if !matches!(result, Ok((true, _))) {
         eprintln!("logs and archives are kept in {}", lab.keep().display());

@@ -6,11 +6,11 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 use testbed::oracle;
-use testbed::rig::wait_until;
+use testbed::rig::{Runner, wait_until};
 use wire::UnixMicros;
 
 use super::Trigger;
-use crate::lab::{LabHub, LabSite};
+use crate::lab::Lab;
 
 /// The benchmark aborts if a takeover takes longer.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -38,69 +38,70 @@ pub(super) struct Sample {
 
 impl Sample {
     /// Takes the recorder away, waits for the standby, and lets the recorder come back.
-    pub(super) fn take(hub: &LabHub, site: &mut LabSite, by: Trigger, number: u32) -> anyhow::Result<Self> {
+    pub(super) fn take(lab: &Lab, site: usize, by: Trigger, number: u32) -> anyhow::Result<Self> {
         // A failback ends at a keyframe. This spreads the failures evenly over the second until the next one.
         std::thread::sleep(Duration::from_millis(u64::from(number) * 618 % 1000));
         match by {
-            Trigger::Kill => Self::without(hub, site, LabSite::kill_agent),
-            Trigger::Shutdown => Self::without(hub, site, LabSite::stop_agent),
+            Trigger::Kill => Self::without(lab, site, Runner::kill),
+            Trigger::Shutdown => Self::without(lab, site, Runner::stop),
             Trigger::Maintenance => {
                 let maintenance =
                     |for_s: Option<u64>| json!({ "action": "maintenance", "for_s": for_s, "by": "bench" });
-                Self::planned(hub, site, &maintenance(Some(600)), &maintenance(None))
+                Self::planned(lab, site, &maintenance(Some(600)), &maintenance(None))
             }
             Trigger::Person => Self::planned(
-                hub,
+                lab,
                 site,
                 &json!({ "action": "failover", "reason": "a measurement", "by": "bench" }),
                 &json!({ "action": "failback", "by": "bench" }),
             ),
-            Trigger::Leader => Self::without_leader(hub, site, number),
+            Trigger::Leader => Self::without_leader(lab, site, number),
         }
     }
 
     fn without(
-        hub: &LabHub,
-        site: &mut LabSite,
-        take: fn(&mut LabSite) -> anyhow::Result<UnixMicros>,
+        lab: &Lab,
+        site: usize,
+        take: fn(&Runner) -> anyhow::Result<UnixMicros>,
     ) -> anyhow::Result<Self> {
-        let gone = take(site)?;
-        let (suspected, decided) = await_authority(hub, site, gone)?;
-        site.await_standby(hub, decided, RECORDED_S)?;
-        site.start_agent()?;
-        site.await_home(hub)?;
+        let gone = take(&lab.sites[site])?;
+        let (suspected, decided) = await_authority(lab, site, gone)?;
+        lab.await_standby(site, decided, RECORDED_S)?;
+        lab.start_agent(site)?;
+        lab.await_home(site)?;
         Ok(Self { began: gone, gone, leader_gone: None, suspected, decided, gaps: Vec::new() })
     }
 
-    fn planned(hub: &LabHub, site: &mut LabSite, on: &Value, off: &Value) -> anyhow::Result<Self> {
+    fn planned(lab: &Lab, site: usize, on: &Value, off: &Value) -> anyhow::Result<Self> {
         let began = wire::clock::wall();
-        request(hub, site, on)?;
-        let (suspected, decided) = await_authority(hub, site, began)?;
-        site.await_standby(hub, decided, RECORDED_S)?;
-        let gone = site.kill_agent()?;
-        site.await_standby(hub, gone, RECORDED_S)?;
-        site.start_agent()?;
-        site.await_recording()?;
-        request(hub, site, off)?;
-        site.await_home(hub)?;
+        request(lab, site, on)?;
+        let (suspected, decided) = await_authority(lab, site, began)?;
+        lab.await_standby(site, decided, RECORDED_S)?;
+        let gone = lab.sites[site].kill()?;
+        lab.await_standby(site, gone, RECORDED_S)?;
+        lab.start_agent(site)?;
+        lab.await_recording(site)?;
+        request(lab, site, off)?;
+        lab.await_home(site)?;
         Ok(Self { began, gone, leader_gone: None, suspected, decided, gaps: Vec::new() })
     }
 
-    fn without_leader(hub: &LabHub, site: &mut LabSite, number: u32) -> anyhow::Result<Self> {
-        let gone = site.kill_agent()?;
+    fn without_leader(lab: &Lab, site: usize, number: u32) -> anyhow::Result<Self> {
+        let gone = lab.sites[site].kill()?;
         std::thread::sleep(LEADER_FROM + LEADER_STEP * (number % LEADER_STEPS));
-        let (leader, leader_gone) = hub.kill_leader()?;
-        let (suspected, decided) = await_authority(hub, site, gone)?;
-        let witness = hub.first_running_node()?;
-        hub.start(leader)?;
-        site.await_standby(hub, decided, RECORDED_S)?;
-        site.start_agent()?;
-        site.await_home(hub)?;
+        let leader = &lab.hubs[lab.leader()?];
+        let leader_gone = leader.kill()?;
+        let (suspected, decided) = await_authority(lab, site, gone)?;
+        let witness = lab.first_running_node()?;
+        leader.start()?;
+        lab.await_standby(site, decided, RECORDED_S)?;
+        lab.start_agent(site)?;
+        lab.await_home(site)?;
         // Ask a node that stayed up: a restarted one replays its log.
-        let why = hub.why(witness, &site.id)?;
+        let why = lab.why(witness, site)?;
         let moves = times_of(&why, "Authority", gone).count();
         ensure!(moves == 2, "authority moved {moves} times, and not there and back: {why:#}");
-        let epochs = hub.nodes().map(|node| Ok(hub.why(node, &site.id)?["known"]["epoch"].take()));
+        let epochs = (0..lab.hubs.len()).map(|node| Ok(lab.why(node, site)?["known"]["epoch"].take()));
         let epochs = epochs.collect::<anyhow::Result<Vec<_>>>()?;
         ensure!(epochs.iter().all(|epoch| *epoch == epochs[0]), "nodes know different epochs: {epochs:?}");
         Ok(Self { began: gone, gone, leader_gone: Some(leader_gone), suspected, decided, gaps: Vec::new() })
@@ -151,23 +152,19 @@ impl fmt::Display for Sample {
 }
 
 /// When the round was opened, and when authority moved to the standby.
-fn await_authority(
-    hub: &LabHub,
-    site: &LabSite,
-    after: UnixMicros,
-) -> anyhow::Result<(UnixMicros, UnixMicros)> {
+fn await_authority(lab: &Lab, site: usize, after: UnixMicros) -> anyhow::Result<(UnixMicros, UnixMicros)> {
     let mut times = None;
     wait_until("a standby has authority", PATIENCE, || {
-        times = hub.why(hub.first_running_node()?, &site.id).ok().and_then(|why| decided_after(&why, after));
+        times = lab.why(lab.first_running_node()?, site).ok().and_then(|why| decided_after(&why, after));
         Ok(times.is_some())
     })?;
     times.context("a standby has authority")
 }
 
 /// Sends an operator's request.
-fn request(hub: &LabHub, site: &LabSite, body: &Value) -> anyhow::Result<()> {
-    let path = format!("/sites/{}/actions", site.id);
-    hub.with_client(hub.first_running_node()?, |client| client.post(&path, body))?.map(drop)
+fn request(lab: &Lab, site: usize, body: &Value) -> anyhow::Result<()> {
+    let path = format!("/sites/{}/actions", lab.sites[site].id);
+    lab.hubs[lab.first_running_node()?].post(&path, body).map(drop)
 }
 
 fn decided_after(why: &Value, after: UnixMicros) -> Option<(UnixMicros, UnixMicros)> {

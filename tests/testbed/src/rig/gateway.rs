@@ -1,5 +1,6 @@
 //! A site's camera gateway, installed with a join token like a real one.
 
+use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -11,7 +12,8 @@ use wire::SiteId;
 
 use super::lan::Lan;
 use super::plan::GatewayLine;
-use super::process::{Process, programs};
+use super::process::programs;
+use super::runner::Runner;
 use super::wait::wait_until;
 
 const PROGRAM: &str = "holdfast-gateway";
@@ -20,21 +22,33 @@ const START: Duration = Duration::from_secs(30);
 pub struct Gateway {
     pub config: PathBuf,
     pub state_dir: PathBuf,
-    pub log: PathBuf,
-    namespace: String,
-    process: Option<Process>,
+    runner: Runner,
+}
+
+impl Deref for Gateway {
+    type Target = Runner;
+
+    fn deref(&self) -> &Runner {
+        &self.runner
+    }
 }
 
 impl Gateway {
     pub const NAME: &str = "nas-1";
 
     /// Writes a configuration into `dir`, because the hub doesn't know its address on this line.
-    pub fn new(dir: &Path, log: PathBuf, lan: &Lan, hub: &str, line: GatewayLine) -> anyhow::Result<Self> {
+    pub(super) fn new(
+        dir: &Path,
+        log: PathBuf,
+        lan: &Lan,
+        hub: &str,
+        line: GatewayLine,
+    ) -> anyhow::Result<Self> {
         let (config, state_dir) = (dir.join("gateway.toml"), dir.join("state"));
         let line = if line == GatewayLine::Lte { "lte" } else { "wan" };
         std::fs::create_dir_all(dir)?;
         std::fs::write(&config, format!("hub = [{hub:?}]\nline = {line:?}\nstate_dir = {state_dir:?}\n"))?;
-        Ok(Self { config, state_dir, log, namespace: lan.gateway.namespace.clone(), process: None })
+        Ok(Self { config, state_dir, runner: Runner::new(PROGRAM, Some(lan.gateway.namespace.clone()), log) })
     }
 
     /// Waits until the hub knows the recorder's key, and runs the line that it prints. It runs in the caller's
@@ -58,23 +72,7 @@ impl Gateway {
     }
 
     /// Doesn't wait for it to connect.
-    pub fn start(&mut self) -> anyhow::Result<()> {
-        ensure!(self.process.is_none(), "the gateway is running");
-        let command = programs::daemon(PROGRAM, &self.config)?;
-        self.process = Some(Process::start(PROGRAM, &command, Some(&self.namespace), &self.log)?);
-        Ok(())
-    }
-
-    pub fn process(&mut self) -> anyhow::Result<&mut Process> {
-        self.process.as_mut().context("the gateway is not running")
-    }
-
-    pub fn kill(&mut self) -> anyhow::Result<()> {
-        self.process.take().context("the gateway is not running")?.kill()
-    }
-
-    /// Sends SIGTERM and waits for the exit, if it runs.
-    pub fn stop(&mut self) -> anyhow::Result<()> {
-        self.process.take().map_or(Ok(()), Process::stop)
+    pub fn start(&self) -> anyhow::Result<()> {
+        self.launch(&programs::daemon(PROGRAM, &self.config)?, |_| Ok(()))
     }
 }

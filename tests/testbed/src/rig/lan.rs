@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use super::net::{SITE_HTTP_PORT, ip, nft, run};
 
 /// The third byte of 192.168.1.0/24, which most routers hand out.
-pub const COMMON_SUBNET: u8 = 1;
+pub(super) const COMMON_SUBNET: u8 = 1;
 
 pub struct Lan {
     pub recorder: LanHost,
@@ -24,7 +24,7 @@ pub struct LanHost {
 impl Lan {
     /// Makes the namespace `router`, whose uplink is the device `wan`, the router of 192.168.`subnet`.0/24. The only
     /// forwarded port is that of the recorder's API, for the test's own requests.
-    pub fn behind(router: &str, subnet: u8) -> anyhow::Result<Self> {
+    pub(super) fn behind(router: &str, subnet: u8) -> anyhow::Result<Self> {
         let address = |host| Ipv4Addr::new(192, 168, subnet, host);
         ip(router, "link add name lan up type bridge")?;
         ip(router, &format!("address add {}/24 dev lan", address(1)))?;

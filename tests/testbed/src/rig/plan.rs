@@ -1,6 +1,47 @@
 //! What a rig consists of.
 
+use std::time::Duration;
+
 use wire::{ReplicationMode, SiteId};
+
+pub struct RigPlan {
+    pub nodes: usize,
+    pub sites: Vec<SiteSpec>,
+    pub settings: Settings,
+    pub timeouts: Timeouts,
+    /// `archive.free_low_mb`, if not the default.
+    pub free_low_mb: Option<u64>,
+    /// Further cameras in each recorder's configuration. Each is a session with its first camera, which saves encoders.
+    pub copies: usize,
+    /// All sites record the first site's cameras, which makes twenty sites cheap.
+    pub shared_cameras: bool,
+}
+
+impl RigPlan {
+    pub fn new(nodes: usize, sites: Vec<SiteSpec>, settings: Settings) -> Self {
+        let timeouts = Timeouts::default();
+        Self { nodes, sites, settings, timeouts, free_low_mb: None, copies: 0, shared_cameras: false }
+    }
+
+    /// The site whose cameras `site` records.
+    pub(super) fn cameras_of(&self, site: usize) -> usize {
+        if self.shared_cameras { 0 } else { site }
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Timeouts {
+    /// For a daemon or a camera server to be ready.
+    pub start: Duration,
+    /// For HTTP requests.
+    pub silence: Duration,
+}
+
+impl Default for Timeouts {
+    fn default() -> Self {
+        Self { start: Duration::from_secs(20), silence: Duration::from_secs(10) }
+    }
+}
 
 #[derive(Clone, Debug)]
 pub struct CameraPlan {

@@ -212,7 +212,7 @@ fn any_node_accepts_a_change_and_a_pending_change_survives_its_loss() {
         let answer = cluster.hubs[taker].post("/sites/shop-1/cameras", &json!({ "cameras": [camera] }))?;
         ensure!(answer["state"] == "waiting" && answer["revision"] == 1, "{answer:#}");
         cluster.hubs[taker].kill()?;
-        cluster.start_site(0)?;
+        cluster.start_agent(0)?;
         wait_until("the site records the new camera", PATIENCE, || {
             let history = cluster.hubs[third].get("/sites/shop-1/camera-revisions")?;
             let stream = cluster.sites[0].get("/status")?["streams"]["new/main"].take();

@@ -83,11 +83,7 @@ impl<'a> Installation<'a> {
     /// Starts everything, and waits until all cameras are recorded and the standby is ready.
     pub(super) fn start(scene: &'a mut Scene) -> anyhow::Result<Self> {
         let rig = &scene.rig;
-        let hub = Hub {
-            url: format!("http://{}", rig.hub_http),
-            token: rig.vault.join("http-token"),
-            namespace: None,
-        };
+        let hub = Hub::of(&rig.hubs[0]);
         let observed = rig.sites.iter().zip(BY_SITE).map(|(site, cameras)| ObservedSite {
             id: site.id.to_string(),
             cameras: cameras.iter().map(ToString::to_string).collect(),
@@ -146,7 +142,7 @@ impl<'a> Installation<'a> {
                 self.start_camera(camera, "elsewhere", SMALL)
             }
             Fault::Killed(site) => self.scene.rig.kill_agent(site),
-            Fault::Hangs(site) => self.scene.rig.signal_agent(site, "STOP"),
+            Fault::Hangs(site) => self.scene.rig.sites[site].signal("STOP"),
             Fault::Stopped(site) => self.scene.rig.stop_agent(site),
             Fault::Cut(site) => self.cut(site),
             Fault::Dark(site) => {
@@ -193,7 +189,7 @@ impl<'a> Installation<'a> {
     pub(super) fn end(&mut self, fault: Fault) -> anyhow::Result<()> {
         match fault {
             Fault::Killed(site) | Fault::Stopped(site) => self.scene.rig.start_agent(site),
-            Fault::Hangs(site) => self.scene.rig.signal_agent(site, "CONT"),
+            Fault::Hangs(site) => self.scene.rig.sites[site].signal("CONT"),
             Fault::Cut(site) => {
                 self.scene.rig.sites[site].cable.heal()?;
                 self.observer.set_cut_off(self.scene.rig.sites[site].id.as_str(), false);
@@ -249,11 +245,7 @@ impl<'a> Installation<'a> {
     }
 
     fn configure(&self, site: usize, change: impl FnOnce(&str) -> String) -> anyhow::Result<()> {
-        let config = &self.scene.rig.sites[site].config;
-        let text = std::fs::read_to_string(config).context("read the configuration")?;
-        let changed = change(&text);
-        ensure!(changed != text, "{} is configured otherwise", config.display());
-        std::fs::write(config, changed).context("write the configuration")
+        self.scene.rig.sites[site].change(change)
     }
 
     /// Installs a new certificate from the installation's own authority, either valid or expired.

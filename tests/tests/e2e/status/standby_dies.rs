@@ -2,7 +2,7 @@
 
 use anyhow::{Context, ensure};
 use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play_with, recorder};
-use holdfast_tests::status::{ObservedSite, Observer, Recorder, Source, WatchedArchive};
+use holdfast_tests::status::{Hub, ObservedSite, Observer, Recorder, Source, WatchedArchive};
 
 use super::{BY_STANDBY, LASTS};
 
@@ -37,10 +37,8 @@ fn observe(cluster: &Cluster) -> Observer {
     let observed = ObservedSite {
         id: site.name.clone(),
         cameras: vec![CAMERA.to_owned()],
-        home: WatchedArchive::new(Recorder::Site, site.store(), site.config()),
+        home: WatchedArchive::new(Recorder::Site, &site.store, &site.config),
     };
-    let vault = |hub: &holdfast_tests::cluster::Machine| {
-        WatchedArchive::new(Recorder::Standby, hub.store(), hub.config())
-    };
-    Observer::start(cluster.hubs[0].cli_target(), vec![observed], cluster.hubs.iter().map(vault).collect())
+    let vault = |hub: &testbed::rig::Daemon| WatchedArchive::new(Recorder::Standby, &hub.store, &hub.config);
+    Observer::start(Hub::of(&cluster.hubs[0]), vec![observed], cluster.hubs.iter().map(vault).collect())
 }

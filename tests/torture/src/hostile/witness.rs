@@ -46,7 +46,7 @@ impl Witness {
 
     /// Resets the hub's peak memory counter and captures its state.
     pub(super) fn before(&self, scene: &Scene) -> anyhow::Result<PreAttackState> {
-        let hub = scene.rig.hub_process_id()?;
+        let hub = scene.rig.hubs[0].process_id()?;
         let path = format!("/proc/{hub}/clear_refs");
         std::fs::write(&path, "5").with_context(|| format!("reset the peak in {path}"))?;
         Ok(PreAttackState { hub, honest_connects: number(&scene.uplink(HONEST)?["connects"])? })
@@ -64,7 +64,7 @@ impl Witness {
         let took = began.elapsed();
         ensure!(took <= HONEST_DELAY_MAX, "the honest site's footage took {took:?} to arrive");
         // Some attacks restart the hub.
-        let same_hub = scene.rig.hub_process_id()? == before.hub;
+        let same_hub = scene.rig.hubs[0].process_id()? == before.hub;
         let connects = number(&scene.uplink(HONEST)?["connects"])?;
         ensure!(!same_hub || connects == before.honest_connects, "the honest site had to connect again");
         Ok(format!("peak hub memory {peak} MiB, honest site's delay {:.1} s", took.as_secs_f64()))
@@ -106,7 +106,7 @@ fn hash_all(folder: &Path, into: &mut BTreeMap<PathBuf, blake3::Hash>) -> anyhow
 
 /// Reads `field` from the hub's `/proc/<pid>/status`.
 fn memory_mib(scene: &Scene, field: &str) -> anyhow::Result<u64> {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", scene.rig.hub_process_id()?));
+    let status = std::fs::read_to_string(format!("/proc/{}/status", scene.rig.hubs[0].process_id()?));
     let status = status.context("the hub's process is gone")?;
     let line = status.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':'));
     let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());

@@ -1,0 +1,219 @@
+//! One hub node in this network namespace, and each site with its cameras in its own, behind a virtual cable. For a site
+//! with a gateway, that namespace is the router of a [`Lan`].
+//!
+//! Addresses are from 198.18.0.0/15, which is reserved for network tests (RFC 2544). Names start with `hf-`
+//! and the process id, so that leftovers can be found and removed.
+
+use std::net::{Ipv4Addr, SocketAddrV4, TcpListener, UdpSocket};
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::path::Path;
+
+use anyhow::{Context, bail};
+use recorder::camera::AddressRange;
+
+use super::lan::{COMMON_SUBNET, Lan, LanHost};
+use super::net::{SITE_HTTP_PORT, nft, run};
+use super::network::{Network, NodePlace, Place, SitePlace};
+use super::plan::{GatewayLine, SiteSpec};
+
+/// Each cable takes a /30 of the block.
+const CABLES_MAX: usize = 64;
+/// Below the ephemeral ports, one of which any connection could take before a hub starts or while it restarts.
+const FIRST_PORT: u16 = 21_000;
+
+/// A /24 and two ports for one rig.
+pub struct Cables {
+    third: u8,
+    /// A name that only one process can bind, and that the kernel releases with it.
+    _reservation: UnixDatagram,
+}
+
+impl Cables {
+    /// Finds unused ones.
+    pub fn new() -> anyhow::Result<Self> {
+        sweep();
+        let used = run("ip", &["-4", "-o", "address", "show"])?;
+        let start = std::process::id() % 250;
+        for offset in 0..250 {
+            let third = u8::try_from((start + offset) % 250).unwrap_or(0);
+            let name = SocketAddr::from_abstract_name(format!("holdfast-rig-{third}"))?;
+            let Ok(_reservation) = UnixDatagram::bind_addr(&name) else { continue };
+            let cables = Self { third, _reservation };
+            if !used.contains(&format!(" 198.18.{third}.")) && cables.ports().into_iter().all(is_free) {
+                return Ok(cables);
+            }
+        }
+        bail!("all test networks below 198.18.0.0/16 are in use: end the demos and tests that run")
+    }
+
+    fn ports(&self) -> [u16; 2] {
+        [0, 1].map(|offset| FIRST_PORT + 2 * u16::from(self.third) + offset)
+    }
+}
+
+impl Network for Cables {
+    type Line = Cable;
+
+    fn node_address(&self, _index: usize) -> Option<SocketAddrV4> {
+        None
+    }
+
+    fn lay_node(&self, _index: usize, _name: &str) -> anyhow::Result<NodePlace> {
+        let [port, http_port] = self.ports();
+        Ok(NodePlace { place: Place::new(None, Ipv4Addr::LOCALHOST, http_port), port: Some(port) })
+    }
+
+    fn lay_site(&self, index: usize, site: &SiteSpec) -> anyhow::Result<SitePlace<Cable>> {
+        let mut cable = Cable::lay(self, index)?;
+        let lan = site.gateway.map(|_| Lan::behind(&cable.namespace, COMMON_SUBNET)).transpose()?;
+        if let (Some(lan), Some(GatewayLine::Lte)) = (&lan, site.gateway) {
+            cable.lte = Some(Box::new(Cable::lay_second(&lan.gateway.namespace, self, index)?));
+        }
+        let hub = |cable: &Cable| SocketAddrV4::new(cable.hub_address, self.ports()[0]);
+        let host = |host: Option<&LanHost>| match host {
+            Some(host) => (host.namespace.clone(), host.address),
+            None => (cable.namespace.clone(), cable.site_address),
+        };
+        let (namespace, address) = host(lan.as_ref().map(|lan| &lan.recorder));
+        let (cameras_namespace, cameras_address) = host(lan.as_ref().map(|lan| &lan.cameras));
+        let http = SocketAddrV4::new(cable.site_address, SITE_HTTP_PORT);
+        Ok(SitePlace {
+            recorder: Place { namespace: Some(namespace), address, http, owned: None },
+            hub: hub(&cable),
+            cameras_namespace,
+            cameras_address,
+            routed: lan.is_none().then(|| AddressRange::single(cameras_address.into())),
+            gateway_hub: cable.lte.as_deref().map(hub),
+            lan,
+            line: cable,
+        })
+    }
+
+    /// Behind NAT, the recorder's certificate names the router, which forwards the port.
+    fn configure(&self, site: &SitePlace<Cable>, config: &Path) -> anyhow::Result<()> {
+        let (outside, inside) =
+            (site.recorder.http, SocketAddrV4::new(site.recorder.address, SITE_HTTP_PORT));
+        let text = std::fs::read_to_string(config)?.replace(&outside.to_string(), &inside.to_string());
+        Ok(std::fs::write(config, text)?)
+    }
+}
+
+fn is_free(port: u16) -> bool {
+    let address = (Ipv4Addr::UNSPECIFIED, port);
+    UdpSocket::bind(address).is_ok() && TcpListener::bind(address).is_ok()
+}
+
+/// A site's WAN: a virtual cable from this namespace into the site's.
+pub struct Cable {
+    pub namespace: String,
+    /// The address of this end, where the site reaches the hub.
+    pub hub_address: Ipv4Addr,
+    pub site_address: Ipv4Addr,
+    /// The line of a gateway that has its own.
+    pub lte: Option<Box<Cable>>,
+    near: String,
+}
+
+impl Cable {
+    fn lay(cables: &Cables, index: usize) -> anyhow::Result<Self> {
+        let namespace = format!("hf-{}-{index}", std::process::id());
+        run("ip", &["netns", "add", &namespace]).context(
+            "make a network namespace: the demo and the end-to-end tests need root for their own networks",
+        )?;
+        Self::lay_into(namespace, cables, index)
+    }
+
+    /// A second line of the site with this index, into one of its namespaces.
+    fn lay_second(namespace: &str, cables: &Cables, index: usize) -> anyhow::Result<Self> {
+        Self::lay_into(namespace.to_owned(), cables, CABLES_MAX / 2 + index)
+    }
+
+    fn lay_into(namespace: String, cables: &Cables, index: usize) -> anyhow::Result<Self> {
+        let base = u8::try_from(index * 4).context("too many sites for one rig")?;
+        let cable = Self {
+            namespace,
+            hub_address: Ipv4Addr::new(198, 18, cables.third, base + 1),
+            site_address: Ipv4Addr::new(198, 18, cables.third, base + 2),
+            lte: None,
+            near: format!("hf{}n{index}", std::process::id() % 1_000_000),
+        };
+        let (namespace, near) = (cable.namespace.as_str(), cable.near.as_str());
+        run("ip", &["link", "add", near, "type", "veth", "peer", "name", "wan", "netns", namespace])?;
+        run("ip", &["address", "add", &format!("{}/30", cable.hub_address), "dev", near])?;
+        run("ip", &["link", "set", near, "up"])?;
+        run("ip", &["-n", namespace, "address", "add", &format!("{}/30", cable.site_address), "dev", "wan"])?;
+        run("ip", &["-n", namespace, "link", "set", "wan", "up"])?;
+        run("ip", &["-n", namespace, "link", "set", "lo", "up"])?;
+        cable.nft(
+            "table inet measured {\n\
+            counter sent { }\n\
+            chain out { type filter hook postrouting priority 0; oifname wan meta l4proto udp counter name sent; }\n}\n",
+        )?;
+        Ok(cable)
+    }
+
+    /// Bytes the site has sent to the hub, including packet headers and retransmissions, without those lost
+    /// in a cut.
+    pub fn sent_bytes(&self) -> anyhow::Result<u64> {
+        let counter =
+            ["netns", "exec", &self.namespace, "nft", "list", "counter", "inet", "measured", "sent"];
+        let printed = run("ip", &counter)?;
+        let bytes = printed.split_whitespace().skip_while(|word| *word != "bytes").nth(1);
+        bytes.and_then(|bytes| bytes.parse().ok()).with_context(|| format!("nft said {printed}"))
+    }
+
+    /// Blocks all traffic except the rig's own HTTP requests to the site.
+    pub fn cut(&self) -> anyhow::Result<()> {
+        let rules = format!(
+            "table inet wan {{\n\
+             chain out {{ type filter hook output priority 0; oifname wan meta l4proto udp drop; \
+             oifname wan tcp sport != {SITE_HTTP_PORT} drop; }}\n\
+             chain in {{ type filter hook input priority 0; iifname wan meta l4proto udp drop; \
+             iifname wan tcp dport != {SITE_HTTP_PORT} drop; }}\n\
+             chain through {{ type filter hook forward priority 0; tcp sport {SITE_HTTP_PORT} accept; \
+             tcp dport {SITE_HTTP_PORT} accept; iifname wan drop; oifname wan drop; }}\n}}\n"
+        );
+        self.nft(&rules)
+    }
+
+    /// Blocks UDP but not TCP, like a firewall.
+    pub fn block_udp(&self) -> anyhow::Result<()> {
+        let rules = "table inet wan {\n\
+            chain through { type filter hook forward priority 0; oifname wan meta l4proto udp drop; \
+            iifname wan meta l4proto udp drop; }\n\
+            chain out { type filter hook output priority 0; oifname wan meta l4proto udp drop; }\n\
+            chain in { type filter hook input priority 0; iifname wan meta l4proto udp drop; }\n}\n";
+        self.nft(rules)
+    }
+
+    /// Removes all blocks.
+    pub fn heal(&self) -> anyhow::Result<()> {
+        self.nft("delete table inet wan\n")
+    }
+
+    fn nft(&self, rules: &str) -> anyhow::Result<()> {
+        nft(&self.namespace, rules)
+    }
+}
+
+impl Drop for Cable {
+    fn drop(&mut self) {
+        // This also removes the cable.
+        let _ = run("ip", &["netns", "delete", &self.namespace]);
+        let _ = run("ip", &["link", "delete", &self.near]);
+    }
+}
+
+/// Removes namespaces whose rig is dead.
+fn sweep() {
+    let Ok(listed) = run("ip", &["netns", "list"]) else { return };
+    for name in listed.lines().filter_map(|line| line.split_whitespace().next()) {
+        let owner = name.strip_prefix("hf-").and_then(|rest| rest.split('-').next());
+        if let Some(owner) = owner
+            && !Path::new("/proc").join(owner).exists()
+        {
+            let _ = run("ip", &["netns", "delete", name]);
+        }
+    }
+}

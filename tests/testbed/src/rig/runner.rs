@@ -1,0 +1,96 @@
+//! A program that is started and ended again and again, always in the same namespace and with the same log.
+
+use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use wire::UnixMicros;
+
+use super::process::Process;
+
+/// The process is killed when this is dropped, and when the thread that started it ends.
+pub struct Runner {
+    program: &'static str,
+    /// `None` is that of this process.
+    pub namespace: Option<String>,
+    pub log: PathBuf,
+    process: Mutex<Option<Process>>,
+}
+
+impl Runner {
+    pub(super) fn new(program: &'static str, namespace: Option<String>, log: PathBuf) -> Self {
+        Self { program, namespace, log, process: Mutex::default() }
+    }
+
+    /// Counts as running only if `await_ready` succeeds.
+    pub(super) fn launch(
+        &self,
+        command: &[String],
+        await_ready: impl FnOnce(&mut Process) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        ensure!(!self.is_running(), "{} is running; its log is {}", self.program, self.log.display());
+        let mut process = Process::start(self.program, command, self.namespace.as_deref(), &self.log)?;
+        await_ready(&mut process)?;
+        *self.process() = Some(process);
+        Ok(())
+    }
+
+    /// An exit of its own is noticed only by [`Self::await_end`].
+    pub fn is_running(&self) -> bool {
+        self.process().is_some()
+    }
+
+    pub fn process_id(&self) -> anyhow::Result<u32> {
+        Ok(self.process().as_ref().with_context(|| self.is_not_running())?.id())
+    }
+
+    /// Sends a signal by name.
+    pub fn signal(&self, name: &str) -> anyhow::Result<()> {
+        self.process().as_ref().with_context(|| self.is_not_running())?.signal(name)
+    }
+
+    pub fn freeze(&self) -> anyhow::Result<()> {
+        self.signal("STOP")
+    }
+
+    pub fn thaw(&self) -> anyhow::Result<()> {
+        self.signal("CONT")
+    }
+
+    /// Sends SIGKILL, and returns the time of the signal.
+    pub fn kill(&self) -> anyhow::Result<UnixMicros> {
+        self.end(Process::kill)
+    }
+
+    /// Sends SIGTERM, waits for the exit, and returns the time of the signal.
+    pub fn stop(&self) -> anyhow::Result<UnixMicros> {
+        self.end(Process::stop)
+    }
+
+    pub fn stop_if_running(&self) -> anyhow::Result<()> {
+        if self.is_running() { self.stop().map(drop) } else { Ok(()) }
+    }
+
+    /// Waits until it ends by itself; false if it doesn't in time.
+    pub fn await_end(&self, limit: Duration) -> bool {
+        let mut process = self.process();
+        let ended = process.as_mut().is_none_or(|process| process.await_end(limit));
+        process.take_if(|_| ended);
+        ended
+    }
+
+    fn end(&self, how: fn(Process) -> anyhow::Result<()>) -> anyhow::Result<UnixMicros> {
+        let process = self.process().take().with_context(|| self.is_not_running())?;
+        let at = wire::clock::wall();
+        how(process).map(|()| at)
+    }
+
+    fn is_not_running(&self) -> String {
+        format!("{} is not running; its log is {}", self.program, self.log.display())
+    }
+
+    fn process(&self) -> MutexGuard<'_, Option<Process>> {
+        self.process.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
