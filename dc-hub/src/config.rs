@@ -390,7 +390,7 @@ mod tests {
         let (config, warnings) = outcome.unwrap();
         assert_eq!(warnings, []);
         assert_eq!(config.hub.name, "hub-1");
-        assert_eq!(config.hub.listen.port(), defaults::HUB_PORT);
+        assert_eq!(config.hub.listen.port(), enroll::address::HUB_PORT);
         assert_eq!(config.identity.certificate, folder.path().join("hub.pem"));
         assert_eq!(config.http.listen.to_string(), "127.0.0.1:8080");
         assert_eq!(config.limits.memory_bytes, 2_000 << 20);

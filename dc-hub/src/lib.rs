@@ -2,7 +2,6 @@
 //!
 //! | module | holds | never knows |
 //! |---|---|---|
-//! | [`arguments`] | the command line | what the commands do |
 //! | [`config`] | the TOML, its checks | what runs with it |
 //! | [`heartbeats`] | heartbeats and other messages of sites, verified and decoded | what silence means |
 //! | [`downlink`] | sites' connections | HTTP |
@@ -34,7 +33,6 @@
 
 pub mod accounts;
 pub mod api;
-pub mod arguments;
 pub mod audit_log;
 pub mod camera_lists;
 pub mod cameras;

@@ -5,8 +5,8 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use archive::verify_command::run_verify;
+use arguments::hub::{Arguments, Command};
 use clap::Parser;
-use dc_hub::arguments::{Arguments, Command};
 use dc_hub::{config, node, setup};
 use service::cli;
 use service::signals::Signals;
@@ -30,7 +30,7 @@ fn main() -> ExitCode {
             Ok(startup::report((file, "dc-hub.service"), (&user, json), check))
         }
         Command::Restore { config, from, .. } => restore(&config.config, from.as_deref()).map(|()| true),
-        Command::Verify(arguments) => run_verify(&arguments),
+        Command::Verify(verify) => run_verify(&verify.dir, &verify.disks, verify.json),
     };
     cli::exit_code("dc-hub", done)
 }

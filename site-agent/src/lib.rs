@@ -4,7 +4,6 @@
 //! |---|---|
 //! | [`access_codes`] | people who sign in here while the hub can't be reached |
 //! | [`agent`] | starts all parts and stops them in order |
-//! | [`arguments`] | the command line |
 //! | [`config`] | a site's TOML file, composed of the settings of `archive`, `recorder` and `sender` |
 //! | [`cameras`] | finds cameras, and keeps those that were added through the API |
 //! | [`uplink`] | opens connections to the hub, over which `sender` replicates the archive |
@@ -21,7 +20,6 @@
 pub mod access_codes;
 mod address_cache;
 pub mod agent;
-pub mod arguments;
 pub mod cameras;
 pub mod colocated;
 pub mod config;

@@ -9,13 +9,13 @@ use archive::disks::{ArchiveOwner, DiskConfig};
 use archive::import::{ImportReport, import_archive};
 use archive::retention;
 use archive::verify_command::run_verify;
+use arguments::site::{Arguments, Command};
 use clap::Parser;
 use recorder::virtual_server;
 use service::cli;
 use service::config::{ConfigProblem, ValidationResult};
 use service::signals::Signals;
 use service::startup::{report, run_all_checks, run_startup_checks};
-use site_agent::arguments::{Arguments, Command};
 use site_agent::config::{self, SiteConfig};
 use site_agent::{agent, gateway, join, startup, storage};
 
@@ -33,7 +33,7 @@ fn main() -> ExitCode {
         Command::Adopt { config, dir, disks, json } => take_over(&config.config, (&dir, &disks), json),
         Command::ConfirmClock(arguments) => confirm_clock(&arguments.config).map(|()| true),
         Command::GatewayKey { config, rotate } => gateway_key(&config.config, rotate).map(|()| true),
-        Command::Verify(arguments) => run_verify(&arguments),
+        Command::Verify(verify) => run_verify(&verify.dir, &verify.disks, verify.json),
     };
     cli::exit_code("site-agent", done)
 }

@@ -4,6 +4,7 @@
 
 use std::ops::RangeInclusive;
 
+pub use api::defaults::*;
 pub use archive::settings::defaults::*;
 pub use service::config::identity::CA;
 
@@ -14,25 +15,13 @@ pub const HUB_KEY: &str = "hub-key.pem";
 /// `vault.keep_days_min`: enough to notice a recorder that was stolen before a weekend.
 pub const KEEP_DAYS_MIN: f64 = 7.0;
 pub const KEEP_DAYS_MIN_RANGE: RangeInclusive<f64> = 0.0..=36_500.0;
-pub const HUB_NAME: &str = "hub-1";
-/// The port that hubs listen on and sites connect to.
-pub const HUB_PORT: u16 = 7443;
-pub const HUB_LISTEN: &str = "[::]:7443";
-pub const VAULT_DIR: &str = "/var/lib/holdfast/hub";
 /// Size at which the journal of unfinished segments begins a new file.
 pub const JOURNAL_FILE_BYTES: u64 = 64 << 20;
-pub const HUB_HTTP_LISTEN: &str = "127.0.0.1:8080";
-pub const CONTROL_DIR: &str = "/var/lib/holdfast/control";
-pub const STANDBY_STREAMS_MAX: u64 = 64;
 /// How many streams of one site a standby records, from `standby.streams_max`: more cameras than most sites have, and at
 /// most half of what a large node records.
 pub fn standby_streams_per_site_max(streams_max: u64) -> u64 {
     (streams_max / 2).max(32)
 }
-pub const STANDBY_RATE_MBIT_MAX: f64 = 400.0;
-pub const STANDBY_UPLINK_MBIT: f64 = 100.0;
-pub const STABLE_MIN_S: u64 = 600;
-pub const SITES_MAX: u64 = 200;
 pub const SITES_MAX_RANGE: RangeInclusive<u64> = 1..=10_000;
 /// Ledgers of one site. Each restart of a site adds one per stream; it counts while recordings of it are kept, and for 30
 /// days at least.

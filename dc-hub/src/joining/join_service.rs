@@ -11,11 +11,11 @@ use control_log::{ControlLog, Member};
 use decide::NodeId;
 use decide::control::join::JoinCommand;
 use decide::control::{CommandRefusal, ControlCommand, ControlState, LogPosition};
+use enroll::address::NodeAddress;
 use enroll::authority::{CertificateAuthority, ISSUER_FILES};
 use serve::{ApiError, DryRun, ErrorKind};
 use wire::text::format_error_chain;
 
-use super::address::NodeAddress;
 use super::voters;
 use crate::camera_lists::CameraLists;
 use crate::config::RunningConfig;

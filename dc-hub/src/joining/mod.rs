@@ -11,7 +11,6 @@
 //! | `voters` | makes nodes that have joined voters |
 //! | [`networks`] | the address ranges of cameras that administrators have allowed |
 
-mod address;
 mod gateways;
 mod handover;
 mod join_service;
@@ -27,7 +26,6 @@ use service::workers::Workers;
 use utoipa_axum::router::OpenApiRouter;
 use wire::transport::{Identity, QuicHandle};
 
-pub use address::NodeAddress;
 pub use join_service::JoinService;
 pub use redeem::public_routes;
 

@@ -8,6 +8,7 @@ use axum::extract::State;
 use axum::{Extension, Json};
 use decide::control::join::{Invitation, JoinCommand, JoinRefusal, JoinToken};
 use decide::control::{self, NodeRole};
+use enroll::address::NodeAddress;
 use enroll::authority::CertificateAuthority;
 use enroll::certificate::{SubjectPublicKeyInfo, public_key_from_csr};
 use enroll::messages::{HubNodeInfo, JoinRequest, JoinResponse, MachineKind, RootCertificate};
@@ -17,7 +18,6 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::transport::{CertificateSubject, GatewayId};
 
-use super::address::NodeAddress;
 use super::handover::Handover;
 use super::join_service::{App, JoinService, refused};
 use super::tokens::machine_kind;

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use anyhow::{Context, Result, bail, ensure};
+use enroll::address::NodeAddress;
 use enroll::certificate::MachineCertificate;
 use enroll::messages::{Certificates, RenewalResponse};
 use enroll::renewal::{ANSWER_TIMEOUT, keep_renewed, request_renewal_from_nodes};
@@ -13,7 +14,6 @@ use wire::transport::{
     CertificateSubject, Egress, GatewayCertificate, Identity, QuicHandle, SiteCertificate,
 };
 
-use super::address::NodeAddress;
 use super::join_service::JoinService;
 use crate::heartbeats::SiteAuthoritySource;
 

@@ -19,6 +19,7 @@ use decide::control::NodeRole;
 use decide::control::join::{
     Invitation, JoinCommand, JoinRefusal, JoinRegistry, JoinToken, NodeInvitation, SiteInvitation,
 };
+use enroll::address::NodeAddress;
 use enroll::authority::check_https_name;
 use enroll::client::HubUrl;
 use enroll::token::Token;
@@ -28,7 +29,6 @@ use utoipa_axum::routes;
 use wire::id::check_slug;
 use wire::{SiteId, UnixMicros};
 
-use super::address::NodeAddress;
 use super::handover::Handover;
 use super::join_service::{App, JoinService, refused};
 use super::networks::{self, site_id};

@@ -5,6 +5,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use enroll::address::NodeAddress;
 use enroll::authority::{CertificateAuthority, ISSUER_FILES, KeyPair, ROOT_FILES};
 use enroll::client;
 use enroll::install::{Credentials, Installer, toml_string};
@@ -13,7 +14,6 @@ use service::private_file;
 use wire::transport::CertificateSubject;
 
 use crate::config::defaults::HUB_NAME;
-use crate::joining::NodeAddress;
 
 /// Creates the authorities, with the root's key in `offline` only. Returns what to tell the operator.
 pub fn init(config: &Path, address: &NodeAddress, offline: &Path) -> Result<String> {

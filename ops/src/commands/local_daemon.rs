@@ -3,12 +3,12 @@
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
-use dc_hub::config::defaults::{CA, HUB_HTTP_LISTEN};
-use dc_hub::joining::NodeAddress;
+use api::defaults::{HUB_HTTP_LISTEN, SITE_HTTP_LISTEN};
+use enroll::address::NodeAddress;
 use enroll::install::PACKAGE_FOLDER;
 use serde::Deserialize;
+use service::config::identity::CA;
 use service::config::loader;
-use site_agent::config::defaults::SITE_HTTP_LISTEN;
 
 pub(super) struct LocalDaemon {
     pub url: String,

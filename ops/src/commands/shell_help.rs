@@ -32,9 +32,9 @@ impl ManualPagesArgs {
     /// `holdfast manual-pages`: one folder for each program.
     pub fn run(&self, holdfast: clap::Command) -> anyhow::Result<()> {
         write_pages(&self.dir.join("holdfast"), holdfast)?;
-        write_pages(&self.dir.join("dc-hub"), dc_hub::arguments::Arguments::command())?;
-        write_pages(&self.dir.join("holdfast-gateway"), gateway::arguments::Arguments::command())?;
-        write_pages(&self.dir.join("site-agent"), site_agent::arguments::Arguments::command())
+        write_pages(&self.dir.join("dc-hub"), arguments::hub::Arguments::command())?;
+        write_pages(&self.dir.join("holdfast-gateway"), arguments::gateway::Arguments::command())?;
+        write_pages(&self.dir.join("site-agent"), arguments::site::Arguments::command())
     }
 }
 

@@ -2,8 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use dc_hub::config::defaults as hub_defaults;
-use site_agent::config::defaults;
+use api::defaults;
 
 use super::session_file;
 use crate::client::{TOKEN_HINT, Token, TokenResult};
@@ -24,7 +23,7 @@ pub(super) struct TokenArgs {
 impl TokenArgs {
     /// The token for the daemon at `base`.
     pub(super) fn find(&self, base: &str) -> anyhow::Result<TokenResult> {
-        let folders = [hub_defaults::VAULT_DIR, defaults::ARCHIVE_DIR].map(Path::new);
+        let folders = [defaults::VAULT_DIR, defaults::ARCHIVE_DIR].map(Path::new);
         let env = std::env::var(TOKEN).ok().filter(|text| !text.is_empty());
         let is_given = self.token.is_some() || self.token_file.is_some() || env.is_some();
         match session_file::saved(base).filter(|_| !is_given) {

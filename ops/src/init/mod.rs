@@ -25,7 +25,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
-use dc_hub::config::defaults as hub_defaults;
+use api::defaults;
 use serde::Deserialize;
 use wire::SiteId;
 use wire::discover::HubAddress;
@@ -74,7 +74,7 @@ pub fn run(args: Args) -> Result<()> {
     let mut plan = InstallationPlan::new(args.dir);
     let hubs = hubs(&args.hub)?;
     let none_yet = !contains_hub(&plan.dir);
-    plan.hub = hubs.first().cloned().or_else(|| none_yet.then(|| HubPlan::new(hub_defaults::HUB_NAME)));
+    plan.hub = hubs.first().cloned().or_else(|| none_yet.then(|| HubPlan::new(defaults::HUB_NAME)));
     plan.sites = args.sites.into_iter().map(SitePlan::new).collect();
     let hub_address = match args.hub_address {
         Some(given) => Some(given),

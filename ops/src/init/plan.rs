@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use dc_hub::config::defaults as hub_defaults;
-use recorder::camera::AddressRange;
+use api::defaults;
+use enroll::address::HUB_PORT;
+use input::address_range::AddressRange;
 use service::config::Secret;
-use site_agent::config::defaults;
 use wire::discover::HubAddress;
 use wire::transport::HUB_NAME;
 use wire::{ReplicationMode, SiteId, UnixMicros};
@@ -26,7 +26,7 @@ impl InstallationPlan {
     /// An empty plan for `dir`.
     pub fn new(dir: impl Into<PathBuf>) -> Self {
         // Every hub certificate has this name; operators can add it to the sites' DNS.
-        let hub_address = HubAddress::Fixed { host: HUB_NAME.to_owned(), port: hub_defaults::HUB_PORT };
+        let hub_address = HubAddress::Fixed { host: HUB_NAME.to_owned(), port: HUB_PORT };
         Self { dir: dir.into(), hub: None, sites: Vec::new(), hub_address, now: wire::clock::wall() }
     }
 }

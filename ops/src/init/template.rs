@@ -3,12 +3,10 @@
 use std::fmt::Write;
 use std::net::SocketAddr;
 
-use dc_hub::config::defaults as hub_defaults;
-use recorder::camera::AddressRange;
-use recorder::settings::Tier;
-use sender::settings::congestion::Controller;
+use api::defaults;
+use input::address_range::AddressRange;
 use service::config::check::EnumSetting;
-use site_agent::config::defaults;
+use service::config::choices::{Controller, Tier};
 use wire::discover::HubAddress;
 use wire::{ReplicationMode, SiteId};
 
@@ -49,7 +47,7 @@ pub(super) fn http_listen(plan: &SitePlan) -> &str {
 }
 
 pub(super) fn hub_http_listen(plan: &HubPlan) -> &str {
-    plan.http_listen.as_deref().unwrap_or(hub_defaults::HUB_HTTP_LISTEN)
+    plan.http_listen.as_deref().unwrap_or(defaults::HUB_HTTP_LISTEN)
 }
 
 /// A key for HTTPS, which is needed if other machines can connect: commented out otherwise.
@@ -68,20 +66,20 @@ pub(super) fn hub(plan: &HubPlan) -> String {
         HUB,
         &[
             ("name", quote(&plan.name)),
-            ("listen", quote(plan.listen.as_deref().unwrap_or(hub_defaults::HUB_LISTEN))),
+            ("listen", quote(plan.listen.as_deref().unwrap_or(defaults::HUB_LISTEN))),
             ("node", node(plan).to_string()),
-            ("control_dir", quote(plan.control_dir.as_deref().unwrap_or(hub_defaults::CONTROL_DIR))),
+            ("control_dir", quote(plan.control_dir.as_deref().unwrap_or(defaults::CONTROL_DIR))),
             ("members", members(plan)),
             ("allow", allow(plan)),
-            ("streams_max", hub_defaults::STANDBY_STREAMS_MAX.to_string()),
-            ("rate_mbit_max", hub_defaults::STANDBY_RATE_MBIT_MAX.to_string()),
-            ("uplink_mbit", hub_defaults::STANDBY_UPLINK_MBIT.to_string()),
-            ("stable_min_s", plan.stable_min_s.unwrap_or(hub_defaults::STABLE_MIN_S).to_string()),
-            ("vault_dir", quote(plan.vault_dir.as_deref().unwrap_or(hub_defaults::VAULT_DIR))),
+            ("streams_max", defaults::STANDBY_STREAMS_MAX.to_string()),
+            ("rate_mbit_max", defaults::STANDBY_RATE_MBIT_MAX.to_string()),
+            ("uplink_mbit", defaults::STANDBY_UPLINK_MBIT.to_string()),
+            ("stable_min_s", plan.stable_min_s.unwrap_or(defaults::STABLE_MIN_S).to_string()),
+            ("vault_dir", quote(plan.vault_dir.as_deref().unwrap_or(defaults::VAULT_DIR))),
             ("http_listen", quote(hub_http_listen(plan))),
             ("certificate", for_https("certificate", HTTPS, hub_http_listen(plan))),
             ("key", for_https("key", HTTPS_KEY, hub_http_listen(plan))),
-            ("sites_max", hub_defaults::SITES_MAX.to_string()),
+            ("sites_max", defaults::SITES_MAX.to_string()),
         ],
     )
 }

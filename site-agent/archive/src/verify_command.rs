@@ -4,21 +4,9 @@ use std::path::{Path, PathBuf};
 
 use crate::store::verify::{VerifyProgress, VerifyReport, verify_with_disks};
 
-#[derive(clap::Args, Clone, Debug)]
-pub struct VerifyArgs {
-    /// The archive's folder: archive.dir of a site, vault.dir of a hub
-    dir: PathBuf,
-    /// The folder of an additional disk [default: the last known folders]
-    #[arg(long = "disk")]
-    disks: Vec<PathBuf>,
-    /// Print a JSON object instead of text
-    #[arg(long)]
-    json: bool,
-}
-
 /// Runs `verify DIR`: progress on standard error, the result on standard output. Returns whether the
 /// archive is intact.
-pub fn run_verify(VerifyArgs { dir, disks, json }: &VerifyArgs) -> anyhow::Result<bool> {
+pub fn run_verify(dir: &Path, disks: &[PathBuf], json: bool) -> anyhow::Result<bool> {
     let mut shown = 0;
     let show = |progress: VerifyProgress| {
         if progress.done - shown >= 1000 {
@@ -27,7 +15,7 @@ pub fn run_verify(VerifyArgs { dir, disks, json }: &VerifyArgs) -> anyhow::Resul
         }
     };
     let report = verify_with_disks(dir, disks, show)?;
-    if *json {
+    if json {
         println!("{}", serde_json::to_string(&report)?)
     } else {
         print_report(dir, &report)

@@ -2,6 +2,7 @@
 //!
 //! | module | content |
 //! |---|---|
+//! | [`address`] | the address of a hub node, which its certificate names |
 //! | [`certificate`] | reads certificates |
 //! | [`authority`] | the root and the issuing authority, which sign them |
 //! | [`token`] | the text of a join token |
@@ -12,6 +13,7 @@
 //!
 //! The hub decides who may join or renew; this crate doesn't know its control log.
 
+pub mod address;
 pub mod authority;
 pub mod certificate;
 pub mod client;

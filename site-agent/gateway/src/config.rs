@@ -13,7 +13,6 @@ use wire::transport::Egress;
 
 use crate::network::CameraNetworks;
 
-pub const DEFAULT_FILE: &str = "/etc/holdfast/gateway.toml";
 pub const DEFAULT_STATE_DIR: &str = "/var/lib/holdfast-gateway";
 pub const IDENTITY_DEFAULTS: IdentityDefaults =
     IdentityDefaults { certificate: "certificates/gateway.pem", key: "gateway-key.pem" };

@@ -17,7 +17,6 @@
 #![forbid(unsafe_code)]
 
 mod access_log;
-pub mod arguments;
 mod camera;
 mod challenge;
 pub mod commands;

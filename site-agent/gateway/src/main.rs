@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
+use arguments::gateway::{Arguments, Command};
 use clap::Parser;
-use gateway::arguments::{Arguments, Command};
 use gateway::config::GatewayConfig;
 use gateway::{commands, daemon, join};
 

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+pub use api::defaults::*;
 pub use archive::settings::defaults::*;
 pub use recorder::settings::defaults::*;
 pub use sender::settings::defaults::*;
@@ -16,9 +17,3 @@ pub const SITE_KEY: &str = "site-key.pem";
 
 /// How often a heartbeat is sent: a hub decides within seconds of the last one.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
-
-/// `archive.dir`
-pub const ARCHIVE_DIR: &str = "/var/lib/holdfast/site";
-
-/// `http.listen` of a site agent: only accessible from this machine.
-pub const SITE_HTTP_LISTEN: &str = "127.0.0.1:8081";

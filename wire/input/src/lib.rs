@@ -5,6 +5,7 @@
 //! spelling, it keeps its meaning and gets a note. No error or note repeats a password.
 
 pub mod address;
+pub mod address_range;
 pub mod duration;
 pub mod file;
 pub mod pasted;

@@ -2,12 +2,12 @@
 
 use std::ops::RangeInclusive;
 
+pub use api::defaults::FREE_LOW_MB;
+
 /// The range of `keep_days_max`: a minute and a half to a century. Without the setting there is no limit.
 pub const KEEP_DAYS_RANGE: RangeInclusive<f64> = 0.001..=36_500.0;
 /// The range of `keep_gb_max` and `limits.vault_gb_per_site_max`.
 pub const KEEP_GB_RANGE: RangeInclusive<f64> = 0.01..=1_000_000.0;
-/// `archive.free_low_mb`: enough for one minute of sixty streams with 4 Mbit/s.
-pub const FREE_LOW_MB: u64 = 2_048;
 /// The range of `archive.free_low_mb`. Recorders stop at 8 MiB, and the index at 4.
 pub const FREE_MB_RANGE: RangeInclusive<u64> = 12..=100_000_000;
 /// The size of the reserve file, which is deleted when a disk is full: enough for the index to continue until

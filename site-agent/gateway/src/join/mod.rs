@@ -4,7 +4,8 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-use enroll::client::{self, HubUrl, JoinLine};
+use arguments::gateway::JoinArgs;
+use enroll::client::{self, HubUrl};
 use enroll::install::{Installer, toml_string};
 use enroll::messages::{JoinResponse, MachineKind};
 use wire::discover::HubAddress;
@@ -13,21 +14,6 @@ use wire::text::excerpt;
 
 use crate::config::{DEFAULT_STATE_DIR, GatewayConfig};
 use crate::state::{self, GatewayState, STATE_FILE};
-
-#[derive(clap::Args)]
-pub struct JoinArgs {
-    #[command(flatten)]
-    join_line: JoinLine,
-    /// Public key of the recorder to trust; run `site-agent gateway-key` on the recorder to get it.
-    #[arg(long, value_name = "KEY")]
-    recorder_key: RecorderPublicKey,
-    /// Name of the uplink that this machine uses to reach the hub, such as lte [default: wan]
-    #[arg(long, value_name = "NAME")]
-    line: Option<String>,
-    /// Folder for the gateway's state; it must survive a reboot [default: /var/lib/holdfast-gateway]
-    #[arg(long, value_name = "DIR")]
-    state_dir: Option<PathBuf>,
-}
 
 /// An existing configuration and state are kept. Local obstacles are found before the token is spent.
 pub fn join(config: &Path, args: &JoinArgs) -> Result<()> {

@@ -5,6 +5,6 @@ pub(crate) mod login_limiter;
 pub(crate) mod onvif;
 pub(crate) mod tunnel;
 
-pub use address::{AddressError, AddressRange, AllowedAddresses, RangeError};
+pub use address::{AddressError, AllowedAddresses};
 pub use login_limiter::{FailedLoginLimit, LoginLimiter};
 pub use onvif::OnvifClient;

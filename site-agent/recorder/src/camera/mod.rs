@@ -46,10 +46,11 @@ pub use crate::access::onvif::{
     Device, DeviceCamera, DeviceStreams, InspectError, VideoFormat, discover, inspect,
 };
 pub use crate::access::tunnel::{ByteStream, TunnelDialer};
-pub use crate::access::{AddressError, AddressRange, AllowedAddresses, RangeError};
+pub use crate::access::{AddressError, AllowedAddresses};
 pub use crate::access::{FailedLoginLimit, LoginLimiter};
 pub(crate) use crate::rtsp::arrival_now;
 pub use failure::CameraFailureKind;
+pub use input::address_range::AddressRange;
 pub use observer::StreamObserver;
 pub use prepare::{CameraUnavailable, DescribedSession, prepare, test_stream};
 pub use run::{run, run_reconfigurable};

@@ -3,12 +3,10 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// `archive.segment_s`
-pub const SEGMENT_S: u64 = 10;
+pub use api::defaults::{AUDIO, FRAGMENT_MS, METADATA, SEGMENT_S};
+
 /// The range of `archive.segment_s`
 pub const SEGMENT_S_RANGE: RangeInclusive<u64> = 2..=600;
-/// `archive.fragment_ms`: about as much footage is lost if the recorder is stolen.
-pub const FRAGMENT_MS: u64 = 1_000;
 /// The range of `archive.fragment_ms`
 pub const FRAGMENT_MS_RANGE: RangeInclusive<u64> = 200..=10_000;
 /// The most cameras of one site that a standby takes.
@@ -19,10 +17,6 @@ pub const STREAMS_MAX: usize = 8;
 pub const TEXT_BYTES_MAX: usize = 1024;
 /// Maximum number of sites in `standby.hosts`.
 pub const HOSTS_MAX: usize = 8;
-/// `camera.audio`: off, since recording voices is illegal in more places than recording video.
-pub const AUDIO: bool = false;
-/// `camera.metadata`
-pub const METADATA: bool = true;
 /// `camera.priority`
 pub const PRIORITY: u64 = 100;
 /// `camera.single_session`

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use serde::Deserialize;
 use service::config::check::Validator;
+pub use service::config::choices::Tier;
 use service::config::values::Text;
 use service::setting_enum;
 use wire::SiteId;
@@ -19,21 +20,6 @@ pub struct StandbySettings {
     /// The drills that the hub may run here.
     pub drills: Drills,
     pub stream: StandbyStream,
-}
-
-setting_enum! {
-    /// `standby.tier`: how much a standby prepares in advance.
-    Tier {
-        /// Probes the cameras continuously, and connects to them at the first sign of a failure.
-        #[default]
-        "warm" => Warm,
-        /// Connects to the cameras only when needed.
-        "cold" => Cold,
-        /// Records the cameras all the time, in parallel with the site.
-        "hot" => Hot,
-        /// No standby. The hub doesn't get the cameras' addresses and passwords.
-        "none" => None,
-    }
 }
 
 setting_enum! {

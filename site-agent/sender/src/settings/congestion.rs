@@ -1,37 +1,9 @@
 //! The setting for the congestion controller.
 
-use service::config::check::{EnumSetting, Validator};
+use service::config::check::Validator;
+use service::config::choices::Controller;
 use service::config::values::{Number, Text};
 use wire::transport::{CongestionAlgorithm, TransportSettings};
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Controller {
-    /// Our own, see [`wire::congestion`].
-    Holdfast,
-    /// CUBIC as implemented by quinn.
-    Cubic,
-}
-
-impl Default for Controller {
-    /// The transport's default.
-    fn default() -> Self {
-        match TransportSettings::default().congestion {
-            CongestionAlgorithm::Holdfast { .. } => Self::Holdfast,
-            CongestionAlgorithm::Cubic => Self::Cubic,
-        }
-    }
-}
-
-impl EnumSetting for Controller {
-    const NAMES: &'static [(&'static str, Self)] = &[("holdfast", Self::Holdfast), ("cubic", Self::Cubic)];
-}
-
-impl Controller {
-    /// The value in a configuration file.
-    pub fn name(self) -> &'static str {
-        Self::NAMES.iter().find(|(_, value)| *value == self).map_or("", |(word, _)| word)
-    }
-}
 
 /// Validates the name of a controller, and the link's contracted rate if given, which isn't exceeded then.
 pub fn check(

@@ -10,6 +10,7 @@
 //! variable) and the key, and says what to do. Passwords are never printed.
 
 pub mod check;
+pub mod choices;
 pub mod http;
 pub mod identity;
 pub mod keys;

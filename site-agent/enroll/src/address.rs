@@ -1,12 +1,16 @@
+//! The address of a hub node.
+
 use std::fmt;
 use std::net::Ipv6Addr;
 use std::str::FromStr;
 
 use anyhow::bail;
-use enroll::authority::check_https_name;
 use wire::discover::HubAddress;
 
-use crate::config::defaults::HUB_PORT;
+use crate::authority::check_https_name;
+
+/// The port that hubs listen on and sites connect to.
+pub const HUB_PORT: u16 = 7443;
 
 /// Where sites and other nodes reach a hub node: `HOST` or `HOST:PORT`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,16 +1,17 @@
-//! The command line. It is in the library, so that manual pages can be made from it.
+//! The command line of `dc-hub`.
 
 use std::path::PathBuf;
 
-use archive::verify_command::VerifyArgs;
 use clap::{Parser, Subcommand};
+use enroll::address::NodeAddress;
 use enroll::client::JoinLine;
 use service::startup::DaemonUserArgs;
 
-use crate::joining::NodeAddress;
+use crate::verify::VerifyArgs;
 
 #[derive(Parser)]
-#[command(version, about)]
+#[command(name = "dc-hub", version)]
+#[command(about = "The Holdfast hub: receives, stores and serves the video that sites record.")]
 pub struct Arguments {
     #[command(subcommand)]
     pub command: Command,

@@ -1,19 +1,17 @@
-//! The command line.
+//! The command line of `holdfast-gateway`.
 
 use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
+use enroll::client::JoinLine;
 use wire::gateway::RecorderPublicKey;
-
-use crate::config::DEFAULT_FILE;
-use crate::join::JoinArgs;
 
 /// Camera gateway: lets the hub's standby recorder connect to this site's cameras, and to nothing else.
 #[derive(Parser)]
 #[command(name = "holdfast-gateway", version)]
 pub struct Arguments {
     /// The configuration file.
-    #[arg(long, global = true, default_value = DEFAULT_FILE)]
+    #[arg(long, global = true, default_value = "/etc/holdfast/gateway.toml")]
     pub config: PathBuf,
     #[command(subcommand)]
     pub command: Command,
@@ -44,4 +42,19 @@ pub enum Command {
     },
     /// Clear the saved list of hub nodes and revocations. Stop the gateway first.
     ForgetNodes,
+}
+
+#[derive(clap::Args)]
+pub struct JoinArgs {
+    #[command(flatten)]
+    pub join_line: JoinLine,
+    /// Public key of the recorder to trust; run `site-agent gateway-key` on the recorder to get it.
+    #[arg(long, value_name = "KEY")]
+    pub recorder_key: RecorderPublicKey,
+    /// Name of the uplink that this machine uses to reach the hub, such as lte [default: wan]
+    #[arg(long, value_name = "NAME")]
+    pub line: Option<String>,
+    /// Folder for the gateway's state; it must survive a reboot [default: /var/lib/holdfast-gateway]
+    #[arg(long, value_name = "DIR")]
+    pub state_dir: Option<PathBuf>,
 }

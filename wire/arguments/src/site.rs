@@ -1,14 +1,16 @@
-//! The command line. It is in the library, so that manual pages can be made from it.
+//! The command line of `site-agent`.
 
 use std::path::PathBuf;
 
-use archive::verify_command::VerifyArgs;
 use clap::{Parser, Subcommand};
 use enroll::client::JoinLine;
 use service::startup::DaemonUserArgs;
 
+use crate::verify::VerifyArgs;
+
 #[derive(Parser)]
-#[command(version, about)]
+#[command(name = "site-agent", version)]
+#[command(about = "Records a site's cameras, stores the video, and replicates it to the hub.")]
 pub struct Arguments {
     #[command(subcommand)]
     pub command: Command,
