@@ -4,6 +4,7 @@
 //!
 //! Start at [`proto`] for the messages, [`session`] for their order, [`chain`] for what is hashed.
 
+pub mod backoff;
 pub mod camera_tls;
 pub mod chain;
 pub mod clock;
@@ -23,6 +24,7 @@ pub mod seal;
 pub mod session;
 pub mod text;
 pub mod time;
+pub mod token_bucket;
 pub mod transport;
 
 /// The protobuf messages, generated from `proto/holdfast.proto`, where they are documented.

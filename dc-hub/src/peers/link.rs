@@ -8,15 +8,15 @@ use control_log::PeerError;
 use decide::NodeId;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
+use wire::backoff::Backoff;
 use wire::transport::{Identity, Protocol, TransportSettings, explain};
 
 use super::outbox::Outbox;
 use super::{PeerAddress, framing};
 
-/// Initial wait between two connection attempts. It doubles every time.
-const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
 /// The longest wait between two connection attempts.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
+const RETRY: Backoff = Backoff::new(Duration::from_millis(100), RETRY_DELAY_MAX);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Messages are sent before requests.
 const CASTS_PRIORITY: i32 = 10;
@@ -89,7 +89,7 @@ struct Dialler {
 
 impl Dialler {
     async fn run(self) {
-        let mut wait = RETRY_DELAY_MIN;
+        let mut retry = RETRY;
         loop {
             match self.dial().await {
                 Ok(connection) => {
@@ -99,7 +99,7 @@ impl Dialler {
                     let _ = self.state.send_replace(Err(why));
                     // A connection that is rejected at once counts as failed.
                     if wire::clock::now().saturating_duration_since(since) > RETRY_DELAY_MAX {
-                        wait = RETRY_DELAY_MIN;
+                        retry = RETRY;
                     }
                 }
                 Err(why) => {
@@ -109,8 +109,7 @@ impl Dialler {
                     }
                 }
             }
-            tokio::time::sleep(wait).await;
-            wait = (wait * 2).min(RETRY_DELAY_MAX);
+            tokio::time::sleep(retry.advance()).await;
         }
     }
 

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use decide::BootInstant;
+use wire::backoff::Backoff;
 
 /// Longer than a burst of keyframes.
 const REDUCE_AFTER: Duration = Duration::from_secs(3);
@@ -13,8 +14,7 @@ const REDUCE_AFTER: Duration = Duration::from_secs(3);
 const DRAIN_TIME: Duration = Duration::from_secs(5);
 /// An uplink that has room for less than this still counts as full.
 const PAUSE_MAX: Duration = Duration::from_millis(1_250);
-const RESTORE_AFTER_MIN: Duration = Duration::from_secs(120);
-const RESTORE_AFTER_MAX: Duration = Duration::from_secs(3600);
+const RESTORE: Backoff = Backoff::new(Duration::from_secs(120), Duration::from_secs(3600));
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum UplinkAdjustment {
@@ -52,8 +52,7 @@ impl UplinkGovernor {
 
     fn restoration(&self, now: BootInstant) -> Option<UplinkAdjustment> {
         let calm_since = self.last_adjustment?.1.max(self.full?.1);
-        let wait = RESTORE_AFTER_MIN.saturating_mul(2u32.saturating_pow(self.failed_restores));
-        (now.since(calm_since) >= wait.min(RESTORE_AFTER_MAX)).then_some(UplinkAdjustment::Restore)
+        (now.since(calm_since) >= RESTORE.after(self.failed_restores)).then_some(UplinkAdjustment::Restore)
     }
 }
 

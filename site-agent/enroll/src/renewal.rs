@@ -11,6 +11,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use service::config::IdentityFiles;
 use service::private_file;
 use service::workers::Worker;
+use wire::backoff::Backoff;
 use wire::dial::ATTEMPT_TIMEOUT;
 use wire::text::format_error_chain;
 use wire::transport::{self, Egress, HubDialer, Identity, Protocol, QuicHandle, TransportSettings};
@@ -20,9 +21,8 @@ use crate::install::https_certificate_path;
 use crate::messages::{Certificates, MESSAGE_BYTES_MAX, RenewalResponse};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(6 * 3600);
-const RETRY_MIN: Duration = Duration::from_secs(1);
-/// A site with an expired certificate is back this long after its network, at the latest.
-const RETRY_MAX: Duration = Duration::from_secs(60);
+/// A site with an expired certificate is back a minute after its network, at the latest.
+const RETRY: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(60));
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Renews at the start, at regular intervals and when the certificate is reloaded.
@@ -34,7 +34,7 @@ pub async fn keep_renewed<Answer: Future<Output = Result<Option<Certificates>>>>
     ask: impl Fn(MachineCertificate) -> Answer,
     worker: &Worker,
 ) -> Infallible {
-    let (mut retry, mut logged) = (RETRY_MIN, String::new());
+    let (mut retry, mut logged) = (RETRY, String::new());
     loop {
         let files = files();
         let mut is_due = true;
@@ -52,7 +52,7 @@ pub async fn keep_renewed<Answer: Future<Output = Result<Option<Certificates>>>>
         };
         let pause = match renewed.await {
             Ok(()) => {
-                (retry, logged) = (RETRY_MIN, String::new());
+                (retry, logged) = (RETRY, String::new());
                 CHECK_INTERVAL
             }
             Err(error) => {
@@ -62,8 +62,7 @@ pub async fn keep_renewed<Answer: Future<Output = Result<Option<Certificates>>>>
                     worker.record_error(&why);
                     logged = why;
                 }
-                retry = (retry * 2).min(RETRY_MAX);
-                retry
+                retry.advance()
             }
         };
         let _ = tokio::time::timeout(pause, identity.replaced()).await; // either is a reason to ask again

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use wire::clock;
 use wire::gateway::STREAMS_MAX;
+use wire::token_bucket::TokenBucket;
 
 use crate::refusal::{Refusal, RefusalCode};
 
@@ -19,23 +20,16 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 /// Allows a burst of events, and then one in each interval.
 pub(crate) struct RateLimit {
     interval: Duration,
-    burst: u32,
-    recovered_at: Mutex<Instant>,
+    bucket: Mutex<TokenBucket>,
 }
 
 impl RateLimit {
     fn new(burst: u32, interval: Duration) -> Self {
-        Self { interval, burst, recovered_at: Mutex::new(clock::now()) }
+        Self { interval, bucket: Mutex::new(TokenBucket::full(clock::now(), burst, interval)) }
     }
 
     pub(crate) fn try_acquire(&self) -> bool {
-        let (now, mut recovered_at) = (clock::now(), lock(&self.recovered_at));
-        let next = now.max(*recovered_at) + self.interval;
-        let is_allowed = next <= now + self.interval * self.burst;
-        if is_allowed {
-            *recovered_at = next;
-        }
-        is_allowed
+        lock(&self.bucket).try_take(clock::now())
     }
 
     pub(crate) async fn acquire(&self) {

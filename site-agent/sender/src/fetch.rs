@@ -13,7 +13,7 @@ use wire::proto::{Chunk, Fetch, Fetched, FetchedCode};
 use wire::{SegmentNumber, frame};
 
 use super::context::priority;
-use super::limits::TokenBucket;
+use super::limits::ByteLimit;
 
 /// A hub that takes longer may be busy, or too old for this request.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -41,7 +41,7 @@ pub(crate) enum FetchReason {
 
 /// Limits the receive rate. QUIC flow control then slows down the hub.
 pub(crate) struct RateLimiter {
-    bucket: TokenBucket,
+    bucket: ByteLimit,
     /// Bytes per second; unlimited if `None`.
     rate: Option<f64>,
 }
@@ -49,7 +49,7 @@ pub(crate) struct RateLimiter {
 impl RateLimiter {
     /// `bits` per second.
     pub(crate) fn new(bits: Option<f64>) -> Self {
-        Self { bucket: TokenBucket::new(wire::clock::now()), rate: bits.map(|bits| bits / 8.0) }
+        Self { bucket: ByteLimit::new(wire::clock::now()), rate: bits.map(|bits| bits / 8.0) }
     }
 
     async fn wait(&mut self, bytes: usize) {

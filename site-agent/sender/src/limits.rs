@@ -1,11 +1,12 @@
 //! Rate limits of traffic classes. Pure.
 //!
-//! [`rate_limit`] evaluates the configured limits, a [`TokenBucket`] enforces a rate, and [`LinkCapacity`] is the basis of
+//! [`rate_limit`] evaluates the configured limits, a [`ByteLimit`] enforces a rate, and [`LinkCapacity`] is the basis of
 //! limits in percent.
 
 use std::time::{Duration, Instant};
 
 use jiff::civil::Time;
+use wire::token_bucket::TokenBucket;
 use wire::transport::TransportSettings;
 
 use crate::replication::is_in_daily_window;
@@ -36,18 +37,13 @@ pub(crate) fn rate_limit(
     }
 }
 
-/// A token bucket that may be overdrawn: if it isn't empty, any amount may be taken, and the next caller waits until the
-/// debt is paid. So chunks of any size are possible, and the average rate is exact.
+/// Enforces a limit that may change at any time, on chunks of any size.
 #[derive(Debug)]
-pub(crate) struct TokenBucket {
-    bytes: f64,
-    at: Instant,
-}
+pub(crate) struct ByteLimit(TokenBucket);
 
-impl TokenBucket {
-    /// Creates an empty bucket.
+impl ByteLimit {
     pub(crate) fn new(now: Instant) -> Self {
-        Self { bytes: 0.0, at: now }
+        Self(TokenBucket::empty(now))
     }
 
     /// Takes `bytes` tokens, or returns how long to wait before trying again. `rate` is in bytes per second.
@@ -56,15 +52,8 @@ impl TokenBucket {
             *self = Self::new(now);
             return Ok(());
         };
-        let since = now.saturating_duration_since(self.at).as_secs_f64();
-        self.at = self.at.max(now);
-        self.bytes = (self.bytes + rate * since).min(rate * BURST_MAX.as_secs_f64());
-        if self.bytes < 0.0 || rate <= 0.0 {
-            let wait = -self.bytes / rate.max(1.0);
-            return Err(Duration::from_secs_f64(wait).clamp(Duration::from_millis(1), WAIT_MAX));
-        }
-        self.bytes -= bytes as f64;
-        Ok(())
+        self.0.set_rate(rate, rate * BURST_MAX.as_secs_f64());
+        self.0.overdraw(now, bytes as f64).map_err(|wait| wait.clamp(Duration::from_millis(1), WAIT_MAX))
     }
 
     /// Like [`Self::take`], but only while the bucket is half full. So whoever waits in `take` comes first.
@@ -75,7 +64,7 @@ impl TokenBucket {
         bytes: usize,
     ) -> Result<(), Duration> {
         self.take(now, rate, 0)?;
-        if rate.is_some_and(|rate| self.bytes < rate * BURST_MAX.as_secs_f64() / 2.0) {
+        if rate.is_some_and(|rate| self.0.refill(now) < rate * BURST_MAX.as_secs_f64() / 2.0) {
             return Err(BURST_MAX / 8);
         }
         self.take(now, rate, bytes)
@@ -152,7 +141,7 @@ mod tests {
     fn passed(rate: impl Fn(f64) -> Option<f64>, seconds: f64, piece: usize) -> f64 {
         let began = wire::clock::now();
         let (mut now, mut bytes) = (0.0, 0.0);
-        let mut bucket = TokenBucket::new(began);
+        let mut bucket = ByteLimit::new(began);
         while now < seconds && bytes < 1e9 {
             match bucket.take(began + Duration::from_secs_f64(now), rate(now), piece) {
                 Ok(()) => bytes += piece as f64,
@@ -173,7 +162,7 @@ mod tests {
     #[test]
     fn idle_time_earns_no_credit_and_a_zero_limit_stops_sending() {
         let began = wire::clock::now();
-        let mut bucket = TokenBucket::new(began);
+        let mut bucket = ByteLimit::new(began);
         let later = began + Duration::from_secs(3600);
         let burst = (0..1000).filter(|_| bucket.take(later, Some(250_000.0), 1000).is_ok()).count();
         assert_eq!(burst, 63, "a quarter of a second's worth, and one overdraft");
@@ -199,7 +188,7 @@ mod tests {
     fn previews_get_only_what_the_recording_leaves_of_a_limit() {
         for (recorded_per_s, spare_per_s) in [(30_000, 70_000), (100_000, 0)] {
             let (start, rate) = (wire::clock::now(), Some(100_000.0));
-            let (mut bucket, mut recorded, mut spare) = (TokenBucket::new(start), 0_u64, 0_u64);
+            let (mut bucket, mut recorded, mut spare) = (ByteLimit::new(start), 0_u64, 0_u64);
             for ms in 0..100_000 {
                 let now = start + Duration::from_millis(ms);
                 if bucket.take_spare(now, rate, 1000).is_ok() {

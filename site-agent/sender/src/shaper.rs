@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use wire::congestion::{self, PathMetrics};
 
-use super::limits::{LinkCapacity, TokenBucket, rate_limit};
+use super::limits::{ByteLimit, LinkCapacity, rate_limit};
 use super::link_metrics::LinkMetrics;
 use crate::replication::ReplicationRulesWatch;
 use crate::settings::TrafficClass;
@@ -26,16 +26,16 @@ pub(crate) struct TrafficShaper {
 }
 
 struct State {
-    live: TokenBucket,
-    backlog: TokenBucket,
-    fetch: TokenBucket,
+    live: ByteLimit,
+    backlog: ByteLimit,
+    fetch: ByteLimit,
     capacity: LinkCapacity,
 }
 
 impl TrafficShaper {
     pub(crate) fn new(connection: quinn::Connection, replication: Arc<ReplicationRulesWatch>) -> Self {
         let now = wire::clock::now();
-        let [live, backlog, fetch] = [0; 3].map(|_| TokenBucket::new(now));
+        let [live, backlog, fetch] = [0; 3].map(|_| ByteLimit::new(now));
         let state = State { live, backlog, fetch, capacity: LinkCapacity::default() };
         let metrics = congestion::metrics(&connection);
         Self { connection, metrics, replication, state: Mutex::new(state) }

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use wire::token_bucket::TokenBucket;
+
 /// Records that may be added at once: more than a wall of all cameras, or an hour of searching, needs.
 const BURST: u32 = 2000;
 /// After that, one record in this time. At this rate it takes months to fill the log.
@@ -15,20 +17,16 @@ pub(crate) enum Activity {
     Changing,
 }
 
-/// When each quota will be full again. Full ones aren't listed.
+/// Full quotas aren't listed.
 #[derive(Default)]
-pub(crate) struct AuditQuotas(BTreeMap<(String, Activity), Instant>);
+pub(crate) struct AuditQuotas(BTreeMap<(String, Activity), TokenBucket>);
 
 impl AuditQuotas {
     /// Counts one record, unless the quota is used up.
     pub(crate) fn try_take(&mut self, who: &str, activity: Activity, now: Instant) -> bool {
-        self.0.retain(|_, full| *full > now);
-        let full = self.0.entry((who.to_owned(), activity)).or_insert(now);
-        let has_room = *full + INTERVAL <= now + INTERVAL * BURST;
-        if has_room {
-            *full += INTERVAL;
-        }
-        has_room
+        self.0.retain(|_, quota| !quota.is_full(now));
+        let quota = self.0.entry((who.to_owned(), activity));
+        quota.or_insert_with(|| TokenBucket::full(now, BURST, INTERVAL)).try_take(now)
     }
 }
 

@@ -14,6 +14,8 @@
 
 use std::time::{Duration, Instant};
 
+use crate::backoff::Backoff;
+
 /// The longest wait before the first attempt: all sites notice the hub's failure at the same time.
 const FIRST_PAUSE_MAX: Duration = Duration::from_millis(250);
 /// The shortest interval between two attempts, before jitter.
@@ -63,8 +65,8 @@ impl ReconnectBackoff {
             return FIRST_PAUSE_MAX.mul_f64(draw);
         }
         let outage = now.saturating_duration_since(self.since) / OUTAGE_DIVISOR;
-        let doubled = PAUSE_MIN * 2u32.pow(self.refusals.saturating_sub(1).min(3));
-        outage.max(doubled).clamp(PAUSE_MIN, PAUSE_MAX).mul_f64(0.5 + draw / 2.0)
+        let doubled = Backoff::new(PAUSE_MIN, PAUSE_MAX).after(self.refusals.saturating_sub(1));
+        outage.clamp(doubled, PAUSE_MAX).mul_f64(0.5 + draw / 2.0)
     }
 }
 

@@ -3,9 +3,11 @@
 use std::io;
 use std::time::Duration;
 
-/// The number of attempts, and the first wait, which doubles each time: 3 s in total.
-const ATTEMPTS: u32 = 6;
-const FIRST_WAIT: Duration = Duration::from_millis(100);
+use wire::backoff::Backoff;
+
+/// The waits before these retries take 3 s in total.
+const RETRIES: u32 = 5;
+const WAIT: Backoff = Backoff::new(Duration::from_millis(100), Duration::MAX);
 
 /// Could the same call succeed later?
 pub fn is_transient(error: &io::Error) -> bool {
@@ -15,13 +17,11 @@ pub fn is_transient(error: &io::Error) -> bool {
 
 /// Repeats the call, with pauses, while it fails with a temporary error.
 pub fn retry_transient<T>(mut call: impl FnMut() -> io::Result<T>) -> io::Result<T> {
-    let mut wait = FIRST_WAIT;
-    for _ in 1..ATTEMPTS {
+    for failures in 0..RETRIES {
         match call() {
-            Err(error) if is_transient(&error) => std::thread::sleep(wait),
+            Err(error) if is_transient(&error) => std::thread::sleep(WAIT.after(failures)),
             done => return done,
         }
-        wait *= 2;
     }
     call()
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+use wire::backoff::Backoff;
 
 /// How soon to retry after a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,36 +26,30 @@ pub(super) enum RetryDelay {
 /// Delays are reset after a session that delivered frames for this long.
 pub(super) const HEALTHY_AFTER: Duration = Duration::from_secs(30);
 
-const SHORT: (Duration, Duration) = (Duration::from_millis(250), Duration::from_secs(30));
-const AFTER_REFUSAL: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(300));
+const SHORT: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(30));
+const AFTER_REFUSAL: Backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
 const LONG: Duration = Duration::from_secs(60);
 
-pub(super) struct Backoff {
+pub(super) struct CameraBackoff {
     rng: StdRng,
-    short: Duration,
-    after_refusal: Duration,
+    short: Backoff,
+    after_refusal: Backoff,
 }
 
-impl Backoff {
+impl CameraBackoff {
     pub(super) fn new(seed: u64) -> Self {
-        Self { rng: StdRng::seed_from_u64(seed), short: SHORT.0, after_refusal: AFTER_REFUSAL.0 }
+        Self { rng: StdRng::seed_from_u64(seed), short: SHORT, after_refusal: AFTER_REFUSAL }
     }
 
     /// The delay before the next attempt, after a session that delivered frames for `healthy_for` (zero if it never started).
     pub(super) fn wait(&mut self, delay: RetryDelay, healthy_for: Duration) -> Duration {
         if healthy_for >= HEALTHY_AFTER {
-            (self.short, self.after_refusal) = (SHORT.0, AFTER_REFUSAL.0);
+            (self.short, self.after_refusal) = (SHORT, AFTER_REFUSAL);
         }
         match delay {
-            RetryDelay::Short => {
-                let wait = self.short;
-                self.short = (wait * 2).min(SHORT.1);
-                wait.mul_f64(self.rng.random_range(0.5..1.5))
-            }
+            RetryDelay::Short => self.short.advance().mul_f64(self.rng.random_range(0.5..1.5)),
             RetryDelay::AfterRefusal | RetryDelay::NoSession => {
-                let wait = self.after_refusal;
-                self.after_refusal = (wait * 2).min(AFTER_REFUSAL.1);
-                wait.mul_f64(self.rng.random_range(1.0..1.5))
+                self.after_refusal.advance().mul_f64(self.rng.random_range(1.0..1.5))
             }
             RetryDelay::Long => LONG.mul_f64(self.rng.random_range(0.5..1.5)),
         }
@@ -65,7 +60,7 @@ impl Backoff {
 mod tests {
     use super::*;
 
-    fn waits(backoff: &mut Backoff, delay: RetryDelay, count: usize) -> Vec<f64> {
+    fn waits(backoff: &mut CameraBackoff, delay: RetryDelay, count: usize) -> Vec<f64> {
         (0..count).map(|_| backoff.wait(delay, Duration::ZERO).as_secs_f64()).collect()
     }
 
@@ -83,7 +78,7 @@ mod tests {
     fn a_camera_that_is_down_is_tried_soon_then_every_half_minute() {
         let bases = [0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 16.0, 30.0, 30.0, 30.0];
         for seed in 0..100 {
-            within(&waits(&mut Backoff::new(seed), RetryDelay::Short, 10), &bases, 0.5..1.5);
+            within(&waits(&mut CameraBackoff::new(seed), RetryDelay::Short, 10), &bases, 0.5..1.5);
         }
     }
 
@@ -91,13 +86,13 @@ mod tests {
     fn a_camera_that_refuses_is_never_tried_faster_than_every_ten_seconds() {
         let bases = [10.0, 20.0, 40.0, 80.0, 160.0, 300.0, 300.0];
         for seed in 0..100 {
-            within(&waits(&mut Backoff::new(seed), RetryDelay::AfterRefusal, 7), &bases, 1.0..1.5);
+            within(&waits(&mut CameraBackoff::new(seed), RetryDelay::AfterRefusal, 7), &bases, 1.0..1.5);
         }
     }
 
     #[test]
     fn refusals_are_remembered_across_other_failures() {
-        let mut backoff = Backoff::new(1);
+        let mut backoff = CameraBackoff::new(1);
         within(&waits(&mut backoff, RetryDelay::AfterRefusal, 2), &[10.0, 20.0], 1.0..1.5);
         within(&waits(&mut backoff, RetryDelay::Short, 2), &[0.25, 0.5], 0.5..1.5);
         backoff.wait(RetryDelay::Short, HEALTHY_AFTER - Duration::from_millis(1));
@@ -106,7 +101,7 @@ mod tests {
 
     #[test]
     fn half_a_minute_of_frames_resets_the_backoff() {
-        let mut backoff = Backoff::new(2);
+        let mut backoff = CameraBackoff::new(2);
         waits(&mut backoff, RetryDelay::Short, 9);
         waits(&mut backoff, RetryDelay::AfterRefusal, 9);
         let wait = backoff.wait(RetryDelay::Short, HEALTHY_AFTER).as_secs_f64();
@@ -116,12 +111,12 @@ mod tests {
 
     #[test]
     fn errors_that_need_an_operator_are_retried_once_a_minute() {
-        within(&waits(&mut Backoff::new(3), RetryDelay::Long, 5), &[60.0; 5], 0.5..1.5);
+        within(&waits(&mut CameraBackoff::new(3), RetryDelay::Long, 5), &[60.0; 5], 0.5..1.5);
     }
 
     #[test]
     fn delays_are_determined_by_the_seed() {
-        let ten = |seed| waits(&mut Backoff::new(seed), RetryDelay::Short, 10);
+        let ten = |seed| waits(&mut CameraBackoff::new(seed), RetryDelay::Short, 10);
         assert_eq!(ten(7), ten(7));
         assert_ne!(ten(7), ten(8));
     }

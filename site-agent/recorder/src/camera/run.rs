@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use wire::proto::GapCause;
 
-use super::backoff::{Backoff, HEALTHY_AFTER, RetryDelay};
+use super::backoff::{CameraBackoff, HEALTHY_AFTER, RetryDelay};
 use super::connect::{connect, play};
 use super::failure::{Failure, FailureContext};
 use super::receive::{SessionEnd, receive, send_event};
@@ -63,7 +63,7 @@ async fn keep_connected(
     teardowns: &Teardowns,
     events: &mpsc::Sender<CameraEvent>,
 ) -> Infallible {
-    let mut backoff = Backoff::new(tasks.borrow().seed);
+    let mut backoff = CameraBackoff::new(tasks.borrow().seed);
     let mut reported: Option<(GapCause, String)> = None;
     let mut keyframes = KeyframeRequester::new();
     loop {
@@ -126,7 +126,7 @@ async fn keep_connected(
         };
         let (reconfigured, ()) = tokio::join!(waited, wait_until_closed(teardowns));
         if reconfigured {
-            backoff = Backoff::new(task.seed); // earlier failures were due to the old configuration
+            backoff = CameraBackoff::new(task.seed); // earlier failures were due to the old configuration
         }
     }
 }

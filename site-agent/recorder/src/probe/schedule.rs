@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+use wire::backoff::Backoff;
 use wire::{StreamId, UnixMicros};
 
 use crate::camera::{CameraFailureKind, CameraUnavailable};
@@ -17,8 +18,8 @@ use crate::stream::Stream;
 const RETEST_WORKING_AFTER: Duration = Duration::from_secs(4 * 3600);
 /// Delay after a refusal. [`crate::access::LoginLimiter`] decides whether the test then really logs in.
 const RETRY_REFUSED_AFTER: Duration = Duration::from_secs(15 * 60);
-/// First delay after a failure that may be temporary; doubles up to [`RETRY_REFUSED_AFTER`].
-const RETRY_FAILED_AFTER: Duration = Duration::from_secs(10);
+/// Delay after a failure that may be temporary.
+const RETRY_FAILED: Backoff = Backoff::new(Duration::from_secs(10), RETRY_REFUSED_AFTER);
 
 /// The result of the last test of a camera stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,7 +85,7 @@ impl Schedule {
                 | CameraFailureKind::AddressNotAllowed,
             ) => RETRY_REFUSED_AFTER,
             Err(CameraFailureKind::Down | CameraFailureKind::NoSuchStream | CameraFailureKind::NoSession) => {
-                RETRY_FAILED_AFTER.saturating_mul(1 << known.failures.min(16)).min(RETRY_REFUSED_AFTER)
+                RETRY_FAILED.after(known.failures)
             }
         };
         known.failures = if outcome.is_ok() { 0 } else { known.failures + 1 };

@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 use tokio_util::task::TaskTracker;
 use url::Url;
+use wire::backoff::Backoff;
 
 use super::client::{Client, Request};
 use super::error::RtspError;
@@ -70,8 +71,9 @@ async fn tear_down(mut client: Client, url: Url, insists: bool) {
     if matches!(timeout(FIRST_ATTEMPT, attempt(&mut client, &url)).await, Ok(Ok(()))) || !insists {
         return;
     }
-    let mut limit = FIRST_ATTEMPT;
+    let mut limits = Backoff::new(FIRST_ATTEMPT, ATTEMPT_MAX);
     loop {
+        let limit = limits.advance();
         let next = wire::clock::now() + limit;
         let again = async {
             client.reconnect().await?;
@@ -81,7 +83,6 @@ async fn tear_down(mut client: Client, url: Url, insists: bool) {
             return;
         }
         tokio::time::sleep_until(next.into()).await;
-        limit = (limit * 2).min(ATTEMPT_MAX);
     }
 }
 

@@ -7,6 +7,7 @@ use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use service::workers::{Thread, Worker, Workers};
+use wire::backoff::Backoff;
 use wire::{LedgerId, SiteId};
 
 use super::{Disk, DiskNumber, FIRST};
@@ -14,9 +15,8 @@ use crate::store::{Archive, ArchiveError, ArchiveEvent, Result};
 
 /// How often to check.
 const EVERY: Duration = Duration::from_secs(2);
-/// The wait before a failed disk is tried again, which doubles each time up to the maximum.
-const AGAIN: Duration = Duration::from_secs(4);
-const AGAIN_MAX: Duration = Duration::from_secs(300);
+/// The wait before a failed disk is tried again.
+const AGAIN: Backoff = Backoff::new(Duration::from_secs(4), Duration::from_secs(300));
 /// After this time without failures, the wait starts from the beginning.
 const WELL: Duration = Duration::from_secs(600);
 
@@ -104,9 +104,9 @@ impl DiskChecks {
         }
         let now = wire::clock::now();
         let may = |dir: &PathBuf, trouble: &BTreeMap<PathBuf, RecentFailures>| {
-            trouble
-                .get(dir)
-                .is_none_or(|trouble| now.saturating_duration_since(trouble.at) >= wait(trouble.times))
+            trouble.get(dir).is_none_or(|trouble| {
+                now.saturating_duration_since(trouble.at) >= AGAIN.after(trouble.times.saturating_sub(1))
+            })
         };
         let tried = disks.find_available_disks(&archive.inner.index, |dir| may(dir, &self.trouble))?;
         for disk in tried {
@@ -166,10 +166,6 @@ impl DiskChecks {
     fn tell(&self, back: bool) {
         let _ = self.archive.inner.events.send(ArchiveEvent::DiskChanged { back }); // there may be no receivers
     }
-}
-
-fn wait(times: u32) -> Duration {
-    AGAIN.saturating_mul(1 << times.saturating_sub(1).min(10)).min(AGAIN_MAX)
 }
 
 impl Archive {
