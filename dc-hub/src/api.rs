@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::footage::SiteFigures;
 use api::status::Status;
 use archive::live::LiveSegments;
 use archive::retention;
@@ -15,8 +16,8 @@ use decide::recording::{OutageCause, RecordedBy};
 use decide::{CameraId, control};
 use sender::reconcile::{BacklogCache, BacklogPlanner, LinkConditions, PlannerSide};
 use serve::{
-    ApiSources, CameraInfo, CameraInfoSource, DaemonRole, DaemonRoutes, ListenerInfo, SiteFigures,
-    SiteStatus, StreamInfo, Token,
+    ApiSources, CameraInfo, CameraInfoSource, DaemonRole, DaemonRoutes, ListenerInfo, SiteStatus, StreamInfo,
+    Token,
 };
 use service::metrics::Metrics;
 use service::workers::{Task, Workers};
@@ -98,7 +99,7 @@ pub async fn start(
         archive: vault.archive().clone(),
         live,
         tails,
-        status: Arc::new(move || Ok(Status::Hub(Box::new(status.status()?)))),
+        status: Arc::new(move || Status::Hub(Box::new(status.status()))),
         unhealthy: Arc::new(move || health.unhealthy_reason()),
         metrics: Metrics::new(move |encoder| metrics.encode_metrics(encoder)),
         scrub,
@@ -154,7 +155,7 @@ fn routes(
     };
     let view = view(downlink);
     let backlog: serve::reconcile::BacklogPlanLookup =
-        Arc::new(move |site: &SiteId, before| view.plan_json(site, before));
+        Arc::new(move |site: &SiteId, before| view.report(site, before));
     let fetches = fetch_requests::http::FetchApiState {
         requests: downlink.fetch_requests.clone(),
         sites: sites.clone(),

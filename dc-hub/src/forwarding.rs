@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use api::status::OutgoingTransfer;
 use archive::live::LiveSegments;
 use archive::{Archive, ArchiveEvent, LedgerRecord};
 use control_log::ControlLog;
@@ -16,7 +17,6 @@ use decide::NodeId;
 use sender::hosted::{Forwarder, Route};
 use sender::replication::ReplicationRulesWatch;
 use sender::{RecorderKind, ReplicationSource, UplinkStatus};
-use serde_json::{Value, json};
 use service::metrics::Encoder;
 use service::workers::{Task, Workers};
 use tokio::sync::broadcast::error::RecvError;
@@ -98,15 +98,20 @@ impl FootageForwarder {
 
 impl ForwarderStatus {
     /// The receiver and progress by site.
-    pub fn snapshot(&self) -> Value {
+    pub fn snapshot(&self) -> BTreeMap<String, OutgoingTransfer> {
         let shown = self.0.shown();
         let describe = |shown: &ForwardingStatus| {
             let now = shown.status.snapshot();
-            json!({
-                "to": shown.to, "connected": now.connected, "since_us": now.since_us, "detail": now.detail,
-                "unacked": now.unacked, "live_parts": now.live_parts, "backlog_parts": now.backlog_parts,
-                "quarantined": now.quarantined,
-            })
+            OutgoingTransfer {
+                to: shown.to.clone(),
+                connected: now.connected,
+                since_us: now.since_us,
+                detail: now.detail,
+                unacked: now.unacked,
+                live_parts: now.live_parts,
+                backlog_parts: now.backlog_parts,
+                quarantined: now.quarantined,
+            }
         };
         shown.iter().map(|(site, shown)| (site.to_string(), describe(shown))).collect()
     }

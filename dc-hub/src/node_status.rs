@@ -4,17 +4,18 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use api::status::{
-    CertificateStatus, ControlLogHealth, HubStatus, IncomingTransfer, QuarantinedLedger, StandbyTransfers,
-    VaultStatus, convert_snapshot,
+    ControlLogHealth, HubStatus, IncomingTransfer, QuarantinedLedger, SiteRemoval, StandbyTransfers,
+    VaultStatus,
 };
 use archive::{LedgerRecord, LedgerSender, retention, scrub};
 use control_log::ControlLog;
 use decide::control::ControlState;
+use sender::replication::delayed_policies;
 use sender::storage::StorageUsage;
 use service::certificates;
 use service::metrics::Encoder;
 use service::workers::Workers;
-use wire::{ReplicationMode, SiteId};
+use wire::SiteId;
 
 use crate::cameras::StoredFootageCache;
 use crate::certificates::Certificates;
@@ -49,15 +50,18 @@ pub(crate) struct NodeStatus {
 }
 
 impl NodeStatus {
-    pub(crate) fn status(&self) -> serde_json::Result<HubStatus> {
-        let Downlink { intake, hosts, node, .. } = &self.downlink;
+    pub(crate) fn status(&self) -> HubStatus {
+        let Downlink { intake, hosts, node, policies, .. } = &self.downlink;
         let state = self.quorum.log().state();
         let sites = removed::in_service(&self.downlink.sites, &state);
         let (snapshot, protections) = (self.quorum.cameras().latest(), self.quorum.standby_cameras());
         let view = self.quorum.recording_view(&snapshot, &state);
         let in_service = state.sites().iter().filter(|(_, site)| site.removed.is_none());
-        let removed =
-            state.sites().iter().filter_map(|(name, site)| Some((name.to_string(), site.removed.as_ref()?)));
+        let removed = state.sites().iter().filter_map(|(name, site)| {
+            let removal = site.removed.as_ref()?;
+            let (by, reason) = (removal.by.to_string(), removal.reason.clone());
+            Some((name.to_string(), SiteRemoval { at: removal.at, by, reason }))
+        });
         let removed: BTreeMap<_, _> = removed.collect();
         let protections = protections.iter().filter(|(camera, _)| !removed.contains_key(camera.site()));
         let unprotected = intake
@@ -73,7 +77,7 @@ impl NodeStatus {
             quorum: self.quorum.describe_voters(),
             problems: Vec::new(),
             omitted: None,
-            vault: Some(self.vault(&state)?),
+            vault: Some(self.vault(&state)),
             holds: Some(holds::counts(&state)),
             control_log: ControlLogHealth {
                 trouble: trouble(self.quorum.log(), &*intake.site_authority),
@@ -83,7 +87,10 @@ impl NodeStatus {
             recording: in_service
                 .map(|(name, _)| (name.to_string(), view.site(name, sites.get(name))))
                 .collect(),
-            replicate: sites.keys().map(|site| (site.to_string(), self.policies(site))).collect(),
+            replicate: sites
+                .keys()
+                .map(|site| (site.to_string(), delayed_policies(&policies.of(site))))
+                .collect(),
             sites: sites.into_iter().map(|(name, site)| (name.into(), site.into())).collect(),
             standby_cameras: protections
                 .map(|(camera, known)| (camera.to_string(), known.report()))
@@ -93,34 +100,15 @@ impl NodeStatus {
                 .filter(|(site, _)| !removed.contains_key(site) && !gateways.contains_key(site))
                 .collect(),
             gateways,
-            standbys: StandbyTransfers {
-                bring: convert_snapshot(self.forwarder.snapshot())?,
-                brought: forwarding(hosts),
-            },
-            certificates: self.certificates(),
-            removed: convert_snapshot(&removed)?,
+            standbys: StandbyTransfers { bring: self.forwarder.snapshot(), brought: forwarding(hosts) },
+            certificates: certificates::statuses(&self.certificates.all(), wire::clock::wall()),
+            removed,
             only_footage: self.only_footage(&state),
-            workers: convert_snapshot(self.workers.list())?,
+            workers: self.workers.list(),
             nodes_over_tcp: self.sessions.peers.callers_over_tcp(),
         };
         self.sessions.mark_stranded(&state, &mut status.sites);
-        Ok(status)
-    }
-
-    fn policies(&self, site: &SiteId) -> BTreeMap<String, String> {
-        let policies = self.downlink.policies.of(site);
-        let delayed = policies.iter().filter(|(_, policy)| policy.replicate != ReplicationMode::Live);
-        delayed.map(|(stream, policy)| (stream.to_string(), policy.replicate.name().to_owned())).collect()
-    }
-
-    fn certificates(&self) -> Vec<CertificateStatus> {
-        let now = wire::clock::wall();
-        let status = |certificate: &certificates::Certificate| CertificateStatus {
-            holder: certificate.to_string(),
-            expires_us: certificate.expires,
-            warning: certificate.warning(now),
-        };
-        self.certificates.all().iter().map(status).collect()
+        status
     }
 
     fn only_footage(&self, state: &ControlState) -> Vec<String> {
@@ -131,13 +119,13 @@ impl NodeStatus {
         BTreeSet::from_iter(sites).into_iter().collect()
     }
 
-    fn vault(&self, state: &ControlState) -> serde_json::Result<VaultStatus> {
+    fn vault(&self, state: &ControlState) -> VaultStatus {
         let vault = &self.downlink.vault;
-        let mut archive = serve::archive_status(vault.archive(), &self.retention, &self.scrub)?;
+        let mut archive = serve::archive_status(vault.archive(), &self.retention, &self.scrub);
         archive.stopped = vault.poisoned().map(str::to_owned);
         let kept_bytes = archive.retention.kept_bytes.unwrap_or(0);
         let usage = StorageUsage::measure(vault.archive(), &(self.rules)(), kept_bytes, wire::clock::wall());
-        archive.storage = convert_snapshot(usage.map(|usage| usage.days_until_full()))?;
+        archive.storage = usage.map(|usage| usage.days_until_full());
         // Damaged footage of removed sites can't be repaired, since nobody would send it again.
         let of_removed = vault.archive().map_ledgers(|_, record| {
             (!record.damaged_ranges.is_empty() && is_removed(state, &record.site))
@@ -146,14 +134,14 @@ impl NodeStatus {
         archive.scrub.wanted = archive.scrub.wanted.saturating_sub(of_removed.into_iter().sum());
         let over_quota = vault.over_quota().into_iter().map(|(site, why)| (site.to_string(), why));
         let (id, generation) = vault.archive().identity();
-        Ok(VaultStatus {
+        VaultStatus {
             id: id.to_string(),
             generation,
             archive,
             open_segments: vault.journal().open_segments(),
             quarantined: self.quarantined(state),
             over_quota: over_quota.filter(|(site, _)| !is_removed(state, site)).collect(),
-        })
+        }
     }
 
     /// Ledgers from which nothing more is accepted.
@@ -178,7 +166,7 @@ impl NodeStatus {
         let state = self.quorum.log().state();
         let in_service = removed::in_service(sites, &state);
         vault.encode_metrics(|site| in_service.contains_key(site), metrics);
-        self.retention.snapshot().encode_metrics(metrics);
+        self.retention.encode_metrics(metrics);
         intake.encode_metrics(metrics);
         self.downlink.gateways.encode_metrics(&state, metrics);
         crate::sites::metrics::encode(&in_service, metrics);

@@ -7,13 +7,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use api::Outcome;
+use api::footage::SiteScrub;
+use api::status::ScrubTotals;
 use archive::Archive;
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use serde::Serialize;
 use serve::{ApiError, Audited, DryRun, ErrorKind};
 use tokio::sync::{mpsc, oneshot};
-use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::{SiteId, proto};
@@ -108,26 +108,6 @@ pub fn routes() -> OpenApiRouter<ScrubApiState> {
     OpenApiRouter::default().routes(routes!(get_site_scrub, start_site_scrub))
 }
 
-/// What a site has found when re-reading its archive.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct SiteScrub {
-    #[schema(value_type = String)]
-    site: SiteId,
-    read_segments: u64,
-    read_bytes: u64,
-    bad: u64,
-    missing: u64,
-    failing: u64,
-    repaired: u64,
-    given_up: u64,
-    /// Damaged segments that it still wants from the hub.
-    wanted: u64,
-    /// Whether a pass was asked for and hasn't ended.
-    asked: bool,
-    pass_segments: u64,
-    pass_bytes: u64,
-}
-
 /// What re-reading the site's own archive has found
 #[utoipa::path(get, path = "/sites/{site}/scrub", tag = "sites", responses((status = 200, body = SiteScrub)))]
 async fn get_site_scrub(
@@ -162,10 +142,13 @@ impl ScrubApiState {
             let detail = format!("no site `{site}` ever connected to this hub node, or has footage here");
             return Err(ApiError::new(ErrorKind::UnknownSite, detail));
         }
-        match self.scrubs.ask(&site, begin).await {
-            Ok(report) => Ok(Json(SiteScrub::new(site, &report))),
-            Err(silent) => Err(self.refusal(&site, silent)),
-        }
+        let report = self.scrubs.ask(&site, begin).await.map_err(|silent| self.refusal(&site, silent))?;
+        let proto::ScrubReport {
+            read_segments, read_bytes, bad, missing, failing, repaired, given_up, ..
+        } = report;
+        let totals = ScrubTotals { read_segments, read_bytes, bad, missing, failing, repaired, given_up };
+        let proto::ScrubReport { wanted, asked, pass_segments, pass_bytes, .. } = report;
+        Ok(Json(SiteScrub { site, totals, wanted, asked, pass_segments, pass_bytes }))
     }
 
     fn knows(&self, site: &SiteId) -> bool {
@@ -191,25 +174,6 @@ impl ScrubApiState {
             }
         };
         ApiError::new(kind, detail)
-    }
-}
-
-impl SiteScrub {
-    fn new(site: SiteId, report: &proto::ScrubReport) -> Self {
-        Self {
-            site,
-            read_segments: report.read_segments,
-            read_bytes: report.read_bytes,
-            bad: report.bad,
-            missing: report.missing,
-            failing: report.failing,
-            repaired: report.repaired,
-            given_up: report.given_up,
-            wanted: report.wanted,
-            asked: report.asked,
-            pass_segments: report.pass_segments,
-            pass_bytes: report.pass_bytes,
-        }
     }
 }
 

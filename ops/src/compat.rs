@@ -6,7 +6,9 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use anyhow::Context;
+use api::footage::{Coverage, Gaps};
 use api::status::{SiteLink, Status};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use service::compat::{RELEASE_HEADER, Release};
 use service::config::check::EnumSetting;
@@ -59,7 +61,30 @@ pub(crate) fn status_json(status: &Status, at: &str) -> serde_json::Result<Value
 
 /// The sites in a hub's status. Those of release 2be55a4 have another form, and are left out.
 pub(crate) fn site_links(status: &Value) -> BTreeMap<String, SiteLink> {
-    serde::Deserialize::deserialize(&status["sites"]).unwrap_or_default()
+    Deserialize::deserialize(&status["sites"]).unwrap_or_default()
+}
+
+/// Release 2be55a4 has no pages.
+#[derive(Deserialize)]
+#[serde(untagged)]
+pub(crate) enum List<P, T> {
+    Plain(Vec<T>),
+    Page(P),
+}
+
+/// All that release 2be55a4 lists of a site and that is still read.
+#[derive(Deserialize)]
+pub(crate) struct PlainSite {
+    pub(crate) site: String,
+}
+
+/// Release 1928378e doesn't group gaps.
+pub(crate) fn with_incidents(gaps: Gaps) -> Gaps {
+    if gaps.incidents.is_empty() { gaps.grouped() } else { gaps }
+}
+
+pub(crate) fn coverage_of_error(body: &Value) -> Option<Coverage> {
+    Coverage::deserialize(&body["coverage"]).ok()
 }
 
 /// The message for an error or an unreadable status, if it comes from a daemon that still runs release 2be55a4.

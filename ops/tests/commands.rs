@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 
-use api::status::{HubStatus, Status, convert_snapshot};
+use api::status::{HubStatus, Status};
 use archive::retention::TombstoneDestination;
 use archive::scrub;
 use archive::unfinished::NoUnfinishedSegments;
@@ -80,9 +80,9 @@ impl CameraInfoSource for TwoSites {
         BTreeMap::new()
     }
 
-    fn figures(&self, _: &SiteId) -> serve::SiteFigures {
+    fn figures(&self, _: &SiteId) -> api::footage::SiteFigures {
         let time_zone = Some("Europe/Berlin".to_owned());
-        serve::SiteFigures {
+        api::footage::SiteFigures {
             outlook: api::status::SiteOutlook { time_zone, ..Default::default() },
             ..Default::default()
         }
@@ -124,10 +124,7 @@ impl Hub {
             live: scene.live.clone(),
             tails: Arc::new(NoUnfinishedSegments),
             status: Arc::new(move || {
-                Ok(Status::Hub(Box::new(HubStatus {
-                    workers: convert_snapshot(listed.list())?,
-                    ..status.clone()
-                })))
+                Status::Hub(Box::new(HubStatus { workers: listed.list(), ..status.clone() }))
             }),
             unhealthy: Arc::new(|| None),
             metrics: Default::default(),

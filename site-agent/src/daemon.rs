@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::status::{AgentHolds, AgentStatus, ArchiveStatus, SiteOutlook, Status, convert_snapshot};
+use api::footage::{CameraCounts, SiteFigures, SiteState};
+use api::status::{AgentHolds, AgentStatus, ArchiveStatus, SiteOutlook, Status};
 use archive::holds::SiteHolds;
 use archive::live::LiveSegments;
 use archive::retention;
@@ -17,13 +18,13 @@ use axum::Json;
 use axum::extract::State;
 use recorder::settings::Camera;
 use recorder::virtual_server::{StreamStatus, StreamStatuses, VirtualServer};
+use sender::UplinkStatus;
 use sender::forecast::{ForecastCache, Forecaster};
 use sender::reconcile::{BacklogCache, BacklogPlanner, LinkConditions, PlannerSide, periods};
 use sender::replication::{self, ReplicationRulesWatch};
-use sender::{LinkMetrics, UplinkStatus};
 use serve::{
-    ApiSources, CameraCounts, CameraInfo, CameraInfoSource, DaemonRole, DaemonRoutes, ListenerInfo,
-    SiteFigures, SiteState, SiteStatus, StreamInfo, Token,
+    ApiSources, CameraInfo, CameraInfoSource, DaemonRole, DaemonRoutes, ListenerInfo, SiteStatus, StreamInfo,
+    Token,
 };
 use service::certificates::{self, Certificate};
 use service::metrics::{Encoder, Metrics};
@@ -153,7 +154,7 @@ impl AgentApiSources {
             archive: self.archive.clone(),
             live: self.live.clone(),
             tails: Arc::new(LiveUnfinishedSegments::new(self.live.clone(), site.clone())),
-            status: Arc::new(move || Ok(Status::Site(Box::new(status.status(&losses)?)))),
+            status: Arc::new(move || Status::Site(Box::new(status.status(&losses)))),
             unhealthy: Arc::new(|| None),
             metrics: Metrics::new(move |metrics| {
                 surface.encode_metrics(metrics);
@@ -164,7 +165,7 @@ impl AgentApiSources {
             role: DaemonRole::Site(site),
         };
         let backlog: serve::reconcile::BacklogPlanLookup =
-            Arc::new(move |site: &SiteId, before| view.plan_json(site, before));
+            Arc::new(move |site: &SiteId, before| view.report(site, before));
         let holds = OpenApiRouter::default().routes(routes!(get_hub_holds)).with_state(held);
         let extras = DaemonRoutes {
             operations: serve::reconcile::routes()
@@ -209,10 +210,11 @@ impl AgentApiSources {
         self.identity.iter().flat_map(certificates::daemon_certificates).collect()
     }
 
-    fn status(&self, forecast: &ForecastCache) -> serde_json::Result<AgentStatus> {
+    fn status(&self, forecast: &ForecastCache) -> AgentStatus {
         let (config, now) = (self.config.now(), wire::clock::wall());
-        let storage = convert_snapshot(self.uplink.forecast().and_then(|outlook| outlook.storage))?;
-        Ok(AgentStatus {
+        let storage = self.uplink.forecast().and_then(|outlook| outlook.storage);
+        let streams = self.statuses.snapshot().into_iter();
+        AgentStatus {
             site: config.site.id.to_string(),
             name: config.site.name.clone(),
             software: concat!("holdfast site-agent ", env!("CARGO_PKG_VERSION")).to_owned(),
@@ -220,29 +222,27 @@ impl AgentApiSources {
             problems: Vec::new(),
             archive: ArchiveStatus {
                 storage,
-                ..serve::archive_status(&self.archive, &self.retention, &self.scrub)?
+                ..serve::archive_status(&self.archive, &self.retention, &self.scrub)
             },
-            holds: convert_snapshot(self.held.status_json())?,
+            holds: self.held.status(),
             hub: config.hub.as_ref().map(|hub| hub.address.to_string()),
-            uplink: convert_snapshot(self.uplink.snapshot())?,
-            certificates: convert_snapshot(certificates::to_json(&self.certificates(), now))?,
-            replicate: convert_snapshot(replication::policies_json(&self.replication.rules().policies))?,
-            voters: convert_snapshot(self.heartbeats.as_ref().map(|heartbeats| heartbeats.status()))?,
-            recording: convert_snapshot(recorded::status_json(&config, &self.statuses, now))?,
-            clock: convert_snapshot(self.clock.as_ref().map(|clock| clock.status_json()))?,
-            streams: convert_snapshot(self.statuses.snapshot())?,
-            hosted: convert_snapshot(
-                self.hosted.iter().map(|hosted| hosted.status_json()).collect::<Vec<_>>(),
-            )?,
-            forecast: convert_snapshot(forecast.to_json())?,
-            workers: convert_snapshot(self.workers.list())?,
-        })
+            uplink: self.uplink.snapshot(),
+            certificates: certificates::statuses(&self.certificates(), now),
+            replicate: replication::delayed_policies(&self.replication.rules().policies),
+            voters: self.heartbeats.as_ref().map(|heartbeats| heartbeats.status()),
+            recording: [(config.site.id.to_string(), recorded::status(&config, &self.statuses, now))].into(),
+            clock: self.clock.as_ref().map(|clock| clock.status()),
+            streams: streams.map(|(stream, status)| (stream.to_string(), status.into())).collect(),
+            hosted: self.hosted.iter().map(|hosted| hosted.status()).collect(),
+            forecast: forecast.losses(),
+            workers: self.workers.list(),
+        }
     }
 
     fn encode_metrics(&self, metrics: &mut Encoder) {
         self.uplink.encode_metrics(metrics);
         let kept = self.retention.snapshot();
-        kept.encode_metrics(metrics);
+        self.retention.encode_metrics(metrics);
         metrics
             .counter("holdfast_lost_segments", "Segments deleted before the hub acknowledged them.")
             .value(kept.lost_segments);
@@ -259,21 +259,17 @@ impl AgentApiSources {
 
 /// The holds that the hub has placed here
 #[utoipa::path(get, path = "/holds", tag = "holds", responses((status = 200, body = AgentHolds)))]
-async fn get_hub_holds(State(held): State<Arc<SiteHolds>>) -> Json<serde_json::Value> {
-    Json(held.status_json())
+async fn get_hub_holds(State(held): State<Arc<SiteHolds>>) -> Json<AgentHolds> {
+    Json(held.status())
 }
 
 fn link_of(uplink: &UplinkStatus, rules: &replication::ReplicationRules) -> LinkConditions {
     let state = uplink.snapshot();
-    let line = state.line.or(state.last_line);
+    let rate_bps = uplink.last_rate_bps();
     LinkConditions {
         connected: state.connected,
-        carried: line.as_ref().map(|line| LinkMetrics::payload_rate(line.rate_bps)),
-        periods: periods::forecast_link_schedule(
-            rules,
-            wire::clock::wall(),
-            line.as_ref().map(|line| LinkMetrics::udp_rate(line.rate_bps)),
-        ),
+        carried: rate_bps.map(sender::payload_rate),
+        periods: periods::forecast_link_schedule(rules, wire::clock::wall(), rate_bps.map(sender::udp_rate)),
         to_site: Some(state.restore),
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use api::status::{CameraRecording, RecorderKind, SiteRecording};
 use wire::UnixMicros;
 use wire::proto::RecordingState;
 
@@ -14,38 +14,35 @@ use recorder::virtual_server::{StreamStatus, StreamStatuses};
 const STALLED_AFTER: Duration = Duration::from_secs(5);
 
 /// The status of all cameras, in the same format as at the hub.
-pub(crate) fn status_json(config: &SiteConfig, statuses: &StreamStatuses, now: UnixMicros) -> Value {
+pub(crate) fn status(config: &SiteConfig, statuses: &StreamStatuses, now: UnixMicros) -> SiteRecording {
     let patience = STALLED_AFTER.max(3 * config.archive.fragment);
     let camera = |camera: &Camera| {
         let main = camera.streams.first().map(|stream| &stream.id);
         let status = main.and_then(|main| statuses.get(main)).unwrap_or_default();
-        let mut shown = camera_shown(&camera.id, &status, patience, now);
-        shown["stream"] = json!(main);
-        shown
+        CameraRecording {
+            stream: main.map(ToString::to_string),
+            ..camera_shown(&camera.id, &status, patience, now)
+        }
     };
-    let cameras: Vec<Value> = config.cameras.iter().map(camera).collect();
-    json!({ config.site.id.to_string(): { "authority_at_standby": null, "cameras": cameras } })
+    SiteRecording { cameras: config.cameras.iter().map(camera).collect(), ..SiteRecording::default() }
 }
 
-fn camera_shown(id: &str, status: &StreamStatus, patience: Duration, now: UnixMicros) -> Value {
+fn camera_shown(id: &str, status: &StreamStatus, patience: Duration, now: UnixMicros) -> CameraRecording {
     let cause = cause(status, patience, now);
-    let since = match cause {
-        None => Some(status.since_us),
-        Some(_) => status.last_durable_us.or(Some(status.since_us)),
-    };
-    json!({
-        "id": id,
-        "recorded_now": cause.is_none(),
-        "by": cause.is_none().then_some("site"),
-        "host": null,
-        "since_us": since,
-        "last_recorded_us": status.last_durable_us,
-        "cause": cause.map(|(word, _)| word),
-        "detail": cause.map(|(_, what)| match status.detail.as_str() {
+    CameraRecording {
+        id: id.to_owned(),
+        stream: None,
+        recorded_now: Some(cause.is_none()),
+        by: cause.is_none().then_some(RecorderKind::Site),
+        host: None,
+        since_us: cause.and(status.last_durable_us).unwrap_or(status.since_us),
+        last_recorded_us: status.last_durable_us,
+        cause: cause.map(|(word, _)| word.to_owned()),
+        detail: cause.map(|(_, what)| match status.detail.as_str() {
             "" => what.to_owned(),
             detail => format!("{what} ({detail})"),
         }),
-    })
+    }
 }
 
 /// Why nothing is being recorded, as code and explanation, with the same texts as at the hub. `None` if the camera is being recorded.
@@ -84,13 +81,13 @@ mod tests {
                 ..StreamStatus::default()
             };
             let shown = camera_shown("till-1", &status, STALLED_AFTER, NOW);
-            (shown["recorded_now"].clone(), shown["cause"].clone(), shown["since_us"].clone())
+            (shown.recorded_now, shown.cause, shown.since_us)
         };
         use RecordingState::{Connecting, DiskFull, Recording, Refused};
-        assert_eq!(of(Recording, Some(ago(1)), ""), (json!(true), json!(null), json!(ago(60))));
-        assert_eq!(of(Recording, Some(ago(6)), ""), (json!(false), json!("stalled"), json!(ago(6))));
-        assert_eq!(of(DiskFull, Some(ago(2)), ""), (json!(false), json!("disk_full"), json!(ago(2))));
-        assert_eq!(of(Refused, None, "401"), (json!(false), json!("camera_refused"), json!(ago(60))));
-        assert_eq!(of(Connecting, None, "").1, json!("connecting"));
+        assert_eq!(of(Recording, Some(ago(1)), ""), (Some(true), None, ago(60)));
+        assert_eq!(of(Recording, Some(ago(6)), ""), (Some(false), Some("stalled".into()), ago(6)));
+        assert_eq!(of(DiskFull, Some(ago(2)), ""), (Some(false), Some("disk_full".into()), ago(2)));
+        assert_eq!(of(Refused, None, "401"), (Some(false), Some("camera_refused".into()), ago(60)));
+        assert_eq!(of(Connecting, None, "").1, Some("connecting".into()));
     }
 }

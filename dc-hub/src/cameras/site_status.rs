@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use api::footage::{CameraCounts, SiteState};
 use decide::control::ControlState;
 use decide::recording::{CameraStatus, RecordedBy};
 use decide::{CameraId, HostId, SiteId};
-use serve::{CameraCounts, SiteState, SiteStatus};
+use serve::SiteStatus;
 
 use super::RecordingSnapshot;
 

@@ -40,13 +40,14 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use api::control::ColocatedRecording;
+use api::footage::StandbySummary;
 use archive::retention;
 use control_log::ControlLog;
 use decide::control::{ControlState, SiteRecord};
 use decide::quorum::QuorumSettings;
 use decide::standby::StandbyReadiness;
 use decide::{CameraId, HostId, NodeId, SiteId};
-use serve::{SiteStatus, StandbySummary};
+use serve::SiteStatus;
 use service::workers::Workers;
 use tokio::sync::{mpsc, watch};
 

@@ -10,11 +10,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use api::control::ColocatedRecording;
-use api::status::{SiteOutlook, StreamFindings};
+use api::status::{RestoreProgress, SiteOutlook, StreamFindings};
 use archive::LedgerSender;
 use decide::{BootInstant, HostId};
 use recorder::settings::defaults::HOSTS_MAX;
-use sender::RestoreProgress;
 use wire::proto::{Beat, Hello, StreamBeat};
 use wire::time::ClockOffset;
 use wire::transport::{Carrier, SiteCertificate, peer_address, peer_certificate_expiry};

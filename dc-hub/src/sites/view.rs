@@ -1,6 +1,6 @@
 //! A site's state as the API shows it.
 
-use api::status::{DuplicateAgent, ReportedStream, RestoreProgress, SiteLink, SiteListener, SiteOutlook};
+use api::status::{DuplicateAgent, ReportedStream, SiteLink, SiteListener, SiteOutlook};
 use sender::storage::DAY_S;
 use wire::{UnixMicros, proto};
 
@@ -36,17 +36,10 @@ impl From<SiteState> for SiteLink {
         let twins = site.twins.map(|twins| {
             twins.map(|twin| DuplicateAgent { origin: twin.origin.to_string(), address: twin.address })
         });
-        let restoring = site.restoring.map(|progress| RestoreProgress {
-            segments: progress.segments,
-            bytes: progress.bytes,
-            restored_segments: progress.restored_segments,
-            restored_bytes: progress.restored_bytes,
-            waits_for: progress.waits_for,
-        });
         Self {
             cameras: streams.collect(),
             twins: twins.map(Vec::from),
-            restoring,
+            restoring: site.restoring,
             connected: site.connected,
             since_us: site.since_us,
             address: site.address,

@@ -8,8 +8,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow, bail, ensure};
+use anyhow::{Context, anyhow, ensure};
+use api::error::{ErrorBody, ErrorKind};
+use api::footage::Coverage;
 use input::pem::Pem;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use service::compat::Release;
@@ -75,8 +78,8 @@ pub(crate) struct Answer<T = Value> {
 #[derive(Debug)]
 pub(crate) struct ApiError {
     message: String,
-    /// The whole JSON body.
-    pub(crate) body: Value,
+    /// If nothing was recorded: why not.
+    pub(crate) coverage: Option<Coverage>,
 }
 
 impl fmt::Display for ApiError {
@@ -158,24 +161,6 @@ impl Client {
             }
         })?;
         Ok(Answer { value, now: now(&headers, wire::clock::wall()), release: compat::release(&headers) })
-    }
-
-    /// All items of a list that comes in pages. They are the answer's member `name`.
-    pub(crate) fn list(&self, path: &str, name: &str) -> anyhow::Result<Vec<Value>> {
-        let (mut items, mut cursor) = (Vec::new(), String::new());
-        loop {
-            let mut page = match self.get(&format!("{path}{cursor}"))? {
-                Value::Array(all) => return Ok(all), // release 2be55a4 has no pages
-                page => page,
-            };
-            let Some(Value::Array(found)) = page.get_mut(name).map(Value::take) else {
-                bail!(self.unexpected("no list"))
-            };
-            items.extend(found);
-            let Some(next) = page["next"].as_str() else { return Ok(items) };
-            let next = url::form_urlencoded::byte_serialize(next.as_bytes());
-            cursor = next.fold("?cursor=".to_owned(), |cursor, part| cursor + part);
-        }
     }
 
     /// The daemon's metrics.
@@ -304,23 +289,23 @@ impl Client {
         let _ = reader.take(ANSWER_BYTES_MAX).read_to_string(&mut text);
         let body: Value = serde_json::from_str(&text).unwrap_or_default();
         let base = &self.base;
-        let kind = body["type"].as_str().and_then(|kind| kind.strip_prefix("urn:holdfast:error:"));
-        let message = match (kind, body["detail"].as_str()) {
-            (Some("not-signed-in"), _) => match &self.token {
-                Err(none) => none.clone(),
-                Ok(token) if token.from == SESSION => {
-                    format!("your session at {base} has ended: sign in again with `holdfast login NAME`")
-                }
-                Ok(token) => {
-                    let (from, lies) = (&token.from, TOKEN_HINT);
-                    format!("{base} rejected the token from {from}: it belongs to another daemon. {lies}")
-                }
-            },
-            (Some(_), Some(detail)) => detail.to_owned(),
-            _ => compat::explain_old_answer(base, &body)
-                .unwrap_or_else(|| self.unexpected(&format!("{status}"))),
+        let Some(error) = ErrorBody::deserialize(&body).ok().filter(ErrorBody::is_from_holdfast) else {
+            let message = compat::explain_old_answer(base, &body)
+                .unwrap_or_else(|| self.unexpected(&format!("{status}")));
+            return ApiError { message: clean(&message), coverage: compat::coverage_of_error(&body) }.into();
         };
-        ApiError { message: clean(&message), body }.into()
+        let message = match &self.token {
+            _ if !error.is(ErrorKind::NotSignedIn) => error.detail,
+            Err(none) => none.clone(),
+            Ok(token) if token.from == SESSION => {
+                format!("your session at {base} has ended: sign in again with `holdfast login NAME`")
+            }
+            Ok(token) => {
+                let (from, lies) = (&token.from, TOKEN_HINT);
+                format!("{base} rejected the token from {from}: it belongs to another daemon. {lies}")
+            }
+        };
+        ApiError { message: clean(&message), coverage: error.coverage }.into()
     }
 
     /// The message for a server that is probably not Holdfast.

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use ureq::http::Method;
 
 use super::{Answer, Client};
-use crate::compat;
+use crate::compat::{self, List};
 
 /// An answer that is read as `T`, but written as it came: `--json` passes on the members that only another release knows.
 #[derive(Clone, Debug)]
@@ -54,9 +54,13 @@ impl Client {
 
     /// All pages of an answer as one: their lists are joined, and `next` is left out.
     pub(crate) fn fetch_pages<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<Verbatim<T>> {
+        let read = |whole| serde_json::from_value(whole).with_context(|| self.unexpected("no list"));
         let (mut all, mut address) = (Map::new(), path.to_owned());
         loop {
-            let mut page = self.get_typed::<Map<String, Value>>("list", &address)?.value;
+            let mut page = match self.get_typed::<List<Map<String, Value>, Value>>("list", &address)?.value {
+                List::Page(page) => page,
+                List::Plain(items) => return read(items.into()),
+            };
             let next = page.remove("next");
             for (name, member) in page {
                 match (all.entry(name).or_insert(Value::Null), member) {
@@ -68,7 +72,7 @@ impl Client {
             let cursor: String = url::form_urlencoded::byte_serialize(next.as_bytes()).collect();
             address = format!("{path}{}cursor={cursor}", if path.contains('?') { '&' } else { '?' });
         }
-        serde_json::from_value(Value::Object(all)).with_context(|| self.unexpected("no list"))
+        read(Value::Object(all))
     }
 
     /// A request without a body takes `None::<&()>`.

@@ -1,10 +1,11 @@
 //! Selects the camera of a command; its id is enough if only one site has it.
 
-use anyhow::{Context, bail};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use anyhow::bail;
+use api::footage::{Camera, CameraList};
+use serde::Serialize;
 
 use crate::client::Client;
+use crate::compat::List;
 
 const LISTED_MAX: usize = 20;
 
@@ -20,7 +21,7 @@ pub(super) struct CameraArgs {
     stream: Option<String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct SelectedStream {
     pub(super) site: String,
     pub(super) camera: String,
@@ -28,10 +29,16 @@ pub(super) struct SelectedStream {
 }
 
 impl SelectedStream {
-    /// Adds site, camera and stream to a JSON answer.
-    pub(super) fn name(&self, answer: &mut Value) {
-        (answer["site"], answer["camera"]) = (json!(self.site), json!(self.camera));
-        answer["stream"] = json!(self.stream);
+    /// The last line of `--json`: an answer about this stream, with its names.
+    pub(super) fn print_result(&self, ok: bool, answer: &impl Serialize) -> anyhow::Result<()> {
+        #[derive(Serialize)]
+        struct Named<'a, T> {
+            #[serde(flatten)]
+            answer: &'a T,
+            #[serde(flatten)]
+            stream: &'a SelectedStream,
+        }
+        super::print_result(ok, &Named { answer, stream: self })
     }
 
     /// The API path of `what` for this stream.
@@ -46,28 +53,15 @@ impl std::fmt::Display for SelectedStream {
     }
 }
 
-#[derive(Clone, Debug, Deserialize)]
-struct ListedCamera {
-    site: String,
-    camera: String,
-    streams: Vec<ListedStream>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-struct ListedStream {
-    stream: String,
-}
-
 impl CameraArgs {
     /// Looks up the camera in the daemon's list.
     pub(super) fn choose(&self, target: &Client) -> anyhow::Result<SelectedStream> {
-        let listed = target.list("/cameras", "cameras")?;
-        let listed: Vec<ListedCamera> =
-            serde_json::from_value(listed.into()).with_context(|| target.unexpected("no list of cameras"))?;
-        self.pick(&listed)
+        let (List::Page(CameraList { cameras, .. }) | List::Plain(cameras)) =
+            target.fetch_pages("/cameras")?.typed;
+        self.pick(&cameras)
     }
 
-    fn pick(&self, listed: &[ListedCamera]) -> anyhow::Result<SelectedStream> {
+    fn pick(&self, listed: &[Camera]) -> anyhow::Result<SelectedStream> {
         if listed.is_empty() {
             bail!("no cameras known yet");
         }
@@ -89,24 +83,26 @@ impl CameraArgs {
             bail!("camera {}/{} has no stream `{stream}`; it has: {known}", camera.site, camera.camera);
         }
         Ok(SelectedStream {
-            site: camera.site.clone(),
+            site: camera.site.to_string(),
             camera: camera.camera.clone(),
             stream: stream.to_owned(),
         })
     }
 
     /// Whether the argument matches this camera. The inner value is the stream, if the argument names one.
-    fn stream_of<'a>(&'a self, listed: &ListedCamera) -> Option<Option<&'a str>> {
-        if self.site.as_ref().is_some_and(|site| *site != listed.site) {
+    fn stream_of<'a>(&'a self, listed: &Camera) -> Option<Option<&'a str>> {
+        if self.site.as_ref().is_some_and(|site| site != listed.site.as_str()) {
             return None;
         }
         let parts: Vec<&str> = self.camera.split('/').collect();
         let has = |stream: &str| listed.streams.iter().any(|known| known.stream == stream);
         match parts[..] {
             [camera] if camera == listed.camera => Some(None),
-            [site, camera] if site == listed.site && camera == listed.camera => Some(None),
+            [site, camera] if site == listed.site.as_str() && camera == listed.camera => Some(None),
             [camera, stream] if camera == listed.camera && has(stream) => Some(Some(stream)),
-            [site, camera, stream] if site == listed.site && camera == listed.camera => Some(Some(stream)),
+            [site, camera, stream] if site == listed.site.as_str() && camera == listed.camera => {
+                Some(Some(stream))
+            }
             _ => None,
         }
     }
@@ -116,8 +112,8 @@ impl CameraArgs {
     }
 }
 
-fn names<'a>(cameras: impl Iterator<Item = (&'a ListedCamera, Option<Option<&'a str>>)>) -> String {
-    let name = |(camera, stream): (&ListedCamera, Option<Option<&str>>)| {
+fn names<'a>(cameras: impl Iterator<Item = (&'a Camera, Option<Option<&'a str>>)>) -> String {
+    let name = |(camera, stream): (&Camera, Option<Option<&str>>)| {
         let stream = stream.flatten().map_or_else(String::new, |stream| format!("/{stream}"));
         format!("{}/{}{stream}", camera.site, camera.camera)
     };
@@ -135,13 +131,17 @@ mod tests {
     use super::*;
 
     fn pick(camera: &str, site: Option<&str>, stream: Option<&str>) -> Result<String, String> {
-        let listed = [("shop-1", "till-1"), ("shop-1", "door"), ("shop-2", "door")].map(|(site, camera)| {
-            ListedCamera {
-                site: site.into(),
+        let listed =
+            [("shop-1", "till-1"), ("shop-1", "door"), ("shop-2", "door")].map(|(site, camera)| Camera {
+                site: wire::SiteId::new(site).unwrap(),
                 camera: camera.into(),
-                streams: ["main", "sub"].map(|stream| ListedStream { stream: stream.into() }).into(),
-            }
-        });
+                name: String::new(),
+                state: String::new(),
+                footage: Default::default(),
+                streams: ["main", "sub"]
+                    .map(|stream| api::footage::Stream { stream: stream.into(), ..Default::default() })
+                    .into(),
+            });
         let args = CameraArgs {
             camera: camera.into(),
             site: site.map(str::to_owned),

@@ -3,9 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use anyhow::Context;
-use serde::Deserialize;
-use serde_json::Value;
+use api::footage::{Coverage, CoverageSpan, Period};
 use wire::UnixMicros;
 
 use super::camera::CameraArgs;
@@ -13,7 +11,8 @@ use super::range::RangeArgs;
 use super::table::{Cell, Table, Tone, cell, number};
 use super::target::TargetArgs;
 use super::time::{Clock, FORMS};
-use super::{finish, human, print, print_json};
+use super::{finish, human, print};
+use crate::client::Verbatim;
 
 /// The most times with lost frames that are listed.
 const DAMAGE_MAX: usize = 20;
@@ -45,124 +44,65 @@ fn show(args: &Args) -> anyhow::Result<bool> {
     let camera = args.camera.choose(&target)?;
     let (from, to) = range.at_site(&camera.site, &target, &clock);
     let path = camera.path(&format!("coverage?from={}&to={}&summary=1", from.0, to.0));
-    let mut answer = target.ask(&path)?.value;
-    let coverage = Coverage::read(&answer).with_context(|| target.unexpected("no timeline"))?;
+    let coverage = target.get_typed::<Verbatim<Coverage>>("timeline", &path)?.value;
     let ok = coverage.unexplained_s == 0.0;
     if args.json {
-        answer["ok"] = ok.into();
-        camera.name(&mut answer);
-        print_json(&answer)?;
+        camera.print_result(ok, &coverage)?;
         return Ok(ok);
     }
     let mut text = format!("{camera}   {}\n\n", clock.heading(from, to));
-    text += &coverage.table(&clock).render(super::colours());
-    let _ = writeln!(text, "\n{}", coverage.totals());
-    let twice = coverage.conflicts.iter().map(|one| (one.from_us, one.to_us));
+    text += &table(&coverage.spans, &clock).render(super::colours());
+    let _ = writeln!(text, "\n{}", totals(&coverage));
+    let twice = coverage.conflicts.iter().map(|one| (one.period.from_us, one.period.to_us));
     text += &recorded_twice(twice, &clock);
-    text += &coverage.damage(&clock);
+    text += &damage(&coverage.frames_lost, &clock);
     print(&text)?;
     Ok(ok)
 }
 
-/// The API's answer.
-#[derive(Debug, Deserialize)]
-pub(super) struct Coverage {
-    spans: Vec<Span>,
-    recorded_s: f64,
-    arriving_s: f64,
-    #[serde(default)]
-    at_site_s: f64,
-    gaps_s: f64,
-    unexplained_s: f64,
-    pending_s: f64,
-    #[serde(default)]
-    conflicts: Vec<Conflict>,
-    #[serde(default)]
-    frames_lost: Vec<Time>,
+pub(super) fn table(spans: &[CoverageSpan], clock: &Clock) -> Table {
+    let mut table = Table::new("  ");
+    let ends = spans.first().zip(spans.last());
+    let one_day = ends.is_some_and(|(first, last)| clock.same_day(first.period.from_us, last.period.to_us));
+    let show = |at| if one_day { clock.time(at) } else { clock.full(at) };
+    for span in spans {
+        let length = human::duration(span.period.to_us.since(span.period.from_us));
+        let what = span_description(&span.state, span.cause.as_deref());
+        table.row([
+            cell(show(span.period.from_us)),
+            cell(show(span.period.to_us)),
+            number(length),
+            what,
+            cell(&span.detail),
+        ]);
+    }
+    table
 }
 
-#[derive(Debug, Deserialize)]
-struct Time {
-    from_us: UnixMicros,
-    to_us: UnixMicros,
+fn damage(lost: &[Period], clock: &Clock) -> String {
+    frames_lost(&Vec::from_iter(lost.iter().map(|time| (time.from_us, time.to_us))), clock)
 }
 
-/// A time for which the site sent two different recordings.
-#[derive(Debug, Deserialize)]
-pub(super) struct Conflict {
-    from_us: UnixMicros,
-    to_us: UnixMicros,
-}
-
-#[derive(Debug, Deserialize)]
-struct Span {
-    from_us: UnixMicros,
-    to_us: UnixMicros,
-    state: String,
-    cause: Option<String>,
-    #[serde(default)]
-    detail: String,
-}
-
-impl Coverage {
-    pub(super) fn read(answer: &Value) -> Result<Self, serde_json::Error> {
-        Self::deserialize(answer)
+fn totals(coverage: &Coverage) -> String {
+    let all =
+        coverage.recorded_s + coverage.arriving_s + coverage.at_site_s + coverage.gaps_s + coverage.pending_s;
+    let percent = if all > 0.0 { 100.0 * coverage.recorded_s / all } else { 0.0 };
+    let mut totals = vec![format!("recorded {} ({})", length(coverage.recorded_s), share(percent))];
+    let rest = [
+        ("being sent", coverage.arriving_s),
+        ("at the site only", coverage.at_site_s),
+        ("gaps", coverage.gaps_s),
+        ("not known yet", coverage.pending_s),
+    ];
+    let rest = rest.iter().filter(|(_, seconds)| *seconds > 0.0);
+    totals.extend(rest.map(|(name, seconds)| format!("{name} {}", length(*seconds))));
+    let mut text = totals.join(", ");
+    if coverage.unexplained_s > 0.0 {
+        let _ = write!(text, "\nNOT ok: unknown cause of {} of the gaps", length(coverage.unexplained_s));
+    } else if coverage.gaps_s > 0.0 {
+        text += "; every gap has a known cause";
     }
-
-    /// The spans that are not recorded here.
-    pub(super) fn without_recorded(mut self) -> Self {
-        self.spans.retain(|span| span.state != "recorded");
-        self
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.spans.is_empty()
-    }
-
-    pub(super) fn table(&self, clock: &Clock) -> Table {
-        let mut table = Table::new("  ");
-        let ends = self.spans.first().zip(self.spans.last());
-        let one_day = ends.is_some_and(|(first, last)| clock.same_day(first.from_us, last.to_us));
-        let show = |at| if one_day { clock.time(at) } else { clock.full(at) };
-        for span in &self.spans {
-            let length = human::duration(span.to_us.since(span.from_us));
-            let what = span_description(&span.state, span.cause.as_deref());
-            table.row([
-                cell(show(span.from_us)),
-                cell(show(span.to_us)),
-                number(length),
-                what,
-                cell(&span.detail),
-            ]);
-        }
-        table
-    }
-
-    fn damage(&self, clock: &Clock) -> String {
-        let times: Vec<_> = self.frames_lost.iter().map(|time| (time.from_us, time.to_us)).collect();
-        frames_lost(&times, clock)
-    }
-
-    fn totals(&self) -> String {
-        let all = self.recorded_s + self.arriving_s + self.at_site_s + self.gaps_s + self.pending_s;
-        let percent = if all > 0.0 { 100.0 * self.recorded_s / all } else { 0.0 };
-        let mut totals = vec![format!("recorded {} ({})", length(self.recorded_s), share(percent))];
-        let rest = [
-            ("being sent", self.arriving_s),
-            ("at the site only", self.at_site_s),
-            ("gaps", self.gaps_s),
-            ("not known yet", self.pending_s),
-        ];
-        let rest = rest.iter().filter(|(_, seconds)| *seconds > 0.0);
-        totals.extend(rest.map(|(name, seconds)| format!("{name} {}", length(*seconds))));
-        let mut text = totals.join(", ");
-        if self.unexplained_s > 0.0 {
-            let _ = write!(text, "\nNOT ok: unknown cause of {} of the gaps", length(self.unexplained_s));
-        } else if self.gaps_s > 0.0 {
-            text += "; every gap has a known cause";
-        }
-        text
-    }
+    text
 }
 
 pub(super) fn recorded_twice(times: impl Iterator<Item = (UnixMicros, UnixMicros)>, clock: &Clock) -> String {
@@ -217,22 +157,23 @@ mod tests {
 
     use super::*;
 
+    /// As release 2be55a4 sends it.
     fn coverage(unexplained_s: f64) -> Coverage {
         let value = json!({
             "spans": [
-                { "from_us": 0, "to_us": 3_599_960_000_i64, "state": "recorded", "spans": 360 },
-                { "from_us": 3_599_960_000_i64, "to_us": 3_600_000_000_i64, "state": "gap",
+                { "from": "", "to": "", "from_us": 0, "to_us": 3_599_960_000_i64, "state": "recorded", "spans": 360 },
+                { "from": "", "to": "", "from_us": 3_599_960_000_i64, "to_us": 3_600_000_000_i64, "state": "gap",
                   "cause": "camera_down", "detail": "no answer", "spans": 1 },
             ],
             "recorded_s": 3599.96, "arriving_s": 0.0, "gaps_s": 0.04, "unexplained_s": unexplained_s,
-            "pending_s": 0.0, "hidden_segments": 0, "from": "", "to": "",
+            "pending_s": 0.0, "at_site_s": 0.0, "hidden_segments": 0, "from": "", "to": "",
         });
-        Coverage::read(&value).unwrap()
+        serde_json::from_value(value).unwrap()
     }
 
     #[test]
     fn the_coverage_table_has_one_row_per_span() {
-        let table = coverage(0.0).table(&Clock::system()).render(false);
+        let table = table(&coverage(0.0).spans, &Clock::system()).render(false);
         let lines: Vec<_> = table.lines().collect();
         assert_eq!(lines.len(), 2);
         assert!(lines[0].ends_with("    1 h  recorded"), "{table}");
@@ -242,17 +183,16 @@ mod tests {
     #[test]
     fn a_long_list_of_damage_is_truncated() {
         let mut coverage = coverage(0.0);
-        assert_eq!(coverage.damage(&Clock::system()), "");
-        let time =
-            |at: i64| Time { from_us: UnixMicros(at * 9_000_000), to_us: UnixMicros(at * 9_000_000 + 1) };
+        assert_eq!(damage(&coverage.frames_lost, &Clock::system()), "");
+        let time = |at: i64| Period::new(UnixMicros(at * 9_000_000), UnixMicros(at * 9_000_000 + 1));
         coverage.frames_lost = (0..22).map(time).collect();
-        let text = coverage.damage(&Clock::system());
+        let text = damage(&coverage.frames_lost, &Clock::system());
         assert!(text.lines().count() == 22 && text.ends_with("  and 2 more times\n"), "{text}");
     }
 
     #[test]
     fn totals_do_not_overstate_coverage() {
-        assert_eq!(coverage(0.0).totals(), "recorded 1 h (99.99 %), gaps 40 ms; every gap has a known cause");
-        assert!(coverage(0.04).totals().ends_with("\nNOT ok: unknown cause of 40 ms of the gaps"));
+        assert_eq!(totals(&coverage(0.0)), "recorded 1 h (99.99 %), gaps 40 ms; every gap has a known cause");
+        assert!(totals(&coverage(0.04)).ends_with("\nNOT ok: unknown cause of 40 ms of the gaps"));
     }
 }

@@ -1,14 +1,16 @@
 //! `holdfast disk`: lists the disks of an archive, or marks one as lost.
 
-use anyhow::{Context, bail};
-use serde::Deserialize;
-use serde_json::json;
+use anyhow::bail;
+use api::footage::{DiskList, LostDisk, WrittenOffDisk};
+use api::status::Disk;
+use serde::Serialize;
+use ureq::http::Method;
 
 use super::human;
 use super::table::{Table, cell, number};
 use super::target::TargetArgs;
-use super::{colours, finish, print, print_json};
-use crate::client::{Client, clean};
+use super::{colours, finish, print, print_result};
+use crate::client::{Verbatim, clean};
 
 /// Arguments of `holdfast disk`.
 #[derive(clap::Args, Clone, Debug)]
@@ -51,15 +53,11 @@ struct MarkLostArgs {
     target: TargetArgs,
 }
 
-#[derive(Deserialize)]
-struct Disk {
-    dir: String,
-    number: Option<u32>,
-    in_use: bool,
-    given_up: bool,
-    detail: String,
-    free_bytes: Option<u64>,
-    away: u64,
+#[derive(Serialize)]
+struct LostOutput {
+    #[serde(flatten)]
+    disk: Verbatim<WrittenOffDisk>,
+    dry_run: bool,
 }
 
 /// `holdfast disk`.
@@ -72,20 +70,14 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 
 fn show(args: &ListArgs) -> anyhow::Result<bool> {
     let client = args.target.open()?;
-    let mut answer = client.get("/disks")?;
-    let disks = read(&client, &answer)?;
-    let ok = disks.iter().all(|disk| disk.in_use || disk.given_up);
+    let list = client.get_typed::<Verbatim<DiskList>>("disks", "/disks")?.value;
+    let ok = list.disks.iter().all(|disk| disk.in_use || disk.given_up);
     if args.json {
-        answer["ok"] = ok.into();
-        print_json(&answer)?;
+        print_result(ok, &list)?;
     } else {
-        print(&table(&disks).render(colours()))?;
+        print(&table(&list.disks).render(colours()))?;
     }
     Ok(ok)
-}
-
-fn read(client: &Client, answer: &serde_json::Value) -> anyhow::Result<Vec<Disk>> {
-    serde_json::from_value(answer["disks"].clone()).with_context(|| client.unexpected("no disks"))
 }
 
 fn table(disks: &[Disk]) -> Table {
@@ -110,12 +102,12 @@ fn table(disks: &[Disk]) -> Table {
 fn mark_lost(args: &MarkLostArgs) -> anyhow::Result<bool> {
     let client = args.target.open()?;
     let dry_run = args.dry_run || !args.yes;
-    let mut answer = client.post("/disks/lost", &json!({ "disk": args.disk, "dry_run": dry_run }))?;
-    let segments = answer["segments"].as_u64().with_context(|| client.unexpected("no disk"))?;
+    let request = LostDisk { disk: args.disk.clone(), dry_run };
+    let disk = client.call::<WrittenOffDisk>(Method::POST, "/disks/lost", Some(&request))?;
     let what = format!(
         "{}: {} without a copy on another disk here",
-        clean(answer["dir"].as_str().unwrap_or(&args.disk)),
-        human::count(segments, "segment")
+        clean(&disk.dir),
+        human::count(disk.segments, "segment")
     );
     if dry_run && !args.dry_run {
         bail!(
@@ -124,9 +116,7 @@ fn mark_lost(args: &MarkLostArgs) -> anyhow::Result<bool> {
         );
     }
     if args.json {
-        answer["ok"] = true.into();
-        answer["dry_run"] = dry_run.into();
-        print_json(&answer)?;
+        print_result(true, &LostOutput { disk, dry_run })?;
     } else if dry_run {
         print(&format!("{what}; those without a copy elsewhere would be permanently lost\n"))?;
     } else {
@@ -148,9 +138,8 @@ mod tests {
             number: Some(1),
             in_use,
             given_up,
-            detail: String::new(),
-            free_bytes: None,
             away: 3,
+            ..Disk::default()
         };
         for (disk, state) in
             [(disk(true, false), "in use"), (disk(false, false), "not in use"), (disk(false, true), "lost")]

@@ -1,17 +1,14 @@
 //! `holdfast events`.
 
-use anyhow::Context;
-use serde::Deserialize;
-use serde_json::Value;
-use wire::UnixMicros;
+use api::footage::{Body, Events};
 
 use super::camera::CameraArgs;
 use super::range::RangeArgs;
 use super::table::{Table, cell};
 use super::target::TargetArgs;
 use super::time::{Clock, FORMS};
-use super::{finish, print, print_json};
-use crate::client::clean;
+use super::{finish, print};
+use crate::client::{Verbatim, clean};
 
 /// The most characters shown of an event's data.
 const SHOWN_MAX: usize = 160;
@@ -54,89 +51,72 @@ fn show(args: &Args) -> anyhow::Result<bool> {
     let camera = args.camera.choose(&target)?;
     let (from, to) = range.at_site(&camera.site, &target, &clock);
     let path = format!("events?from={}&to={}&kind={}", from.0, to.0, args.kind);
-    let mut answer = target.ask(&camera.path(&path))?.value;
-    let events = Events::deserialize(&answer).with_context(|| target.unexpected("no list of events"))?;
+    let events = target.get_typed::<Verbatim<Events>>("list of events", &camera.path(&path))?.value;
     if args.json {
-        answer["ok"] = true.into();
-        camera.name(&mut answer);
-        print_json(&answer)?;
+        camera.print_result(true, &events)?;
         return Ok(true);
     }
     let range = clock.heading(from, to);
-    let table = events.table(&clock).render(super::colours());
-    print(&format!("{camera}   {range}\n\n{table}{}", events.rest(&clock)))?;
+    let table = table(&events, &clock).render(super::colours());
+    print(&format!("{camera}   {range}\n\n{table}{}", rest(&events, &clock)))?;
     Ok(true)
 }
 
-#[derive(Debug, Deserialize)]
-struct Events {
-    events: Vec<Event>,
-    more: bool,
-}
-
-#[derive(Debug, Deserialize)]
-struct Event {
-    at_us: UnixMicros,
-    kind: String,
-    json: Option<Value>,
-    text: Option<String>,
-}
-
-impl Events {
-    fn table(&self, clock: &Clock) -> Table {
-        let mut table = Table::new("  ");
-        for event in &self.events {
-            table.row([cell(clock.full(event.at_us)), cell(clean(&event.kind)), cell(event.describe())]);
-        }
-        table
+fn table(events: &Events, clock: &Clock) -> Table {
+    let mut table = Table::new("  ");
+    for event in &events.events {
+        table.row([cell(clock.full(event.at_us)), cell(clean(&event.kind)), cell(describe(&event.body))]);
     }
+    table
+}
 
-    /// A hint if there are no events, or more.
-    fn rest(&self, clock: &Clock) -> String {
-        match self.events.last() {
-            None => "no events\n".to_owned(),
-            Some(last) if self.more => {
-                format!("\nmore events follow: --from '{}'\n", clock.full(last.at_us))
-            }
-            Some(_) => String::new(),
+/// A hint if there are no events, or more.
+fn rest(events: &Events, clock: &Clock) -> String {
+    match events.events.last() {
+        None => "no events\n".to_owned(),
+        Some(last) if events.more => {
+            format!("\nmore events follow: --from '{}'\n", clock.full(last.at_us))
         }
+        Some(_) => String::new(),
     }
 }
 
-impl Event {
-    fn describe(&self) -> String {
-        let text = match (&self.json, &self.text) {
-            (Some(json), _) => json.to_string(),
-            (None, Some(text)) => text.split_whitespace().collect::<Vec<_>>().join(" "),
-            (None, None) => "(not text)".to_owned(),
-        };
-        let mut shown: String = clean(&text).chars().take(SHOWN_MAX).collect();
-        if shown.len() < text.len() {
-            shown.push('…');
-        }
-        shown
+fn describe(body: &Body) -> String {
+    let text = match (&body.json, &body.text) {
+        (Some(json), _) => json.to_string(),
+        (None, Some(text)) => text.split_whitespace().collect::<Vec<_>>().join(" "),
+        (None, None) => "(not text)".to_owned(),
+    };
+    let mut shown: String = clean(&text).chars().take(SHOWN_MAX).collect();
+    if shown.len() < text.len() {
+        shown.push('…');
     }
+    shown
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use api::footage::Event;
+    use serde_json::{Value, json};
 
     use super::*;
 
     fn event(value: Value) -> Event {
-        let mut whole = json!({ "at_us": 1_750_000_000_000_000_i64, "kind": "onvif.metadata" });
+        let mut whole = json!({
+            "at": "", "at_us": 1_750_000_000_000_000_i64, "kind": "onvif.metadata", "content_type": "",
+            "origin": wire::OriginId([1; 16]), "seq": 0,
+        });
         let more = value.as_object().unwrap().clone();
         whole.as_object_mut().unwrap().extend(more);
-        Event::deserialize(whole).unwrap()
+        serde_json::from_value(whole).unwrap()
     }
 
     #[test]
     fn an_event_is_shown_on_one_truncated_line() {
-        assert_eq!(event(json!({ "json": { "lost": [] } })).describe(), "{\"lost\":[]}");
-        assert_eq!(event(json!({ "text": "<a>\n  <b/>\n</a>" })).describe(), "<a> <b/> </a>");
-        assert_eq!(event(json!({ "base64": "//4=" })).describe(), "(not text)");
-        let long = event(json!({ "text": "x".repeat(1000) })).describe();
+        assert_eq!(describe(&event(json!({ "json": { "lost": [] } })).body), "{\"lost\":[]}");
+        assert_eq!(describe(&event(json!({ "text": "<a>\n  <b/>\n</a>" })).body), "<a> <b/> </a>");
+        assert_eq!(describe(&event(json!({ "base64": "//4=" })).body), "(not text)");
+        let long = describe(&event(json!({ "text": "x".repeat(1000) })).body);
         assert_eq!((long.chars().count(), long.ends_with('…')), (SHOWN_MAX + 1, true));
     }
 
@@ -149,9 +129,9 @@ mod tests {
     #[test]
     fn truncation_is_reported() {
         let clock = Clock::system();
-        let events = |more| Events { events: vec![event(json!({ "text": "x" }))], more };
-        assert!(events(true).rest(&clock).contains("--from '2025-06-1"));
-        assert_eq!(events(false).rest(&clock), "");
-        assert_eq!(Events { events: Vec::new(), more: false }.rest(&clock), "no events\n");
+        let events = |more| Events { events: vec![event(json!({ "text": "x" }))], more, ..Events::default() };
+        assert!(rest(&events(true), &clock).contains("--from '2025-06-1"));
+        assert_eq!(rest(&events(false), &clock), "");
+        assert_eq!(rest(&Events::default(), &clock), "no events\n");
     }
 }

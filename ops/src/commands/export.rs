@@ -5,16 +5,15 @@ use std::path::PathBuf;
 
 use anyhow::{Context, bail};
 use indicatif::{ProgressBar, ProgressStyle};
-use serde_json::json;
+use serde::Serialize;
 use wire::UnixMicros;
 
 use super::camera::{CameraArgs, SelectedStream};
-use super::coverage::Coverage;
 use super::part_file::PartFile;
 use super::range::Range;
 use super::target::{self, TargetArgs};
 use super::time::{Clock, FORMS, rfc3339};
-use super::{finish, print, print_json, verify};
+use super::{coverage, finish, print, print_json, verify};
 use crate::client::{ApiError, Client, clean};
 
 const PIECE_BYTES: usize = 256 << 10;
@@ -44,6 +43,14 @@ pub struct Args {
     target: TargetArgs,
 }
 
+#[derive(Serialize)]
+struct Output<T> {
+    #[serde(flatten)]
+    verified: T,
+    asked_from: String,
+    asked_to: String,
+}
+
 /// `holdfast export`. Returns whether the file was written and verified.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     finish(args.json, export(args))
@@ -68,10 +75,8 @@ fn export(args: &Args) -> anyhow::Result<bool> {
         part.keep();
     }
     if args.json {
-        let mut value = verify::to_json(&report, &shown, bytes);
-        value["asked_from"] = json!(rfc3339(range.0));
-        value["asked_to"] = json!(rfc3339(range.1));
-        print_json(&value)?;
+        let verified = verify::to_json(&report, &shown, bytes);
+        print_json(&Output { verified, asked_from: rfc3339(range.0), asked_to: rfc3339(range.1) })?;
     } else {
         print(&verify::describe(&report, &shown, bytes, &clock))?;
     }
@@ -124,9 +129,9 @@ fn download(
 
 /// If there is no footage, shows the gaps from the daemon's answer.
 fn explain(error: anyhow::Error, (from, to): (UnixMicros, UnixMicros), clock: &Clock) -> anyhow::Error {
-    let coverage = error.downcast_ref::<ApiError>().and_then(|refused| refused.body.get("coverage"));
-    let Some(Ok(coverage)) = coverage.map(Coverage::read) else { return error };
-    let table = coverage.table(clock).render(false);
+    let coverage = error.downcast_ref::<ApiError>().and_then(|refused| refused.coverage.as_ref());
+    let Some(coverage) = coverage else { return error };
+    let table = coverage::table(&coverage.spans, clock).render(false);
     anyhow::anyhow!(
         "there is no footage to export in this range: {}\n{}",
         clock.heading(from, to),

@@ -3,13 +3,14 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use api::fetches::{FetchProgress, FetchView, NewFetch};
+use api::footage::{Coverage, CoverageSpan};
 use serde::Serialize;
 use ureq::http::Method;
 
 use super::camera::{CameraArgs, SelectedStream};
-use super::coverage::Coverage;
+use super::coverage::table;
 use super::human;
 use super::range::RangeArgs;
 use super::target::TargetArgs;
@@ -38,10 +39,10 @@ pub struct Args {
 }
 
 #[derive(Serialize)]
-struct Fetched<T> {
+struct Fetched {
     #[serde(flatten)]
     progress: Verbatim<FetchProgress>,
-    coverage: T,
+    coverage: Verbatim<Coverage>,
 }
 
 /// `holdfast fetch`. Returns whether the hub has all footage of the range that the site has, and there is
@@ -70,13 +71,12 @@ fn fetch(args: &Args) -> anyhow::Result<bool> {
     let last = follow(&target, args, &camera, begun)?;
     let FetchView { from_us, to_us, done, .. } = last.fetch;
     let path = format!("coverage?summary=1&from={}&to={}", from_us.0, to_us.0);
-    let coverage = target.get(&camera.path(&path))?;
+    let coverage = target.get_typed::<Verbatim<Coverage>>("timeline", &camera.path(&path))?.value;
     let ok = done && last.recorded_s > 0.0;
     if args.json {
         print_result(ok, &Fetched { progress: last, coverage })?;
     } else {
-        let missing = Coverage::read(&coverage).with_context(|| target.unexpected("no timeline"))?;
-        print(&describe(&camera, &last, &missing.without_recorded(), &clock))?;
+        print(&describe(&camera, &last, coverage.typed.spans, &clock))?;
     }
     Ok(ok)
 }
@@ -113,7 +113,12 @@ fn follow(
     }
 }
 
-fn describe(camera: &SelectedStream, last: &FetchProgress, rest: &Coverage, clock: &Clock) -> String {
+fn describe(
+    camera: &SelectedStream,
+    last: &FetchProgress,
+    mut rest: Vec<CoverageSpan>,
+    clock: &Clock,
+) -> String {
     let (held, left) = (last.held, last.left);
     let mut text = match (last.fetch.done, held.segments) {
         (true, 0) => format!("{camera}: the site has no footage of that time\n"),
@@ -127,9 +132,10 @@ fn describe(camera: &SelectedStream, last: &FetchProgress, rest: &Coverage, cloc
             human::bytes(left.bytes)
         ),
     };
+    rest.retain(|span| span.state != "recorded");
     if !rest.is_empty() {
         // Writing to a string can't fail.
-        let _ = write!(text, "not at the hub ({}):\n{}", clock.zone(), rest.table(clock).render(colours()));
+        let _ = write!(text, "not at the hub ({}):\n{}", clock.zone(), table(&rest, clock).render(colours()));
     }
     text
 }
@@ -143,18 +149,18 @@ mod tests {
     #[test]
     fn present_and_missing_footage_are_distinguished() {
         let camera = SelectedStream { site: "shop-1".into(), camera: "till-1".into(), stream: "main".into() };
-        let coverage = json!({"spans": [
-            {"from_us": 0, "to_us": 3_600_000_000_i64, "state": "recorded"},
-            {"from_us": 3_600_000_000_i64, "to_us": 3_640_000_000_i64, "state": "gap", "cause": "expired", "detail": "x"}],
-            "recorded_s": 3600.0, "arriving_s": 0.0, "at_site_s": 0.0, "gaps_s": 40.0, "unexplained_s": 0.0, "pending_s": 0.0});
-        let rest = || Coverage::read(&coverage).unwrap().without_recorded();
+        let recorded = CoverageSpan { state: "recorded".into(), ..CoverageSpan::default() };
+        let spans = [
+            recorded.clone(),
+            CoverageSpan { state: "gap".into(), cause: Some("expired".into()), ..recorded },
+        ];
         let text_of = |figures: Value| {
             let mut last = json!({
                 "id": 1, "site": "shop-1", "camera": "till-1", "stream": "main", "from_us": 0, "to_us": 1, "asked_us": 2,
                 "connected": true, "pending": false, "recorded_s": 0.0, "gaps_s": 0.0,
             });
             last.as_object_mut().unwrap().extend(figures.as_object().unwrap().clone());
-            describe(&camera, &from_value(last).unwrap(), &rest(), &Clock::system())
+            describe(&camera, &from_value(last).unwrap(), spans.to_vec(), &Clock::system())
         };
         let here = text_of(
             json!({"done": true, "held": {"segments": 6, "bytes": 3_000_000}, "left": {"segments": 0, "bytes": 0}}),

@@ -1,23 +1,19 @@
 //! `holdfast gaps`.
 
-mod incidents;
-
-use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
+use api::footage::{Gap, Gaps, Incident};
 use input::time::Role;
-use serde::Deserialize;
 use wire::UnixMicros;
 
 use super::table::{Cell, Table, Tone, cell, number};
 use super::target::TargetArgs;
 use super::time::{Clock, micros};
-use super::{finish, human, print, print_json};
-use crate::client::clean;
-use crate::duration;
-use incidents::{Incident, incidents};
+use super::{finish, human, print, print_result};
+use crate::client::{Verbatim, clean};
+use crate::{compat, duration};
 
 /// The most lines printed; `--json` has all.
 const LINES_MAX: usize = 100;
@@ -72,14 +68,12 @@ fn show(args: &Args) -> anyhow::Result<bool> {
     ensure!(!args.since.is_zero(), "--since must be longer than 0");
     let clock = Clock::system();
     let target = args.target.open()?;
-    let mut answer = target.ask(&args.path(clock.now))?.value;
-    let gaps = Gaps::deserialize(&answer).with_context(|| target.unexpected("no list of gaps"))?;
+    let gaps = target.get_typed::<Verbatim<Gaps>>("list of gaps", &args.path(clock.now))?.value;
     let ok = gaps.unexplained == 0;
     if args.json {
-        answer["ok"] = ok.into();
-        print_json(&answer)?;
+        print_result(ok, &gaps)?;
     } else {
-        print(&gaps.describe(&clock, super::colours()))?;
+        print(&describe(&compat::with_incidents(gaps.typed), &clock, super::colours()))?;
     }
     Ok(ok)
 }
@@ -97,131 +91,99 @@ impl Args {
     }
 }
 
-/// The API's answer.
-#[derive(Debug, Deserialize)]
-struct Gaps {
-    from_us: UnixMicros,
-    to_us: UnixMicros,
-    cameras: u64,
-    gaps: Vec<Gap>,
-    gaps_more: u64,
-    unknown: Vec<Gap>,
-    unknown_more: u64,
-    not_scheduled: Vec<NotScheduled>,
-    /// Sites that the daemon has no data of, and why.
-    not_kept_here: BTreeMap<String, String>,
-    missing_s: f64,
-    unexplained: u64,
-    unexplained_s: f64,
-    shorter: u64,
-    shorter_s: f64,
-    expired_s: f64,
+fn describe(gaps: &Gaps, clock: &Clock, colours: bool) -> String {
+    let range = clock.heading(gaps.range.from_us, gaps.range.to_us);
+    let mut text = format!("{}   {range}\n\n", human::count(gaps.cameras, "camera"));
+    let mut table = Table::with_heading(&["SITE", "CAMERA", "FROM", "TO", ">LENGTH", "CAUSE", "DETAIL"]);
+    let rows = gaps.incidents.iter().take(LINES_MAX).filter_map(|incident| row(gaps, incident, clock));
+    rows.for_each(|row| table.row(row));
+    if !gaps.incidents.is_empty() {
+        text += &table.render(colours);
+        text.push('\n');
+    }
+    for line in rest(gaps, gaps.incidents.len().saturating_sub(LINES_MAX)) {
+        text += &format!("{line}\n");
+    }
+    text
 }
 
-#[derive(Clone, Debug, Deserialize)]
-struct Gap {
-    site: String,
-    camera: String,
-    stream: String,
-    from_us: UnixMicros,
-    to_us: UnixMicros,
-    /// `None` if it is not known yet whether it was recorded.
-    cause: Option<String>,
-    detail: String,
-    ongoing: bool,
-    recorded_instead: Option<String>,
+fn row(all: &Gaps, incident: &Incident, clock: &Clock) -> Option<[Cell; 7]> {
+    let gaps = Vec::from_iter(all.of(incident));
+    let first = gaps.first()?;
+    let one_day = clock.same_day(all.range.from_us, all.range.to_us);
+    let show = |at| if one_day { clock.time(at) } else { clock.full(at) };
+    let from =
+        if incident.from_us <= all.range.from_us { "earlier".to_owned() } else { show(incident.from_us) };
+    let to = if first.ongoing { cell("now").tone(Tone::Bad) } else { cell(show(incident.to_us)) };
+    let cause = match &first.cause {
+        Some(cause) => cell(human::describe_cause(cause)).tone(Tone::Bad),
+        None => cell("not known yet"),
+    };
+    let is_shared = gaps.iter().all(|gap| gap.detail == first.detail);
+    let mut detail = if is_shared { first.detail.clone() } else { String::new() };
+    if let Some(stream) = &first.recorded_instead {
+        detail += &format!(" (recorded: {stream})");
+    }
+    let length = number(human::duration(gaps.iter().map(|gap| gap.length()).max()?));
+    Some([cell(first.site.as_str()), cell(names(&gaps)), cell(from), to, length, cause, cell(detail.trim())])
 }
 
-#[derive(Debug, Deserialize)]
-struct NotScheduled {
-    site: String,
-    camera: String,
-    detail: String,
+/// The cameras' names, or their number if there are many.
+fn names(gaps: &[&Gap]) -> String {
+    let name = |gap: &&Gap| match gap.stream.as_str() {
+        "main" => gap.camera.clone(),
+        stream => format!("{}/{stream}", gap.camera),
+    };
+    match gaps.len() {
+        0..=NAMES_MAX => Vec::from_iter(gaps.iter().map(name)).join(", "),
+        count => human::count(count, "camera"),
+    }
 }
 
-impl Gaps {
-    fn describe(&self, clock: &Clock, colours: bool) -> String {
-        let range = clock.heading(self.from_us, self.to_us);
-        let mut text = format!("{}   {range}\n\n", human::count(self.cameras, "camera"));
-        let incidents = incidents(self.gaps.iter().chain(&self.unknown));
-        let mut table = Table::with_heading(&["SITE", "CAMERA", "FROM", "TO", ">LENGTH", "CAUSE", "DETAIL"]);
-        incidents.iter().take(LINES_MAX).for_each(|incident| table.row(self.row(incident, clock)));
-        if !incidents.is_empty() {
-            text += &table.render(colours);
-            text.push('\n');
-        }
-        self.rest(incidents.len().saturating_sub(LINES_MAX))
-            .iter()
-            .for_each(|line| text += &format!("{line}\n"));
-        text
+/// The lines below the table.
+fn rest(gaps: &Gaps, not_printed: usize) -> Vec<String> {
+    let mut lines = Vec::new();
+    if not_printed > 0 {
+        lines.push(format!(
+            "{} not shown: use more filters, or --json",
+            human::count(not_printed, "more line")
+        ));
     }
-
-    fn row(&self, incident: &Incident<'_>, clock: &Clock) -> [Cell; 7] {
-        let one_day = clock.same_day(self.from_us, self.to_us);
-        let show = |at| if one_day { clock.time(at) } else { clock.full(at) };
-        let from = match incident.from <= self.from_us {
-            true => "earlier".to_owned(),
-            false => show(incident.from),
-        };
-        let to = if incident.ongoing { cell("now").tone(Tone::Bad) } else { cell(show(incident.to)) };
-        let cause = match incident.cause {
-            Some(cause) => cell(human::describe_cause(cause)).tone(Tone::Bad),
-            None => cell("not known yet"),
-        };
-        let mut detail = incident.detail.unwrap_or_default().to_owned();
-        if let Some(stream) = incident.recorded_instead {
-            detail += &format!(" (recorded: {stream})");
-        }
-        let length = number(human::duration(incident.length));
-        [cell(incident.site), cell(incident.names()), cell(from), to, length, cause, cell(detail.trim())]
+    let more = gaps.gaps_more + gaps.unknown_more;
+    if more > 0 {
+        lines.push(format!(
+            "{} not listed, none of them longer: use --site or a shorter --since",
+            human::count(more, "more gap")
+        ));
     }
-
-    /// The lines below the table.
-    fn rest(&self, not_printed: usize) -> Vec<String> {
-        let mut lines = Vec::new();
-        if not_printed > 0 {
-            lines.push(format!(
-                "{} not shown: use more filters, or --json",
-                human::count(not_printed, "more line")
-            ));
-        }
-        let more = self.gaps_more + self.unknown_more;
-        if more > 0 {
-            lines.push(format!(
-                "{} not listed, none of them longer: use --site or a shorter --since",
-                human::count(more, "more gap")
-            ));
-        }
-        if self.shorter > 0 {
-            let (count, length) = (human::count(self.shorter, "shorter gap"), seconds(self.shorter_s));
-            lines.push(format!("{count} not listed, {length} in total (--min 0 lists them)"));
-        }
-        if self.expired_s > 0.0 {
-            lines.push(format!("{} deleted by retention, not counted as missing", seconds(self.expired_s)));
-        }
-        let never: Vec<_> =
-            self.not_scheduled.iter().map(|one| format!("{}/{}", one.site, one.camera)).collect();
-        if let Some(one) = self.not_scheduled.first() {
-            let more = never.len().saturating_sub(NAMES_MAX);
-            let and = if more > 0 { format!(" and {more} more") } else { String::new() };
-            let names = never[..never.len().min(NAMES_MAX)].join(", ");
-            lines.push(format!("not configured to be recorded: {names}{and}: {}", one.detail));
-        }
-        let elsewhere = self.not_kept_here.iter();
-        lines.extend(elsewhere.map(|(site, why)| format!("NOT checked: {site}: {}", clean(why))));
-        lines.push(match (self.missing_s > 0.0, self.unexplained) {
-            (false, _) if self.unknown.is_empty() => "no gaps".to_owned(),
-            (false, _) => "no known gaps".to_owned(),
-            (true, 0) => format!("{} missing; every gap has a known cause", seconds(self.missing_s)),
-            (true, count) => format!(
-                "{} missing\nNOT ok: unknown cause of {}, {} in total",
-                seconds(self.missing_s),
-                human::count(count, "gap"),
-                seconds(self.unexplained_s)
-            ),
-        });
-        lines
+    if gaps.shorter > 0 {
+        let (count, length) = (human::count(gaps.shorter, "shorter gap"), seconds(gaps.shorter_s));
+        lines.push(format!("{count} not listed, {length} in total (--min 0 lists them)"));
     }
+    if gaps.expired_s > 0.0 {
+        lines.push(format!("{} deleted by retention, not counted as missing", seconds(gaps.expired_s)));
+    }
+    let never: Vec<_> = gaps.not_scheduled.iter().map(|one| format!("{}/{}", one.site, one.camera)).collect();
+    if let Some(one) = gaps.not_scheduled.first() {
+        let more = never.len().saturating_sub(NAMES_MAX);
+        let and = if more > 0 { format!(" and {more} more") } else { String::new() };
+        let names = never[..never.len().min(NAMES_MAX)].join(", ");
+        lines.push(format!("not configured to be recorded: {names}{and}: {}", one.detail));
+    }
+    let elsewhere = gaps.not_kept_here.iter();
+    lines.extend(elsewhere.map(|(site, why)| format!("NOT checked: {site}: {}", clean(why))));
+    lines.push(match (gaps.missing_s > 0.0, gaps.unexplained) {
+        (false, _) if gaps.unknown.is_empty() => "no gaps".to_owned(),
+        (false, _) => "no known gaps".to_owned(),
+        (true, 0) => format!("{} missing; every gap has a known cause", seconds(gaps.missing_s)),
+        (true, count) => format!(
+            "{} missing\nNOT ok: unknown cause of {}, {} in total",
+            seconds(gaps.missing_s),
+            human::count(count, "gap"),
+            seconds(gaps.unexplained_s)
+        ),
+    });
+    lines
 }
 
 fn seconds(seconds: f64) -> String {

@@ -3,13 +3,15 @@
 use std::time::Duration;
 
 use anyhow::ensure;
+use api::footage::SiteList;
+use api::status::SiteOutlook;
 use input::time::{Moment, Role};
 use jiff::tz::TimeZone;
-use serde_json::Value;
 use wire::UnixMicros;
 
 use super::time::{Clock, micros};
 use crate::client::Client;
+use crate::compat::{List, PlainSite};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -68,16 +70,15 @@ impl Range {
     /// Start and end. If the clocks at `site` show other times than those typed, a note goes to standard error.
     pub(super) fn at_site(&self, site: &str, daemon: &Client, clock: &Clock) -> (UnixMicros, UnixMicros) {
         let is_local = self.typed.iter().any(|moment| moment.local.is_some());
-        let note =
-            is_local.then(|| summary_of(site, daemon)).flatten().and_then(
-                |summary| match summary["time_zone"].as_str() {
-                    Some(zone) => self.zone_note(site, zone, clock),
-                    None => Some(format!(
-                        "times are read in this machine's zone, {}; that of {site} is not known",
-                        clock.zone()
-                    )),
-                },
-            );
+        let note = is_local.then(|| outlook_of(site, daemon)).flatten().and_then(|outlook| {
+            match &outlook.time_zone {
+                Some(zone) => self.zone_note(site, zone, clock),
+                None => Some(format!(
+                    "times are read in this machine's zone, {}; that of {site} is not known",
+                    clock.zone()
+                )),
+            }
+        });
         if let Some(note) = note {
             eprintln!("note: {note}");
         }
@@ -98,10 +99,14 @@ impl Range {
 }
 
 /// `None` if the daemon doesn't tell this user. That is no reason for a command to fail.
-fn summary_of(site: &str, daemon: &Client) -> Option<Value> {
-    let answer = daemon.get(&format!("/sites?search={site}")).ok()?;
-    let sites = answer.get("sites").unwrap_or(&answer).as_array()?;
-    sites.iter().find(|listed| listed["site"] == site).cloned()
+fn outlook_of(site: &str, daemon: &Client) -> Option<SiteOutlook> {
+    match daemon.get_typed::<List<SiteList, PlainSite>>("sites", &format!("/sites?search={site}")).ok()?.value
+    {
+        List::Page(page) => {
+            Some(page.sites.into_iter().find(|listed| listed.site.as_str() == site)?.figures.outlook)
+        }
+        List::Plain(sites) => sites.iter().any(|listed| listed.site == site).then(SiteOutlook::default),
+    }
 }
 
 #[cfg(test)]

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
+use api::status::{Backlog, FootagePeriod, LossReason, RestoreProgress, UnsentFootage};
 use wire::{SiteId, UnixMicros};
 
 use super::human;
 use super::table::{Table, cell, number};
 use super::target::TargetArgs;
 use super::time::rfc3339;
-use super::{colours, finish, print, print_json, progress};
-use crate::client::{Client, clean};
+use super::{colours, finish, print, print_result, progress};
+use crate::client::{Client, Verbatim, clean};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -47,22 +47,24 @@ fn reconcile(args: &Args) -> anyhow::Result<bool> {
         print(&(describe(&plan, colours()) + &back(&plan)))?;
     }
     if args.dry_run {
-        let whole = plan["lost"].as_array().is_none_or(Vec::is_empty);
-        return finish_json(args, plan, whole);
+        return finish_json(args, &plan, plan.lost.is_empty());
     }
     let equal = follow(&target, args)?;
-    finish_json(args, fetch_plan(&target, &args.site, None)?, equal)
+    finish_json(args, &fetch_plan(&target, &args.site, None)?, equal)
 }
 
-fn fetch_plan(target: &Client, site: &SiteId, before: Option<UnixMicros>) -> anyhow::Result<Value> {
+fn fetch_plan(
+    target: &Client,
+    site: &SiteId,
+    before: Option<UnixMicros>,
+) -> anyhow::Result<Verbatim<Backlog>> {
     let before = before.map(|before| format!("?before_us={}", before.0)).unwrap_or_default();
-    target.get(&format!("/sites/{site}/reconcile{before}"))
+    Ok(target.fetch(&format!("/sites/{site}/reconcile{before}"))?.value)
 }
 
-fn finish_json(args: &Args, mut plan: Value, ok: bool) -> anyhow::Result<bool> {
+fn finish_json(args: &Args, plan: &Verbatim<Backlog>, ok: bool) -> anyhow::Result<bool> {
     if args.json {
-        plan["ok"] = ok.into();
-        print_json(&plan)?;
+        print_result(ok, plan)?;
     }
     Ok(ok)
 }
@@ -74,12 +76,12 @@ fn follow(target: &Client, args: &Args) -> anyhow::Result<bool> {
     let mut most = 0;
     loop {
         let plan = fetch_plan(target, &args.site, Some(before))?;
-        let left = amount(&plan["to_hub"]["bytes"]) + amount(&plan["to_site"]["bytes"]);
+        let left = plan.to_hub.bytes + plan.to_site.as_ref().map_or(0, |back| back.bytes);
         // The segment that was open at the start is added later.
         most = most.max(left);
         bar.set_length(most);
         bar.set_position(most - left);
-        bar.set_message(if plan["connected"] == true { "sending" } else { "waiting for the connection" });
+        bar.set_message(if plan.connected { "sending" } else { "waiting for the connection" });
         if is_equal(&plan) {
             bar.finish_and_clear();
             eprint!("{}: in sync after {:.1} s\n{}", args.site, began.elapsed().as_secs_f64(), back(&plan));
@@ -93,11 +95,11 @@ fn follow(target: &Client, args: &Args) -> anyhow::Result<bool> {
     }
 }
 
-fn describe(plan: &Value, colours: bool) -> String {
-    let site = clean(plan["site"].as_str().unwrap_or("?"));
-    let (segments, bytes) = (amount(&plan["to_hub"]["segments"]), amount(&plan["to_hub"]["bytes"]));
+fn describe(plan: &Backlog, colours: bool) -> String {
+    let site = clean(&plan.site);
+    let UnsentFootage { segments, bytes, .. } = plan.to_hub;
     if segments == 0 {
-        let link = if plan["connected"] == true { "in sync" } else { "nothing to send, but not connected" };
+        let link = if plan.connected { "in sync" } else { "nothing to send, but not connected" };
         return format!("{site}: {link}\n");
     }
     let mut text = format!(
@@ -106,65 +108,51 @@ fn describe(plan: &Value, colours: bool) -> String {
         duration(plan)
     );
     let mut table = Table::with_heading(&["STREAM", "FROM", "TO", ">SEGMENTS", ">BYTES"]);
-    let mut rows = |pieces: &Value| {
-        for piece in pieces.as_array().into_iter().flatten() {
-            table.row([
-                cell(clean(piece["stream"].as_str().unwrap_or("?"))),
-                cell(time(&piece["from"])),
-                cell(time(&piece["to"])),
-                number(amount(&piece["segments"])),
-                number(amount(&piece["bytes"])),
-            ]);
-        }
-    };
-    rows(&plan["to_hub"]["pieces"]);
+    for FootagePeriod { stream, from, to, segments, bytes } in &plan.to_hub.pieces {
+        table.row([
+            cell(stream.as_str()),
+            cell(rfc3339(*from)),
+            cell(rfc3339(*to)),
+            number(segments),
+            number(bytes),
+        ]);
+    }
     text += &table.render(colours);
-    for lost in plan["lost"].as_array().into_iter().flatten() {
-        let why = if lost["why"] == "age" { "too old" } else { "disk full" };
+    for lost in &plan.lost {
+        let why = if lost.why == LossReason::Age { "too old" } else { "disk full" };
         text += &format!(
             "will be deleted before it is sent: {} from {} to {} ({}), beginning {}: {why}\n",
-            clean(lost["stream"].as_str().unwrap_or("?")),
-            time(&lost["from"]),
-            time(&lost["to"]),
-            human::bytes(amount(&lost["bytes"])),
-            time(&lost["at"]),
+            lost.period.stream,
+            rfc3339(lost.period.from),
+            rfc3339(lost.period.to),
+            human::bytes(lost.period.bytes),
+            rfc3339(lost.at),
         );
     }
     text
 }
 
 /// What the hub sends back to the site, if anything.
-fn back(plan: &Value) -> String {
-    let (segments, bytes) = (amount(&plan["to_site"]["segments"]), amount(&plan["to_site"]["bytes"]));
-    if segments == 0 {
+fn back(plan: &Backlog) -> String {
+    let Some(RestoreProgress { segments: segments @ 1.., bytes, waits_for, .. }) = &plan.to_site else {
         return String::new();
-    }
-    let waits = clean(plan["to_site"]["waits_for"].as_str().unwrap_or_default());
-    let waits = if waits.is_empty() { String::new() } else { format!("; waiting for {waits}") };
-    format!("{segments} segments (about {}) to send back to the site{waits}\n", human::bytes(bytes))
+    };
+    let waits =
+        if waits_for.is_empty() { String::new() } else { format!("; waiting for {}", clean(waits_for)) };
+    format!("{segments} segments (about {}) to send back to the site{waits}\n", human::bytes(*bytes))
 }
 
 /// Whether nothing is left to send in either direction, except what waits for something else.
-fn is_equal(plan: &Value) -> bool {
-    let back = &plan["to_site"];
-    let waits = back["waits_for"].as_str().is_some_and(|what| !what.is_empty());
-    plan["equal"] == true && (amount(&back["segments"]) == 0 || waits)
+fn is_equal(plan: &Backlog) -> bool {
+    plan.equal && plan.to_site.as_ref().is_none_or(|back| back.segments == 0 || !back.waits_for.is_empty())
 }
 
-fn duration(plan: &Value) -> String {
-    match (plan["duration_s"].as_f64(), plan["rate_bps"].as_u64()) {
+fn duration(plan: &Backlog) -> String {
+    match (plan.duration_s, plan.rate_bps) {
         (Some(seconds), Some(rate)) => format!("in {seconds:.0} s at {:.1} Mbit/s", rate as f64 / 1e6),
         (_, Some(_)) => "which will never finish: live video uses all the bandwidth".to_owned(),
         _ => "bandwidth unknown".to_owned(),
     }
-}
-
-fn amount(value: &Value) -> u64 {
-    value.as_u64().unwrap_or(0)
-}
-
-fn time(value: &Value) -> String {
-    value.as_i64().map_or_else(|| "?".to_owned(), |us| rfc3339(UnixMicros(us)))
 }
 
 #[cfg(test)]
@@ -180,35 +168,43 @@ mod tests {
         let mut lost = piece.clone();
         (lost["at"], lost["why"]) = (json!(1_750_001_000_000_000_i64), json!("room"));
         let plan = json!({"site": "shop-1", "connected": false, "equal": false,
-            "to_hub": {"segments": 60, "bytes": 300_000_000, "pieces": [piece]},
-            "rate_bps": 8_000_000, "duration_s": 300.0, "lost": [lost]});
-        let text = describe(&plan, false);
+            "to_hub": {"segments": 60, "bytes": 300_000_000, "pieces": [piece], "pieces_more": 0},
+            "rate_bps": 8_000_000, "duration_s": 300.0, "lost": [lost], "lost_bytes": 300_000_000, "lag_s": 600.0});
+        let text = describe(&serde_json::from_value(plan).unwrap(), false);
         assert!(text.starts_with("shop-1: 60 segments (300.0 MB) to send to the hub, "), "{text}");
         assert!(text.contains("in 300 s at 8.0 Mbit/s") && text.contains("till-1/main"), "{text}");
         assert!(
             text.contains("will be deleted before it is sent: till-1/main from 2025-06-15T15:06:40.000000Z"),
             "{text}"
         );
-        let equal = json!({"site": "shop-1", "connected": true, "to_hub": {"segments": 0}});
+        let equal = Backlog { site: "shop-1".into(), connected: true, ..Backlog::default() };
         assert_eq!(describe(&equal, false), "shop-1: in sync\n");
     }
 
     #[test]
     fn restores_are_shown_and_awaited() {
-        let plan = |segments: u64, waits: &str| json!({"equal": true, "to_site": {"segments": segments, "bytes": segments * 1_000_000, "waits_for": waits}});
+        let plan = |segments: u64, waits: &str| {
+            let back = RestoreProgress {
+                segments,
+                bytes: segments * 1_000_000,
+                waits_for: waits.into(),
+                ..Default::default()
+            };
+            Backlog { equal: true, to_site: Some(back), ..Backlog::default() }
+        };
         assert_eq!(back(&plan(0, "")), "");
         assert_eq!(back(&plan(3, "")), "3 segments (about 3.0 MB) to send back to the site\n");
         assert!(back(&plan(3, "room on the disk")).ends_with("; waiting for room on the disk\n"));
         assert!(is_equal(&plan(0, "")) && is_equal(&plan(3, "room on the disk")) && !is_equal(&plan(3, "")));
         assert!(
-            is_equal(&json!({"equal": true, "to_site": null})),
+            is_equal(&Backlog { equal: true, to_site: None, ..Backlog::default() }),
             "a site of an earlier version says nothing"
         );
     }
 
     #[test]
     fn no_duration_is_estimated_for_an_unknown_or_zero_rate() {
-        assert!(duration(&json!({"rate_bps": null})).contains("unknown"));
-        assert!(duration(&json!({"rate_bps": 0, "duration_s": null})).contains("never finish"));
+        assert!(duration(&Backlog::default()).contains("unknown"));
+        assert!(duration(&Backlog { rate_bps: Some(0), ..Backlog::default() }).contains("never finish"));
     }
 }

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use serde::Deserialize;
-use serde_json::{Value, json};
-
+use api::footage::SiteScrub;
+use api::status::{Scrub, ScrubTotals};
+use serde::Serialize;
+use serde::de::IgnoredAny;
+use ureq::http::Method;
 use wire::SiteId;
 
 use super::human;
@@ -34,20 +36,18 @@ pub struct Args {
     target: TargetArgs,
 }
 
-/// The progress, as reported by the daemon.
-#[derive(Clone, Debug, Deserialize)]
-struct Scrub {
-    read_segments: u64,
-    read_bytes: u64,
-    bad: u64,
-    missing: u64,
-    failing: u64,
-    repaired: u64,
-    given_up: u64,
+/// What was found since the command began.
+#[derive(Serialize)]
+struct Findings {
+    #[serde(flatten)]
+    new: ScrubTotals,
     wanted: u64,
-    asked: bool,
-    pass_segments: u64,
-    pass_bytes: u64,
+}
+
+impl Args {
+    fn path(&self) -> String {
+        self.site.as_ref().map_or_else(|| "/scrub".to_owned(), |site| format!("/sites/{site}/scrub"))
+    }
 }
 
 /// `holdfast scrub`. Returns whether everything is intact or was repaired.
@@ -57,44 +57,47 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 
 fn ask(args: &Args) -> anyhow::Result<bool> {
     let client = args.target.open()?;
-    let path = args.site.as_ref().map_or_else(|| "/scrub".to_owned(), |site| format!("/sites/{site}/scrub"));
-    let before = fetch_status(&client, &path)?;
-    client.post(&path, &json!({}))?;
+    let before = fetch_status(&client, args)?.totals;
+    client.call::<IgnoredAny>(Method::POST, &args.path(), None::<&()>)?;
     if args.no_wait {
         eprintln!("started; `holdfast status` shows what it finds");
         return Ok(true);
     }
-    let after = wait(&client, &path, Duration::from_secs(args.patience))?;
-    let ok = after.wanted == 0 && after.given_up == before.given_up;
-    let answer = json!({
-        "ok": ok,
-        "read_segments": after.read_segments.saturating_sub(before.read_segments),
-        "read_bytes": after.read_bytes.saturating_sub(before.read_bytes),
-        "bad": after.bad.saturating_sub(before.bad),
-        "missing": after.missing.saturating_sub(before.missing),
-        "failing": after.failing.saturating_sub(before.failing),
-        "repaired": after.repaired.saturating_sub(before.repaired),
-        "given_up": after.given_up.saturating_sub(before.given_up),
-        "wanted": after.wanted,
-    });
+    let Scrub { totals: after, wanted, .. } = wait(&client, args)?;
+    let ok = wanted == 0 && after.given_up == before.given_up;
+    let new = ScrubTotals {
+        read_segments: after.read_segments.saturating_sub(before.read_segments),
+        read_bytes: after.read_bytes.saturating_sub(before.read_bytes),
+        bad: after.bad.saturating_sub(before.bad),
+        missing: after.missing.saturating_sub(before.missing),
+        failing: after.failing.saturating_sub(before.failing),
+        repaired: after.repaired.saturating_sub(before.repaired),
+        given_up: after.given_up.saturating_sub(before.given_up),
+    };
     if args.json {
-        super::print_json(&answer)?
+        super::print_result(ok, &Findings { new, wanted })?
     } else {
-        super::print(&in_words(&answer))?
+        super::print(&in_words(new, wanted))?
     }
     Ok(ok)
 }
 
-fn fetch_status(client: &Client, path: &str) -> anyhow::Result<Scrub> {
-    serde_json::from_value(client.get(path)?).map_err(|_| anyhow::anyhow!(client.unexpected("no scrub")))
+/// The hub knows only part of a site's status.
+fn fetch_status(client: &Client, args: &Args) -> anyhow::Result<Scrub> {
+    if args.site.is_none() {
+        return Ok(client.get_typed("scrub", &args.path())?.value);
+    }
+    let SiteScrub { totals, wanted, asked, pass_segments, pass_bytes, .. } =
+        client.get_typed("scrub", &args.path())?.value;
+    Ok(Scrub { totals, wanted, asked, pass_segments, pass_bytes, ..Scrub::default() })
 }
 
-/// Waits until everything was read, and then up to `patience` for repairs.
-fn wait(client: &Client, path: &str, patience: Duration) -> anyhow::Result<Scrub> {
+/// Waits until everything was read, and then up to `--patience` for repairs.
+fn wait(client: &Client, args: &Args) -> anyhow::Result<Scrub> {
     let (mut read, mut gone) = (None, None);
     let mut last_message = wire::clock::now();
     loop {
-        let now = match fetch_status(client, path) {
+        let now = match fetch_status(client, args) {
             Ok(now) => now,
             // The check continues if the connection breaks or the daemon restarts.
             Err(error) => {
@@ -108,7 +111,7 @@ fn wait(client: &Client, path: &str, patience: Duration) -> anyhow::Result<Scrub
         gone = None;
         if !now.asked {
             let since = *read.get_or_insert_with(wire::clock::now);
-            if now.wanted == 0 || since.elapsed() >= patience {
+            if now.wanted == 0 || since.elapsed() >= Duration::from_secs(args.patience) {
                 return Ok(now);
             }
         }
@@ -125,24 +128,17 @@ fn wait(client: &Client, path: &str, patience: Duration) -> anyhow::Result<Scrub
     }
 }
 
-fn in_words(answer: &Value) -> String {
-    let number = |key: &str| answer[key].as_u64().unwrap_or_default();
-    let read = format!(
-        "{} ({}) checked",
-        human::count(number("read_segments"), "segment"),
-        human::bytes(number("read_bytes"))
-    );
-    let damaged = number("bad") + number("missing") + number("failing");
-    let mut parts = vec![read];
-    if damaged == 0 {
-        parts.push("no new damage".to_owned());
-    } else {
-        let found = ["bad", "missing", "failing"].map(|key| format!("{} {key}", number(key)));
-        parts.push(format!("{damaged} damaged ({})", found.join(", ")));
-    }
-    for (key, what) in [("repaired", "repaired"), ("given_up", "lost"), ("wanted", "waiting for repair")] {
-        if number(key) > 0 {
-            parts.push(format!("{} {what}", number(key)));
+fn in_words(new: ScrubTotals, wanted: u64) -> String {
+    let ScrubTotals { read_segments, read_bytes, bad, missing, failing, repaired, given_up } = new;
+    let read = format!("{} ({}) checked", human::count(read_segments, "segment"), human::bytes(read_bytes));
+    let damage = match bad + missing + failing {
+        0 => "no new damage".to_owned(),
+        damaged => format!("{damaged} damaged ({bad} bad, {missing} missing, {failing} failing)"),
+    };
+    let mut parts = vec![read, damage];
+    for (number, what) in [(repaired, "repaired"), (given_up, "lost"), (wanted, "waiting for repair")] {
+        if number > 0 {
+            parts.push(format!("{number} {what}"));
         }
     }
     parts.join("; ") + "\n"
@@ -154,15 +150,11 @@ mod tests {
 
     #[test]
     fn findings_are_summarized_in_one_line() {
-        let mut answer = json!({
-            "read_segments": 2, "read_bytes": 1_300_000, "bad": 0, "missing": 0, "failing": 0,
-            "repaired": 0, "given_up": 0, "wanted": 0,
-        });
-        assert_eq!(in_words(&answer), "2 segments (1.3 MB) checked; no new damage\n");
-        answer["bad"] = 1.into();
-        answer["repaired"] = 1.into();
+        let mut new = ScrubTotals { read_segments: 2, read_bytes: 1_300_000, ..ScrubTotals::default() };
+        assert_eq!(in_words(new, 0), "2 segments (1.3 MB) checked; no new damage\n");
+        (new.bad, new.repaired) = (1, 1);
         assert_eq!(
-            in_words(&answer),
+            in_words(new, 0),
             "2 segments (1.3 MB) checked; 1 damaged (1 bad, 0 missing, 0 failing); 1 repaired\n"
         );
     }

@@ -1,6 +1,7 @@
 //! Reads and shows times, in this machine's time zone.
 
 use anyhow::Context;
+pub(super) use api::footage::rfc3339;
 use input::time::{Moment, Role};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
@@ -100,11 +101,6 @@ impl Clock {
 
 pub(super) fn micros(moment: &Moment) -> UnixMicros {
     UnixMicros(moment.at.as_microsecond())
-}
-
-/// RFC 3339 in UTC, as in the API.
-pub(super) fn rfc3339(at: UnixMicros) -> String {
-    Timestamp::from_microsecond(at.0).map_or_else(|_| at.to_string(), |at| format!("{at:.6}"))
 }
 
 #[cfg(test)]

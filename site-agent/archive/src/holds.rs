@@ -9,11 +9,11 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use api::status::{AgentHold, AgentHolds};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use service::state_file::{StateFile, VersionedState};
 use wire::holds::{Digest, check_limits, version};
-use wire::{SiteId, UnixMicros, proto};
+use wire::{SiteId, proto};
 
 use crate::retention::Holds;
 use crate::retention::plan::Hold;
@@ -57,22 +57,12 @@ struct File {
     revision: u64,
     /// Has the hub sent any holds yet?
     told: bool,
-    holds: Vec<Row>,
+    holds: Vec<AgentHold>,
     /// Holds from other histories.
-    left: Vec<Row>,
+    left: Vec<AgentHold>,
 }
 
 impl VersionedState for File {}
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct Row {
-    id: u64,
-    cameras: Vec<String>,
-    from_us: i64,
-    to_us: i64,
-    until_us: i64,
-    reason: String,
-}
 
 impl SiteHolds {
     /// Loads the stored holds and passes them to retention through `obeyed`. If the file can't be read,
@@ -142,18 +132,16 @@ impl SiteHolds {
         (inner.synced && inner.file.told).then(|| Digest::of(&inner.file.to_proto()))
     }
 
-    /// For the status.
-    pub fn status_json(&self) -> Value {
+    pub fn status(&self) -> AgentHolds {
         let inner = self.lock();
-        let rows = |rows: &[Row]| rows.iter().map(|row| json!(row)).collect::<Vec<_>>();
-        json!({
-            "told": inner.file.told,
-            "revision": inner.file.revision,
-            "confirmed": inner.synced && inner.file.told,
-            "holds": rows(&inner.file.holds),
-            "left_of_other_histories": rows(&inner.file.left),
-            "trouble": inner.trouble,
-        })
+        AgentHolds {
+            told: inner.file.told,
+            revision: inner.file.revision,
+            confirmed: inner.synced && inner.file.told,
+            holds: inner.file.holds.clone(),
+            left_of_other_histories: inner.file.left.clone(),
+            trouble: inner.trouble.clone(),
+        }
     }
 
     fn obey(&self) {
@@ -164,8 +152,15 @@ impl SiteHolds {
         if let Some(why) = all {
             return self.obeyed.suspend(format!("the holds are unknown: {why}"));
         }
-        let rows = file.holds.iter().chain(&file.left);
-        self.obeyed.set(rows.map(|row| row.hold(&self.site)).collect());
+        let hold = |row: AgentHold| Hold {
+            site: self.site.clone(),
+            cameras: row.cameras.into_iter().collect(),
+            from: row.from_us,
+            to: row.to_us,
+            until: row.until_us,
+            reason: row.reason,
+        };
+        self.obeyed.set(file.holds.into_iter().chain(file.left).map(hold).collect());
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
@@ -180,7 +175,7 @@ impl File {
 
     /// Applies a newer message. A message of the same history replaces all its holds.
     fn told(self, told: &proto::Holds, hub: &str) -> Self {
-        let holds: Vec<_> = told.holds.iter().map(Row::of).collect();
+        let holds: Vec<_> = told.holds.iter().cloned().map(AgentHold::from).collect();
         let same_history = !self.told || (self.generation, self.salt) == (told.generation, told.salt);
         let mut left = self.left;
         if !same_history {
@@ -212,30 +207,7 @@ impl File {
             generation: self.generation,
             salt: self.salt,
             revision: self.revision,
-            holds: self.holds.iter().map(Row::to_proto).collect(),
-        }
-    }
-}
-
-impl Row {
-    fn of(hold: &proto::Hold) -> Self {
-        let proto::Hold { id, cameras, from_us, to_us, until_us, reason } = hold.clone();
-        Self { id, cameras, from_us, to_us, until_us, reason }
-    }
-
-    fn to_proto(&self) -> proto::Hold {
-        let Self { id, cameras, from_us, to_us, until_us, reason } = self.clone();
-        proto::Hold { id, cameras, from_us, to_us, until_us, reason }
-    }
-
-    fn hold(&self, site: &SiteId) -> Hold {
-        Hold {
-            site: site.clone(),
-            cameras: self.cameras.iter().cloned().collect(),
-            from: UnixMicros(self.from_us),
-            to: UnixMicros(self.to_us),
-            until: UnixMicros(self.until_us),
-            reason: self.reason.clone(),
+            holds: self.holds.iter().cloned().map(Into::into).collect(),
         }
     }
 }

@@ -208,9 +208,5 @@ fn update_window(shared: &SenderContext) {
 /// Updates the parts of the status that change without an event.
 fn update_status(shared: &SenderContext) {
     let (unacked, line) = (shared.session().unacked(), shared.shaper.link_metrics());
-    shared.source.status.update(|state| {
-        state.unacked = unacked;
-        state.line = Some(line.clone());
-        state.last_line = Some(line);
-    });
+    shared.source.status.set_progress(unacked, line);
 }

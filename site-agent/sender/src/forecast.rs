@@ -8,19 +8,20 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use api::status::{PredictedFootageLoss, Storage};
 use archive::timeline::runs::FORECAST;
 use archive::{Archive, ArchiveChange};
-use serde_json::{Value, json};
+use serde_json::json;
 use service::metrics::Encoder;
 use service::workers::Worker;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, SiteId, StreamId, UnixMicros, proto};
 
 use crate::reconcile::BacklogPlanner;
-use crate::reconcile::plan::{BacklogPlan, PredictedFootageLoss};
+use crate::reconcile::plan::BacklogPlan;
 use crate::replication::ReplicationRulesWatch;
 use crate::state::{ForecastSummary, UplinkStatus};
-use crate::storage::{StorageEstimate, StorageUsage};
+use crate::storage::StorageUsage;
 
 /// Interval between forecasts.
 const INTERVAL: Duration = Duration::from_secs(15);
@@ -92,8 +93,8 @@ impl Forecaster {
         match lost.first() {
             Some(first) => tracing::warn!(
                 %stream,
-                bytes = lost.iter().map(|lost| lost.piece.bytes).sum::<u64>(),
-                from = %first.piece.from,
+                bytes = lost.iter().map(|lost| lost.period.bytes).sum::<u64>(),
+                from = %first.period.from,
                 at = %first.at,
                 "footage of this camera will be deleted before the hub has it, unless the connection gets faster"
             ),
@@ -121,10 +122,7 @@ impl Forecaster {
     }
 }
 
-fn forecast(
-    view: &BacklogPlanner,
-    site: &SiteId,
-) -> archive::Result<Option<(BacklogPlan, Option<StorageEstimate>)>> {
+fn forecast(view: &BacklogPlanner, site: &SiteId) -> archive::Result<Option<(BacklogPlan, Option<Storage>)>> {
     let Some((plan, _)) = view.plan(site, UnixMicros::MAX)? else { return Ok(None) };
     let storage = view.rules.as_ref().and_then(|rules| {
         let (rules, kept_bytes) = rules();
@@ -143,10 +141,9 @@ impl ForecastCache {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The expected losses as JSON; null before the first forecast.
-    pub fn to_json(&self) -> Value {
-        let plan = self.lock();
-        json!(plan.as_ref().map(|plan| &plan.lost[..plan.lost.len().min(PERIODS_MAX)]))
+    /// `None` before the first forecast.
+    pub fn losses(&self) -> Option<Vec<PredictedFootageLoss>> {
+        self.lock().as_ref().map(|plan| plan.lost.iter().take(PERIODS_MAX).cloned().collect())
     }
 
     /// Writes nothing before the first forecast.
@@ -159,7 +156,7 @@ impl ForecastCache {
         metrics.gauge("holdfast_lag_bytes", "Bytes of footage that the hub lacks.").value(plan.bytes);
         metrics
             .gauge("holdfast_forecast_lost_bytes", "Bytes that will be deleted before the hub has them.")
-            .value(plan.lost.iter().map(|lost| lost.piece.bytes).sum::<u64>());
+            .value(plan.lost.iter().map(|lost| lost.period.bytes).sum::<u64>());
     }
 }
 
@@ -176,7 +173,7 @@ impl ReportedLosses {
     ) -> Vec<(StreamId, Vec<PredictedFootageLoss>)> {
         let mut losing: BTreeMap<StreamId, Vec<PredictedFootageLoss>> = BTreeMap::new();
         for lost in lost {
-            losing.entry(lost.piece.stream.clone()).or_default().push(lost.clone());
+            losing.entry(lost.period.stream.clone()).or_default().push(lost.clone());
         }
         let calm = |stream: &StreamId, last: &UnixMicros| {
             !losing.contains_key(stream) && *last < now && now.since(*last) >= CALM_AFTER
@@ -202,20 +199,21 @@ impl ReportedLosses {
 
 #[cfg(test)]
 mod tests {
+    use api::status::{FootagePeriod, LossReason};
+
     use super::*;
-    use crate::reconcile::plan::{ConsecutiveSegments, LossReason};
 
     const NOW: UnixMicros = UnixMicros(1_750_000_000_000_000);
 
     fn lost(stream: &str) -> PredictedFootageLoss {
-        let piece = ConsecutiveSegments {
+        let period = FootagePeriod {
             stream: stream.parse().unwrap(),
             from: NOW,
             to: NOW + INTERVAL,
             segments: 1,
             bytes: 1_000,
         };
-        PredictedFootageLoss { piece, at: NOW + CALM_AFTER, why: LossReason::Age }
+        PredictedFootageLoss { period, at: NOW + CALM_AFTER, why: LossReason::Age }
     }
 
     /// The reported streams, and whether they lose something.

@@ -4,21 +4,12 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use api::status::LiveLag;
 use hdrhistogram::Histogram;
-use serde::Serialize;
 use wire::{LedgerId, RangeSet, SegmentNumber};
 
 /// Maximum number of unconfirmed parts; the oldest are dropped.
 const WAITING_MAX: usize = 10_000;
-
-#[derive(Clone, Copy, Debug, Default, Serialize)]
-pub struct LagSummary {
-    pub p50: u64,
-    pub p99: u64,
-    pub max: u64,
-    /// Number of measured fragments.
-    pub count: u64,
-}
 
 #[derive(Debug)]
 pub(crate) struct Lag {
@@ -69,8 +60,8 @@ impl Lag {
         self.waiting.clear();
     }
 
-    pub(crate) fn summary(&self) -> LagSummary {
-        LagSummary {
+    pub(crate) fn summary(&self) -> LiveLag {
+        LiveLag {
             p50: self.histogram.value_at_quantile(0.5),
             p99: self.histogram.value_at_quantile(0.99),
             max: self.histogram.max(),

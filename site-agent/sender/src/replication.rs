@@ -173,9 +173,9 @@ fn is_configured(configured: &ReplicationConfig, stream: &StreamId) -> bool {
 }
 
 /// The policies of all streams that aren't `live`.
-pub fn policies_json(policies: &StreamPolicies) -> serde_json::Value {
+pub fn delayed_policies(policies: &StreamPolicies) -> BTreeMap<String, String> {
     let others = policies.iter().filter(|(_, policy)| policy.replicate != ReplicationMode::Live);
-    others.map(|(stream, policy)| (stream.to_string(), policy.replicate.name())).collect()
+    others.map(|(stream, policy)| (stream.to_string(), policy.replicate.name().to_owned())).collect()
 }
 
 #[cfg(test)]

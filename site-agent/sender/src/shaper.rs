@@ -4,11 +4,12 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use api::status::LinkMetrics;
 use bytes::Bytes;
 use wire::congestion::{self, PathMetrics};
 
 use super::limits::{ByteLimit, LinkCapacity, rate_limit};
-use super::link_metrics::LinkMetrics;
+use super::link_metrics;
 use crate::replication::ReplicationRulesWatch;
 use crate::settings::TrafficClass;
 
@@ -119,7 +120,7 @@ impl TrafficShaper {
         let [live, backlog] = [TrafficClass::Live, TrafficClass::Backlog]
             .map(|class| self.rate(&mut self.lock().capacity, class));
         let estimate = self.metrics.as_ref().map(|metrics| metrics.get());
-        LinkMetrics::new(
+        link_metrics::measure(
             &self.connection.stats().path,
             self.measured_rate(),
             estimate.as_ref(),

@@ -2,57 +2,20 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use serde::Serialize;
+use api::status::{LinkMetrics, LiveLag, Storage, Uplink};
 use service::metrics::Encoder;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 use wire::UnixMicros;
 use wire::transport::Carrier;
 
-use super::lag::{Lag, LagSummary};
-use super::link_metrics::LinkMetrics;
-use crate::restore_progress::RestoreProgress;
-use crate::storage::StorageEstimate;
-
-#[derive(Clone, Debug, Default, Serialize)]
-pub struct LinkState {
-    /// Whether there is a connection and the hub has reported what it has.
-    pub connected: bool,
-    /// When `connected` last changed.
-    pub since_us: UnixMicros,
-    /// The hub's address; kept after the connection is lost.
-    pub hub: String,
-    /// Name of the network path.
-    pub path: String,
-    /// Present while there is a connection.
-    pub transport: Option<Carrier>,
-    /// Why it is disconnected.
-    pub detail: String,
-    /// Number of connections in this run.
-    pub connects: u64,
-    /// Number of entries that the hub hasn't acknowledged.
-    pub unacked: u64,
-    /// Parts sent as live video.
-    pub live_parts: u64,
-    pub live_bytes: u64,
-    pub backlog_parts: u64,
-    pub backlog_bytes: u64,
-    /// Time from a frame's arrival to the hub's confirmation, for fragments recorded while connected.
-    pub live_lag_ms: LagSummary,
-    /// Present while connected.
-    pub line: Option<LinkMetrics>,
-    /// The last measurement, kept after the connection is lost.
-    #[serde(skip)]
-    pub last_line: Option<LinkMetrics>,
-    pub restore: RestoreProgress,
-    /// Ledgers that differ from the hub's copy; somebody has to check them.
-    pub quarantined: Vec<String>,
-}
+use super::lag::Lag;
+use super::link_metrics;
 
 /// The result of the last forecast.
 #[derive(Clone, Debug)]
 pub struct ForecastSummary {
-    pub storage: Option<StorageEstimate>,
+    pub storage: Option<Storage>,
     /// When footage is expected to be deleted before the hub has it.
     pub first_loss: Option<UnixMicros>,
     pub backlog_bytes: u64,
@@ -63,14 +26,15 @@ pub struct ForecastSummary {
 /// Shared by the uplink and the status page.
 #[derive(Debug, Default)]
 pub struct UplinkStatus {
-    state: Mutex<LinkState>,
+    state: Mutex<Uplink>,
+    last_rate_bps: Mutex<Option<u64>>,
     lag: Mutex<Lag>,
     outlook: Mutex<Option<ForecastSummary>>,
     changed: Notify,
 }
 
 impl UplinkStatus {
-    pub fn snapshot(&self) -> LinkState {
+    pub fn snapshot(&self) -> Uplink {
         self.lock().clone()
     }
 
@@ -83,8 +47,18 @@ impl UplinkStatus {
         *self.outlook.lock().unwrap_or_else(PoisonError::into_inner) = Some(outlook);
     }
 
+    /// The last measured capacity of the link, also after the connection is lost.
+    pub fn last_rate_bps(&self) -> Option<u64> {
+        *self.last_rate_bps.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn set_progress(&self, unacked: u64, line: LinkMetrics) {
+        *self.last_rate_bps.lock().unwrap_or_else(PoisonError::into_inner) = Some(line.rate_bps);
+        self.update(|state| (state.unacked, state.line) = (unacked, Some(line)));
+    }
+
     /// Cheaper than a snapshot: the number of unacknowledged entries, and the lag.
-    pub fn unacked_and_lag(&self) -> (u64, LagSummary) {
+    pub fn unacked_and_lag(&self) -> (u64, LiveLag) {
         let state = self.lock();
         (state.unacked, state.live_lag_ms)
     }
@@ -109,13 +83,24 @@ impl UplinkStatus {
         metrics
             .counter("holdfast_sent_backlog_bytes", "Bytes sent as backlog since the start.")
             .value(link.backlog_bytes);
-        link.restore.encode_metrics(metrics);
+        metrics
+            .gauge("holdfast_restoring_segments", "Segments still to be copied back from the hub.")
+            .value(link.restore.segments);
+        metrics
+            .gauge("holdfast_restoring_bytes", "Bytes still to be copied back from the hub, approximately.")
+            .value(link.restore.bytes);
+        metrics
+            .counter("holdfast_restored_segments", "Segments copied back from the hub since the start.")
+            .value(link.restore.restored_segments);
+        metrics
+            .counter("holdfast_restored_bytes", "Bytes copied back from the hub since the start.")
+            .value(link.restore.restored_bytes);
         if let Some(line) = link.line {
-            line.encode_metrics(metrics);
+            link_metrics::encode_metrics(&line, metrics);
         }
     }
 
-    pub(crate) fn update(&self, change: impl FnOnce(&mut LinkState)) {
+    pub(crate) fn update(&self, change: impl FnOnce(&mut Uplink)) {
         change(&mut self.lock());
         self.changed.notify_waiters();
     }
@@ -126,7 +111,7 @@ impl UplinkStatus {
     }
 
     pub fn set_carrier(&self, carrier: Carrier) {
-        self.update(|state| state.transport = Some(carrier));
+        self.update(|state| state.transport = Some(carrier.into()));
     }
 
     /// Reports that the connection is down. Returns `true` if that or the reason is new.
@@ -154,7 +139,7 @@ impl UplinkStatus {
         self.lag.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn lock(&self) -> MutexGuard<'_, LinkState> {
+    fn lock(&self) -> MutexGuard<'_, Uplink> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -3,23 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use api::status::Storage;
 use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use archive::{Archive, LedgerRecord};
-use serde::Serialize;
 use wire::UnixMicros;
 
 pub const DAY_S: f64 = 86_400.0;
 /// A ledger without a new entry for this long is no longer being recorded.
 const IDLE_AFTER: Duration = Duration::from_secs(3600);
-
-#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct StorageEstimate {
-    pub recording_bps: u64,
-    /// Days of footage that fit on the disks.
-    pub capacity_days: f64,
-    /// See [`StorageUsage::days_until_full`] and [`StorageUsage::days_until_loss`].
-    pub days_left: Option<f64>,
-}
 
 pub struct StorageUsage {
     /// Above the mark at which retention frees space.
@@ -57,20 +48,20 @@ impl StorageUsage {
     }
 
     /// The days until the disks are full; `None` if retention keeps the archive smaller than they are.
-    pub fn days_until_full(&self) -> StorageEstimate {
+    pub fn days_until_full(&self) -> Storage {
         let needed: f64 = self.cameras.iter().map(|camera| camera.0 * retained_s(camera)).sum();
         self.estimate((needed > self.capacity_bytes()).then(|| self.free_bytes as f64 / self.rate()))
     }
 
     /// The days that a site can record without its hub before footage is lost. Acknowledged footage counts as free space.
-    pub fn days_until_loss(&self, backlog_bytes: u64, backlog_age: Duration) -> StorageEstimate {
+    pub fn days_until_loss(&self, backlog_bytes: u64, backlog_age: Duration) -> Storage {
         let by_space = (self.capacity_bytes() - backlog_bytes as f64) / self.rate();
         let by_policy = self.cameras.iter().map(|camera| retained_s(camera) - backlog_age.as_secs_f64());
         self.estimate(Some(by_policy.fold(by_space, f64::min).max(0.0)))
     }
 
-    fn estimate(&self, left_s: Option<f64>) -> StorageEstimate {
-        StorageEstimate {
+    fn estimate(&self, left_s: Option<f64>) -> Storage {
+        Storage {
             recording_bps: (self.rate() * 8.0) as u64,
             capacity_days: self.capacity_bytes() / self.rate() / DAY_S,
             days_left: left_s.map(|seconds| seconds / DAY_S),
@@ -123,7 +114,7 @@ mod tests {
 
     #[test]
     fn disks_fill_up_unless_retention_frees_space_in_time() {
-        let expected = StorageEstimate { recording_bps: 8000, capacity_days: 10.0, days_left: Some(4.0) };
+        let expected = Storage { recording_bps: 8000, capacity_days: 10.0, days_left: Some(4.0) };
         assert_eq!(usage(None, None).days_until_full(), expected);
         assert_eq!(usage(Some(11 * DAY), None).days_until_full(), expected);
         assert_eq!(usage(Some(9 * DAY), None).days_until_full().days_left, None);

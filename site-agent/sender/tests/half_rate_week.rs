@@ -182,9 +182,9 @@ impl Site {
             room: Some(unkept),
         };
         for lost in forecast(facts).lost {
-            let index = u8::from(lost.piece.stream.camera() == "till-1");
+            let index = u8::from(lost.period.stream.camera() == "till-1");
             let step = |at: UnixMicros| at.since(BEGAN).as_secs() / STEP.as_secs();
-            for name in (step(lost.piece.from)..step(lost.piece.to)).map(|step| (step, index)) {
+            for name in (step(lost.period.from)..step(lost.period.to)).map(|step| (step, index)) {
                 if self.unacked.contains(&name) {
                     assert!(!Self::is_held(name), "held footage was announced to be lost");
                     self.announced.entry(name).or_insert(now);

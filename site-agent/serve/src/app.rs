@@ -39,7 +39,7 @@ pub struct ApiSources {
     /// Footage that is synced to disk but not committed yet.
     pub tails: Arc<dyn UnfinishedSegments>,
     /// Returns the daemon's status, without problems.
-    pub status: Arc<dyn Fn() -> serde_json::Result<Status> + Send + Sync>,
+    pub status: Arc<dyn Fn() -> Status + Send + Sync>,
     /// Returns why `/healthz` must report an error although the archive works.
     pub unhealthy: Arc<dyn Fn() -> Option<String> + Send + Sync>,
     /// The response to `/metrics`.

@@ -4,38 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use serde::Serialize;
-use utoipa::ToSchema;
+use api::footage::{BarSpan, BarState};
 use wire::{SiteId, UnixMicros};
-
-/// A time that differs from the rest, the worst last.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum BarState {
-    /// Recorded by a standby.
-    Standby,
-    /// Recorded, and it stays at the site.
-    AtSite,
-    /// Recorded, and still to come.
-    Arriving,
-    /// Not known yet.
-    Unknown,
-    /// Deleted because of its age.
-    Expired,
-    /// Nobody was to record it.
-    NotScheduled,
-    Missing,
-}
-
-/// Unix time in microseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct BarSpan {
-    #[schema(value_type = i64)]
-    pub(crate) from_us: UnixMicros,
-    #[schema(value_type = i64)]
-    pub(crate) to_us: UnixMicros,
-    pub(crate) state: BarState,
-}
 
 /// The strips by site.
 #[derive(Default)]

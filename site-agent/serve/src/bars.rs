@@ -5,18 +5,18 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use access::{Caller, Right};
+use api::footage::{Bar, BarSpan, BarState, Bars, Period};
 use archive::coverage::CoverageState;
 use archive::timeline::Overview;
 use archive::timeline::runs::SiteRunIndex;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{ApiState, App, blocking};
-use crate::bar_span::{BarSpan, BarState, join, worst};
-use crate::coverage::Period;
+use crate::bar_span::{join, worst};
 use crate::error::{ApiError, ErrorKind};
 use crate::params::Range;
 
@@ -24,23 +24,6 @@ const RANGE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
 const CAMERAS_MAX: usize = 100;
 const POINTS_MAX: u32 = 5000;
 const POINTS: u32 = 1000;
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Bar {
-    #[schema(value_type = String)]
-    site: SiteId,
-    camera: String,
-    stream: String,
-    /// What isn't listed was recorded by the site, and is here.
-    spans: Vec<BarSpan>,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Bars {
-    #[serde(flatten)]
-    range: Period,
-    cameras: Vec<Bar>,
-}
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]

@@ -3,54 +3,18 @@
 use std::collections::BTreeMap;
 
 use access::Caller;
-use api::status::StreamFindings;
+use api::footage::{Camera, CameraList, Stream};
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use wire::{SiteId, StreamId};
 
 use crate::app::{ApiState, App, blocking};
 use crate::camera_info::CameraInfo;
 use crate::error::ApiError;
-use crate::holdings::{Footage, FootageSummary};
+use crate::holdings::FootageSummary;
 use crate::page::PageQuery;
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct CameraList {
-    pub(crate) cameras: Vec<Camera>,
-    /// The `cursor` of the next page.
-    pub(crate) next: Option<String>,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Camera {
-    #[schema(value_type = String)]
-    site: SiteId,
-    camera: String,
-    /// What people call it.
-    name: String,
-    /// The state of its first stream.
-    state: String,
-    streams: Vec<Stream>,
-    #[serde(flatten)]
-    footage: Footage,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Stream {
-    /// For example `main`.
-    stream: String,
-    /// `connecting`, `recording`, `down`, `refused`, `disk_full`, `disk_failed`, `unknown` or `not configured`.
-    state: String,
-    detail: String,
-    /// Whether and when it is sent to the hub: `live`, `scheduled`, `on_demand` or `never`.
-    replicate: &'static str,
-    #[serde(flatten)]
-    findings: StreamFindings,
-    #[serde(flatten)]
-    footage: Footage,
-}
 
 #[derive(Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -92,38 +56,36 @@ pub(crate) fn list(
         }
     }
     let (cameras, next) = page.take(cameras, |((site, camera), _)| format!("{site} {camera}"))?;
-    let describe = |(key, streams)| Camera::new(shared, infos.get(&key), key, streams);
-    Ok(CameraList { cameras: cameras.into_iter().map(describe).collect(), next })
+    let camera = |(key, streams)| describe(shared, infos.get(&key), key, streams);
+    Ok(CameraList { cameras: cameras.into_iter().map(camera).collect(), next })
 }
 
-impl Camera {
-    fn new(
-        shared: &ApiState,
-        info: Option<&CameraInfo>,
-        (site, camera): (SiteId, String),
-        streams: Vec<(StreamId, FootageSummary)>,
-    ) -> Self {
-        let mut total = FootageSummary::default();
-        let mut described = Vec::new();
-        for (stream, holdings) in streams {
-            total.add(&holdings);
-            let info = info.and_then(|info| info.streams.iter().find(|info| info.stream == stream));
-            described.push(Stream {
-                stream: stream.stream().to_owned(),
-                state: info.map_or("not configured", |info| info.state.as_str()).to_owned(),
-                detail: info.map(|info| info.detail.clone()).unwrap_or_default(),
-                replicate: shared.served.cameras.replicate(&site, &stream).name(),
-                findings: info.map(|info| info.findings.clone()).unwrap_or_default(),
-                footage: holdings.describe(),
-            });
-        }
-        Self {
-            site,
-            camera,
-            name: info.map(|info| info.name.clone()).unwrap_or_default(),
-            state: described.first().map(|stream| stream.state.clone()).unwrap_or_default(),
-            streams: described,
-            footage: total.describe(),
-        }
+fn describe(
+    shared: &ApiState,
+    info: Option<&CameraInfo>,
+    (site, camera): (SiteId, String),
+    streams: Vec<(StreamId, FootageSummary)>,
+) -> Camera {
+    let mut total = FootageSummary::default();
+    let mut described = Vec::new();
+    for (stream, holdings) in streams {
+        total.add(&holdings);
+        let info = info.and_then(|info| info.streams.iter().find(|info| info.stream == stream));
+        described.push(Stream {
+            stream: stream.stream().to_owned(),
+            state: info.map_or("not configured", |info| info.state.as_str()).to_owned(),
+            detail: info.map(|info| info.detail.clone()).unwrap_or_default(),
+            replicate: shared.served.cameras.replicate(&site, &stream).name().to_owned(),
+            findings: info.map(|info| info.findings.clone()).unwrap_or_default(),
+            footage: holdings.describe(),
+        });
+    }
+    Camera {
+        site,
+        camera,
+        name: info.map(|info| info.name.clone()).unwrap_or_default(),
+        state: described.first().map(|stream| stream.state.clone()).unwrap_or_default(),
+        streams: described,
+        footage: total.describe(),
     }
 }

@@ -9,7 +9,8 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use access::Caller;
-use api::status::{Problem, Status};
+use api::changes::{ChangedCamera, ChangedProblem, ChangedSite};
+use api::status::Problem;
 use axum::Extension;
 use axum::extract::State;
 use axum::http::HeaderMap;
@@ -21,6 +22,7 @@ use tokio::sync::broadcast;
 use wire::SiteId;
 
 use crate::app::{ApiState, App};
+use crate::camera_info::{CameraInfo, SiteStatus};
 use crate::change_log::{Change, Changes, TopicSnapshotFn};
 use crate::error::ApiError;
 use crate::slots::Slot;
@@ -83,34 +85,25 @@ fn exports(shared: &ApiState) -> ById {
 }
 
 fn sites(shared: &ApiState) -> ById {
-    let statuses = shared.served.cameras.site_statuses().into_iter();
-    let site = |(site, status): (SiteId, crate::SiteStatus)| {
-        let value = json!({
-            "site": site, "state": status.state, "description": status.description,
-            "cameras": status.cameras, "labels": status.labels,
-        });
-        (site.to_string(), value)
+    let site = |(site, SiteStatus { state, description, cameras, labels, .. }): (SiteId, _)| {
+        (site.to_string(), json!(ChangedSite { site, state, description, cameras, labels }))
     };
-    statuses.map(site).collect()
+    shared.served.cameras.site_statuses().into_iter().map(site).collect()
 }
 
 fn cameras(shared: &ApiState) -> ById {
-    let camera = |camera: crate::CameraInfo| {
-        let state = camera.streams.first().map(|stream| &stream.state);
-        let value =
-            json!({ "site": camera.site, "camera": camera.camera, "name": camera.name, "state": state });
-        (format!("{}/{}", camera.site, camera.camera), value)
+    let camera = |CameraInfo { site, camera, name, streams }| {
+        let state = streams.into_iter().next().map(|stream| stream.state);
+        (format!("{site}/{camera}"), json!(ChangedCamera { site, camera, name, state }))
     };
     shared.served.cameras.cameras().into_iter().map(camera).collect()
 }
 
-/// Without texts and times, some of which change every second.
 fn problems(shared: &ApiState) -> ById {
-    let problem = |Problem { id, kind, severity, site, camera, .. }: &Problem| {
-        let value = json!({ "kind": kind, "severity": severity, "site": site, "camera": camera });
-        (id.clone(), value)
+    let problem = |Problem { id, kind, severity, site, camera, .. }| {
+        (id, json!(ChangedProblem { kind, severity, site, camera }))
     };
-    shared.status().iter().flat_map(Status::problems).map(problem).collect()
+    shared.status().problems().iter().cloned().map(problem).collect()
 }
 
 /// Everything that changes, as server-sent events

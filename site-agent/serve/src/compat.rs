@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use access::Caller;
+use api::footage::{Camera, Footage};
 use axum::Json;
 use axum::body::{Body, to_bytes};
 use axum::extract::{MatchedPath, Request, State};
@@ -19,9 +20,9 @@ use wire::SiteId;
 
 use crate::app::{ApiState, blocking};
 use crate::auth::session_cookie;
-use crate::cameras::{self, Camera, CameraFilter};
+use crate::cameras::{self, CameraFilter};
 use crate::error::{self, ApiError};
-use crate::holdings::{Footage, FootageSummary};
+use crate::holdings::FootageSummary;
 use crate::page::PageQuery;
 
 /// A request with one of these was written for the present lists.

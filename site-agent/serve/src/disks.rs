@@ -1,48 +1,21 @@
 //! Lists the archive's disks, and gives up a lost one.
 
-use api::status::{Disk, convert_snapshot, human};
+use api::footage::{DiskList, LostDisk, WrittenOffDisk};
+use api::status::human;
 use archive::WriteOffError;
 use axum::extract::State;
 use axum::{Extension, Json};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::app::App;
 use crate::audit_details::AuditDetails;
 use crate::error::{ApiError, ErrorKind};
-
-/// A disk that is lost for good.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct LostDisk {
-    /// Its folder or number.
-    disk: String,
-    /// Only say what would happen.
-    #[serde(default)]
-    dry_run: bool,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct DiskList {
-    disks: Vec<Disk>,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct WrittenOffDisk {
-    dir: String,
-    number: u32,
-    /// Segments of which this archive has no other copy.
-    segments: u64,
-    /// What happened, or would happen.
-    message: String,
-}
 
 /// The disks of the archive
 #[utoipa::path(get, path = "/disks", tag = "daemon", responses((status = 200, body = DiskList)))]
 pub(super) async fn list_disks(State(shared): App) -> Result<Json<DiskList>, ApiError> {
     let archive = shared.served.archive.clone();
     let disks = tokio::task::spawn_blocking(move || archive.disk_status()).await;
-    let disks = convert_snapshot(disks.map_err(ApiError::internal)?).map_err(ApiError::internal)?;
-    Ok(Json(DiskList { disks }))
+    Ok(Json(DiskList { disks: disks.map_err(ApiError::internal)? }))
 }
 
 /// Give up a disk that is lost, so that its footage is fetched from elsewhere

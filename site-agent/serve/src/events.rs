@@ -2,66 +2,24 @@
 
 use std::time::Duration;
 
+use api::footage::{Body, Event, Events, Period, rfc3339};
 use archive::StoredEntry;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use media::proof::rfc3339;
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
-use utoipa::{IntoParams, ToSchema};
+use serde::Deserialize;
+use utoipa::IntoParams;
 use wire::proto;
 use wire::proto::entry::Kind as EntryKind;
-use wire::{OriginId, Seq, UnixMicros};
 
 use crate::app::{App, blocking};
-use crate::coverage::Period;
 use crate::error::ApiError;
 use crate::params::{Range, StreamQuery, resolve_stream};
 
 const RANGE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
 /// Limits the response. Clients continue with the time of the last event as `from`.
 const EVENTS_MAX: usize = 1000;
-
-/// Events in a range of time.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Events {
-    #[serde(flatten)]
-    range: Period,
-    events: Vec<Event>,
-    /// Whether there are more. Continue with the time of the last one as `from`.
-    more: bool,
-}
-
-/// Something that a camera or a recorder has noticed.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Event {
-    /// RFC 3339.
-    at: String,
-    #[schema(value_type = i64)]
-    at_us: UnixMicros,
-    kind: String,
-    content_type: String,
-    #[schema(value_type = String)]
-    origin: OriginId,
-    #[schema(value_type = u64)]
-    seq: Seq,
-    #[serde(flatten)]
-    body: Body,
-}
-
-/// The content of an event, in one of three forms.
-#[derive(Debug, Default, PartialEq, Serialize, ToSchema)]
-pub(crate) struct Body {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    json: Option<Value>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    text: Option<String>,
-    /// What is no text.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    base64: Option<String>,
-}
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -91,7 +49,7 @@ pub(super) async fn list_events(
         let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
         let mut events = Vec::new();
         shared.served.archive.query_in_chunks((&site, &stream), range, |piece| {
-            let found = piece.iter().filter_map(|located| Event::new(located, &kind));
+            let found = piece.iter().filter_map(|located| event_of(located, &kind));
             let room = (EVENTS_MAX + 1).saturating_sub(events.len());
             events.extend(found.take(room));
         })?;
@@ -102,34 +60,30 @@ pub(super) async fn list_events(
     .await
 }
 
-impl Event {
-    /// `None` if it is no event, or its kind doesn't start with `kind`.
-    fn new(located: &StoredEntry, kind: &str) -> Option<Self> {
-        let Some(EntryKind::Event(event)) = located.entry.kind() else { return None };
-        event.kind.starts_with(kind).then(|| Self {
-            at: rfc3339(located.start),
-            at_us: located.start,
-            kind: event.kind.clone(),
-            content_type: event.content_type.clone(),
-            origin: located.ledger.origin,
-            seq: located.seq,
-            body: Body::of(event),
-        })
-    }
+/// `None` if it is no event, or its kind doesn't start with `kind`.
+fn event_of(located: &StoredEntry, kind: &str) -> Option<Event> {
+    let Some(EntryKind::Event(event)) = located.entry.kind() else { return None };
+    event.kind.starts_with(kind).then(|| Event {
+        at: rfc3339(located.start),
+        at_us: located.start,
+        kind: event.kind.clone(),
+        content_type: event.content_type.clone(),
+        origin: located.ledger.origin,
+        seq: located.seq,
+        body: body_of(event),
+    })
 }
 
-impl Body {
-    /// As JSON or text if possible, otherwise as base64.
-    fn of(event: &proto::Event) -> Self {
-        if event.content_type == "application/json"
-            && let Ok(value) = serde_json::from_slice(&event.body)
-        {
-            return Self { json: Some(value), ..Self::default() };
-        }
-        match std::str::from_utf8(&event.body) {
-            Ok(text) => Self { text: Some(text.to_owned()), ..Self::default() },
-            Err(_) => Self { base64: Some(STANDARD.encode(&event.body)), ..Self::default() },
-        }
+/// As JSON or text if possible, otherwise as base64.
+fn body_of(event: &proto::Event) -> Body {
+    if event.content_type == "application/json"
+        && let Ok(value) = serde_json::from_slice(&event.body)
+    {
+        return Body { json: Some(value), ..Body::default() };
+    }
+    match std::str::from_utf8(&event.body) {
+        Ok(text) => Body { text: Some(text.to_owned()), ..Body::default() },
+        Err(_) => Body { base64: Some(STANDARD.encode(&event.body)), ..Body::default() },
     }
 }
 
@@ -143,7 +97,7 @@ mod tests {
     fn event_bodies_are_rendered_by_type() {
         let body = |content_type: &str, bytes: &'static [u8]| {
             let (content_type, body) = (content_type.to_owned(), bytes.into());
-            let body = Body::of(&proto::Event { at_us: 1, kind: "a.b".to_owned(), content_type, body });
+            let body = body_of(&proto::Event { at_us: 1, kind: "a.b".to_owned(), content_type, body });
             serde_json::to_value(body).unwrap()
         };
         assert_eq!(body("application/json", b"{\"a\":1}"), json!({ "json": { "a": 1 } }));

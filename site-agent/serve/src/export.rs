@@ -10,13 +10,12 @@ use axum::response::{IntoResponse, Response};
 use media::proof::rfc3339;
 use playback::export::{Export, ExportError, ExportPlan};
 use serde::Deserialize;
-use serde_json::json;
 use utoipa::IntoParams;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{ApiState, App, blocking};
 use crate::audit_details::AuditDetails;
-use crate::coverage::Coverage;
+use crate::coverage;
 use crate::error::{ApiError, ErrorKind};
 use crate::params::{Flag, Range, StreamQuery, resolve_stream};
 use crate::stream;
@@ -78,8 +77,8 @@ fn plan(
         Ok(plan) => Ok(plan),
         Err(ExportError::Nothing) => {
             let detail = "nothing in this range can be exported; see `coverage`";
-            let coverage = Coverage::new(&timeline, range, true);
-            Err(ApiError::new(ErrorKind::NothingRecorded, detail).with("coverage", json!(coverage)))
+            let coverage = coverage::describe(&timeline, range, true);
+            Err(ApiError::new(ErrorKind::NothingRecorded, detail).with_coverage(coverage))
         }
         Err(error) => Err(ApiError::internal(error)),
     }

@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use api::footage::{Job, JobState};
 use serde::{Deserialize, Serialize};
 use service::state_file::{self, StateFile};
 use tokio::sync::Notify;
-use utoipa::ToSchema;
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::UnixMicros;
 
 use crate::work_queue::WorkQueue;
 
@@ -19,51 +19,6 @@ use crate::work_queue::WorkQueue;
 const DIR: &str = "exports";
 const FILE: &str = "jobs.json";
 const KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum JobState {
-    Waiting,
-    Running,
-    Done,
-    Failed,
-}
-
-/// A file of an export.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub(crate) struct ExportedFile {
-    pub(crate) name: String,
-    pub(crate) camera: String,
-    pub(crate) bytes: u64,
-    /// Parts of the range that are not in it.
-    pub(crate) gaps: usize,
-    /// Why it ends early, if so.
-    pub(crate) stopped: Option<String>,
-}
-
-/// An export that goes on by itself.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-pub(crate) struct Job {
-    pub(crate) id: String,
-    #[schema(value_type = String)]
-    pub(crate) site: SiteId,
-    /// Cameras with their streams, for example `till-1/main`.
-    #[schema(value_type = Vec<String>)]
-    pub(crate) streams: Vec<StreamId>,
-    #[schema(value_type = i64)]
-    pub(crate) from_us: UnixMicros,
-    #[schema(value_type = i64)]
-    pub(crate) to_us: UnixMicros,
-    pub(crate) by: String,
-    #[schema(value_type = i64)]
-    pub(crate) created_us: UnixMicros,
-    pub(crate) state: JobState,
-    /// Why it failed.
-    pub(crate) detail: String,
-    /// From 0 to 1.
-    pub(crate) progress: f64,
-    pub(crate) files: Vec<ExportedFile>,
-}
 
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Jobs {
@@ -142,29 +97,5 @@ impl Exports {
 
     pub(crate) fn set_progress(&self, id: &str, progress: f64) -> bool {
         self.lock().jobs.get_mut(id).map(|job| job.progress = progress).is_some()
-    }
-}
-
-impl Job {
-    pub(crate) fn new(
-        site: SiteId,
-        streams: Vec<StreamId>,
-        (from_us, to_us): (UnixMicros, UnixMicros),
-        by: &str,
-    ) -> Self {
-        let id = wire::clock::random_id().iter().take(8).map(|byte| format!("{byte:02x}")).collect();
-        Self {
-            id,
-            site,
-            streams,
-            from_us,
-            to_us,
-            by: by.to_owned(),
-            created_us: wire::clock::wall(),
-            state: JobState::Waiting,
-            detail: String::new(),
-            progress: 0.0,
-            files: Vec::new(),
-        }
     }
 }

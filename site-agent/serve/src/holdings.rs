@@ -3,9 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use access::{Caller, Right};
-use media::proof::rfc3339;
-use serde::Serialize;
-use utoipa::ToSchema;
+use api::footage::{Footage, rfc3339};
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::ApiState;
@@ -52,15 +50,6 @@ impl ApiState {
 pub(crate) struct FootageSummary {
     first: Option<UnixMicros>,
     last: Option<UnixMicros>,
-    bytes: u64,
-}
-
-/// The footage that is here.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Footage {
-    /// The first and the last instant of which the records speak: RFC 3339.
-    first: Option<String>,
-    last: Option<String>,
     bytes: u64,
 }
 

@@ -60,13 +60,10 @@ pub use auth::{
     Authenticator, Credentials, LOCAL_SESSION_COOKIE, SESSION_COOKIE, bearer_token, find_cookie, forbidden,
     session_cookie,
 };
-pub use camera_info::{
-    CameraCounts, CameraInfo, CameraInfoSource, SiteFigures, SiteState, SiteStatus, StandbySummary,
-    StreamInfo,
-};
+pub use camera_info::{CameraInfo, CameraInfoSource, SiteStatus, StreamInfo};
 pub use change_log::TopicSnapshotFn;
 pub use client::{ListenerInfo, RemoteClient};
-pub use coverage::{Period, cause_name};
+pub use coverage::cause_name;
 pub use dry_run::{Audited, DryRun};
 pub use error::{ApiError, ErrorKind};
 pub use openapi::openapi_document;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use api::error::ErrorBody;
 use serde_json::{Value, json};
 use utoipa::openapi::OpenApi;
 
-use crate::error::Problem;
 use crate::rights::{RequiredScope, required_right};
 
 /// The address of the description, below `/api/v1`.
@@ -45,7 +45,7 @@ pub fn openapi_document(signed_in: &OpenApi, open: &OpenApi) -> Value {
         complete(path, operation);
     }
     let schemas = &mut api["components"]["schemas"];
-    schemas[PROBLEM] = json!(<Problem<'_> as utoipa::PartialSchema>::schema());
+    schemas[PROBLEM] = json!(<ErrorBody as utoipa::PartialSchema>::schema());
     api["components"]["securitySchemes"] = json!({
         "token": { "type": "http", "scheme": "bearer", "description": "An API token, or the session of a command line." },
         "session": { "type": "apiKey", "in": "cookie", "name": crate::SESSION_COOKIE },

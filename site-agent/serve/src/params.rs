@@ -107,7 +107,7 @@ pub(crate) fn resolve_stream(
         true => format!("no camera of site {site} is known"),
         false => format!("{site}/{stream} is unknown; known: {}", names.join(", ")),
     };
-    Err(ApiError::new(ErrorKind::UnknownCamera, detail).with("known", names))
+    Err(ApiError::new(ErrorKind::UnknownCamera, detail).with_known(names))
 }
 
 impl DaemonRole {

@@ -7,7 +7,6 @@ use archive::Result;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use serde::Deserialize;
-use serde_json::Value;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -15,8 +14,8 @@ use wire::{SiteId, UnixMicros};
 
 use crate::error::{ApiError, ErrorKind};
 
-/// Returns the plan for a site as JSON, limited to segments that ended before a time. `None` if the site is unknown.
-pub type BacklogPlanLookup = Arc<dyn Fn(&SiteId, UnixMicros) -> Result<Option<Value>> + Send + Sync>;
+/// Returns the plan for a site, limited to segments that ended before a time. `None` if the site is unknown.
+pub type BacklogPlanLookup = Arc<dyn Fn(&SiteId, UnixMicros) -> Result<Option<Backlog>> + Send + Sync>;
 
 pub fn routes() -> OpenApiRouter<BacklogPlanLookup> {
     OpenApiRouter::default().routes(routes!(get_backlog))
@@ -47,6 +46,5 @@ async fn get_backlog(
     let (of, before) = (site.clone(), until.before_us.map_or(UnixMicros::MAX, UnixMicros));
     let planned = tokio::task::spawn_blocking(move || plan(&of, before));
     let plan = planned.await.map_err(ApiError::internal)??;
-    let plan = plan.ok_or_else(|| unknown(format!("site `{site}` is unknown")))?;
-    serde_json::from_value(plan).map(Json).map_err(ApiError::internal)
+    plan.map(Json).ok_or_else(|| unknown(format!("site `{site}` is unknown")))
 }

@@ -3,54 +3,19 @@
 use std::collections::BTreeMap;
 
 use access::{Caller, Right};
+use api::footage::{CameraCounts, SiteList, SiteState, SiteSummary};
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
-use wire::{SiteId, UnixMicros};
+use wire::SiteId;
 
 use crate::app::{ApiState, App, blocking};
-use crate::bar_span::BarSpan;
-use crate::camera_info::{CameraCounts, SiteFigures, SiteState, SiteStatus};
+use crate::camera_info::SiteStatus;
 use crate::error::ApiError;
-use crate::holdings::{Footage, FootageSummary};
+use crate::holdings::FootageSummary;
 use crate::page::PageQuery;
 use crate::params::Flag;
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct SiteList {
-    sites: Vec<SiteSummary>,
-    /// How many match, on all pages together.
-    total: usize,
-    /// The `cursor` of the next page.
-    next: Option<String>,
-}
-
-/// A site at a glance.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct SiteSummary {
-    #[schema(value_type = String)]
-    site: SiteId,
-    state: SiteState,
-    /// Since when: Unix time in microseconds.
-    #[schema(value_type = Option<i64>)]
-    since_us: Option<UnixMicros>,
-    /// The state in a sentence.
-    description: String,
-    cameras: CameraCounts,
-    /// Set by an administrator, for example `region`.
-    labels: BTreeMap<String, String>,
-    /// Why its footage may arrive late.
-    late: Option<String>,
-    #[serde(flatten)]
-    footage: Footage,
-    #[serde(flatten)]
-    figures: SiteFigures,
-    /// With `strip`: what differed in the last 24 hours at any camera. What isn't listed was recorded by the site. Missing in the
-    /// first minutes after a start.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    strip: Option<Vec<BarSpan>>,
-}
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]

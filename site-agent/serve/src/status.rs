@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use access::{Caller, Right};
-use api::status::{ArchiveStatus, Problem, Status, convert_snapshot};
+use api::status::{ArchiveStatus, Problem, ProblemList, Status};
 use archive::{Archive, retention, scrub};
 use axum::Extension;
 use axum::extract::{Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 use wire::SiteId;
 
 use crate::app::{ApiState, App};
@@ -50,15 +50,6 @@ pub(crate) struct ProblemFilter {
     site: Option<String>,
 }
 
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ProblemList {
-    problems: Vec<Problem>,
-    /// How many match, on all pages together.
-    total: usize,
-    /// The `cursor` of the next page.
-    next: Option<String>,
-}
-
 /// What needs an operator, the most urgent first
 #[utoipa::path(
     get,
@@ -96,7 +87,7 @@ async fn with_status<T: Serialize>(
 ) -> Result<Response, ApiError> {
     let queue = shared.statuses.clone();
     let work = move || {
-        let mut status = shared.status()?;
+        let mut status = shared.status();
         if let (Status::Hub(hub), false) = (&mut status, caller.has_right_globally(Right::View)) {
             hub.restrict(&|site| SiteId::new(site).is_ok_and(|site| caller.may(Right::View, &site)));
         }
@@ -108,12 +99,12 @@ async fn with_status<T: Serialize>(
 }
 
 impl ApiState {
-    pub(crate) fn status(&self) -> Result<Status, ApiError> {
-        let mut status = (self.served.status)().map_err(ApiError::internal)?.diagnosed(wire::clock::wall());
+    pub(crate) fn status(&self) -> Status {
+        let mut status = (self.served.status)().diagnosed(wire::clock::wall());
         if let Some(why) = playback::ffmpeg::sandbox_gaps() {
             status.add_unconfined_ffmpeg(why);
         }
-        Ok(status)
+        status
     }
 }
 
@@ -122,16 +113,16 @@ pub fn archive_status(
     archive: &Archive,
     retention: &retention::RetentionStatus,
     scrub: &scrub::ScrubStatus,
-) -> serde_json::Result<ArchiveStatus> {
+) -> ArchiveStatus {
     let sizes = archive.map_ledgers(|_, record| Some(record.bytes));
-    Ok(ArchiveStatus {
+    ArchiveStatus {
         ledgers: sizes.len() as u64,
         bytes: sizes.iter().sum(),
         stopped: archive.poisoned().map(str::to_owned),
-        index_damage: convert_snapshot(archive.index_damage())?,
-        disks: convert_snapshot(archive.disk_status())?,
-        retention: convert_snapshot(retention.snapshot())?,
-        scrub: convert_snapshot(scrub.snapshot())?,
+        index_damage: archive.index_damage(),
+        disks: archive.disk_status(),
+        retention: retention.snapshot(),
+        scrub: scrub.snapshot(),
         storage: None,
-    })
+    }
 }

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::{PoisonError, Weak};
 use std::time::Duration;
 
+use api::footage::BarSpan;
 use archive::timeline::runs::SiteRunIndex;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::ApiState;
 use crate::background;
-use crate::bar_span::{BarSpan, overlay};
+use crate::bar_span::overlay;
 use crate::bars::spans;
 use crate::gaps::main_streams;
 

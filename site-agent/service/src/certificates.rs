@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use api::status::CertificateStatus;
 use wire::UnixMicros;
 use wire::transport::{CertificateSubject, Identity};
 
@@ -93,12 +93,11 @@ impl fmt::Display for Certificate {
     }
 }
 
-/// For the status.
-pub fn to_json(certificates: &[Certificate], now: UnixMicros) -> Value {
-    let one = |certificate: &Certificate| {
-        json!({
-            "holder": certificate.to_string(), "expires_us": certificate.expires, "warning": certificate.warning(now),
-        })
+pub fn statuses(certificates: &[Certificate], now: UnixMicros) -> Vec<CertificateStatus> {
+    let one = |certificate: &Certificate| CertificateStatus {
+        holder: certificate.to_string(),
+        expires_us: certificate.expires,
+        warning: certificate.warning(now),
     };
     certificates.iter().map(one).collect()
 }

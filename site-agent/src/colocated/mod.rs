@@ -19,7 +19,6 @@ use recorder::settings::Camera;
 use recorder::virtual_server::{StreamStatuses, VirtualServer, VirtualServerContext};
 use sender::replication::ReplicationRulesWatch;
 use sender::{RecorderKind, ReplicationSource, UplinkStatus};
-use serde_json::{Value, json};
 use service::config::check::EnumSetting;
 use service::workers::{Task, Worker, Workers};
 use wire::OriginId;
@@ -79,13 +78,16 @@ impl HostedSite {
         }
     }
 
-    /// The status as JSON.
-    pub fn status_json(&self) -> Value {
+    pub fn status(&self) -> api::status::HostedSite {
         let link = self.link.snapshot();
-        json!({
-            "site": self.host.site, "when": self.host.when.name(), "recording": self.recording().is_some(),
-            "connected": link.connected, "unacked": link.unacked, "detail": link.detail,
-        })
+        api::status::HostedSite {
+            site: self.host.site.to_string(),
+            when: self.host.when.name().to_owned(),
+            recording: self.recording().is_some(),
+            connected: link.connected,
+            unacked: link.unacked,
+            detail: link.detail,
+        }
     }
 }
 

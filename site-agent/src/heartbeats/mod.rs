@@ -35,6 +35,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context;
+use api::status::HeartbeatRoute;
 use bytes::Bytes;
 use futures::future::join_all;
 use prost::Message;
@@ -473,7 +474,7 @@ impl HeartbeatSender {
     }
 
     /// For each voter, the transport and path over which it currently receives heartbeats.
-    pub fn status(&self) -> serde_json::Value {
+    pub fn status(&self) -> BTreeMap<String, HeartbeatRoute> {
         let now = wire::clock::now();
         let voters = self.voters.lock().unwrap_or_else(PoisonError::into_inner);
         let shown = voters.iter().map(|(node, voter)| {
@@ -483,9 +484,9 @@ impl HeartbeatSender {
                 HeartbeatTransport::Quic | HeartbeatTransport::Tcp => "tcp",
             });
             let path = heartbeat_path.map(|heartbeat_path| self.path(heartbeat_path.path).name.as_str());
-            (node.clone(), serde_json::json!({ "over": over, "path": path }))
+            (node.clone(), HeartbeatRoute { over: over.map(str::to_owned), path: path.map(str::to_owned) })
         });
-        serde_json::Value::Object(shown.collect())
+        shown.collect()
     }
 
     /// Registers the node to which the session is connected.

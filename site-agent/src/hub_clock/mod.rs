@@ -11,8 +11,8 @@ use std::io;
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use api::status::MachineClock;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use service::metrics::Encoder;
 use service::state_file::{self, StateFile};
 use wire::clock::{self, WallClockState};
@@ -99,16 +99,15 @@ impl HubClock {
         self.state().offset(read())
     }
 
-    /// The status as JSON.
-    pub fn status_json(&self) -> Value {
+    pub fn status(&self) -> MachineClock {
         let state = self.state();
         let corrected = matches!(state.discipline.wall_clock_state(), WallClockState::Wrong { .. });
         let seconds = |us: i64| us as f64 / 1e6;
-        json!({
-            "offset_s": state.offset(read()).map(|offset| seconds(offset.0)),
-            "error_s": state.measured.map(|(_, error_us)| seconds(error_us)),
-            "corrected": corrected,
-        })
+        MachineClock {
+            offset_s: state.offset(read()).map(|offset| seconds(offset.0)),
+            error_s: state.measured.map(|(_, error_us)| seconds(error_us)),
+            corrected,
+        }
     }
 
     /// Writes nothing before the clocks have been compared.

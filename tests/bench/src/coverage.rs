@@ -84,7 +84,7 @@ async fn listen(archive: Archive, token: Token) -> anyhow::Result<String> {
         archive,
         live: Arc::default(),
         tails: Arc::new(NoUnfinishedSegments),
-        status: Arc::new(|| Ok(Status::Hub(Box::default()))),
+        status: Arc::new(|| Status::Hub(Box::default())),
         unhealthy: Arc::new(|| None),
         metrics: Default::default(),
         scrub: Arc::default(),

@@ -7,9 +7,11 @@
 pub mod accounts;
 pub mod audit;
 pub mod cameras;
+pub mod changes;
 pub mod control;
 pub mod defaults;
 pub mod drills;
+pub mod error;
 pub mod fetches;
 pub mod footage;
 pub mod holds;

@@ -8,20 +8,21 @@ fn gap(site: &str, camera: &str, (from, to): (i64, i64), cause: Option<&str>, de
     let at = |seconds: i64| (BEGIN + seconds) * 1_000_000;
     json!({
         "site": site, "camera": camera, "stream": "main", "from_us": at(from), "to_us": at(to), "cause": cause,
-        "detail": detail, "ongoing": to == 3600, "recorded_instead": null,
+        "detail": detail, "ongoing": to == 3600, "recorded_instead": null, "from": "", "to": "",
     })
 }
 
+/// Of an answer without incidents, as from release 1928378e.
 fn describe(gaps: &[Value], unknown: &[Value], more: Value) -> String {
     let mut answer = json!({
         "from_us": BEGIN * 1_000_000, "to_us": (BEGIN + 3600) * 1_000_000, "cameras": 12, "gaps": gaps, "gaps_more": 0,
         "unknown": unknown, "unknown_more": 0, "not_scheduled": [], "not_kept_here": {}, "missing_s": 0.0, "unexplained": 0,
-        "unexplained_s": 0.0, "shorter": 0, "shorter_s": 0.0, "expired_s": 0.0,
+        "unexplained_s": 0.0, "shorter": 0, "shorter_s": 0.0, "expired_s": 0.0, "from": "", "to": "",
     });
     for (key, value) in more.as_object().unwrap() {
         answer[key] = value.clone();
     }
-    Gaps::deserialize(&answer).unwrap().describe(&Clock::system(), false)
+    super::describe(&compat::with_incidents(serde_json::from_value(answer).unwrap()), &Clock::system(), false)
 }
 
 /// Without headings and times of day, which depend on the zone.
@@ -61,7 +62,7 @@ fn one_outage_is_one_line_and_ongoing_gaps_come_first() {
 
 #[test]
 fn omitted_gaps_are_reported() {
-    let never = json!([{ "site": "shop-1", "camera": "old", "detail": "not configured" }]);
+    let never = json!([{ "site": "shop-1", "camera": "old", "stream": "main", "detail": "not configured" }]);
     let elsewhere = json!({ "shop-9": "its footage is stored on node hub-2" });
     let text = describe(&[], &[], json!({ "not_scheduled": never, "not_kept_here": elsewhere }));
     let expected = [

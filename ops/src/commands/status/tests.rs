@@ -2,11 +2,8 @@
 
 use std::time::Duration;
 
-use api::status::{AgentStatus, HubStatus, ReportedStream, SiteLink};
-use recorder::virtual_server::StreamStatus;
-use sender::{LinkMetrics, LinkState};
+use api::status::{AgentStatus, HubStatus, LinkMetrics, RecordedStream, ReportedStream, SiteLink, Uplink};
 use serde_json::Value;
-use wire::proto::RecordingState;
 
 use super::*;
 
@@ -68,17 +65,17 @@ fn with_stream(mut camera: Value) -> Value {
 }
 
 fn site() -> Value {
-    let stream = StreamStatus {
-        state: RecordingState::Recording,
+    let stream = RecordedStream {
+        state: "recording".into(),
         last_durable_us: Some(ago(1)),
         codecs: "avc1.64000d".into(),
         frames: 1500,
         bytes: 2_000_000,
         connects: 3,
-        ..StreamStatus::default()
+        ..RecordedStream::default()
     };
     let line = LinkMetrics {
-        congestion: "holdfast",
+        congestion: "holdfast".into(),
         rate_bps: 5_250_000,
         rtt_us: 43_700,
         queue_us: 4_100,
@@ -86,12 +83,12 @@ fn site() -> Value {
         backlog_bps_max: Some(2_000_000),
         ..LinkMetrics::default()
     };
-    let link = LinkState {
+    let link = Uplink {
         connected: true,
         since_us: ago(60),
         hub: "10.0.0.1:7443".into(),
         line: Some(line),
-        ..LinkState::default()
+        ..Uplink::default()
     };
     json!({
         "role": "site", "site": "shop-1", "name": "Shop 1", "software": "holdfast site-agent 0.1.0",

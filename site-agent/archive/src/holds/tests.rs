@@ -89,7 +89,7 @@ fn holds_that_cannot_be_saved_are_enforced_but_not_confirmed() {
     std::fs::create_dir_all(dir.path().join("holds.json.new/full")).unwrap();
     assert!(kept.apply_update(&update(1, 6, &[5, 6])).is_err());
     assert_eq!((kept.confirmed_digest(), ids(&obeyed)), (None, vec![5, 6]));
-    assert!(kept.status_json()["trouble"].is_string());
+    assert!(kept.status().trouble.is_some());
     std::fs::remove_dir_all(dir.path().join("holds.json.new")).unwrap();
     assert!(kept.apply_update(&update(1, 6, &[5, 6])).unwrap(), "told again");
     assert_eq!(kept.confirmed_digest(), Some(Digest::of(&update(1, 6, &[5, 6]))));
@@ -106,16 +106,12 @@ fn an_unreadable_file_holds_everything_until_the_hub_resends() {
     // And still so at the next start: it was not replaced by one that says nothing.
     for _ in 0..2 {
         let (kept, obeyed) = run(dir.path(), HUB);
-        assert!(
-            obeyed.is_unknown()
-                && kept.confirmed_digest().is_none()
-                && kept.status_json()["trouble"].is_string()
-        );
+        assert!(obeyed.is_unknown() && kept.confirmed_digest().is_none() && kept.status().trouble.is_some());
     }
     let (kept, obeyed) = run(dir.path(), HUB);
     kept.apply_update(&update(1, 5, &[5])).unwrap();
     assert_eq!((ids(&obeyed), obeyed.is_unknown()), (vec![5], false));
-    assert!(kept.status_json()["trouble"].is_null());
+    assert!(kept.status().trouble.is_none());
 }
 
 #[test]

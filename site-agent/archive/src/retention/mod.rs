@@ -40,7 +40,7 @@ use crate::store::{
 pub use availability::{Availability, availability};
 pub use emergency_deletions::allows_emergency_deletion;
 pub use holds::Holds;
-pub use status::{RetentionSnapshot, RetentionStatus};
+pub use status::RetentionStatus;
 
 use clock_guard::{ClockGuard, ClockReading, ClockTrust, StoredClockReading};
 use context::SurveyContext;
@@ -334,7 +334,7 @@ impl RetentionWorker {
             unknown: held_now.unknown.clone(),
             undeletable: self.archive.undeletable_message(),
         });
-        self.archive.disk_space().set_held_space_note(self.status.snapshot().held_space_note());
+        self.archive.disk_space().set_held_space_note(status::held_space_note(&self.status.snapshot()));
         let free = plan.free.into_iter().map(|(segment, _)| segment);
         let (indexed, unindexed): (Vec<_>, Vec<_>) = free.partition(|segment| segment.unindexed.is_none());
         let freed = self.free(groups(&self.rules, indexed.into_iter()), now.wall)?

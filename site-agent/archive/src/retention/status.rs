@@ -1,80 +1,19 @@
 //! The status of retention, for status pages and metrics.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use serde::Serialize;
+use api::status::Retention;
 use service::metrics::Encoder;
 use wire::proto::GapCause;
 
 use super::clock_guard::ClockTrust;
 
 #[derive(Debug, Default)]
-pub struct RetentionStatus(Mutex<RetentionSnapshot>);
-
-#[derive(Clone, Debug, Default, Serialize)]
-pub struct RetentionSnapshot {
-    pub free_bytes: u64,
-    /// Bytes reserved for a full disk.
-    pub ballast_bytes: u64,
-    /// Segments deleted since the start.
-    pub freed_segments: u64,
-    pub freed_bytes: u64,
-    /// Deleted segments that the hub hadn't acknowledged.
-    pub lost_segments: u64,
-    /// Is there too little space, with nothing that may be deleted?
-    pub stuck: bool,
-    /// Is deletion suspended?
-    pub suspended: bool,
-    /// If the clock isn't trusted, nothing is deleted because of its age.
-    pub clock_in_doubt: bool,
-    /// The number of active holds.
-    pub holds: usize,
-    /// Bytes under holds. `None` while this is being measured.
-    pub kept_bytes: Option<u64>,
-    #[serde(skip)]
-    looked: bool,
-    /// The last error, or another message.
-    pub detail: String,
-}
-
-impl RetentionSnapshot {
-    /// The metrics that sites and hubs share.
-    pub fn encode_metrics(&self, metrics: &mut Encoder) {
-        metrics
-            .gauge("holdfast_disk_free_bytes", "Bytes free on the archive's first disk.")
-            .value(self.free_bytes);
-        metrics
-            .gauge("holdfast_ballast_bytes", "Bytes reserved for when the disk is full.")
-            .value(self.ballast_bytes);
-        metrics
-            .counter("holdfast_freed_segments", "Segments deleted by retention since the start.")
-            .value(self.freed_segments);
-        metrics
-            .counter("holdfast_freed_bytes", "Bytes deleted by retention since the start.")
-            .value(self.freed_bytes);
-        metrics
-            .gauge("holdfast_disk_stuck", "1 while the disk is nearly full and nothing may be deleted.")
-            .value(u32::from(self.stuck));
-        metrics
-            .gauge(
-                "holdfast_clock_in_doubt",
-                "1 while age-based deletion is paused because the clock jumped.",
-            )
-            .value(u32::from(self.clock_in_doubt));
-        let Some(bytes) = self.kept_bytes else { return };
-        metrics.gauge("holdfast_holds_bytes", "Bytes kept by holds.").value(bytes);
-    }
-
-    /// How much of the disk is used by holds, if any.
-    pub(super) fn held_space_note(&self) -> Option<String> {
-        let see = "see `holdfast holds`";
-        match self.kept_bytes {
-            _ if self.holds == 0 => None,
-            Some(0) => None,
-            Some(bytes) => Some(format!("{} MB are under holds, {see}", bytes / 1_000_000)),
-            None => Some(format!("some of it is under holds, {see}")),
-        }
-    }
+pub struct RetentionStatus {
+    shown: Mutex<Retention>,
+    /// Whether there has been a step. Only accessed while `shown` is locked.
+    looked: AtomicBool,
 }
 
 /// The findings of one step.
@@ -92,25 +31,53 @@ pub(super) struct StepFindings {
 }
 
 impl RetentionStatus {
-    pub fn snapshot(&self) -> RetentionSnapshot {
+    pub fn snapshot(&self) -> Retention {
         self.shown().clone()
+    }
+
+    /// The metrics that sites and hubs share.
+    pub fn encode_metrics(&self, metrics: &mut Encoder) {
+        let shown = self.snapshot();
+        metrics
+            .gauge("holdfast_disk_free_bytes", "Bytes free on the archive's first disk.")
+            .value(shown.free_bytes);
+        metrics
+            .gauge("holdfast_ballast_bytes", "Bytes reserved for when the disk is full.")
+            .value(shown.ballast_bytes);
+        metrics
+            .counter("holdfast_freed_segments", "Segments deleted by retention since the start.")
+            .value(shown.freed_segments);
+        metrics
+            .counter("holdfast_freed_bytes", "Bytes deleted by retention since the start.")
+            .value(shown.freed_bytes);
+        metrics
+            .gauge("holdfast_disk_stuck", "1 while the disk is nearly full and nothing may be deleted.")
+            .value(u32::from(shown.stuck));
+        metrics
+            .gauge(
+                "holdfast_clock_in_doubt",
+                "1 while age-based deletion is paused because the clock jumped.",
+            )
+            .value(u32::from(shown.clock_in_doubt));
+        let Some(bytes) = shown.kept_bytes else { return };
+        metrics.gauge("holdfast_holds_bytes", "Bytes kept by holds.").value(bytes);
     }
 
     /// The current time, if the clock is trusted.
     pub fn trusted_wall_time(&self) -> Option<wire::UnixMicros> {
         let shown = self.shown();
-        (shown.looked && !shown.clock_in_doubt).then(wire::clock::wall)
+        (self.looked.load(Ordering::Relaxed) && !shown.clock_in_doubt).then(wire::clock::wall)
     }
 
     pub(super) fn record_step(&self, looked: StepFindings) {
         let mut shown = self.shown();
-        (shown.holds, shown.kept_bytes) = (looked.holds, looked.kept_bytes);
+        (shown.holds, shown.kept_bytes) = (looked.holds as u64, looked.kept_bytes);
         let StepFindings {
             free_bytes, ballast_bytes, trust, stuck, out_of_inodes, unknown, undeletable, ..
         } = looked;
-        shown.looked = true;
+        self.looked.store(true, Ordering::Relaxed);
         shown.suspended = unknown.is_some();
-        let full_of = shown.held_space_note();
+        let full_of = held_space_note(&shown);
         if stuck && !shown.stuck {
             let holds = full_of.as_deref();
             tracing::error!(
@@ -158,7 +125,18 @@ impl RetentionStatus {
         self.shown().detail = error.to_string();
     }
 
-    fn shown(&self) -> MutexGuard<'_, RetentionSnapshot> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn shown(&self) -> MutexGuard<'_, Retention> {
+        self.shown.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// How much of the disk is used by holds, if any.
+pub(super) fn held_space_note(shown: &Retention) -> Option<String> {
+    let see = "see `holdfast holds`";
+    match shown.kept_bytes {
+        _ if shown.holds == 0 => None,
+        Some(0) => None,
+        Some(bytes) => Some(format!("{} MB are under holds, {see}", bytes / 1_000_000)),
+        None => Some(format!("some of it is under holds, {see}")),
     }
 }

@@ -29,7 +29,7 @@ use crate::store::{Archive, ArchiveChange, ArchiveError, Result, SegmentEntry};
 
 pub use lost::RepairSource;
 pub use lost::record_as_lost;
-pub use status::{ScrubSnapshot, ScrubStatus};
+pub use status::ScrubStatus;
 
 use plan::{ScrubProgress, ScrubRules};
 

@@ -65,7 +65,7 @@ pub struct DiskTotals {
 }
 
 /// Counted since the archive was created.
-#[derive(Clone, Copy, PartialEq, prost::Message, serde::Serialize)]
+#[derive(Clone, Copy, PartialEq, prost::Message)]
 pub struct ScrubCounters {
     #[prost(uint64, tag = "1")]
     pub read_segments: u64,

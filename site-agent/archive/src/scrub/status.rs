@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use serde::Serialize;
+use api::status::{Scrub, ScrubTotals};
 use service::metrics::Encoder;
 use wire::UnixMicros;
 
@@ -19,42 +19,17 @@ pub struct ScrubStatus {
 
 #[derive(Debug, Default)]
 struct State {
-    shown: ScrubSnapshot,
+    shown: Scrub,
     asked: bool,
     ending: bool,
 }
 
-#[derive(Clone, Debug, Default, Serialize)]
-pub struct ScrubSnapshot {
-    /// The archive's folder.
-    pub disk: String,
-    /// The results for each disk, by folder, if there are several.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub disks: BTreeMap<String, ScrubCounters>,
-    #[serde(flatten)]
-    pub totals: ScrubCounters,
-    /// Damaged segments that haven't been replaced yet.
-    pub wanted: u64,
-    pub pass: u64,
-    /// Was this pass requested by a person?
-    pub asked: bool,
-    pub began_us: UnixMicros,
-    pub pass_segments: u64,
-    pub pass_bytes: u64,
-    /// When the last complete pass ended.
-    pub ended_us: UnixMicros,
-    /// The period can't be kept at the allowed rate.
-    pub late: bool,
-    /// The last error.
-    pub detail: String,
-}
-
 impl ScrubStatus {
-    pub fn snapshot(&self) -> ScrubSnapshot {
+    pub fn snapshot(&self) -> Scrub {
         self.lock().shown.clone()
     }
 
-    /// Requests a pass. [`ScrubSnapshot::asked`] is true until it has ended.
+    /// Requests a pass. [`Scrub::asked`] is true until it has ended.
     pub fn ask(&self) {
         let mut state = self.lock();
         (state.asked, state.shown.asked) = (true, true);
@@ -65,7 +40,7 @@ impl ScrubStatus {
         let shown = self.snapshot();
         let only = BTreeMap::from([(shown.disk.clone(), shown.totals)]);
         let disks = if shown.disks.is_empty() { &only } else { &shown.disks };
-        let each = |value: fn(&ScrubCounters) -> u64| {
+        let each = |value: fn(&ScrubTotals) -> u64| {
             disks.iter().map(move |(disk, totals)| ([("disk", disk.as_str())], value(totals)))
         };
         metrics
@@ -108,10 +83,10 @@ impl ScrubStatus {
     ) {
         let mut state = self.lock();
         let (late, detail) = (state.shown.late, std::mem::take(&mut state.shown.detail));
-        state.shown = ScrubSnapshot {
+        state.shown = Scrub {
             disk: disks.first().map(|(dir, _)| dir.clone()).unwrap_or_default(),
             disks: if disks.len() > 1 { by_disk(disks, progress) } else { BTreeMap::new() },
-            totals: progress.totals,
+            totals: progress.totals.into(),
             wanted: damage.wanted,
             pass: progress.pass,
             asked: progress.asked || state.asked,
@@ -165,6 +140,13 @@ impl ScrubStatus {
     }
 }
 
-fn by_disk(disks: Vec<(String, DiskNumber)>, progress: &ScrubProgress) -> BTreeMap<String, ScrubCounters> {
-    disks.into_iter().map(|(dir, disk)| (dir, progress.of_disk(disk))).collect()
+fn by_disk(disks: Vec<(String, DiskNumber)>, progress: &ScrubProgress) -> BTreeMap<String, ScrubTotals> {
+    disks.into_iter().map(|(dir, disk)| (dir, progress.of_disk(disk).into())).collect()
+}
+
+impl From<ScrubCounters> for ScrubTotals {
+    fn from(stored: ScrubCounters) -> Self {
+        let ScrubCounters { read_segments, read_bytes, bad, missing, failing, repaired, given_up } = stored;
+        Self { read_segments, read_bytes, bad, missing, failing, repaired, given_up }
+    }
 }

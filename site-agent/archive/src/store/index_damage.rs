@@ -8,7 +8,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
-use serde::Serialize;
+use api::status::{IndexDamage, IndexRepair};
 use service::startup::database_log::LogDamage;
 use wire::UnixMicros;
 
@@ -20,24 +20,6 @@ use super::{Archive, ArchiveError, Index, Result, layout};
 const LOST: &str = "index-lost";
 /// What that file is called afterwards.
 const REBUILT: &str = "index-rebuilt";
-
-/// The latest damage to an archive's index.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct IndexDamage {
-    pub state: IndexRepair,
-    pub why: String,
-    /// When it reached this state.
-    pub since_us: UnixMicros,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum IndexRepair {
-    /// It was noticed while the archive was open.
-    NeedsRestart,
-    Rebuilding,
-    Rebuilt,
-}
 
 /// Opens the index, or creates a new one if it is missing.
 pub(super) fn open_index(dir: &Path, places: &[DiskConfig]) -> Result<Index> {

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use api::status::IndexRepair;
 use service::startup::database_log::{Flaw, FlawKind, first_flaw};
 use wire::entry::Entry;
 use wire::proto::{GapCause, RecalledKind};
@@ -10,7 +11,7 @@ use wire::{RangeSet, SegmentNumber, Seq, UnixMicros};
 
 use super::disks::DiskConfig;
 use super::fixtures::{append, check, gap, ledger, open_ledger, record, segment, site};
-use super::{Archive, ArchiveChange, IndexRepair, RestoredLedger, layout, recover};
+use super::{Archive, ArchiveChange, RestoredLedger, layout, recover};
 
 fn index_file(dir: &Path, part_of_name: &str) -> PathBuf {
     let files = layout::list_files(&dir.join("index")).unwrap();

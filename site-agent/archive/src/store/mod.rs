@@ -83,7 +83,6 @@ pub use disk_space::{DiskSpace, SpaceReservation};
 pub use disks::{Disk, Disks, WriteOffError, WrittenOffDisk};
 pub use emergency_deletion::{EmergencyDeletion, EmergencyDeletionFilter};
 pub use file_system::Inodes;
-pub use index_damage::{IndexDamage, IndexRepair};
 pub use open_segment::{OpenSegment, WrittenPart};
 pub use query::StoredEntry;
 pub(crate) use query::in_ranges;

@@ -3,16 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use serde::Serialize;
+use api::status::RecordedStream;
 use service::metrics::Encoder;
 use wire::proto::RecordingState;
 use wire::{SegmentNumber, StreamId, UnixMicros};
 
 use crate::camera::{StreamEndpoint, StreamObserver};
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug)]
 pub struct StreamStatus {
-    #[serde(serialize_with = "serialize_state")]
     pub state: RecordingState,
     /// When `state` last changed.
     pub since_us: UnixMicros,
@@ -21,14 +20,12 @@ pub struct StreamStatus {
     /// Arrival of the last frame that is synced to disk.
     pub last_durable_us: Option<UnixMicros>,
     /// The last fragment that is synced to disk: its segment, and its number within the segment.
-    #[serde(skip)]
     pub durable: Option<(SegmentNumber, u32)>,
     /// Fragments of this run that are synced to disk and begin with a keyframe.
     pub keyframes: u64,
     /// As defined by RFC 6381.
     pub codecs: String,
     /// Where pictures last came from in this run.
-    #[serde(skip)]
     pub source: Option<Arc<StreamEndpoint>>,
     /// Video frames recorded in this run.
     pub frames: u64,
@@ -43,7 +40,6 @@ pub struct StreamStatus {
     /// Frames that were placed by their arrival, because the camera's timestamps contradicted it.
     pub retimed_frames: u64,
     pub write_errors: u64,
-    #[serde(flatten, serialize_with = "serialize_findings")]
     pub observer: Arc<StreamObserver>,
 }
 
@@ -55,6 +51,27 @@ impl StreamStatus {
     pub(super) fn set_state(&mut self, state: RecordingState, now: UnixMicros) {
         if self.state != state {
             (self.state, self.since_us) = (state, now);
+        }
+    }
+}
+
+impl From<StreamStatus> for RecordedStream {
+    fn from(status: StreamStatus) -> Self {
+        Self {
+            state: status.state_name().to_owned(),
+            since_us: status.since_us,
+            detail: status.detail,
+            last_durable_us: status.last_durable_us,
+            codecs: status.codecs,
+            keyframes: status.keyframes,
+            frames: status.frames,
+            bytes: status.bytes,
+            segments: status.segments,
+            connects: status.connects,
+            holes: status.holes,
+            retimed_frames: status.retimed_frames,
+            write_errors: status.write_errors,
+            findings: status.observer.findings(),
         }
     }
 }
@@ -158,15 +175,4 @@ pub fn state_name(state: RecordingState) -> &'static str {
         RecordingState::DiskFull => "disk_full",
         RecordingState::DiskFailed => "disk_failed",
     }
-}
-
-fn serialize_state<S: serde::Serializer>(state: &RecordingState, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(state_name(*state))
-}
-
-fn serialize_findings<S: serde::Serializer>(
-    observer: &StreamObserver,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    observer.findings().serialize(serializer)
 }

@@ -11,12 +11,10 @@ mod unsent;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use api::status::{Backlog, RestoreProgress, UnsentFootage};
 use archive::retention::plan::{CameraKey, DeletionRules, UnackedPolicy};
 use archive::{Archive, LedgerRecord, Result};
-use serde_json::{Value, json};
 use wire::{LedgerId, RangeSet, ReplicationMode, SiteId, StreamPolicies, UnixMicros};
-
-use crate::restore_progress::RestoreProgress;
 
 use link_schedule::LinkScheduleInterval;
 use plan::{BacklogInputs, BacklogPlan, PendingSegments};
@@ -101,29 +99,26 @@ pub fn retention_headroom_bytes(
     Some(free + held.saturating_sub(unacked).saturating_sub(kept))
 }
 
-fn to_json(plan: &BacklogPlan, site: &SiteId, link: &LinkConditions) -> Value {
-    let connected = link.connected;
-    let bits = |rate: f64| (rate * 8.0).round() as u64;
-    let (from, to) = (plan.pieces.iter().map(|p| p.from).min(), plan.pieces.iter().map(|p| p.to).max());
-    json!({
-        "site": site,
-        "connected": connected,
-        "equal": connected && plan.segments == 0,
-        "to_hub": {
-            "segments": plan.segments,
-            "bytes": plan.bytes,
-            "from_us": from,
-            "to_us": to,
-            "pieces": plan.pieces.iter().take(PERIODS_MAX).collect::<Vec<_>>(),
-            "pieces_more": plan.pieces.len().saturating_sub(PERIODS_MAX),
+fn describe(plan: BacklogPlan, site: &SiteId, link: LinkConditions) -> Backlog {
+    Backlog {
+        site: site.to_string(),
+        connected: link.connected,
+        equal: link.connected && plan.segments == 0,
+        to_hub: UnsentFootage {
+            segments: plan.segments,
+            bytes: plan.bytes,
+            from_us: plan.pieces.iter().map(|piece| piece.from).min(),
+            to_us: plan.pieces.iter().map(|piece| piece.to).max(),
+            pieces_more: plan.pieces.len().saturating_sub(PERIODS_MAX) as u64,
+            pieces: plan.pieces.into_iter().take(PERIODS_MAX).collect(),
         },
-        "to_site": link.to_site,
-        "rate_bps": plan.rate.map(bits),
-        "duration_s": plan.duration.map(|duration| duration.as_secs_f64()),
-        "lost": plan.lost.iter().take(PERIODS_MAX).collect::<Vec<_>>(),
-        "lost_bytes": plan.lost.iter().map(|lost| lost.piece.bytes).sum::<u64>(),
-        "lag_s": plan.lag.as_secs_f64(),
-    })
+        to_site: link.to_site,
+        rate_bps: plan.rate.map(|rate| (rate * 8.0).round() as u64),
+        duration_s: plan.duration.map(|duration| duration.as_secs_f64()),
+        lost_bytes: plan.lost.iter().map(|lost| lost.period.bytes).sum(),
+        lost: plan.lost.into_iter().take(PERIODS_MAX).collect(),
+        lag_s: plan.lag.as_secs_f64(),
+    }
 }
 
 /// What a daemon knows about the link between site and hub.
@@ -176,9 +171,9 @@ impl BacklogPlanner {
         Ok(Some((plan::plan(facts), link)))
     }
 
-    /// Like [`Self::plan`], as JSON.
-    pub fn plan_json(&self, site: &SiteId, before: UnixMicros) -> Result<Option<Value>> {
+    /// Like [`Self::plan`], as the API shows it.
+    pub fn report(&self, site: &SiteId, before: UnixMicros) -> Result<Option<Backlog>> {
         let planned = self.plan(site, before)?;
-        Ok(planned.map(|(plan, link)| to_json(&plan, site, &link)))
+        Ok(planned.map(|(plan, link)| describe(plan, site, link)))
     }
 }

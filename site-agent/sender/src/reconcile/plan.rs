@@ -11,7 +11,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use serde::Serialize;
+use api::status::{FootagePeriod, LossReason, PredictedFootageLoss};
 use wire::{LedgerId, Seq, StreamId, UnixMicros};
 
 use super::link_schedule::{HORIZON_S, LinkSchedule, LinkScheduleInterval};
@@ -52,37 +52,6 @@ pub struct BacklogInputs {
     pub room: Option<u64>,
 }
 
-/// Why footage is deleted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum LossReason {
-    /// It exceeds the maximum age.
-    Age,
-    /// The disk is full.
-    Room,
-}
-
-/// Consecutive segments of one stream.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct ConsecutiveSegments {
-    pub stream: StreamId,
-    pub from: UnixMicros,
-    /// Exclusive.
-    pub to: UnixMicros,
-    pub segments: u64,
-    pub bytes: u64,
-}
-
-/// Segments that are deleted before they can be replicated.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct PredictedFootageLoss {
-    #[serde(flatten)]
-    pub piece: ConsecutiveSegments,
-    /// When the first of them is deleted.
-    pub at: UnixMicros,
-    pub why: LossReason,
-}
-
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BacklogPlan {
     /// Number of waiting segments.
@@ -90,7 +59,7 @@ pub struct BacklogPlan {
     /// Size of all waiting segments.
     pub bytes: u64,
     /// All waiting segments, by stream and time.
-    pub pieces: Vec<ConsecutiveSegments>,
+    pub pieces: Vec<FootagePeriod>,
     /// Rate at which the backlog can currently be sent, in bytes per second; `None` if unknown.
     pub rate: Option<f64>,
     /// Time until everything that isn't lost is replicated; `None` if unknown or never.
@@ -207,7 +176,7 @@ fn since(later: UnixMicros, then: UnixMicros) -> Duration {
     if then < later { later.since(then) } else { Duration::ZERO }
 }
 
-fn extend(pieces: &mut Vec<ConsecutiveSegments>, one: &PendingSegments) {
+fn extend(pieces: &mut Vec<FootagePeriod>, one: &PendingSegments) {
     let last = pieces.iter_mut().rev().find(|piece| piece.stream == one.ledger.stream);
     if let Some(piece) =
         last.filter(|piece| one.start <= piece.to + ADJACENT_WITHIN && one.start >= piece.from)
@@ -218,23 +187,23 @@ fn extend(pieces: &mut Vec<ConsecutiveSegments>, one: &PendingSegments) {
         return;
     }
     let &PendingSegments { ref ledger, start, end, bytes, segments, .. } = one;
-    pieces.push(ConsecutiveSegments { stream: ledger.stream.clone(), from: start, to: end, segments, bytes });
+    pieces.push(FootagePeriod { stream: ledger.stream.clone(), from: start, to: end, segments, bytes });
 }
 
 fn lose(lost: &mut Vec<PredictedFootageLoss>, one: &PendingSegments, at: UnixMicros, why: LossReason) {
-    let last = lost.iter_mut().rev().find(|lost| lost.piece.stream == one.ledger.stream);
-    if let Some(lost) = last.filter(|lost| lost.why == why && one.start <= lost.piece.to + ADJACENT_WITHIN) {
-        let mut pieces = vec![lost.piece.clone()];
+    let last = lost.iter_mut().rev().find(|lost| lost.period.stream == one.ledger.stream);
+    if let Some(lost) = last.filter(|lost| lost.why == why && one.start <= lost.period.to + ADJACENT_WITHIN) {
+        let mut pieces = vec![lost.period.clone()];
         extend(&mut pieces, one);
         if let [piece] = pieces.as_slice() {
-            lost.piece = piece.clone();
+            lost.period = piece.clone();
             lost.at = lost.at.min(at);
             return;
         }
     }
     let mut pieces = Vec::new();
     extend(&mut pieces, one);
-    lost.extend(pieces.into_iter().map(|piece| PredictedFootageLoss { piece, at, why }));
+    lost.extend(pieces.into_iter().map(|period| PredictedFootageLoss { period, at, why }));
 }
 
 #[cfg(test)]
@@ -319,8 +288,8 @@ mod tests {
         let plan = plan(facts(all, 200e3));
         let [lost] = plan.lost.as_slice() else { panic!("{:?}", plan.lost) };
         assert_eq!(lost.why, LossReason::Age);
-        assert_eq!(lost.piece.from, NOW - SEGMENT * 100);
-        assert_eq!(lost.piece.segments, 40);
+        assert_eq!(lost.period.from, NOW - SEGMENT * 100);
+        assert_eq!(lost.period.segments, 40);
         assert_eq!(plan.duration, Some(Duration::from_secs(600)));
     }
 
@@ -334,8 +303,8 @@ mod tests {
         let facts = BacklogInputs { room: Some(40 * BYTES), ..facts(all(), 300e3) };
         let plan = plan(facts);
         assert!(!plan.lost.is_empty());
-        assert!(plan.lost.iter().all(|lost| lost.piece.stream.camera() == "till-1"), "{:?}", plan.lost);
-        let lost: u64 = plan.lost.iter().map(|lost| lost.piece.segments).sum();
+        assert!(plan.lost.iter().all(|lost| lost.period.stream.camera() == "till-1"), "{:?}", plan.lost);
+        let lost: u64 = plan.lost.iter().map(|lost| lost.period.segments).sum();
         // The n-th segment of the low-priority camera is deleted after 200 + 10 n s. It would arrive after 210 s, plus 10 s for each
         // earlier one that wasn't lost.
         assert_eq!(lost, 1, "{:?}", plan.lost);
@@ -346,7 +315,7 @@ mod tests {
         let facts = BacklogInputs { room: Some(5 * BYTES), ..facts(waiting("till-1/main", 20), 90e3) };
         let plan = plan(facts);
         let [lost] = plan.lost.as_slice() else { panic!("{:?}", plan.lost) };
-        assert_eq!((lost.why, lost.piece.segments), (LossReason::Room, 20));
+        assert_eq!((lost.why, lost.period.segments), (LossReason::Room, 20));
         // There is space for five segments, so the oldest is deleted after 50 s.
         assert_eq!(lost.at, NOW + Duration::from_secs(50));
         assert_eq!(plan.rate, Some(0.0));
@@ -361,7 +330,7 @@ mod tests {
         let send_order: Vec<_> =
             plan.send_order.iter().map(|(ledger, seq)| (ledger.stream.camera(), seq.0)).collect();
         // If only space mattered, the segments would be sent by age; the limit on age requires the first camera's to go first.
-        let lost: u64 = plan.lost.iter().map(|lost| lost.piece.segments).sum();
+        let lost: u64 = plan.lost.iter().map(|lost| lost.period.segments).sum();
         assert_eq!(lost, 0, "{:?}", plan.lost);
         let first: Vec<_> = (1..=20).map(|seq| ("till-1", seq)).collect();
         assert_eq!(send_order[..20], first[..]);
@@ -376,7 +345,7 @@ mod tests {
         // The oldest ten have expired, or will before they can arrive.
         let [lost] = plan.lost.as_slice() else { panic!("{:?}", plan.lost) };
         let seqs: Vec<_> = plan.send_order.iter().map(|(_, seq)| seq.0).collect();
-        assert_eq!(seqs, (lost.piece.segments + 1..=30).collect::<Vec<_>>());
+        assert_eq!(seqs, (lost.period.segments + 1..=30).collect::<Vec<_>>());
     }
 
     #[test]
@@ -407,7 +376,7 @@ mod tests {
         assert!(soon.lost.is_empty());
         // They have the whole link, since they aren't sent while being recorded.
         assert_eq!(soon.duration, Some(Duration::from_secs(1810)));
-        assert_eq!(opens(4000).lost.iter().map(|lost| lost.piece.segments).sum::<u64>(), 10);
+        assert_eq!(opens(4000).lost.iter().map(|lost| lost.period.segments).sum::<u64>(), 10);
     }
 
     #[test]

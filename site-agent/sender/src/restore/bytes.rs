@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
+use api::status::RestoreProgress;
 use archive::retention::plan::CameraKey;
 use archive::scrub::record_as_lost;
 use archive::{Archive, ArchiveChange, SegmentEntry};
@@ -14,7 +15,6 @@ use wire::{LedgerId, RangeSet, Seq, UnixMicros};
 
 use super::plan::{BACKLOG, RestoreDecision, RestoreInputs, decide};
 use crate::fetch::{self, FetchReason, FetchResponse, RateLimiter};
-use crate::restore_progress::RestoreProgress;
 use crate::restorer::Restorer;
 use crate::settings::Restore;
 

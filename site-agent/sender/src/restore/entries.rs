@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, bail};
+use api::status::RestoreProgress;
 use archive::{ArchiveChange, ArchiveError, LedgerRecord, RestoredLedger};
 use tokio::sync::Notify;
 use wire::proto::{Fetch, Recall, RecallScope, Recalled, RecalledKind};
@@ -13,7 +14,6 @@ use wire::{LedgerId, RangeSet, Seq, UnixMicros, frame};
 
 use crate::batch::unpack;
 use crate::context::priority;
-use crate::restore_progress::RestoreProgress;
 use crate::restorer::Restorer;
 use crate::settings::Restore;
 

@@ -4,19 +4,17 @@ use std::time::Duration;
 
 use access::Caller;
 use api::Outcome;
+use api::footage::{CreatedExport, ExportList, Job, JobState, NewExport};
 use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::app::{ApiState, App, blocking};
 use crate::audit_details::AuditDetails;
 use crate::dry_run::DryRun;
 use crate::error::{ApiError, ErrorKind};
-use crate::export_jobs::Job;
 use crate::params::{StreamQuery, resolve_stream};
 use crate::rights::may_have_export;
 use crate::{stream, verifier};
@@ -25,36 +23,6 @@ const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
 const CAMERAS_MAX: usize = 32;
 /// Jobs that wait or are kept.
 const JOBS_MAX: usize = 100;
-
-/// What to export.
-#[derive(Deserialize, ToSchema)]
-pub(crate) struct NewExport {
-    /// Ids of cameras: 1 to 32.
-    cameras: Vec<String>,
-    /// By default `main`.
-    stream: Option<String>,
-    /// At most 24 hours.
-    #[schema(value_type = i64)]
-    from_us: UnixMicros,
-    #[schema(value_type = i64)]
-    to_us: UnixMicros,
-    /// Only say what would be exported.
-    #[serde(default)]
-    dry_run: bool,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct CreatedExport {
-    /// `null` for a dry run.
-    export: Option<Job>,
-    message: String,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct ExportList {
-    /// The newest first.
-    exports: Vec<Job>,
-}
 
 /// Export cameras in the background, one file each
 #[utoipa::path(
@@ -92,7 +60,19 @@ pub(crate) async fn create_export(
             let detail = format!("{JOBS_MAX} exports are kept already: delete some");
             return Err(ApiError::new(ErrorKind::Refused, detail));
         }
-        let job = Job::new(site, streams, range, caller.name());
+        let job = Job {
+            id: wire::clock::random_id().iter().take(8).map(|byte| format!("{byte:02x}")).collect(),
+            site,
+            streams,
+            from_us: range.0,
+            to_us: range.1,
+            by: caller.name().to_owned(),
+            created_us: wire::clock::wall(),
+            state: JobState::Waiting,
+            detail: String::new(),
+            progress: 0.0,
+            files: Vec::new(),
+        };
         let add = |jobs: &mut std::collections::BTreeMap<_, _>| jobs.insert(job.id.clone(), job.clone());
         shared.exports.change(add).map_err(ApiError::internal)?;
         shared.exports.new.notify_one();

@@ -12,13 +12,13 @@ use std::path::Path;
 use std::sync::Weak;
 use std::time::Duration;
 
+use api::footage::{ExportedFile, Job, JobState};
 use playback::export::{Export, ExportError, ExportPlan};
 use wire::StreamId;
 
 use crate::app::ApiState;
 use crate::background;
 use crate::error::ApiError;
-use crate::export_jobs::{ExportedFile, Job, JobState};
 
 pub(crate) use http::{
     __path_create_export, __path_delete_export, __path_download_export, __path_get_export,

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use api::footage::Unscheduled;
 use archive::coverage::{CoverageState, GapCause, SummarySpan};
 use archive::timeline::recorded_periods;
 use archive::timeline::runs::SiteRunIndex;
@@ -65,7 +66,12 @@ impl Report {
         let unscheduled = |stretch: &&SummarySpan| stretch.cause == Some(GapCause::NotScheduled);
         let never: Duration = stretches.iter().filter(unscheduled).map(SummarySpan::duration).sum();
         if let Some(last) = stretches.last().filter(|_| never == to.since(from)) {
-            self.not_scheduled.push((site.clone(), stream.clone(), last.detail.clone()));
+            self.not_scheduled.push(Unscheduled {
+                site: site.clone(),
+                camera: stream.camera().to_owned(),
+                stream: stream.stream().to_owned(),
+                detail: last.detail.clone(),
+            });
         }
         let ongoing = stretches.last().filter(|last| is_now && last.end == to).and_then(|_| {
             let unreported = |stretch: &&SummarySpan| {

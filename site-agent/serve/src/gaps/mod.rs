@@ -9,6 +9,7 @@ mod report;
 use std::time::Duration;
 
 use access::{Caller, Right};
+use api::footage::Gaps;
 use archive::coverage::GapCause;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
@@ -22,7 +23,6 @@ use crate::error::{ApiError, ErrorKind};
 use crate::params::Range;
 
 use collect::collect;
-use report::Gaps;
 
 const RANGE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
 /// Limits the work per request.
@@ -80,7 +80,7 @@ pub(super) async fn list_gaps(
         check_amount(streams.len(), range.1.since(range.0))?;
         let mut report = collect(shared, &streams, range, (now, min), &|| asker.is_gone())?;
         report.not_kept_here = not_kept_here;
-        Ok(Json(Gaps::new(report, range)))
+        Ok(Json(report.into_answer(range)))
     })
     .await
 }
@@ -121,7 +121,7 @@ fn select(
     {
         let names: Vec<_> = known.iter().map(|(site, stream)| format!("{site}/{stream}")).collect();
         let detail = format!("no camera matches; known: {}", names.join(", "));
-        return Err(ApiError::new(ErrorKind::UnknownCamera, detail).with("known", names));
+        return Err(ApiError::new(ErrorKind::UnknownCamera, detail).with_known(names));
     }
     Ok(streams)
 }

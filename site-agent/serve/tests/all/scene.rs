@@ -15,14 +15,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::footage::CameraCounts;
 use api::status::{AgentStatus, Status};
 use archive::live::LiveSegments;
 use archive::unfinished::LiveUnfinishedSegments;
 use archive::{Archive, ArchiveChange, OpenSegment};
 use media::{Segmenter, SegmenterConfig, SegmenterOutput};
-use serve::{
-    ApiSources, CameraCounts, CameraInfo, CameraInfoSource, DaemonRole, SiteStatus, StreamInfo, Token,
-};
+use serve::{ApiSources, CameraInfo, CameraInfoSource, DaemonRole, SiteStatus, StreamInfo, Token};
 use service::metrics::Metrics;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -150,7 +149,7 @@ impl Scene {
             tails: Arc::new(LiveUnfinishedSegments::new(self.live.clone(), site())),
             status: Arc::new(|| {
                 let status = AgentStatus { software: "test".to_owned(), ..AgentStatus::default() };
-                Ok(Status::Site(Box::new(status)))
+                Status::Site(Box::new(status))
             }),
             unhealthy: Arc::new(|| None),
             metrics: Metrics::new(|metrics| metrics.gauge("test", "A test.").value(1u32)),

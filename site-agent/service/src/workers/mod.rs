@@ -15,11 +15,10 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use api::status::{Worker as Status, WorkerError, WorkerState};
 use futures::FutureExt;
-use serde::Serialize;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use wire::UnixMicros;
 
 /// The workers of a daemon. Clones share the list.
 #[derive(Clone, Debug, Default)]
@@ -38,33 +37,6 @@ struct Inner {
     stop: CancellationToken,
     shutdown: CancellationToken,
     status: Mutex<Status>,
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum State {
-    #[default]
-    Running,
-    Waiting,
-    Failed,
-    Stopped,
-}
-
-#[derive(Clone, Debug, Default, Serialize)]
-pub struct Status {
-    pub name: String,
-    pub state: State,
-    /// Since when it has been in this state.
-    pub since_us: UnixMicros,
-    /// What it waits for.
-    pub waiting_for: Option<String>,
-    pub last_error: Option<LastError>,
-}
-
-#[derive(Clone, Debug, Serialize)]
-pub struct LastError {
-    pub at_us: UnixMicros,
-    pub message: String,
 }
 
 impl Workers {
@@ -157,16 +129,16 @@ impl Workers {
 impl Worker {
     /// It has what it was waiting for.
     pub fn set_running(&self) {
-        self.set_state(State::Running, None);
+        self.set_state(WorkerState::Running, None);
     }
 
     pub fn set_waiting(&self, waiting_for: impl Into<String>) {
-        self.set_state(State::Waiting, Some(waiting_for.into()));
+        self.set_state(WorkerState::Waiting, Some(waiting_for.into()));
     }
 
     /// Records an error after which the worker continues. Doesn't log it.
     pub fn record_error(&self, error: impl Display) {
-        let last = LastError { at_us: wire::clock::wall(), message: error.to_string() };
+        let last = WorkerError { at_us: wire::clock::wall(), message: error.to_string() };
         self.status().last_error = Some(last);
     }
 
@@ -175,7 +147,7 @@ impl Worker {
         let name = self.status().name.clone();
         tracing::error!(worker = name, %error, "a background worker has failed");
         self.record_error(error);
-        self.set_state(State::Failed, None);
+        self.set_state(WorkerState::Failed, None);
     }
 
     /// Cancelled when the worker is to end.
@@ -195,16 +167,16 @@ impl Worker {
 
     fn ended(&self, ended: std::thread::Result<()>) {
         let may_end = self.0.stop.is_cancelled() || self.0.shutdown.is_cancelled();
-        let has_failed = self.status().state == State::Failed;
+        let has_failed = self.status().state == WorkerState::Failed;
         match ended {
             Err(panic) => self.fail(format!("panicked: {}", message(&*panic))),
             Ok(()) if has_failed => {}
-            Ok(()) if may_end => self.set_state(State::Stopped, None),
+            Ok(()) if may_end => self.set_state(WorkerState::Stopped, None),
             Ok(()) => self.fail("ended unexpectedly"),
         }
     }
 
-    fn set_state(&self, state: State, waiting_for: Option<String>) {
+    fn set_state(&self, state: WorkerState, waiting_for: Option<String>) {
         let mut status = self.status();
         if status.state != state {
             (status.state, status.since_us) = (state, wire::clock::wall());

@@ -2,7 +2,7 @@ use std::sync::mpsc;
 
 use super::*;
 
-fn listed(workers: &Workers) -> Vec<(String, State, Option<String>)> {
+fn listed(workers: &Workers) -> Vec<(String, WorkerState, Option<String>)> {
     let error = |status: &Status| status.last_error.as_ref().map(|error| error.message.clone());
     workers.list().into_iter().map(|status| (status.name.clone(), status.state, error(&status))).collect()
 }
@@ -21,12 +21,12 @@ async fn a_worker_fails_if_it_panics_or_ends_without_being_stopped() {
     shutdown.cancel();
     until_shutdown.ended().await;
     let expected = [
-        ("retention", State::Failed, Some("panicked: index 7 out of range")),
-        ("forecast", State::Failed, Some("ended unexpectedly")),
-        ("HTTP API", State::Failed, Some("the port is in use")),
-        ("uplink", State::Stopped, None),
-        ("heartbeats", State::Stopped, None),
-        ("drills", State::Stopped, None),
+        ("retention", WorkerState::Failed, Some("panicked: index 7 out of range")),
+        ("forecast", WorkerState::Failed, Some("ended unexpectedly")),
+        ("HTTP API", WorkerState::Failed, Some("the port is in use")),
+        ("uplink", WorkerState::Stopped, None),
+        ("heartbeats", WorkerState::Stopped, None),
+        ("drills", WorkerState::Stopped, None),
     ];
     let expected = expected.map(|(name, state, error)| (name.to_owned(), state, error.map(str::to_owned)));
     assert_eq!(listed(&workers), expected);
@@ -39,13 +39,17 @@ fn a_worker_reports_what_it_waits_for_and_its_last_error() {
     worker.record_error("connection refused");
     worker.set_waiting("the hub");
     let status = workers.list().remove(0);
-    assert_eq!((status.state, status.waiting_for.as_deref()), (State::Waiting, Some("the hub")));
+    assert_eq!((status.state, status.waiting_for.as_deref()), (WorkerState::Waiting, Some("the hub")));
     worker.set_running();
     let status = workers.list().remove(0);
-    assert_eq!((status.state, status.waiting_for), (State::Running, None));
+    assert_eq!((status.state, status.waiting_for), (WorkerState::Running, None));
     assert_eq!(status.last_error.unwrap().message, "connection refused");
     workers.add("uplink");
-    assert_eq!(listed(&workers), [("uplink".to_owned(), State::Running, None)], "the new one replaces it");
+    assert_eq!(
+        listed(&workers),
+        [("uplink".to_owned(), WorkerState::Running, None)],
+        "the new one replaces it"
+    );
 }
 
 #[test]
@@ -56,8 +60,8 @@ fn dropping_a_thread_stops_it_and_a_panic_is_reported() {
     drop(workers.spawn_thread("scrub", move |_| stopped.recv().unwrap(), stop).unwrap());
     drop(workers.spawn_thread("retention", |_| panic!("no disk"), || {}).unwrap());
     let expected = [
-        ("scrub".to_owned(), State::Stopped, None),
-        ("retention".to_owned(), State::Failed, Some("panicked: no disk".to_owned())),
+        ("scrub".to_owned(), WorkerState::Stopped, None),
+        ("retention".to_owned(), WorkerState::Failed, Some("panicked: no disk".to_owned())),
     ];
     assert_eq!(listed(&workers), expected);
 }
@@ -66,5 +70,5 @@ fn dropping_a_thread_stops_it_and_a_panic_is_reported() {
 async fn a_finished_job_has_not_failed() {
     let workers = Workers::default();
     workers.spawn_job("cluster creation", |_| async {}).ended().await;
-    assert_eq!(workers.list()[0].state, State::Stopped);
+    assert_eq!(workers.list()[0].state, WorkerState::Stopped);
 }

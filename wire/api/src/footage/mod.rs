@@ -1,1 +1,21 @@
 //! Sites and cameras with their footage: coverage, gaps, events, exports, disks.
+
+mod bars;
+mod cameras;
+mod coverage;
+mod disks;
+mod events;
+mod exports;
+mod gaps;
+mod period;
+mod sites;
+
+pub use bars::*;
+pub use cameras::*;
+pub use coverage::*;
+pub use disks::*;
+pub use events::*;
+pub use exports::*;
+pub use gaps::*;
+pub use period::*;
+pub use sites::*;

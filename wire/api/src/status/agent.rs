@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use wire::UnixMicros;
+use wire::{UnixMicros, proto};
 
 use super::archive::ArchiveStatus;
 use super::backlog::{PredictedFootageLoss, RestoreProgress};
@@ -57,7 +57,7 @@ pub struct AgentHolds {
     pub trouble: Option<String>,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct AgentHold {
     pub id: u64,
     /// Empty: all cameras.
@@ -69,6 +69,19 @@ pub struct AgentHold {
     #[schema(value_type = i64)]
     pub until_us: UnixMicros,
     pub reason: String,
+}
+
+impl From<proto::Hold> for AgentHold {
+    fn from(proto::Hold { id, cameras, from_us, to_us, until_us, reason }: proto::Hold) -> Self {
+        let [from_us, to_us, until_us] = [from_us, to_us, until_us].map(UnixMicros);
+        Self { id, cameras, from_us, to_us, until_us, reason }
+    }
+}
+
+impl From<AgentHold> for proto::Hold {
+    fn from(AgentHold { id, cameras, from_us, to_us, until_us, reason }: AgentHold) -> Self {
+        Self { id, cameras, from_us: from_us.0, to_us: to_us.0, until_us: until_us.0, reason }
+    }
 }
 
 /// The connection to the hub. Counters begin at the agent's start.
@@ -99,7 +112,7 @@ pub struct Uplink {
 }
 
 /// Time from a frame's arrival at the site to the hub's acknowledgement.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct LiveLag {
     pub p50: u64,
     pub p99: u64,

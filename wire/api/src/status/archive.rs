@@ -21,7 +21,7 @@ pub struct ArchiveStatus {
     pub storage: Option<Storage>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct IndexDamage {
     pub state: IndexRepair,
     pub why: String,
@@ -40,7 +40,7 @@ pub enum IndexRepair {
 }
 
 /// How long the disks last, estimated from the current recording rate.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Storage {
     pub recording_bps: u64,
     /// Days of footage that fit on the disks.
@@ -117,7 +117,7 @@ pub struct Scrub {
     pub detail: String,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ScrubTotals {
     pub read_segments: u64,
     pub read_bytes: u64,

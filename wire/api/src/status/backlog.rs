@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use wire::UnixMicros;
+use wire::text::excerpt;
+use wire::{StreamId, UnixMicros, proto};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct Backlog {
@@ -39,9 +40,10 @@ pub struct UnsentFootage {
 }
 
 /// Consecutive segments of one stream. Times are Unix time in microseconds.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FootagePeriod {
-    pub stream: String,
+    #[schema(value_type = String)]
+    pub stream: StreamId,
     #[schema(value_type = i64)]
     pub from: UnixMicros,
     #[schema(value_type = i64)]
@@ -51,7 +53,7 @@ pub struct FootagePeriod {
 }
 
 /// Footage that will be deleted before the hub has it, unless the connection gets faster.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PredictedFootageLoss {
     #[serde(flatten)]
     pub period: FootagePeriod,
@@ -59,11 +61,24 @@ pub struct PredictedFootageLoss {
     #[schema(value_type = i64)]
     pub at: UnixMicros,
     /// `age` or `room`.
-    pub why: String,
+    #[schema(value_type = String)]
+    pub why: LossReason,
+}
+
+/// Why footage is deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LossReason {
+    /// It exceeds the maximum age.
+    Age,
+    /// The disk is full.
+    Room,
+    #[serde(other)]
+    Other,
 }
 
 /// Footage that a site copies back from the hub.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RestoreProgress {
     /// Still missing at the site.
     pub segments: u64,
@@ -72,4 +87,20 @@ pub struct RestoreProgress {
     pub restored_bytes: u64,
     /// What blocks it; empty if nothing does.
     pub waits_for: String,
+}
+
+impl From<RestoreProgress> for proto::Restoring {
+    fn from(
+        RestoreProgress { segments, bytes, restored_segments, restored_bytes, waits_for }: RestoreProgress,
+    ) -> Self {
+        Self { segments, bytes, restored_segments, restored_bytes, waits_for }
+    }
+}
+
+impl From<proto::Restoring> for RestoreProgress {
+    fn from(said: proto::Restoring) -> Self {
+        let proto::Restoring { segments, bytes, restored_segments, restored_bytes, waits_for } = said;
+        let waits_for = excerpt(&waits_for);
+        Self { segments, bytes, restored_segments, restored_bytes, waits_for }
+    }
 }

@@ -16,7 +16,6 @@ mod select;
 mod stream;
 mod transport;
 
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
@@ -66,10 +65,4 @@ impl Status {
             Self::Site(site) => &site.workers,
         }
     }
-}
-
-/// Converts a component's own snapshot to the API type with the same member names, so that components don't depend on the
-/// API. Too slow for lists that grow with the number of sites.
-pub fn convert_snapshot<T: DeserializeOwned>(snapshot: impl Serialize) -> serde_json::Result<T> {
-    serde_json::from_value(serde_json::to_value(snapshot)?)
 }

@@ -7,6 +7,15 @@ use utoipa::ToSchema;
 use wire::UnixMicros;
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ProblemList {
+    pub problems: Vec<Problem>,
+    /// How many match, on all pages together.
+    pub total: usize,
+    /// The `cursor` of the next page.
+    pub next: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = StatusProblem)]
 pub struct Problem {
     /// Stays the same while the problem lasts.

@@ -35,7 +35,6 @@ use super::{ArchiveError, Result, layout};
 
 pub use super::disk_number::{DiskNumber, FIRST};
 pub use identity::FILE as IDENTITY_FILE;
-pub use status::DiskStatus;
 pub use watcher::{ArchiveOwner, watch};
 pub use written_off::{WriteOffError, WrittenOffDisk};
 

@@ -2,30 +2,11 @@
 
 use std::sync::Arc;
 
-use serde::Serialize;
+use api::status::Disk as DiskStatus;
 use service::metrics::Encoder;
 
-use super::{Disk, DiskNumber};
+use super::Disk;
 use crate::store::{Archive, LedgerRecord};
-
-#[derive(Clone, Debug, Serialize)]
-pub struct DiskStatus {
-    pub dir: String,
-    /// Its number in the index. `None` if it never belonged to this archive.
-    pub number: Option<DiskNumber>,
-    pub in_use: bool,
-    /// Was it written off?
-    pub given_up: bool,
-    /// Why it isn't in use.
-    pub detail: String,
-    pub free_bytes: Option<u64>,
-    /// `None` also if the number of files has no limit.
-    pub free_inodes: Option<u64>,
-    /// Bytes reserved on it for when it is full.
-    pub ballast_bytes: u64,
-    /// Segments that are unavailable because this disk is missing.
-    pub away: u64,
-}
 
 impl Archive {
     /// The status of all disks, in order. The first one contains the index.
@@ -36,14 +17,8 @@ impl Archive {
             if !disks.iter().any(|disk| disk.dir() == dir) {
                 shown.push(DiskStatus {
                     dir: dir.display().to_string(),
-                    number: None,
-                    in_use: false,
-                    given_up: false,
                     detail: why.clone(),
-                    free_bytes: None,
-                    free_inodes: None,
-                    ballast_bytes: 0,
-                    away: 0,
+                    ..DiskStatus::default()
                 });
             }
         }

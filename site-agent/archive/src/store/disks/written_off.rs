@@ -7,7 +7,6 @@
 
 use std::sync::PoisonError;
 
-use serde::Serialize;
 use wire::proto::GapCause;
 use wire::{LedgerId, RangeSet, SegmentNumber};
 
@@ -16,7 +15,7 @@ use crate::store::change_group::ChangeGroup;
 use crate::store::{Archive, ArchiveError, ArchiveEvent, Result, SegmentEntry};
 
 /// The result of writing off a disk.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WrittenOffDisk {
     /// The last known folder of the disk.
     pub dir: String,

@@ -1,0 +1,53 @@
+//! Coverage of many cameras, reduced to display resolution.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::{SiteId, UnixMicros};
+
+use super::period::Period;
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Bars {
+    #[serde(flatten)]
+    pub range: Period,
+    pub cameras: Vec<Bar>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Bar {
+    #[schema(value_type = String)]
+    pub site: SiteId,
+    pub camera: String,
+    pub stream: String,
+    /// What isn't listed was recorded by the site, and is here.
+    pub spans: Vec<BarSpan>,
+}
+
+/// Unix time in microseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct BarSpan {
+    #[schema(value_type = i64)]
+    pub from_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to_us: UnixMicros,
+    pub state: BarState,
+}
+
+/// A time that differs from the rest, the worst last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum BarState {
+    /// Recorded by a standby.
+    Standby,
+    /// Recorded, and it stays at the site.
+    AtSite,
+    /// Recorded, and still to come.
+    Arriving,
+    /// Not known yet.
+    Unknown,
+    /// Deleted because of its age.
+    Expired,
+    /// Nobody was to record it.
+    NotScheduled,
+    Missing,
+}

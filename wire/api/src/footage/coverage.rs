@@ -1,0 +1,81 @@
+//! The timeline of a camera.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::{OriginId, SegmentNumber, Seq};
+
+use super::period::Period;
+
+/// What is known of each time in a range.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Coverage {
+    #[serde(flatten)]
+    pub range: Period,
+    /// They cover the range exactly.
+    pub spans: Vec<CoverageSpan>,
+    pub recorded_s: f64,
+    pub arriving_s: f64,
+    pub at_site_s: f64,
+    pub gaps_s: f64,
+    /// Gaps without a known cause.
+    pub unexplained_s: f64,
+    pub pending_s: f64,
+    /// Segments that aren't shown since another recorder has the same time.
+    pub hidden_segments: usize,
+    /// Times that the site's own recorder claims to have recorded twice.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub conflicts: Vec<ConflictingPeriod>,
+    /// Times at which frames of the camera were lost: the picture may be damaged.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub frames_lost: Vec<Period>,
+}
+
+/// A time with one state.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct CoverageSpan {
+    #[serde(flatten)]
+    pub period: Period,
+    /// `recorded`, `tail`, `arriving`, `restoring`, `at_site`, `gap`, `pending` or `future`.
+    pub state: String,
+    /// Why it is a gap, for example `camera_down`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub detail: String,
+    /// The run of the recorder.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub origin: Option<OriginId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<u64>)]
+    pub seq: Option<Seq>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<u64>)]
+    pub segment: Option<SegmentNumber>,
+    /// Whether the hub has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub acked: Option<bool>,
+    /// How far the recorder's clock was ahead. The times above are right.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clock_offset_us: Option<i64>,
+    /// Why it stays at the site: `on_demand` or `never`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replicate: Option<String>,
+    /// In a summary: how many spans this one stands for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub spans: Option<usize>,
+}
+
+/// A time that was recorded twice.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ConflictingPeriod {
+    #[serde(flatten)]
+    pub period: Period,
+    /// The run whose recording came first, which is shown.
+    #[schema(value_type = String)]
+    pub first: OriginId,
+    #[schema(value_type = String)]
+    pub later: OriginId,
+}

@@ -1,0 +1,80 @@
+//! Exports that go on by themselves. A daemon also stores each [`Job`] in this form.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::{SiteId, StreamId, UnixMicros};
+
+/// What to export.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct NewExport {
+    /// Ids of cameras: 1 to 32.
+    pub cameras: Vec<String>,
+    /// By default `main`.
+    pub stream: Option<String>,
+    /// At most 24 hours.
+    #[schema(value_type = i64)]
+    pub from_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to_us: UnixMicros,
+    /// Only say what would be exported.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct CreatedExport {
+    /// `null` for a dry run.
+    pub export: Option<Job>,
+    pub message: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ExportList {
+    /// The newest first.
+    pub exports: Vec<Job>,
+}
+
+/// An export that goes on by itself.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Job {
+    pub id: String,
+    #[schema(value_type = String)]
+    pub site: SiteId,
+    /// Cameras with their streams, for example `till-1/main`.
+    #[schema(value_type = Vec<String>)]
+    pub streams: Vec<StreamId>,
+    #[schema(value_type = i64)]
+    pub from_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to_us: UnixMicros,
+    pub by: String,
+    #[schema(value_type = i64)]
+    pub created_us: UnixMicros,
+    pub state: JobState,
+    /// Why it failed.
+    pub detail: String,
+    /// From 0 to 1.
+    pub progress: f64,
+    pub files: Vec<ExportedFile>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum JobState {
+    Waiting,
+    Running,
+    Done,
+    Failed,
+}
+
+/// A file of an export.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ExportedFile {
+    pub name: String,
+    pub camera: String,
+    pub bytes: u64,
+    /// Parts of the range that are not in it.
+    pub gaps: usize,
+    /// Why it ends early, if so.
+    pub stopped: Option<String>,
+}

@@ -1,0 +1,33 @@
+//! Times as the API writes them.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::UnixMicros;
+
+/// A range of time, in both forms.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Period {
+    /// RFC 3339.
+    pub from: String,
+    pub to: String,
+    /// Unix time in microseconds.
+    // Release 2be55a4 has them only in spans.
+    #[serde(default)]
+    #[schema(value_type = i64, required = true)]
+    pub from_us: UnixMicros,
+    #[serde(default)]
+    #[schema(value_type = i64, required = true)]
+    pub to_us: UnixMicros,
+}
+
+impl Period {
+    pub fn new(from: UnixMicros, to: UnixMicros) -> Self {
+        Self { from: rfc3339(from), to: rfc3339(to), from_us: from, to_us: to }
+    }
+}
+
+/// In UTC, with microseconds.
+pub fn rfc3339(at: UnixMicros) -> String {
+    Timestamp::from_microsecond(at.0).map_or_else(|_| at.to_string(), |at| format!("{at:.6}"))
+}
