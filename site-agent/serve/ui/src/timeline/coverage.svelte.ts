@@ -2,7 +2,7 @@ import { api, ok, type Schemas } from '../lib/api';
 import { clip, nearestFootage, type BarSpan } from '../lib/bar';
 import { DAY, formatLength, HOUR, SECOND } from '../lib/time';
 import { t } from '../texts';
-import { incidents, missingIn, momentOf, type Gap } from './incidents';
+import { missingIn, momentOf, shownIncidents, type Gap } from './incidents';
 import { TimeRange } from './range';
 import { RANGE_MAX, RangeLoader } from './range-loader.svelte';
 import type { Timeline } from './timeline.svelte';
@@ -28,7 +28,7 @@ export class Coverage {
   readonly bars = new RangeLoader((range) => this.#loadBars(range, 2000));
   readonly overview = new RangeLoader((range) => this.#loadBars(range, 500));
   readonly gaps = new RangeLoader((range) => this.#loadGaps(range));
-  readonly incidents = $derived(incidents(this.gaps.loaded?.value.gaps ?? []));
+  readonly incidents = $derived(this.gaps.loaded?.value.incidents ?? []);
   #lastView?: TimeRange;
 
   constructor(
@@ -57,8 +57,8 @@ export class Coverage {
   /** The nearest gap in a direction, up to 31 days away. The gap that `at` is in doesn't count. */
   async findGap(at: number, direction: 1 | -1): Promise<number | undefined> {
     for (const reach of [DAY, RANGE_MAX]) {
-      const { gaps } = await this.#loadGaps(new TimeRange(at, at + direction * reach));
-      const others = incidents(gaps).filter(({ range }) => range.from > at || range.to < at);
+      const { incidents } = await this.#loadGaps(new TimeRange(at, at + direction * reach));
+      const others = incidents.filter(({ range }) => range.from > at || range.to < at);
       const nearest = others.at(direction > 0 ? 0 : -1);
       if (nearest) return momentOf(nearest);
     }
@@ -91,7 +91,12 @@ export class Coverage {
     const report = await ok(api.GET('/gaps', { params: { query: { site: this.site, ...query(range) } } }));
     if (report.not_kept_here[this.site]) throw new Error(t.timeline.otherNode(report.not_kept_here[this.site]));
     const isShown = (gap: Gap) => this.cameras.some(({ camera }) => camera === gap.camera);
-    return { gaps: report.gaps.filter(isShown), unknown: report.unknown.filter(isShown), isCut: report.gaps_more > 0 };
+    return {
+      gaps: report.gaps.filter(isShown),
+      unknown: report.unknown.filter(isShown),
+      incidents: shownIncidents(report, isShown),
+      isCut: report.gaps_more > 0,
+    };
   }
 
   /** How much of a range is missing, in words. Empty while that isn't loaded. */

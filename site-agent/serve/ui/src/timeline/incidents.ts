@@ -10,32 +10,17 @@ export interface Incident {
   gaps: Gap[];
 }
 
-/** Cameras stop and resume at their own keyframes. */
-const TOGETHER = 5 * SECOND;
-
-/** In the order of time. */
-export function incidents(gaps: Gap[]): Incident[] {
-  const all: Incident[] = [];
-  let recent: Incident[] = [];
-  for (const gap of gaps.toSorted((a, b) => a.from_us - b.from_us)) {
-    recent = recent.filter(({ range }) => gap.from_us - range.from < TOGETHER);
-    let incident = recent.find((one) => belongs(gap, one));
-    if (!incident) {
-      incident = { range: TimeRange.of(gap), gaps: [] };
-      all.push(incident);
-      recent.push(incident);
-    }
-    incident.gaps.push(gap);
-    incident.range = new TimeRange(incident.range.from, Math.max(incident.range.to, gap.to_us));
-  }
-  return all;
-}
-
-function belongs(gap: Gap, { range, gaps }: Incident): boolean {
-  const isAlike = (other: Gap) => other.cause === gap.cause && other.recorded_instead === gap.recorded_instead;
-  return (
-    Math.abs(gap.to_us - range.to) < TOGETHER && gaps.every((other) => isAlike(other) && other.camera !== gap.camera)
-  );
+/** The server's incidents as far as they concern the cameras on the screen, in the order of time. */
+export function shownIncidents(
+  report: { gaps: Gap[]; incidents: Pick<Schemas['Incident'], 'gaps' | 'unknown'>[] },
+  isShown: (gap: Gap) => boolean,
+): Incident[] {
+  return report.incidents
+    .filter(({ unknown }) => !unknown)
+    .map(({ gaps }) => gaps.map((position) => report.gaps[position]).filter(isShown))
+    .filter((gaps) => gaps.length > 0)
+    .map((gaps) => ({ range: new TimeRange(gaps[0].from_us, Math.max(...gaps.map((gap) => gap.to_us))), gaps }))
+    .toSorted((a, b) => a.range.from - b.range.from);
 }
 
 /** Where the playhead goes for an incident: a moment at which as many of its cameras as possible are missing. */

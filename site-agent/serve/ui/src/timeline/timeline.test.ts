@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
 import { DAY, HOUR, MINUTE, SECOND } from '../lib/time';
-import { incidents, missingIn, momentOf } from './incidents';
+import { missingIn, momentOf, shownIncidents } from './incidents';
 import { TimeRange } from './range';
 import { RANGE_MAX, RangeLoader } from './range-loader.svelte';
 import { ticks } from './ticks';
@@ -55,7 +55,7 @@ test('ticks are round in the zone of the site, also when clocks go back', () => 
   expect(labels('Asia/Kolkata')[0]).toBe('04:00');
 });
 
-test('gaps of one outage are one incident, and count once', () => {
+test('incidents are shown in the order of time, and their gaps count once', () => {
   const gap = (camera: string, from: number, to: number, cause = 'host_down') => ({
     camera,
     cause,
@@ -64,7 +64,10 @@ test('gaps of one outage are one incident, and count once', () => {
     to_us: to * SECOND,
   });
   const gaps = [gap('b', 11, 14), gap('a', 10, 13), gap('c', 11, 13, 'camera_down'), gap('a', 50, 60)];
-  const found = incidents(gaps);
+  const incidents = [[3], [1, 0], [2]].map((gaps) => ({ gaps, unknown: false }));
+  const report = { gaps, incidents: [{ gaps: [0], unknown: true }, ...incidents] };
+  const found = shownIncidents(report, () => true);
+  expect(shownIncidents(report, ({ camera }) => camera === 'b')).toMatchObject([{ range: { from: 11 * SECOND } }]);
   expect(found.map(({ gaps }) => gaps.map(({ camera }) => camera).join())).toEqual(['a,b', 'c', 'a']);
   expect(momentOf(found[0])).toBe(11.5 * SECOND);
   expect(missingIn(gaps, new TimeRange(0, 55 * SECOND))).toBe(9 * SECOND);

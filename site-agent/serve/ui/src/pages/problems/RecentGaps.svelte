@@ -11,8 +11,6 @@
   import { SECOND, DAY, formatLength, formatRecent } from '../../lib/time';
   import { t } from '../../texts';
 
-  import { incidents } from './incidents';
-
   let { site }: { site?: string } = $props();
 
   const ROWS = 20;
@@ -26,7 +24,14 @@
   $effect(() => {
     if (troubles !== undefined && untrack(() => gaps.value)) void gaps.reload();
   });
-  const rows = $derived(incidents(gaps.value?.gaps ?? []));
+  const rows = $derived.by(() => {
+    const found = gaps.value;
+    if (!found) return [];
+    // The list has the worst gaps first, so each incident is shown by its worst.
+    return found.incidents
+      .filter(({ unknown }) => !unknown)
+      .map((incident) => ({ ...found.gaps[Math.min(...incident.gaps)], cameras: incident.gaps.length }));
+  });
 </script>
 
 <section class="stack">
@@ -48,8 +53,8 @@
               <tr class="goes">
                 <td>
                   <a class="name" href={href('/timeline', { site: gap.site, camera: gap.camera, at: gap.from_us })}>
-                    {site ? '' : `${fleet.name(gap.site)}, `}{gap.cameras.length > 1
-                      ? t.units.cameras(gap.cameras.length)
+                    {site ? '' : `${fleet.name(gap.site)}, `}{gap.cameras > 1
+                      ? t.units.cameras(gap.cameras)
                       : gap.camera}
                   </a>
                 </td>
