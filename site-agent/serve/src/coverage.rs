@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use api::footage::{ConflictingPeriod, Coverage, CoverageSpan, Period};
-pub use archive::coverage::cause_name;
-use archive::coverage::{RecordingOverlap, Span, SpanKind, SummarySpan, summary, totals};
+use archive::coverage::{RecordingOverlap, Span, SpanKind, SummarySpan, cause_name, summary, totals};
 use archive::timeline::Timeline;
 use axum::Json;
 use axum::extract::{Path, Query, State};

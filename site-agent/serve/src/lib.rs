@@ -63,7 +63,6 @@ pub use auth::{
 pub use camera_info::{CameraInfo, CameraInfoSource, SiteStatus, StreamInfo};
 pub use change_log::TopicSnapshotFn;
 pub use client::{ListenerInfo, RemoteClient};
-pub use coverage::cause_name;
 pub use dry_run::{Audited, DryRun};
 pub use error::{ApiError, ErrorKind};
 pub use openapi::openapi_document;

@@ -14,7 +14,7 @@ use crate::footage::StreamFootage;
 pub use growing::GrowingPlaylists;
 use playlist::Playlist;
 pub use render::Player;
-pub use segments::{MediaSegment, Repackaging, StoredSegment};
+pub use segments::{MediaSegment, StoredSegment};
 
 /// The text of a playlist. If the range ends after `now`, the playlist keeps growing at its end.
 pub fn playlist(

@@ -1,5 +1,6 @@
 //! The segments of playlists: recorded fragments, repackaged for players.
 
+use api::footage::LengthQuery;
 use archive::SegmentReader;
 use bytes::Bytes;
 use media::proof::{MIN_DURATION, original_segment_name};
@@ -12,20 +13,6 @@ use super::playlist::SEGMENT_BYTES_MAX;
 use super::recordings::held;
 use crate::error::PlaybackError;
 use crate::footage::StreamFootage;
-
-/// What a player gets of a stored segment.
-pub struct Repackaging {
-    /// The time of the first fragment. By default the start of the file.
-    pub start_us: Option<i64>,
-    /// By default the rest of the file, if that is finished.
-    pub fragments: Option<usize>,
-    /// The media time at which they begin. By default as recorded.
-    pub position_90k: Option<i64>,
-    /// Frames after this time, counted from the first one, are left out.
-    pub duration_90k: Option<u32>,
-    pub with_header: bool,
-    pub mute: bool,
-}
 
 pub struct MediaSegment {
     pub data: Bytes,
@@ -105,17 +92,22 @@ impl<'a> StoredSegment<'a> {
         Ok(init_segment(&header.video, playable_audio(&header).filter(|_| !mute)))
     }
 
-    pub fn media_segment(&self, wanted: &Repackaging) -> Result<MediaSegment, PlaybackError> {
-        let (header, mut fragments) = (self.header()?, self.fragments(wanted.start_us, wanted.fragments)?);
+    pub fn media_segment(
+        &self,
+        start_us: Option<i64>,
+        wanted: &LengthQuery,
+        mute: bool,
+    ) -> Result<MediaSegment, PlaybackError> {
+        let (header, mut fragments) = (self.header()?, self.fragments(start_us, wanted.fragments)?);
         let (first, last) = fragments.first().zip(fragments.last()).ok_or_else(|| self.missing())?;
         let (start, end) = (UnixMicros(first.info.first_arrival_us), UnixMicros(last.info.end_us));
         let position = wanted.position_90k.unwrap_or(first.info.decode_time_90k);
-        let audio = playable_audio(&header).filter(|_| !wanted.mute);
+        let audio = playable_audio(&header).filter(|_| !mute);
         if let Some(duration) = wanted.duration_90k {
             truncate(&mut fragments, audio, duration.into());
         }
         let mut data = media_segment(&fragments, audio, position);
-        if wanted.with_header {
+        if wanted.with_header == Some(true) {
             data = [init_segment(&header.video, audio), data].concat().into();
         }
         Ok(MediaSegment { data, start, end })

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use api::footage::{Gap, Gaps, Period, Unscheduled};
+use archive::coverage::cause_name;
 use wire::{SiteId, UnixMicros};
 
 use super::Row;
-use crate::coverage::cause_name;
 
 /// Maximum number of rows per list.
 pub(super) const ROWS_MAX: usize = 5_000;

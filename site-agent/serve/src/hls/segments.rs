@@ -6,11 +6,12 @@
 use std::io::Cursor;
 
 use access::Caller;
+use api::footage::LengthQuery;
 use axum::Extension;
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
-use playback::hls::{MediaSegment, Repackaging, StoredSegment};
+use playback::hls::{MediaSegment, StoredSegment};
 use serde::Deserialize;
 use utoipa::IntoParams;
 use wire::{SegmentNumber, UnixMicros};
@@ -36,19 +37,6 @@ type Address = (String, String, String, String);
 pub(super) struct StartQuery {
     /// The time of the first fragment, as in the playlist. By default the start of the file.
     start_us: Option<i64>,
-}
-
-#[derive(Default, PartialEq, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(super) struct LengthQuery {
-    /// The number of fragments. By default the rest of the file, if that is finished.
-    fragments: Option<usize>,
-    /// The media time at which they begin, in 1/90,000 s. By default as recorded.
-    position_90k: Option<i64>,
-    /// Leave out the frames after this time, in 1/90,000 s from the first one.
-    duration_90k: Option<u32>,
-    /// Begin with the initialization section.
-    with_header: Option<bool>,
 }
 
 /// The initialization section that a playlist refers to
@@ -109,14 +97,8 @@ pub(super) async fn get_segment(
             if start.start_us.is_none() && !sound.mute.0 && length == LengthQuery::default() {
                 return send_unchanged(stored, slot, &request);
             }
-            let MediaSegment { data, start, end } = stored.media_segment(&Repackaging {
-                start_us: start.start_us,
-                fragments: length.fragments,
-                position_90k: length.position_90k,
-                duration_90k: length.duration_90k,
-                with_header: length.with_header == Some(true),
-                mute: sound.mute.0,
-            })?;
+            let MediaSegment { data, start, end } =
+                stored.media_segment(start.start_us, &length, sound.mute.0)?;
             let body =
                 byte_range::respond(&request, data, |part| stream::from_reader(slot, Cursor::new(part)));
             Ok((HEADERS, Extension(AuditDetails::of_footage(start, end)), body).into_response())

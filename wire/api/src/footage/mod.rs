@@ -8,6 +8,7 @@ mod events;
 mod exports;
 mod gaps;
 mod period;
+mod segments;
 mod sites;
 
 pub use bars::*;
@@ -18,4 +19,5 @@ pub use events::*;
 pub use exports::*;
 pub use gaps::*;
 pub use period::*;
+pub use segments::*;
 pub use sites::*;
