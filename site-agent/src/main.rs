@@ -20,6 +20,7 @@ use site_agent::config::{self, SiteConfig};
 use site_agent::{agent, gateway, join, startup, storage};
 
 fn main() -> ExitCode {
+    service::allocator::share_one_heap();
     let done = match Arguments::parse().command {
         Command::Run(arguments) => run(&arguments.config).map(|()| true),
         Command::Join { line, site, config } => {

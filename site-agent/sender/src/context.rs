@@ -9,8 +9,11 @@ use std::time::Instant;
 use anyhow::Context;
 use archive::live::LivePart;
 use bytes::Bytes;
+use prost::Message;
+use prost::encoding::{WireType, encode_key, encode_varint};
 use tokio::sync::{Notify, SetOnce};
 use wire::dial::PathIndex;
+use wire::frame::{self, FrameError};
 use wire::proto::site_message;
 use wire::session::site::SiteSession;
 use wire::{LedgerId, proto};
@@ -136,14 +139,40 @@ impl SenderContext {
     }
 }
 
-pub(crate) fn part_message(part: &LivePart, live: bool) -> proto::Part {
-    proto::Part {
+pub(crate) fn live_part_frame(part: &LivePart) -> Result<[Bytes; 2], FrameError> {
+    part_frame(proto::Part {
         ledger: Some(part.ledger.to_proto()),
         segment: part.segment.0,
         part: part.part,
-        running_hash: bytes::Bytes::copy_from_slice(&part.running_hash),
+        running_hash: Bytes::copy_from_slice(&part.running_hash),
         data: part.data.clone(),
-        live,
+        live: true,
         preview: None,
+    })
+}
+
+/// Like [`frame::encode`], but in two pieces, so that the video isn't copied. It becomes the last field.
+fn part_frame(mut part: proto::Part) -> Result<[Bytes; 2], FrameError> {
+    const DATA_FIELD: u32 = 5;
+    let data = std::mem::take(&mut part.data);
+    let mut head = part.encode_to_vec();
+    encode_key(DATA_FIELD, WireType::LengthDelimited, &mut head);
+    encode_varint(data.len() as u64, &mut head);
+    let bytes = head.len() + data.len();
+    let length = u32::try_from(bytes).ok().filter(|_| bytes <= frame::PART_BYTES_MAX);
+    let length = length.ok_or(FrameError::TooLong { bytes: bytes as u64, max: frame::PART_BYTES_MAX })?;
+    Ok([[&length.to_be_bytes(), &head[..]].concat().into(), data])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_frame_in_two_pieces_is_read_like_a_whole_one() {
+        let part =
+            proto::Part { segment: 7, part: 2, data: vec![9; 300].into(), live: true, ..Default::default() };
+        let sent = part_frame(part.clone()).unwrap().concat();
+        assert_eq!(frame::Decoder::new(frame::PART_BYTES_MAX).feed(&mut &sent[..]).unwrap(), Some(part));
     }
 }

@@ -8,10 +8,10 @@ use archive::live::{KeptPart, LivePart};
 use tokio::sync::broadcast::{self, error::RecvError};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
+use wire::LedgerId;
 use wire::session::site;
-use wire::{LedgerId, frame};
 
-use super::context::{SenderContext, part_message, priority};
+use super::context::{SenderContext, live_part_frame, priority};
 use crate::settings::TrafficClass;
 
 /// Passes recorded parts and commits to the session.
@@ -128,8 +128,9 @@ async fn send(shared: Arc<SenderContext>, ledger: LedgerId) -> anyhow::Result<()
         if shared.running_since.get().is_some_and(|running| part.since >= *running) {
             shared.lag().sent(&ledger, part.segment, part.part, part.since);
         }
-        let message = frame::encode(&part_message(&part, true)).context("encode live part")?;
-        shared.shaper.write(&mut stream, TrafficClass::Live, &message).await.context("send live part")?;
+        for piece in live_part_frame(&part).context("encode live part")? {
+            shared.shaper.write(&mut stream, TrafficClass::Live, &piece).await.context("send live part")?;
+        }
         shared.source.status.update(|state| {
             state.live_parts += 1;
             state.live_bytes += part.data.len() as u64;

@@ -50,7 +50,7 @@ impl TrafficShaper {
         message: &Bytes,
     ) -> Result<(), quinn::WriteError> {
         if !self.replication.rules().limits.iter().any(|limit| limit.class == class) {
-            return stream.write_all(message).await;
+            return stream.write_chunk(message.clone()).await;
         }
         for chunk in message.chunks(CHUNK_BYTES) {
             while let Err(wait) = self.take(class, chunk.len()) {

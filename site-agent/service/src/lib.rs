@@ -17,6 +17,7 @@
 //! | [`systemd`] | tells systemd that the daemon is ready and not stuck |
 //! | [`failpoint`] | steps at which a test can kill a daemon |
 
+pub mod allocator;
 pub mod certificates;
 pub mod cli;
 pub mod compat;

@@ -262,6 +262,12 @@ impl Segmenter {
         self.open.as_ref().map(|segment| segment.number)
     }
 
+    /// When the frame is expected that ends the open fragment, unless a keyframe comes before.
+    pub fn fragment_end_boot_us(&self) -> Option<u64> {
+        let (_, began) = self.open.as_ref()?.fragment.as_ref()?.began()?;
+        began.boot_us.checked_add(self.config.fragment.as_micros().try_into().ok()?)
+    }
+
     /// When the last recorded video frame arrived.
     pub fn last_frame_at(&self) -> Option<ArrivalTime> {
         self.last_recorded

@@ -141,7 +141,8 @@ impl Reader {
         if self.buffer.len() < end {
             return Found::Incomplete;
         }
-        let bytes = self.buffer.split_to(end).split_off(4).freeze();
+        self.buffer.advance(4);
+        let bytes = self.buffer.split_to(end - 4).freeze();
         self.is_searching &= !is_expected;
         if let Some(sender) = bytes.get(8..).and_then(<[u8]>::first_chunk) {
             self.remember(channel, *sender);
@@ -150,6 +151,9 @@ impl Reader {
     }
 
     fn remember(&mut self, channel: u8, sender: [u8; 4]) {
+        if self.senders.last() == Some(&(channel, sender)) {
+            return;
+        }
         self.senders.retain(|known| *known != (channel, sender));
         let mut of_channel = (0..self.senders.len()).rev().filter(|at| self.senders[*at].0 == channel);
         if let Some(oldest) = of_channel.nth(SENDERS_MAX - 1) {

@@ -9,6 +9,7 @@
 //!
 //! Each stream is recorded on its own thread. Nothing is appended to a ledger of an earlier run.
 
+mod inbox;
 mod recorder;
 mod recording;
 mod recover;

@@ -21,6 +21,7 @@ use wire::proto::{GapCause, RecordingState};
 use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros, proto};
 
 use self::preview::Previewer;
+use super::inbox::{Inbox, Input};
 use super::state_log::{Line, State, StateLog, WINDOW};
 use super::status::{StreamStatus, lock};
 use crate::camera::{CameraEvent, arrival_now};
@@ -38,13 +39,6 @@ const METADATA_BYTES_MAX: usize = ENTRY_BYTES_MAX - 4096;
 const DETAIL_BYTES_MAX: usize = 4096;
 /// Assumed error of the wall clock; stored with each segment.
 const TIME_ERROR_US: u32 = 100_000;
-
-#[derive(Debug)]
-pub(super) enum Input {
-    Camera(CameraEvent),
-    /// Sent regularly while there are no frames.
-    Tick(ArrivalTime),
-}
 
 /// What and where to record.
 pub(super) struct RecorderContext {
@@ -169,18 +163,19 @@ impl Recorder {
         }
     }
 
-    /// Records until `inputs` is closed, then finishes what is open. Returns the state for a later recorder of this run.
+    /// Records until `events` is closed, then finishes what is open. Returns the state for a later recorder of this run.
     /// `stop_reason` is called at the end.
     pub(super) fn run(
         mut self,
-        mut inputs: mpsc::Receiver<Input>,
+        events: mpsc::Receiver<CameraEvent>,
         stop_reason: impl FnOnce() -> StopReason,
     ) -> RecorderState {
         self.enter_gap_since_stop();
-        while let Some(input) = inputs.blocking_recv() {
+        let mut inbox = Inbox::new(events);
+        while let Some(input) = inbox.next(self.next_frame_needed_boot_us()) {
             match input {
                 Input::Camera(event) => self.handle_camera_event(event),
-                Input::Tick(now) => self.handle_tick(now),
+                Input::Tick => self.handle_tick(arrival_now()),
             }
         }
         let covered = self.covered;
@@ -201,6 +196,10 @@ impl Recorder {
             clock: self.clock,
             previous_stop: Some(stop_reason),
         }
+    }
+
+    fn next_frame_needed_boot_us(&self) -> u64 {
+        self.segmenter.fragment_end_boot_us().filter(|_| !self.previewer.is_watched).unwrap_or(0)
     }
 
     /// Enters a gap for the time since the previous recorder of this run stopped. Its cause also applies until the camera

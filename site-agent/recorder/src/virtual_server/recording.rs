@@ -1,28 +1,25 @@
 //! The recording of one stream: the camera's task and the recorder's thread, connected by a queue.
 
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use archive::ArchiveError;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use super::recorder::{Input, Recorder, RecorderState, StopReason};
-use crate::camera::{self, CameraEvent, CameraSessionOptions, DescribedSession};
+use super::recorder::{Recorder, RecorderState, StopReason};
+use crate::camera::{self, CameraSessionOptions, DescribedSession};
 
 /// About 20 s of video. If the disk stalls for longer, the camera's connection isn't read, and the camera decides what to
 /// drop.
 const QUEUE_FRAMES: usize = 512;
-/// How often a recorder checks the time while there are no frames.
-const TICK: Duration = Duration::from_secs(1);
 
 /// A stream that is being recorded, or was earlier in this run.
 pub(super) struct Recording {
     cancel: CancellationToken,
     task: watch::Sender<Arc<CameraSessionOptions>>,
     stop_reason: Arc<OnceLock<StopReason>>,
-    tasks: [JoinHandle<()>; 2],
+    camera: JoinHandle<()>,
     recorder: std::thread::JoinHandle<RecorderState>,
 }
 
@@ -32,7 +29,7 @@ impl Recording {
         prepared: Option<DescribedSession>,
         recorder: Recorder,
     ) -> Result<Self, ArchiveError> {
-        let (inputs, queue) = mpsc::channel(QUEUE_FRAMES);
+        let (events, queue) = mpsc::channel(QUEUE_FRAMES);
         let stop_reason = Arc::<OnceLock<StopReason>>::default();
         let reason = stop_reason.clone();
         let thread = std::thread::Builder::new()
@@ -44,11 +41,9 @@ impl Recording {
                 source,
             })?;
         let cancel = CancellationToken::new();
-        let (events, received) = mpsc::channel(16);
         let (task, tasks) = watch::channel(Arc::new(task));
         let camera = tokio::spawn(camera::run_reconfigurable(tasks, prepared, events, cancel.clone()));
-        let tasks = [camera, tokio::spawn(forward(received, inputs))];
-        Ok(Self { cancel, task, stop_reason, tasks, recorder: thread })
+        Ok(Self { cancel, task, stop_reason, camera, recorder: thread })
     }
 
     /// Stops it. Returns immediately; the recorder commits what is open in the background.
@@ -81,33 +76,8 @@ impl Recording {
     /// Waits until everything recorded is committed. `None` if the recorder's thread panicked; the next run then recovers what
     /// was open.
     pub(super) async fn finished(self) -> Option<RecorderState> {
-        for task in self.tasks {
-            let _ = task.await; // a task that panicked has nothing left to close
-        }
+        let _ = self.camera.await; // a task that panicked has nothing left to close
         let recorder = self.recorder;
         tokio::task::spawn_blocking(move || recorder.join().ok()).await.ok().flatten()
-    }
-}
-
-/// Forwards the camera's events, and ticks in between. Ends when the camera's task has ended.
-async fn forward(mut events: mpsc::Receiver<CameraEvent>, inputs: mpsc::Sender<Input>) {
-    let mut ticks = tokio::time::interval(TICK);
-    loop {
-        let input = tokio::select! {
-            event = events.recv() => match event {
-                Some(event) => Input::Camera(event),
-                None => return,
-            },
-            _ = ticks.tick() => Input::Tick(camera::arrival_now()),
-        };
-        match input {
-            Input::Camera(_) => {
-                if inputs.send(input).await.is_err() {
-                    return;
-                }
-            }
-            // If the queue is full, frames are arriving, so the tick isn't needed.
-            Input::Tick(_) => drop(inputs.try_send(input)),
-        }
     }
 }

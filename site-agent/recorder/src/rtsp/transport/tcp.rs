@@ -3,7 +3,7 @@
 //! Waking up for each packet costs several times as much as handling it. So the socket leaves the runtime's reactor, and
 //! all connections of the process are read at the same ticks.
 
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, ErrorKind, Write};
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -79,6 +79,19 @@ impl Connection {
     }
 }
 
+/// Without zeroing the buffer first, which would cost as much as the reading.
+#[allow(unsafe_code)]
+fn read(socket: &std::net::TcpStream, buffer: &mut ReadBuf<'_>) -> io::Result<usize> {
+    // SAFETY: `recv` only writes bytes, and has written as many as it returns.
+    let count = unsafe {
+        let count = socket2::SockRef::from(socket).recv(buffer.unfilled_mut())?;
+        buffer.assume_init(count);
+        count
+    };
+    buffer.advance(count);
+    Ok(count)
+}
+
 impl AsyncRead for Connection {
     fn poll_read(
         mut self: Pin<&mut Self>,
@@ -96,10 +109,9 @@ impl AsyncRead for Connection {
                 Socket::Polled(socket) => socket,
             };
             let budget = ready!(tokio::task::coop::poll_proceed(context)); // a flood must not keep the thread
-            match socket.read(buffer.initialize_unfilled()) {
+            match read(socket, buffer) {
                 Ok(count) => {
                     budget.made_progress();
-                    buffer.advance(count);
                     self.batch_bytes += count;
                     if buffer.remaining() > 0 {
                         self.rest();

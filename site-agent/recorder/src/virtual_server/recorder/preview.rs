@@ -12,6 +12,7 @@ const INTERVAL_US: u64 = 80_000;
 pub(super) struct Previewer {
     previews: Option<SitePreviews>,
     sent_boot_us: u64,
+    pub(super) is_watched: bool,
 }
 
 impl Previewer {
@@ -26,7 +27,8 @@ impl Previewer {
         }
         self.sent_boot_us = arrival.boot_us;
         let previews = self.previews.get_or_insert_with(|| context.live.previews(&context.site));
-        if previews.is_watched(&context.ledger)
+        self.is_watched = previews.is_watched(&context.ledger);
+        if self.is_watched
             && let Some(preview) = segmenter.preview()
         {
             previews.publish(&context.ledger, preview);
