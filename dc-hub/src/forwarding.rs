@@ -6,7 +6,7 @@
 //! acknowledged is not deleted to make room (`docs/design/retention.md`).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::OutgoingTransfer;
@@ -14,6 +14,7 @@ use archive::live::LiveSegments;
 use archive::{Archive, ArchiveEvent, LedgerRecord};
 use control_log::ControlLog;
 use decide::NodeId;
+use parking_lot::{Mutex, MutexGuard};
 use sender::hosted::{Forwarder, Route};
 use sender::replication::ReplicationRulesWatch;
 use sender::{RecorderKind, ReplicationSource, UplinkStatus};
@@ -134,7 +135,7 @@ impl ForwarderStatus {
 
 impl Shared {
     fn shown(&self) -> MutexGuard<'_, BTreeMap<SiteId, ForwardingStatus>> {
-        self.shown.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shown.lock()
     }
 
     /// Sites with footage from standbys here whose vault may be elsewhere.

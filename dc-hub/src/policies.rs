@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Mutex, PoisonError};
 use std::{fs, io};
 
 use archive::Archive;
+use parking_lot::Mutex;
 use sender::StoredReplicationPolicies;
 use service::state_file::StateFile;
 use wire::{ReplicationMode, SiteId, StreamId, StreamPolicies};
@@ -38,7 +38,7 @@ impl SitePolicies {
     }
 
     pub fn set(&self, site: &SiteId, policies: StreamPolicies) {
-        let mut sites = self.sites.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sites = self.sites.lock();
         if sites.get(site) == Some(&policies) {
             return;
         }
@@ -53,12 +53,12 @@ impl SitePolicies {
 
     /// The replication policy of a stream.
     pub fn replicate(&self, site: &SiteId, stream: &StreamId) -> ReplicationMode {
-        let sites = self.sites.lock().unwrap_or_else(PoisonError::into_inner);
+        let sites = self.sites.lock();
         sites.get(site).map_or(ReplicationMode::Live, |policies| policies.replicate(stream))
     }
 
     pub fn of(&self, site: &SiteId) -> StreamPolicies {
-        self.sites.lock().unwrap_or_else(PoisonError::into_inner).get(site).cloned().unwrap_or_default()
+        self.sites.lock().get(site).cloned().unwrap_or_default()
     }
 }
 

@@ -3,7 +3,7 @@
 //! The hub forwards requests to the site's session and returns the site's answers. It stores nothing.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::Outcome;
@@ -12,6 +12,7 @@ use api::status::ScrubTotals;
 use archive::Archive;
 use axum::Json;
 use axum::extract::{Path, Query, State};
+use parking_lot::{Mutex, MutexGuard};
 use serve::{ApiError, Audited, DryRun, ErrorKind};
 use tokio::sync::{mpsc, oneshot};
 use utoipa_axum::router::OpenApiRouter;
@@ -68,7 +69,7 @@ impl ScrubRequestSenders {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<SiteId, mpsc::Sender<ScrubCall>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,12 +1,13 @@
 //! Hub nodes tell each other which sites send them footage, so that each can name the sites that send it nowhere.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::SiteLink;
 use decide::NodeId;
 use decide::control::ControlState;
+use parking_lot::Mutex;
 use service::workers::Workers;
 use tokio::time::MissedTickBehavior;
 use wire::SiteId;
@@ -40,7 +41,7 @@ impl SessionReports {
             tokio::select! {
                 _ = interval.tick() => self.report(),
                 report = received.recv() => if let Ok((node, sites)) = report {
-                    self.reporting().insert(node);
+                    self.reporting.lock().insert(node);
                     self.sites.note_sessions(&sites);
                 },
             }
@@ -81,16 +82,12 @@ impl SessionReports {
             Some((node, name)) if !connected.contains(&node) => Some(format!(
                 "its heartbeats arrive, but {name}, which stores its footage, doesn't answer this node"
             )),
-            Some((node, _)) if !self.reporting().contains(&node) => None,
+            Some((node, _)) if !self.reporting.lock().contains(&node) => None,
             _ => Some(
                 "its heartbeats arrive, but its footage doesn't. `holdfast status` at the site says why; if UDP is \
                  blocked there, open it or update the site"
                     .to_owned(),
             ),
         }
-    }
-
-    fn reporting(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
-        self.reporting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use access::{
@@ -17,6 +17,7 @@ use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use serve::{ApiError, AuditDetails, Authenticator, Credentials, ErrorKind, RemoteClient, Token};
 use service::state_file::{self, StateFile};
@@ -71,7 +72,7 @@ impl AccessCodes {
     }
 
     fn lock(&self) -> MutexGuard<'_, Codes> {
-        self.codes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.codes.lock()
     }
 }
 
@@ -106,13 +107,13 @@ impl SiteAuthenticator {
     }
 
     fn signed_out(&self) -> MutexGuard<'_, BTreeMap<String, UnixMicros>> {
-        self.signed_out.lock().unwrap_or_else(PoisonError::into_inner)
+        self.signed_out.lock()
     }
 
     fn sign_in(&self, user: &UserName, typed: &str, client: &RemoteClient) -> Result<Session, ApiError> {
         let keys = [format!("user {user}"), format!("address {}", client.address())];
         let now = Duration::from_micros(wire::clock::boot_us());
-        let mut attempts = self.attempts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut attempts = self.attempts.lock();
         if let Some(wait) = attempts.wait(&keys, now) {
             let minutes = wait.as_secs().div_ceil(60);
             let detail = format!("too many wrong codes: try again in {minutes} minutes");

@@ -5,11 +5,11 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use ops::client::Client;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
 use testbed::rig::{CameraPlan, Rig, Settings, SiteSpec, programs, wait_until};
 use wire::{OriginId, ReplicationMode, Seq, SiteId, StreamId, UnixMicros};
@@ -74,7 +74,7 @@ pub fn try_play<T>(
     settings: &Settings,
     story: impl FnOnce(&mut Scene) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
-    let alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let alone = ALONE.lock();
     let mut scene = Scene::new(sites, settings, alone).context("make the scene")?;
     let result = story(&mut scene)?;
     scene.no_secret_is_logged()?;

@@ -4,8 +4,9 @@
 //! this.
 #![allow(clippy::disallowed_methods)]
 
-use std::sync::{PoisonError, RwLock};
 use std::time::{Duration, Instant, SystemTime};
+
+use parking_lot::RwLock;
 
 use crate::time::UnixMicros;
 
@@ -26,13 +27,13 @@ pub enum WallClockState {
 static MACHINE_CLOCK: RwLock<WallClockState> = RwLock::new(WallClockState::Unchecked);
 
 pub fn wall_clock_state() -> WallClockState {
-    *MACHINE_CLOCK.read().unwrap_or_else(PoisonError::into_inner)
+    *MACHINE_CLOCK.read()
 }
 
 /// Changes the clock that [`wall`] uses in the whole process. Only the site's daemon calls this, after
 /// comparing clocks with the hub.
 pub fn set_wall_clock_state(known: WallClockState) {
-    *MACHINE_CLOCK.write().unwrap_or_else(PoisonError::into_inner) = known;
+    *MACHINE_CLOCK.write() = known;
 }
 
 /// The current time, by this machine's clock, or by the hub's if this machine's clock is wrong. It can

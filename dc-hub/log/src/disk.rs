@@ -13,11 +13,12 @@ use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use decide::NodeId;
 use decide::control::LogFormat;
+use parking_lot::RwLock;
 use rocksdb::{
     ColumnFamily, ColumnFamilyDescriptor, DB, DBRecoveryMode, Direction, IteratorMode, Options, WriteBatch,
     WriteOptions,
@@ -262,11 +263,11 @@ impl Disk {
 
     /// Closes the database even if there are other references to it.
     pub(crate) fn close(&self) {
-        *self.db.write().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.db.write() = None;
     }
 
     fn with<T>(&self, act: impl FnOnce(&DB) -> io::Result<T>) -> io::Result<T> {
-        match &*self.db.read().unwrap_or_else(PoisonError::into_inner) {
+        match &*self.db.read() {
             Some(db) => act(db),
             None => Err(io::Error::other("the control log is closed")),
         }
@@ -298,7 +299,7 @@ impl Change<'_> {
 
     /// Removes entries of the log.
     pub(crate) fn remove_entries(&mut self, range: Range<u64>) {
-        let Some(db) = &*self.disk.db.read().unwrap_or_else(PoisonError::into_inner) else { return };
+        let Some(db) = &*self.disk.db.read() else { return };
         self.rows.delete_range_cf(family(db, "log"), range.start.to_be_bytes(), range.end.to_be_bytes());
     }
 
@@ -311,7 +312,7 @@ impl Change<'_> {
     }
 
     fn row(&mut self, name: &'static str, key: &[u8], value: &impl Serialize) {
-        let Some(db) = &*self.disk.db.read().unwrap_or_else(PoisonError::into_inner) else { return };
+        let Some(db) = &*self.disk.db.read() else { return };
         match serde_json::to_vec(value) {
             Ok(value) => self.rows.put_cf(family(db, name), key, value),
             Err(error) => self.unwritable = Some(format!("{name}: {error}")),

@@ -6,13 +6,14 @@
 //! ends, and both sides reject messages with a wrong id.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
 use decide::NodeId;
 use decide::control::LogFormat;
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -139,7 +140,7 @@ impl PeerClient {
             return Ok(());
         }
         let why = DiskReplaced(node).to_string();
-        if self.reported.lock().unwrap_or_else(PoisonError::into_inner).insert(node) {
+        if self.reported.lock().insert(node) {
             tracing::error!("{why}");
         }
         Err(why)

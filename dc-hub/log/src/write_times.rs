@@ -1,8 +1,9 @@
 //! Measures the duration of writes. Unfinished writes count as well, to detect a disk that hangs.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 /// Unfinished writes, and the duration of the slowest finished one.
 #[derive(Debug, Default)]
@@ -17,19 +18,15 @@ struct Writes {
 
 impl WriteTimes {
     pub(crate) fn of<T>(&self, write: impl FnOnce() -> T) -> T {
-        let ticket = self.lock().begin(wire::clock::now());
+        let ticket = self.0.lock().begin(wire::clock::now());
         let done = write();
-        self.lock().end(ticket, wire::clock::now());
+        self.0.lock().end(ticket, wire::clock::now());
         done
     }
 
     /// The duration of the slowest write since the last call, including unfinished ones.
     pub(crate) fn slowest(&self) -> Duration {
-        self.lock().slowest(wire::clock::now())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Writes> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().slowest(wire::clock::now())
     }
 }
 

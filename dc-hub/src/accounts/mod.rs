@@ -12,7 +12,7 @@ pub mod sessions;
 mod site_sign_in;
 
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use access::{
@@ -21,6 +21,7 @@ use access::{
 };
 use control_log::{ControlLog, ProposeError};
 use decide::control::{CommandRefusal, ControlCommand};
+use parking_lot::{Mutex, MutexGuard};
 use serve::{Authenticator, Credentials, DryRun, Token, WorkError, WorkQueue};
 use utoipa_axum::router::OpenApiRouter;
 use wire::UnixMicros;
@@ -231,7 +232,7 @@ fn refuse_if_locked_out(attempts: &Mutex<FailedAttempts>, keys: &[String]) -> Re
 }
 
 fn lock(attempts: &Mutex<FailedAttempts>) -> MutexGuard<'_, FailedAttempts> {
-    attempts.lock().unwrap_or_else(PoisonError::into_inner)
+    attempts.lock()
 }
 
 /// Prints a link for the first administrator, if the hub has none and this node can change that.

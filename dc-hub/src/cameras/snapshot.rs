@@ -1,13 +1,14 @@
 //! Who records each camera, updated once a second from the deciding core.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use decide::control::ControlState;
 use decide::quorum::QuorumNode;
 use decide::recording::{CameraStatus, RecordedBy};
 use decide::{BootInstant, CameraId, SiteId};
+use parking_lot::Mutex;
 use wire::UnixMicros;
 
 /// All cameras of all sites in service.
@@ -51,12 +52,12 @@ impl RecordingSnapshot {
 
 impl RecordingSnapshots {
     pub fn latest(&self) -> Arc<RecordingSnapshot> {
-        self.lock().latest.clone()
+        self.0.lock().latest.clone()
     }
 
     /// For how long each camera was not recorded.
     pub fn unrecorded(&self) -> BTreeMap<CameraId, UnrecordedTime> {
-        let inner = self.lock();
+        let inner = self.0.lock();
         let cameras = inner.unrecorded.values().flatten();
         cameras.map(|(camera, causes)| (camera.clone(), causes.clone())).collect()
     }
@@ -66,7 +67,7 @@ impl RecordingSnapshots {
         let mut cameras = |name: &SiteId| (name.clone(), node.cameras(at.0, state, name).clone());
         let in_service = state.sites().iter().filter(|(_, site)| site.removed.is_none());
         let sites: BTreeMap<_, _> = in_service.map(|(name, _)| cameras(name)).collect();
-        let mut inner = self.lock();
+        let mut inner = self.0.lock();
         let before = Some(&inner.latest).filter(|latest| latest.began != BootInstant(0));
         let (began, passed) = match before {
             Some(before) => (before.began, at.0.since(before.at.0)),
@@ -84,9 +85,5 @@ impl RecordingSnapshots {
             }
         }
         inner.latest = Arc::new(RecordingSnapshot::new(at, began, sites));
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

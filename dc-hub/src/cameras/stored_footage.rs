@@ -1,10 +1,10 @@
 //! The newest frame of each camera in the vault. Results are cached until a ledger changes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
 
 use archive::{Archive, LedgerRecord};
 use decide::SiteId;
+use parking_lot::Mutex;
 use vault::Vault;
 use wire::{LedgerId, UnixMicros};
 
@@ -51,7 +51,7 @@ impl StoredFootageCache {
         });
         // Starting with the newest ledger, older ones need no lookup.
         ledgers.sort_by_key(|ledger| std::cmp::Reverse(ledger.last));
-        let mut cache = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = self.0.lock();
         for ledger in &ledgers {
             let camera = (ledger.site.clone(), ledger.id.stream.camera().to_owned());
             let camera = held.entry(camera).or_default();

@@ -6,12 +6,12 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use archive::LedgerSender;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use wire::transport::{CertificateSubject, explain, peer_subject};
 use wire::{OriginId, SiteId, UnixMicros, proto};
 
@@ -30,27 +30,24 @@ pub struct ForwardingHosts(Mutex<BTreeMap<LedgerSender, quinn::Connection>>);
 impl ForwardingHosts {
     /// The connected hosts and their addresses.
     pub fn snapshot(&self) -> BTreeMap<LedgerSender, std::net::SocketAddr> {
-        self.lock()
+        self.0
+            .lock()
             .iter()
             .map(|(by, connection)| (by.clone(), wire::transport::peer_address(connection)))
             .collect()
     }
 
     fn arrive(&self, by: &LedgerSender, connection: &quinn::Connection) {
-        if let Some(replaced) = self.lock().insert(by.clone(), connection.clone()) {
+        if let Some(replaced) = self.0.lock().insert(by.clone(), connection.clone()) {
             replaced.close(2u32.into(), b"a newer connection of the same host took over");
         }
     }
 
     fn leave(&self, by: &LedgerSender, connection: &quinn::Connection) {
-        let mut hosts = self.lock();
+        let mut hosts = self.0.lock();
         if hosts.get(by).is_some_and(|current| current.stable_id() == connection.stable_id()) {
             hosts.remove(by);
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<LedgerSender, quinn::Connection>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -8,9 +8,10 @@
 //! is waiting.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use quinn::VarInt;
 use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, watch};
 use wire::frame::PART_BYTES_MAX;
@@ -82,7 +83,7 @@ impl MemoryPools {
 
     /// The share of a sender, over all its connections.
     pub(super) fn share(&self, sender: &str) -> Arc<SenderMemory> {
-        let mut senders = self.0.senders.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut senders = self.0.senders.lock();
         if let Some(share) = senders.get(sender).and_then(Weak::upgrade) {
             return share;
         }
@@ -104,7 +105,7 @@ impl MemoryPools {
 
     /// The memory in use.
     pub fn in_use(&self) -> MemoryUsage {
-        let senders = self.0.senders.lock().unwrap_or_else(PoisonError::into_inner);
+        let senders = self.0.senders.lock();
         let shares: Vec<_> = senders.values().filter_map(Weak::upgrade).collect();
         let kib: usize = shares.iter().map(|share| share.taken_kib()).sum();
         let waiting = shares.iter().map(|share| *share.queue.borrow()).sum();
@@ -252,7 +253,7 @@ impl Window {
     }
 
     fn resize(&self, resize: impl FnOnce(u32) -> u32) {
-        let mut size = self.size.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut size = self.size.lock();
         *size = resize(*size);
         self.connection.set_receive_window(VarInt::from_u32(*size << 20));
     }

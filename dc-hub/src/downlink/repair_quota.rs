@@ -2,9 +2,9 @@
 //! damaged files, but too little to download its history.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use wire::SiteId;
 
 /// The daily limit. The last segment may exceed it.
@@ -24,7 +24,7 @@ struct DailyUse {
 impl RepairQuota {
     /// Counts a segment. Returns false if the site has reached its limit.
     pub(super) fn take(&self, now: Instant, site: &SiteId, bytes: u64) -> bool {
-        let mut sites = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sites = self.0.lock();
         let day = sites.entry(site.clone()).or_insert(DailyUse { began: now, bytes: 0 });
         if now.duration_since(day.began) >= DAY {
             *day = DailyUse { began: now, bytes: 0 };

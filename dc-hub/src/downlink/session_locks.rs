@@ -4,9 +4,10 @@
 //! that, it would remove parts that the new session relies on.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use archive::LedgerSender;
+use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
 /// One lock for each sender.
@@ -21,7 +22,7 @@ impl SessionLocks {
     /// Waits until earlier sessions of the sender have finished writing to disk.
     pub(super) async fn take(&self, by: &LedgerSender) -> SessionLock {
         let turn = {
-            let mut turns = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut turns = self.0.lock();
             Arc::clone(turns.entry(by.clone()).or_default())
         };
         SessionLock(Arc::new(turn.lock_owned().await))

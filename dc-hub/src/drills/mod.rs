@@ -31,7 +31,7 @@ mod unreported;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::drills::{DrillTimeline, Report, Span};
@@ -39,6 +39,7 @@ use archive::Archive;
 use control_log::ControlLog;
 use decide::control::{ControlCommand, ControlEvent, ControlState, Drill, DrillKind};
 use decide::{CameraId, NodeId, SiteId};
+use parking_lot::{Mutex, MutexGuard};
 use service::workers::Workers;
 use tokio::sync::mpsc;
 use wire::UnixMicros;
@@ -268,7 +269,7 @@ impl DrillService {
     }
 
     fn measured(&self) -> MutexGuard<'_, BTreeMap<SiteId, String>> {
-        self.inner.measured.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.measured.lock()
     }
 }
 

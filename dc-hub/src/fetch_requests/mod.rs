@@ -9,11 +9,12 @@ mod progress;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use archive::unfinished::UnfinishedSegments;
 use archive::{Archive, Result};
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use tokio::sync::watch;
@@ -247,6 +248,6 @@ impl FetchRequests {
     }
 
     fn lock(&self) -> MutexGuard<'_, StoredFetches> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known.lock()
     }
 }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use api::status::GatewayRefusal;
 use decide::PathId;
+use parking_lot::{Mutex, MutexGuard};
 use wire::gateway::{RecorderPublicKey, VerifiedCameraList};
 use wire::proto::GatewayRefusalCode;
 use wire::text::excerpt;
@@ -132,7 +132,7 @@ impl GatewayLink {
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, LinkState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -1,9 +1,10 @@
 //! The gateways and the camera list of each site.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use anyhow::ensure;
+use parking_lot::Mutex;
 use wire::gateway::VerifiedCameraList;
 use wire::transport::GatewayCertificate;
 use wire::{SiteId, StreamId, proto};
@@ -36,7 +37,7 @@ impl Gateways {
         signed: proto::SignedCameraList,
         verified: VerifiedCameraList,
     ) {
-        self.lock().entry(site.clone()).or_default().list =
+        self.0.lock().entry(site.clone()).or_default().list =
             Some(Arc::new(RecorderCameraList { signed, verified }));
     }
 
@@ -49,7 +50,7 @@ impl Gateways {
     /// Closes the gateway's previous connection, of which it knows nothing after a power cut.
     pub(crate) fn register(&self, link: &Arc<GatewayLink>) -> anyhow::Result<()> {
         let GatewayCertificate { site, name, issued } = &link.certificate;
-        let mut sites = self.lock();
+        let mut sites = self.0.lock();
         let links = &mut sites.entry(site.clone()).or_default().links;
         if let Some(previous) = links.get(name) {
             ensure!(
@@ -81,10 +82,6 @@ impl Gateways {
     }
 
     pub(super) fn site(&self, site: &SiteId) -> SiteGateways {
-        self.lock().get(site).cloned().unwrap_or_default()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<SiteId, SiteGateways>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().get(site).cloned().unwrap_or_default()
     }
 }

@@ -2,11 +2,12 @@
 //! every voter. A site has one of each kind per network path; a newer one replaces it.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
 use decide::PathId;
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -50,7 +51,7 @@ impl HeartbeatConnections {
     /// Registers a connection and closes the one that it replaces.
     fn begin(&self, site: &SiteId, line: (HeartbeatTransport, PathId)) -> anyhow::Result<CancellationToken> {
         let own = CancellationToken::new();
-        let mut lines = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lines = self.0.lock();
         let lines = lines.entry(site.clone()).or_default();
         if lines.len() >= LINES_MAX && !lines.contains_key(&line) {
             bail!("the site has {LINES_MAX} connections already");
@@ -63,7 +64,7 @@ impl HeartbeatConnections {
 
     /// Removes a connection that has ended.
     fn end(&self, site: &SiteId, line: &(HeartbeatTransport, PathId), own: &CancellationToken) {
-        let mut lines = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lines = self.0.lock();
         // If it was cancelled, another connection has already taken its place.
         if own.is_cancelled() {
             return;

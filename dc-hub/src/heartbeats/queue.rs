@@ -4,9 +4,10 @@
 //! only once are kept.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::SiteMessage;
@@ -98,7 +99,7 @@ impl Drop for InboundMessageReceiver {
 
 impl Shared {
     fn waiting(&self) -> MutexGuard<'_, Option<VecDeque<SiteMessage>>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 }
 

@@ -4,11 +4,12 @@
 //! However much a gateway sends, only a few messages a second reach the deciding core.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use decide::witness::LivenessChallenger;
 use decide::{BootInstant, PathId};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use wire::gateway::Nonce;
 use wire::proto::challenge_answer::Kind;
@@ -41,21 +42,17 @@ pub(super) struct WitnessedRecorders(Mutex<BTreeMap<SiteId, watch::Sender<Option
 
 impl WitnessedRecorders {
     pub(super) fn handle_heartbeat(&self, site: &SiteId) {
-        if let Some(witnesses) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get(site) {
+        if let Some(witnesses) = self.0.lock().get(site) {
             witnesses.send_replace(Some(boot()));
         }
     }
 
     pub(super) fn has_gateway(&self, site: &SiteId) -> bool {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get(site)
-            .is_some_and(|witnesses| !witnesses.is_closed())
+        self.0.lock().get(site).is_some_and(|witnesses| !witnesses.is_closed())
     }
 
     fn subscribe(&self, site: &SiteId) -> watch::Receiver<Option<BootInstant>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(site.clone()).or_default().subscribe()
+        self.0.lock().entry(site.clone()).or_default().subscribe()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use access::FailedAttempts;
@@ -13,6 +13,7 @@ use decide::control::join::JoinCommand;
 use decide::control::{CommandRefusal, ControlCommand, ControlState, LogPosition};
 use enroll::address::NodeAddress;
 use enroll::authority::{CertificateAuthority, ISSUER_FILES};
+use parking_lot::Mutex;
 use serve::{ApiError, DryRun, ErrorKind};
 use wire::text::format_error_chain;
 

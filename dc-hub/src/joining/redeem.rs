@@ -1,6 +1,6 @@
 //! The API for machines that join. Their token is their only credential.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -100,7 +100,7 @@ impl JoinService {
     /// Only the first few refusals of an address are logged and audited. A valid token always works.
     fn reject(&self, client: RemoteClient, why: String) -> ApiError {
         let (from, now) = ([client.address().to_string()], Duration::from_micros(wire::clock::boot_us()));
-        let mut attempts = self.attempts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut attempts = self.attempts.lock();
         if attempts.wait(&from, now).is_some() {
             return ApiError::new(ErrorKind::TooManyAttempts, why);
         }

@@ -22,7 +22,7 @@ mod serve;
 pub(crate) mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use audit::{LogHead, ReplicationBatch};
@@ -32,6 +32,7 @@ use decide::evidence::CameraProbeResults;
 use decide::heartbeat::Heartbeat;
 use decide::quorum::{HeartbeatGossip, LeaderHint, VerdictReport};
 use decide::{HostId, NodeId, SiteId};
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use service::workers::{Task, Workers};
 use tokio::sync::{broadcast, mpsc};
@@ -255,7 +256,7 @@ impl HubPeers {
 
     /// Received messages about audit logs. They are kept apart from the others, which can't wait. Must be called only once.
     pub(crate) fn audit_messages(&self) -> mpsc::Receiver<(NodeId, AuditMessage)> {
-        let mut messages = self.0.audit_messages.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut messages = self.0.audit_messages.lock();
         messages.take().unwrap_or_else(|| mpsc::channel(1).1)
     }
 
@@ -268,7 +269,7 @@ impl HubPeers {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.state.lock()
     }
 }
 

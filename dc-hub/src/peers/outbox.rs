@@ -2,10 +2,10 @@
 //! misleading.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// A second of heartbeats and reports of 1,000 sites.
@@ -21,7 +21,7 @@ pub(super) struct Outbox {
 
 impl Outbox {
     pub(super) fn put(&self, now: Instant, cast: Bytes) {
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         if waiting.len() == WAITING_MAX {
             waiting.pop_front();
         }
@@ -32,7 +32,7 @@ impl Outbox {
 
     /// The oldest message that is not outdated.
     pub(super) fn take(&self, now: Instant) -> Option<Bytes> {
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         while let Some((since, cast)) = waiting.pop_front() {
             if now.saturating_duration_since(since) <= AGE_MAX {
                 return Some(cast);
@@ -48,10 +48,6 @@ impl Outbox {
             }
             self.more.notified().await;
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, VecDeque<(Instant, Bytes)>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,12 +1,13 @@
 //! The sites' camera catalogs in the control log.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use catalog::{CatalogMirror, MirrorCommand};
 use control_log::{ControlLog, ProposeError};
 use decide::control::{CommandRefusal, ControlCommand};
+use parking_lot::Mutex;
 use service::workers::Workers;
 use tokio::sync::watch;
 use wire::{SiteId, clock};
@@ -80,7 +81,7 @@ impl CatalogMirrors {
 
     /// Waits until the site may make a report of this size. Reconnecting doesn't shorten the wait.
     pub(super) async fn throttle(&self, site: &SiteId, bytes: usize) {
-        let next_report = || self.next_report.lock().unwrap_or_else(PoisonError::into_inner);
+        let next_report = || self.next_report.lock();
         let due = next_report().get(site).copied();
         if let Some(due) = due {
             tokio::time::sleep_until(due.into()).await;

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use decide::SiteId;
 use decide::control::ControlEvent;
 use decide::quorum::{SiteVerdict, VerdictReport};
+use parking_lot::Mutex;
 use wire::UnixMicros;
 
 use super::testimony::Testimonies;
@@ -37,25 +37,25 @@ struct Inner {
 impl DecisionHistory {
     /// The present verdict about a site, and since when.
     pub fn verdict(&self, site: &SiteId) -> Option<(UnixMicros, VerdictReport)> {
-        self.lock().verdicts.get(site).cloned()
+        self.0.lock().verdicts.get(site).cloned()
     }
 
     /// Recent decisions about one site or all sites, oldest first.
     pub fn decisions(&self, site: Option<&SiteId>) -> Vec<AppliedEvent> {
         let of = |was: &&AppliedEvent| site.is_none() || was.event.site() == site;
-        self.lock().decided.iter().filter(of).cloned().collect()
+        self.0.lock().decided.iter().filter(of).cloned().collect()
     }
 
     /// Up to `most` verdicts of the sites after `site`.
     pub(super) fn verdicts_after(&self, site: Option<&SiteId>, most: usize) -> Vec<VerdictReport> {
         let from = site.map_or(Bound::Unbounded, Bound::Excluded);
-        let inner = self.lock();
+        let inner = self.0.lock();
         let some = inner.verdicts.range::<SiteId, _>((from, Bound::Unbounded)).take(most);
         some.map(|(_, (_, report))| report.clone()).collect()
     }
 
     pub(super) fn set_verdict(&self, report: VerdictReport) {
-        let mut inner = self.lock();
+        let mut inner = self.0.lock();
         let known = inner.verdicts.get(&report.site).map(|(_, known)| known);
         if known == Some(&report) {
             return;
@@ -68,7 +68,7 @@ impl DecisionHistory {
 
     pub(super) fn handle_applied(&self, index: u64, events: &[ControlEvent]) {
         let at_us = wire::clock::wall();
-        let mut inner = self.lock();
+        let mut inner = self.0.lock();
         for event in events {
             if inner.decided.len() == DECISIONS_MAX {
                 inner.decided.pop_front();
@@ -78,11 +78,7 @@ impl DecisionHistory {
     }
 
     pub(super) fn with_testimonies<T>(&self, access: impl FnOnce(&mut Testimonies) -> T) -> T {
-        access(&mut self.lock().testimonies)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        access(&mut self.0.lock().testimonies)
     }
 }
 

@@ -6,10 +6,11 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::mem::{Discriminant, discriminant};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use control_log::{ControlLog, ProposeError};
 use decide::control::ControlCommand;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::runtime::Handle;
 
 /// Proposals that are sent at the same time.
@@ -59,7 +60,7 @@ impl Proposals {
     }
 
     fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.lock()
     }
 }
 

@@ -1,13 +1,14 @@
 //! The hub state that is sent to each site: the voters, the node with its vault, whether a standby has authority, and more.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use anyhow::{bail, ensure};
 use control_log::{ControlLog, Member};
 use decide::control::{ControlState, Drill, DrillKind, HostKind, SiteRecord, StandbyTier};
 use decide::{CameraId, HostId, NodeId, SiteId};
 use jiff::Timestamp;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use wire::transport::{CERTIFICATE_BACKDATE, CertificateSubject, GatewayCertificate, SiteCertificate};
 use wire::{UnixMicros, proto};
@@ -65,18 +66,18 @@ impl SiteAuthorityView {
 
     /// Accepts sites from now on.
     pub fn accept_sites(&self) {
-        self.lock().not_ready = None;
+        self.known.lock().not_ready = None;
     }
 
     /// Rejects all sites with this reason.
     pub fn refuse_sites(&self, why: String) {
-        self.lock().not_ready = Some(why);
+        self.known.lock().not_ready = Some(why);
     }
 
     /// Takes in a new state of the log. Only the connections that it may concern are notified: there are thousands
     /// of them, and as many log entries when they register.
     pub(super) fn handle_applied(&self, state: Arc<ControlState>) {
-        let mut known = self.lock();
+        let mut known = self.known.lock();
         let earlier = std::mem::replace(&mut known.state, state.clone());
         known.recorded.retain(|site, _| state.site(site).is_some_and(SiteRecord::is_taken_over));
         if !is_same_for_all_sites(&earlier, &state) {
@@ -98,7 +99,7 @@ impl SiteAuthorityView {
 
     /// Sets the cameras that the standby of this site records.
     pub(super) fn set_recorded_cameras(&self, site: &SiteId, cameras: BTreeSet<CameraId>) {
-        let mut known = self.lock();
+        let mut known = self.known.lock();
         let before = match cameras.is_empty() {
             true => known.recorded.remove(site).unwrap_or_default(),
             false => known.recorded.insert(site.clone(), cameras.clone()).unwrap_or_default(),
@@ -109,19 +110,15 @@ impl SiteAuthorityView {
     }
 
     pub(super) fn set_members(&self, members: BTreeMap<NodeId, Member>) {
-        let mut known = self.lock();
+        let mut known = self.known.lock();
         known.members = members;
         known.notify_all();
-    }
-
-    fn lock(&self) -> MutexGuard<'_, StandingsState> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl SiteAuthoritySource for SiteAuthorityView {
     fn standing(&self, site: &SiteId) -> proto::Standing {
-        let known = self.lock();
+        let known = self.known.lock();
         let (state, members) = (&known.state, &known.members);
         let recorded = known.recorded.get(site).into_iter().flatten().map(|camera| camera.local().to_owned());
         let recorded = recorded.collect();
@@ -159,19 +156,19 @@ impl SiteAuthoritySource for SiteAuthorityView {
     }
 
     fn not_ready(&self) -> Option<String> {
-        self.lock().not_ready.clone()
+        self.known.lock().not_ready.clone()
     }
 
     fn revocation(&self, shown: &SiteCertificate) -> Option<String> {
-        revocation(&self.lock().state, shown)
+        revocation(&self.known.lock().state, shown)
     }
 
     fn gateway_revocation(&self, shown: &GatewayCertificate) -> Option<String> {
-        self.lock().state.gateway_revocation(shown)
+        self.known.lock().state.gateway_revocation(shown)
     }
 
     fn has_unconfirmed_holds(&self, site: &SiteId) -> bool {
-        self.lock().state.site(site).is_some_and(SiteRecord::has_unconfirmed_holds)
+        self.known.lock().state.site(site).is_some_and(SiteRecord::has_unconfirmed_holds)
     }
 
     fn check_may_forward(
@@ -180,7 +177,7 @@ impl SiteAuthoritySource for SiteAuthorityView {
         host: &CertificateSubject,
         issued: UnixMicros,
     ) -> anyhow::Result<()> {
-        let known = self.lock();
+        let known = self.known.lock();
         let (state, members) = (&known.state, &known.members);
         let owner = state.site(site).and_then(|known| members.get(&known.vault?));
         ensure!(
@@ -206,11 +203,11 @@ impl SiteAuthoritySource for SiteAuthorityView {
     }
 
     fn may_restore(&self, shown: &SiteCertificate, now: UnixMicros) -> bool {
-        self.lock().state.site(&shown.site).is_some_and(|known| known.may_restore(shown.issued, now))
+        self.known.lock().state.site(&shown.site).is_some_and(|known| known.may_restore(shown.issued, now))
     }
 
     fn changes(&self, site: &SiteId) -> watch::Receiver<u64> {
-        self.lock().changes.entry(site.clone()).or_default().subscribe()
+        self.known.lock().changes.entry(site.clone()).or_default().subscribe()
     }
 }
 

@@ -6,13 +6,13 @@ mod stranded;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use api::control::ColocatedRecording;
 use api::status::{RestoreProgress, SiteOutlook, StreamFindings};
 use archive::LedgerSender;
 use decide::{BootInstant, HostId};
+use parking_lot::{Mutex, MutexGuard};
 use recorder::settings::defaults::HOSTS_MAX;
 use wire::proto::{Beat, Hello, StreamBeat};
 use wire::time::ClockOffset;
@@ -281,7 +281,7 @@ impl SiteRegistry {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

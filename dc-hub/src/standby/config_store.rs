@@ -7,10 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use decide::SiteId;
 use decide::control::{ConfigVersion, StaleSiteConfig};
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use recorder::camera::{FailedLoginLimit, LoginLimiter};
 use recorder::settings::StandbyConfig;
@@ -190,7 +191,7 @@ impl StandbyConfigStore {
         if before == addresses {
             return;
         }
-        self.addresses.lock().unwrap_or_else(PoisonError::into_inner).clone_from(&addresses);
+        self.addresses.lock().clone_from(&addresses);
         let mut sites: Vec<_> = self.lock().keys().cloned().collect();
         // A site that joins must not disturb the standbys of the others.
         sites.retain(|site| before.map != addresses.map || before.allowed(site) != addresses.allowed(site));
@@ -204,7 +205,7 @@ impl StandbyConfigStore {
     }
 
     fn addresses(&self) -> CameraAddressPolicy {
-        self.addresses.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.addresses.lock().clone()
     }
 
     pub fn of(&self, site: &SiteId) -> Option<Arc<StandbyConfig>> {
@@ -240,7 +241,7 @@ impl StandbyConfigStore {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<SiteId, StoredConfig>> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+        self.kept.lock()
     }
 }
 

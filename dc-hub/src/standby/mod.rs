@@ -30,7 +30,7 @@ mod site_spec;
 mod uplink_governor;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use archive::Archive;
 use archive::live::LiveSegments;
@@ -39,6 +39,7 @@ use decide::evidence::CameraProbeResults;
 use decide::heartbeat::Heartbeat;
 use decide::standby::StandbyRunnerSettings;
 use decide::{BootInstant, CameraId, HostId, PathId, SiteId};
+use parking_lot::{Mutex, MutexGuard};
 use service::workers::{Task, Workers};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
@@ -142,7 +143,7 @@ impl StandbyHost {
 
 impl Shared {
     fn sites(&self) -> MutexGuard<'_, BTreeMap<SiteId, SiteHandle>> {
-        self.sites.lock().unwrap_or_else(PoisonError::into_inner)
+        self.sites.lock()
     }
 }
 

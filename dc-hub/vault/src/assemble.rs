@@ -7,7 +7,6 @@
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::sync::PoisonError;
 
 use archive::{ArchiveChange, ArchiveError};
 use service::failpoint;
@@ -156,7 +155,7 @@ impl Vault {
                 by.host.is_none() && site.is_none_or(|site| site == by.site)
             }
         };
-        let unlike = self.unlike_recovered.lock().unwrap_or_else(PoisonError::into_inner);
+        let unlike = self.unlike_recovered.lock();
         let name = (ledger.clone(), SegmentNumber(segment.number));
         (is_own && !unlike.contains(&name)).then_some(before)
     }
@@ -164,7 +163,7 @@ impl Vault {
     /// The parts under the old name of a recovered segment don't match: all of them have to be sent again
     /// under the new name.
     fn is_unlike_recovered(&self, ledger: &LedgerId, number: SegmentNumber) {
-        let mut unlike = self.unlike_recovered.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut unlike = self.unlike_recovered.lock();
         if unlike.len() >= MISMATCHES_MAX {
             unlike.pop_first();
         }

@@ -5,8 +5,8 @@
 //! connected and keeps what it can't send; other sites are not affected.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use wire::SiteId;
 
 const GB: f64 = 1e9;
@@ -72,7 +72,7 @@ pub struct SitesOverQuota(Mutex<BTreeMap<SiteId, String>>);
 impl SitesOverQuota {
     /// Updates the state of a site and logs changes.
     pub fn update(&self, site: &SiteId, why: Option<String>) {
-        let mut refused = self.lock();
+        let mut refused = self.0.lock();
         match why {
             Some(why) => {
                 if !refused.contains_key(site) {
@@ -94,11 +94,7 @@ impl SitesOverQuota {
 
     /// The reason for each site.
     pub fn snapshot(&self) -> BTreeMap<SiteId, String> {
-        self.lock().clone()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<SiteId, String>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().clone()
     }
 }
 

@@ -7,13 +7,14 @@ mod metrics;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use archive::disks::DiskConfig;
 use archive::retention::TombstoneDestination;
 use archive::scrub;
 use archive::{Archive, ArchiveChange, ArchiveError, LedgerSender, SegmentEntry, SpaceReservation};
+use parking_lot::Mutex;
 use recorder::virtual_server;
 use tokio::sync::Semaphore;
 use wire::chain::ChainHead;
@@ -111,11 +112,11 @@ impl Vault {
 
     /// Sets the quota of each site. `None` means no fixed quota, see [`quota::rejection_reason`].
     pub fn set_site_quota(&self, quota: Option<u64>) {
-        *self.quota.lock().unwrap_or_else(PoisonError::into_inner) = quota;
+        *self.quota.lock() = quota;
     }
 
     fn quota(&self) -> Option<u64> {
-        *self.quota.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.quota.lock()
     }
 
     /// Sites that are over their quota, with the reasons.
@@ -313,14 +314,14 @@ impl Vault {
     /// as footage of its standbys. Once this was done for all sites, the index is complete. Returns the
     /// number of entered segments.
     pub async fn adopt_unindexed_files(&self, site: &SiteId) -> Result<u64, VaultError> {
-        let was_asked = || self.rebuilt_sites.lock().unwrap_or_else(PoisonError::into_inner).contains(site);
+        let was_asked = || self.rebuilt_sites.lock().contains(site);
         if !self.archive.is_index_lost() || was_asked() {
             return Ok(0);
         }
         let (archive, asked, site) = (self.archive.clone(), self.rebuilt_sites.clone(), site.clone());
         let entering = tokio::task::spawn_blocking(move || {
             let entered = archive.recover_unindexed_files(&site, true)?;
-            let mut asked = asked.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut asked = asked.lock();
             asked.insert(site);
             if archive.sites_on_disk()?.is_subset(&asked) {
                 archive.finish_index_rebuild(entered)?;

@@ -7,9 +7,10 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use api::status::{AgentHold, AgentHolds};
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use wire::holds::{Digest, check_limits, version};
@@ -98,7 +99,7 @@ impl SiteHolds {
     /// nevertheless but not confirmed, and the hub's next message tries again.
     pub fn apply_update(&self, update: &proto::Holds) -> io::Result<bool> {
         check_limits(update).map_err(io::Error::other)?;
-        let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
+        let _turn = self.turn.lock();
         if !self.note(update) {
             return Ok(false);
         }
@@ -164,7 +165,7 @@ impl SiteHolds {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.lock()
     }
 }
 

@@ -11,10 +11,11 @@
 //! one.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::broadcast;
 pub use tokio::sync::broadcast::error::RecvError;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros};
@@ -191,7 +192,7 @@ impl LiveSegments {
 
     /// The site must exist, since its entry is never removed.
     pub fn previews(&self, site: &SiteId) -> SitePreviews {
-        self.previews.lock().unwrap_or_else(PoisonError::into_inner).entry(site.clone()).or_default().clone()
+        self.previews.lock().entry(site.clone()).or_default().clone()
     }
 
     /// Subscribes to all streams.
@@ -212,7 +213,7 @@ impl LiveSegments {
     }
 
     fn feeds(&self) -> MutexGuard<'_, Feeds> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+        self.open.lock()
     }
 }
 

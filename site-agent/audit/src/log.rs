@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use blake3::Hash;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 
@@ -132,7 +133,7 @@ impl AuditLog {
 
     /// Finds records of all logs that are here. `before` is the end of the page before.
     pub fn search(&self, filter: &Filter, before: Option<&Cursor>, limit: usize) -> io::Result<Page> {
-        let names: Vec<LogName> = lock(&self.0.copies).keys().chain([&self.0.name]).cloned().collect();
+        let names: Vec<LogName> = self.0.copies.lock().keys().chain([&self.0.name]).cloned().collect();
         let logs: Vec<_> =
             names.into_iter().map(|name| (name.0.clone(), self.0.dir.join(name.as_str()))).collect();
         search(&logs, filter, before, limit)
@@ -140,12 +141,12 @@ impl AuditLog {
 
     /// How far this daemon's own log goes.
     pub fn head(&self) -> LogHead {
-        LogHead { log: self.0.name.clone(), lines: lock(&self.0.end).lines }
+        LogHead { log: self.0.name.clone(), lines: self.0.end.lock().lines }
     }
 
     /// The part of another daemon's log that the local copy lacks.
     pub fn missing(&self, theirs: &LogHead) -> Option<LogHead> {
-        let copies = lock(&self.0.copies);
+        let copies = self.0.copies.lock();
         let lines = copies.get(&theirs.log).map_or(0, |copy| copy.end().lines);
         (lines < theirs.lines).then(|| LogHead { log: theirs.log.clone(), lines })
     }
@@ -169,7 +170,7 @@ impl AuditLog {
     /// Stores lines of another daemon's log. Fails if they don't continue what is here.
     pub fn store_copy(&self, batch: &ReplicationBatch) -> io::Result<()> {
         let after = Hash::from_hex(&batch.after).map_err(io::Error::other)?;
-        let mut copies = lock(&self.0.copies);
+        let mut copies = self.0.copies.lock();
         if !copies.contains_key(&batch.log) {
             if copies.len() >= COPIES_MAX || batch.log == self.0.name {
                 return Err(io::Error::other(format!("no copy of {} is kept here", batch.log.as_str())));
@@ -182,7 +183,7 @@ impl AuditLog {
 
     /// Deletes records that are too old.
     pub fn prune(&self) {
-        let names: Vec<LogName> = lock(&self.0.copies).keys().chain([&self.0.name]).cloned().collect();
+        let names: Vec<LogName> = self.0.copies.lock().keys().chain([&self.0.name]).cloned().collect();
         for name in names {
             let dir = self.0.dir.join(name.as_str());
             if let Err(error) = LogFiles::prune(&dir, wire::clock::wall(), self.0.keep, LOG_BYTES_MAX) {
@@ -209,15 +210,11 @@ fn write(
             let lost = records.len();
             tracing::error!(%error, lost, "can't write the audit log: check the daemon's disk");
         }
-        *lock(end) = files.end();
+        *end.lock() = files.end();
         for written in written {
             let _ = written.send(()); // whoever waits may be gone
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

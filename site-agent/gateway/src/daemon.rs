@@ -17,7 +17,6 @@ use wire::text::format_error_chain;
 use crate::access_log::VIEWING_PAUSE_MAX;
 use crate::config::GatewayConfig;
 use crate::dial::Dialer;
-use crate::limits::lock;
 use crate::refusal::{Refusal, RefusalCode};
 use crate::shared::Gateway;
 use crate::{sandbox, state};
@@ -42,7 +41,7 @@ pub fn run(config: GatewayConfig) -> Result<()> {
     let runtime = Builder::new_current_thread().max_blocking_threads(2).enable_all().build()?;
     runtime.block_on(serve(&gateway))?;
     drop(runtime); // ends all tunnels
-    if let Some(log) = lock(&gateway.access_log).flush(gateway.now(), Duration::ZERO) {
+    if let Some(log) = gateway.access_log.lock().flush(gateway.now(), Duration::ZERO) {
         log.sync_all().context("sync the access log")?;
     }
     gateway.save()
@@ -117,7 +116,7 @@ async fn keep_saved(gateway: &Arc<Gateway>) -> Result<()> {
 async fn sync_access_log(gateway: &Gateway) -> Result<()> {
     loop {
         sleep(LOG_SYNC_INTERVAL).await;
-        let unsynced = lock(&gateway.access_log).flush(gateway.now(), VIEWING_PAUSE_MAX);
+        let unsynced = gateway.access_log.lock().flush(gateway.now(), VIEWING_PAUSE_MAX);
         if let Some(log) = unsynced
             && let Err(error) = spawn_blocking(move || log.sync_all()).await?
         {

@@ -6,11 +6,12 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
 use futures::future::join_all;
+use parking_lot::Mutex;
 use quinn::{Connection, ConnectionError};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
@@ -26,7 +27,7 @@ use wire::text::{excerpt, format_error_chain};
 use wire::transport::{self, HubDialer, Protocol, TransportSettings, explain};
 
 use crate::known_time::KnownTime;
-use crate::limits::{NodeLimits, lock};
+use crate::limits::NodeLimits;
 use crate::network::{AddressScope, LocalNetwork};
 use crate::nodes::HubNode;
 use crate::session;
@@ -241,7 +242,7 @@ impl Dialer {
 
     /// An authority can invent any number of names. Beyond a few, they inherit what others have left over.
     fn limits_of(&self, node: &str) -> Arc<NodeLimits> {
-        let mut all = lock(&self.limits);
+        let mut all = self.limits.lock();
         let inherited = match all.len() >= 2 * NODES_MAX && !all.contains_key(node) {
             true => all.pop_first().map(|(_, limits)| limits),
             false => None,

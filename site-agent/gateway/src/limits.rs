@@ -1,9 +1,10 @@
 //! How much a hub node may ask. Each node has its own limits, so that one can't use up another's.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use wire::clock;
 use wire::gateway::STREAMS_MAX;
@@ -12,10 +13,6 @@ use wire::token_bucket::TokenBucket;
 use crate::refusal::{Refusal, RefusalCode};
 
 const TUNNELS_PER_CAMERA_MAX: usize = 8;
-
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// Allows a burst of events, and then one in each interval.
 pub(crate) struct RateLimit {
@@ -29,7 +26,7 @@ impl RateLimit {
     }
 
     pub(crate) fn try_acquire(&self) -> bool {
-        lock(&self.bucket).try_take(clock::now())
+        self.bucket.lock().try_take(clock::now())
     }
 
     pub(crate) async fn acquire(&self) {
@@ -77,14 +74,15 @@ impl NodeLimits {
     }
 
     pub(crate) fn admit_report(&self, code: RefusalCode) -> bool {
-        lock(&self.reports)
+        self.reports
+            .lock()
             .entry(code)
             .or_insert_with(|| RateLimit::new(30, Duration::from_secs(5)))
             .try_acquire()
     }
 
     pub(crate) fn admit_tunnel(&self, camera: &str) -> Result<TunnelPermit, Refusal> {
-        let mut cameras = lock(&self.cameras);
+        let mut cameras = self.cameras.lock();
         if cameras.len() > STREAMS_MAX {
             cameras.retain(|_, limits| Arc::strong_count(limits) > 1);
         }

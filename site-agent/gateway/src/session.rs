@@ -16,7 +16,6 @@ use wire::transport::{TransportSettings, probe_when_silent};
 use wire::{UnixMicros, clock, frame, proto};
 
 use crate::known_time::KnownTime;
-use crate::limits::lock;
 use crate::nodes::REVOKED_MAX;
 use crate::shared::NodeLink;
 use crate::uplink::CONTROL_PRIORITY;
@@ -102,8 +101,8 @@ async fn receive_messages(
 
 fn handle_standing(link: &NodeLink, standing: &proto::GatewayStanding) -> Result<()> {
     let (gateway, hub_time) = (&link.gateway, UnixMicros(standing.hub_us));
-    *lock(&link.hub_time) = KnownTime::new(hub_time, clock::now());
-    lock(&gateway.known_time).compare_clocks(clock::now(), hub_time, clock::uncorrected_wall_time());
+    *link.hub_time.lock() = KnownTime::new(hub_time, clock::now());
+    gateway.known_time.lock().compare_clocks(clock::now(), hub_time, clock::uncorrected_wall_time());
     let has_changed =
         gateway.state.send_if_modified(|state| state.nodes.handle_standing(&link.node, standing));
     if has_changed && link.limits.standing_saves.try_acquire() {

@@ -1,8 +1,9 @@
 //! What the tasks of a running gateway share.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::{Notify, broadcast, watch};
 use wire::transport::Identity;
 use wire::{SiteId, UnixMicros, clock, proto};
@@ -11,7 +12,7 @@ use crate::access_log::AccessLog;
 use crate::config::GatewayConfig;
 use crate::filter::RtspFilter;
 use crate::known_time::KnownTime;
-use crate::limits::{NodeLimits, lock};
+use crate::limits::NodeLimits;
 use crate::refusal::Refusal;
 use crate::state::{GatewayState, TunnelDestination};
 use crate::uplink::Uplink;
@@ -57,12 +58,12 @@ impl Gateway {
     }
 
     pub(crate) fn now(&self) -> UnixMicros {
-        lock(&self.known_time).get(clock::now()).max(clock::uncorrected_wall_time())
+        self.known_time.lock().get(clock::now()).max(clock::uncorrected_wall_time())
     }
 
     /// Blocks until the state is on disk.
     pub(crate) fn save(&self) -> anyhow::Result<()> {
-        let known_time_us = lock(&self.known_time).get(clock::now());
+        let known_time_us = self.known_time.lock().get(clock::now());
         let state = GatewayState { known_time_us, ..self.state.borrow().clone() };
         state.save(&self.config.state_dir)
     }

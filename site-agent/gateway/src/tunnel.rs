@@ -1,9 +1,10 @@
 //! One stream from a hub node, carried to one camera.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use quinn::{RecvStream, SendStream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::time::timeout;
@@ -14,7 +15,7 @@ use wire::{clock, frame};
 use crate::access_log::Viewer;
 use crate::camera::{CameraConnection, connect};
 use crate::filter::{Request, ResponseReader, RtspFilter, Verdict, check_onvif, check_probe};
-use crate::limits::{TunnelPermit, lock};
+use crate::limits::TunnelPermit;
 use crate::refusal::{Refusal, RefusalCode};
 use crate::shared::{NodeLink, SharedRtspFilter};
 use crate::state::{CameraService, TunnelDestination};
@@ -175,7 +176,7 @@ impl<'a> Tunnel<'a> {
     fn check(&self, request: &Request<'_>) -> Result<Verdict, Refusal> {
         self.permit.admit_request()?;
         match &self.filter {
-            RequestFilter::Rtsp(filter) => lock(filter).check(request),
+            RequestFilter::Rtsp(filter) => filter.lock().check(request),
             RequestFilter::Onvif { paths } => check_onvif(request, paths),
             RequestFilter::Probe => check_probe(request),
         }
@@ -190,7 +191,7 @@ impl<'a> Tunnel<'a> {
         while !self.is_playing.load(Ordering::Relaxed) {
             let Some(bytes) = read(&mut camera, &mut buffer).await? else { return Ok(()) };
             if let RequestFilter::Rtsp(filter) = &self.filter {
-                responses.feed(bytes).for_each(|response| lock(filter).handle_response(&response));
+                responses.feed(bytes).for_each(|response| filter.lock().handle_response(&response));
             }
             self.count(bytes);
             write_answer(self.link, node, bytes).await?;
@@ -207,10 +208,10 @@ impl<'a> Tunnel<'a> {
     }
 
     fn log_viewing(&self) -> Result<(), Refusal> {
-        if self.video_bytes().is_none() {
+        if self.video_bytes.lock().is_none() {
             let NodeLink { gateway, uplink, hub_time, .. } = self.link;
-            let (from, hub_time) = (uplink.connection.remote_address(), lock(hub_time).get(clock::now()));
-            lock(&gateway.access_log).open(&self.viewer(), from, gateway.now(), hub_time).map_err(
+            let (from, hub_time) = (uplink.connection.remote_address(), hub_time.lock().get(clock::now()));
+            gateway.access_log.lock().open(&self.viewer(), from, gateway.now(), hub_time).map_err(
                 |error| {
                     Refusal::new(
                         RefusalCode::Storage,
@@ -218,19 +219,15 @@ impl<'a> Tunnel<'a> {
                     )
                 },
             )?;
-            *self.video_bytes() = Some(0);
+            *self.video_bytes.lock() = Some(0);
         }
         Ok(())
     }
 
     fn count(&self, bytes: &[u8]) {
-        if let Some(total) = &mut *self.video_bytes() {
+        if let Some(total) = &mut *self.video_bytes.lock() {
             *total += bytes.len() as u64;
         }
-    }
-
-    fn video_bytes(&self) -> MutexGuard<'_, Option<u64>> {
-        lock(&self.video_bytes)
     }
 
     fn viewer(&self) -> Viewer {
@@ -240,8 +237,8 @@ impl<'a> Tunnel<'a> {
 
 impl Drop for Tunnel<'_> {
     fn drop(&mut self) {
-        if let Some(bytes) = *self.video_bytes() {
-            lock(&self.link.gateway.access_log).close(&self.viewer(), bytes);
+        if let Some(bytes) = *self.video_bytes.lock() {
+            self.link.gateway.access_log.lock().close(&self.viewer(), bytes);
         }
     }
 }
@@ -265,7 +262,7 @@ fn rtsp_filter(
     destination: &TunnelDestination,
     path: UrlPathHash,
 ) -> SharedRtspFilter {
-    let mut filters = lock(&link.rtsp_filters);
+    let mut filters = link.rtsp_filters.lock();
     if let Some((_, filter)) = filters.get(stream).filter(|(known, _)| known == destination) {
         return filter.clone();
     }

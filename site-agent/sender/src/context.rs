@@ -3,12 +3,13 @@
 //! The session's mutex is never held across an await.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use anyhow::Context;
 use archive::live::LivePart;
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint};
 use tokio::sync::{Notify, SetOnce};
@@ -115,11 +116,11 @@ impl SenderContext {
     }
 
     pub(crate) fn session(&self) -> MutexGuard<'_, SiteSession> {
-        self.session.lock().unwrap_or_else(PoisonError::into_inner)
+        self.session.lock()
     }
 
     pub(crate) fn answer(&self, answer: site_message::Kind) {
-        let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut answers = self.answers.lock();
         if answers.len() >= ANSWERS_MAX {
             answers.pop_front();
         }
@@ -127,7 +128,7 @@ impl SenderContext {
     }
 
     pub(crate) fn next_answer(&self) -> Option<site_message::Kind> {
-        self.answers.lock().unwrap_or_else(PoisonError::into_inner).pop_front()
+        self.answers.lock().pop_front()
     }
 
     pub(crate) fn lag(&self) -> MutexGuard<'_, Lag> {
@@ -135,7 +136,7 @@ impl SenderContext {
     }
 
     pub(crate) fn queues(&self) -> MutexGuard<'_, BTreeMap<LedgerId, Arc<LiveQueue>>> {
-        self.queues.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queues.lock()
     }
 }
 

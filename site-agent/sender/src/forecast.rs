@@ -5,12 +5,13 @@
 //! logged and entered into the camera's ledger, and again when the danger is over.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::{PredictedFootageLoss, Storage};
 use archive::timeline::runs::FORECAST;
 use archive::{Archive, ArchiveChange};
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::json;
 use service::metrics::Encoder;
 use service::workers::Worker;
@@ -138,7 +139,7 @@ fn forecast(view: &BacklogPlanner, site: &SiteId) -> archive::Result<Option<(Bac
 
 impl ForecastCache {
     fn lock(&self) -> MutexGuard<'_, Option<BacklogPlan>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// `None` before the first forecast.

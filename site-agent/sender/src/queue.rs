@@ -1,9 +1,10 @@
 //! Queues of live parts to be sent.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use archive::live::LivePart;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use wire::SegmentNumber;
 
@@ -19,13 +20,13 @@ pub(crate) struct LiveQueue {
 
 impl LiveQueue {
     pub(crate) fn push(&self, part: Arc<LivePart>) {
-        self.lock().insert((part.segment, part.part), part);
+        self.parts.lock().insert((part.segment, part.part), part);
         self.ready.notify_one();
     }
 
     /// Removes and returns a part. Also removes earlier ones, which the session has left to the backlog.
     pub(crate) fn take(&self, part_id: PartId) -> Option<Arc<LivePart>> {
-        let mut parts = self.lock();
+        let mut parts = self.parts.lock();
         let later = parts.split_off(&part_id);
         *parts = later;
         parts.remove(&part_id)
@@ -33,14 +34,10 @@ impl LiveQueue {
 
     /// Removes a part that need not be sent.
     pub(crate) fn drop_part(&self, part_id: PartId) {
-        self.lock().remove(&part_id);
+        self.parts.lock().remove(&part_id);
     }
 
     pub(crate) fn notify(&self) {
         self.ready.notify_one();
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<PartId, Arc<LivePart>>> {
-        self.parts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -2,10 +2,11 @@
 //!
 //! Each traffic class has its own token bucket, so that a limit on the backlog doesn't delay live video.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use api::status::LinkMetrics;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use wire::congestion::{self, PathMetrics};
 
 use super::limits::{ByteLimit, LinkCapacity, rate_limit};
@@ -77,13 +78,13 @@ impl TrafficShaper {
     }
 
     fn take_spare(&self, bytes: usize) -> Result<(), std::time::Duration> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let rate = self.rate(&mut state.capacity, TrafficClass::Live);
         state.live.take_spare(wire::clock::now(), rate, bytes)
     }
 
     fn take(&self, class: TrafficClass, bytes: usize) -> Result<(), std::time::Duration> {
-        let (mut state, now) = (self.lock(), wire::clock::now());
+        let (mut state, now) = (self.state.lock(), wire::clock::now());
         let rate = self.rate(&mut state.capacity, class);
         let bucket = match class {
             TrafficClass::Live => &mut state.live,
@@ -118,7 +119,7 @@ impl TrafficShaper {
     /// Current metrics of the link.
     pub(crate) fn link_metrics(&self) -> LinkMetrics {
         let [live, backlog] = [TrafficClass::Live, TrafficClass::Backlog]
-            .map(|class| self.rate(&mut self.lock().capacity, class));
+            .map(|class| self.rate(&mut self.state.lock().capacity, class));
         let estimate = self.metrics.as_ref().map(|metrics| metrics.get());
         link_metrics::measure(
             &self.connection.stats().path,
@@ -127,10 +128,6 @@ impl TrafficShaper {
             live,
             backlog,
         )
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,8 +1,7 @@
 //! The status of the connection to the hub.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 use api::status::{LinkMetrics, LiveLag, Storage, Uplink};
+use parking_lot::{Mutex, MutexGuard};
 use service::metrics::Encoder;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
@@ -40,20 +39,20 @@ impl UplinkStatus {
 
     /// `None` before the first forecast.
     pub fn forecast(&self) -> Option<ForecastSummary> {
-        self.outlook.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.outlook.lock().clone()
     }
 
     pub(crate) fn set_forecast(&self, outlook: ForecastSummary) {
-        *self.outlook.lock().unwrap_or_else(PoisonError::into_inner) = Some(outlook);
+        *self.outlook.lock() = Some(outlook);
     }
 
     /// The last measured capacity of the link, also after the connection is lost.
     pub fn last_rate_bps(&self) -> Option<u64> {
-        *self.last_rate_bps.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.last_rate_bps.lock()
     }
 
     pub(crate) fn set_progress(&self, unacked: u64, line: LinkMetrics) {
-        *self.last_rate_bps.lock().unwrap_or_else(PoisonError::into_inner) = Some(line.rate_bps);
+        *self.last_rate_bps.lock() = Some(line.rate_bps);
         self.update(|state| (state.unacked, state.line) = (unacked, Some(line)));
     }
 
@@ -136,10 +135,10 @@ impl UplinkStatus {
 
     /// Covers the whole run, across connections.
     pub(crate) fn lag(&self) -> MutexGuard<'_, Lag> {
-        self.lag.lock().unwrap_or_else(PoisonError::into_inner)
+        self.lag.lock()
     }
 
     fn lock(&self) -> MutexGuard<'_, Uplink> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }

@@ -3,7 +3,7 @@
 //! A caller who exceeds their quota of records is refused, so nothing happens without a record.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use access::{Caller, Right};
 use audit::{AuditLog, Outcome, Record};
@@ -12,6 +12,7 @@ use axum::extract::{MatchedPath, RawPathParams, Request, State};
 use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use parking_lot::Mutex;
 use wire::text::excerpt;
 
 use crate::audit_details::AuditDetails;
@@ -135,20 +136,20 @@ impl Auditor {
     /// Returns whether the record has to be written, because no earlier one stands for it.
     async fn admit_view(&self, caller: Option<&Caller>, record: &mut Record) -> Result<bool, ApiError> {
         let now = wire::clock::wall();
-        if lock(&self.views).covers(record, now) {
+        if self.views.lock().covers(record, now) {
             return Ok(false);
         }
         if caller.is_some_and(has_quota) {
             self.charge(&record.who, Activity::Viewing).await?;
         }
-        lock(&self.views).insert(record, now);
+        self.views.lock().insert(record, now);
         Ok(true)
     }
 
     /// Takes one record from a quota. Refusals share one record, like the requests of one view.
     async fn charge(&self, who: &str, activity: Activity) -> Result<(), ApiError> {
         let Some(log) = &self.log else { return Ok(()) };
-        if lock(&self.quotas).try_take(who, activity, wire::clock::now()) {
+        if self.quotas.lock().try_take(who, activity, wire::clock::now()) {
             return Ok(());
         }
         let detail = format!(
@@ -157,14 +158,10 @@ impl Auditor {
         let refusal = ApiError::new(ErrorKind::TooManyRequests, &detail);
         let (who, action, now) = (who.to_owned(), "exceedRateLimit".to_owned(), wire::clock::wall());
         let mut record = Record { who, action, outcome: Outcome::Refused, detail, ..Record::default() };
-        if !lock(&self.views).covers(&record, now) {
-            lock(&self.views).insert(&mut record, now);
+        if !self.views.lock().covers(&record, now) {
+            self.views.lock().insert(&mut record, now);
             log.append(record).await;
         }
         Err(refusal)
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

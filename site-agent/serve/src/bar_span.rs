@@ -1,10 +1,10 @@
 //! The spans that are drawn on a coverage bar.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use api::footage::{BarSpan, BarState};
+use parking_lot::Mutex;
 use wire::{SiteId, UnixMicros};
 
 /// The strips by site.
@@ -13,7 +13,7 @@ pub(crate) struct Strips(pub(crate) Mutex<BTreeMap<SiteId, Vec<BarSpan>>>);
 
 impl Strips {
     pub(crate) fn of(&self, site: &SiteId) -> Option<Vec<BarSpan>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(site).cloned()
+        self.0.lock().get(site).cloned()
     }
 }
 

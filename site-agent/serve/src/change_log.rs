@@ -1,10 +1,11 @@
 //! Recent changes, for subscribed clients.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use access::{Caller, Right};
 use axum::response::sse::Event;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 use tokio::sync::{broadcast, watch};
 use wire::SiteId;
@@ -106,7 +107,7 @@ impl Changes {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, ChangeLogState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(crate) fn event(&self, change: &Change) -> Event {

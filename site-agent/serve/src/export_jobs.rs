@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use api::footage::{Job, JobState};
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use service::state_file::{self, StateFile};
 use tokio::sync::Notify;
@@ -50,7 +50,7 @@ impl Exports {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Jobs> {
-        self.jobs.lock().unwrap_or_else(PoisonError::into_inner)
+        self.jobs.lock()
     }
 
     pub(crate) fn folder(&self, id: &str) -> PathBuf {

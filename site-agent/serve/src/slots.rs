@@ -1,10 +1,11 @@
 //! Limits how many of something run at once, so that no single caller can take them all.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use access::Caller;
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::error::{ApiError, ErrorKind};
@@ -48,7 +49,7 @@ impl Slots {
     }
 
     fn share_of(&self, name: &str) -> Arc<Semaphore> {
-        let mut callers = self.callers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut callers = self.callers.lock();
         callers.retain(|_, share| Arc::strong_count(share) > 1);
         callers
             .entry(name.to_owned())

@@ -1,7 +1,7 @@
 //! The last 24 hours of each site as a strip, kept up to date in the background: a request for 1,000 sites can't wait for it.
 
 use std::collections::BTreeMap;
-use std::sync::{PoisonError, Weak};
+use std::sync::Weak;
 use std::time::Duration;
 
 use api::footage::BarSpan;
@@ -44,7 +44,7 @@ pub(crate) async fn keep_up_to_date(shared: Weak<ApiState>) {
             let strip =
                 background::run(&shared.backgrounds, move |_| Ok(strip(&working, &name, &streams)?)).await;
             if let Ok(strip) = strip {
-                shared.strips.0.lock().unwrap_or_else(PoisonError::into_inner).insert(site, strip);
+                shared.strips.0.lock().insert(site, strip);
             }
             drop(shared);
             tokio::time::sleep((began.elapsed() * SHARE).max(PAUSE_MIN)).await;

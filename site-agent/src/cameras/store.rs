@@ -1,9 +1,10 @@
 //! Stores the site's catalog, and combines it with the configuration file into the running configuration.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use catalog::{CAMERAS_MAX, CameraSettings, Catalog, Rejection};
+use parking_lot::{Mutex, MutexGuard};
 use provision::password;
 use provision::settings::{camera_host, to_recorder_camera};
 use recorder::camera::LoginLimiter;
@@ -188,7 +189,7 @@ impl CameraStore {
     }
 
     fn lock(&self) -> MutexGuard<'_, SiteConfig> {
-        self.from_file.lock().unwrap_or_else(PoisonError::into_inner)
+        self.from_file.lock()
     }
 }
 

@@ -8,12 +8,13 @@
 
 mod probes;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use archive::Archive;
 use archive::live::LiveSegments;
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use recorder::camera::FailedLoginLimit;
 use recorder::settings::Camera;
 use recorder::virtual_server::{StreamStatuses, VirtualServer, VirtualServerContext};
@@ -59,11 +60,11 @@ impl HostedSite {
     }
 
     fn recording(&self) -> MutexGuard<'_, Option<Run>> {
-        self.recording.lock().unwrap_or_else(PoisonError::into_inner)
+        self.recording.lock()
     }
 
     fn probe_results(&self) -> MutexGuard<'_, ProbeResults> {
-        self.probe_results.lock().unwrap_or_else(PoisonError::into_inner)
+        self.probe_results.lock()
     }
 
     /// What the uplink sends for the site.

@@ -31,13 +31,14 @@ mod voter;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
 use api::status::HeartbeatRoute;
 use bytes::Bytes;
 use futures::future::join_all;
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use tokio::sync::watch;
 use wire::discover::HubAddress;
@@ -190,14 +191,14 @@ impl HeartbeatSender {
         let facts = self.configured().facts.clone().with_cameras(&config.cameras);
         let configuration = announced.map(|announced| (config.site.id.clone(), announced));
         let configured = ReloadableSettings { facts, drills: config.standby.drills, configuration };
-        *self.configured.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(configured);
+        *self.configured.lock() = Arc::new(configured);
         self.outgoing.send_modify(Outbox::discard_beat);
         self.update_beat();
     }
 
     /// Replaces what standbys receive, for the same cameras. Open connections send it with their next heartbeat.
     pub(crate) fn update_configuration(&self, announced: Option<proto::Configuration>) {
-        let mut configured = self.configured.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut configured = self.configured.lock();
         if let (Some((_, before)), Some(announced)) =
             (&mut Arc::make_mut(&mut configured).configuration, announced)
         {
@@ -210,7 +211,7 @@ impl HeartbeatSender {
     }
 
     fn configured(&self) -> Arc<ReloadableSettings> {
-        self.configured.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.configured.lock().clone()
     }
 
     /// The camera configuration, encrypted for a node. `None` if the node hasn't provided a key.
@@ -237,7 +238,7 @@ impl HeartbeatSender {
     }
 
     fn gateway_presence(&self) -> MutexGuard<'_, GatewayPresence> {
-        self.gateway.lock().unwrap_or_else(PoisonError::into_inner)
+        self.gateway.lock()
     }
 
     /// Starts everything that doesn't depend on a connection.
@@ -346,8 +347,7 @@ impl HeartbeatSender {
 
     /// Addresses of all known hub nodes and of the configured hub.
     pub(crate) async fn node_addresses(&self, configured: &AddressBook) -> Vec<std::net::SocketAddr> {
-        let books: Vec<_> =
-            self.books.lock().unwrap_or_else(PoisonError::into_inner).values().flatten().cloned().collect();
+        let books: Vec<_> = self.books.lock().values().flatten().cloned().collect();
         let mut addresses = dialling::resolve(&books).await.unwrap_or_default();
         addresses.extend(configured.addresses().await.unwrap_or_default());
         addresses.sort_unstable();
@@ -430,7 +430,7 @@ impl HeartbeatSender {
     }
 
     pub(crate) fn voter(&self, node: &str) -> Arc<Voter> {
-        let mut voters = self.voters.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut voters = self.voters.lock();
         voters.entry(node.to_owned()).or_insert_with(|| Voter::new(node, self.interval)).clone()
     }
 
@@ -476,7 +476,7 @@ impl HeartbeatSender {
     /// For each voter, the transport and path over which it currently receives heartbeats.
     pub fn status(&self) -> BTreeMap<String, HeartbeatRoute> {
         let now = wire::clock::now();
-        let voters = self.voters.lock().unwrap_or_else(PoisonError::into_inner);
+        let voters = self.voters.lock();
         let shown = voters.iter().map(|(node, voter)| {
             let heartbeat_path = voter.heartbeat_paths().best_working_path(now);
             let over = heartbeat_path.map(|heartbeat_path| match heartbeat_path.transport {
@@ -540,7 +540,7 @@ impl HeartbeatSender {
     /// Voters that currently receive heartbeats.
     fn heard(&self) -> Vec<Arc<Voter>> {
         let now = wire::clock::now();
-        let voters = self.voters.lock().unwrap_or_else(PoisonError::into_inner);
+        let voters = self.voters.lock();
         voters
             .values()
             .filter(|voter| voter.heartbeat_paths().best_working_path(now).is_some())
@@ -549,20 +549,20 @@ impl HeartbeatSender {
     }
 
     fn put_books(&self, node: &str, books: Vec<Arc<AddressBook>>) {
-        self.books.lock().unwrap_or_else(PoisonError::into_inner).insert(node.to_owned(), books);
+        self.books.lock().insert(node.to_owned(), books);
     }
 
     /// Addresses of the node with the site's archive.
     fn books_of_owner(&self) -> Vec<Arc<AddressBook>> {
         let Some(owner) = self.roster.borrow().owner.clone() else { return Vec::new() };
-        let books = self.books.lock().unwrap_or_else(PoisonError::into_inner);
+        let books = self.books.lock();
         books.get(&owner).cloned().unwrap_or_default()
     }
 
     /// Addresses of all voters that aren't revoked.
     fn books_of_voters(&self) -> Vec<Arc<AddressBook>> {
         let roster = self.roster.borrow();
-        let books = self.books.lock().unwrap_or_else(PoisonError::into_inner);
+        let books = self.books.lock();
         let trusted = roster.voters.iter().filter(|voter| !roster.revoked.contains(&voter.node));
         trusted.filter_map(|voter| books.get(&voter.node)).flatten().cloned().collect()
     }

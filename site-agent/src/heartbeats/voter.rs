@@ -1,8 +1,9 @@
 //! The state of one voter, shared by all connections to it.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::futures::Notified;
 use tokio::sync::{Notify, watch};
 use wire::dial::PathIndex;
@@ -40,11 +41,11 @@ impl Voter {
     }
 
     pub(crate) fn set_quic_carrier(&self, carrier: watch::Receiver<Carrier>) {
-        *self.quic_carrier.lock().unwrap_or_else(PoisonError::into_inner) = Some(carrier);
+        *self.quic_carrier.lock() = Some(carrier);
     }
 
     pub(super) fn is_quic_in_tunnel(&self) -> bool {
-        let carrier = self.quic_carrier.lock().unwrap_or_else(PoisonError::into_inner);
+        let carrier = self.quic_carrier.lock();
         carrier.as_ref().is_some_and(|carrier| *carrier.borrow() == Carrier::Tcp)
     }
 
@@ -79,7 +80,7 @@ impl Voter {
 
     /// The open connections to the voter.
     pub(super) fn heartbeat_paths(&self) -> MutexGuard<'_, HeartbeatPaths> {
-        self.heartbeat_paths.lock().unwrap_or_else(PoisonError::into_inner)
+        self.heartbeat_paths.lock()
     }
 }
 

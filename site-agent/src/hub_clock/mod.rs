@@ -9,9 +9,9 @@ mod estimate;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use api::status::MachineClock;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use service::metrics::Encoder;
 use service::state_file::{self, StateFile};
@@ -128,7 +128,7 @@ impl HubClock {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

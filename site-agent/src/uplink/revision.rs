@@ -9,8 +9,8 @@
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::path::Path;
-use std::sync::Mutex;
 
+use parking_lot::Mutex;
 use prost::Message;
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};

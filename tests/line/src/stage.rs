@@ -1,9 +1,10 @@
 //! State shared by the threads of one measurement: the emulated link, the start time and the received data.
 
-use std::sync::{Mutex, MutexGuard, OnceLock};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use parking_lot::{Mutex, MutexGuard};
 use quinn::Connection;
 use wan::Wan;
 use wan::prove::Lab;
@@ -77,5 +78,5 @@ impl ConnectionState {
 pub(crate) type Delivered = Mutex<Vec<(Duration, Duration)>>;
 
 pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+    mutex.lock()
 }

@@ -1,12 +1,13 @@
 //! Polls files and processes four times a second, and every source about once a second, until stopped.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
+use parking_lot::Mutex;
 
 use super::answers::Hub;
 use super::files::{Files, ObservedSite, WatchedArchive};
@@ -56,7 +57,7 @@ impl Observer {
 
     /// Sets whether the site is cut off from the hub while its recorder runs.
     pub fn set_cut_off(&self, site: &str, is_cut_off: bool) {
-        let mut cut_off = lock(&self.shared.cut_off);
+        let mut cut_off = self.shared.cut_off.lock();
         match is_cut_off {
             true => drop(cut_off.insert(site.to_owned())),
             false => drop(cut_off.remove(site)),
@@ -66,17 +67,17 @@ impl Observer {
     /// A camera's actual recorders, and each source's latest answer.
     pub fn now(&self, camera: &str) -> (Vec<Recorder>, BTreeMap<Source, Answer>) {
         let now = self.shared.began.elapsed();
-        let cameras = lock(&self.shared.cameras);
+        let cameras = self.shared.cameras.lock();
         cameras.get(camera).map(|known| (known.recorders(now), known.latest_answers())).unwrap_or_default()
     }
 
     /// Checks that every answer so far was true when given or in the preceding 10 s, unless it is `excused`.
     pub fn check(&self, excused: impl Fn(&str, Source, Answer) -> bool) -> anyhow::Result<()> {
-        if let Some(failed) = lock(&self.shared.failed).as_ref() {
+        if let Some(failed) = self.shared.failed.lock().as_ref() {
             anyhow::bail!("observing failed: {failed}");
         }
         let now = self.shared.began.elapsed();
-        let cameras = lock(&self.shared.cameras);
+        let cameras = self.shared.cameras.lock();
         let untrue = cameras.iter().flat_map(|(camera, history)| {
             history.wrong_answers(now).into_iter().map(move |one| (camera, one))
         });
@@ -102,7 +103,7 @@ impl Shared {
         while !self.over.load(Ordering::Relaxed) {
             let began = wire::clock::now();
             if let Err(error) = act(self) {
-                lock(&self.failed).get_or_insert_with(|| format!("{error:#}"));
+                self.failed.lock().get_or_insert_with(|| format!("{error:#}"));
                 return;
             }
             std::thread::sleep(every.saturating_sub(began.elapsed()));
@@ -114,7 +115,7 @@ impl Shared {
         for (site, files) in files {
             let grown = files.grown()?;
             let at = self.began.elapsed();
-            let mut cameras = lock(&self.cameras);
+            let mut cameras = self.cameras.lock();
             for camera in grown {
                 cameras.entry(camera).or_default().note_growth(at, files.watched.recorder);
             }
@@ -123,9 +124,9 @@ impl Shared {
                 deaf.insert(site.clone());
             }
         }
-        deaf.extend(lock(&self.cut_off).iter().cloned());
+        deaf.extend(self.cut_off.lock().iter().cloned());
         let at = self.began.elapsed();
-        let mut cameras = lock(&self.cameras);
+        let mut cameras = self.cameras.lock();
         for site in self.sites.iter().filter(|site| deaf.contains(&site.id)) {
             for camera in &site.cameras {
                 cameras.entry(camera.clone()).or_default().note_unreachable(at);
@@ -139,13 +140,9 @@ impl Shared {
         for source in Source::ALL {
             let at = self.began.elapsed();
             for (camera, answer) in hub.ask(source, &self.sites)? {
-                lock(&self.cameras).entry(camera).or_default().add_answer(at, source, answer);
+                self.cameras.lock().entry(camera).or_default().add_answer(at, source, answer);
             }
         }
         Ok(())
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

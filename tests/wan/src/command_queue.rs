@@ -4,7 +4,9 @@
 //! send is in progress, which livelocks if the receiver has preempted the sender. This queue appears empty instead.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError, TryLockError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 pub(crate) struct CommandSender<T>(Arc<Mutex<Queue<T>>>);
 
@@ -24,7 +26,7 @@ pub(crate) fn command_channel<T>() -> (CommandSender<T>, CommandReceiver<T>) {
 impl<T> CommandSender<T> {
     /// Enqueues a command. The caller must wake the receiver afterwards.
     pub(crate) fn send(&self, order: T) {
-        let mut queue = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queue = self.0.lock();
         if !queue.closed {
             queue.orders.push_back(order);
         }
@@ -34,17 +36,13 @@ impl<T> CommandSender<T> {
 impl<T> CommandReceiver<T> {
     /// Returns the next command without blocking. `None` if the queue is empty or locked.
     pub(crate) fn take(&self) -> Option<T> {
-        match self.0.try_lock() {
-            Ok(mut queue) => queue.orders.pop_front(),
-            Err(TryLockError::Poisoned(queue)) => queue.into_inner().orders.pop_front(),
-            Err(TryLockError::WouldBlock) => None,
-        }
+        self.0.try_lock()?.orders.pop_front()
     }
 }
 
 impl<T> Drop for CommandReceiver<T> {
     fn drop(&mut self) {
-        let mut queue = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queue = self.0.lock();
         queue.closed = true;
         queue.orders.clear();
     }
@@ -60,7 +58,7 @@ mod tests {
         orders.send(1);
         orders.send(2);
         assert_eq!(receiver.take(), Some(1));
-        let writer = orders.0.lock().unwrap();
+        let writer = orders.0.lock();
         assert_eq!(receiver.take(), None, "a locked queue appears empty");
         drop(writer);
         assert_eq!(receiver.take(), Some(2));

@@ -3,16 +3,16 @@
 use std::net::UdpSocket;
 use std::os::fd::AsRawFd;
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use wan::prove::{self, Check, Lab};
 use wan::{Headroom, Outage, PathSettings, Queue, Settings, Wan, WanError, Way};
 
 /// Serialises the tests, which are sensitive to timing.
 fn alone() -> MutexGuard<'static, ()> {
     static ONE: Mutex<()> = Mutex::new(());
-    ONE.lock().unwrap_or_else(PoisonError::into_inner)
+    ONE.lock()
 }
 
 fn lab() -> Lab {

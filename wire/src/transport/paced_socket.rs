@@ -12,10 +12,11 @@ use std::fmt;
 use std::io::{self, IoSliceMut};
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use quinn::udp::{RecvMeta, Transmit};
 use quinn::{AsyncUdpSocket, UdpPoller};
 use tokio::time::{Sleep, sleep};
@@ -46,7 +47,7 @@ impl PacedSocket {
     }
 
     fn spacing(&self) -> MutexGuard<'_, Pacer> {
-        self.spacing.lock().unwrap_or_else(PoisonError::into_inner)
+        self.spacing.lock()
     }
 }
 

@@ -3,10 +3,10 @@
 use std::convert::Infallible;
 use std::io::{self, IoSliceMut};
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use quinn::udp::{RecvMeta, Transmit};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -97,7 +97,7 @@ impl Outbox {
     }
 
     fn lock(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 }
 
@@ -129,7 +129,7 @@ impl Inbox {
         buffers: &mut [IoSliceMut<'_>],
         metas: &mut [RecvMeta],
     ) -> Poll<usize> {
-        let mut receiver = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut receiver = self.0.lock();
         let mut count = 0;
         for (buffer, meta) in buffers.iter_mut().zip(metas) {
             let Poll::Ready(Some((ends, packet))) = receiver.poll_recv(cx) else { break };

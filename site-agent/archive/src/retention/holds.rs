@@ -4,9 +4,10 @@
 //! the current step of retention.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard};
 use wire::{StreamId, UnixMicros};
 
 use super::plan::{CameraKey, Hold};
@@ -44,26 +45,22 @@ impl Holds {
 
     /// Replaces the holds. Blocks until the current step of retention has ended.
     pub fn set(&self, holds: Vec<Hold>) {
-        *self.write() = HoldsState { holds, unknown: None };
+        *self.0.write() = HoldsState { holds, unknown: None };
     }
 
     /// Replaces the holds, but nothing is deleted until [`Holds::set`]. Blocks as well.
     pub fn set_suspended(&self, holds: Vec<Hold>, why: String) {
-        *self.write() = HoldsState { holds, unknown: Some(why) };
+        *self.0.write() = HoldsState { holds, unknown: Some(why) };
     }
 
     /// Nothing is deleted from now on, until [`Holds::set`]. Blocks as well.
     pub fn suspend(&self, why: String) {
-        self.write().unknown = Some(why);
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, HoldsState> {
-        self.0.write().unwrap_or_else(PoisonError::into_inner)
+        self.0.write().unknown = Some(why);
     }
 
     /// Locks the holds for a step of retention.
     pub(super) fn lock_for_step(&self) -> RwLockReadGuard<'_, HoldsState> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.read()
     }
 }
 
@@ -149,7 +146,7 @@ impl HeldBytesMeter {
 }
 
 fn lock(last: &Mutex<LastMeasurement>) -> MutexGuard<'_, LastMeasurement> {
-    last.lock().unwrap_or_else(PoisonError::into_inner)
+    last.lock()
 }
 
 /// Bytes kept by these holds. Footage kept by several holds counts once.

@@ -1,9 +1,9 @@
 //! The status of retention, for status pages and metrics.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use api::status::Retention;
+use parking_lot::Mutex;
 use service::metrics::Encoder;
 use wire::proto::GapCause;
 
@@ -32,7 +32,7 @@ pub(super) struct StepFindings {
 
 impl RetentionStatus {
     pub fn snapshot(&self) -> Retention {
-        self.shown().clone()
+        self.shown.lock().clone()
     }
 
     /// The metrics that sites and hubs share.
@@ -65,12 +65,12 @@ impl RetentionStatus {
 
     /// The current time, if the clock is trusted.
     pub fn trusted_wall_time(&self) -> Option<wire::UnixMicros> {
-        let shown = self.shown();
+        let shown = self.shown.lock();
         (self.looked.load(Ordering::Relaxed) && !shown.clock_in_doubt).then(wire::clock::wall)
     }
 
     pub(super) fn record_step(&self, looked: StepFindings) {
-        let mut shown = self.shown();
+        let mut shown = self.shown.lock();
         (shown.holds, shown.kept_bytes) = (looked.holds as u64, looked.kept_bytes);
         let StepFindings {
             free_bytes, ballast_bytes, trust, stuck, out_of_inodes, unknown, undeletable, ..
@@ -113,7 +113,7 @@ impl RetentionStatus {
     }
 
     pub(super) fn freed(&self, segments: usize, bytes: u64, cause: GapCause) {
-        let mut shown = self.shown();
+        let mut shown = self.shown.lock();
         shown.freed_segments += segments as u64;
         shown.freed_bytes += bytes;
         if cause == GapCause::LostBeforeReplication {
@@ -122,11 +122,7 @@ impl RetentionStatus {
     }
 
     pub(super) fn failed(&self, error: &crate::store::ArchiveError) {
-        self.shown().detail = error.to_string();
-    }
-
-    fn shown(&self) -> MutexGuard<'_, Retention> {
-        self.shown.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shown.lock().detail = error.to_string();
     }
 }
 

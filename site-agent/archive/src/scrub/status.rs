@@ -1,10 +1,10 @@
 //! The status of scrubbing, for status pages and metrics, and requests for a pass.
 
 use std::collections::BTreeMap;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use api::status::{Scrub, ScrubTotals};
+use parking_lot::{Condvar, Mutex};
 use service::metrics::Encoder;
 use wire::UnixMicros;
 
@@ -26,12 +26,12 @@ struct State {
 
 impl ScrubStatus {
     pub fn snapshot(&self) -> Scrub {
-        self.lock().shown.clone()
+        self.state.lock().shown.clone()
     }
 
     /// Requests a pass. [`Scrub::asked`] is true until it has ended.
     pub fn ask(&self) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         (state.asked, state.shown.asked) = (true, true);
         self.changed.notify_all();
     }
@@ -81,7 +81,7 @@ impl ScrubStatus {
         progress: &ScrubProgress,
         damage: DamageCounts,
     ) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let (late, detail) = (state.shown.late, std::mem::take(&mut state.shown.detail));
         state.shown = Scrub {
             disk: disks.first().map(|(dir, _)| dir.clone()).unwrap_or_default(),
@@ -101,42 +101,40 @@ impl ScrubStatus {
 
     /// Returns `true` if this has changed.
     pub(super) fn set_late(&self, late: bool) -> bool {
-        late != std::mem::replace(&mut self.lock().shown.late, late)
+        late != std::mem::replace(&mut self.state.lock().shown.late, late)
     }
 
     pub(super) fn failed(&self, detail: String) {
-        self.lock().shown.detail = detail;
+        self.state.lock().shown.detail = detail;
     }
 
     /// Takes a request for a pass, if there is one.
     pub(super) fn take_request(&self) -> bool {
-        std::mem::take(&mut self.lock().asked)
+        std::mem::take(&mut self.state.lock().asked)
     }
 
     /// Waits for `patience` or until there is something to do. Returns `false` when the thread has to stop.
     pub(super) fn wait(&self, patience: Duration) -> bool {
         let idle = |state: &mut State| !state.asked && !state.ending;
-        let waited = self.changed.wait_timeout_while(self.lock(), patience, idle);
-        !waited.unwrap_or_else(PoisonError::into_inner).0.ending
+        let mut state = self.state.lock();
+        self.changed.wait_while_for(&mut state, idle, patience);
+        !state.ending
     }
 
     /// Pauses for `length`. Returns `false` when the thread has to stop.
     pub(super) fn rest(&self, length: Duration) -> bool {
-        let waited = self.changed.wait_timeout_while(self.lock(), length, |state| !state.ending);
-        !waited.unwrap_or_else(PoisonError::into_inner).0.ending
+        let mut state = self.state.lock();
+        self.changed.wait_while_for(&mut state, |state| !state.ending, length);
+        !state.ending
     }
 
     pub(super) fn is_stopping(&self) -> bool {
-        self.lock().ending
+        self.state.lock().ending
     }
 
     pub(super) fn end(&self) {
-        self.lock().ending = true;
+        self.state.lock().ending = true;
         self.changed.notify_all();
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -8,7 +8,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use service::failpoint;
@@ -95,7 +94,8 @@ impl Archive {
         // Files on missing disks are deleted later.
         let may = |ledger: &LedgerId, number| {
             let disk = self.disk_of(ledger, number)?;
-            Ok(disk.is_in_use() && !self.undeletable().is_waiting(&(disk.number(), ledger.clone(), number)))
+            Ok(disk.is_in_use()
+                && !self.inner.undeletable.lock().is_waiting(&(disk.number(), ledger.clone(), number)))
         };
         let mut files = self.inner.index.freed(most, may)?;
         let mut folders = BTreeSet::new();
@@ -108,11 +108,11 @@ impl Archive {
             };
             let file = (disk.number(), ledger.clone(), *number);
             if let Err(error) = done {
-                self.undeletable().add(file, error)?;
+                self.inner.undeletable.lock().add(file, error)?;
                 failed.push((ledger.clone(), *number));
                 continue;
             }
-            self.undeletable().remove(&file);
+            self.inner.undeletable.lock().remove(&file);
             failpoint::reached("free/file-deleted");
             self.note_folder(ledger, &path, &mut folders);
         }
@@ -148,13 +148,13 @@ impl Archive {
         }
         for disk in self.disks().in_use() {
             let may = |ledger: &LedgerId, number| {
-                !self.undeletable().is_waiting(&(disk.number(), ledger.clone(), number))
+                !self.inner.undeletable.lock().is_waiting(&(disk.number(), ledger.clone(), number))
             };
             for (ledger, number) in self.inner.index.outdated(disk.number(), most, may)? {
                 let Some(record) = self.ledger(&ledger) else { continue };
                 let path = layout::segment_path(disk.dir(), &record.site()?, &ledger, number);
                 if let Err(error) = remove(&path) {
-                    self.undeletable().add((disk.number(), ledger, number), error)?;
+                    self.inner.undeletable.lock().add((disk.number(), ledger, number), error)?;
                     continue;
                 }
                 self.note_folder(&ledger, &path, folders);
@@ -178,11 +178,7 @@ impl Archive {
 
     /// A message about files that can't be deleted: their number and the first error.
     pub fn undeletable_message(&self) -> Option<String> {
-        self.undeletable().shown()
-    }
-
-    fn undeletable(&self) -> MutexGuard<'_, Undeletable> {
-        self.inner.undeletable.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.undeletable.lock().shown()
     }
 
     fn note_folder(&self, ledger: &LedgerId, path: &Path, folders: &mut BTreeSet<(PathBuf, bool)>) {

@@ -9,8 +9,9 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::{Condvar, Mutex};
 
 use super::ballast::Ballast;
 use super::file_system::{FileSystem, Inodes};
@@ -191,7 +192,7 @@ impl DiskSpace {
     /// Asks retention for space and waits for the result. Returns `false` immediately if retention isn't
     /// running, or has just failed to free any.
     pub fn request_space(&self, patience: Duration) -> bool {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let now = wire::clock::now();
         let tried = state.at.is_some_and(|at| now.saturating_duration_since(at) < AGAIN);
         if !state.served || (tried && !state.made) {
@@ -201,39 +202,37 @@ impl DiskSpace {
         state.wanted = true;
         self.changed.notify_all();
         let answered = |state: &mut State| state.served && state.attempts == before;
-        let waited = self.changed.wait_timeout_while(state, patience, answered);
-        let (state, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        self.changed.wait_while_for(&mut state, answered, patience);
         state.attempts != before && state.made
     }
 
     /// Sets the message about what fills the disk and can't be deleted.
     pub(crate) fn set_held_space_note(&self, full_of: Option<String>) {
-        self.state().full_of = full_of;
+        self.state.lock().full_of = full_of;
     }
 
     /// See [`DiskSpace::set_held_space_note`].
     pub fn held_space_note(&self) -> Option<String> {
-        self.state().full_of.clone()
+        self.state.lock().full_of.clone()
     }
 
     /// Called by retention when it starts.
     pub(crate) fn serve(&self) {
-        self.state().served = true;
+        self.state.lock().served = true;
     }
 
     /// Waits until somebody needs space, or for `patience`. Returns `false` when retention has to stop.
     pub(crate) fn wait(&self, patience: Duration) -> bool {
-        let state = self.state();
+        let mut state = self.state.lock();
         let idle = |state: &mut State| !state.wanted && !state.ending;
-        let waited = self.changed.wait_timeout_while(state, patience, idle);
-        let (mut state, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        self.changed.wait_while_for(&mut state, idle, patience);
         state.wanted = false;
         !state.ending
     }
 
     /// Answers all waiting callers.
     pub(crate) fn answer(&self, made: bool) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         (state.attempts, state.made) = (state.attempts + 1, made);
         state.at = Some(wire::clock::now());
         self.changed.notify_all();
@@ -241,18 +240,14 @@ impl DiskSpace {
 
     /// Does retention have to stop?
     pub(crate) fn is_stopping(&self) -> bool {
-        self.state().ending
+        self.state.lock().ending
     }
 
     /// Stops retention. Waiting callers are answered with no.
     pub(crate) fn end(&self) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         (state.ending, state.served) = (true, false);
         self.changed.notify_all();
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -34,8 +34,7 @@ pub struct EmergencyDeletion {
 impl Archive {
     /// The files that were deleted to open this archive. The caller has to record this in a ledger.
     pub fn take_emergency_deletions(&self) -> Vec<EmergencyDeletion> {
-        let mut freed =
-            self.inner.emergency_deletions.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut freed = self.inner.emergency_deletions.lock();
         std::mem::take(&mut freed)
     }
 }

@@ -15,8 +15,8 @@ use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use wire::{LedgerId, SegmentNumber, SiteId};
 
 use super::transient::retry_transient;
@@ -186,13 +186,13 @@ const DURABLE_MAX: usize = 10_000;
 
 /// Forgets the folders in `dir`, because another disk may be there next time.
 pub(super) fn forget_synced_folders(dir: &Path) {
-    DURABLE.lock().unwrap_or_else(PoisonError::into_inner).retain(|folder| !folder.starts_with(dir));
+    DURABLE.lock().retain(|folder| !folder.starts_with(dir));
 }
 
 /// Creates a folder in `root` and all folders in between, durably. Existing folders are synced, too,
 /// because a process may have been killed between creating and syncing them.
 pub fn create_folder_synced(root: &Path, folder: &Path) -> Result<()> {
-    let durable = || DURABLE.lock().unwrap_or_else(PoisonError::into_inner);
+    let durable = || DURABLE.lock();
     let Some(parent) = folder.parent().filter(|_| folder != root) else { return Ok(()) };
     if folder.is_dir() && durable().contains(folder) {
         return Ok(());

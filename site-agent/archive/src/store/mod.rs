@@ -67,8 +67,9 @@ mod writer;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock, RwLock};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::{broadcast, oneshot};
 use wire::chain::ChainHead;
 use wire::entry::{Entry, EntryError};
@@ -506,16 +507,16 @@ impl Archive {
 }
 
 impl Inner {
-    pub(crate) fn read_ledgers(&self) -> std::sync::RwLockReadGuard<'_, BTreeMap<LedgerId, LedgerRecord>> {
-        self.ledgers.read().unwrap_or_else(std::sync::PoisonError::into_inner)
+    pub(crate) fn read_ledgers(&self) -> RwLockReadGuard<'_, BTreeMap<LedgerId, LedgerRecord>> {
+        self.ledgers.read()
     }
 
-    pub(crate) fn changes(&self) -> std::sync::MutexGuard<'_, change_tracker::ChangeTracker> {
-        self.changes.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+    pub(crate) fn changes(&self) -> MutexGuard<'_, change_tracker::ChangeTracker> {
+        self.changes.lock()
     }
 
-    pub(crate) fn write_ledgers(&self) -> std::sync::RwLockWriteGuard<'_, BTreeMap<LedgerId, LedgerRecord>> {
-        self.ledgers.write().unwrap_or_else(std::sync::PoisonError::into_inner)
+    pub(crate) fn write_ledgers(&self) -> RwLockWriteGuard<'_, BTreeMap<LedgerId, LedgerRecord>> {
+        self.ledgers.write()
     }
 
     /// Rejects all further changes.

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use parking_lot::MutexGuard;
 use wire::session::settled::{LedgerSetDigest, SettledLedgers, is_settled};
 use wire::{LedgerId, SiteId, StreamId};
 
@@ -102,7 +103,7 @@ impl Archive {
 }
 
 impl Inner {
-    pub(super) fn sites(&self) -> std::sync::MutexGuard<'_, SettledBySender> {
-        self.sites.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+    pub(super) fn sites(&self) -> MutexGuard<'_, SettledBySender> {
+        self.sites.lock()
     }
 }

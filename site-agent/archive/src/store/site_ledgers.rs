@@ -1,8 +1,8 @@
 //! Finds the ledgers of one site without going through those of all others.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{MutexGuard, PoisonError};
 
+use parking_lot::MutexGuard;
 use wire::{LedgerId, SiteId};
 
 use super::records::LedgerRecord;
@@ -42,6 +42,6 @@ impl Archive {
 
 impl Inner {
     pub(super) fn ledgers_by_site(&self) -> MutexGuard<'_, LedgersBySite> {
-        self.ledgers_by_site.lock().unwrap_or_else(PoisonError::into_inner)
+        self.ledgers_by_site.lock()
     }
 }

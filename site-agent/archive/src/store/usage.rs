@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use parking_lot::MutexGuard;
 use wire::{SiteId, UnixMicros};
 
 use super::records::LedgerRecord;
@@ -94,8 +95,8 @@ impl Archive {
 }
 
 impl Inner {
-    pub(super) fn usages(&self) -> std::sync::MutexGuard<'_, Usages> {
-        self.usages.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+    pub(super) fn usages(&self) -> MutexGuard<'_, Usages> {
+        self.usages.lock()
     }
 }
 

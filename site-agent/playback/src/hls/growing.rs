@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use wire::UnixMicros;
 
 use super::playlist::Playlist;
@@ -57,10 +58,10 @@ impl GrowingPlaylists {
         let folder = archive.dir().join(FOLDER);
         let path = folder.join(format!("{site}_{}_{}_{}_{}", stream.camera(), stream.stream(), from.0, to.0));
         let playlists = self.0.get_or_init(|| Mutex::new(of_previous_run(&folder, now)));
-        let Some(slot) = find_or_add(&mut lock(playlists), &path, (from, to), &player.caller, now)? else {
+        let Some(slot) = find_or_add(&mut playlists.lock(), &path, (from, to), &player.caller, now)? else {
             return Ok(None);
         };
-        let mut slot = lock(&slot);
+        let mut slot = slot.lock();
         *slot = slot.take().or_else(|| playlist_file::load(&path));
         let is_new = slot.is_none();
         let playlist = match &mut *slot {
@@ -133,10 +134,6 @@ fn find_or_add(
     let caller = playlists.remove(path).map_or_else(|| caller.to_owned(), |known| known.caller);
     playlists.insert(path.to_owned(), RememberedPlaylist { used: now, minutes, caller, slot: slot.clone() });
     Ok(Some(slot))
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
 //! Still pictures that were made lately.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use wire::{SiteId, StreamId, UnixMicros};
 
 /// Pictures that are kept, and their size.
@@ -28,7 +28,7 @@ struct Cache {
 
 impl PictureCache {
     pub fn cached(&self, key: &PictureKey) -> Option<Bytes> {
-        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = self.cache.lock();
         cache.used += 1;
         let used = cache.used;
         let (last, picture) = cache.pictures.get_mut(key)?;
@@ -37,7 +37,7 @@ impl PictureCache {
     }
 
     pub fn keep(&self, key: PictureKey, picture: Bytes) {
-        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = self.cache.lock();
         cache.used += 1;
         cache.bytes += picture.len();
         let used = cache.used;

@@ -18,9 +18,10 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use tokio::sync::OwnedMutexGuard;
@@ -224,7 +225,7 @@ impl PartialEq for LoginLimiter {
 
 impl LoginHistory {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// `log_in` is a user, or a user and a password.
@@ -357,13 +358,13 @@ impl LoginAttempt {
                     .await;
             }
         }
-        *lock(&self.guard) = Some(guard);
+        *self.guard.lock() = Some(guard);
         Ok(())
     }
 
     /// Records the status code of a response, if the request carried the password.
     pub(crate) async fn handle_response(&self, status: u16) {
-        let Some(guard) = lock(&self.guard).take() else { return };
+        let Some(guard) = self.guard.lock().take() else { return };
         match status {
             401 | 403 => {
                 let now = clock::wall();
@@ -380,10 +381,6 @@ impl LoginAttempt {
         }
         drop(guard);
     }
-}
-
-fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
-    value.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
 //! Collects what the sessions of one stream show: its format and rate, lost frames, and the latest dialogues.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use api::status::{LossCause, StreamFindings, StreamVideo};
+use parking_lot::Mutex;
 use wire::camera_tls::Fingerprint;
 use wire::{UnixMicros, clock};
 
@@ -36,7 +36,7 @@ struct Observed {
 
 impl StreamObserver {
     pub fn findings(&self) -> StreamFindings {
-        let observed = self.lock();
+        let observed = self.0.lock();
         StreamFindings {
             video: observed.video.clone(),
             frame_loss: observed.losses.at(clock::now()),
@@ -46,11 +46,11 @@ impl StreamObserver {
 
     /// Up to two sessions, the latest last: when each began, and what was said.
     pub fn dialogues(&self) -> Vec<(UnixMicros, String)> {
-        self.lock().transcripts.iter().flatten().map(Transcript::read).collect()
+        self.0.lock().transcripts.iter().flatten().map(Transcript::read).collect()
     }
 
     pub(super) fn begin_session(&self, stream: &Stream) -> Transcript {
-        let (mut observed, transcript) = (self.lock(), Transcript::new(stream));
+        let (mut observed, transcript) = (self.0.lock(), Transcript::new(stream));
         let latest = observed.transcripts[1].replace(transcript.clone());
         let [earlier_has_played, has_played] = observed.has_played;
         if has_played || !earlier_has_played {
@@ -67,7 +67,7 @@ impl StreamObserver {
         is_accident: bool,
         unconfirmed_certificate: Option<Fingerprint>,
     ) {
-        let mut observed = self.lock();
+        let mut observed = self.0.lock();
         observed.transcripts[1].iter().for_each(|transcript| transcript.end(why));
         observed.unconfirmed_certificate = unconfirmed_certificate;
         observed.is_interrupted = is_accident;
@@ -75,7 +75,7 @@ impl StreamObserver {
 
     /// Keeps the last measurement while the format stays the same.
     pub(super) fn set_video(&self, video: StreamVideo) {
-        let mut observed = self.lock();
+        let mut observed = self.0.lock();
         let format = |video: &StreamVideo| (video.codec.clone(), video.width, video.height);
         let before = observed.video.take().filter(|before| format(before) == format(&video));
         let (fps, rate_bps) = before.map_or((None, None), |before| (before.fps, before.rate_bps));
@@ -84,13 +84,13 @@ impl StreamObserver {
     }
 
     pub(super) fn set_measurement(&self, measured: Measurement) {
-        if let Some(video) = &mut self.lock().video {
+        if let Some(video) = &mut self.0.lock().video {
             (video.fps, video.rate_bps) = (Some(measured.fps), Some(measured.rate_bps));
         }
     }
 
     pub(super) fn add_frame(&self, now: Instant, is_key: bool) {
-        let mut observed = self.lock();
+        let mut observed = self.0.lock();
         if observed.is_interrupted && !is_key {
             return; // it can't be decoded
         }
@@ -105,13 +105,9 @@ impl StreamObserver {
 
     /// `pause` is between the frames before and after. Each lost frame had at least one of the `packets`.
     pub(super) fn add_loss(&self, cause: LossCause, pause: Duration, packets: u32) {
-        let mut observed = self.lock();
+        let mut observed = self.0.lock();
         let frames = observed.frames_within(pause).min(packets.max(1).into());
         observed.losses.add_loss(clock::now(), cause, frames);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Observed> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,10 +1,11 @@
 //! The dialogue of one session and the headers of its first packets, for a bug report: no secrets, no pictures.
 
 use std::fmt::{Display, Write};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 
 use input::url::without_secrets;
+use parking_lot::Mutex;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use wire::UnixMicros;
 
@@ -55,34 +56,30 @@ impl Transcript {
 
     /// When it began, and its lines.
     pub(crate) fn read(&self) -> (UnixMicros, String) {
-        let notes = self.notes();
+        let notes = self.0.lock();
         (notes.began.1, notes.text.clone())
     }
 
     pub(super) fn sent(&self, text: &str) {
-        self.notes().add('>', text, BYTES_MAX);
+        self.0.lock().add('>', text, BYTES_MAX);
     }
 
     pub(super) fn received(&self, head: &str, body: &str) {
-        self.notes().add('<', &format!("{head}\n{body}"), BYTES_MAX);
+        self.0.lock().add('<', &format!("{head}\n{body}"), BYTES_MAX);
     }
 
     pub(crate) fn note(&self, text: impl Display) {
-        self.notes().add('*', &text.to_string(), BYTES_MAX);
+        self.0.lock().add('*', &text.to_string(), BYTES_MAX);
     }
 
     pub(crate) fn end(&self, why: &str) {
-        self.notes().add('*', why, 2 * BYTES_MAX);
+        self.0.lock().add('*', why, 2 * BYTES_MAX);
     }
 
     pub(super) fn packet(&self, track: &str, bytes: &[u8]) {
         let hex = |word: &[u8]| word.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
         let head: Vec<_> = bytes[..bytes.len().min(PACKET_HEAD_BYTES)].chunks(4).map(hex).collect();
-        self.notes().add('<', &format!("{track}, {} bytes: {}", bytes.len(), head.join(" ")), BYTES_MAX);
-    }
-
-    fn notes(&self) -> MutexGuard<'_, Notes> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().add('<', &format!("{track}, {} bytes: {}", bytes.len(), head.join(" ")), BYTES_MAX);
     }
 }
 

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use tokio::sync::watch;
@@ -162,7 +163,7 @@ impl CameraMemory {
     /// Pins the certificate that the camera has shown in place of the pinned one. Blocks until that is on disk.
     pub fn confirm(&self, stream: &StreamId, url: &Url, confirmed: Fingerprint) -> Result<(), ConfirmError> {
         let key = device_key(stream, url);
-        let file = self.0.file.lock().unwrap_or_else(PoisonError::into_inner);
+        let file = self.0.file.lock();
         let mut learnt = self.0.learnt.borrow().clone();
         match learnt.certificates.get(&key).ok_or(ConfirmError::NothingNew)? {
             Pin { fingerprint, .. } if *fingerprint == confirmed => return Ok(()),
@@ -218,7 +219,7 @@ impl CameraMemory {
         }
         let shared = self.0.clone();
         let save = move || {
-            let file = shared.file.lock().unwrap_or_else(PoisonError::into_inner);
+            let file = shared.file.lock();
             let learnt = shared.learnt.borrow().clone();
             if let Some(Err(error)) = file.as_ref().map(|file| file.save(&learnt)) {
                 tracing::warn!(%error, "can't save the cameras' certificates and rates");

@@ -231,7 +231,7 @@ impl VirtualServer {
             live: self.context.live.clone(),
             status: self.statuses.add(&stream.id),
         };
-        let observer = status::lock(&recorder_context.status).observer.clone();
+        let observer = recorder_context.status.lock().observer.clone();
         let recorder = Recorder::new(recorder_context, segmenter, state);
         let recording = Recording::start(
             CameraSessionOptions { observer, ..CameraSessionOptions::of(camera, stream) },

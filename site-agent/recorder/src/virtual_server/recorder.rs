@@ -7,13 +7,14 @@
 mod clock;
 mod preview;
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use archive::live::{LivePart, LiveSegments};
 use archive::timeline::runs;
 use archive::{Archive, ArchiveChange, ArchiveError, OpenSegment, WrittenPart};
 use media::{ArrivalTime, SegmentPart, Segmenter, SegmenterConfig, SegmenterOutput};
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use wire::entry::{ENTRY_BYTES_MAX, part_lengths};
 use wire::proto::entry::Kind;
@@ -23,7 +24,7 @@ use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros, proto};
 use self::preview::Previewer;
 use super::inbox::{Inbox, Input};
 use super::state_log::{Line, State, StateLog, WINDOW};
-use super::status::{StreamStatus, lock};
+use super::status::StreamStatus;
 use crate::camera::{CameraEvent, arrival_now};
 
 /// A long gap is entered in pieces, so that the ledger stays up to date.
@@ -223,7 +224,7 @@ impl Recorder {
                 };
                 let seamless = !new_session;
                 self.handle_outputs(outputs, seamless);
-                let mut status = lock(&self.context.status);
+                let mut status = self.context.status.lock();
                 status.connects += u64::from(new_session);
                 status.codecs.clone_from(&codecs);
                 status.source = source;
@@ -259,7 +260,7 @@ impl Recorder {
             }
             CameraEvent::FramesLost { .. } => {
                 self.segmenter.frames_lost();
-                lock(&self.context.status).holes += 1;
+                self.context.status.lock().holes += 1;
             }
             CameraEvent::Down { cause, problem, detail } => {
                 self.finish_segment();
@@ -292,7 +293,7 @@ impl Recorder {
     }
 
     fn count_retimed_frame(&self) {
-        let mut status = lock(&self.context.status);
+        let mut status = self.context.status.lock();
         status.retimed_frames += 1;
         if status.retimed_frames == 1 {
             let stream = &self.context.ledger.stream;
@@ -319,7 +320,7 @@ impl Recorder {
         }
         let written = self.write(&part);
         let durable = written.is_some();
-        let mut status = lock(&self.context.status);
+        let mut status = self.context.status.lock();
         let state = match self.disk_error.0 {
             _ if durable => RecordingState::Recording,
             GapCause::DiskFull => RecordingState::DiskFull,
@@ -435,7 +436,7 @@ impl Recorder {
         if entered.is_some() {
             // Not `max`: if the clock was set back, everything recorded since would be considered a gap.
             self.covered = end;
-            lock(&self.context.status).segments += 1;
+            self.context.status.lock().segments += 1;
         } else {
             self.cause = self.disk_error.clone();
         }
@@ -503,7 +504,7 @@ impl Recorder {
     }
 
     fn set_state(&self, state: RecordingState, detail: &str) {
-        let mut status = lock(&self.context.status);
+        let mut status = self.context.status.lock();
         status.set_state(state, wire::clock::wall());
         detail.clone_into(&mut status.detail);
     }
@@ -534,7 +535,7 @@ impl Recorder {
                     tracing::error!(stream = %self.context.ledger.stream, error = why, "can't write the recording to disk");
                     self.logged_error = Some(why.clone());
                 }
-                let mut status = lock(&self.context.status);
+                let mut status = self.context.status.lock();
                 status.write_errors += 1;
                 status.detail.clone_from(&why);
                 drop(status);

@@ -1,9 +1,10 @@
 //! The status of each stream, for heartbeats, status pages and metrics.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use api::status::RecordedStream;
+use parking_lot::Mutex;
 use service::metrics::Encoder;
 use wire::proto::RecordingState;
 use wire::{SegmentNumber, StreamId, UnixMicros};
@@ -109,19 +110,19 @@ impl StreamStatuses {
         let begun = || {
             Arc::new(Mutex::new(StreamStatus { since_us: wire::clock::wall(), ..StreamStatus::default() }))
         };
-        lock(&self.0).entry(stream.clone()).or_insert_with(begun).clone()
+        self.0.lock().entry(stream.clone()).or_insert_with(begun).clone()
     }
 
     pub(super) fn remove(&self, stream: &StreamId) {
-        lock(&self.0).remove(stream);
+        self.0.lock().remove(stream);
     }
 
     pub fn get(&self, stream: &StreamId) -> Option<StreamStatus> {
-        lock(&self.0).get(stream).map(|status| lock(status).clone())
+        self.0.lock().get(stream).map(|status| status.lock().clone())
     }
 
     pub fn snapshot(&self) -> BTreeMap<StreamId, StreamStatus> {
-        lock(&self.0).iter().map(|(stream, status)| (stream.clone(), lock(status).clone())).collect()
+        self.0.lock().iter().map(|(stream, status)| (stream.clone(), status.lock().clone())).collect()
     }
 
     pub fn encode_metrics(&self, metrics: &mut Encoder) {
@@ -159,10 +160,6 @@ impl StreamStatuses {
             .counter("holdfast_write_errors", "Failed writes since the start.")
             .values(each(|status| status.write_errors));
     }
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 pub fn state_name(state: RecordingState) -> &'static str {

@@ -2,9 +2,9 @@
 //! summarized to what a plan needs.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
 use archive::{Archive, LedgerRecord, Result};
+use parking_lot::Mutex;
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
 
 use super::{PlannerSide, wanted};
@@ -86,7 +86,7 @@ impl BacklogCache {
         (side, site): (PlannerSide, &SiteId),
         to: impl FnOnce(&BTreeMap<LedgerId, PendingLedger>) -> T,
     ) -> Result<T> {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         let known = last.take().filter(|(of, _)| of == site);
         let (_, backlog) = last.insert(known.unwrap_or_else(|| (site.clone(), Backlog::default())));
         Ok(to(backlog.refresh(archive, side, site)?))
@@ -196,7 +196,7 @@ mod tests {
                 assert_eq!(unsent.blocks.len(), 4);
             });
         };
-        backlog.0.lock().unwrap().as_mut().map(coarsen).unwrap();
+        backlog.0.lock().as_mut().map(coarsen).unwrap();
         assert_eq!(refresh(&backlog, &archive), (16, 0));
         let acked = ArchiveChange::Acked { ledger: ledger(1), seqs: (0..5).into(), all: false };
         archive.submit_blocking(acked).unwrap();

@@ -1,7 +1,8 @@
 //! Counters shared by all sites.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use crate::series::quantile;
 
@@ -29,29 +30,29 @@ pub(super) struct CountsSnapshot {
 impl Counts {
     /// A site's session has begun.
     pub(super) fn joined(&self) {
-        self.lock().sites += 1;
+        self.0.lock().sites += 1;
     }
 
     /// A site's session has ended.
     pub(super) fn lost(&self) {
-        self.lock().lost += 1;
+        self.0.lock().lost += 1;
     }
 
     /// Records the ack latency of a heartbeat.
     pub(super) fn acked(&self, after: Duration) {
-        let mut inner = self.lock();
+        let mut inner = self.0.lock();
         inner.acked += 1;
         inner.ack_ms.push(after.as_secs_f64() * 1000.0);
     }
 
     /// Sites that have a session.
     pub(super) fn sites(&self) -> usize {
-        self.lock().sites
+        self.0.lock().sites
     }
 
     /// Returns the counts and resets them.
     pub(super) fn take(&self) -> CountsSnapshot {
-        let mut inner = self.lock();
+        let mut inner = self.0.lock();
         let mut times = std::mem::take(&mut inner.ack_ms);
         CountsSnapshot {
             lost: std::mem::take(&mut inner.lost),
@@ -59,9 +60,5 @@ impl Counts {
             ack_ms_p50: quantile(&mut times, 0.5),
             ack_ms_p99: quantile(&mut times, 0.99),
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

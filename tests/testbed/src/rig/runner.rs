@@ -1,10 +1,10 @@
 //! A program that is started and ended again and again, always in the same namespace and with the same log.
 
 use std::path::PathBuf;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use parking_lot::Mutex;
 use wire::UnixMicros;
 
 use super::process::Process;
@@ -32,22 +32,22 @@ impl Runner {
         ensure!(!self.is_running(), "{} is running; its log is {}", self.program, self.log.display());
         let mut process = Process::start(self.program, command, self.namespace.as_deref(), &self.log)?;
         await_ready(&mut process)?;
-        *self.process() = Some(process);
+        *self.process.lock() = Some(process);
         Ok(())
     }
 
     /// An exit of its own is noticed only by [`Self::await_end`].
     pub fn is_running(&self) -> bool {
-        self.process().is_some()
+        self.process.lock().is_some()
     }
 
     pub fn process_id(&self) -> anyhow::Result<u32> {
-        Ok(self.process().as_ref().with_context(|| self.is_not_running())?.id())
+        Ok(self.process.lock().as_ref().with_context(|| self.is_not_running())?.id())
     }
 
     /// Sends a signal by name.
     pub fn signal(&self, name: &str) -> anyhow::Result<()> {
-        self.process().as_ref().with_context(|| self.is_not_running())?.signal(name)
+        self.process.lock().as_ref().with_context(|| self.is_not_running())?.signal(name)
     }
 
     pub fn freeze(&self) -> anyhow::Result<()> {
@@ -74,23 +74,19 @@ impl Runner {
 
     /// Waits until it ends by itself; false if it doesn't in time.
     pub fn await_end(&self, limit: Duration) -> bool {
-        let mut process = self.process();
+        let mut process = self.process.lock();
         let ended = process.as_mut().is_none_or(|process| process.await_end(limit));
         process.take_if(|_| ended);
         ended
     }
 
     fn end(&self, how: fn(Process) -> anyhow::Result<()>) -> anyhow::Result<UnixMicros> {
-        let process = self.process().take().with_context(|| self.is_not_running())?;
+        let process = self.process.lock().take().with_context(|| self.is_not_running())?;
         let at = wire::clock::wall();
         how(process).map(|()| at)
     }
 
     fn is_not_running(&self) -> String {
         format!("{} is not running; its log is {}", self.program, self.log.display())
-    }
-
-    fn process(&self) -> MutexGuard<'_, Option<Process>> {
-        self.process.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

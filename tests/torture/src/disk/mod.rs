@@ -15,11 +15,12 @@ mod reference;
 mod tests;
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use fuser::{BackgroundSession, Config, Errno, MountOption, ReplyEmpty, SessionACL};
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use rand::Rng;
 
 pub use lost::Lost;
@@ -106,7 +107,7 @@ struct Shared {
 
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 
@@ -157,7 +158,7 @@ impl Disk {
                 return false;
             }
             let wait = left.min(POLL_INTERVAL);
-            state = self.shared.changed.wait_timeout(state, wait).unwrap_or_else(PoisonError::into_inner).0;
+            self.shared.changed.wait_for(&mut state, wait);
         }
         true
     }
@@ -229,7 +230,7 @@ impl Disk {
         while state.model.open_files() > 0 {
             let left = left(deadline);
             ensure!(!left.is_zero(), "{} files of the disk are still open", state.model.open_files());
-            state = self.shared.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
+            self.shared.changed.wait_for(&mut state, left);
         }
         Ok(state)
     }

@@ -4,9 +4,10 @@ use std::convert::Infallible;
 use std::io::{self, IoSliceMut};
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use parking_lot::{Mutex, MutexGuard};
 use quinn::udp::{RecvMeta, Transmit};
 use quinn::{AsyncUdpSocket, UdpPoller};
 use tokio::task::JoinSet;
@@ -97,7 +98,7 @@ impl Routing {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 
@@ -118,7 +119,7 @@ impl FallbackSocket {
         task: impl Future<Output = Infallible> + Send + 'static,
         quic: &QuicHandle,
     ) {
-        self.tasks.lock().unwrap_or_else(PoisonError::into_inner).spawn_on(task, quic.threads());
+        self.tasks.lock().spawn_on(task, quic.threads());
     }
 }
 

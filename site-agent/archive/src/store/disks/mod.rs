@@ -24,9 +24,10 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Condvar, Mutex, MutexGuard, RwLock, RwLockReadGuard};
 use wire::{LedgerId, SegmentNumber};
 
 use super::disk_space::{DiskSpace, SpaceReservation};
@@ -179,7 +180,7 @@ impl Disk {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 
@@ -315,18 +316,18 @@ impl Disks {
     /// Waits for `patience` or until a check is requested. Returns `false` when the thread has to stop.
     fn wait(&self, patience: Duration) -> bool {
         let idle = |wake: &mut Wake| !wake.look && !wake.ending;
-        let waited = self.look.1.wait_timeout_while(self.wake(), patience, idle);
-        let mut wake = waited.unwrap_or_else(PoisonError::into_inner).0;
+        let mut wake = self.wake();
+        self.look.1.wait_while_for(&mut wake, idle, patience);
         wake.look = false;
         !wake.ending
     }
 
     fn wake(&self) -> MutexGuard<'_, Wake> {
-        self.look.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.look.0.lock()
     }
 
-    fn read(&self) -> std::sync::RwLockReadGuard<'_, BTreeMap<DiskNumber, Arc<Disk>>> {
-        self.known.read().unwrap_or_else(PoisonError::into_inner)
+    fn read(&self) -> RwLockReadGuard<'_, BTreeMap<DiskNumber, Arc<Disk>>> {
+        self.known.read()
     }
 
     /// Adds a disk whose contents can be restored, but which isn't used for new files yet.
@@ -337,7 +338,7 @@ impl Disks {
 
     fn put(&self, disk: Disk) -> Arc<Disk> {
         let disk = Arc::new(disk);
-        let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.write();
         known.insert(disk.number, disk.clone());
         disk
     }

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{MutexGuard, PoisonError};
 
+use parking_lot::MutexGuard;
 use prost::Message;
 
 use super::identity::{self, FolderIdentity, Identity, new_id};
@@ -278,7 +278,7 @@ impl Disks {
     }
 
     pub(super) fn errors_by_dir(&self) -> MutexGuard<'_, BTreeMap<PathBuf, String>> {
-        self.trouble.lock().unwrap_or_else(PoisonError::into_inner)
+        self.trouble.lock()
     }
 
     /// Stores that a disk was written off.
@@ -291,7 +291,7 @@ impl Disks {
     }
 
     pub(super) fn registered(&self) -> MutexGuard<'_, Vec<RegisteredDisk>> {
-        self.registered.lock().unwrap_or_else(PoisonError::into_inner)
+        self.registered.lock()
     }
 
     /// Recordings can be stored on this disk from now on.

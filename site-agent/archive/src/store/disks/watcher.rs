@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use service::workers::{Thread, Worker, Workers};
@@ -93,7 +92,7 @@ impl DiskChecks {
     pub(super) fn run_once(&mut self) -> Result<()> {
         let archive = self.archive.clone();
         let disks = archive.disks();
-        let _turn = disks.turn.lock().unwrap_or_else(PoisonError::into_inner);
+        let _turn = disks.turn.lock();
         for disk in disks.all().into_iter().filter(|disk| disk.number() != FIRST) {
             if disk.is_in_use() && !disk.is_there() {
                 disk.fail("it is missing");

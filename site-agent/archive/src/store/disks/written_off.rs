@@ -5,8 +5,6 @@
 //! nevertheless, it is rejected. This is stored in the index; if the index is lost, the disk would be
 //! accepted again.
 
-use std::sync::PoisonError;
-
 use wire::proto::GapCause;
 use wire::{LedgerId, RangeSet, SegmentNumber};
 
@@ -67,7 +65,7 @@ impl Archive {
     pub fn write_off_disk(&self, which: &str, dry_run: bool) -> Result<WrittenOffDisk, WriteOffError> {
         let disks = self.disks();
         // Waits until no disk is being restored.
-        let _turn = disks.turn.lock().unwrap_or_else(PoisonError::into_inner);
+        let _turn = disks.turn.lock();
         let disk = disks.meant(which).ok_or_else(|| {
             let all = disks.all();
             let all: Vec<_> = all.iter().map(|disk| disk.dir().display().to_string()).collect();

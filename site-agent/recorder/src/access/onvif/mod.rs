@@ -29,9 +29,10 @@ pub use streams::{DeviceCamera, DeviceStreams, InspectError, inspect};
 
 use std::fmt;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use url::Url;
 use wire::clock;
@@ -105,31 +106,31 @@ impl OnvifClient {
 
     /// Manufacturer and model, once the camera was asked for them.
     pub(crate) fn model(&self) -> Option<String> {
-        self.model.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.model.lock().clone()
     }
 
     fn set_model(&self, model: String) {
-        *self.model.lock().unwrap_or_else(PoisonError::into_inner) = Some(model);
+        *self.model.lock() = Some(model);
     }
 
     fn is_backing_off(&self) -> bool {
-        let refused = *self.refused_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let refused = *self.refused_at.lock();
         refused.is_some_and(|since| clock::now().saturating_duration_since(since) < BACKOFF_AFTER_REFUSAL)
     }
 
     fn start_backoff(&self) {
-        *self.refused_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(clock::now());
+        *self.refused_at.lock() = Some(clock::now());
     }
 
     fn discovered(&self) -> Option<Discovered> {
-        self.discovered.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.discovered.lock().clone()
     }
 
     fn set_discovered(&self, discovered: Option<Discovered>) {
         if discovered.is_none() {
-            *self.model.lock().unwrap_or_else(PoisonError::into_inner) = None;
+            *self.model.lock() = None;
         }
-        *self.discovered.lock().unwrap_or_else(PoisonError::into_inner) = discovered;
+        *self.discovered.lock() = discovered;
     }
 }
 
@@ -218,7 +219,7 @@ fn spawn(service: Option<Service<'_>>, request: RequestFn, what: &'static str) {
         };
         let outcome = tokio::task::spawn_blocking(move || {
             let _turn = turn;
-            let _alone = onvif.request_lock.lock().unwrap_or_else(PoisonError::into_inner);
+            let _alone = onvif.request_lock.lock();
             let outcome = request(&onvif, endpoint, log_in.as_ref(), deadline);
             if let Err(client::OnvifError::Refused { .. } | client::OnvifError::UnsupportedLogin(_)) =
                 &outcome
