@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use access::Right;
 use api::Outcome;
 use api::footage::SiteScrub;
 use api::status::ScrubTotals;
@@ -13,7 +14,7 @@ use archive::Archive;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use parking_lot::{Mutex, MutexGuard};
-use serve::{ApiError, Audited, DryRun, ErrorKind};
+use serve::{ApiError, Audited, DryRun, ErrorKind, Reach, needs};
 use tokio::sync::{mpsc, oneshot};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -106,7 +107,11 @@ pub struct ScrubApiState {
 }
 
 pub fn routes() -> OpenApiRouter<ScrubApiState> {
-    OpenApiRouter::default().routes(routes!(get_site_scrub, start_site_scrub))
+    OpenApiRouter::default().routes(needs(Right::View, Reach::Site, routes!(get_site_scrub))).routes(needs(
+        Right::Operate,
+        Reach::Site,
+        routes!(start_site_scrub),
+    ))
 }
 
 /// What re-reading the site's own archive has found

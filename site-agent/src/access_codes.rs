@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{
-    ACCESS_CODES_MAX, AccessCode, AccessCodeRecord, Caller, FailedAttempts, Grant, Role, Scope, SecretHash,
-    Session, SessionKey, UserName,
+    ACCESS_CODES_MAX, AccessCode, AccessCodeRecord, Caller, FailedAttempts, Grant, Right, Role, Scope,
+    SecretHash, Session, SessionKey, UserName,
 };
 use api::accounts::{SignIn, SignInOptions, SignedIn};
 use axum::extract::State;
@@ -19,7 +19,9 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
-use serve::{ApiError, AuditDetails, Authenticator, Credentials, ErrorKind, RemoteClient, Token};
+use serve::{
+    ApiError, AuditDetails, Authenticator, Credentials, ErrorKind, Reach, RemoteClient, Token, needs,
+};
 use service::state_file::{self, StateFile};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -154,7 +156,7 @@ pub(crate) fn open_operations() -> OpenApiRouter<Arc<SiteAuthenticator>> {
 }
 
 pub(crate) fn operations() -> OpenApiRouter<Arc<SiteAuthenticator>> {
-    OpenApiRouter::default().routes(routes!(sign_out))
+    OpenApiRouter::default().routes(needs(Right::View, Reach::AnySite, routes!(sign_out)))
 }
 
 /// How to sign in here, and the server's time

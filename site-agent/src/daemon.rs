@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use access::Right;
 use api::footage::{CameraCounts, SiteFigures, SiteState};
 use api::status::{AgentHolds, AgentStatus, ArchiveStatus, SiteOutlook, Status};
 use archive::holds::SiteHolds;
@@ -23,8 +24,8 @@ use sender::forecast::{ForecastCache, Forecaster};
 use sender::reconcile::{BacklogCache, BacklogPlanner, LinkConditions, PlannerSide, periods};
 use sender::replication::{self, ReplicationRulesWatch};
 use serve::{
-    ApiSources, CameraInfo, CameraInfoSource, DaemonRole, DaemonRoutes, ListenerInfo, SiteStatus, StreamInfo,
-    Token,
+    ApiSources, CameraInfo, CameraInfoSource, DaemonRole, DaemonRoutes, ListenerInfo, Reach, SiteStatus,
+    StreamInfo, Token, needs,
 };
 use service::certificates::{self, Certificate};
 use service::metrics::{Encoder, Metrics};
@@ -166,7 +167,9 @@ impl AgentApiSources {
         };
         let backlog: serve::reconcile::BacklogPlanLookup =
             Arc::new(move |site: &SiteId, before| view.report(site, before));
-        let holds = OpenApiRouter::default().routes(routes!(get_hub_holds)).with_state(held);
+        let holds = OpenApiRouter::default()
+            .routes(needs(Right::View, Reach::AnySite, routes!(get_hub_holds)))
+            .with_state(held);
         let extras = DaemonRoutes {
             operations: serve::reconcile::routes()
                 .with_state(backlog)

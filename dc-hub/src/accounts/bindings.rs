@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use access::{AccountCommand, Caller, UserName};
+use access::{AccountCommand, Caller, Right, UserName};
 use api::Outcome;
 use api::accounts::{Changed, FormerIssuer, LinkRequest, MovedIssuer, NewIdentity, StartedLink, UserView};
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind, RemoteClient};
+use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind, Reach, RemoteClient, needs};
 use url::Url;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -23,9 +23,13 @@ const ISSUER_BYTES_MAX: usize = 2048;
 
 pub(super) fn routes() -> OpenApiRouter<Arc<AccountService>> {
     OpenApiRouter::default()
-        .routes(routes!(bind_user, unbind_user))
-        .routes(routes!(move_issuer))
-        .routes(routes!(get_own_identity, link_own_account, unlink_own_account))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(bind_user, unbind_user)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(move_issuer)))
+        .routes(needs(
+            Right::View,
+            Reach::AnySite,
+            routes!(get_own_identity, link_own_account, unlink_own_account),
+        ))
 }
 
 /// Let one user of the OpenID provider enter an account, instead of any other

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{AccountCommand, ApiToken, Caller, Grant, Secret, UserName};
+use access::{AccountCommand, ApiToken, Caller, Grant, Right, Secret, UserName};
 use api::Outcome;
 use api::accounts::{
     Changed, CreatedToken, Labels, Link, NewLabels, NewPassword, NewToken, NewUser, RemovedToken, TokenList,
@@ -12,7 +12,7 @@ use api::accounts::{
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use control_log::ProposeError;
-use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind};
+use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind, Reach, needs};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::{SiteId, UnixMicros};
@@ -28,14 +28,15 @@ pub(super) type Done<T> = Result<(Extension<AuditDetails>, Json<T>), ApiError>;
 
 pub fn routes() -> OpenApiRouter<Arc<AccountService>> {
     OpenApiRouter::default()
-        .routes(routes!(create_admin_link))
-        .routes(routes!(list_users, create_user))
-        .routes(routes!(remove_user))
-        .routes(routes!(set_grants))
-        .routes(routes!(set_password))
-        .routes(routes!(list_tokens, create_token))
-        .routes(routes!(remove_token))
-        .routes(routes!(get_labels, set_labels))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(create_admin_link)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(list_users, create_user)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(remove_user)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(set_grants)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(set_password)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(list_tokens, create_token)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(remove_token)))
+        .routes(needs(Right::View, Reach::Site, routes!(get_labels)))
+        .routes(needs(Right::Administer, Reach::Site, routes!(set_labels)))
 }
 
 pub(super) fn user_view((user, account): (&UserName, &access::User)) -> UserView {

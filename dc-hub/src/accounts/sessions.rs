@@ -3,14 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{AccessCode, AccountCommand, Caller, Session, UserName};
+use access::{AccessCode, AccountCommand, Caller, Right, Session, UserName};
 use api::Outcome;
 use api::accounts::{Changed, NewAccessCode, OwnPassword, SignIn, SignInOptions, SignedIn, UseAdminLink};
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind, RemoteClient, bearer_token, session_cookie};
+use serve::{
+    ApiError, AuditDetails, Audited, DryRun, ErrorKind, Reach, RemoteClient, bearer_token, needs,
+    session_cookie,
+};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::SiteId;
@@ -30,9 +33,9 @@ pub fn public_routes() -> OpenApiRouter<Arc<AccountService>> {
 
 pub fn routes() -> OpenApiRouter<Arc<AccountService>> {
     OpenApiRouter::default()
-        .routes(routes!(sign_out))
-        .routes(routes!(change_own_password))
-        .routes(routes!(create_access_code, remove_access_code))
+        .routes(needs(Right::View, Reach::AnySite, routes!(sign_out)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(change_own_password)))
+        .routes(needs(Right::View, Reach::Site, routes!(create_access_code, remove_access_code)))
 }
 
 /// Sign in. The session is in a cookie

@@ -12,7 +12,7 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use serde_json::{Value, json};
 use serve::compat::edit_json;
-use serve::{ApiError, ErrorKind};
+use serve::{ApiError, ErrorKind, Reach, needs, unlisted_get};
 use utoipa_axum::router::OpenApiRouter;
 use wire::SiteId;
 
@@ -149,7 +149,11 @@ fn add_keys_of_why(why: &mut Value, active_min: Duration) {
 
 /// Not in the API's description.
 pub(crate) fn routes() -> OpenApiRouter<DrillService> {
-    OpenApiRouter::default().route("/drills/{id}/{picture}", get(get_drill_picture))
+    OpenApiRouter::default().routes(needs(
+        Right::View,
+        Reach::AnySite,
+        unlisted_get("/drills/{id}/{picture}", get(get_drill_picture)),
+    ))
 }
 
 async fn get_drill_picture(

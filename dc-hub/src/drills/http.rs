@@ -12,7 +12,7 @@ use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use decide::SiteId;
 use serde::Deserialize;
-use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind};
+use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind, Reach, needs};
 use service::metrics::Encoder;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
@@ -26,9 +26,10 @@ const LISTED_MAX: usize = 100;
 
 pub fn routes() -> OpenApiRouter<DrillService> {
     OpenApiRouter::default()
-        .routes(routes!(list_drills, start_drill))
-        .routes(routes!(get_drill))
-        .routes(routes!(stop_drill))
+        .routes(needs(Right::View, Reach::AnySite, routes!(list_drills)))
+        .routes(needs(Right::Operate, Reach::AnySite, routes!(start_drill)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(get_drill)))
+        .routes(needs(Right::Operate, Reach::AnySite, routes!(stop_drill)))
 }
 
 /// Simulate a failure, to see whether the standby would take over

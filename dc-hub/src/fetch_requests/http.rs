@@ -10,7 +10,7 @@ use api::status::human;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use serde_json::{Value, json};
-use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind};
+use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind, Reach, needs};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::{SiteId, StreamId};
@@ -27,9 +27,10 @@ pub struct FetchApiState {
 
 pub fn routes() -> OpenApiRouter<FetchApiState> {
     OpenApiRouter::default()
-        .routes(routes!(fetch_footage))
-        .routes(routes!(list_fetches))
-        .routes(routes!(get_fetch, cancel_fetch))
+        .routes(needs(Right::Operate, Reach::Site, routes!(fetch_footage)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(list_fetches)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(get_fetch)))
+        .routes(needs(Right::Operate, Reach::AnySite, routes!(cancel_fetch)))
 }
 
 /// Have a site send footage that stays there otherwise

@@ -15,7 +15,7 @@ use axum::{Extension, Json};
 use control_log::ProposeError;
 use decide::control::{CommandRefusal, ControlCommand, ControlState, HoldId, HoldSpec};
 use decide::{CameraId, SiteId};
-use serve::{ApiError, AuditDetails, ErrorKind, PageQuery};
+use serve::{ApiError, AuditDetails, ErrorKind, PageQuery, Reach, needs};
 use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -52,9 +52,10 @@ type App = State<Arc<HoldApiState>>;
 
 pub fn routes() -> OpenApiRouter<Arc<HoldApiState>> {
     OpenApiRouter::default()
-        .routes(routes!(list_holds))
-        .routes(routes!(list_site_holds, place_hold))
-        .routes(routes!(release_hold))
+        .routes(needs(Right::View, Reach::AnySite, routes!(list_holds)))
+        .routes(needs(Right::View, Reach::Site, routes!(list_site_holds)))
+        .routes(needs(Right::Operate, Reach::Site, routes!(place_hold)))
+        .routes(needs(Right::Operate, Reach::Site, routes!(release_hold)))
 }
 
 /// The holds of all sites that you may see

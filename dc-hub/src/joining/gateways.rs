@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use access::Caller;
+use access::{Caller, Right};
 use anyhow::anyhow;
 use api::Outcome;
 use api::joining::{CreatedJoinToken, GatewayTokenRequest, RemainingGateways};
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use decide::control::join::{Invitation, JoinCommand, QualifiedGatewayName};
-use serve::{ApiError, Audited, DryRun, ErrorKind};
+use serve::{ApiError, Audited, DryRun, ErrorKind, Reach, needs};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::transport::GatewayId;
@@ -19,7 +19,9 @@ use super::networks::site_id;
 use super::tokens::{Done, Origin, TokenDraft};
 
 pub(super) fn routes() -> OpenApiRouter<Arc<JoinService>> {
-    OpenApiRouter::default().routes(routes!(create_gateway_token)).routes(routes!(revoke_gateway))
+    OpenApiRouter::default()
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(create_gateway_token)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(revoke_gateway)))
 }
 
 /// Create the command with which a machine becomes a site's camera gateway

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use access::Right;
 use api::Outcome;
 use api::joining::CameraNetworks;
 use axum::Json;
@@ -9,7 +10,7 @@ use axum::extract::{Path, Query, State};
 use control_log::ControlLog;
 use decide::control::join::{JoinCommand, JoinRegistry};
 use recorder::camera::AddressRange;
-use serve::{ApiError, Audited, DryRun};
+use serve::{ApiError, Audited, DryRun, Reach, needs};
 use service::compat::Release;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -23,7 +24,11 @@ use crate::standby::{CameraAddressPolicy, StandbyConfigStore};
 const NETWORKS_MAX: usize = 32;
 
 pub(super) fn routes() -> OpenApiRouter<Arc<JoinService>> {
-    OpenApiRouter::default().routes(routes!(get_camera_networks, set_camera_networks))
+    OpenApiRouter::default().routes(needs(
+        Right::Administer,
+        Reach::AllSites,
+        routes!(get_camera_networks, set_camera_networks),
+    ))
 }
 
 /// Where standbys may connect to a site's cameras, besides the ranges in the nodes' configurations

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::Caller;
+use access::{Caller, Right};
 use anyhow::anyhow;
 use api::Outcome;
 use api::control::{SiteRequest, SiteRequestBody};
@@ -23,7 +23,7 @@ use enroll::address::NodeAddress;
 use enroll::authority::check_https_name;
 use enroll::client::HubUrl;
 use enroll::token::Token;
-use serve::{ApiError, AuditDetails, Audited, DryRun, RemoteClient};
+use serve::{ApiError, AuditDetails, Audited, DryRun, Reach, RemoteClient, needs};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::id::check_slug;
@@ -41,9 +41,9 @@ pub(super) type Done<T> = Result<(Extension<AuditDetails>, Json<T>), ApiError>;
 
 pub(super) fn routes() -> OpenApiRouter<Arc<JoinService>> {
     OpenApiRouter::default()
-        .routes(routes!(list_join_tokens, create_site_token))
-        .routes(routes!(cancel_join_token))
-        .routes(routes!(create_node_token))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(list_join_tokens, create_site_token)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(cancel_join_token)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(create_node_token)))
 }
 
 /// Recent join tokens, without their secrets

@@ -11,7 +11,7 @@ use api::status::ExposedCameraPasswords;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use control_log::MembershipChangeError;
-use serve::{ApiError, AuditDetails, ErrorKind};
+use serve::{ApiError, AuditDetails, ErrorKind, Reach, needs};
 use service::metrics::Encoder;
 use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
@@ -28,13 +28,13 @@ type Done<T> = Result<(Extension<AuditDetails>, Json<T>), ApiError>;
 
 pub fn routes() -> OpenApiRouter<Quorum> {
     OpenApiRouter::default()
-        .routes(routes!(get_control_log))
-        .routes(routes!(back_up_control_log))
-        .routes(routes!(change_nodes))
-        .routes(routes!(resume_deletion))
-        .routes(routes!(plan_node_failures))
-        .routes(routes!(explain_site))
-        .routes(routes!(change_site))
+        .routes(needs(Right::View, Reach::AllSites, routes!(get_control_log)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(back_up_control_log)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(change_nodes)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(resume_deletion)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(plan_node_failures)))
+        .routes(needs(Right::View, Reach::Site, routes!(explain_site)))
+        .routes(needs(Right::Operate, Reach::Site, routes!(change_site)))
 }
 
 /// What the hub nodes have agreed on

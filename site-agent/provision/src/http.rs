@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use access::Caller;
+use access::{Caller, Right};
 use api::cameras::{
     CameraDefinition, CameraDiagnosis, CameraPatch, CameraRevision, CameraRevisionState, CameraRevisions,
     CameraRollback, CameraSearch, CameraTrial, ConfiguredCameras, ConfirmedCertificate, FoundDevices,
@@ -14,7 +14,7 @@ use axum::{Extension, Json};
 use catalog::{CameraEdit, CatalogChange, ChangeId, Rejection, Revision};
 use recorder::camera::Device;
 use serde::Deserialize;
-use serve::{ApiError, AuditDetails, ErrorKind, Flag};
+use serve::{ApiError, AuditDetails, ErrorKind, Flag, Reach, needs};
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -32,15 +32,15 @@ type Audited<T> = Result<(StatusCode, Extension<AuditDetails>, Json<T>), ApiErro
 /// Operations below `/api/v1`.
 pub fn routes() -> OpenApiRouter<Arc<dyn Provisioner>> {
     OpenApiRouter::default()
-        .routes(routes!(find_cameras))
-        .routes(routes!(try_camera))
-        .routes(routes!(add_cameras))
-        .routes(routes!(change_camera, remove_camera))
-        .routes(routes!(diagnose_camera))
-        .routes(routes!(confirm_camera_certificate))
-        .routes(routes!(list_camera_settings))
-        .routes(routes!(list_camera_revisions))
-        .routes(routes!(roll_back_cameras))
+        .routes(needs(Right::Administer, Reach::Site, routes!(find_cameras)))
+        .routes(needs(Right::Administer, Reach::Site, routes!(try_camera)))
+        .routes(needs(Right::Administer, Reach::Site, routes!(add_cameras)))
+        .routes(needs(Right::Administer, Reach::Site, routes!(change_camera, remove_camera)))
+        .routes(needs(Right::Administer, Reach::Site, routes!(diagnose_camera)))
+        .routes(needs(Right::Administer, Reach::Site, routes!(confirm_camera_certificate)))
+        .routes(needs(Right::Administer, Reach::Site, routes!(list_camera_settings)))
+        .routes(needs(Right::Administer, Reach::Site, routes!(list_camera_revisions)))
+        .routes(needs(Right::Administer, Reach::Site, routes!(roll_back_cameras)))
 }
 
 /// Find ONVIF devices in a site's networks, and their streams

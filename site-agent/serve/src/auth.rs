@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use access::Caller;
+use access::{Caller, Right};
 use axum::RequestExt;
 use axum::extract::{MatchedPath, RawPathParams, Request, State};
 use axum::http::{HeaderMap, Method, header};
@@ -12,7 +12,7 @@ use wire::SiteId;
 
 use crate::audit_trail::Auditor;
 use crate::error::{ApiError, ErrorKind};
-use crate::rights::{RequiredScope, required_right};
+use crate::rights::{Reach, RouteRights};
 use crate::token::Token;
 
 /// The cookie of a session. Browsers send one with this prefix only if it was set over HTTPS for this host alone.
@@ -59,7 +59,7 @@ impl Identity {
 
 /// Lets a request pass if its sender may do what it asks for. Handlers find him as an `Extension<Caller>`.
 pub(super) async fn require(
-    State(authenticator): State<Arc<dyn Authenticator>>,
+    State((authenticator, rights)): State<(Arc<dyn Authenticator>, Arc<RouteRights>)>,
     mut request: Request,
     next: Next,
 ) -> Response {
@@ -67,7 +67,7 @@ pub(super) async fn require(
     let Some(caller) = credentials.as_ref().and_then(|shown| authenticator.caller(shown)) else {
         return unauthorized(credentials.is_some());
     };
-    let mut response = match permit(&caller, credentials.as_ref(), &mut request).await {
+    let mut response = match permit(&caller, credentials.as_ref(), &rights, &mut request).await {
         Ok(()) => {
             request.extensions_mut().insert(caller.clone());
             request.extensions_mut().insert(Identity { authenticator, credentials });
@@ -82,6 +82,7 @@ pub(super) async fn require(
 async fn permit(
     caller: &Caller,
     credentials: Option<&Credentials>,
+    rights: &RouteRights,
     request: &mut Request,
 ) -> Result<(), ApiError> {
     if let Some(auditor) = request.extensions().get::<Arc<Auditor>>().cloned() {
@@ -94,23 +95,25 @@ async fn permit(
     }
     // An unknown path has no route: the answer is 404.
     match request.extract_parts::<(MatchedPath, RawPathParams)>().await {
-        Ok((path, parameters)) => check(caller, request.method(), path.as_str(), &parameters),
+        Ok((path, parameters)) => {
+            let (right, reach) = rights.of(request.method().as_str(), path.as_str());
+            check(caller, right, reach, &parameters)
+        }
         Err(_) => Ok(()),
     }
 }
 
-fn check(caller: &Caller, method: &Method, path: &str, parameters: &RawPathParams) -> Result<(), ApiError> {
-    let (right, reach) = required_right(method.as_str(), path);
+fn check(caller: &Caller, right: Right, reach: Reach, parameters: &RawPathParams) -> Result<(), ApiError> {
     let site = parameters.iter().find(|(name, _)| *name == "site").map(|(_, site)| site);
     let (may, place) = match reach {
-        RequiredScope::Site => {
+        Reach::Site => {
             let site = site.unwrap_or_default();
             let may = SiteId::new(site)
                 .map_or_else(|_| caller.has_right_at_any_site(right), |id| caller.may(right, &id));
             (may, format!("site {site}"))
         }
-        RequiredScope::Somewhere => (caller.has_right_at_any_site(right), "any site".to_owned()),
-        RequiredScope::Everywhere => (caller.has_right_globally(right), "all sites".to_owned()),
+        Reach::AnySite => (caller.has_right_at_any_site(right), "any site".to_owned()),
+        Reach::AllSites => (caller.has_right_globally(right), "all sites".to_owned()),
     };
     match may {
         true => Ok(()),

@@ -1,7 +1,7 @@
 //! HTTP API of one archive: timelines, playlists, live video, exports. At a site it also works while the internet connection is
 //! down; at the hub it covers all sites. `docs/reference/openapi.json` describes it.
 //!
-//! Except for `/healthz`, the files of the web interface and signing in, each request must show who sends it, and what it needs is in `rights`. Whoever
+//! Except for `/healthz`, the files of the web interface and signing in, each request must show who sends it, and each route declares the right that it needs. Whoever
 //! changes something, sees footage or is refused gets into the audit log. Files are read on blocking threads, a few at a time,
 //! and a slow client occupies only a few chunks of memory. This crate doesn't know who records.
 
@@ -68,6 +68,7 @@ pub use error::{ApiError, ErrorKind};
 pub use openapi::openapi_document;
 pub use page::PageQuery;
 pub use params::{Flag, Range, TimeParam};
+pub use rights::{Reach, needs, unlisted_get};
 pub use router::{DaemonRoutes, archive_routes, router};
 pub use server::{ReloadingCertificate, bind, serve};
 pub use status::archive_status;

@@ -6,7 +6,7 @@ use api::error::ErrorBody;
 use serde_json::{Value, json};
 use utoipa::openapi::OpenApi;
 
-use crate::rights::{RequiredScope, required_right};
+use crate::rights::{RouteRights, is_listed};
 
 /// The address of the description, below `/api/v1`.
 pub(crate) const DESCRIPTION_PATH: &str = "/openapi.json";
@@ -25,16 +25,7 @@ pub fn openapi_document(signed_in: &OpenApi, open: &OpenApi) -> Value {
     });
     api["servers"] = json!([{ "url": "/api/v1" }]);
     api["security"] = json!([{ "token": [] }, { "session": [] }]);
-    for (method, path, operation) in operations(&mut api) {
-        let (right, reach) = required_right(&method.to_ascii_uppercase(), path);
-        operation["x-right"] = right.name().into();
-        operation["x-reach"] = match reach {
-            RequiredScope::Site => "site",
-            RequiredScope::Somewhere => "any site",
-            RequiredScope::Everywhere => "all sites",
-        }
-        .into();
-    }
+    api["paths"].as_object_mut().into_iter().for_each(|paths| paths.retain(|_, item| is_listed(item)));
     let mut open = json!(open);
     for (.., operation) in operations(&mut open) {
         operation["security"] = json!([]);
@@ -51,6 +42,14 @@ pub fn openapi_document(signed_in: &OpenApi, open: &OpenApi) -> Value {
         "session": { "type": "apiKey", "in": "cookie", "name": crate::SESSION_COOKIE },
     });
     api
+}
+
+pub(crate) fn declared_rights(signed_in: &OpenApi) -> RouteRights {
+    let mut rights = RouteRights::default();
+    for (method, path, operation) in operations(&mut json!(signed_in)) {
+        rights.add_declared(method, &format!("/api/v1{path}"), operation);
+    }
+    rights
 }
 
 /// The name of each operation, by method and route.

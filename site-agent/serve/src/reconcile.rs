@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use access::Right;
 use api::status::Backlog;
 use archive::Result;
 use axum::Json;
@@ -13,12 +14,13 @@ use utoipa_axum::routes;
 use wire::{SiteId, UnixMicros};
 
 use crate::error::{ApiError, ErrorKind};
+use crate::rights::{Reach, needs};
 
 /// Returns the plan for a site, limited to segments that ended before a time. `None` if the site is unknown.
 pub type BacklogPlanLookup = Arc<dyn Fn(&SiteId, UnixMicros) -> Result<Option<Backlog>> + Send + Sync>;
 
 pub fn routes() -> OpenApiRouter<BacklogPlanLookup> {
-    OpenApiRouter::default().routes(routes!(get_backlog))
+    OpenApiRouter::default().routes(needs(Right::View, Reach::Site, routes!(get_backlog)))
 }
 
 #[derive(Deserialize, IntoParams)]

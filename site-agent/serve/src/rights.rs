@@ -1,57 +1,84 @@
-//! Which right each operation of the API needs. What isn't listed is for administrators, so that a new operation is never
-//! open by mistake.
+//! The right that an operation needs. It is declared where the route is registered, and kept in the API's description, from
+//! which it is enforced. What declares none is for administrators, so that a new operation is never open by mistake.
+
+use std::collections::BTreeMap;
 
 use access::{Caller, Right};
+use axum::routing::MethodRouter;
+use serde_json::Value;
+use utoipa::openapi::path::{HttpMethod, Operation, PathItem, Paths};
+use utoipa_axum::router::UtoipaMethodRouter;
 use wire::SiteId;
+
+const RIGHTS: [Right; 4] = [Right::View, Right::Export, Right::Operate, Right::Administer];
+const UNLISTED: &str = "x-unlisted";
 
 /// Where the caller needs the right.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RequiredScope {
+pub enum Reach {
     /// At the site in the path.
     Site,
-    /// At any site. The response contains only what the caller may see.
-    Somewhere,
-    Everywhere,
+    /// The response contains only what the caller may see.
+    AnySite,
+    AllSites,
 }
 
-/// `path` is a route, with `{site}` and other parameters.
-pub(crate) fn required_right(method: &str, path: &str) -> (Right, RequiredScope) {
-    let path = path.strip_prefix("/api/v1").unwrap_or(path);
-    if let Some(rest) = path.strip_prefix("/sites/{site}/") {
-        return (of_site(method, rest), RequiredScope::Site);
-    }
-    match (method, path) {
-        ("GET", "/session" | "/sites" | "/cameras" | "/gaps" | "/coverage" | "/changes") => {
-            (Right::View, RequiredScope::Somewhere)
+impl Reach {
+    const ALL: [Self; 3] = [Self::Site, Self::AnySite, Self::AllSites];
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Site => "site",
+            Self::AnySite => "any site",
+            Self::AllSites => "all sites",
         }
-        ("GET", "/exports" | "/exports/{id}" | "/exports/{id}/files/{name}")
-        | ("DELETE", "/exports/{id}") => (Right::Export, RequiredScope::Somewhere),
-        ("GET", "/live") => (Right::View, RequiredScope::Somewhere),
-        ("DELETE", "/session") | ("PUT", "/session/password") => (Right::View, RequiredScope::Somewhere),
-        ("GET" | "POST" | "DELETE", "/session/identity") => (Right::View, RequiredScope::Somewhere),
-        ("GET", "/metrics" | "/scrub" | "/disks" | "/control") => (Right::View, RequiredScope::Everywhere),
-        ("GET", "/status" | "/problems" | "/plan" | "/holds") => (Right::View, RequiredScope::Somewhere),
-        ("GET", "/fetches" | "/fetches/{id}" | "/drills" | "/drills/{id}" | "/drills/{id}/{picture}") => {
-            (Right::View, RequiredScope::Somewhere)
-        }
-        ("POST", "/drills" | "/drills/{id}/stop") | ("DELETE", "/fetches/{id}") => {
-            (Right::Operate, RequiredScope::Somewhere)
-        }
-        ("POST", "/scrub") => (Right::Operate, RequiredScope::Everywhere),
-        _ => (Right::Administer, RequiredScope::Everywhere),
     }
 }
 
-fn of_site(method: &str, path: &str) -> Right {
-    match (method, path) {
-        ("GET", "cameras/{camera}/export.mp4") | ("POST", "exports") => Right::Export,
-        // They show the addresses and user names of cameras.
-        ("GET", "camera-settings" | "camera-revisions" | "cameras/{camera}/diagnosis") => Right::Administer,
-        ("GET", _) | ("POST" | "DELETE", "access-code") => Right::View,
-        ("POST", "actions" | "holds" | "holds/{hold}/release" | "scrub" | "cameras/{camera}/fetch") => {
-            Right::Operate
+pub fn needs<S>(right: Right, reach: Reach, mut routes: UtoipaMethodRouter<S>) -> UtoipaMethodRouter<S> {
+    for PathItem { get, post, put, patch, delete, .. } in routes.1.paths.values_mut() {
+        for operation in [get, post, put, patch, delete].into_iter().flatten() {
+            let extensions = operation.extensions.get_or_insert_default();
+            extensions.insert("x-right".to_owned(), right.name().into());
+            extensions.insert("x-reach".to_owned(), reach.name().into());
         }
-        _ => Right::Administer,
+    }
+    routes
+}
+
+/// A route of an earlier release, which the description leaves out.
+pub fn unlisted_get<S>(path: &str, handler: MethodRouter<S>) -> UtoipaMethodRouter<S> {
+    let (mut operation, mut paths) = (Operation::new(), Paths::new());
+    operation.extensions.get_or_insert_default().insert(UNLISTED.to_owned(), true.into());
+    paths.add_path_operation(path, vec![HttpMethod::Get], operation);
+    (Vec::new(), paths, handler)
+}
+
+pub(crate) fn is_listed(item: &Value) -> bool {
+    item["get"].get(UNLISTED).is_none()
+}
+
+/// By method and route.
+#[derive(Default)]
+pub(crate) struct RouteRights(BTreeMap<String, (Right, Reach)>);
+
+impl RouteRights {
+    pub(crate) fn add_declared(&mut self, method: &str, path: &str, operation: &Value) {
+        let right = RIGHTS.into_iter().find(|right| operation["x-right"] == right.name());
+        let reach = Reach::ALL.into_iter().find(|reach| operation["x-reach"] == reach.name());
+        if let Some((right, reach)) = right.zip(reach) {
+            self.add(method, path, right, reach);
+        }
+    }
+
+    pub(crate) fn add(&mut self, method: &str, path: &str, right: Right, reach: Reach) {
+        self.0.insert(format!("{} {path}", method.to_ascii_uppercase()), (right, reach));
+    }
+
+    /// `path` is a route, with `{site}` and other parameters.
+    pub(crate) fn of(&self, method: &str, path: &str) -> (Right, Reach) {
+        let reach = if path.starts_with("/api/v1/sites/{site}/") { Reach::Site } else { Reach::AllSites };
+        self.0.get(&format!("{method} {path}")).copied().unwrap_or((Right::Administer, reach))
     }
 }
 
@@ -65,17 +92,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unlisted_routes_require_an_administrator() {
-        assert_eq!(required_right("GET", "/api/v1/new"), (Right::Administer, RequiredScope::Everywhere));
-        assert_eq!(
-            required_right("DELETE", "/api/v1/sites/{site}/new"),
-            (Right::Administer, RequiredScope::Site)
-        );
-        assert_eq!(
-            required_right("GET", "/api/v1/control/export"),
-            (Right::Administer, RequiredScope::Everywhere)
-        );
-        let export = "/api/v1/sites/{site}/cameras/{camera}/export.mp4";
-        assert_eq!(required_right("GET", export), (Right::Export, RequiredScope::Site));
+    fn a_route_has_the_right_that_it_declares_or_is_for_administrators() {
+        let (_, paths, _) =
+            needs(Right::Export, Reach::AnySite, unlisted_get::<()>("/old", MethodRouter::new()));
+        let mut rights = RouteRights::default();
+        rights.add_declared("get", "/api/v1/old", &serde_json::json!(paths)["/old"]["get"]);
+        assert_eq!(rights.of("GET", "/api/v1/old"), (Right::Export, Reach::AnySite));
+        assert_eq!(rights.of("POST", "/api/v1/old"), (Right::Administer, Reach::AllSites));
+        assert_eq!(rights.of("GET", "/api/v1/sites/{site}/new"), (Right::Administer, Reach::Site));
     }
 }

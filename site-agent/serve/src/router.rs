@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use access::Right;
 use audit::AuditLog;
 use axum::Router;
 use axum::extract::State;
@@ -23,7 +24,8 @@ use crate::change_log::TopicSnapshotFn;
 use crate::client::ListenerInfo;
 use crate::error::{ApiError, ErrorKind};
 use crate::export_jobs::Exports;
-use crate::openapi::{DESCRIPTION_PATH, openapi_document, operation_names};
+use crate::openapi::{DESCRIPTION_PATH, declared_rights, openapi_document, operation_names};
+use crate::rights::{Reach, needs};
 use crate::token::Token;
 use crate::work_queue::WorkQueue;
 use crate::{
@@ -70,26 +72,27 @@ impl DaemonRoutes {
 /// The operations of every archive.
 pub fn archive_routes() -> OpenApiRouter<Arc<ApiState>> {
     OpenApiRouter::default()
-        .routes(routes!(status::get_status))
-        .routes(routes!(status::list_problems))
-        .routes(routes!(scrub::get_scrub, scrub::start_scrub))
-        .routes(routes!(crate::sign_in::get_session))
-        .routes(routes!(disks::list_disks))
-        .routes(routes!(disks::write_off_disk))
-        .routes(routes!(sites::list_sites))
-        .routes(routes!(cameras::list_cameras))
-        .routes(routes!(gaps::list_gaps))
-        .routes(routes!(audit_query::list_audit_records))
-        .routes(routes!(coverage::get_coverage))
-        .routes(routes!(bars::get_bars))
-        .routes(routes!(changes::follow_changes))
-        .routes(routes!(still::get_still))
-        .routes(routes!(events::list_events))
-        .routes(routes!(export::export))
-        .routes(routes!(exports::create_export))
-        .routes(routes!(exports::list_exports))
-        .routes(routes!(exports::get_export, exports::delete_export))
-        .routes(routes!(exports::download_export))
+        .routes(needs(Right::View, Reach::AnySite, routes!(status::get_status)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(status::list_problems)))
+        .routes(needs(Right::View, Reach::AllSites, routes!(scrub::get_scrub)))
+        .routes(needs(Right::Operate, Reach::AllSites, routes!(scrub::start_scrub)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(crate::sign_in::get_session)))
+        .routes(needs(Right::View, Reach::AllSites, routes!(disks::list_disks)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(disks::write_off_disk)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(sites::list_sites)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(cameras::list_cameras)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(gaps::list_gaps)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(audit_query::list_audit_records)))
+        .routes(needs(Right::View, Reach::Site, routes!(coverage::get_coverage)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(bars::get_bars)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(changes::follow_changes)))
+        .routes(needs(Right::View, Reach::Site, routes!(still::get_still)))
+        .routes(needs(Right::View, Reach::Site, routes!(events::list_events)))
+        .routes(needs(Right::Export, Reach::Site, routes!(export::export)))
+        .routes(needs(Right::Export, Reach::Site, routes!(exports::create_export)))
+        .routes(needs(Right::Export, Reach::AnySite, routes!(exports::list_exports)))
+        .routes(needs(Right::Export, Reach::AnySite, routes!(exports::get_export, exports::delete_export)))
+        .routes(needs(Right::Export, Reach::AnySite, routes!(exports::download_export)))
         .merge(hls::operations())
         .merge(live::operations())
 }
@@ -116,6 +119,7 @@ pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
     workers.spawn_until_shutdown("change stream", |_| changes::watch(state(), extras.topics));
     let signed_in = archive_routes().with_state(shared.clone()).merge(extras.operations);
     let (signed_in, description) = signed_in.split_for_parts();
+    let mut rights = declared_rights(&description);
     let (open, open_description) = extras.open_operations.split_for_parts();
     let mut description = openapi_document(&description, &open_description);
     let dry_runs = Arc::new(dry_run::DryRunRoutes::of(&mut description));
@@ -127,12 +131,13 @@ pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
     };
     let open = open.route(DESCRIPTION_PATH, get(description));
     let metrics = Router::new().route("/metrics", get(metrics)).with_state(shared.clone());
+    rights.add("GET", "/metrics", Right::View, Reach::AllSites);
     metrics
         .nest("/api/v1", signed_in)
         .layer(from_fn_with_state(dry_runs, dry_run::guard))
         .layer(from_fn_with_state((shared.clone(), extras.release), compat::plain_lists))
         .fallback(error::no_such_path)
-        .layer(from_fn_with_state(extras.authenticator, auth::require))
+        .layer(from_fn_with_state((extras.authenticator, Arc::new(rights)), auth::require))
         .merge(Router::new().nest("/api/v1", open))
         .layer(from_fn_with_state(auditor, audit_trail::record))
         .layer(from_fn_with_state(extras.listener, client::identify))

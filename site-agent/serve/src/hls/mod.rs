@@ -6,7 +6,7 @@ mod segments;
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::Caller;
+use access::{Caller, Right};
 use axum::Extension;
 use axum::extract::{Path, Query, RawQuery, State};
 use axum::http::{HeaderMap, header};
@@ -22,15 +22,16 @@ use crate::audit_details::AuditDetails;
 use crate::auth::query_token;
 use crate::error::ApiError;
 use crate::params::{Flag, Range, StreamQuery, resolve_stream};
+use crate::rights::{Reach, needs};
 
 const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
 
 pub(crate) fn operations() -> OpenApiRouter<Arc<ApiState>> {
     OpenApiRouter::default()
-        .routes(routes!(play))
+        .routes(needs(Right::View, Reach::Site, routes!(play)))
         .route_layer(Extension(Arc::new(GrowingPlaylists::default())))
-        .routes(routes!(segments::get_segment_header))
-        .routes(routes!(segments::get_segment))
+        .routes(needs(Right::View, Reach::Site, routes!(segments::get_segment_header)))
+        .routes(needs(Right::View, Reach::Site, routes!(segments::get_segment)))
 }
 
 #[derive(Deserialize, IntoParams)]

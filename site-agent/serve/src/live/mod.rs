@@ -7,16 +7,18 @@ mod socket;
 
 use std::sync::Arc;
 
+use access::Right;
 use axum::Extension;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::app::ApiState;
+use crate::rights::{Reach, needs};
 
 pub(crate) fn operations() -> OpenApiRouter<Arc<ApiState>> {
     OpenApiRouter::default()
-        .routes(routes!(socket::watch_cameras))
+        .routes(needs(Right::View, Reach::AnySite, routes!(socket::watch_cameras)))
         .route_layer(Extension(socket::Limits::default()))
-        .routes(routes!(mp4_stream::watch_live))
+        .routes(needs(Right::View, Reach::Site, routes!(mp4_stream::watch_live)))
         .route_layer(Extension(Arc::new(mp4_stream::slots())))
 }
