@@ -2,6 +2,7 @@
 //!
 //! Reading and reporting are shared with the site agent ([`service::config`]).
 
+pub(crate) mod address_map;
 mod compat;
 mod control;
 pub mod defaults;
@@ -18,7 +19,7 @@ use archive::retention::plan::RetentionPolicy;
 use archive::scrub::plan::ScrubRules;
 use archive::settings::disks::DiskSection;
 use archive::settings::{disks, storage_limits};
-use recorder::camera::AddressRange;
+use recorder::recording::camera::AddressRange;
 use serde::Deserialize;
 use service::compat::{CompatibilitySection, Release};
 use service::config::check::Validator;
@@ -31,10 +32,9 @@ use wire::SiteId;
 use wire::id::check_slug;
 use wire::transport::{CongestionAlgorithm, TransportSettings};
 
-use crate::drills::ScheduledDrill;
-use crate::standby::{AddressRule, CameraAddressPolicy};
-
+pub use address_map::{AddressRule, CameraAddressPolicy};
 pub use control::ControlLogConfig;
+pub use drill::ScheduledDrill;
 pub use openid::{GroupRoles, OpenIdConfig, UserClaim};
 pub use policy::StandbyPolicy;
 pub use service::config::{ConfigProblem, report};

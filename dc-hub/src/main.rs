@@ -7,7 +7,8 @@ use anyhow::Context;
 use archive::verify_command::run_verify;
 use arguments::hub::{Arguments, Command};
 use clap::Parser;
-use dc_hub::{config, node, setup};
+use dc_hub::config;
+use dc_hub::node::{run, setup};
 use service::cli;
 use service::signals::Signals;
 use service::startup;
@@ -26,7 +27,8 @@ fn main() -> ExitCode {
         Command::Join { line, config } => setup::join(&config.config, &line).map(report),
         Command::Check { config, user, json } => {
             let file = &config.config;
-            let check = || startup::run_all_checks(file, config::load_hub(file), dc_hub::startup::check);
+            let check =
+                || startup::run_all_checks(file, config::load_hub(file), dc_hub::node::startup::check);
             Ok(startup::report((file, "dc-hub.service"), (&user, json), check))
         }
         Command::Restore { config, from, .. } => restore(&config.config, from.as_deref()).map(|()| true),
@@ -42,7 +44,7 @@ fn report(done: String) -> bool {
 
 fn restore(file: &Path, from: Option<&Path>) -> anyhow::Result<()> {
     let config = cli::require_valid_config(file, config::load_hub(file))?;
-    let done = dc_hub::restore::restore(&config, from)?;
+    let done = dc_hub::node::restore::restore(&config, from)?;
     println!("{done}");
     Ok(())
 }
@@ -52,11 +54,11 @@ async fn run(file: &Path) -> anyhow::Result<()> {
     cli::init_logging();
     let config = cli::require_valid_config(
         file,
-        startup::run_startup_checks(file, config::load_hub(file), dc_hub::startup::check),
+        startup::run_startup_checks(file, config::load_hub(file), dc_hub::node::startup::check),
     )?;
     let stop = cli::stop_signal()?;
     let reloads = Signals::listen(&[SignalKind::hangup(), SignalKind::user_defined1()])?;
-    let identity = dc_hub::startup::node_identity(&config).map_err(anyhow::Error::msg)?;
+    let identity = dc_hub::node::startup::node_identity(&config).map_err(anyhow::Error::msg)?;
     let threads = QuicThreads::start(QUIC_THREADS).context("start QUIC's threads")?;
-    node::run(config, (reloads, file.to_owned()), &identity, &threads.handle(), stop).await
+    run::run(config, (reloads, file.to_owned()), &identity, &threads.handle(), stop).await
 }

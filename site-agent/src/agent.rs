@@ -14,7 +14,7 @@ use archive::retention::plan::DeletionRules;
 use archive::retention::{self, TombstoneDestination};
 use archive::scrub::{self, RepairSource};
 use futures::future::join_all;
-use recorder::virtual_server::{self, VirtualServer};
+use recorder::recording::virtual_server::{self, VirtualServer};
 use sender::UplinkStatus;
 use sender::replication::ReplicationRulesWatch;
 use service::certificates;

@@ -17,8 +17,8 @@ use archive::{Archive, LedgerRecord};
 use audit::AuditLog;
 use axum::Json;
 use axum::extract::State;
+use recorder::recording::virtual_server::{StreamStatus, StreamStatuses, VirtualServer};
 use recorder::settings::Camera;
-use recorder::virtual_server::{StreamStatus, StreamStatuses, VirtualServer};
 use sender::UplinkStatus;
 use sender::forecast::{ForecastCache, Forecaster};
 use sender::reconcile::{BacklogCache, BacklogPlanner, LinkConditions, PlannerSide, periods};
@@ -165,13 +165,13 @@ impl AgentApiSources {
             cameras: Arc::new(self),
             role: DaemonRole::Site(site),
         };
-        let backlog: serve::reconcile::BacklogPlanLookup =
+        let backlog: serve::overview::reconcile::BacklogPlanLookup =
             Arc::new(move |site: &SiteId, before| view.report(site, before));
         let holds = OpenApiRouter::default()
             .routes(needs(Right::View, Reach::AnySite, routes!(get_hub_holds)))
             .with_state(held);
         let extras = DaemonRoutes {
-            operations: serve::reconcile::routes()
+            operations: serve::overview::reconcile::routes()
                 .with_state(backlog)
                 .merge(holds)
                 .merge(cameras)

@@ -11,7 +11,7 @@ use archive::retention;
 use archive::verify_command::run_verify;
 use arguments::site::{Arguments, Command};
 use clap::Parser;
-use recorder::virtual_server;
+use recorder::recording::virtual_server;
 use service::cli;
 use service::config::{ConfigProblem, ValidationResult};
 use service::signals::Signals;

@@ -7,8 +7,8 @@ use wire::UnixMicros;
 use wire::proto::RecordingState;
 
 use crate::config::SiteConfig;
+use recorder::recording::virtual_server::{StreamStatus, StreamStatuses};
 use recorder::settings::Camera;
-use recorder::virtual_server::{StreamStatus, StreamStatuses};
 
 /// A camera counts as not recorded if no new footage has reached the disk for this long, or for three fragments if those are longer.
 const STALLED_AFTER: Duration = Duration::from_secs(5);

@@ -239,7 +239,7 @@ fn the_reference_has_every_command() {
 
 #[test]
 fn the_reference_describes_the_whole_api() {
-    let api = dc_hub::api::openapi_document();
+    let api = dc_hub::api::routes::openapi_document();
     check_reference("openapi.json", &(serde_json::to_string_pretty(&api).unwrap() + "\n"));
     let operations =
         api["paths"].as_object().unwrap().values().flat_map(|item| item.as_object().unwrap().values());
@@ -338,7 +338,7 @@ fn metrics_in_the_documents_exist() {
 
 #[test]
 fn the_guide_gives_the_port_of_an_installed_hub() {
-    let installed = std::fs::read_to_string(root().join("dc-hub/src/setup/hub.toml")).unwrap();
+    let installed = std::fs::read_to_string(root().join("dc-hub/src/node/setup/hub.toml")).unwrap();
     assert!(installed.contains("listen = \"[::]:8443\""));
     for (path, text) in pages().iter().filter(|(path, _)| path.parent().unwrap().ends_with("guide")) {
         let other = text.lines().find(|line| line.contains("8080") && !line.contains("`holdfast init`"));

@@ -17,7 +17,7 @@ use utoipa_axum::router::OpenApiRouter;
 use wire::SiteId;
 
 use super::drill_picture;
-use crate::drills::DrillService;
+use crate::takeover::drills::DrillService;
 
 /// Of a request about a site or a node. It is read before its sender is known.
 const BODY_BYTES_MAX: usize = 64 << 10;

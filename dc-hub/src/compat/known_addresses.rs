@@ -7,13 +7,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures::future::join_all;
-use recorder::camera::{AddressRange, AllowedAddresses};
+use recorder::recording::camera::{AddressRange, AllowedAddresses};
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use wire::transport::CERTIFICATE_BACKDATE;
 use wire::{SiteId, UnixMicros};
 
-use crate::standby::{CameraHosts, StandbyConfigStore};
+use crate::takeover::standby::{CameraHosts, StandbyConfigStore};
 
 /// In the vault's folder.
 const FILE: &str = "camera-addresses-at-upgrade";

@@ -8,7 +8,20 @@ use service::config::check::{EnumSetting, Validator};
 use service::config::values::{Flag, Integer, Text};
 use wire::SiteId;
 
-use crate::drills::ScheduledDrill;
+/// A scheduled drill.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScheduledDrill {
+    /// Empty: all sites.
+    pub sites: Vec<SiteId>,
+    pub kind: DrillKind,
+    /// Only simulate the failure at the hub.
+    pub shadow: bool,
+    pub length: Duration,
+    /// Time between two drills.
+    pub every: Duration,
+    /// Second of the day in UTC; `None`: at any time.
+    pub at_s: Option<u64>,
+}
 
 /// `drill.length_s`: long enough for an unreachable site to be noticed.
 const LENGTH_S: u64 = 30;

@@ -9,17 +9,18 @@ use archive::Archive;
 use archive::live::LiveSegments;
 use archive::retention::TombstoneDestination;
 use archive::unfinished::NoUnfinishedSegments;
+use dc_hub::config::CameraAddressPolicy;
 use dc_hub::config::PerSiteLimits;
-use dc_hub::downlink::{self, ConnectionLimits, Downlink, FetchLimiter, MemoryPools, SessionLocks};
-use dc_hub::fetch_requests::FetchRequests;
-use dc_hub::heartbeats::{
+use dc_hub::fleet::fetch_requests::FetchRequests;
+use dc_hub::fleet::policies::SitePolicies;
+use dc_hub::fleet::sites::SiteRegistry;
+use dc_hub::ingest::downlink::{self, ConnectionLimits, Downlink, FetchLimiter, MemoryPools, SessionLocks};
+use dc_hub::takeover::heartbeats::{
     HeartbeatService, InboundMessageReceiver, SingleNodeAuthority, SiteAuthoritySource, SiteMessage, queue,
 };
-use dc_hub::policies::SitePolicies;
-use dc_hub::sites::SiteRegistry;
-use dc_hub::standby::{CameraAddressPolicy, SiteStandbySpec, StandbyConfigStore};
+use dc_hub::takeover::standby::{SiteStandbySpec, StandbyConfigStore};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
-use recorder::virtual_server::VirtualServer;
+use recorder::recording::virtual_server::VirtualServer;
 use sender::UplinkStatus;
 use sender::replication::ReplicationRulesWatch;
 use service::workers::{Task, Worker, Workers};

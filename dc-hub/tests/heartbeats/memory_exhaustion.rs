@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use dc_hub::downlink::MemoryPools;
-use dc_hub::heartbeats::SingleNodeAuthority;
+use dc_hub::ingest::downlink::MemoryPools;
+use dc_hub::takeover::heartbeats::SingleNodeAuthority;
 use quinn::VarInt;
 use tokio::task::JoinSet;
 use wire::proto::{hub_message, site_message};

@@ -10,8 +10,8 @@ mod memory_exhaustion;
 use std::sync::Arc;
 use std::time::Duration;
 
-use dc_hub::heartbeats::{SingleNodeAuthority, SiteMessage};
-use dc_hub::quorum::SiteAuthorityView;
+use dc_hub::takeover::heartbeats::{SingleNodeAuthority, SiteMessage};
+use dc_hub::takeover::quorum::SiteAuthorityView;
 use decide::heartbeat::{CameraState, Heartbeat, ShutdownNotice};
 use decide::{CameraId, PathId};
 use wire::proto;

@@ -9,9 +9,9 @@ use archive::live::LiveSegments;
 use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::NoUnfinishedSegments;
 use archive::verify::{VerifyReport, verify};
-use dc_hub::standby::{
-    CameraAddressPolicy, CameraProtection, StandbyConfigStore, StandbyHost, StandbyHostOptions,
-    StandbyReportReceivers,
+use dc_hub::config::CameraAddressPolicy;
+use dc_hub::takeover::standby::{
+    CameraProtection, StandbyConfigStore, StandbyHost, StandbyHostOptions, StandbyReportReceivers,
 };
 use decide::evidence::CameraProbeResults;
 use decide::heartbeat::Heartbeat;

@@ -1,7 +1,7 @@
 //! The site's own recorder, whose footage the test copies to the vault.
 
 use archive::{Archive, ArchiveChange, layout};
-use recorder::virtual_server::VirtualServer;
+use recorder::recording::virtual_server::VirtualServer;
 use site_agent::config::load_site;
 use tempfile::TempDir;
 use url::Url;

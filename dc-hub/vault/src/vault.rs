@@ -15,7 +15,7 @@ use archive::retention::TombstoneDestination;
 use archive::scrub;
 use archive::{Archive, ArchiveChange, ArchiveError, LedgerSender, SegmentEntry, SpaceReservation};
 use parking_lot::Mutex;
-use recorder::virtual_server;
+use recorder::recording::virtual_server;
 use tokio::sync::Semaphore;
 use wire::chain::ChainHead;
 use wire::entry::{Entry, EntryError, part_count};

@@ -12,7 +12,7 @@ use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::{Extension, Json};
 use catalog::{CameraEdit, CatalogChange, ChangeId, Rejection, Revision};
-use recorder::camera::Device;
+use recorder::recording::camera::Device;
 use serde::Deserialize;
 use serve::{ApiError, AuditDetails, ErrorKind, Flag, Reach, needs};
 use utoipa::IntoParams;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{CameraSettings, CameraTransport, Rejection};
 use input::url::has_password_parameter;
-use recorder::camera::{AllowedAddresses, FailedLoginLimit, LoginLimiter, OnvifClient};
+use recorder::recording::camera::{AllowedAddresses, FailedLoginLimit, LoginLimiter, OnvifClient};
 use recorder::settings::quirks::Transport;
 use recorder::settings::urls::{check_transport, onvif_url, rtsp_url};
 use recorder::settings::{Camera, Knowledge, Quirks, Stream, defaults};

@@ -2,20 +2,16 @@
 //!
 //! | module | content |
 //! |---|---|
-//! | [`camera`] | keeps a stream connected, and says why it isn't |
-//! | `rtsp` | one session with a camera, from its bytes to frames |
-//! | [`virtual_server`] | records the cameras of a site, at the site or on a standby |
-//! | `access` | allowed addresses, tunnels, login limits, ONVIF |
-//! | `stream` | settings of a camera stream, and workarounds for faulty cameras |
-//! | [`probe`] | checks whether cameras are reachable and would deliver their streams |
+//! | `source` | the way to a camera: allowed addresses, logins, RTSP and its transports |
+//! | `onvif` | finds cameras and their streams, and asks for keyframes |
 //! | [`settings`] | the configuration of cameras |
+//! | [`recording`] | keeps streams connected, and records them at the site or on a standby |
+//! | [`probe`] | checks whether cameras are reachable and would deliver their streams |
 //!
 //! This crate doesn't know the hub, nor the rest of a site's configuration.
 
-mod access;
-pub mod camera;
+mod onvif;
 pub mod probe;
-mod rtsp;
+pub mod recording;
 pub mod settings;
-mod stream;
-pub mod virtual_server;
+mod source;

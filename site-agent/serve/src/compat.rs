@@ -18,12 +18,12 @@ use service::compat::{RELEASE_HEADER, Release};
 use service::config::check::EnumSetting;
 use wire::SiteId;
 
-use crate::app::{ApiState, blocking};
-use crate::auth::session_cookie;
-use crate::cameras::{self, CameraFilter};
-use crate::error::{self, ApiError};
-use crate::holdings::FootageSummary;
-use crate::page::PageQuery;
+use crate::context::app::{ApiState, blocking};
+use crate::context::holdings::FootageSummary;
+use crate::guard::auth::session_cookie;
+use crate::http::error::{self, ApiError};
+use crate::http::page::PageQuery;
+use crate::overview::cameras::{self, CameraFilter};
 
 /// A request with one of these was written for the present lists.
 const LIST_PARAMETERS: [&str; 8] = ["limit", "cursor", "site", "state", "label", "search", "sort", "strip"];

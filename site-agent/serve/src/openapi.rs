@@ -6,7 +6,7 @@ use api::error::ErrorBody;
 use serde_json::{Value, json};
 use utoipa::openapi::OpenApi;
 
-use crate::rights::{RouteRights, is_listed};
+use crate::guard::rights::{RouteRights, is_listed};
 
 /// The address of the description, below `/api/v1`.
 pub(crate) const DESCRIPTION_PATH: &str = "/openapi.json";

@@ -17,21 +17,24 @@ use service::workers::Workers;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::app::{ApiSources, ApiState, App};
-use crate::audit_trail::Auditor;
-use crate::auth::Authenticator;
-use crate::change_log::TopicSnapshotFn;
-use crate::client::ListenerInfo;
-use crate::error::{ApiError, ErrorKind};
-use crate::export_jobs::Exports;
+use crate::compat;
+use crate::context::app::{ApiSources, ApiState, App};
+use crate::context::change_log::TopicSnapshotFn;
+use crate::context::dry_run;
+use crate::context::export_jobs::Exports;
+use crate::guard::audit_trail::Auditor;
+use crate::guard::auth::Authenticator;
+use crate::guard::rights::{Reach, needs};
+use crate::guard::token::Token;
+use crate::guard::{audit_trail, auth};
+use crate::http::client::ListenerInfo;
+use crate::http::error::{ApiError, ErrorKind};
+use crate::http::work_queue::WorkQueue;
+use crate::http::{client, error};
 use crate::openapi::{DESCRIPTION_PATH, declared_rights, openapi_document, operation_names};
-use crate::rights::{Reach, needs};
-use crate::token::Token;
-use crate::work_queue::WorkQueue;
-use crate::{
-    audit_query, audit_trail, auth, bars, cameras, changes, client, compat, coverage, disks, dry_run, error,
-    events, export, exports, gaps, hls, live, scrub, sites, status, still, strips,
-};
+use crate::overview::{audit_query, cameras, changes, disks, scrub, sites, status};
+use crate::timeline::{bars, coverage, events, gaps, strips};
+use crate::video::{export, exports, hls, live, still};
 
 const QUERIES_RUNNING_MAX: usize = 4;
 const QUERIES_WAITING_MAX: usize = 1000;
@@ -76,7 +79,7 @@ pub fn archive_routes() -> OpenApiRouter<Arc<ApiState>> {
         .routes(needs(Right::View, Reach::AnySite, routes!(status::list_problems)))
         .routes(needs(Right::View, Reach::AllSites, routes!(scrub::get_scrub)))
         .routes(needs(Right::Operate, Reach::AllSites, routes!(scrub::start_scrub)))
-        .routes(needs(Right::View, Reach::AnySite, routes!(crate::sign_in::get_session)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(crate::guard::sign_in::get_session)))
         .routes(needs(Right::View, Reach::AllSites, routes!(disks::list_disks)))
         .routes(needs(Right::Administer, Reach::AllSites, routes!(disks::write_off_disk)))
         .routes(needs(Right::View, Reach::AnySite, routes!(sites::list_sites)))
@@ -104,7 +107,7 @@ pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
         exports,
         served,
         audit: extras.audit.clone(),
-        downloads: crate::stream::download_slots(),
+        downloads: crate::http::stream::download_slots(),
         queries: WorkQueue::new("queries", QUERIES_RUNNING_MAX, QUERIES_WAITING_MAX),
         statuses: WorkQueue::new("status requests", QUERIES_RUNNING_MAX, QUERIES_WAITING_MAX),
         backgrounds: WorkQueue::new("searches for gaps", 1, QUERIES_WAITING_MAX),

@@ -8,7 +8,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header}
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
 
-use crate::audit_details::AuditDetails;
+use crate::http::audit_details::AuditDetails;
 
 #[derive(rust_embed::Embed)]
 #[folder = "ui/dist/web"]

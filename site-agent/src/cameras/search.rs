@@ -8,7 +8,9 @@ use catalog::CameraSettings;
 use futures::StreamExt;
 use provision::messages::Response;
 use provision::settings::{TEXT_BYTES_MAX, to_recorder_camera};
-use recorder::camera::{Device, DeviceCamera, DeviceStreams, InspectError, VideoFormat, discover, inspect};
+use recorder::recording::camera::{
+    Device, DeviceCamera, DeviceStreams, InspectError, VideoFormat, discover, inspect,
+};
 use recorder::settings::{Camera, Credentials, address_of, defaults};
 use service::config::Secret;
 use url::Url;

@@ -11,7 +11,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use catalog::{CameraEdit, CameraSettings, CatalogChange, Rejection};
 use futures::future::join_all;
 use provision::settings::{camera_host, invalid_settings};
-use recorder::camera::{
+use recorder::recording::camera::{
     AllowedAddresses, CameraFailureKind, CameraSessionOptions, CameraUnavailable, FailedLoginLimit,
     StreamSample, sample, test_stream,
 };

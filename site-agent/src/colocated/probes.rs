@@ -11,8 +11,8 @@ use wire::proto::{CameraAnswer, CameraProblem, CameraTrial};
 
 use super::HostedSite;
 use crate::heartbeats::HeartbeatSender;
-use recorder::camera::CameraFailureKind;
 use recorder::probe::{self, CameraTester, ProbeAnswer, ProbeResult, ProbeTarget, StreamTestRecord};
+use recorder::recording::camera::CameraFailureKind;
 
 /// Maximum number of queued probe results.
 const ASKED: usize = 256;

@@ -1,6 +1,6 @@
 //! A site's camera configuration round-trips to the hub.
 
-use recorder::camera::AllowedAddresses;
+use recorder::recording::camera::AllowedAddresses;
 use recorder::settings::{Drills, StandbyConfig, StandbyStream, Tier};
 use wire::proto;
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use recorder::camera::StreamEndpoint;
+use recorder::recording::camera::StreamEndpoint;
 use recorder::settings::{Camera, Stream, Tier, standby_config, uses_tls};
 use url::{Position, Url};
 use wire::gateway::{CameraList, ListedOnvifService, ListedStream, STREAMS_MAX, UrlPathHash};
@@ -106,7 +106,8 @@ mod tests {
         std::fs::write(&file, text).unwrap();
         let mut config = load_site_with_env(&file, std::iter::empty()).unwrap().0;
         config.standby.tier = Tier::Warm;
-        let onvif = recorder::camera::OnvifClient::new("http://10.0.0.5:8080/admin".parse().unwrap());
+        let onvif =
+            recorder::recording::camera::OnvifClient::new("http://10.0.0.5:8080/admin".parse().unwrap());
         config.cameras[0].onvif = Some(Arc::new(onvif));
         config
     }

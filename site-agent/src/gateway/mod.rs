@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use recorder::virtual_server::StreamStatuses;
+use recorder::recording::virtual_server::StreamStatuses;
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use service::workers::{Worker, Workers};

@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use recorder::virtual_server::StreamStatuses;
+use recorder::recording::virtual_server::StreamStatuses;
 use service::workers::{Task, Workers};
 use tokio::net::UdpSocket;
 use tokio::sync::watch;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use api::status::SiteListener;
 use bytes::Bytes;
+use recorder::recording::virtual_server::{StreamStatus, StreamStatuses};
 use recorder::settings::Camera;
-use recorder::virtual_server::{StreamStatus, StreamStatuses};
 use sender::UplinkStatus;
 use sender::storage::DAY_S;
 use wire::holds::Digest;

@@ -4,7 +4,9 @@ use std::path::Path;
 
 use api::status::StreamVideo;
 use futures::future::join_all;
-use recorder::camera::{CameraFailureKind, CameraSessionOptions, CameraUnavailable, sample, test_stream};
+use recorder::recording::camera::{
+    CameraFailureKind, CameraSessionOptions, CameraUnavailable, sample, test_stream,
+};
 use recorder::settings::{Camera, Stream};
 use service::config::ConfigProblem;
 

@@ -10,7 +10,7 @@ use anyhow::{Context, ensure};
 use archive::retention::plan::{DeletionRules, RetentionPolicy};
 use archive::retention::{self, RetentionSettings, RetentionStatus, TombstoneDestination};
 use archive::{Archive, random_origin_id};
-use recorder::virtual_server;
+use recorder::recording::virtual_server;
 use serde_json::json;
 
 use crate::cpu::Snapshot;

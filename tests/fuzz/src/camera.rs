@@ -2,8 +2,10 @@
 
 use std::sync::OnceLock;
 
-use recorder::camera::{AllowedAddresses, CameraEvent, CameraSessionOptions, fuzz_onvif_response, run};
 use recorder::probe::is_rtsp_response;
+use recorder::recording::camera::{
+    AllowedAddresses, CameraEvent, CameraSessionOptions, fuzz_onvif_response, run,
+};
 use recorder::settings::StandbyConfig;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};

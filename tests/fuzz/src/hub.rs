@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use bytes::Bytes;
-use dc_hub::heartbeats::HeartbeatDecoder;
+use dc_hub::takeover::heartbeats::HeartbeatDecoder;
 use prost::Message;
 use recorder::settings::StandbyConfig;
 use sender::batch;

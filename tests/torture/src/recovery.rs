@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use ::recorder::virtual_server;
+use ::recorder::recording::virtual_server;
 use anyhow::{Context, ensure};
 use archive::{Archive, ArchiveChange, OpenSegment, layout};
 use serde_json::{Value, json};

@@ -20,10 +20,10 @@ use tokio::time::{Instant, MissedTickBehavior};
 use wire::StreamId;
 use wire::proto::TunnelKind;
 
-use crate::access::AllowedAddresses;
-use crate::access::tunnel::{ByteStream, CameraEndpoint};
 use crate::settings::Camera;
-use crate::stream::{address_of, uses_tls};
+use crate::source::access::AllowedAddresses;
+use crate::source::access::tunnel::{ByteStream, CameraEndpoint};
+use crate::source::stream::{address_of, uses_tls};
 
 pub use schedule::StreamTestRecord;
 pub use tester::CameraTester;

@@ -11,12 +11,12 @@ use rand::{Rng, SeedableRng};
 use wire::backoff::Backoff;
 use wire::{StreamId, UnixMicros};
 
-use crate::camera::{CameraFailureKind, CameraUnavailable};
-use crate::stream::Stream;
+use crate::recording::camera::{CameraFailureKind, CameraUnavailable};
+use crate::source::stream::Stream;
 
 /// Delay after a successful test. All delays are randomly prolonged, up to twice as long.
 const RETEST_WORKING_AFTER: Duration = Duration::from_secs(4 * 3600);
-/// Delay after a refusal. [`crate::access::LoginLimiter`] decides whether the test then really logs in.
+/// Delay after a refusal. [`crate::source::access::LoginLimiter`] decides whether the test then really logs in.
 const RETRY_REFUSED_AFTER: Duration = Duration::from_secs(15 * 60);
 /// Delay after a failure that may be temporary.
 const RETRY_FAILED: Backoff = Backoff::new(Duration::from_secs(10), RETRY_REFUSED_AFTER);
@@ -107,7 +107,7 @@ mod tests {
     use service::config::Secret;
 
     use super::*;
-    use crate::stream::{Credentials, Quirks};
+    use crate::source::stream::{Credentials, Quirks};
 
     const SEED: u64 = 1;
 

@@ -7,9 +7,9 @@ use tokio::task::JoinSet;
 use wire::clock;
 
 use super::schedule::{Schedule, StreamTestRecord};
-use crate::camera::{CameraSessionOptions, CameraUnavailable, test_stream};
+use crate::recording::camera::{CameraSessionOptions, CameraUnavailable, test_stream};
 use crate::settings::Camera;
-use crate::stream::Stream;
+use crate::source::stream::Stream;
 
 /// Limits concurrent tests: a node that has just started has hundreds of cameras to test.
 static PERMITS: Semaphore = Semaphore::const_new(32);

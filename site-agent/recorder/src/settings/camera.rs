@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use archive::retention::plan::RetentionPolicy;
 
-use crate::access::{AllowedAddresses, LoginLimiter, OnvifClient};
-use crate::stream::{CameraMemory, Knowledge, Stream};
+use crate::onvif::OnvifClient;
+use crate::source::access::{AllowedAddresses, LoginLimiter};
+use crate::source::stream::{CameraMemory, Knowledge, Stream};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Camera {

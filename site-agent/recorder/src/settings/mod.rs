@@ -7,7 +7,7 @@ pub mod standby;
 pub mod standby_config;
 pub mod urls;
 
-pub use crate::stream::{
+pub use crate::source::stream::{
     CameraMemory, ConfirmError, Credentials, Knowledge, MemoryChanges, Quirks, Stream, StreamFacts,
     address_of, quirks, uses_tls,
 };

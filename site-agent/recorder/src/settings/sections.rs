@@ -17,9 +17,10 @@ use wire::{ReplicationMode, StreamId};
 use super::camera::Camera;
 use super::defaults::{self, CAMERAS_MAX, STREAMS_MAX, TEXT_BYTES_MAX};
 use super::urls::{check_transport, onvif_url, rtsp_url};
-use crate::access::{AllowedAddresses, FailedLoginLimit, LoginLimiter, OnvifClient};
-use crate::stream::quirks::Quirks;
-use crate::stream::{Credentials, Knowledge, Stream, uses_tls};
+use crate::onvif::OnvifClient;
+use crate::source::access::{AllowedAddresses, FailedLoginLimit, LoginLimiter};
+use crate::source::stream::quirks::Quirks;
+use crate::source::stream::{Credentials, Knowledge, Stream, uses_tls};
 
 #[derive(Deserialize, Default)]
 #[serde(expecting = "a section, [[camera]]", default)]

@@ -19,8 +19,9 @@ use super::Camera;
 use super::defaults::{self, CAMERAS_MAX, STREAMS_MAX, TEXT_BYTES_MAX};
 use super::standby::{Drills, StandbySettings, StandbyStream, Tier};
 use super::urls::{onvif_url, rtsp_url};
-use crate::access::{AllowedAddresses, FailedLoginLimit, LoginLimiter, OnvifClient};
-use crate::stream::{Credentials, Knowledge, Quirks, Stream, StreamFacts};
+use crate::onvif::OnvifClient;
+use crate::source::access::{AllowedAddresses, FailedLoginLimit, LoginLimiter};
+use crate::source::stream::{Credentials, Knowledge, Quirks, Stream, StreamFacts};
 
 /// The camera configuration received from a site.
 #[derive(Clone, Debug)]

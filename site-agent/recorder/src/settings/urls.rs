@@ -4,8 +4,8 @@ use input::Noted;
 use input::url::{UrlError, read_stored};
 use url::Url;
 
-use crate::stream::quirks::Transport;
-use crate::stream::{Stream, uses_tls};
+use crate::source::stream::quirks::Transport;
+use crate::source::stream::{Stream, uses_tls};
 
 pub fn rtsp_url(text: &str) -> Result<Noted<Url>, String> {
     let mut url = read_stored(text, "rtsp").map_err(|error| explain(&error, "rtsp"))?;

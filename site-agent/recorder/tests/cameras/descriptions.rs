@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use gateway::filter::{Request, ResponseReader, RtspFilter};
-use recorder::camera::CameraSessionOptions;
+use recorder::recording::camera::CameraSessionOptions;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use wire::SiteId;

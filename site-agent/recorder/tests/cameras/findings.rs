@@ -1,7 +1,7 @@
 //! What the recorder finds out about a stream: its format, its certificate, and lost frames.
 
 use api::status::LossCause;
-use recorder::camera::{CameraSessionOptions, sample, test_stream};
+use recorder::recording::camera::{CameraSessionOptions, sample, test_stream};
 use recorder::settings::{CameraMemory, Knowledge, StreamFacts};
 
 use crate::odd_camera::{OddCamera, Oddity, PASSWORD, Script};

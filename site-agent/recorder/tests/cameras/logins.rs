@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use recorder::camera::{CameraSessionOptions, FailedLoginLimit, LoginLimiter};
+use recorder::recording::camera::{CameraSessionOptions, FailedLoginLimit, LoginLimiter};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::mpsc;
 use wire::proto::GapCause;

@@ -10,7 +10,7 @@ use media::read::Header;
 use media::{Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec, VideoFrame, VideoTrack};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use recorder::camera::{AllowedAddresses, CameraSessionOptions, test_stream};
+use recorder::recording::camera::{AllowedAddresses, CameraSessionOptions, test_stream};
 use wire::{LedgerId, OriginId};
 
 use crate::odd_camera::{FRAMES, ODDITIES, OddCamera, Oddity, PASSWORD, Script, slices};

@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::sync::Arc;
 
-use recorder::camera::{FailedLoginLimit, LoginLimiter, inspect};
+use recorder::recording::camera::{FailedLoginLimit, LoginLimiter, inspect};
 use recorder::settings::Credentials;
 use rustls::pki_types::PrivateKeyDer;
 use service::config::Secret;

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use media::{AudioCodec, AudioTrack, VideoCodec};
-use recorder::camera::{CameraEvent, CameraSessionOptions};
+use recorder::recording::camera::{CameraEvent, CameraSessionOptions};
 use recorder::settings::quirks::Teardown;
 use wire::proto::GapCause;
 

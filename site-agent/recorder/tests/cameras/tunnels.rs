@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use recorder::camera::{AllowedAddresses, ByteStream, CameraSessionOptions, TunnelDialer, test_stream};
+use recorder::recording::camera::{
+    AllowedAddresses, ByteStream, CameraSessionOptions, TunnelDialer, test_stream,
+};
 use recorder::settings::Quirks;
 use tokio::net::TcpStream;
 use wire::StreamId;

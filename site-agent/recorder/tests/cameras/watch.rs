@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use media::{AudioFrame, AudioTrack, VideoFrame, VideoTrack};
-use recorder::camera::{
+use recorder::recording::camera::{
     self, AllowedAddresses, CameraEvent, CameraSessionOptions, FailedLoginLimit, LoginLimiter,
 };
 use recorder::settings::{Credentials, Quirks, Stream};

@@ -10,7 +10,7 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::Path;
 
 use anyhow::{Context, bail};
-use recorder::camera::AddressRange;
+use recorder::recording::camera::AddressRange;
 
 use super::lan::{COMMON_SUBNET, Lan, LanHost};
 use super::net::{SITE_HTTP_PORT, nft, run};

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use ops::init::{self, HubPlan, InstallationPlan, NodePlan, PlannedCamera, SitePlan};
-use recorder::camera::AddressRange;
+use recorder::recording::camera::AddressRange;
 use wire::SiteId;
 
 use super::cameras::CameraServer;

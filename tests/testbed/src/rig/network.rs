@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::Path;
 
-use recorder::camera::AddressRange;
+use recorder::recording::camera::AddressRange;
 use wan::netns::OwnedNamespace;
 
 use super::lan::Lan;

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use recorder::camera::AddressRange;
+use recorder::recording::camera::AddressRange;
 use wan::netns::{self, OwnedNamespace};
 
 use super::daemon::Daemon;

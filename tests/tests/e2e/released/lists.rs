@@ -92,7 +92,7 @@ fn add_names(api: &Value, schema: &Value, path: &str, within: &[&str], names: &m
 
 #[test]
 fn the_description_of_the_api_has_only_gained() {
-    let api = dc_hub::api::openapi_document();
+    let api = dc_hub::api::routes::openapi_document();
     let mut gone = Vec::new();
     for (head, before) in blocks(&frozen(SECOND, "description.txt")) {
         let (method, path) = head.split_once(' ').unwrap();

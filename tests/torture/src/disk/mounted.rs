@@ -49,7 +49,8 @@ impl Mounted {
         // The disk writes in order, so one blocked sync blocks all later ones.
         if held {
             state.held.push((reply, what));
-            return self.0.changed.notify_all();
+            self.0.changed.notify_all();
+            return;
         }
         done(reply, state.sync(what).map_err(errno));
     }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use media::{ArrivalTime, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec, VideoFrame, VideoTrack};
 use rand::Rng;
 use rand::rngs::SmallRng;
-use recorder::virtual_server;
+use recorder::recording::virtual_server;
 use wire::entry::Entry;
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;

@@ -1,0 +1,206 @@
+//! The state of this node: for `GET /status`, for `/healthz` and as metrics.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
+
+use api::status::{
+    ControlLogHealth, HubStatus, IncomingTransfer, QuarantinedLedger, SiteRemoval, StandbyTransfers,
+    VaultStatus,
+};
+use archive::{LedgerRecord, LedgerSender, retention, scrub};
+use control_log::ControlLog;
+use decide::control::ControlState;
+use sender::replication::delayed_policies;
+use sender::storage::StorageUsage;
+use service::certificates;
+use service::metrics::Encoder;
+use service::workers::Workers;
+use wire::SiteId;
+
+use crate::fleet::cameras;
+use crate::fleet::cameras::StoredFootageCache;
+use crate::fleet::certificates::Certificates;
+use crate::fleet::removed::{self, is_removed};
+use crate::fleet::session_reports::SessionReports;
+use crate::ingest::downlink::{Downlink, ForwardingHosts};
+use crate::ingest::holds;
+use crate::takeover::drills::DrillService;
+use crate::takeover::forwarding::ForwarderStatus;
+use crate::takeover::heartbeats::SiteAuthoritySource;
+use crate::takeover::quorum::{self, Quorum};
+
+/// Number of quarantined ledgers in the status. The log lists all of them.
+const QUARANTINED_SHOWN: usize = 20;
+
+/// The current rules, which change when the configuration is reloaded.
+pub(crate) type RetentionRules = Arc<dyn Fn() -> retention::plan::DeletionRules + Send + Sync>;
+
+/// The data sources.
+pub(crate) struct NodeStatus {
+    pub(crate) downlink: Downlink,
+    pub(crate) quorum: Quorum,
+    pub(crate) drills: DrillService,
+    pub(crate) forwarder: ForwarderStatus,
+    pub(crate) retention: Arc<retention::RetentionStatus>,
+    pub(crate) rules: RetentionRules,
+    pub(crate) scrub: Arc<scrub::ScrubStatus>,
+    pub(crate) sessions: SessionReports,
+    pub(crate) certificates: Certificates,
+    pub(crate) stored_footage: StoredFootageCache,
+    pub(crate) workers: Workers,
+}
+
+impl NodeStatus {
+    pub(crate) fn status(&self) -> HubStatus {
+        let Downlink { intake, hosts, node, policies, .. } = &self.downlink;
+        let state = self.quorum.log().state();
+        let sites = removed::in_service(&self.downlink.sites, &state);
+        let (snapshot, protections) = (self.quorum.cameras().latest(), self.quorum.standby_cameras());
+        let view = self.quorum.recording_view(&snapshot, &state);
+        let in_service = state.sites().iter().filter(|(_, site)| site.removed.is_none());
+        let removed = state.sites().iter().filter_map(|(name, site)| {
+            let removal = site.removed.as_ref()?;
+            let (by, reason) = (removal.by.to_string(), removal.reason.clone());
+            Some((name.to_string(), SiteRemoval { at: removal.at, by, reason }))
+        });
+        let removed: BTreeMap<_, _> = removed.collect();
+        let protections = protections.iter().filter(|(camera, _)| !removed.contains_key(camera.site()));
+        let unprotected = intake
+            .sites_without_allowed_addresses()
+            .into_iter()
+            .map(|(site, lines)| (site.to_string(), lines));
+        let gateways = state.sites().keys().map(|site| (site, self.downlink.gateways.statuses(&state, site)));
+        let gateways: BTreeMap<_, _> =
+            gateways.filter(|(_, all)| !all.is_empty()).map(|(site, all)| (site.to_string(), all)).collect();
+        let mut status = HubStatus {
+            name: node.clone(),
+            software: concat!("holdfast dc-hub ", env!("CARGO_PKG_VERSION")).to_owned(),
+            quorum: self.quorum.describe_voters(),
+            problems: Vec::new(),
+            omitted: None,
+            vault: Some(self.vault(&state)),
+            holds: Some(holds::counts(&state)),
+            control_log: ControlLogHealth {
+                trouble: trouble(self.quorum.log(), &*intake.site_authority),
+                no_majority: !self.quorum.has_majority(),
+                outdated_nodes: self.quorum.log().status().outdated_voters(),
+            },
+            recording: in_service
+                .map(|(name, _)| (name.to_string(), view.site(name, sites.get(name))))
+                .collect(),
+            replicate: sites
+                .keys()
+                .map(|site| (site.to_string(), delayed_policies(&policies.of(site))))
+                .collect(),
+            sites: sites.into_iter().map(|(name, site)| (name.into(), site.into())).collect(),
+            standby_cameras: protections
+                .map(|(camera, known)| (camera.to_string(), known.report()))
+                .collect(),
+            new_passwords: quorum::http::sites_with_exposed_passwords(&state),
+            unprotected: unprotected
+                .filter(|(site, _)| !removed.contains_key(site) && !gateways.contains_key(site))
+                .collect(),
+            gateways,
+            standbys: StandbyTransfers { bring: self.forwarder.snapshot(), brought: forwarding(hosts) },
+            certificates: certificates::statuses(&self.certificates.all(), wire::clock::wall()),
+            removed,
+            only_footage: self.only_footage(&state),
+            workers: self.workers.list(),
+            nodes_over_tcp: self.sessions.peers.callers_over_tcp(),
+        };
+        self.sessions.mark_stranded(&state, &mut status.sites);
+        status
+    }
+
+    fn only_footage(&self, state: &ControlState) -> Vec<String> {
+        let known: HashSet<&str> = state.sites().keys().map(SiteId::as_str).collect();
+        let unknown =
+            |record: &LedgerRecord| (!known.contains(record.site.as_str())).then(|| record.site.clone());
+        let sites = self.downlink.vault.archive().map_ledgers(|_, record| unknown(record));
+        BTreeSet::from_iter(sites).into_iter().collect()
+    }
+
+    fn vault(&self, state: &ControlState) -> VaultStatus {
+        let vault = &self.downlink.vault;
+        let mut archive = serve::archive_status(vault.archive(), &self.retention, &self.scrub);
+        archive.stopped = vault.poisoned().map(str::to_owned);
+        let kept_bytes = archive.retention.kept_bytes.unwrap_or(0);
+        let usage = StorageUsage::measure(vault.archive(), &(self.rules)(), kept_bytes, wire::clock::wall());
+        archive.storage = usage.map(|usage| usage.days_until_full());
+        // Damaged footage of removed sites can't be repaired, since nobody would send it again.
+        let of_removed = vault.archive().map_ledgers(|_, record| {
+            (!record.damaged_ranges.is_empty() && is_removed(state, &record.site))
+                .then(|| record.damaged().difference(&record.away()).len())
+        });
+        archive.scrub.wanted = archive.scrub.wanted.saturating_sub(of_removed.into_iter().sum());
+        let over_quota = vault.over_quota().into_iter().map(|(site, why)| (site.to_string(), why));
+        let (id, generation) = vault.archive().identity();
+        VaultStatus {
+            id: id.to_string(),
+            generation,
+            archive,
+            open_segments: vault.journal().open_segments(),
+            quarantined: self.quarantined(state),
+            over_quota: over_quota.filter(|(site, _)| !is_removed(state, site)).collect(),
+        }
+    }
+
+    /// Ledgers from which nothing more is accepted.
+    fn quarantined(&self, state: &ControlState) -> Vec<QuarantinedLedger> {
+        let shown = |record: &LedgerRecord| {
+            let is_shown = !record.quarantined.is_empty() && !is_removed(state, &record.site);
+            is_shown.then(|| QuarantinedLedger { site: record.site.clone(), why: record.quarantined.clone() })
+        };
+        let mut quarantined = self.downlink.vault.archive().map_ledgers(|_, record| shown(record));
+        quarantined.truncate(QUARANTINED_SHOWN);
+        quarantined
+    }
+
+    pub(crate) fn unhealthy_reason(&self) -> Option<String> {
+        let Downlink { vault, intake, .. } = &self.downlink;
+        let stopped = vault.poisoned().map(str::to_owned);
+        stopped.or_else(|| trouble(self.quorum.log(), &*intake.site_authority))
+    }
+
+    pub(crate) fn encode_metrics(&self, metrics: &mut Encoder) {
+        let Downlink { vault, sites, intake, .. } = &self.downlink;
+        let state = self.quorum.log().state();
+        let in_service = removed::in_service(sites, &state);
+        vault.encode_metrics(|site| in_service.contains_key(site), metrics);
+        self.retention.encode_metrics(metrics);
+        intake.encode_metrics(metrics);
+        self.downlink.gateways.encode_metrics(&state, metrics);
+        crate::fleet::sites::metrics::encode(&in_service, metrics);
+        vault.archive().encode_disk_metrics(metrics);
+        self.scrub.encode_metrics(metrics);
+        self.drills.encode_metrics(metrics);
+        holds::encode_metrics(&state, metrics);
+        self.forwarder.encode_metrics(metrics);
+        quorum::http::encode_exposed_password_metrics(&state, metrics);
+        let mut held = self.stored_footage.by_camera(vault);
+        held.retain(|(site, _), _| !is_removed(&state, site.as_str()));
+        let known = self.quorum.cameras();
+        cameras::metrics::encode(&known.latest(), &known.unrecorded(), &held, metrics);
+        certificates::encode_metrics(&self.certificates.all(), metrics);
+    }
+}
+
+/// Why this node doesn't fully take part in the hub, if so.
+fn trouble(log: &ControlLog, stands: &dyn SiteAuthoritySource) -> Option<String> {
+    let stopped = log.stopped().borrow().as_ref().map(|why| {
+        format!(
+            "the control log has stopped: this node receives footage, but doesn't vote or run standbys. Check its disk and make room; the node then restarts by itself ({why})"
+        )
+    });
+    stopped.or_else(|| log.excluded().borrow().clone()).or_else(|| stands.not_ready())
+}
+
+/// Hosts that are forwarding footage of standbys.
+fn forwarding(hosts: &ForwardingHosts) -> Vec<IncomingTransfer> {
+    let host = |(by, from): (LedgerSender, std::net::SocketAddr)| IncomingTransfer {
+        host: by.host,
+        site: by.site.into(),
+        address: from.to_string(),
+    };
+    hosts.snapshot().into_iter().map(host).collect()
+}

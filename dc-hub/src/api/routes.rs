@@ -1,0 +1,402 @@
+//! The hub's HTTP API: the same as a site's, for the footage of all sites, plus what only a hub has.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::footage::SiteFigures;
+use api::status::Status;
+use archive::live::LiveSegments;
+use archive::retention;
+use archive::scrub;
+use archive::unfinished::{LiveUnfinishedSegments, UnfinishedFragment, UnfinishedSegments, UnfinishedSpan};
+use audit::AuditLog;
+use bytes::Bytes;
+use decide::recording::{OutageCause, RecordedBy};
+use decide::{CameraId, control};
+use sender::reconcile::{BacklogCache, BacklogPlanner, LinkConditions, PlannerSide};
+use serve::{
+    ApiSources, CameraInfo, CameraInfoSource, DaemonRole, DaemonRoutes, ListenerInfo, SiteStatus, StreamInfo,
+    Token,
+};
+use service::metrics::Metrics;
+use service::workers::{Task, Workers};
+use utoipa_axum::router::OpenApiRouter;
+use vault::Vault;
+use vault::journal::{JournaledFragment, JournaledSegment};
+use wire::proto::GapCause;
+use wire::{LedgerId, ReplicationMode, SegmentNumber, SiteId, StreamId, UnixMicros};
+
+use crate::api::node_status::{NodeStatus, RetentionRules};
+use crate::compat;
+use crate::config::HubConfig;
+use crate::fleet::cameras::StoredFootageCache;
+use crate::fleet::certificates::Certificates;
+use crate::fleet::policies::SitePolicies;
+use crate::fleet::session_reports::SessionReports;
+use crate::fleet::sites::{SiteRegistry, SiteState};
+use crate::fleet::{fetch_requests, scrubs};
+use crate::ingest::downlink::Downlink;
+use crate::ingest::holds;
+use crate::ingest::joining::{self, JoinService};
+use crate::people::accounts::{self, AccountService};
+use crate::takeover::drills::{self, DrillService};
+use crate::takeover::forwarding::ForwarderStatus;
+use crate::takeover::quorum::{self, Quorum};
+
+/// How long a recorder may have kept recording after its last heartbeat.
+const LAST_FRAGMENT: Duration = Duration::from_secs(2);
+
+/// Listens, and serves until the node shuts down.
+pub async fn start(
+    config: &HubConfig,
+    downlink: &Downlink,
+    (quorum, drills, forwarder, registrar): (Quorum, DrillService, ForwarderStatus, Arc<JoinService>),
+    (retention, rules, scrub, sessions): (
+        Arc<retention::RetentionStatus>,
+        RetentionRules,
+        Arc<scrub::ScrubStatus>,
+        SessionReports,
+    ),
+    certificates: Certificates,
+    audit: AuditLog,
+    workers: &Workers,
+) -> anyhow::Result<Task> {
+    let token = Token::load_or_generate(&config.vault.dir)?;
+    let listener = serve::bind(config.http.listen).await?;
+    let tls = config
+        .http
+        .tls
+        .clone()
+        .map(|files| serve::ReloadingCertificate::load(files.certificate, files.key))
+        .transpose()?;
+    let address = listener.local_addr()?;
+    tracing::info!(%address, token_file = %config.vault.dir.join("http-token").display(), "serving HTTP");
+    let (vault, live) = (downlink.vault.clone(), downlink.live.clone());
+    let tails: Arc<dyn UnfinishedSegments> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
+    let (more, log) = (routes(downlink, &quorum, &drills, &tails), quorum.log().clone());
+    let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
+    let cameras = SiteCatalogState {
+        vault: vault.clone(),
+        sites: downlink.sites.clone(),
+        policies: downlink.policies.clone(),
+        quorum: quorum.clone(),
+        node: downlink.node.clone(),
+    };
+    let node = Arc::new(NodeStatus {
+        downlink: downlink.clone(),
+        quorum,
+        drills,
+        forwarder,
+        retention,
+        rules,
+        scrub: scrub.clone(),
+        sessions,
+        certificates,
+        stored_footage: StoredFootageCache::default(),
+        workers: workers.clone(),
+    });
+    let [status, health, metrics] = [(); 3].map(|()| node.clone());
+    let served = ApiSources {
+        archive: vault.archive().clone(),
+        live,
+        tails,
+        status: Arc::new(move || Status::Hub(Box::new(status.status()))),
+        unhealthy: Arc::new(move || health.unhealthy_reason()),
+        metrics: Metrics::new(move |encoder| metrics.encode_metrics(encoder)),
+        scrub,
+        cameras: Arc::new(cameras),
+        role: DaemonRole::Hub,
+    };
+    let topics = crate::api::topics::all(&log, downlink.fetch_requests.clone());
+    let accounts = Arc::new(AccountService::new(log, token, config.openid.clone()));
+    let more = more.merge(
+        accounts::routes().with_state(accounts.clone()).layer(axum::Extension(downlink.sites.clone())),
+    );
+    let more = more.merge(joining::routes().with_state(registrar.clone()));
+    let scheme = if tls.is_some() { "https" } else { "http" };
+    let url = registrar.public_url().unwrap_or_else(|| format!("{scheme}://{address}"));
+    tokio::spawn(accounts::print_first_admin_link(accounts.clone(), url));
+    let extras = DaemonRoutes {
+        operations: more,
+        open_operations: accounts::public_routes()
+            .with_state(accounts.clone())
+            .merge(joining::public_routes().with_state(registrar)),
+        authenticator: accounts,
+        audit: Some(audit),
+        listener: ListenerInfo {
+            is_https: tls.is_some(),
+            trusted_proxies: config.http.trusted_proxies.clone().into(),
+        },
+        topics,
+        workers: workers.clone(),
+        release: config.release,
+    };
+    let router = compat::api::translated(serve::router(served, extras), config.failback_active_min);
+    let shutdown = workers.shutdown_token();
+    Ok(workers.spawn_graceful("HTTP API", |worker| async move {
+        if let Err(error) = serve::serve(listener, tls, router, shutdown).await {
+            worker.fail(error);
+        }
+    }))
+}
+
+/// The operations that only a hub has.
+fn routes(
+    downlink: &Downlink,
+    quorum: &Quorum,
+    drills: &DrillService,
+    tails: &Arc<dyn UnfinishedSegments>,
+) -> OpenApiRouter {
+    let Downlink { vault, sites, .. } = downlink;
+    let archive = vault.archive();
+    let holds = holds::http::HoldApiDependencies {
+        quorum: quorum.clone(),
+        archive: archive.clone(),
+        tails: tails.clone(),
+    };
+    let view = view(downlink);
+    let backlog: serve::overview::reconcile::BacklogPlanLookup =
+        Arc::new(move |site: &SiteId, before| view.report(site, before));
+    let fetches = fetch_requests::http::FetchApiState {
+        requests: downlink.fetch_requests.clone(),
+        sites: sites.clone(),
+    };
+    let scrubs = scrubs::ScrubApiState {
+        scrubs: downlink.scrubs.clone(),
+        sites: sites.clone(),
+        archive: archive.clone(),
+    };
+    quorum::http::routes()
+        .with_state(quorum.clone())
+        .merge(drills::http::routes().with_state(drills.clone()))
+        .merge(compat::api::routes().with_state(drills.clone()))
+        .merge(serve::overview::reconcile::routes().with_state(backlog))
+        .merge(fetch_requests::http::routes().with_state(fetches))
+        .merge(scrubs::routes().with_state(scrubs))
+        .merge(holds::http::routes().with_state(holds::http::HoldApiState::new(holds)))
+}
+
+/// The description of a hub's API, which contains that of a site.
+pub fn openapi_document() -> serde_json::Value {
+    let mut api = serve::archive_routes().into_openapi();
+    for more in [
+        quorum::http::routes().into_openapi(),
+        drills::http::routes().into_openapi(),
+        serve::overview::reconcile::routes().into_openapi(),
+        fetch_requests::http::routes().into_openapi(),
+        provision::routes().into_openapi(),
+        scrubs::routes().into_openapi(),
+        holds::http::routes().into_openapi(),
+        joining::routes().into_openapi(),
+        accounts::routes().into_openapi(),
+    ] {
+        api.merge(more);
+    }
+    serve::openapi_document(
+        &api,
+        &accounts::public_routes().into_openapi().merge_from(joining::public_routes().into_openapi()),
+    )
+}
+
+/// The sites' backlogs. Only the sites know their link rates.
+fn view(downlink: &Downlink) -> BacklogPlanner {
+    let sites = downlink.sites.clone();
+    let link = move |site: &SiteId| {
+        let state = sites.state(site)?;
+        Some(LinkConditions {
+            connected: state.connected,
+            to_site: state.restoring,
+            ..LinkConditions::default()
+        })
+    };
+    let policies = downlink.policies.clone();
+    BacklogPlanner {
+        side: PlannerSide::Hub,
+        archive: downlink.vault.archive().clone(),
+        rules: None,
+        link: Arc::new(link),
+        policies: Arc::new(move |site| policies.of(site)),
+        backlog: BacklogCache::default(),
+    }
+}
+
+/// Unfinished segments: of sites from the segment journal, of standbys on this node from memory.
+pub(crate) struct HubTails {
+    vault: Vault,
+    live: Arc<LiveSegments>,
+}
+
+impl HubTails {
+    pub(crate) fn new(vault: Vault, live: Arc<LiveSegments>) -> Self {
+        Self { vault, live }
+    }
+
+    fn standby(&self, ledger: &LedgerId) -> Option<SiteId> {
+        self.vault.archive().ledger(ledger).filter(|record| record.is_from_local_standby())?.site().ok()
+    }
+}
+
+impl UnfinishedSegments for HubTails {
+    fn tails(&self, site: &SiteId, stream: &StreamId) -> Vec<UnfinishedSpan> {
+        let live = LiveUnfinishedSegments::new(self.live.clone(), site.clone()).tails(site, stream);
+        let standbys = live.into_iter().filter(|tail| self.standby(&tail.ledger).is_some());
+        self.vault.journal().of_stream(site, stream).into_iter().flat_map(runs).chain(standbys).collect()
+    }
+
+    fn read(&self, ledger: &LedgerId, segment: SegmentNumber, part: u32) -> Option<Bytes> {
+        match self.standby(ledger) {
+            Some(site) => LiveUnfinishedSegments::new(self.live.clone(), site).read(ledger, segment, part),
+            None => self.vault.journal().read(ledger, segment, part).ok().flatten(),
+        }
+    }
+}
+
+/// The available runs of fragments of an open segment. What follows a missing fragment is shown, too, since
+/// viewers want the latest picture; the missing part arrives with the backlog.
+fn runs(tail: JournaledSegment) -> Vec<UnfinishedSpan> {
+    let fragments: Vec<_> = tail.fragments.into_iter().filter(|fragment| fragment.part > 0).collect();
+    let follow = |one: &JournaledFragment, next: &JournaledFragment| one.part + 1 == next.part;
+    let span = |run: &[JournaledFragment]| {
+        let tail_fragment =
+            |one: &JournaledFragment| UnfinishedFragment { part: one.part, start: one.start, key: one.key };
+        Some(UnfinishedSpan {
+            ledger: tail.ledger.clone(),
+            segment: tail.segment,
+            start: run.first()?.start,
+            end: run.last()?.end,
+            fragments: run.iter().map(tail_fragment).collect(),
+        })
+    };
+    fragments.chunk_by(follow).filter_map(span).collect()
+}
+
+/// The cameras of all sites, by their last heartbeats.
+struct SiteCatalogState {
+    vault: Vault,
+    sites: Arc<SiteRegistry>,
+    policies: Arc<SitePolicies>,
+    quorum: Quorum,
+    node: String,
+}
+
+impl CameraInfoSource for SiteCatalogState {
+    fn cameras(&self) -> Vec<CameraInfo> {
+        let sites = self.sites.snapshot();
+        sites.into_iter().flat_map(|(site, state)| cameras_of(&site, &state)).collect()
+    }
+
+    fn stream_info(&self, site: &SiteId, stream: &StreamId) -> Option<StreamInfo> {
+        let state = self.sites.state(site)?;
+        state.cameras.iter().filter_map(stream_of).find(|info| info.stream == *stream)
+    }
+
+    fn site_statuses(&self) -> BTreeMap<SiteId, SiteStatus> {
+        self.quorum.site_statuses()
+    }
+
+    fn figures(&self, site: &SiteId) -> SiteFigures {
+        let state = self.sites.state(site).unwrap_or_default();
+        let delay_s = SiteFigures::delay_s(state.connected, state.since_us, state.live_lag_ms_p50.into());
+        let standby = self.quorum.standby_summary(site);
+        // Nothing piles up at a site whose recorder is down.
+        let is_replaced = !state.connected && standby.as_ref().is_some_and(|standby| standby.recording);
+        SiteFigures { delay_s: delay_s.filter(|_| !is_replaced), outlook: state.outlook, standby }
+    }
+
+    fn late(&self, site: &SiteId) -> Option<String> {
+        self.vault.over_quota().remove(site).or_else(|| self.sites.delay_reason(site))
+    }
+
+    fn unrecorded(&self, site: &SiteId, stream: &StreamId) -> Option<(UnixMicros, GapCause, String)> {
+        let camera = CameraId::new(format!("{site}/{}", stream.camera())).ok()?;
+        let snapshot = self.quorum.cameras().latest();
+        let name = decide::SiteId::new(site.as_str()).ok()?;
+        let status = snapshot.sites.get(&name)?.get(&camera)?;
+        let RecordedBy::Nobody(why) = &status.recorded_by else { return None };
+        let cause = match why.cause {
+            OutageCause::HostDown | OutageCause::Revoked => GapCause::HostDown,
+            OutageCause::Stopped => GapCause::Stopped,
+            _ => return None,
+        };
+        // Its last footage may not have been reported.
+        Some((snapshot.wall(status.since) + LAST_FRAGMENT, cause, why.cause.to_string()))
+    }
+
+    fn not_kept_here(&self) -> BTreeMap<SiteId, String> {
+        let (state, members) = (self.quorum.log().state(), self.quorum.log().members());
+        let members = members.borrow();
+        let why = |site: &control::SiteRecord| {
+            let owner = &members.get(&site.vault?)?.name;
+            match (site.revoked, *owner == self.node) {
+                (true, _) => Some("the site is revoked".to_owned()),
+                (false, true) => None,
+                (false, false) => {
+                    Some(format!("its footage is stored on node {owner}: send the request there"))
+                }
+            }
+        };
+        state.sites().iter().filter_map(|(id, site)| Some((id.clone(), why(site)?))).collect()
+    }
+
+    fn replicate(&self, site: &SiteId, stream: &StreamId) -> ReplicationMode {
+        self.policies.replicate(site, stream)
+    }
+}
+
+fn cameras_of(site: &SiteId, state: &SiteState) -> Vec<CameraInfo> {
+    let info = |(camera, name): (&String, &String)| CameraInfo {
+        site: site.clone(),
+        camera: camera.clone(),
+        name: name.clone(),
+        streams: state
+            .cameras
+            .iter()
+            .filter_map(stream_of)
+            .filter(|info| info.stream.camera() == camera)
+            .collect(),
+    };
+    state.names.iter().map(info).collect()
+}
+
+fn stream_of(state: &crate::fleet::sites::StreamState) -> Option<StreamInfo> {
+    let not_recording = match state.state {
+        "down" => Some((GapCause::CameraDown, state.detail.clone())),
+        "refused" => Some((GapCause::CameraRefused, state.detail.clone())),
+        "disk_full" => Some((GapCause::DiskFull, state.detail.clone())),
+        "disk_failed" => Some((GapCause::DiskFailed, state.detail.clone())),
+        _ => None,
+    };
+    Some(StreamInfo {
+        stream: state.stream.parse().ok()?,
+        state: state.state.to_owned(),
+        detail: state.detail.clone(),
+        not_recording,
+        findings: state.findings.clone(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::{OriginId, RangeSet, UnixMicros};
+
+    use super::*;
+
+    #[test]
+    fn missing_parts_split_an_unfinished_segment_into_spans() {
+        let at = |part: u32| UnixMicros(i64::from(part) * 1_000_000);
+        let fragment = |part: u32| JournaledFragment { part, start: at(part), end: at(part + 1), key: true };
+        let tail = JournaledSegment {
+            site: SiteId::new("shop-1").unwrap(),
+            ledger: LedgerId { origin: OriginId([1; 16]), stream: "till-1/main".parse().unwrap() },
+            segment: SegmentNumber(7),
+            parts: RangeSet::from(0..10),
+            start: at(1),
+            end: at(9),
+            fragments: [0, 1, 2, 5, 6, 8].map(fragment).to_vec(),
+        };
+        let spans: Vec<_> =
+            runs(tail).iter().map(|span| (span.start, span.end, span.fragments.len())).collect();
+        assert_eq!(spans, [(at(1), at(3), 2), (at(5), at(7), 2), (at(8), at(9), 1)]);
+    }
+}

@@ -1,0 +1,21 @@
+//! Sites and their cameras: what is known of them, and what is asked of them.
+//!
+//! | module | holds | never knows |
+//! |---|---|---|
+//! | [`cameras`] | who records each camera, for the API and metrics | what silence means |
+//! | [`fetch_requests`] | user requests for footage that only a site has | connections |
+//! | [`scrubs`] | scrubs of sites, requested at the hub | connections |
+//! | [`provisioning`] | delivers changes of cameras to their sites | how a camera is tried |
+//! | `certificates` | certificates that expire soon | how that is shown |
+//! | `removed` | hides sites that are out of service | who removed them |
+//! | [`session_reports`] | sites whose footage reaches no node | why it doesn't |
+
+pub mod cameras;
+pub(crate) mod certificates;
+pub mod fetch_requests;
+pub mod policies;
+pub mod provisioning;
+pub(crate) mod removed;
+pub mod scrubs;
+pub mod session_reports;
+pub mod sites;

@@ -1,0 +1,398 @@
+//! The state of each site, from its connection and its last heartbeat.
+
+mod duplicate_agents;
+pub mod metrics;
+mod stranded;
+mod view;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use api::control::ColocatedRecording;
+use api::status::{RestoreProgress, SiteOutlook, StreamFindings};
+use archive::LedgerSender;
+use decide::{BootInstant, HostId};
+use parking_lot::{Mutex, MutexGuard};
+use recorder::settings::defaults::HOSTS_MAX;
+use wire::proto::{Beat, Hello, StreamBeat};
+use wire::time::ClockOffset;
+use wire::transport::{Carrier, SiteCertificate, peer_address, peer_certificate_expiry};
+use wire::{OriginId, SiteId, UnixMicros, proto};
+
+use duplicate_agents::{DuplicateAgent, RecentRuns};
+use stranded::StrandedSites;
+
+/// How long a host's report about other sites is valid.
+const REPORT_VALIDITY: Duration = Duration::from_secs(10);
+
+/// How long a rejected restore request is remembered. Sites repeat it more often.
+const RESTORE_REQUEST_VALIDITY: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Debug, Default)]
+pub struct SiteState {
+    /// Whether it is connected.
+    pub connected: bool,
+    /// Since when.
+    pub since_us: UnixMicros,
+    pub address: String,
+    /// Only in a snapshot, and while it is connected.
+    pub carrier: Option<Carrier>,
+    /// Why it is not connected.
+    pub detail: String,
+    /// When its certificate expires.
+    pub certificate_expires_us: UnixMicros,
+    pub software: String,
+    /// When its last heartbeat arrived, by the hub's clock.
+    pub last_beat_us: UnixMicros,
+    /// The states of its streams.
+    pub cameras: Vec<StreamState>,
+    pub names: BTreeMap<String, String>,
+    /// Entries that are not acknowledged yet.
+    pub unacked: u64,
+    /// Time from the arrival of a frame at the site to its acknowledgement, median.
+    pub live_lag_ms_p50: u32,
+    /// The same, 99th percentile.
+    pub live_lag_ms_p99: u32,
+    /// Bytes received since the hub started.
+    pub bytes_in: u64,
+    /// What the site is still restoring from the hub.
+    pub restoring: Option<RestoreProgress>,
+    /// Whether it asks for footage that needs an operator's approval (`holdfast restore allow`).
+    pub needs_restore_approval: bool,
+    /// How far the site's clock is ahead of the hub's; `None` before it was measured.
+    pub clock_offset_us: Option<i64>,
+    /// Set if two agents run as this site at the same time: its disk was cloned or its certificate copied.
+    pub twins: Option<[DuplicateAgent; 2]>,
+    pub outlook: SiteOutlook,
+    clock_is_wrong: bool,
+    restore_refused_us: UnixMicros,
+    connection: u64,
+    runs: RecentRuns,
+}
+
+/// The state of one stream, by the last heartbeat.
+#[derive(Clone, Debug)]
+pub struct StreamState {
+    pub stream: String,
+    /// `recording`, `connecting`, `down`, `refused`.
+    pub state: &'static str,
+    /// When the last durable frame arrived at the site.
+    pub last_durable_us: i64,
+    /// Details about the state.
+    pub detail: String,
+    pub findings: StreamFindings,
+}
+
+/// All sites that have connected since this node was started.
+#[derive(Debug, Default)]
+pub struct SiteRegistry(Mutex<Inner>);
+
+#[derive(Debug, Default)]
+struct Inner {
+    sites: BTreeMap<SiteId, SiteState>,
+    /// Reports of hosts about other sites.
+    colocated_recordings: BTreeMap<SiteId, BTreeMap<String, ColocatedRecording>>,
+    /// When footage of a site last arrived from each host.
+    brought: BTreeMap<LedgerSender, BootInstant>,
+    connections: BTreeMap<SiteId, quinn::Connection>,
+    /// When the certificate that each site showed last was issued.
+    certificates: BTreeMap<SiteId, UnixMicros>,
+    stranded: StrandedSites,
+    next: u64,
+}
+
+/// Identifies a connection of a site. Only the newest one counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ConnectionTicket(u64);
+
+impl SiteRegistry {
+    /// A copy of all.
+    pub fn snapshot(&self) -> BTreeMap<SiteId, SiteState> {
+        let (inner, now) = (self.lock(), wire::clock::wall());
+        let (mut sites, connections) = (inner.sites.clone(), inner.connections.clone());
+        drop(inner);
+        let boot = BootInstant(wire::clock::boot_us());
+        for (site, state) in &mut sites {
+            // A connection moves between UDP and TCP, and its address changes with it.
+            if let Some(connection) = connections.get(site) {
+                state.address = peer_address(connection).to_string();
+                state.carrier = Some(Carrier::of(connection.remote_address()));
+            }
+            state.twins = state.runs.duplicates(boot).cloned();
+            state.needs_restore_approval = now.since(state.restore_refused_us) < RESTORE_REQUEST_VALIDITY;
+        }
+        sites
+    }
+
+    /// The state of one site.
+    pub(crate) fn state(&self, site: &SiteId) -> Option<SiteState> {
+        self.lock().sites.get(site).cloned()
+    }
+
+    /// When the certificate expires that each site showed last.
+    pub(crate) fn certificate_expiries(&self) -> Vec<(SiteId, UnixMicros)> {
+        self.lock().sites.iter().map(|(site, state)| (site.clone(), state.certificate_expires_us)).collect()
+    }
+
+    /// The sites that are connected.
+    pub(crate) fn connected(&self) -> BTreeSet<SiteId> {
+        self.lock().connections.keys().cloned().collect()
+    }
+
+    /// These sites have a session with this node or another.
+    pub(crate) fn note_sessions(&self, sites: &[SiteId]) {
+        let mut inner = self.lock();
+        sites.iter().for_each(|site| inner.stranded.note_session(site));
+    }
+
+    /// Sites that are heard although they have no session, and for how long.
+    pub(crate) fn stranded(&self) -> Vec<(SiteId, Duration)> {
+        self.lock().stranded.at(wire::clock::now()).map(|(site, lasted)| (site.clone(), lasted)).collect()
+    }
+
+    /// The number of other sites that are connected.
+    pub(crate) fn count_other_connected(&self, site: &SiteId) -> usize {
+        self.lock().connections.keys().filter(|other| *other != site).count()
+    }
+
+    /// Registers a connection. Returns the one that it replaces.
+    pub(crate) fn register_connection(
+        &self,
+        site: &SiteId,
+        connection: &quinn::Connection,
+        hello: &Hello,
+    ) -> (ConnectionTicket, Option<quinn::Connection>) {
+        let mut inner = self.lock();
+        inner.next += 1;
+        let ticket = inner.next;
+        let state = inner.sites.entry(site.clone()).or_default();
+        state.connected = true;
+        state.since_us = wire::clock::wall();
+        state.address = peer_address(connection).to_string();
+        state.detail.clear();
+        state.restore_refused_us = UnixMicros::default();
+        state.certificate_expires_us = peer_certificate_expiry(connection).unwrap_or_default();
+        state.software.clone_from(&hello.software);
+        state.names = hello.cameras.iter().map(|camera| (camera.id.clone(), camera.name.clone())).collect();
+        state.connection = ticket;
+        let now = BootInstant(wire::clock::boot_us());
+        if let Ok(origin) = OriginId::from_bytes(&hello.origin)
+            && state.runs.handle_run(origin, &state.address.clone(), now)
+        {
+            tracing::error!(%site, twins = ?state.runs.duplicates(now), "two agents are running with the identity of this site: stop one of them");
+        }
+        (ConnectionTicket(ticket), inner.connections.insert(site.clone(), connection.clone()))
+    }
+
+    /// Why footage of a site may be late, for display.
+    pub(crate) fn delay_reason(&self, site: &SiteId) -> Option<String> {
+        match self.lock().sites.get(site) {
+            Some(state) if state.connected => None,
+            Some(state) => Some(format!("the site is not connected: {}", state.detail)),
+            None => Some("the site has not connected since this hub was started".to_owned()),
+        }
+    }
+
+    /// A connection has ended.
+    pub(crate) fn unregister_connection(&self, site: &SiteId, ticket: ConnectionTicket, why: &str) {
+        let mut inner = self.lock();
+        let Some(state) = inner.sites.get_mut(site).filter(|state| state.connection == ticket.0) else {
+            return;
+        };
+        state.connected = false;
+        state.since_us = wire::clock::wall();
+        why.clone_into(&mut state.detail);
+        inner.connections.remove(site);
+    }
+
+    /// Applies a heartbeat from the machine with this certificate. `streams` are the names of its streams.
+    pub(crate) fn handle_heartbeat(&self, shown: &SiteCertificate, streams: &[String], heartbeat: &Beat) {
+        let outlook = heartbeat.outlook.as_ref().map(view::outlook);
+        let (mut inner, now, site) = (self.lock(), wire::clock::wall(), &shown.site);
+        if inner.certificates.get(site) != Some(&shown.issued) {
+            inner.certificates.insert(site.clone(), shown.issued);
+        }
+        inner.update_colocated(site, heartbeat, now);
+        inner.stranded.note_heartbeat(site, wire::clock::now());
+        let Some(state) = inner.sites.get_mut(site) else { return };
+        state.last_beat_us = now;
+        state.unacked = heartbeat.unacked_segments;
+        state.live_lag_ms_p50 = heartbeat.live_lag_ms_p50;
+        state.live_lag_ms_p99 = heartbeat.live_lag_ms_p99;
+        if let Some(outlook) = outlook {
+            state.outlook = outlook;
+        }
+        state.note_clock(site, heartbeat.clock_offset_us.map(ClockOffset));
+        if !state.cameras.iter().map(|camera| &camera.stream).eq(streams) {
+            state.cameras = streams.iter().map(|stream| StreamState::of(stream)).collect();
+        }
+        state.cameras.iter_mut().zip(&heartbeat.streams).for_each(|(camera, report)| camera.take(report));
+    }
+
+    /// When the certificate of the machine that was last heard for this site was issued. The control log learns
+    /// this later.
+    pub(crate) fn certificate(&self, site: &SiteId) -> Option<UnixMicros> {
+        self.lock().certificates.get(site).copied()
+    }
+
+    /// What a site's machine records for another site, if its last report is recent.
+    pub(crate) fn colocated_recording(&self, machine: &SiteId, site: &SiteId) -> Option<ColocatedRecording> {
+        let report = self.lock().colocated_recordings.get(machine)?.get(site.as_str()).cloned()?;
+        (wire::clock::wall().since(report.heard_us) < REPORT_VALIDITY).then_some(report)
+    }
+
+    /// Footage has arrived. For forwarding hosts the time is remembered.
+    pub(crate) fn note_footage(&self, by: &LedgerSender, now: BootInstant) {
+        if by.host.is_some() {
+            self.lock().brought.insert(by.clone(), now);
+        }
+    }
+
+    /// When footage of a site last arrived from a host.
+    pub(crate) fn last_footage(&self, site: &SiteId, host: &HostId) -> Option<BootInstant> {
+        let by = LedgerSender { site: site.clone(), host: Some(host.to_string()) };
+        self.lock().brought.get(&by).copied()
+    }
+
+    pub(crate) fn set_restore_progress(&self, site: &SiteId, report: RestoreProgress) {
+        if let Some(state) = self.lock().sites.get_mut(site) {
+            state.restoring = Some(report);
+        }
+    }
+
+    /// Notes whether the site needs an approval for the footage that it asks for.
+    pub(crate) fn set_needs_restore_approval(&self, site: &SiteId, needed: bool) {
+        let (mut inner, now) = (self.lock(), wire::clock::wall());
+        let Some(state) = inner.sites.get_mut(site) else { return };
+        if needed && now.since(state.restore_refused_us) >= RESTORE_REQUEST_VALIDITY {
+            tracing::warn!(
+                %site,
+                "the site needs approval to download footage recorded by its previous machine. If you trust its \
+                 current machine, run `holdfast restore allow {site} --for 24h`"
+            );
+        }
+        state.restore_refused_us = if needed { now } else { UnixMicros::default() };
+    }
+
+    pub(crate) fn add_received_bytes(&self, site: &SiteId, bytes: u64) {
+        if let Some(state) = self.lock().sites.get_mut(site) {
+            state.bytes_in += bytes;
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Inner> {
+        self.0.lock()
+    }
+}
+
+impl SiteState {
+    /// Updates the clock offset, and logs when the clock becomes wrong or right again.
+    fn note_clock(&mut self, site: &SiteId, offset: Option<ClockOffset>) {
+        self.clock_offset_us = offset.map(|offset| offset.0);
+        let Some(offset) = offset else { return };
+        let is_wrong = offset.is_notable(self.clock_is_wrong);
+        match (std::mem::replace(&mut self.clock_is_wrong, is_wrong), is_wrong) {
+            (false, true) => tracing::warn!(
+                %site,
+                "the site's clock is {offset} compared to the hub's, so its recordings use the hub's time. \
+                 Set the site's clock or enable NTP"
+            ),
+            (true, false) => {
+                tracing::info!(%site, "the site's clock is back in sync with the hub's")
+            }
+            _ => {}
+        }
+    }
+}
+
+fn colocated_recording(report: &proto::ColocatedSiteReport, now: UnixMicros) -> ColocatedRecording {
+    let recorders = report.cameras.iter().filter_map(|camera| camera.recorder.as_ref());
+    let recording = recorders.filter(|recorder| recorder.state() == proto::RecordingState::Recording);
+    let durable: Vec<_> = recording.map(|recorder| recorder.last_durable_us).collect();
+    ColocatedRecording {
+        cameras: report.cameras.len(),
+        recording: durable.len(),
+        last_durable_us: UnixMicros(durable.into_iter().min().unwrap_or(0)),
+        heard_us: now,
+    }
+}
+
+impl Inner {
+    fn update_colocated(&mut self, machine: &SiteId, heartbeat: &Beat, now: UnixMicros) {
+        if heartbeat.colocated.is_empty() {
+            self.colocated_recordings.remove(machine);
+            return;
+        }
+        let all = heartbeat
+            .colocated
+            .iter()
+            .take(HOSTS_MAX)
+            .map(|report| (report.site.clone(), colocated_recording(report, now)));
+        self.colocated_recordings.insert(machine.clone(), all.collect());
+    }
+}
+
+impl StreamState {
+    fn of(stream: &str) -> Self {
+        Self {
+            stream: stream.to_owned(),
+            state: "unknown",
+            last_durable_us: 0,
+            detail: String::new(),
+            findings: StreamFindings::default(),
+        }
+    }
+
+    /// Updates in place, since heartbeats arrive by the thousand.
+    fn take(&mut self, report: &StreamBeat) {
+        self.state = recorder::recording::virtual_server::state_name(report.state());
+        self.last_durable_us = report.last_durable_us;
+        self.detail.clone_from(&report.detail);
+        if let Some(findings) = report.findings.as_deref() {
+            self.findings = findings.into();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_latest_colocated_report_is_kept() {
+        let (sites, machine) = (SiteRegistry::default(), SiteId::new("shop-2").unwrap());
+        let site = |n: usize| SiteId::new(format!("other-{n}")).unwrap();
+        let says = |count: usize| {
+            let recorder = |state: proto::RecordingState, last_durable_us| proto::ColocatedCamera {
+                recorder: Some(proto::StreamBeat {
+                    state: state.into(),
+                    last_durable_us,
+                    ..Default::default()
+                }),
+                ..Default::default()
+            };
+            let cameras = [
+                recorder(proto::RecordingState::Recording, 9),
+                recorder(proto::RecordingState::Down, 3),
+                recorder(proto::RecordingState::Recording, 11),
+                proto::ColocatedCamera::default(),
+            ];
+            let beside = |n| proto::ColocatedSiteReport {
+                site: site(n).to_string(),
+                cameras: cameras.to_vec(),
+                ..Default::default()
+            };
+            let heartbeat = Beat { colocated: (0..count).map(beside).collect(), ..Beat::default() };
+            let shown = SiteCertificate { site: machine.clone(), issued: UnixMicros(1) };
+            sites.handle_heartbeat(&shown, &[], &heartbeat);
+        };
+        assert_eq!(sites.colocated_recording(&machine, &site(0)), None);
+        says(HOSTS_MAX + 1);
+        let report = sites.colocated_recording(&machine, &site(0)).unwrap();
+        assert_eq!((report.cameras, report.recording, report.last_durable_us), (4, 2, UnixMicros(9)));
+        assert_eq!(sites.colocated_recording(&machine, &site(HOSTS_MAX)), None, "more than anybody may name");
+        assert_eq!(sites.colocated_recording(&site(0), &machine), None);
+        says(0);
+        assert_eq!(sites.colocated_recording(&machine, &site(0)), None);
+    }
+}

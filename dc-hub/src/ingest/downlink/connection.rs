@@ -1,0 +1,252 @@
+//! Serves one connection, from its handshake to its end.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, bail, ensure};
+use archive::LedgerSender;
+use enroll::certificate::MachineCertificate;
+use tokio_util::task::AbortOnDropHandle;
+use wire::transport::names::peer_certificate;
+use wire::transport::{
+    SiteCertificate, explain, is_forwarder_connection, is_gateway_connection, is_renewal_connection,
+    peer_node, peer_site,
+};
+use wire::{SiteId, StreamPolicies, frame, proto};
+
+use super::connection_limits::Handshake;
+use super::greeting::{HELLO_TIMEOUT, greet, refuse, welcome};
+use super::session::Session;
+use super::site_connection::SiteConnection;
+use super::{Downlink, fetch, forwarding_hosts, gateway, recall};
+use crate::cluster::peers::HubPeers;
+use crate::ingest::joining::JoinService;
+use crate::takeover::heartbeats::{self, HeartbeatDecoder};
+
+/// Number of replication policies in a hello message, including those of former streams.
+const POLICIES_MAX: usize = 4096;
+/// Acknowledgements of heartbeats are sent first.
+const BEATS_PRIORITY: i32 = 30;
+
+/// Serve the connections on the sites' port that carry no footage.
+#[derive(Clone)]
+pub struct ProtocolHandlers {
+    pub peers: HubPeers,
+    pub registrar: Arc<JoinService>,
+}
+
+/// Serves one connection and logs why it ended.
+pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, handshake: Handshake) {
+    let from = handshake.remote_address();
+    let connection = match handshake.finish().await {
+        Ok(connection) => connection,
+        Err(error) => {
+            tracing::warn!(%from, why = explain(&error), "rejected a connection");
+            return;
+        }
+    };
+    // First, since the certificate of such a connection may have expired.
+    if is_renewal_connection(&connection) {
+        if let Err(error) = renew(&downlink, others, &connection).await {
+            tracing::debug!(%from, %error, "a connection for renewal has failed");
+        }
+        return;
+    }
+    if is_gateway_connection(&connection) {
+        return gateway::serve(downlink, connection).await;
+    }
+    if is_forwarder_connection(&connection) {
+        return forwarding_hosts::serve(downlink, connection).await;
+    }
+    // The handshake only accepts this certificate for the protocol between hub nodes.
+    if let (Some(others), Ok(node)) = (others, peer_node(&connection)) {
+        return others.peers.serve(&node, connection).await;
+    }
+    let shown = match peer_site(&connection) {
+        Ok(shown) => shown,
+        Err(error) => {
+            tracing::warn!(%from, %error, "rejected a connection");
+            connection.close(1u32.into(), error.to_string().as_bytes());
+            return;
+        }
+    };
+    let Some(_place) = downlink.connection_limits.connect(shown.site.as_str(), shown.issued) else {
+        return connection.close(1u32.into(), b"too many connections with one certificate");
+    };
+    let (sites, site) = (downlink.sites.clone(), shown.site.clone());
+    let mut ticket = None;
+    let ended = session(downlink, shown, &connection, &mut ticket).await;
+    let why = match (&ended, connection.close_reason()) {
+        (_, Some(reason)) if !matches!(reason, quinn::ConnectionError::LocallyClosed) => explain(&reason),
+        (Ok(()), _) => "the site closed the connection".to_owned(),
+        (Err(error), _) => wire::text::format_error_chain(&**error),
+    };
+    tracing::info!(%site, why, "site disconnected");
+    connection.close(0u32.into(), why.as_bytes());
+    if let Some(ticket) = ticket {
+        sites.unregister_connection(&site, ticket, &why);
+    }
+}
+
+async fn renew(
+    downlink: &Downlink,
+    others: Option<ProtocolHandlers>,
+    connection: &quinn::Connection,
+) -> anyhow::Result<()> {
+    let registrar = others.context("this node can't renew certificates")?.registrar;
+    let shown = MachineCertificate::parse(&peer_certificate(connection)?)?;
+    let machine = format!("renewal of {:?}", shown.holder);
+    let _slot = downlink.connection_limits.connect(&machine, shown.issued).context("too many connections")?;
+    registrar.serve_renewal(&shown, connection).await
+}
+
+async fn session(
+    downlink: Downlink,
+    shown: SiteCertificate,
+    connection: &quinn::Connection,
+    ticket: &mut Option<crate::fleet::sites::ConnectionTicket>,
+) -> anyhow::Result<()> {
+    let greeted = tokio::time::timeout(HELLO_TIMEOUT, greet(connection)).await;
+    let (mut send, reader, hello) = greeted.context("no hello message received")??;
+    if hello.purpose() == proto::Purpose::Beats {
+        let is_accepted = downlink.intake.refusal(&shown, &hello).is_none();
+        let _link = is_accepted.then(|| downlink.provisioning.link(&shown.site, connection));
+        return serve_heartbeat_connection(downlink, shown, send, reader, hello).await;
+    }
+    if let Some(refusal) = refusal(&downlink, &shown, &hello) {
+        return refuse(&mut send, refusal).await;
+    }
+    let (site, speaker) = (&shown.site, HeartbeatDecoder::new(&shown, &hello)?);
+    let standing = downlink.intake.site_authority.standing(site);
+    if !standing.owner.is_empty() && standing.owner != downlink.node {
+        return redirect(&downlink, site, connection, &mut send, standing).await;
+    }
+    ensure!(
+        hello.policies.len() <= POLICIES_MAX,
+        "too many replication policies: {} streams",
+        hello.policies.len()
+    );
+    downlink
+        .policies
+        .set(site, StreamPolicies::from_proto(&hello.policies).context("invalid replication policies")?);
+    let (own, replaced) = downlink.sites.register_connection(site, connection, &hello);
+    *ticket = Some(own);
+    if let Some(replaced) = replaced {
+        replaced.close(2u32.into(), b"a newer connection of the same site took over");
+    }
+    tracing::info!(%site, from = %connection.remote_address(), software = hello.software, "site connected");
+    let welcome = welcome(&downlink, site, Some(standing.clone()));
+    let who = (LedgerSender::agent(site), speaker.origin());
+    let mut served = Session::begin(downlink, who, connection, (send, reader), welcome).await?;
+    let peer = served.peer.clone();
+    served.tasks.spawn(peer.downlink.provisioning.clone().serve_session(site.clone(), connection.clone()));
+    served.tasks.spawn(serve_streams(peer.clone(), speaker, standing));
+    served.tasks.spawn(async move { peer.downlink.intake.until_revoked(&shown).await });
+    served.wait_for_end().await
+}
+
+/// A connection for heartbeats only.
+async fn serve_heartbeat_connection(
+    downlink: Downlink,
+    shown: SiteCertificate,
+    mut send: quinn::SendStream,
+    mut reader: frame::Reader<quinn::RecvStream>,
+    hello: proto::Hello,
+) -> anyhow::Result<()> {
+    send.set_priority(BEATS_PRIORITY).context("set priority")?;
+    let quic = downlink.quic.clone();
+    let hear = async move {
+        downlink
+            .intake
+            .serve_heartbeats(heartbeats::HeartbeatTransport::Quic, &shown, &hello, &mut reader, &mut send)
+            .await
+    };
+    AbortOnDropHandle::new(quic.threads().spawn(hear)).await.context("the task of the connection")?
+}
+
+/// Redirects a site to the node that keeps its vault.
+async fn redirect(
+    downlink: &Downlink,
+    site: &SiteId,
+    connection: &quinn::Connection,
+    send: &mut quinn::SendStream,
+    standing: proto::Standing,
+) -> anyhow::Result<()> {
+    let owner = standing.owner.clone();
+    let welcome = welcome(downlink, site, Some(standing));
+    heartbeats::write_message(send, proto::hub_message::Kind::Welcome(welcome)).await?;
+    let _ = tokio::time::timeout(HELLO_TIMEOUT, connection.closed()).await;
+    bail!("redirected to {owner}, which stores the site's footage")
+}
+
+/// Serves the bidirectional streams of a session: the first one carries heartbeats, on each later one the
+/// site fetches segments or asks what the hub has.
+async fn serve_streams(
+    peer: Arc<SiteConnection>,
+    speaker: HeartbeatDecoder,
+    last_sent: proto::Standing,
+) -> anyhow::Result<()> {
+    let stream = peer.connection.accept_bi().await.context("accept heartbeat stream")?;
+    let (quic, certificate) = (peer.downlink.quic.clone(), speaker.certificate().clone());
+    let beats = AbortOnDropHandle::new(quic.threads().spawn(receive_heartbeats(
+        peer.clone(),
+        speaker,
+        last_sent,
+        stream,
+    )));
+    let fetches = async {
+        let mut recalling = None;
+        loop {
+            let stream = peer.connection.accept_bi().await.context("accept stream for fetching")?;
+            if let Some(asked) = fetch::answer(&peer, &certificate, stream).await {
+                drop(
+                    recalling
+                        .replace(AbortOnDropHandle::new(tokio::spawn(recall::answer(peer.clone(), asked)))),
+                );
+            }
+        }
+    };
+    tokio::select! {
+        ended = beats => ended.context("heartbeat task")?,
+        ended = fetches => ended,
+    }
+}
+
+/// Receives the heartbeats of a session. The session continues if this stream ends.
+async fn receive_heartbeats(
+    peer: Arc<SiteConnection>,
+    speaker: HeartbeatDecoder,
+    last_sent: proto::Standing,
+    (mut send, receive): (quinn::SendStream, quinn::RecvStream),
+) -> anyhow::Result<()> {
+    send.set_priority(BEATS_PRIORITY).context("set priority")?;
+    peer.downlink
+        .intake
+        .read_heartbeats(
+            (&speaker, true),
+            last_sent,
+            Duration::MAX,
+            &mut heartbeats::heartbeat_reader(receive),
+            &mut send,
+        )
+        .await?;
+    std::future::pending().await
+}
+
+fn refusal(downlink: &Downlink, shown: &SiteCertificate, hello: &proto::Hello) -> Option<proto::Refuse> {
+    let refuse = |code: proto::RefuseCode, detail: String| {
+        Some(proto::Refuse { code: code.into(), detail, ledger: None })
+    };
+    if let Some(refusal) = downlink.intake.refusal(shown, hello) {
+        return Some(refusal);
+    }
+    if let Some(why) = downlink.vault.poisoned() {
+        return refuse(proto::RefuseCode::Vault, why.to_owned());
+    }
+    let connected = downlink.sites.count_other_connected(&shown.site);
+    if connected >= downlink.limits.sites_max {
+        let detail = format!("{connected} sites are connected, limits.sites_max allows no more");
+        return refuse(proto::RefuseCode::Limit, detail);
+    }
+    None
+}

@@ -1,0 +1,397 @@
+//! The control stream of one site. This task owns the replication session.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use anyhow::{Context, bail};
+use archive::{ArchiveError, ArchiveEvent};
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use sender::batch::unpack;
+use tokio::sync::broadcast::error::RecvError;
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+use vault::VaultError;
+use vault::salvage::salvage_unfinished_segments;
+use wire::session::hub::{AssemblyResult, HubAction, HubSession, VaultView, ledgers_in_offer};
+use wire::{LedgerId, RangeSet, SegmentNumber, Seq, frame, proto};
+
+use super::session_locks::SessionLock;
+use super::site_connection::{SiteConnection, StoredPart};
+use crate::fleet::scrubs::{PendingScrubCalls, ScrubCall};
+use crate::takeover::heartbeats;
+
+/// Number of refused ledgers in one connection. The site is disconnected if it offers more.
+const REFUSED_MAX: usize = 100_000;
+
+/// Runs the session until the site says goodbye (`Ok`) or something fails.
+pub(super) async fn run(
+    peer: Arc<SiteConnection>,
+    send: quinn::SendStream,
+    mut reader: frame::Reader<quinn::RecvStream>,
+    mut stored: mpsc::Receiver<StoredPart>,
+) -> anyhow::Result<()> {
+    let (vault, generation) = peer.downlink.vault.archive().identity();
+    let turn = peer.downlink.session_locks.take(&peer.sender).await;
+    // Subscribe before anything is sent, so that no damage is missed.
+    let mut events = peer.downlink.vault.archive().events();
+    let mut asked = peer.downlink.fetch_requests.changes();
+    // A forwarding host doesn't have the site's archive.
+    let mut questions = peer.sender.host.is_none().then(|| peer.downlink.scrubs.listen(&peer.site));
+    let mut control = ControlStreamTask {
+        peer,
+        turn,
+        send,
+        session: HubSession::new(vault, generation),
+        completing: FuturesUnordered::new(),
+        missing_entries: Some(BTreeMap::new()),
+        lost: Vec::new(),
+        offered: false,
+        unanswered: PendingScrubCalls::default(),
+        has_too_many: false,
+    };
+    loop {
+        control.carry_out().await?;
+        tokio::select! {
+            message = reader.next::<proto::SiteMessage>() => {
+                let Some(message) = message.context("read control stream")? else { return Ok(()) };
+                if control.message(message).await? {
+                    return Ok(());
+                }
+            }
+            part = stored.recv() => {
+                let Some(part) = part else { bail!("its data streams have ended") };
+                control.stored(part, &mut stored);
+            }
+            event = events.recv() => match event {
+                Ok(ArchiveEvent::Damaged { ledger, seq, segment }) => control.handle_damage(&ledger, segment, seq),
+                // Like a restart: the stored ranges have to be sent again.
+                Ok(ArchiveEvent::DiskChanged { .. }) => bail!("a disk of the vault failed or is back: reconnecting"),
+                Ok(_) => {}
+                Err(RecvError::Lagged(missed)) => bail!("missed {missed} events of the vault: reconnecting"),
+                Err(RecvError::Closed) => bail!("the vault is closed"),
+            },
+            // The hub itself holds a sender.
+            Ok(()) = asked.changed() => control.request_fetches().await?,
+            Some(question) = next(&mut questions) => control.ask_scrub(question).await?,
+            Some(done) = control.completing.next() => {
+                let AssemblyOutcome { ledger, number, seq, completion } = done.context("can't assemble segment")?;
+                control.session.handle_assembly_result(&ledger, number, seq, completion);
+            }
+        }
+    }
+}
+
+/// The next scrub request; waits forever if there can't be any.
+async fn next(questions: &mut Option<mpsc::Receiver<ScrubCall>>) -> Option<ScrubCall> {
+    questions.as_mut()?.recv().await
+}
+
+struct ControlStreamTask {
+    peer: Arc<SiteConnection>,
+    turn: SessionLock,
+    send: quinn::SendStream,
+    session: HubSession,
+    completing: FuturesUnordered<JoinHandle<AssemblyOutcome>>,
+    /// Offered ledgers with missing entries, and the sequence numbers that they reach; `None` once all
+    /// entries have arrived.
+    missing_entries: Option<BTreeMap<LedgerId, Seq>>,
+    /// Ranges of offered ledgers that the sender has lost.
+    lost: Vec<(LedgerId, RangeSet)>,
+    /// Whether the offer is complete.
+    offered: bool,
+    /// Scrub requests that the site has not answered yet.
+    unanswered: PendingScrubCalls,
+    /// Whether it was logged that the site has too many ledgers.
+    has_too_many: bool,
+}
+
+/// The result of assembling a segment.
+struct AssemblyOutcome {
+    ledger: LedgerId,
+    number: SegmentNumber,
+    seq: Seq,
+    completion: AssemblyResult,
+}
+
+impl ControlStreamTask {
+    /// Handles a message. Returns `true` if it was the last one.
+    async fn message(&mut self, message: proto::SiteMessage) -> anyhow::Result<bool> {
+        use proto::site_message::Kind;
+        match message.kind {
+            Some(Kind::Hello(_)) => bail!("received a second hello message"),
+            Some(Kind::Offer(offer)) => self.offer(&offer).await?,
+            Some(Kind::Opened(opened)) => self.opened(&opened).await?,
+            Some(Kind::Entries(entries)) => self.entries(&entries).await?,
+            Some(Kind::Beat(_) | Kind::Configuration(_) | Kind::CameraList(_)) => {
+                bail!("received a heartbeat message on the control stream")
+            }
+            Some(Kind::ScrubReport(scrubbed)) => self.unanswered.handle_report(scrubbed),
+            Some(Kind::Bye(_)) => return Ok(true),
+            None => {} // of a later version; what matters is announced by the protocol number
+        }
+        Ok(false)
+    }
+
+    async fn offer(&mut self, offer: &proto::Offer) -> anyhow::Result<()> {
+        let mut claimed = Vec::new();
+        for (ledger, state) in ledgers_in_offer(offer).context("offer")?.into_iter().zip(&offer.ledgers) {
+            if self.claim(&ledger, state).await? {
+                if let Some(owed) = &mut self.missing_entries {
+                    owed.insert(ledger.clone(), Seq(state.next));
+                    self.lost.push((ledger.clone(), RangeSet::from_proto(&state.gone)));
+                }
+                claimed.push(ledger);
+            }
+        }
+        let peer = self.peer.clone();
+        let (vault, site, by) = (&peer.downlink.vault, &peer.site, &peer.sender);
+        let offered = peer.ledgers.accepted();
+        let partial_ledgers = self.partially_held(offer);
+        self.session
+            .handle_offer((vault, &vault.sender_view(by)), claimed, partial_ledgers, offer)
+            .with_context(|| format!("offer of {site}"))?;
+        if offer.settled.is_some() {
+            vault.end_earlier_ledgers(by, peer.origin, &offered).await.context("end ledgers")?;
+        }
+        let first = !self.offered && self.session.is_offer_complete();
+        self.offered |= self.session.is_offer_complete();
+        if first {
+            self.request_fetches().await?;
+        }
+        self.handle_offer_complete().await
+    }
+
+    /// Requests the footage that operators want to fetch, once it is known what the site has.
+    async fn request_fetches(&mut self) -> anyhow::Result<()> {
+        // Forwarding hosts send everything without being asked.
+        if !self.offered || self.peer.sender.host.is_some() {
+            return Ok(());
+        }
+        let peer = self.peer.clone();
+        let wanted = tokio::task::spawn_blocking(move || peer.downlink.fetch_requests.wanted(&peer.site));
+        for (ledger, seqs) in
+            wanted.await.context("look up requested segments")?.context("look up requested segments")?
+        {
+            self.request_bytes(&ledger, &seqs);
+        }
+        Ok(())
+    }
+
+    async fn ask_scrub(&mut self, question: ScrubCall) -> anyhow::Result<()> {
+        let request = self.unanswered.put(question);
+        heartbeats::write_message(&mut self.send, proto::hub_message::Kind::ScrubRequest(request)).await
+    }
+
+    fn request_bytes(&mut self, ledger: &LedgerId, seqs: &RangeSet) {
+        self.may_send(ledger);
+        self.session.want(&self.peer.downlink.vault, ledger, seqs);
+    }
+
+    /// Accepts parts of a ledger that the site has offered as part of a digest.
+    fn may_send(&self, ledger: &LedgerId) {
+        self.peer.ledgers.accept([ledger.clone()]);
+    }
+
+    /// Ledgers with unfinished segments that a site may have offered as part of a digest: it has to know
+    /// which parts are here.
+    fn partially_held(&self, offer: &proto::Offer) -> Vec<LedgerId> {
+        if offer.settled.is_none() {
+            return Vec::new();
+        }
+        let unfinished = self.peer.downlink.vault.unfinished_ledgers(&self.peer.sender);
+        self.peer.ledgers.accept(unfinished.iter().cloned());
+        unfinished.into_iter().collect()
+    }
+
+    /// Once the site has sent all offered entries, salvages unfinished segments that no entry mentions.
+    async fn handle_offer_complete(&mut self) -> anyhow::Result<()> {
+        let vault = &self.peer.downlink.vault;
+        let Some(owed) = self.missing_entries.as_mut().filter(|_| self.offered) else { return Ok(()) };
+        owed.retain(|ledger, next| vault.ledger(ledger).0 < *next);
+        if !owed.is_empty() {
+            return Ok(());
+        }
+        self.missing_entries = None;
+        if self.peer.sender.host.is_some() {
+            vault
+                .record_lost(std::mem::take(&mut self.lost))
+                .await
+                .context("record what its host has lost")?;
+        }
+        loop {
+            match salvage_unfinished_segments(vault, &self.peer.sender, self.peer.origin).await {
+                Err(error) if error.is_out_of_space() => vault.wait_for_space().await,
+                Err(error) => return Err(error).context("salvage"),
+                Ok(_) => break,
+            }
+        }
+        // Unreadable files are tried again at the site's next connection.
+        if self.peer.sender.host.is_none()
+            && let Err(error) = vault.adopt_unindexed_files(&self.peer.site).await
+        {
+            tracing::error!(
+                site = %self.peer.site, %error,
+                "can't finish rebuilding the index from this site's segment files; trying again when the \
+                 site next connects"
+            );
+        }
+        Ok(())
+    }
+
+    async fn opened(&mut self, opened: &proto::Opened) -> anyhow::Result<()> {
+        let Some(state) = &opened.ledger else { return Ok(()) };
+        let ledger = LedgerId::from_proto(state.ledger.as_ref()).context("opened")?;
+        if self.claim(&ledger, state).await? {
+            self.session.opened(ledger);
+        }
+        Ok(())
+    }
+
+    /// Assigns a ledger to the site. Returns `false` if it was refused.
+    async fn claim(&mut self, ledger: &LedgerId, state: &proto::LedgerState) -> anyhow::Result<bool> {
+        let peer = self.peer.clone();
+        if let Some(why) = self.too_many(ledger) {
+            self.refuse_ledger(ledger, proto::RefuseCode::Limit, &why).await?;
+            return Ok(false);
+        }
+        let refused = match peer.downlink.vault.claim(&peer.sender, ledger, state).await {
+            Ok(()) => {
+                peer.ledgers.accept([ledger.clone()]);
+                return Ok(true);
+            }
+            Err(VaultError::Archive(error)) => error,
+            Err(error) => return Err(error).context("claim ledger"),
+        };
+        let code = match refused {
+            ArchiveError::NotYours { .. } | ArchiveError::NotTheirs(_) | ArchiveError::WrittenHere(_) => {
+                proto::RefuseCode::NotYours
+            }
+            ArchiveError::Quarantined { .. } | ArchiveError::Invalid { .. } => proto::RefuseCode::Chain,
+            error => return Err(error).context("claim ledger"),
+        };
+        self.refuse_ledger(ledger, code, &refused.to_string()).await?;
+        Ok(false)
+    }
+
+    /// Why a new ledger is refused, if the site has too many.
+    fn too_many(&mut self, ledger: &LedgerId) -> Option<String> {
+        let SiteConnection { downlink, site, .. } = &*self.peer;
+        let (archive, most) = (downlink.vault.archive(), downlink.limits.ledgers_per_site_max);
+        if archive.ledger(ledger).is_some() {
+            return None;
+        }
+        let count = archive.usage(site).ledgers(wire::clock::wall());
+        let why = (count >= most)
+            .then(|| format!("the site has reached the per-site limit of ledgers at the hub ({count})"))?;
+        if !std::mem::replace(&mut self.has_too_many, true) {
+            tracing::error!(
+                %site, why,
+                "refusing new recordings from this site. If its recorder keeps restarting, fix that; if it \
+                 may have been stolen, revoke its certificate"
+            );
+        }
+        Some(why)
+    }
+
+    async fn entries(&mut self, message: &proto::Entries) -> anyhow::Result<()> {
+        let ledger = LedgerId::from_proto(message.ledger.as_ref()).context("entries")?;
+        if self.peer.ledgers.is_refused(&ledger) {
+            return Ok(()); // in flight when the site was notified
+        }
+        if !self.session.knows(&ledger) {
+            bail!("received entries of ledger {ledger}, which was never offered");
+        }
+        let entries = unpack(message).with_context(|| format!("entries of {ledger}"))?;
+        let first = Seq(message.first_seq);
+        let vault = self.peer.downlink.vault.clone();
+        match vault.store_entries(&self.peer.site, &ledger, first, entries.clone()).await {
+            Ok(()) => {
+                self.session.entries_stored(&vault, &ledger, first, &entries);
+                let asked = self.peer.downlink.fetch_requests.select_requested(
+                    &self.peer.site,
+                    &ledger,
+                    first,
+                    &entries,
+                );
+                if self.offered && !asked.is_empty() && self.peer.sender.host.is_none() {
+                    let held = vault.held(&ledger);
+                    self.request_bytes(&ledger, &asked.difference(&held));
+                }
+                self.handle_offer_complete().await
+            }
+            Err(VaultError::Archive(error)) if error.affects_single_ledger() => {
+                tracing::error!(
+                    site = %self.peer.sender, %error,
+                    "quarantined a recording from this site: further data for it is rejected, and footage \
+                     already stored is kept. If you suspect that the site's recorder was stolen, revoke its \
+                     certificate"
+                );
+                self.refuse_ledger(&ledger, proto::RefuseCode::Chain, &error.to_string()).await
+            }
+            Err(error) => Err(error).context("store entries"),
+        }
+    }
+
+    /// Handles damage in the vault. Only footage of this sender can be requested again.
+    fn handle_damage(&mut self, ledger: &LedgerId, number: SegmentNumber, seq: Seq) {
+        let vault = &self.peer.downlink.vault;
+        if vault.archive().ledger(ledger).is_some_and(|record| self.peer.sender.owns(&record)) {
+            self.may_send(ledger);
+            self.session.on_segment_damaged(vault, ledger, number, seq);
+        }
+    }
+
+    /// Acknowledges all durable parts with a single message.
+    fn stored(&mut self, first: StoredPart, more: &mut mpsc::Receiver<StoredPart>) {
+        let mut parts: BTreeMap<(LedgerId, SegmentNumber), RangeSet> = BTreeMap::new();
+        let mut next = Some(first);
+        while let Some(StoredPart { ledger, segment, part }) = next {
+            parts.entry((ledger, segment)).or_default().insert_one(part.into());
+            next = more.try_recv().ok();
+        }
+        let stored: Vec<_> =
+            parts.into_iter().map(|((ledger, segment), parts)| (ledger, segment, parts)).collect();
+        self.session.parts_stored(&self.peer.downlink.vault, &stored);
+    }
+
+    async fn carry_out(&mut self) -> anyhow::Result<()> {
+        while let Some(output) = self.session.poll_output() {
+            match output {
+                HubAction::Control(message) => {
+                    frame::write(&mut self.send, &message).await.context("write control stream")?;
+                }
+                HubAction::Assemble { ledger, number, seq } => self.assemble_segment(ledger, number, seq),
+            }
+        }
+        Ok(())
+    }
+
+    /// Assembles a segment in the background, even if the connection ends meanwhile.
+    fn assemble_segment(&self, ledger: LedgerId, number: SegmentNumber, seq: Seq) {
+        let (peer, turn) = (Arc::clone(&self.peer), self.turn.clone());
+        self.completing.push(tokio::spawn(async move {
+            let completion = peer.downlink.vault.assemble_segment(&ledger, number, seq).await;
+            if completion == AssemblyResult::Held {
+                peer.downlink.live.closed(&peer.site, &ledger, number);
+            }
+            drop(turn);
+            AssemblyOutcome { ledger, number, seq, completion }
+        }));
+    }
+
+    async fn refuse_ledger(
+        &mut self,
+        ledger: &LedgerId,
+        code: proto::RefuseCode,
+        detail: &str,
+    ) -> anyhow::Result<()> {
+        if self.peer.ledgers.refused_count() >= REFUSED_MAX {
+            bail!("{REFUSED_MAX} ledgers were refused, and the site keeps offering more: {detail}");
+        }
+        self.peer.ledgers.refuse(ledger);
+        let refuse =
+            proto::Refuse { code: code.into(), detail: detail.to_owned(), ledger: Some(ledger.to_proto()) };
+        heartbeats::write_message(&mut self.send, proto::hub_message::Kind::Refuse(refuse)).await
+    }
+}

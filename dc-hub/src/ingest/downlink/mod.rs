@@ -1,0 +1,133 @@
+//! Accepts connections of sites and runs their replication sessions. [`wire::session::hub::HubSession`]
+//! decides what to send.
+//!
+//! The certificate determines the site of a connection, and everything that it sends must belong to that
+//! site. An error ends the connection and affects no other site.
+
+mod connection;
+mod connection_limits;
+mod control;
+mod fetch;
+mod forwarding_hosts;
+mod gateway;
+mod greeting;
+mod ledgers;
+mod memory;
+mod parts;
+mod previews;
+mod recall;
+mod repair_quota;
+mod session;
+mod session_locks;
+mod site_connection;
+
+use crate::fleet::sites::SiteRegistry;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use anyhow::Context;
+use archive::live::LiveSegments;
+use service::workers::Workers;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+use vault::Vault;
+use wire::transport::{self, HubTcpListener, Identity, QuicHandle, TransportSettings};
+
+use crate::config::{HubConfig, PerSiteLimits};
+use crate::fleet::fetch_requests::FetchRequests;
+use crate::fleet::policies::SitePolicies;
+use crate::fleet::provisioning::ProvisioningService;
+use crate::fleet::scrubs::ScrubRequestSenders;
+use crate::takeover::gateways::Gateways;
+use crate::takeover::heartbeats::HeartbeatService;
+
+pub use connection::ProtocolHandlers;
+pub use connection_limits::ConnectionLimits;
+pub use fetch::FetchLimiter;
+pub use forwarding_hosts::ForwardingHosts;
+pub use memory::{MemoryPools, MemoryUsage};
+pub use session_locks::SessionLocks;
+
+/// The initial receive window of a connection, which is enough for heartbeats.
+const HELLO_WINDOW: u32 = 1 << 20;
+
+/// Shared by all connections.
+#[derive(Clone)]
+pub struct Downlink {
+    /// Stores what they send.
+    pub vault: Vault,
+    /// Passes new footage on to live viewers.
+    pub live: Arc<LiveSegments>,
+    pub sites: Arc<SiteRegistry>,
+    pub gateways: Arc<Gateways>,
+    pub intake: HeartbeatService,
+    /// This node's name, as in its certificate.
+    pub node: String,
+    /// Limits for each site.
+    pub limits: PerSiteLimits,
+    pub connection_limits: ConnectionLimits,
+    /// Memory for what sites send.
+    pub memory: MemoryPools,
+    /// Allows one session per site at a time.
+    pub session_locks: SessionLocks,
+    /// Limits how much is read at once for sites that fetch segments.
+    pub fetches: FetchLimiter,
+    /// Hosts that are forwarding footage of standbys.
+    pub hosts: Arc<ForwardingHosts>,
+    /// The replication policies of sites.
+    pub policies: Arc<SitePolicies>,
+    pub fetch_requests: Arc<FetchRequests>,
+    pub provisioning: Arc<ProvisioningService>,
+    /// Requested scrubs of sites.
+    pub scrubs: Arc<ScrubRequestSenders>,
+    /// The threads that handle heartbeats: thousands arrive per second.
+    pub quic: QuicHandle,
+    pub workers: Workers,
+}
+
+/// Transport settings of incoming connections. They only allow a hello message; sessions get larger limits
+/// afterwards.
+pub fn transport_settings() -> TransportSettings {
+    TransportSettings { receive_window: HELLO_WINDOW, uni_streams: 0, ..TransportSettings::default() }
+}
+
+impl Downlink {
+    pub fn bind(
+        config: &HubConfig,
+        identity: &Identity,
+        quic: &QuicHandle,
+    ) -> anyhow::Result<(quinn::Endpoint, HubTcpListener)> {
+        let listen: SocketAddr = config.hub.listen;
+        let settings = TransportSettings { congestion: config.hub.congestion, ..transport_settings() };
+        transport::bind_hub(listen, identity, &settings, quic)
+            .with_context(|| format!("listen for sites on {listen} (hub.listen)"))
+    }
+
+    /// Serves connections until `cancel`.
+    pub async fn run(
+        self,
+        endpoint: quinn::Endpoint,
+        tcp: HubTcpListener,
+        others: Option<ProtocolHandlers>,
+        cancel: CancellationToken,
+    ) {
+        let mut connections = JoinSet::new();
+        let beats = self.workers.spawn("heartbeats over TCP", |_| self.intake.clone().listen(tcp));
+        loop {
+            tokio::select! {
+                incoming = endpoint.accept() => match incoming {
+                    Some(incoming) => if let Some(handshake) = self.connection_limits.admit(incoming) {
+                        connections.spawn(connection::serve(self.clone(), others.clone(), handshake));
+                    }
+                    None => break,
+                },
+                Some(_) = connections.join_next() => {}
+                () = cancel.cancelled() => break,
+            }
+        }
+        drop(beats);
+        endpoint.close(0u32.into(), b"the hub is stopping");
+        connections.shutdown().await;
+        endpoint.wait_idle().await;
+    }
+}

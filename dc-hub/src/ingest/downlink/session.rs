@@ -1,0 +1,67 @@
+//! Runs the tasks of one session.
+
+use std::sync::Arc;
+
+use archive::LedgerSender;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use wire::{OriginId, frame, proto};
+
+use super::ledgers::Ledgers;
+use super::memory::Window;
+use super::site_connection::SiteConnection;
+use super::{Downlink, control, parts, previews};
+use crate::takeover::heartbeats;
+
+/// Stored parts that can wait for the session; more senders have to wait.
+const STORED_QUEUE_SIZE: usize = 1024;
+
+/// A running session.
+pub(super) struct Session {
+    pub(super) peer: Arc<SiteConnection>,
+    /// The tasks of the session.
+    pub(super) tasks: JoinSet<anyhow::Result<()>>,
+}
+
+impl Session {
+    /// Accepts the session and starts its tasks.
+    pub(super) async fn begin(
+        downlink: Downlink,
+        (sender, origin): (LedgerSender, OriginId),
+        connection: &quinn::Connection,
+        (mut send, reader): (quinn::SendStream, frame::Reader<quinn::RecvStream>),
+        welcome: proto::Welcome,
+    ) -> anyhow::Result<Self> {
+        heartbeats::write_message(&mut send, proto::hub_message::Kind::Welcome(welcome)).await?;
+        let (stored, to_session) = mpsc::channel(STORED_QUEUE_SIZE);
+        let memory = downlink.memory.share(sender.host.as_deref().unwrap_or(sender.site.as_str()));
+        let window = Window::open(&downlink.memory, connection);
+        let peer = Arc::new(SiteConnection {
+            downlink,
+            site: sender.site.clone(),
+            sender,
+            origin,
+            connection: connection.clone(),
+            ledgers: Ledgers::default(),
+            stored,
+            memory,
+            window,
+        });
+        let mut tasks = JoinSet::new();
+        tasks.spawn(control::run(peer.clone(), send, reader, to_session));
+        tasks.spawn(parts::accept(peer.clone()));
+        tasks.spawn(previews::request(peer.clone()));
+        Ok(Self { peer, tasks })
+    }
+
+    /// Waits until one of the tasks ends, then stops the others.
+    pub(super) async fn wait_for_end(mut self) -> anyhow::Result<()> {
+        let ended = self.tasks.join_next().await;
+        self.tasks.shutdown().await;
+        match ended {
+            Some(Ok(result)) => result,
+            Some(Err(panic)) => Err(anyhow::Error::new(panic).context("a task of the connection")),
+            None => Ok(()),
+        }
+    }
+}

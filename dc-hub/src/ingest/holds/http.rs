@@ -1,0 +1,285 @@
+//! HTTP API for holds.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use access::{Caller, Right};
+use api::holds::{Covered, HoldList, NewHold, PlacedHold, ReleaseHold, ReleasedHold};
+use archive::Archive;
+use archive::coverage::{SpanKind, Viewpoint, cause_name};
+use archive::retention::{Availability, availability};
+use archive::timeline::{TimelineContext, timeline};
+use archive::unfinished::UnfinishedSegments;
+use axum::extract::{Path, Query, State};
+use axum::{Extension, Json};
+use control_log::ProposeError;
+use decide::control::{CommandRefusal, ControlCommand, ControlState, HoldId, HoldSpec};
+use decide::{CameraId, SiteId};
+use serve::{ApiError, AuditDetails, ErrorKind, PageQuery, Reach, needs};
+use tokio::sync::Semaphore;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+use wire::{StreamId, UnixMicros};
+
+use super::view;
+use crate::takeover::quorum::Quorum;
+
+/// Number of ranges that are examined at the same time.
+const CONCURRENT_MAX: usize = 2;
+/// The longest range for which a timeline is computed; for longer ones only segments are counted.
+const TIMELINE_MAX: std::time::Duration = std::time::Duration::from_secs(31 * 24 * 3600);
+
+/// Everything that the API needs.
+pub struct HoldApiDependencies {
+    pub quorum: Quorum,
+    pub archive: Archive,
+    /// Footage that isn't committed yet.
+    pub tails: Arc<dyn UnfinishedSegments>,
+}
+
+pub struct HoldApiState {
+    parts: HoldApiDependencies,
+    looks: Semaphore,
+}
+
+impl HoldApiState {
+    pub fn new(parts: HoldApiDependencies) -> Arc<Self> {
+        Arc::new(Self { parts, looks: Semaphore::new(CONCURRENT_MAX) })
+    }
+}
+
+type App = State<Arc<HoldApiState>>;
+
+pub fn routes() -> OpenApiRouter<Arc<HoldApiState>> {
+    OpenApiRouter::default()
+        .routes(needs(Right::View, Reach::AnySite, routes!(list_holds)))
+        .routes(needs(Right::View, Reach::Site, routes!(list_site_holds)))
+        .routes(needs(Right::Operate, Reach::Site, routes!(place_hold)))
+        .routes(needs(Right::Operate, Reach::Site, routes!(release_hold)))
+}
+
+/// The holds of all sites that you may see
+#[utoipa::path(get, path = "/holds", tag = "holds", params(PageQuery), responses((status = 200, body = HoldList)))]
+async fn list_holds(
+    State(shared): App,
+    Extension(caller): Extension<Caller>,
+    Query(page): Query<PageQuery>,
+) -> Result<Json<HoldList>, ApiError> {
+    let state = shared.parts.quorum.log().state();
+    let holds = view::list(&state, |site| caller.may(Right::View, site), wire::clock::wall());
+    let (holds, next) = page.take(holds, view::position)?;
+    Ok(Json(HoldList { holds, next }))
+}
+
+/// The holds of a site
+#[utoipa::path(get, path = "/sites/{site}/holds", tag = "holds", responses((status = 200, body = HoldList)))]
+async fn list_site_holds(State(shared): App, Path(site): Path<String>) -> Result<Json<HoldList>, ApiError> {
+    let (site, state) = (named(&site)?, shared.parts.quorum.log().state());
+    known(&state, &site)?;
+    Ok(Json(HoldList { holds: view::list(&state, |other| *other == site, wire::clock::wall()), next: None }))
+}
+
+/// Keep footage from being deleted
+#[utoipa::path(
+    post,
+    path = "/sites/{site}/holds",
+    tag = "holds",
+    request_body = NewHold,
+    responses((status = 200, body = PlacedHold)),
+)]
+async fn place_hold(
+    State(shared): App,
+    Extension(caller): Extension<Caller>,
+    Path(site): Path<String>,
+    Json(mut asked): Json<NewHold>,
+) -> Result<(Extension<AuditDetails>, Json<PlacedHold>), ApiError> {
+    asked.by = caller.acting_as(&asked.by);
+    let (site, state) = (named(&site)?, shared.parts.quorum.log().state());
+    known(&state, &site)?;
+    let streams = streams(&shared.parts.archive, &state, &site, &asked.cameras)?;
+    let order = order(&site, &asked)?;
+    tracing::info!(
+        %site, by = asked.by, reason = asked.reason, dry_run = asked.dry_run,
+        "placing a hold to protect footage from deletion"
+    );
+    let command = ControlCommand::PlaceHold { site: site.clone(), order };
+    let hold = shared.commit(&state, command, asked.dry_run).await?;
+    let range = (asked.from_us, asked.to_us);
+    let found = survey(&shared, site.clone(), streams, range).await?;
+    let message = message(&site, hold, &asked);
+    Ok((Extension(AuditDetails::new(&message)), Json(PlacedHold { hold, site, message, found })))
+}
+
+impl HoldApiState {
+    /// Returns the log index of the command; `None` for a dry run.
+    async fn commit(
+        &self,
+        state: &ControlState,
+        command: ControlCommand,
+        dry_run: bool,
+    ) -> Result<Option<u64>, ApiError> {
+        if dry_run {
+            check(state, &command).map_err(refused)?;
+            return Ok(None);
+        }
+        let proposed = self.parts.quorum.log().propose(command).await;
+        let proposed = proposed
+            .map_err(|error: ProposeError| ApiError::new(ErrorKind::NotDecided, error.to_string()))?;
+        proposed.outcome.map_err(refused)?;
+        Ok(Some(proposed.index))
+    }
+}
+
+fn message(site: &SiteId, hold: Option<u64>, asked: &NewHold) -> String {
+    let what = match asked.cameras.len() {
+        0 => format!("all cameras of {site}"),
+        1 => format!("camera {}/{}", site, asked.cameras.iter().next().map_or("", String::as_str)),
+        many => format!("{many} cameras of {site}"),
+    };
+    match hold {
+        Some(hold) => format!(
+            "placed hold {hold} on {what}: the hub keeps the footage from now on; pending until {site} has confirmed it"
+        ),
+        None => format!("would: place a hold on {what}"),
+    }
+}
+
+/// End a hold, so that its footage may be deleted
+#[utoipa::path(
+    post,
+    path = "/sites/{site}/holds/{hold}/release",
+    tag = "holds",
+    request_body = ReleaseHold,
+    responses((status = 200, body = ReleasedHold)),
+)]
+async fn release_hold(
+    State(shared): App,
+    Extension(caller): Extension<Caller>,
+    Path((site, hold)): Path<(String, u64)>,
+    Json(mut asked): Json<ReleaseHold>,
+) -> Result<(Extension<AuditDetails>, Json<ReleasedHold>), ApiError> {
+    asked.by = caller.acting_as(&asked.by);
+    let (site, state) = (named(&site)?, shared.parts.quorum.log().state());
+    known(&state, &site)?;
+    tracing::info!(%site, hold, by = asked.by, dry_run = asked.dry_run, "releasing a hold");
+    let command = ControlCommand::ReleaseHold { site: site.clone(), hold: HoldId(hold), by: asked.by };
+    let index = shared.commit(&state, command, asked.dry_run).await?;
+    let would = if index.is_none() { "would: " } else { "" };
+    let message = format!(
+        "{would}released hold {hold} of {site}: its footage may be deleted, at the site once it has been notified"
+    );
+    Ok((Extension(AuditDetails::new(&message)), Json(ReleasedHold { hold, site, index, message })))
+}
+
+/// Converts and checks a request.
+fn order(site: &SiteId, asked: &NewHold) -> Result<HoldSpec, ApiError> {
+    let camera = |id: &String| {
+        CameraId::new(format!("{site}/{id}")).map_err(|error| ApiError::invalid("camera", error))
+    };
+    if asked.until_us <= wire::clock::wall() {
+        return Err(ApiError::invalid("until_us", "it is in the past"));
+    }
+    let reason = asked.reason.trim().to_owned();
+    if reason.chars().any(char::is_control) {
+        return Err(ApiError::invalid("reason", "it has control characters"));
+    }
+    Ok(HoldSpec {
+        cameras: asked.cameras.iter().map(camera).collect::<Result<_, _>>()?,
+        from: asked.from_us,
+        to: asked.to_us,
+        until: asked.until_us,
+        reason,
+        by: asked.by.clone(),
+    })
+}
+
+/// The streams that a hold covers. Fails for unknown cameras.
+fn streams(
+    archive: &Archive,
+    state: &ControlState,
+    site: &SiteId,
+    cameras: &BTreeSet<String>,
+) -> Result<Vec<StreamId>, ApiError> {
+    let recorded = archive.streams().into_iter().filter(|(of, _)| of == site).map(|(_, stream)| stream);
+    let recorded: Vec<_> = recorded.collect();
+    let configured = state.site(site).into_iter().flat_map(|known| known.cameras.keys());
+    let mut known: BTreeSet<&str> = configured.map(CameraId::local).collect();
+    known.extend(recorded.iter().map(StreamId::camera));
+    if let Some(unknown) = cameras.iter().find(|camera| !known.contains(camera.as_str())) {
+        let names: Vec<_> = known.into_iter().collect();
+        let detail = format!("{site}/{unknown} is not known here; known: {}", names.join(", "));
+        return Err(ApiError::new(ErrorKind::UnknownCamera, detail));
+    }
+    let wanted = |stream: &StreamId| cameras.is_empty() || cameras.contains(stream.camera());
+    Ok(recorded.into_iter().filter(wanted).collect())
+}
+
+/// The footage that a hold covers, by stream.
+async fn survey(
+    shared: &Arc<HoldApiState>,
+    site: SiteId,
+    streams: Vec<StreamId>,
+    range: (UnixMicros, UnixMicros),
+) -> Result<BTreeMap<String, Covered>, ApiError> {
+    let _turn = shared.looks.acquire().await.map_err(ApiError::internal)?;
+    let parts = shared.clone();
+    let looked = tokio::task::spawn_blocking(move || {
+        let covered = streams.iter().map(|stream| {
+            let covered = covered(&parts.parts, &site, stream, range)?;
+            Ok((stream.to_string(), covered))
+        });
+        covered.collect::<archive::Result<_>>()
+    });
+    Ok(looked.await.map_err(ApiError::internal)??)
+}
+
+fn covered(
+    parts: &HoldApiDependencies,
+    site: &SiteId,
+    stream: &StreamId,
+    (from, to): (UnixMicros, UnixMicros),
+) -> archive::Result<Covered> {
+    let Availability { at_hub, at_site, gone } = availability(&parts.archive, (site, stream), (from, to))?;
+    let covered = Covered { at_hub, at_site, gone, seconds: None };
+    if to.since(from) > TIMELINE_MAX {
+        return Ok(covered);
+    }
+    let present = TimelineContext {
+        now: wire::clock::wall(),
+        viewpoint: Viewpoint::Vault { late: None },
+        ..TimelineContext::default()
+    };
+    let mut seconds: BTreeMap<String, f64> = BTreeMap::new();
+    for span in timeline(&parts.archive, &*parts.tails, (site, stream), (from, to), present)?.spans {
+        let what = match &span.what {
+            SpanKind::Gap { cause, .. } => cause_name(*cause),
+            what => what.state().name().to_owned(),
+        };
+        *seconds.entry(what).or_default() += span.duration().as_secs_f64();
+    }
+    Ok(Covered { seconds: Some(seconds), ..covered })
+}
+
+/// Checks the command against the present state.
+fn check(state: &ControlState, command: &ControlCommand) -> Result<(), CommandRefusal> {
+    let mut copy = state.clone();
+    let Some(at) = copy.at() else { return Ok(()) };
+    copy.apply(decide::control::LogPosition { index: at.index + 1, ..at }, command).map(drop)
+}
+
+fn named(text: &str) -> Result<SiteId, ApiError> {
+    SiteId::new(text).map_err(|error| ApiError::invalid("site", error))
+}
+
+fn known(state: &ControlState, site: &SiteId) -> Result<(), ApiError> {
+    let unknown = || {
+        let message = format!("site `{site}` is not in the hub's control log: has its agent ever connected?");
+        ApiError::new(ErrorKind::UnknownSite, message)
+    };
+    state.site(site).map(drop).ok_or_else(unknown)
+}
+
+#[allow(clippy::needless_pass_by_value)] // as `map_err` has it
+fn refused(refusal: CommandRefusal) -> ApiError {
+    ApiError::new(ErrorKind::Refused, refusal.to_string())
+}

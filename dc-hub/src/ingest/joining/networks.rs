@@ -1,0 +1,135 @@
+//! Address ranges of cameras that administrators of the whole hub have allowed. They add to `[[standby.allow]]`.
+
+use std::sync::Arc;
+
+use access::Right;
+use api::Outcome;
+use api::joining::CameraNetworks;
+use axum::Json;
+use axum::extract::{Path, Query, State};
+use control_log::ControlLog;
+use decide::control::join::{JoinCommand, JoinRegistry};
+use recorder::recording::camera::AddressRange;
+use serve::{ApiError, Audited, DryRun, Reach, needs};
+use service::compat::Release;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+use wire::SiteId;
+
+use super::join_service::{App, JoinService};
+use crate::compat::known_addresses::KnownAddresses;
+use crate::config::{CameraAddressPolicy, RunningConfig};
+use crate::takeover::standby::StandbyConfigStore;
+
+const NETWORKS_MAX: usize = 32;
+
+pub(super) fn routes() -> OpenApiRouter<Arc<JoinService>> {
+    OpenApiRouter::default().routes(needs(
+        Right::Administer,
+        Reach::AllSites,
+        routes!(get_camera_networks, set_camera_networks),
+    ))
+}
+
+/// Where standbys may connect to a site's cameras, besides the ranges in the nodes' configurations
+#[utoipa::path(get, path = "/camera-networks/{site}", tag = "hub", responses((status = 200, body = CameraNetworks)))]
+async fn get_camera_networks(
+    State(registrar): App,
+    Path(site): Path<String>,
+) -> Result<Json<CameraNetworks>, ApiError> {
+    let networks = registrar.log().state().joins().camera_networks.get(&site_id(&site)?).cloned();
+    Ok(Json(CameraNetworks { networks: networks.unwrap_or_default() }))
+}
+
+/// Set where standbys may connect to a site's cameras
+#[utoipa::path(
+    put,
+    path = "/camera-networks/{site}",
+    tag = "hub",
+    request_body = CameraNetworks,
+    params(DryRun),
+    responses((status = 200, body = Outcome<CameraNetworks>)),
+)]
+async fn set_camera_networks(
+    State(registrar): App,
+    Path(site): Path<String>,
+    Query(dry_run): Query<DryRun>,
+    Json(body): Json<CameraNetworks>,
+) -> Result<Audited<CameraNetworks>, ApiError> {
+    let body = CameraNetworks { networks: read_networks(&body.networks)? };
+    registrar.commit_or_dry_run(dry_run, set_command(site_id(&site)?, &body.networks)?).await?;
+    let message = format!("the camera networks of {site} become [{}]", body.networks.join(", "));
+    Ok(dry_run.outcome(body, message))
+}
+
+pub(super) fn site_id(text: &str) -> Result<SiteId, ApiError> {
+    SiteId::new(text).map_err(|error| ApiError::invalid("site", error))
+}
+
+pub(super) fn set_command(site: SiteId, networks: &[String]) -> Result<JoinCommand, ApiError> {
+    Ok(JoinCommand::SetCameraNetworks { site, networks: read_networks(networks)? })
+}
+
+/// In the one spelling that every release reads.
+fn read_networks(networks: &[String]) -> Result<Vec<String>, ApiError> {
+    if networks.len() > NETWORKS_MAX {
+        return Err(ApiError::invalid("camera networks", format!("at most {NETWORKS_MAX} are allowed")));
+    }
+    let checked = networks.iter().map(|text| match text.parse::<AddressRange>() {
+        Ok(range) => Ok(range.to_string()),
+        Err(error) => Err(ApiError::invalid("camera networks", format!("`{text:.60}` {error}"))),
+    });
+    checked.collect()
+}
+
+/// Keeps the addresses that standbys may connect to in step with the configuration and the control log.
+pub struct AllowedNetworks {
+    config: RunningConfig,
+    log: ControlLog,
+    accepted: Arc<StandbyConfigStore>,
+    known: Option<KnownAddresses>,
+}
+
+impl AllowedNetworks {
+    /// Applies the present ranges, so call it before standbys start.
+    pub async fn load(config: RunningConfig, log: ControlLog, accepted: Arc<StandbyConfigStore>) -> Self {
+        let now = config.now();
+        let known = (now.release == Release::First).then(|| KnownAddresses::open(&now.vault.dir, &accepted));
+        let mut networks = Self { config, log, accepted, known };
+        networks.apply().await;
+        networks
+    }
+
+    /// Returns when the log is closed.
+    pub async fn follow(mut self) {
+        let mut configurations = self.accepted.changes();
+        let awaits_sites = self.known.as_ref().is_some_and(KnownAddresses::awaits_sites);
+        let (mut reloads, mut entries) = (self.config.changes(), self.log.follow());
+        loop {
+            let applied = self.apply().await;
+            while Arc::ptr_eq(&applied, self.log.state().joins()) {
+                tokio::select! {
+                    Ok(()) = reloads.changed() => break,
+                    Ok(()) = configurations.changed(), if awaits_sites => break,
+                    entry = entries.next() => if entry.is_none() { return },
+                }
+            }
+        }
+    }
+
+    async fn apply(&mut self) -> Arc<JoinRegistry> {
+        let joins = self.log.state().joins().clone();
+        let mut addresses: CameraAddressPolicy = self.config.now().standby.clone();
+        for (site, networks) in &joins.camera_networks {
+            addresses
+                .allow
+                .extend(networks.iter().filter_map(|range| Some((site.clone(), range.parse().ok()?))));
+        }
+        if let Some(known) = &mut self.known {
+            addresses.allow.extend(known.ranges(&self.accepted).await);
+        }
+        let accepted = self.accepted.clone();
+        let _ = tokio::task::spawn_blocking(move || accepted.set_addresses(addresses)).await; // fails only when stopping
+        joins
+    }
+}

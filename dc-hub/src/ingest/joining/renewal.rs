@@ -1,0 +1,135 @@
+//! Renews certificates. A renewal has the same key and time of issue as the original, so every revocation of a machine
+//! covers all its renewals, even one signed by a node that hadn't heard of the revocation yet.
+
+use std::sync::Arc;
+
+use anyhow::{Context, Result, bail, ensure};
+use enroll::address::NodeAddress;
+use enroll::certificate::MachineCertificate;
+use enroll::messages::{Certificates, RenewalResponse};
+use enroll::renewal::{ANSWER_TIMEOUT, keep_renewed, request_renewal_from_nodes};
+use service::workers::Worker;
+use wire::text::format_error_chain;
+use wire::transport::{
+    CertificateSubject, Egress, GatewayCertificate, Identity, QuicHandle, SiteCertificate,
+};
+
+use super::join_service::JoinService;
+use crate::takeover::heartbeats::SiteAuthoritySource;
+
+impl JoinService {
+    /// Answers a connection for renewal. Its handshake has verified `shown`, apart from the expiry.
+    pub(crate) async fn serve_renewal(
+        &self,
+        shown: &MachineCertificate,
+        connection: &quinn::Connection,
+    ) -> Result<()> {
+        let (holder, from) = (&shown.holder, connection.remote_address());
+        let answer = match self.renew(shown) {
+            Ok(None) => RenewalResponse::NotDue,
+            Ok(Some(certificates)) => {
+                tracing::info!(?holder, %from, "renewed a certificate");
+                RenewalResponse::Renewed(certificates)
+            }
+            Err(error) => {
+                let why = format_error_chain(&*error);
+                tracing::info!(?holder, %from, why, "refused to renew a certificate");
+                RenewalResponse::Refused(why)
+            }
+        };
+        let send = async {
+            let mut stream = connection.open_uni().await?;
+            stream.write_all(&serde_json::to_vec(&answer)?).await?;
+            stream.finish()?;
+            connection.closed().await;
+            Ok(())
+        };
+        tokio::time::timeout(ANSWER_TIMEOUT, send).await?
+    }
+
+    /// `None` if it isn't due.
+    fn renew(&self, shown: &MachineCertificate) -> Result<Option<Certificates>> {
+        ensure!(shown.is_renewable, "the hub didn't sign this certificate: use `holdfast init --renew`");
+        let now = wire::clock::wall();
+        if !shown.is_due(now) {
+            return Ok(None);
+        }
+        let https_names = self.authorize(shown)?;
+        self.issuer()?.0.issue((&shown.holder, &shown.key), shown.issued, &https_names, now).map(Some)
+    }
+
+    /// Fails unless the machine is in service. Returns the names for its HTTPS certificate.
+    fn authorize(&self, shown: &MachineCertificate) -> Result<Vec<String>> {
+        if let Some(why) = self.site_authority.not_ready() {
+            bail!(why);
+        }
+        let state = self.log().state();
+        match &shown.holder {
+            CertificateSubject::Site(site) => {
+                let certificate = SiteCertificate { site: site.clone(), issued: shown.issued };
+                if let Some(why) = self.site_authority.revocation(&certificate) {
+                    bail!(why);
+                }
+                ensure!(
+                    shown.issued >= state.newest_certificate(site),
+                    "this certificate of site {site} has been superseded by a newer one"
+                );
+                Ok(state.joins().sites.get(site).map(|joined| joined.https_names.clone()).unwrap_or_default())
+            }
+            CertificateSubject::Gateway(gateway) => {
+                let (site, name) = (gateway.site.clone(), gateway.name.clone());
+                match state.gateway_revocation(&GatewayCertificate { site, name, issued: shown.issued }) {
+                    Some(why) => bail!(why),
+                    None => Ok(Vec::new()),
+                }
+            }
+            CertificateSubject::Hub(name) => {
+                ensure!(!self.is_revoked_node(name), "hub node {name} is revoked");
+                let node = self.nodes(&state).into_values().find(|node| node.name == *name);
+                let node = node.with_context(|| format!("{name} is not a node of this hub"))?;
+                Ok(node.address.parse::<NodeAddress>().map(|address| address.host).into_iter().collect())
+            }
+        }
+    }
+
+    fn is_revoked_node(&self, name: &str) -> bool {
+        self.log().state().revoked_nodes().any(|revoked| revoked.as_str() == name)
+    }
+
+    /// Keeps this node's certificates valid.
+    pub(super) async fn renew_own_certificates(
+        self: Arc<Self>,
+        identity: Identity,
+        quic: QuicHandle,
+        worker: Worker,
+    ) {
+        let ask = |own| self.ask_for_own(own, &identity, &quic);
+        keep_renewed(&identity, || self.config.now().identity.clone(), ask, &worker).await;
+    }
+
+    async fn ask_for_own(
+        &self,
+        own: MachineCertificate,
+        identity: &Identity,
+        quic: &QuicHandle,
+    ) -> Result<Option<Certificates>> {
+        let here = match self.renew(&own) {
+            Ok(renewed) => return Ok(renewed),
+            Err(error) => error,
+        };
+        let config = self.config.now();
+        let mut others = config.control.members.clone();
+        others.extend(self.nodes(&self.log().state()));
+        others.remove(&config.control.node);
+        let mut routes = Vec::new();
+        for node in others.into_values() {
+            let found = tokio::net::lookup_host(node.address).await;
+            routes.extend(found.into_iter().flatten().map(|address| (Egress::default(), address)));
+        }
+        request_renewal_from_nodes(routes, (identity, &config.identity, quic), |node| {
+            self.is_revoked_node(node)
+        })
+        .await
+        .context(format_error_chain(&*here))
+    }
+}

@@ -1,0 +1,52 @@
+//! Restores a control log from a backup after most of its nodes were lost.
+//!
+//! The restoring node needs an id that was never used. It is alone in the new log, and the other nodes are
+//! added again. Everything after the backup is lost, so epochs begin above all earlier ones, and vaults
+//! delete nothing until an operator has checked the holds.
+
+use std::path::Path;
+
+use anyhow::{Context, ensure};
+use control_log::{LogBackup, restore as write};
+use decide::control::NodeRole;
+use decide::epoch::Generation;
+
+use crate::config::HubConfig;
+use crate::node::control_log_marker;
+
+/// Creates the control log of this node from the backup `from`, or an empty one. Returns a message for the
+/// operator.
+pub fn restore(config: &HubConfig, from: Option<&Path>) -> anyhow::Result<String> {
+    let control = &config.control;
+    let export = match from {
+        None => LogBackup::empty(control.node),
+        Some(from) => {
+            let text = input::file::read_text(from, input::file::BACKUP)
+                .with_context(|| format!("read {}", from.display()))?;
+            LogBackup::from_json(&text).with_context(|| format!("understand {}", from.display()))?
+        }
+    };
+    ensure!(control.role == NodeRole::Full, "a witness can't restore the control log: use a full node");
+    let own = control.members.get(&control.node).context("control.member names this node")?.clone();
+    let (name, node) = (own.name.clone(), control.node);
+    // Sites report any higher epoch themselves (`ControlCommand::ReportForeignEpoch`).
+    let (seen, chance) = (Generation::default(), wire::clock::seed());
+    std::fs::create_dir_all(&control.dir).with_context(|| format!("make {}", control.dir.display()))?;
+    write(control.dir.clone(), &export, (node, own), seen, (wire::clock::wall(), chance))
+        .context("restore the control log (control.node must be an id that was never used)")?;
+    // The operator has decided that this log belongs to the vault.
+    control_log_marker::unbind_vault(&config.vault.dir)?;
+    let what = match export.state.at() {
+        None => "without holds and revocations: revoke sites again if necessary".to_owned(),
+        Some(at) => format!(
+            "from log entry {} as exported by {}, with {} sites",
+            at.index,
+            export.members.get(&export.node).map_or("a node", |member| member.name.as_str()),
+            export.state.sites().len()
+        ),
+    };
+    Ok(format!(
+        "{name} is now the only voter, as node {}, {what}. Start it, add the other nodes with new ids, check the holds, then run `holdfast resume-deletion`",
+        node.0
+    ))
+}

@@ -1,0 +1,369 @@
+//! Starts all parts of a hub node and stops them in order.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use anyhow::Context;
+use archive::disk_recovery::{RestartAfterDiskRecovery, WatchedComponent};
+use archive::disks::{self, ArchiveOwner};
+use archive::live::LiveSegments;
+use archive::retention::plan::{DeletionRules, UnackedPolicy, Watermarks};
+use archive::retention::{self, TombstoneDestination};
+use archive::scrub::{self, RepairSource};
+use archive::settings::defaults::FREE_LOW_MB;
+use control_log::ControlLog;
+use decide::control::NodeRole;
+use decide::quorum::QuorumSettings;
+use decide::standby::StandbyRunnerSettings;
+use decide::{HostId, PathId};
+use service::signals::Signals;
+use service::workers::{Thread, Workers, stop_threads};
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+use vault::Vault;
+use wire::dial::CAMERA_PATH;
+use wire::transport::{Identity, QuicHandle, TransportSettings};
+
+use crate::api::node_status::RetentionRules;
+use crate::api::routes::{self, HubTails};
+use crate::cluster::peers::HubPeers;
+use crate::config::{HubConfig, RunningConfig};
+use crate::fleet::certificates::Certificates;
+use crate::fleet::fetch_requests::FetchRequests;
+use crate::fleet::policies::SitePolicies;
+use crate::fleet::session_reports::SessionReports;
+use crate::fleet::sites::SiteRegistry;
+use crate::ingest::downlink::{
+    ConnectionLimits, Downlink, FetchLimiter, MemoryPools, ProtocolHandlers, SessionLocks,
+};
+use crate::ingest::holds;
+use crate::ingest::joining::networks::AllowedNetworks;
+use crate::ingest::joining::{self, JoinService};
+use crate::node::control_log_marker::VaultLogBinding;
+use crate::node::founding;
+use crate::node::reload::Reloader;
+use crate::people::audit_log;
+use crate::takeover::camera_lists::CameraLists;
+use crate::takeover::drills::{self, DrillService, DrillUpdate};
+use crate::takeover::forwarding::{self, FootageForwarder};
+use crate::takeover::gateways::Gateways;
+use crate::takeover::heartbeats::{self, HeartbeatService, InboundMessageSender};
+use crate::takeover::quorum::{self, Quorum, SiteAuthorityView};
+use crate::takeover::standby::{
+    self, SiteStandbySpec, StandbyConfigStore, StandbyHost, StandbyReportReceivers,
+};
+
+/// Size of the queue of messages from sites: one second of 2,000 sites.
+const SITE_QUEUE_SIZE: usize = 4096;
+const MB: u64 = 1_000_000;
+/// Disk space that the control log may need when it is opened.
+const CONTROL_LOG_BYTES_MAX: u64 = 48 << 20;
+/// Subfolder of the vault: configurations of sites, including camera passwords.
+const SITE_CONFIGS_DIR: &str = "cameras";
+/// Subfolder of the vault: the camera lists that recorders have signed for their gateways.
+const CAMERA_LISTS_DIR: &str = "camera-lists";
+/// Subfolder of the vault: replication policies of sites.
+const POLICIES: &str = "replicate";
+/// Subfolder of the vault: reports of drills.
+const DRILLS: &str = "drills";
+
+/// Runs a hub node until `stop`.
+///
+/// At each signal of `reloads`, the configuration is reloaded from the file.
+pub async fn run(
+    config: HubConfig,
+    reloads: (Signals, PathBuf),
+    identity: &Identity,
+    quic: &QuicHandle,
+    stop: CancellationToken,
+) -> anyhow::Result<()> {
+    crate::node::startup::check_node_identity(&config, identity).map_err(anyhow::Error::msg)?;
+    let site_authority = Arc::new(SiteAuthorityView::new(&config.hub.name));
+    // Before anything is created in `control.dir`.
+    let mut admission = VaultLogBinding::new(&config.vault.dir, &config.control, site_authority.clone())?;
+    let node = Node::open(config, identity, site_authority, Workers::new(stop.clone()))?;
+    let (config, workers) = (&*node.config.now(), &node.workers);
+
+    let disks = disks::watch(node.vault.archive(), ArchiveOwner::Vault, workers)?;
+    let retention = node.start_retention()?;
+    let scrub = node.start_scrub()?;
+
+    let (accepted, facts) = open_accepted(config, identity)?;
+    node.start_reloader(reloads);
+    let (site_messages, heard) = heartbeats::queue(SITE_QUEUE_SIZE);
+    let downlink = node.downlink(site_messages, accepted.clone(), quic)?;
+    let (endpoint, tcp) = Downlink::bind(config, identity, quic)?;
+    let (peers, peer_messages) = HubPeers::new(config.control.node, endpoint.clone(), identity)?;
+
+    let log = founding::open(&config.control, &peers, workers).await?;
+    let restart = node.restart_after_disk_recovery(&log);
+    let founding = founding::bootstrap_if_new(&config.control, &log, &admission, workers).await?;
+    node.site_authority.load(&log);
+    let is_known = admission.update(&log.state())?;
+    let admitting =
+        (!is_known).then(|| workers.spawn_job("cluster identity check", |_| admission.follow(log.clone())));
+    let holds = workers.spawn("holds", |worker| holds::enforce(log.clone(), node.holds.clone(), worker));
+    let rebuilding = node.vault.archive().is_index_lost().then(|| {
+        let (vault, log, me) = (node.vault.clone(), log.clone(), config.control.node);
+        workers.spawn_job("index rebuild", |worker| crate::ingest::index_rebuild::run(vault, log, me, worker))
+    });
+
+    let forwarder = node.start_forwarder(&log, &endpoint)?;
+    if let Some(accepted) = &accepted {
+        let networks = AllowedNetworks::load(node.config.clone(), log.clone(), accepted.clone()).await;
+        workers.spawn_until_shutdown("camera networks", |_| networks.follow());
+    }
+    let standby = accepted.clone().map(|accepted| node.start_standbys(accepted)).transpose()?;
+    let (marks, marked) = mpsc::channel(drills::DRILL_UPDATES_MAX);
+    let drills = node.start_drills(&log, marked);
+    let parts = quorum::QuorumDependencies {
+        me: config.control.node,
+        host: HostId::new(&config.hub.name).context("hub.name")?,
+        log: log.clone(),
+        peers: peers.clone(),
+        peer_messages,
+        heard,
+        standby,
+        facts,
+        policy: config.policy.clone(),
+        site_authority: node.site_authority.clone(),
+        marks,
+        clock: node.retention.clone(),
+        settings: QuorumSettings { active_min: config.failback_active_min, ..QuorumSettings::default() },
+    };
+    let (quorum, mut quorum_ended) =
+        Quorum::start(parts, downlink.sites.clone(), node.gateways.clone(), workers)?;
+
+    let certificates = Certificates::new(identity, &downlink.sites, &log, config.control.node);
+    certificates.clone().watch(workers);
+    let registrar = Arc::new(JoinService::new(
+        node.config.clone(),
+        quorum.clone(),
+        node.site_authority.clone(),
+        accepted,
+        node.gateways.clone(),
+        node.camera_lists.clone(),
+    ));
+    joining::start(&registrar, identity, quic, workers);
+    let parts = (quorum, drills, forwarder.status(), registrar.clone());
+    let sessions = SessionReports::start(&peers, &downlink.sites, workers);
+    let statuses = (node.retention.clone(), node.retention_rules(), node.scrub.clone(), sessions);
+    let audit = audit_log::start(config, &peers, workers)?;
+    let mut http = routes::start(config, &downlink, parts, statuses, certificates, audit, workers).await?;
+    tracing::info!(hub = config.hub.name, sites = %config.hub.listen, "listening for sites");
+    service::systemd::notify_ready();
+
+    downlink.run(endpoint, tcp, Some(ProtocolHandlers { peers: peers.clone(), registrar }), stop).await;
+
+    log.hand_over().await;
+    let _ = quorum_ended.wait_for(|ended| *ended).await; // an error means that it has ended
+    // Anything unfinished is completed at the next start.
+    forwarder.stop().await;
+    peers.stop();
+    drop((holds, founding, admitting, rebuilding));
+    log.stop().await;
+    http.ended().await;
+    stop_threads(disks.into_iter().chain([scrub, retention])).await;
+    restart.end()
+}
+
+/// State shared by the parts of a hub node.
+struct Node {
+    config: RunningConfig,
+    workers: Workers,
+    identity: Identity,
+    site_authority: Arc<SiteAuthorityView>,
+    gateways: Arc<Gateways>,
+    camera_lists: Arc<CameraLists>,
+    vault: Vault,
+    live: Arc<LiveSegments>,
+    holds: Arc<retention::Holds>,
+    retention: Arc<retention::RetentionStatus>,
+    scrub: Arc<scrub::ScrubStatus>,
+}
+
+impl Node {
+    fn open(
+        config: HubConfig,
+        identity: &Identity,
+        site_authority: Arc<SiteAuthorityView>,
+        workers: Workers,
+    ) -> anyhow::Result<Self> {
+        let vault =
+            Vault::open_with(&config.vault.dir, &config.vault.disks, config.vault.journal_file_bytes)?;
+        config.release.remember(&config.vault.dir);
+        vault.set_site_quota(config.limits.vault_bytes_per_site_max);
+        let (gateways, lists_dir) = (Arc::<Gateways>::default(), config.vault.dir.join(CAMERA_LISTS_DIR));
+        let camera_lists = Arc::new(CameraLists::load(&lists_dir, gateways.clone()));
+        workers.spawn_until_shutdown("camera lists", |worker| {
+            camera_lists.clone().run_save_loop(lists_dir, worker)
+        });
+        // Holds are in the control log, so it has to be read before anything is deleted.
+        let unknown = "the holds are unknown until the control log has been read";
+        Ok(Self {
+            live: Arc::new(LiveSegments::bounded(config.limits.memory_bytes / 4)),
+            config: RunningConfig::new(config),
+            workers,
+            identity: identity.clone(),
+            site_authority,
+            gateways,
+            camera_lists,
+            vault,
+            holds: Arc::new(retention::Holds::unknown(unknown)),
+            retention: Arc::default(),
+            scrub: Arc::default(),
+        })
+    }
+
+    fn retention_rules(&self) -> RetentionRules {
+        let config = self.config.clone();
+        Arc::new(move || retention_rules(&config.now()))
+    }
+
+    fn start_retention(&self) -> anyhow::Result<Thread> {
+        let settings = retention::RetentionSettings {
+            rules: self.retention_rules(),
+            holds: self.holds.clone(),
+            ballast_bytes: self.config.now().vault.ballast_bytes,
+            writer: TombstoneDestination::Vault(self.vault.origin()),
+        };
+        Ok(retention::start(self.vault.archive(), settings, self.retention.clone(), &self.workers)?)
+    }
+
+    fn start_scrub(&self) -> anyhow::Result<Thread> {
+        let settings = scrub::ScrubSettings {
+            rules: self.config.now().vault.scrub,
+            repair_source: RepairSource::Site(TombstoneDestination::Vault(self.vault.origin())),
+        };
+        Ok(scrub::start(self.vault.archive(), settings, self.scrub.clone(), &self.workers)?)
+    }
+
+    fn start_reloader(&self, (signal, file): (Signals, PathBuf)) {
+        let reloader = Reloader {
+            config: self.config.clone(),
+            identity: self.identity.clone(),
+            vault: self.vault.clone(),
+        };
+        self.workers
+            .spawn_until_shutdown("configuration reload", |worker| reloader.run(signal, file, worker));
+    }
+
+    fn downlink(
+        &self,
+        site_messages: InboundMessageSender,
+        accepted: Option<Arc<StandbyConfigStore>>,
+        quic: &QuicHandle,
+    ) -> anyhow::Result<Downlink> {
+        let (config, archive) = (self.config.now(), self.vault.archive());
+        let policies = SitePolicies::open(archive.clone(), config.vault.dir.join(POLICIES));
+        let policies = Arc::new(policies.context("read replication policies")?);
+        let tails = Arc::new(HubTails::new(self.vault.clone(), self.live.clone()));
+        let fetch_requests =
+            FetchRequests::open(archive.clone(), tails, policies.clone(), config.vault.dir.clone());
+        let sites = Arc::<SiteRegistry>::default();
+        Ok(Downlink {
+            vault: self.vault.clone(),
+            live: self.live.clone(),
+            sites: sites.clone(),
+            gateways: self.gateways.clone(),
+            intake: HeartbeatService::new(site_messages, self.site_authority.clone(), sites, accepted)
+                .with_camera_lists(self.camera_lists.clone()),
+            node: config.hub.name.clone(),
+            limits: config.limits.clone(),
+            connection_limits: ConnectionLimits::default(),
+            memory: MemoryPools::new(config.limits.memory_bytes, config.limits.sites_max),
+            session_locks: SessionLocks::default(),
+            fetches: FetchLimiter::default(),
+            hosts: Arc::default(),
+            policies,
+            fetch_requests: Arc::new(fetch_requests),
+            provisioning: Arc::default(),
+            scrubs: Arc::default(),
+            quic: quic.clone(),
+            workers: self.workers.clone(),
+        })
+    }
+
+    fn restart_after_disk_recovery(&self, log: &ControlLog) -> RestartAfterDiskRecovery {
+        let (vault, log_stopped) = (self.vault.clone(), log.stopped());
+        let control_dir = &self.config.now().control.dir;
+        let parts = vec![
+            WatchedComponent::archive(vault.archive().clone(), move || vault.poisoned().is_some()),
+            WatchedComponent::folder(control_dir, CONTROL_LOG_BYTES_MAX, move || {
+                log_stopped.borrow().is_some()
+            }),
+        ];
+        RestartAfterDiskRecovery::watch_all(parts, &self.workers)
+    }
+
+    fn start_forwarder(
+        &self,
+        log: &ControlLog,
+        endpoint: &quinn::Endpoint,
+    ) -> anyhow::Result<FootageForwarder> {
+        let options = forwarding::ForwarderOptions {
+            me: self.config.now().control.node,
+            log: log.clone(),
+            archive: self.vault.archive().clone(),
+            live: self.live.clone(),
+            origin: self.vault.origin(),
+            endpoint: endpoint.clone(),
+        };
+        Ok(FootageForwarder::start(options, &self.identity, &TransportSettings::default(), &self.workers)?)
+    }
+
+    fn start_standbys(
+        &self,
+        accepted: Arc<StandbyConfigStore>,
+    ) -> anyhow::Result<(StandbyHost, StandbyReportReceivers)> {
+        let options = standby::StandbyHostOptions {
+            host: HostId::new(&self.config.now().hub.name).context("hub.name")?,
+            path: PathId::new(CAMERA_PATH).context("invalid path id")?,
+            archive: self.vault.archive().clone(),
+            live: self.live.clone(),
+            accepted,
+            gateways: self.gateways.clone(),
+            runner: StandbyRunnerSettings::default(),
+        };
+        Ok(StandbyHost::start(options, &self.workers))
+    }
+
+    fn start_drills(&self, log: &ControlLog, updates: mpsc::Receiver<DrillUpdate>) -> DrillService {
+        let config = self.config.now();
+        let running = self.config.clone();
+        let parts = drills::DrillDependencies {
+            node: config.hub.name.clone(),
+            me: config.control.node,
+            log: log.clone(),
+            archive: self.vault.archive().clone(),
+            dir: config.vault.dir.join(DRILLS),
+            scheduled: Arc::new(move || running.now().drills.clone()),
+        };
+        DrillService::start(parts, updates, &self.workers)
+    }
+}
+
+/// A full hub stops acknowledging. Acknowledged footage is only deleted by the hub's own retention policy. Copies of footage that
+/// other nodes have acknowledged are deleted to make room.
+fn retention_rules(config: &HubConfig) -> DeletionRules {
+    DeletionRules {
+        policy: config.vault.keep,
+        spared_for: config.vault.keep_min,
+        marks: Some(Watermarks { low: FREE_LOW_MB * MB, high: 2 * FREE_LOW_MB * MB }),
+        unacked: UnackedPolicy::Vaulted,
+        ..DeletionRules::default()
+    }
+}
+
+/// Opens the stored configurations of sites, on a node that can run standbys.
+fn open_accepted(
+    config: &HubConfig,
+    identity: &Identity,
+) -> anyhow::Result<(Option<Arc<StandbyConfigStore>>, mpsc::Receiver<SiteStandbySpec>)> {
+    if config.control.role == NodeRole::Witness {
+        return Ok((None, mpsc::channel(1).1));
+    }
+    let dir = config.vault.dir.join(SITE_CONFIGS_DIR);
+    let (accepted, facts) = StandbyConfigStore::open(&dir, config.standby.clone(), identity.opening_key())?;
+    Ok((Some(Arc::new(accepted)), facts))
+}

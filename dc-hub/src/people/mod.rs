@@ -1,0 +1,4 @@
+//! Accounts, and the record of what they did.
+
+pub mod accounts;
+pub mod audit_log;

@@ -1,0 +1,194 @@
+//! Connections for heartbeats only: over QUIC to nodes that don't keep the site's vault, and over TLS to
+//! every voter. A site has one of each kind per network path; a newer one replaces it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use decide::PathId;
+use parking_lot::Mutex;
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
+use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+use wire::proto::{hub_message, site_message};
+use wire::transport::{HubTcpListener, SiteCertificate, TcpIncoming};
+use wire::{OriginId, SiteId, frame, proto};
+
+use super::{
+    HeartbeatDecoder, HeartbeatService, ReadError, SiteMessage, heartbeat_reader, shorten_texts,
+    write_message,
+};
+
+/// Timeout of a handshake, and then of the hello message.
+const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
+/// Handshakes at the same time. More are rejected at once.
+const HANDSHAKES: usize = 1024;
+/// A silent connection is closed after this time. Sites send something every 4 s.
+const IDLE_MAX: Duration = Duration::from_secs(12);
+/// Connections of one site: one of each kind per path.
+const LINES_MAX: usize = 2 * wire::PATHS_MAX;
+/// Pause after a failed accept, probably for lack of file handles.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// The transport of a heartbeat connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum HeartbeatTransport {
+    Quic,
+    Tcp,
+}
+
+/// The open connections of one site, with tokens to close them.
+type OfSite = BTreeMap<(HeartbeatTransport, PathId), CancellationToken>;
+
+/// All open heartbeat connections.
+#[derive(Debug, Default)]
+pub(super) struct HeartbeatConnections(Mutex<BTreeMap<SiteId, OfSite>>);
+
+impl HeartbeatConnections {
+    /// Registers a connection and closes the one that it replaces.
+    fn begin(&self, site: &SiteId, line: (HeartbeatTransport, PathId)) -> anyhow::Result<CancellationToken> {
+        let own = CancellationToken::new();
+        let mut lines = self.0.lock();
+        let lines = lines.entry(site.clone()).or_default();
+        if lines.len() >= LINES_MAX && !lines.contains_key(&line) {
+            bail!("the site has {LINES_MAX} connections already");
+        }
+        if let Some(replaced) = lines.insert(line, own.clone()) {
+            replaced.cancel();
+        }
+        Ok(own)
+    }
+
+    /// Removes a connection that has ended.
+    fn end(&self, site: &SiteId, line: &(HeartbeatTransport, PathId), own: &CancellationToken) {
+        let mut lines = self.0.lock();
+        // If it was cancelled, another connection has already taken its place.
+        if own.is_cancelled() {
+            return;
+        }
+        if let Some(of_site) = lines.get_mut(site) {
+            of_site.remove(line);
+            if of_site.is_empty() {
+                lines.remove(site);
+            }
+        }
+    }
+}
+
+impl HeartbeatService {
+    /// Accepts and serves TLS connections.
+    pub(crate) async fn listen(self, tcp: HubTcpListener) {
+        let handshakes = Arc::new(Semaphore::new(HANDSHAKES));
+        let mut connections = JoinSet::new();
+        loop {
+            tokio::select! {
+                incoming = tcp.accept() => match incoming {
+                    Ok(incoming) => {
+                        let Ok(permit) = handshakes.clone().try_acquire_owned() else { continue };
+                        let intake = self.clone();
+                        connections.spawn(async move { intake.tcp(incoming, permit).await });
+                    }
+                    Err(error) => {
+                        tracing::warn!(%error, "can't accept a TCP connection");
+                        tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
+                    }
+                },
+                Some(_) = connections.join_next() => {}
+            }
+        }
+    }
+
+    async fn tcp(&self, incoming: TcpIncoming, permit: tokio::sync::OwnedSemaphorePermit) {
+        let from = incoming.from();
+        let (shown, stream) = match incoming.handshake(HANDSHAKE_MAX).await {
+            Ok(Some(shaken)) => shaken,
+            Ok(None) => return, // a tunnel
+            Err(error) => {
+                tracing::debug!(%error, "rejected a TCP connection");
+                return;
+            }
+        };
+        let (receive, mut send) = tokio::io::split(stream);
+        let mut reader = heartbeat_reader(receive);
+        let greeted = timeout(HANDSHAKE_MAX, greet(&mut reader)).await;
+        drop(permit);
+        let origin =
+            greeted.as_ref().ok().and_then(|hello| OriginId::from_bytes(&hello.as_ref().ok()?.origin).ok());
+        let ended = match greeted {
+            Ok(Ok(hello)) => {
+                self.serve_heartbeats(HeartbeatTransport::Tcp, &shown, &hello, &mut reader, &mut send).await
+            }
+            Ok(Err(error)) => Err(error),
+            Err(_) => Err(anyhow::anyhow!("no hello message received")),
+        };
+        let _ = timeout(HANDSHAKE_MAX, send.shutdown()).await;
+        if let Err(why) = ended {
+            self.note_closed(&shown.site, origin, &why);
+            tracing::debug!(site = %shown.site, %from, why = wire::text::format_error_chain(&*why), "heartbeat connection over TCP ended");
+        }
+    }
+
+    /// If a process dies, its kernel closes its connections. A broken network connection doesn't close them.
+    fn note_closed(&self, site: &SiteId, origin: Option<OriginId>, why: &anyhow::Error) {
+        let died = why.downcast_ref::<ReadError>().is_some_and(ReadError::is_of_dead_process);
+        if let Some(origin) = origin.filter(|_| died) {
+            self.heard.put(SiteMessage::ConnectionLost { site: site.clone(), origin });
+        }
+    }
+
+    /// Serves a heartbeat connection after its hello message.
+    pub(crate) async fn serve_heartbeats<R, W>(
+        &self,
+        kind: HeartbeatTransport,
+        shown: &SiteCertificate,
+        hello: &proto::Hello,
+        reader: &mut frame::Reader<R>,
+        send: &mut W,
+    ) -> anyhow::Result<()>
+    where
+        R: AsyncRead + Unpin,
+        W: AsyncWrite + Unpin,
+    {
+        if let Some(refusal) = self.refusal(shown, hello) {
+            let detail = refusal.detail.clone();
+            write_message(send, hub_message::Kind::Refuse(refusal)).await?;
+            bail!("rejected: {detail}");
+        }
+        let (site, speaker) = (&shown.site, HeartbeatDecoder::new(shown, hello)?);
+        let standing = self.site_authority.standing(site);
+        let welcome = proto::Welcome {
+            protocol: wire::PROTOCOL,
+            software: crate::cluster::protocol::SOFTWARE.to_owned(),
+            site: site.as_str().to_owned(),
+            standing: Some(standing.clone()),
+            // Over TLS only the essential is sent, for networks that block UDP.
+            sealing_key: self.sealing_key().filter(|_| kind == HeartbeatTransport::Quic).unwrap_or_default(),
+            hub_us: wire::clock::wall().0,
+            ..Default::default()
+        };
+        write_message(send, hub_message::Kind::Welcome(welcome)).await?;
+        let line = (kind, speaker.path().clone());
+        let own = self.lines.begin(site, line.clone())?;
+        let ended = tokio::select! {
+            ended = self.read_heartbeats((&speaker, false), standing, IDLE_MAX, reader, send) => ended,
+            revoked = self.until_revoked(shown) => revoked,
+            () = own.cancelled() => Err(anyhow::anyhow!("a newer connection of the same site took over")),
+        };
+        self.lines.end(site, &line, &own);
+        ended
+    }
+}
+
+async fn greet<R: AsyncRead + Unpin>(reader: &mut frame::Reader<R>) -> anyhow::Result<proto::Hello> {
+    let first = reader.next::<proto::SiteMessage>().await.context("read hello")?;
+    match first.and_then(|message| message.kind) {
+        Some(site_message::Kind::Hello(hello)) if hello.purpose() == proto::Purpose::Beats => {
+            Ok(shorten_texts(hello))
+        }
+        Some(site_message::Kind::Hello(_)) => bail!("this connection is for heartbeats only"),
+        _ => bail!("the first message was not a hello"),
+    }
+}

@@ -1,0 +1,412 @@
+//! Receives heartbeats and other messages of sites, verifies them and passes them on to the deciding core.
+//!
+//! Heartbeats arrive on a stream of the site's session, on a separate QUIC connection or over TLS. A site can
+//! only report about itself. Connections never wait for the deciding core: when the queue is full, heartbeats
+//! are dropped and counted.
+//!
+//! | module | |
+//! |---|---|
+//! | `decoder` | verifies and decodes the messages of one connection (pure) |
+//! | `queue` | the bounded queue to the deciding core |
+//! | `connections` | connections for heartbeats only, over QUIC and TLS |
+//! | `witness` | challenges a recorder through its site's gateway |
+//!
+//! It must not know what silence means.
+
+mod connections;
+mod decoder;
+mod queue;
+mod witness;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use bytes::Bytes;
+use decide::PathId;
+use decide::heartbeat::{Heartbeat, ShutdownNotice};
+use service::metrics::Encoder;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+use tokio::time::timeout;
+use wire::holds::Digest;
+use wire::proto::{hub_message, site_message};
+use wire::text::excerpt;
+use wire::transport::{CertificateSubject, SiteCertificate};
+use wire::{OriginId, SiteId, UnixMicros, frame, proto};
+
+use crate::fleet::sites::SiteRegistry;
+use crate::takeover::camera_lists::CameraLists;
+use crate::takeover::standby::StandbyConfigStore;
+
+pub(crate) use connections::HeartbeatTransport;
+pub(crate) use decoder::shorten_texts;
+pub use decoder::{ColocatedSiteReport, HeartbeatDecoder, HeartbeatError};
+pub use queue::{InboundMessageReceiver, InboundMessageSender, queue};
+pub use witness::GatewayEvidence;
+pub(crate) use witness::GatewayWitness;
+
+use connections::HeartbeatConnections;
+use witness::WitnessedRecorders;
+
+/// A verified message of a site.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SiteMessage {
+    Heartbeat {
+        site: SiteId,
+        path: PathId,
+        heartbeat: Heartbeat,
+    },
+    /// Its recorder is running, but a drill simulates its failure.
+    DrillHeartbeat {
+        site: SiteId,
+        path: PathId,
+        heartbeat: Heartbeat,
+    },
+    /// A connection of its recorder was closed without a goodbye, as happens when the process dies.
+    ConnectionLost {
+        site: SiteId,
+        origin: OriginId,
+    },
+    /// Its machine reports what it does for other sites.
+    Colocated {
+        machine: SiteId,
+        /// The path it arrived on.
+        path: PathId,
+        reports: Vec<ColocatedSiteReport>,
+    },
+    /// Its recorder announces its end.
+    Goodbye {
+        site: SiteId,
+        origin: OriginId,
+        goodbye: ShutdownNotice,
+    },
+    /// One of its gateways was heard.
+    Gateway {
+        site: SiteId,
+        gateway: Arc<str>,
+        line: PathId,
+        evidence: GatewayEvidence,
+    },
+    /// It confirms its holds.
+    Holds {
+        site: SiteId,
+        digest: Digest,
+    },
+}
+
+/// Provides the hub state that is sent to sites.
+pub trait SiteAuthoritySource: Send + Sync {
+    fn standing(&self, site: &SiteId) -> proto::Standing;
+    /// Why no site is accepted here now, if so.
+    fn not_ready(&self) -> Option<String> {
+        None
+    }
+    /// Why a certificate is revoked, and what to do; `None` if it is trusted.
+    fn revocation(&self, shown: &SiteCertificate) -> Option<String>;
+    /// The same for a camera gateway.
+    fn gateway_revocation(&self, _: &wire::transport::GatewayCertificate) -> Option<String> {
+        None
+    }
+    /// Whether `site` still has to confirm holds.
+    fn has_unconfirmed_holds(&self, _: &SiteId) -> bool {
+        false
+    }
+    /// Checks whether `host` may forward footage that it recorded as a standby of `site`.
+    fn check_may_forward(
+        &self,
+        _site: &SiteId,
+        _host: &CertificateSubject,
+        _issued: UnixMicros,
+    ) -> anyhow::Result<()> {
+        bail!("this hub has a single node, so there are no standbys on other hosts")
+    }
+    /// Whether a machine with this certificate may fetch what earlier machines of its site recorded.
+    fn may_restore(&self, _shown: &SiteCertificate, _now: UnixMicros) -> bool {
+        false
+    }
+    /// Changes whenever [`Self::standing`] or a revocation may have changed for this site.
+    fn changes(&self, site: &SiteId) -> watch::Receiver<u64>;
+}
+
+/// A hub with a single node, which is the only voter and keeps all vaults.
+#[derive(Debug)]
+pub struct SingleNodeAuthority {
+    standing: proto::Standing,
+    changes: watch::Sender<u64>,
+}
+
+impl SingleNodeAuthority {
+    /// Sites know the node's address from their configuration.
+    pub fn new(node: &str) -> Self {
+        let voter = proto::Voter { node: node.to_owned(), id: 1, addresses: Vec::new() };
+        let standing = proto::Standing { voters: vec![voter], owner: node.to_owned(), ..Default::default() };
+        Self { standing, changes: watch::Sender::default() }
+    }
+}
+
+impl SiteAuthoritySource for SingleNodeAuthority {
+    fn standing(&self, _: &SiteId) -> proto::Standing {
+        self.standing.clone()
+    }
+
+    fn revocation(&self, _: &SiteCertificate) -> Option<String> {
+        None
+    }
+
+    fn changes(&self, _: &SiteId) -> watch::Receiver<u64> {
+        self.changes.subscribe()
+    }
+}
+
+/// Shared by all connections that receive heartbeats.
+#[derive(Clone)]
+pub struct HeartbeatService {
+    /// Where what they hear goes.
+    heard: InboundMessageSender,
+    pub(crate) site_authority: Arc<dyn SiteAuthoritySource>,
+    sites: Arc<SiteRegistry>,
+    /// Stores configurations of sites, if this node can run standbys.
+    accepted: Option<Arc<StandbyConfigStore>>,
+    lines: Arc<HeartbeatConnections>,
+    camera_lists: Arc<CameraLists>,
+    witnessed: Arc<WitnessedRecorders>,
+    /// The runtime for disk access, since heartbeats may be handled on threads that must not block.
+    work: Handle,
+}
+
+impl HeartbeatService {
+    /// Must be called within a runtime, which is used for disk access.
+    ///
+    /// # Panics
+    /// Outside of a runtime.
+    pub fn new(
+        heard: InboundMessageSender,
+        site_authority: Arc<dyn SiteAuthoritySource>,
+        sites: Arc<SiteRegistry>,
+        accepted: Option<Arc<StandbyConfigStore>>,
+    ) -> Self {
+        Self {
+            heard,
+            site_authority,
+            sites,
+            accepted,
+            lines: Arc::default(),
+            camera_lists: Arc::default(),
+            witnessed: Arc::default(),
+            work: Handle::current(),
+        }
+    }
+
+    /// Stores the camera lists of sites there.
+    #[must_use]
+    pub fn with_camera_lists(self, camera_lists: Arc<CameraLists>) -> Self {
+        Self { camera_lists, ..self }
+    }
+
+    /// The site counts as having a gateway until the result is dropped.
+    pub(crate) fn witness(&self, site: &SiteId, gateway: &str, line: &PathId) -> GatewayWitness {
+        GatewayWitness::new(
+            (site, gateway, line),
+            self.heard.clone(),
+            self.camera_lists.clone(),
+            &self.witnessed,
+        )
+    }
+
+    /// Sites whose cameras this node may not connect to, with the missing configuration.
+    pub(crate) fn sites_without_allowed_addresses(&self) -> BTreeMap<SiteId, String> {
+        self.accepted.as_ref().map(|accepted| accepted.sites_without_allowed_addresses()).unwrap_or_default()
+    }
+
+    /// The key with which sites encrypt their configurations for this node, if it can run standbys.
+    pub(crate) fn sealing_key(&self) -> Option<Bytes> {
+        Some(self.accepted.as_ref()?.sealing_key().to_bytes())
+    }
+
+    /// Why a site is rejected, if so.
+    pub(crate) fn refusal(&self, shown: &SiteCertificate, hello: &proto::Hello) -> Option<proto::Refuse> {
+        if let Some(detail) = self.site_authority.not_ready() {
+            return Some(proto::Refuse { code: proto::RefuseCode::NotReady.into(), detail, ledger: None });
+        }
+        let code = proto::RefuseCode::Revoked.into();
+        let revocation = self.site_authority.revocation(shown);
+        let revoked = revocation.map(|detail| proto::Refuse { code, detail, ledger: None });
+        revoked.or_else(|| crate::cluster::protocol::protocol_refusal(hello))
+    }
+
+    /// Returns an error once the certificate is revoked.
+    pub(crate) async fn until_revoked(&self, shown: &SiteCertificate) -> anyhow::Result<()> {
+        let mut changes = self.site_authority.changes(&shown.site);
+        loop {
+            if let Some(why) = self.site_authority.revocation(shown) {
+                bail!(why);
+            }
+            changes.changed().await.context("the hub is stopping")?;
+        }
+    }
+
+    pub fn encode_metrics(&self, metrics: &mut Encoder) {
+        metrics
+            .counter("holdfast_beats_dropped", "Heartbeats that were dropped because this node was too slow.")
+            .value(self.heard.dropped());
+    }
+
+    /// Receives and acknowledges the heartbeats of one stream until the site ends it (`Ok`), is silent for
+    /// `idle`, or an error occurs. `told` is the last standing sent to the site. A configuration received in
+    /// a `session` is registered in the control log, others are only stored.
+    pub(crate) async fn read_heartbeats<R, W>(
+        &self,
+        (speaker, session): (&HeartbeatDecoder, bool),
+        mut last_sent: proto::Standing,
+        idle: Duration,
+        reader: &mut frame::Reader<R>,
+        send: &mut W,
+    ) -> anyhow::Result<()>
+    where
+        R: AsyncRead + Unpin,
+        W: AsyncWrite + Unpin,
+    {
+        let mut changes = self.site_authority.changes(speaker.site());
+        changes.mark_changed(); // it may have changed since `last_sent`
+        let mut next_list = wire::clock::now();
+        loop {
+            let message = tokio::select! {
+                message = timeout(idle, reader.next::<proto::SiteMessage>()) => {
+                    message.context("no heartbeat received in time")?.map_err(ReadError)?
+                }
+                changed = changes.changed() => {
+                    changed.context("the hub is stopping")?;
+                    let standing = self.site_authority.standing(speaker.site());
+                    // The revision also changes with news for other sites.
+                    if standing != (proto::Standing { revision: standing.revision, ..last_sent.clone() }) {
+                        write_message(send, hub_message::Kind::Standing(standing.clone())).await?;
+                        last_sent = standing;
+                    }
+                    continue;
+                }
+            };
+            let Some(message) = message else { return Ok(()) };
+            if let Some(site_message::Kind::Configuration(configuration)) = message.kind {
+                self.store_configuration(speaker.certificate().clone(), configuration, session);
+                continue;
+            }
+            if matches!(message.kind, Some(site_message::Kind::CameraList(_))) {
+                tokio::time::sleep_until(next_list.into()).await;
+                next_list = wire::clock::now() + CAMERA_LIST_INTERVAL;
+            }
+            if let Some(number) = self.handle_message(speaker, message)? {
+                let has_gateway = self.witnessed.has_gateway(speaker.site());
+                let ack = proto::BeatAck { number, hub_us: wire::clock::wall().0, has_gateway };
+                write_message(send, hub_message::Kind::BeatAck(ack)).await?;
+            }
+        }
+    }
+
+    /// Stores a site's configuration in the background, so that the disk doesn't delay heartbeats.
+    fn store_configuration(&self, shown: SiteCertificate, configuration: proto::Sealed, session: bool) {
+        let Some(accepted) = self.accepted.clone() else { return };
+        self.work.spawn(async move {
+            let kept = match session {
+                true => accepted.store_and_queue(&shown, &configuration).await,
+                false => accepted.store(&shown, &configuration).await.map(drop),
+            };
+            if let Err(error) = kept {
+                tracing::error!(site = %shown.site, %error, "can't store the site's configuration");
+            }
+        });
+    }
+
+    /// Handles a message. Returns the number to acknowledge.
+    fn handle_message(
+        &self,
+        speaker: &HeartbeatDecoder,
+        message: proto::SiteMessage,
+    ) -> anyhow::Result<Option<u64>> {
+        match message.kind {
+            Some(site_message::Kind::Beat(mut beat)) => {
+                beat.streams.iter_mut().for_each(|stream| stream.detail = excerpt(&stream.detail));
+                let typed = speaker.heartbeat(&beat)?;
+                let number = typed.number;
+                let (site, path) = (speaker.site().clone(), speaker.path().clone());
+                let beside = speaker.colocated_reports(&beat, wire::clock::wall());
+                if !beat.drilled && !beside.is_empty() {
+                    let (machine, path) = (site.clone(), path.clone());
+                    self.heard.put(SiteMessage::Colocated { machine, path, reports: beside });
+                }
+                if !beat.drilled {
+                    self.witnessed.handle_heartbeat(&site);
+                }
+                // In a drill the recorder counts as failed, here and at the standby.
+                self.heard.put(match beat.drilled {
+                    false => SiteMessage::Heartbeat { site, path, heartbeat: typed },
+                    true => SiteMessage::DrillHeartbeat { site, path, heartbeat: typed },
+                });
+                // Holds can be confirmed during a drill, too.
+                if let Some(digest) = Digest::from_bytes(&beat.holds)
+                    && self.site_authority.has_unconfirmed_holds(speaker.site())
+                {
+                    self.heard.put(SiteMessage::Holds { site: speaker.site().clone(), digest });
+                }
+                self.sites.handle_heartbeat(speaker.certificate(), speaker.streams(), &beat);
+                Ok(Some(number))
+            }
+            Some(site_message::Kind::Bye(bye)) => {
+                let (site, origin) = (speaker.site().clone(), speaker.origin());
+                tracing::info!(%site, reason = bye.reason().as_str_name(), "the site's recorder announced a shutdown or restart");
+                self.heard.put(SiteMessage::Goodbye { site, origin, goodbye: speaker.goodbye(&bye) });
+                Ok(Some(bye.number))
+            }
+            Some(site_message::Kind::CameraList(list)) => {
+                // Ending the connection would make the recorder look dead.
+                if let Err(error) =
+                    self.camera_lists.accept(speaker.site(), speaker.certificate().issued, list)
+                {
+                    tracing::debug!(site = %speaker.site(), %error, "ignored the site's camera list");
+                }
+                Ok(None)
+            }
+            Some(_) => bail!("unexpected message on the heartbeat stream"),
+            None => Ok(None), // of a later version
+        }
+    }
+}
+
+/// Reading the stream of heartbeats failed.
+#[derive(Debug, thiserror::Error)]
+#[error("read heartbeats")]
+struct ReadError(#[source] frame::FrameError);
+
+impl ReadError {
+    /// Whether the connection was closed without a TLS close notification, which a running agent always
+    /// sends.
+    fn is_of_dead_process(&self) -> bool {
+        use std::io::ErrorKind::{ConnectionReset, UnexpectedEof};
+        match &self.0 {
+            frame::FrameError::Io(error) => matches!(error.kind(), ConnectionReset | UnexpectedEof),
+            _ => false,
+        }
+    }
+}
+
+/// Verifying a camera list is costly, so a connection's lists are read no faster. An agent sends at most two a second.
+const CAMERA_LIST_INTERVAL: Duration = Duration::from_millis(250);
+/// The longest message: a heartbeat with 4,096 streams, or a configuration.
+const MESSAGE_BYTES_MAX: usize = 1 << 20;
+/// Number of items in a hello or a heartbeat: streams, policies, colocated hosts.
+pub(crate) const ITEMS_MAX: usize = 16 << 10;
+
+/// A reader of a stream of heartbeats.
+pub(crate) fn heartbeat_reader<R: AsyncRead + Unpin>(stream: R) -> frame::Reader<R> {
+    frame::Reader::new(stream, MESSAGE_BYTES_MAX).with_items_max(ITEMS_MAX)
+}
+
+pub(crate) async fn write_message(
+    send: &mut (impl AsyncWrite + Unpin),
+    kind: hub_message::Kind,
+) -> anyhow::Result<()> {
+    let message = proto::HubMessage { kind: Some(kind) };
+    frame::write(send, &message).await.context("write to the site")
+}

@@ -1,0 +1,199 @@
+//! Runs standbys on this node: records sites whose own recorder has failed.
+//!
+//! It probes the cameras of every site whose standby host is this node, reports the results to all voters,
+//! and starts and stops recording as decided by [`decide::standby::StandbyRunner`].
+//!
+//! | module | holds | never knows |
+//! |---|---|---|
+//! | `config_store` | stores the configurations that sites sent | who uses them |
+//! | `facts` | the part of a configuration that goes to the control log | addresses, passwords |
+//! | `protection` | whether each camera could be recorded by the standby | |
+//! | `recorders` | records the cameras of one site | why |
+//! | `route`, `routes` | the ways to a site's cameras: direct, and through each gateway | what is recorded |
+//! | `route_choice` | which of them a camera uses (pure) | |
+//! | `uplink_governor` | when sub streams replace main streams (pure) | |
+//! | `site` | one site's task | other sites |
+//!
+//! No call blocks, and all outputs go through bounded queues. Each site has its own task, so that problems of
+//! one site don't affect others.
+
+mod config_store;
+pub(crate) mod protection;
+mod recorders;
+mod route;
+mod route_choice;
+mod routes;
+mod site;
+mod site_spec;
+mod uplink_governor;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use archive::Archive;
+use archive::live::LiveSegments;
+use decide::control::ControlState;
+use decide::evidence::CameraProbeResults;
+use decide::heartbeat::Heartbeat;
+use decide::standby::StandbyRunnerSettings;
+use decide::{BootInstant, CameraId, HostId, PathId, SiteId};
+use parking_lot::{Mutex, MutexGuard};
+use service::workers::{Task, Workers};
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use crate::takeover::gateways::Gateways;
+
+pub(crate) use config_store::CameraHosts;
+pub use config_store::{StandbyConfigStore, StandbyConfigStoreError};
+pub use protection::CameraProtection;
+pub use site_spec::SiteStandbySpec;
+
+/// The largest number of sites that this node watches.
+const SITES_MAX: usize = 256;
+/// Size of the output queues. When they are full, new items are dropped.
+const OUTPUT_QUEUE_SIZE: usize = 1024;
+
+/// Everything that a [`StandbyHost`] needs.
+#[derive(Clone)]
+pub struct StandbyHostOptions {
+    /// This host in the control log.
+    pub host: HostId,
+    /// The name of the path to the sites' cameras, for reports.
+    pub path: PathId,
+    pub archive: Archive,
+    /// For live viewers.
+    pub live: Arc<LiveSegments>,
+    /// The configurations of sites.
+    pub accepted: Arc<StandbyConfigStore>,
+    pub gateways: Arc<Gateways>,
+    pub runner: StandbyRunnerSettings,
+}
+
+/// Messages for all voters.
+pub struct StandbyReportReceivers {
+    /// Reports about cameras, after every round of probes.
+    pub answers: mpsc::Receiver<CameraProbeResults>,
+    /// Heartbeats of standbys on this node.
+    pub heartbeats: mpsc::Receiver<(SiteId, Heartbeat)>,
+}
+
+/// The standbys on this node.
+pub struct StandbyHost {
+    states: watch::Sender<Arc<ControlState>>,
+    shared: Arc<Shared>,
+    task: Task,
+}
+
+/// State shared by the sites' tasks.
+struct Shared {
+    options: StandbyHostOptions,
+    answers: mpsc::Sender<CameraProbeResults>,
+    beats: mpsc::Sender<(SiteId, Heartbeat)>,
+    sites: Mutex<BTreeMap<SiteId, SiteHandle>>,
+}
+
+/// Data exchanged with the task of one site.
+struct SiteHandle {
+    home_beat: watch::Sender<Option<BootInstant>>,
+    protection: BTreeMap<CameraId, CameraProtection>,
+}
+
+impl StandbyHost {
+    /// Starts without any standbys.
+    pub fn start(options: StandbyHostOptions, workers: &Workers) -> (Self, StandbyReportReceivers) {
+        let (answers, answers_out) = mpsc::channel(OUTPUT_QUEUE_SIZE);
+        let (beats, beats_out) = mpsc::channel(OUTPUT_QUEUE_SIZE);
+        let (states, followed) = watch::channel(Arc::<ControlState>::default());
+        let shared = Arc::new(Shared { options, answers, beats, sites: Mutex::default() });
+        let task = workers
+            .spawn_graceful("standbys", |worker| supervise(shared.clone(), followed, worker.stop_token()));
+        (
+            Self { states, shared, task },
+            StandbyReportReceivers { answers: answers_out, heartbeats: beats_out },
+        )
+    }
+
+    /// Takes in the control log's state, as applied by this node.
+    pub fn handle_state(&self, state: Arc<ControlState>) {
+        self.states.send_replace(state);
+    }
+
+    /// This node has received a heartbeat of the site's own recorder.
+    pub fn handle_site_recorder_heartbeat(&self, site: &SiteId) {
+        if let Some(desk) = self.shared.sites().get(site) {
+            desk.home_beat.send_replace(Some(boot()));
+        }
+    }
+
+    /// Whether this node could record each camera if the site's own recorder failed now.
+    pub fn protection(&self) -> BTreeMap<CameraId, CameraProtection> {
+        self.shared.sites().values().flat_map(|desk| desk.protection.clone()).collect()
+    }
+
+    /// Stops all standbys. Everything recorded is committed when this returns.
+    pub async fn stop(self) {
+        self.task.stop().await;
+    }
+}
+
+impl Shared {
+    fn sites(&self) -> MutexGuard<'_, BTreeMap<SiteId, SiteHandle>> {
+        self.sites.lock()
+    }
+}
+
+/// Runs one task for each site that this node watches.
+async fn supervise(
+    shared: Arc<Shared>,
+    mut states: watch::Receiver<Arc<ControlState>>,
+    cancel: CancellationToken,
+) {
+    let mut tasks = JoinSet::new();
+    loop {
+        let state = states.borrow_and_update().clone();
+        for site in state.sites_probed_by(&shared.options.host) {
+            let mut sites = shared.sites();
+            if sites.contains_key(site) {
+                continue;
+            }
+            if sites.len() >= SITES_MAX {
+                tracing::error!(
+                    %site,
+                    "this node can't be the site's standby: it already monitors the maximum of {SITES_MAX} \
+                     sites"
+                );
+                continue;
+            }
+            let (home_beat, beats) = watch::channel(None);
+            sites.insert(site.clone(), SiteHandle { home_beat, protection: BTreeMap::new() });
+            drop(sites);
+            let (shared, site, states) = (shared.clone(), site.clone(), states.clone());
+            let cancel = cancel.clone();
+            tasks.spawn(async move {
+                let running = site::run(shared, site.clone(), states, beats, cancel);
+                // Remove the site even if its task has panicked.
+                (site, tokio::spawn(running).await)
+            });
+        }
+        tokio::select! {
+            changed = states.changed() => if changed.is_err() { break },
+            Some(ended) = tasks.join_next() => {
+                if let Ok((site, ended)) = ended {
+                    if let Err(error) = ended {
+                        tracing::error!(%site, %error, "the standby of a site has stopped unexpectedly");
+                    }
+                    shared.sites().remove(&site);
+                }
+            }
+            () = cancel.cancelled() => break,
+        }
+    }
+    cancel.cancel();
+    while tasks.join_next().await.is_some() {}
+}
+
+fn boot() -> BootInstant {
+    BootInstant(wire::clock::boot_us())
+}

@@ -1,0 +1,294 @@
+//! Records the cameras of one site into the vault.
+//!
+//! It is an ordinary recorder with its own origin, so its recordings can't be confused with those of the
+//! site, and both appear in the timeline.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use archive::ArchiveError;
+use decide::heartbeat::{CameraReport, CameraState, FragmentPosition, Heartbeat};
+use decide::standby::StreamRole;
+use decide::{CameraId, Epoch, SiteId};
+use recorder::recording::camera::{
+    self, AllowedAddresses, CameraSessionOptions, DescribedSession, FailedLoginLimit,
+};
+use recorder::recording::virtual_server::{StopReason, StreamStatus, VirtualServer, VirtualServerContext};
+use recorder::settings::{Camera, StandbyConfig, Stream};
+use tokio::task::JoinSet;
+use tokio_util::task::AbortOnDropHandle;
+use wire::StreamId;
+use wire::proto::RecordingState;
+
+use super::uplink_governor::UplinkAdjustment;
+use super::{StandbyHostOptions, site_spec};
+
+/// Why a camera is not being recorded.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum BeginError {
+    /// The camera is in the control log, but not in the stored configuration.
+    #[error("it is not in the configuration that the site sent")]
+    Unknown,
+    #[error(transparent)]
+    Archive(#[from] ArchiveError),
+}
+
+/// The recorders of one site.
+pub(super) struct Recorders {
+    options: StandbyHostOptions,
+    site: SiteId,
+    /// Whether this host has authority over the site.
+    took_over: bool,
+    server: Option<VirtualServer>,
+    beats: u64,
+    /// Cameras of the run, including those that were stopped, so that heartbeats mention them.
+    cameras: BTreeMap<CameraId, CameraRecording>,
+    prepared: BTreeMap<CameraId, PreparedConnection>,
+    /// Runs that are closing their segments.
+    closing: JoinSet<()>,
+}
+
+struct CameraRecording {
+    stream: StreamId,
+    on: bool,
+    /// The sub stream is recorded only because a gateway's uplink was full.
+    is_reduced: bool,
+}
+
+struct PreparedConnection {
+    stream: StreamId,
+    addresses: AllowedAddresses,
+    task: AbortOnDropHandle<Option<DescribedSession>>,
+}
+
+impl Recorders {
+    pub(super) fn new(options: StandbyHostOptions, site: SiteId) -> Self {
+        Self {
+            options,
+            site,
+            took_over: false,
+            server: None,
+            beats: 0,
+            cameras: BTreeMap::new(),
+            prepared: BTreeMap::new(),
+            closing: JoinSet::new(),
+        }
+    }
+
+    /// Is anything being recorded?
+    pub(super) fn is_recording(&self) -> bool {
+        self.cameras.values().any(|recorded| recorded.on)
+    }
+
+    /// Connects to a camera's main stream without starting it.
+    pub(super) fn prepare(&mut self, accepted: &StandbyConfig, id: &CameraId) {
+        let Some((camera, stream)) = find(accepted, id, StreamRole::Main) else { return };
+        let task =
+            AbortOnDropHandle::new(tokio::spawn(camera::prepare(CameraSessionOptions::of(camera, stream))));
+        self.prepared.insert(
+            id.clone(),
+            PreparedConnection { stream: stream.id.clone(), addresses: camera.addresses.clone(), task },
+        );
+    }
+
+    pub(super) async fn record(
+        &mut self,
+        accepted: &StandbyConfig,
+        id: &CameraId,
+        which: StreamRole,
+    ) -> Result<(), BeginError> {
+        let (camera, stream) = find(accepted, id, which).ok_or(BeginError::Unknown)?;
+        let prepared =
+            match self.prepared.remove(id).filter(|preparing| preparing.addresses == camera.addresses) {
+                // If the connection is not complete yet, a new one is as fast.
+                Some(preparing) if preparing.stream == stream.id && preparing.task.is_finished() => {
+                    preparing.task.await.ok().flatten()
+                }
+                _ => None,
+            };
+        let camera = self.with_budget(accepted, camera);
+        let server = self.server(accepted);
+        server.start_stream(&camera, stream, prepared).await?;
+        self.cameras
+            .insert(id.clone(), CameraRecording { stream: stream.id.clone(), on: true, is_reduced: false });
+        Ok(())
+    }
+
+    /// Replaces a camera's main stream with its sub stream, or the reverse.
+    pub(super) async fn adjust(
+        &mut self,
+        accepted: &StandbyConfig,
+        id: &CameraId,
+        adjustment: UplinkAdjustment,
+    ) -> Result<(), BeginError> {
+        let is_reduced = adjustment == UplinkAdjustment::Reduce;
+        self.end(id, StopReason::Stopped);
+        self.record(accepted, id, if is_reduced { StreamRole::Sub } else { StreamRole::Main }).await?;
+        self.cameras.entry(id.clone()).and_modify(|recorded| recorded.is_reduced = is_reduced);
+        Ok(())
+    }
+
+    /// The cameras that an adjustment applies to, among those that use the uplink.
+    pub(super) fn cameras_to_adjust(
+        &self,
+        accepted: &StandbyConfig,
+        adjustment: UplinkAdjustment,
+        uses_uplink: impl Fn(&CameraId) -> bool,
+    ) -> Vec<CameraId> {
+        let is_eligible = |id: &CameraId, recorded: &CameraRecording| match adjustment {
+            UplinkAdjustment::Restore => recorded.is_reduced,
+            UplinkAdjustment::Reduce => {
+                find(accepted, id, StreamRole::Sub).is_some_and(|(_, sub)| sub.id != recorded.stream)
+            }
+        };
+        let eligible = self
+            .cameras
+            .iter()
+            .filter(|(id, recorded)| recorded.on && uses_uplink(id) && is_eligible(id, recorded));
+        let mut cameras: Vec<_> = eligible.map(|(id, _)| id.clone()).collect();
+        cameras.sort_by_key(|id| accepted.camera(id.local()).map(|camera| camera.priority));
+        match adjustment {
+            UplinkAdjustment::Reduce => cameras[..cameras.len().div_ceil(2)].to_vec(),
+            UplinkAdjustment::Restore => cameras.pop().into_iter().collect(),
+        }
+    }
+
+    /// Cameras that no longer have the stream that is being recorded.
+    pub(super) fn cameras_without_stream(&self, accepted: &StandbyConfig) -> Vec<CameraId> {
+        let is_gone = |id: &CameraId, recorded: &StreamId| {
+            accepted
+                .camera(id.local())
+                .is_some_and(|camera| camera.streams.iter().all(|stream| stream.id != *recorded))
+        };
+        let affected =
+            self.cameras.iter().filter(|(id, recorded)| recorded.on && is_gone(id, &recorded.stream));
+        affected.map(|(id, _)| id.clone()).collect()
+    }
+
+    pub(super) fn is_reduced(&self, id: &CameraId) -> bool {
+        self.cameras.get(id).is_some_and(|recorded| recorded.on && recorded.is_reduced)
+    }
+
+    /// The frame count of each camera that is being recorded.
+    pub(super) fn frames(&self) -> BTreeMap<CameraId, u64> {
+        let Some(statuses) = self.server.as_ref().map(VirtualServer::statuses) else {
+            return BTreeMap::new();
+        };
+        let running = self.cameras.iter().filter(|(_, recorded)| recorded.on);
+        running
+            .filter_map(|(id, recorded)| Some((id.clone(), statuses.get(&recorded.stream)?.frames)))
+            .collect()
+    }
+
+    /// Ends the delay before the next attempt to connect to this camera.
+    pub(super) fn connect_now(&self, id: &CameraId) {
+        if let Some(server) = &self.server {
+            server.connect_now(&[id.local().to_owned()].into());
+        }
+    }
+
+    /// Applies a changed configuration or change of authority to running recordings, so that for example a
+    /// corrected password takes effect at once.
+    pub(super) fn configure(&mut self, accepted: &StandbyConfig, took_over: bool) {
+        self.took_over = took_over;
+        let Some(server) = &self.server else { return };
+        for (id, recorded) in self.cameras.iter().filter(|(_, recorded)| recorded.on) {
+            let Some(camera) = accepted.camera(id.local()) else { continue };
+            let stream = camera.streams.iter().find(|stream| stream.id == recorded.stream);
+            if let Some(stream) = stream {
+                server.reconfigure(&self.with_budget(accepted, camera), stream);
+            }
+        }
+    }
+
+    /// Limits login attempts to this host's share. If a colocated host uses the same password, none is left
+    /// for this one.
+    fn with_budget(&self, accepted: &StandbyConfig, camera: &Camera) -> Camera {
+        let is_alone = accepted.hosts.is_empty();
+        let budget =
+            if self.took_over && is_alone { FailedLoginLimit::Takeover } else { FailedLoginLimit::Standby };
+        Camera { login_limiter: Arc::new(camera.login_limiter.with_budget(budget)), ..camera.clone() }
+    }
+
+    /// Stops recording, or closes a prepared connection.
+    pub(super) fn end(&mut self, id: &CameraId, reason: StopReason) {
+        self.prepared.remove(id);
+        if let (Some(recorded), Some(server)) = (self.cameras.get_mut(id), &self.server) {
+            recorded.on = false;
+            server.stop_stream(&recorded.stream, reason);
+        }
+    }
+
+    /// The present run, started if necessary.
+    pub(super) fn server(&mut self, accepted: &StandbyConfig) -> &mut VirtualServer {
+        let base = || VirtualServerContext {
+            site: self.site.clone(),
+            archive: self.options.archive.clone(),
+            live: self.options.live.clone(),
+            segment: accepted.segment,
+            fragment: accepted.fragment,
+        };
+        self.server.get_or_insert_with(|| VirtualServer::standby(base()))
+    }
+
+    /// Ends the run in the background. The next one has another origin.
+    pub(super) fn end_run(&mut self) {
+        self.cameras.clear();
+        self.beats = 0;
+        if let Some(server) = self.server.take() {
+            self.closing.spawn(server.stop());
+        }
+        while self.closing.try_join_next().is_some() {}
+    }
+
+    /// Stops everything. All recordings are committed when this returns.
+    pub(super) async fn close(mut self) {
+        self.prepared.clear();
+        self.end_run();
+        while self.closing.join_next().await.is_some() {}
+    }
+
+    /// The heartbeat of the run, if there is one.
+    pub(super) fn heartbeat(&mut self, epoch: Epoch, applied_index: u64) -> Option<Heartbeat> {
+        let server = self.server.as_ref()?;
+        self.beats += 1;
+        let statuses = server.statuses().snapshot();
+        let camera = |(id, recorded): (&CameraId, &CameraRecording)| {
+            camera_beat(id, recorded, statuses.get(&recorded.stream))
+        };
+        Some(Heartbeat {
+            origin: server.origin(),
+            number: self.beats,
+            epoch,
+            applied_index,
+            cameras: self.cameras.iter().map(camera).collect(),
+        })
+    }
+}
+
+fn camera_beat(id: &CameraId, recorded: &CameraRecording, status: Option<&StreamStatus>) -> CameraReport {
+    let state = match status.map(|status| status.state) {
+        _ if !recorded.on => CameraState::Idle,
+        Some(RecordingState::Down) | None => CameraState::Down,
+        Some(RecordingState::Refused) => CameraState::Refused,
+        Some(RecordingState::DiskFull) => CameraState::DiskFull,
+        Some(RecordingState::DiskFailed) => CameraState::DiskFailed,
+        Some(_) => CameraState::Recording,
+    };
+    let durable = status.and_then(|status| status.durable);
+    CameraReport {
+        camera: id.clone(),
+        state,
+        durable: durable.map(|(segment, fragment)| FragmentPosition { segment, fragment }),
+        keyframes: status.map_or(0, |status| status.keyframes),
+    }
+}
+
+fn find<'a>(
+    accepted: &'a StandbyConfig,
+    id: &CameraId,
+    which: StreamRole,
+) -> Option<(&'a Camera, &'a Stream)> {
+    let camera = accepted.camera(id.local())?;
+    Some((camera, site_spec::stream(camera, which)?))
+}

@@ -1,0 +1,124 @@
+//! One way to a site's cameras, with its own probes and trial connections.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use decide::CameraId;
+use decide::evidence::CameraProbeResult;
+use decide::standby::{CameraReachability, StreamRole, StreamTestOutcome};
+use futures::FutureExt;
+use recorder::probe::{self, CameraTester, ProbeAnswer, ProbeResult, ProbeTarget};
+use recorder::recording::camera::{AllowedAddresses, OnvifClient, TunnelDialer};
+use recorder::settings::{Camera, StandbyConfig};
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+
+use super::protection::trial;
+use super::{boot, site_spec};
+
+const ANSWER_QUEUE_SIZE: usize = 256;
+
+pub(super) struct Route {
+    pub(super) prober: CameraReachability,
+    pub(super) trials: CameraTester,
+    /// The cameras as they are reached on this route, without those that this node may not connect to.
+    cameras: BTreeMap<CameraId, Camera>,
+    targets: Vec<Arc<ProbeTarget<CameraId>>>,
+    probes: JoinSet<()>,
+    answers: mpsc::Receiver<ProbeResult<CameraId>>,
+}
+
+impl Route {
+    pub(super) fn new(prober: CameraReachability) -> Self {
+        Self {
+            prober,
+            trials: CameraTester::new(),
+            cameras: BTreeMap::new(),
+            targets: Vec::new(),
+            probes: JoinSet::new(),
+            answers: mpsc::channel(1).1,
+        }
+    }
+
+    /// Probes these cameras from now on, through `tunnels` if given.
+    pub(super) fn configure(&mut self, config: &StandbyConfig, tunnels: Option<Arc<dyn TunnelDialer>>) {
+        let on_route = |camera: &Camera| {
+            let camera = tunnels.as_ref().map_or_else(|| camera.clone(), |dialer| tunneled(camera, dialer));
+            is_allowed(&camera).then_some((site_spec::camera_id(&config.site, &camera.id)?, camera))
+        };
+        self.cameras = config.cameras.iter().filter_map(on_route).collect();
+        let targets = self.cameras.iter().filter_map(|(id, camera)| ProbeTarget::of(id.clone(), camera));
+        let targets: Vec<_> = targets.map(Arc::new).collect();
+        if targets == self.targets {
+            return;
+        }
+        for gone in self.targets.iter().filter(|known| !targets.contains(known)) {
+            self.prober.handle_answer(boot(), gone.id(), None);
+        }
+        let (results, answers) = mpsc::channel(ANSWER_QUEUE_SIZE);
+        (self.probes, self.answers) = (probe::spawn_camera_probes(&targets, &results), answers);
+        self.targets = targets;
+    }
+
+    pub(super) fn camera(&self, id: &CameraId) -> Option<&Camera> {
+        self.cameras.get(id)
+    }
+
+    pub(super) fn answer(&self, id: &CameraId) -> Option<CameraProbeResult> {
+        self.prober.answering().get(id).copied()
+    }
+
+    pub(super) fn has_failed_trial(&self, camera: &Camera) -> bool {
+        let results = camera.streams.iter().filter_map(|stream| self.trials.last_result(stream));
+        results
+            .max_by_key(|result| result.at)
+            .is_some_and(|result| matches!(trial(result), StreamTestOutcome::Failed(_)))
+    }
+
+    /// Takes in the results of probes. Ready with a camera whose answer has changed.
+    pub(super) fn poll_answer(&mut self, cx: &mut Context<'_>) -> Poll<CameraId> {
+        while let Poll::Ready(Some((camera, answer))) = self.answers.poll_recv(cx) {
+            let before = self.answer(&camera);
+            self.prober.handle_answer(boot(), &camera, answer.map(evidence));
+            if self.answer(&camera) != before {
+                return Poll::Ready(camera);
+            }
+        }
+        Poll::Pending
+    }
+
+    /// Starts a trial connection if the camera answers and one is due.
+    pub(super) fn start_trial(&mut self, id: &CameraId, role: StreamRole) {
+        if let (Some(_), Some(camera)) = (self.answer(id), self.cameras.get(id))
+            && let Some(stream) = site_spec::stream(camera, role)
+        {
+            self.trials.start_test_if_due(camera, stream);
+        }
+    }
+
+    pub(super) fn collect_trials(&mut self) {
+        while self.trials.finished().now_or_never().flatten().is_some() {}
+    }
+}
+
+fn tunneled(camera: &Camera, dialer: &Arc<dyn TunnelDialer>) -> Camera {
+    Camera {
+        addresses: AllowedAddresses::Tunneled(dialer.clone()),
+        // What one gateway claims about the camera must not be remembered for other routes.
+        onvif: camera.onvif.as_ref().map(|onvif| Arc::new(OnvifClient::new(onvif.service().clone()))),
+        ..camera.clone()
+    }
+}
+
+fn is_allowed(camera: &Camera) -> bool {
+    let mut hosts = camera.streams.iter().map(|stream| stream.url.host_str().unwrap_or_default());
+    !hosts.any(|host| camera.addresses.certainly_denies(host))
+}
+
+fn evidence(answer: ProbeAnswer) -> CameraProbeResult {
+    match answer {
+        ProbeAnswer::Free => CameraProbeResult::Free,
+        ProbeAnswer::Busy => CameraProbeResult::Busy,
+    }
+}

@@ -1,0 +1,237 @@
+//! Requests keyframes over ONVIF when a recording starts and after lost frames.
+//!
+//! A recorder that connects between two keyframes can't store anything until the next one, which takes up to 20 s with
+//! "smart" codecs. A lost frame damages the following ones for as long. `SetSynchronizationPoint` of the Media service
+//! makes the encoder emit a keyframe immediately. It is used for cameras with a configured ONVIF service.
+//!
+//! Guarantees:
+//! - Recording never waits for ONVIF and never fails because of it.
+//! - A request takes at most [`TIMEOUT`], and each stream sends at most one per [`INTERVAL_MIN`]. Each camera gets one
+//!   request at a time, and the process sends at most [`CONCURRENT_MAX`].
+//! - Credentials only go to the configured host, and never in plain text.
+//!
+//! What was discovered about a camera is cached until its configuration changes, so that later requests need only one
+//! round trip.
+//!
+//! [`discover`] and [`inspect`] find new cameras and their streams.
+
+mod client;
+mod discovery;
+mod profiles;
+mod soap;
+mod streams;
+mod tunneled;
+mod xml;
+
+pub use discovery::{Device, discover};
+pub use profiles::VideoFormat;
+pub use streams::{DeviceCamera, DeviceStreams, InspectError, inspect};
+
+use std::fmt;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+use url::Url;
+use wire::clock;
+
+use crate::source::access::address::AllowedAddresses;
+use crate::source::access::tunnel::CameraEndpoint;
+use crate::source::stream::{Credentials, Stream};
+
+/// For all HTTP requests of one keyframe request together.
+const TIMEOUT: Duration = Duration::from_secs(3);
+/// Also applies to a stream that reconnects repeatedly.
+const INTERVAL_MIN: Duration = Duration::from_secs(10);
+/// After a refusal the camera gets no requests for this long: it may count failed logins and lock out the recorder.
+const BACKOFF_AFTER_REFUSAL: Duration = Duration::from_secs(3600);
+/// Each request occupies a thread.
+const CONCURRENT_MAX: usize = 16;
+
+static PERMITS: Semaphore = Semaphore::const_new(CONCURRENT_MAX);
+
+/// A camera's ONVIF service and what was discovered about it.
+pub struct OnvifClient {
+    service: Url,
+    discovered: Mutex<Option<Discovered>>,
+    /// Manufacturer and model; empty if the camera doesn't report them.
+    model: Mutex<Option<String>>,
+    /// One request at a time, so that later ones use what the first has discovered.
+    request_lock: Mutex<()>,
+    refused_at: Mutex<Option<Instant>>,
+}
+
+/// What is needed to request a keyframe.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Discovered {
+    /// `None` through a tunnel.
+    address: Option<SocketAddr>,
+    /// URL of the Media service, at the configured host.
+    media: Url,
+    /// One profile token per video encoder.
+    profiles: Vec<String>,
+    /// How far the camera's clock is ahead of ours.
+    clock_offset_s: i64,
+}
+
+/// Compares only the address, not what was learnt from the device.
+impl PartialEq for OnvifClient {
+    fn eq(&self, other: &Self) -> bool {
+        self.service == other.service
+    }
+}
+
+impl OnvifClient {
+    /// `service` is the URL of the device service.
+    pub fn new(service: Url) -> Self {
+        Self {
+            service,
+            discovered: Mutex::new(None),
+            model: Mutex::new(None),
+            request_lock: Mutex::new(()),
+            refused_at: Mutex::new(None),
+        }
+    }
+
+    pub fn service(&self) -> &Url {
+        &self.service
+    }
+
+    /// The address and the URL of the media service, once the camera has listed its profiles there.
+    pub fn media_endpoint(&self) -> Option<(SocketAddr, Url)> {
+        self.discovered().and_then(|discovered| Some((discovered.address?, discovered.media)))
+    }
+
+    /// Manufacturer and model, once the camera was asked for them.
+    pub(crate) fn model(&self) -> Option<String> {
+        self.model.lock().clone()
+    }
+
+    fn set_model(&self, model: String) {
+        *self.model.lock() = Some(model);
+    }
+
+    fn is_backing_off(&self) -> bool {
+        let refused = *self.refused_at.lock();
+        refused.is_some_and(|since| clock::now().saturating_duration_since(since) < BACKOFF_AFTER_REFUSAL)
+    }
+
+    fn start_backoff(&self) {
+        *self.refused_at.lock() = Some(clock::now());
+    }
+
+    fn discovered(&self) -> Option<Discovered> {
+        self.discovered.lock().clone()
+    }
+
+    fn set_discovered(&self, discovered: Option<Discovered>) {
+        if discovered.is_none() {
+            *self.model.lock() = None;
+        }
+        *self.discovered.lock() = discovered;
+    }
+}
+
+impl fmt::Debug for OnvifClient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Onvif").field(&self.service.as_str()).finish()
+    }
+}
+
+/// Runs all parsers; for `tests/fuzz`.
+pub fn fuzz_response_parsers(answer: &str) -> bool {
+    let Ok(answer) = &xml::Element::parse(answer.as_bytes()) else { return false };
+    soap::fuzz_response_parsers(answer)
+        | discovery::parse_match(answer, [192, 0, 2, 1].into()).is_some()
+        | !profiles::choose(profiles::read(answer)).is_empty()
+        | Device::at("192.0.2.1").is_ok_and(|device| streams::stream_url(answer, &device.service).is_some())
+}
+
+/// The ONVIF service of a stream's camera.
+pub(crate) struct Service<'a> {
+    pub(crate) onvif: &'a Arc<OnvifClient>,
+    pub(crate) stream: &'a Stream,
+    pub(crate) addresses: &'a AllowedAddresses,
+}
+
+/// Limits the keyframe requests of one stream.
+pub(crate) struct KeyframeRequester {
+    last: Option<Instant>,
+}
+
+impl KeyframeRequester {
+    pub(crate) fn new() -> Self {
+        Self { last: None }
+    }
+
+    /// Requests a keyframe in the background.
+    pub(crate) fn request(&mut self, service: Option<Service<'_>>) {
+        let now = clock::now();
+        if self.last.is_none_or(|last| now.saturating_duration_since(last) >= INTERVAL_MIN) {
+            self.last = Some(now);
+            spawn(service, client::keyframe, "for a keyframe");
+        }
+    }
+}
+
+/// Discovers the camera in the background, so that a later keyframe request is faster.
+pub(crate) fn discover_in_background(service: Option<Service<'_>>) {
+    spawn(service, client::prepare, "for media profiles");
+}
+
+type RequestFn =
+    fn(&OnvifClient, CameraEndpoint, Option<&Credentials>, Instant) -> Result<(), client::OnvifError>;
+
+fn spawn(service: Option<Service<'_>>, request: RequestFn, what: &'static str) {
+    let Some(Service { onvif, stream, addresses }) =
+        service.filter(|service| !service.onvif.is_backing_off())
+    else {
+        return;
+    };
+    // The configuration check ensures this, but credentials are worth a second check.
+    if onvif.service.host_str() != stream.url.host_str() {
+        tracing::error!(
+            stream = %stream.id,
+            "not using the camera's ONVIF service: the ONVIF URL and the RTSP URL have different hosts"
+        );
+        return;
+    }
+    let (stream, log_in) = (stream.id.clone(), stream.credentials.clone());
+    let (onvif, addresses, deadline) = (onvif.clone(), addresses.clone(), clock::now() + TIMEOUT);
+    tokio::spawn(async move {
+        let (host, port) = (onvif.service.host_str().unwrap_or_default(), onvif.service.port().unwrap_or(80));
+        let found = tokio::time::timeout_at(deadline.into(), addresses.endpoints(&stream, host, port)).await;
+        let endpoint = match found {
+            Ok(Ok(found)) => found[0].clone(),
+            Ok(Err(why)) => {
+                return tracing::info!(%stream, %why, "can't send the camera an ONVIF request {what}");
+            }
+            Err(_) => {
+                return tracing::info!(%stream, "resolving the host name of the camera's ONVIF service timed out");
+            }
+        };
+        let turn = tokio::time::timeout_at(deadline.into(), PERMITS.acquire());
+        let Ok(Ok(turn)) = turn.await else {
+            tracing::warn!(%stream, "too many ONVIF requests at once; skipped the request {what}");
+            return;
+        };
+        let outcome = tokio::task::spawn_blocking(move || {
+            let _turn = turn;
+            let _alone = onvif.request_lock.lock();
+            let outcome = request(&onvif, endpoint, log_in.as_ref(), deadline);
+            if let Err(client::OnvifError::Refused { .. } | client::OnvifError::UnsupportedLogin(_)) =
+                &outcome
+            {
+                onvif.start_backoff();
+            }
+            outcome
+        });
+        match outcome.await {
+            Ok(Ok(())) => tracing::debug!(%stream, "ONVIF request {what} succeeded"),
+            Ok(Err(why)) => tracing::info!(%stream, %why, "ONVIF request {what} failed"),
+            Err(error) => tracing::error!(%stream, %error, "ONVIF request {what} panicked"),
+        }
+    });
+}

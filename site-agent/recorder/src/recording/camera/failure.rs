@@ -1,0 +1,279 @@
+//! Why a camera delivers no frames: the gap's cause, the retry delay, and a message that says what to do.
+
+use std::time::Duration;
+
+use input::url::without_secrets;
+use url::Url;
+use wire::camera_tls::{Fingerprint, HandshakeError};
+use wire::proto::GapCause;
+
+use super::backoff::RetryDelay;
+use crate::source::access::address::AddressError;
+use crate::source::rtsp::RtspError;
+
+/// Longer messages are cut, since they may quote the camera.
+const MESSAGE_CHARS_MAX: usize = 240;
+
+/// Why a camera delivers no frames, distinguished by what an operator has to do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CameraFailureKind {
+    /// It is unreachable, responds incorrectly, or has stopped sending.
+    Down,
+    /// It refuses the login, or requires one and none is configured.
+    LogInRefused,
+    /// It has no stream at the configured path.
+    NoSuchStream,
+    /// All sessions that it supports are in use.
+    NoSession,
+    /// It has no stream that can be recorded.
+    Unsupported,
+    /// This machine isn't allowed to connect to the address.
+    AddressNotAllowed,
+}
+
+/// A failed connection attempt, or the end of a session.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Failure {
+    pub(super) cause: GapCause,
+    pub(super) problem: CameraFailureKind,
+    pub(super) retry: RetryDelay,
+    pub(super) detail: String,
+    pub(super) unconfirmed_certificate: Option<Fingerprint>,
+}
+
+/// What was being done when the failure occurred.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    Describe,
+    Setup,
+    Play,
+    Receive,
+}
+
+/// Creates failures with messages that name the camera.
+#[derive(Clone, Debug)]
+pub(super) struct FailureContext {
+    name: String,
+    has_credentials: bool,
+}
+
+impl FailureContext {
+    pub(super) fn new(url: &Url, has_credentials: bool) -> Self {
+        Self { name: format!("camera at {}", without_secrets(url.as_str())), has_credentials }
+    }
+
+    pub(super) fn failed(&self, step: Step, error: RtspError) -> Failure {
+        match error {
+            RtspError::Address(why) => self.address_error(&why),
+            RtspError::Unreachable(why) => {
+                self.down(&format!("is unreachable ({why}): check its power, cable and address"))
+            }
+            RtspError::Tls(why @ HandshakeError::Broken) => self.down(&why.to_string()),
+            RtspError::Tls(why) => self.unsupported(&why.to_string()),
+            RtspError::NewCertificate(shown) => {
+                let what = format!(
+                    "shows a new certificate, which somebody has to confirm with `holdfast camera trust`: {shown}"
+                );
+                Failure {
+                    unconfirmed_certificate: Some(shown),
+                    ..self.refused(CameraFailureKind::Down, RetryDelay::Short, &what)
+                }
+            }
+            RtspError::Closed => self.down("closed the connection"),
+            RtspError::Broken(why) => self.down(&format!("lost its connection ({why})")),
+            RtspError::Status(status) => self.status(step, status),
+            RtspError::Denied(why) => {
+                self.refused(CameraFailureKind::LogInRefused, RetryDelay::Long, &why.to_string())
+            }
+            RtspError::Unsupported(what) => self.unsupported(&short(&what)),
+            RtspError::Faulty(what) => self.down(&short(&what)),
+        }
+    }
+
+    /// Called once per track of a session.
+    pub(super) fn log_skipped_packets(&self, what: &str, why: &str) {
+        tracing::warn!(why = %short(why), "{} sends invalid {what} packets; they are skipped", self.name);
+    }
+
+    fn address_error(&self, why: &AddressError) -> Failure {
+        let (problem, retry) = match why {
+            AddressError::NotAllowed(_) => (CameraFailureKind::AddressNotAllowed, RetryDelay::Long),
+            _ => (CameraFailureKind::Down, RetryDelay::Short),
+        };
+        Failure { problem, retry, ..self.down(&format!("can't be connected to: {why}")) }
+    }
+
+    pub(super) fn timed_out(&self, step: Step, limit: Duration) -> Failure {
+        let what = match step {
+            Step::Describe => "didn't respond",
+            Step::Setup => "described its streams but didn't set one up",
+            Step::Play => "didn't start to play",
+            Step::Receive => "sent nothing",
+        };
+        self.down(&format!("{what} within {} s: check its power, cable and address", limit.as_secs()))
+    }
+
+    /// The session is playing, but there was no video frame for `limit`.
+    pub(super) fn silent(&self, limit: Duration, hint: &str) -> Failure {
+        self.down(&format!(
+            "has sent no frame for {} s although it is connected{hint}; reconnecting",
+            limit.as_secs()
+        ))
+    }
+
+    /// The new configuration requires another session.
+    pub(super) fn reconfigured(&self) -> Failure {
+        self.down("is being reconnected: its configuration has changed")
+    }
+
+    /// Reading what the camera sent has panicked.
+    pub(super) fn panicked(&self) -> Failure {
+        self.down("sent something that made the RTSP library panic: please report this with the log")
+    }
+
+    pub(super) fn no_video(&self, offered: &[&str]) -> Failure {
+        let offered = if offered.is_empty() { "no streams".to_owned() } else { short(&offered.join(", ")) };
+        self.unsupported(&format!(
+            "offers {offered}, but H.264, H.265 or MJPEG is required: change the encoding in its settings"
+        ))
+    }
+
+    pub(super) fn unsupported(&self, what: &str) -> Failure {
+        Failure {
+            cause: GapCause::Unsupported,
+            ..self.refused(CameraFailureKind::Unsupported, RetryDelay::Long, what)
+        }
+    }
+
+    fn down(&self, what: &str) -> Failure {
+        Failure {
+            cause: GapCause::CameraDown,
+            ..self.refused(CameraFailureKind::Down, RetryDelay::Short, what)
+        }
+    }
+
+    fn refused(&self, problem: CameraFailureKind, retry: RetryDelay, what: &str) -> Failure {
+        let detail = format!("{} {what}", self.name);
+        Failure { cause: GapCause::CameraRefused, problem, retry, detail, unconfirmed_certificate: None }
+    }
+
+    fn status(&self, step: Step, status: u16) -> Failure {
+        match status {
+            401 if !self.has_credentials => self.refused(
+                CameraFailureKind::LogInRefused,
+                RetryDelay::AfterRefusal,
+                "requires a password (401), but none is configured: set username and password",
+            ),
+            401 => self.refused(
+                CameraFailureKind::LogInRefused,
+                RetryDelay::AfterRefusal,
+                "refused the password (401): check username and password",
+            ),
+            403 => self.refused(
+                CameraFailureKind::LogInRefused,
+                RetryDelay::AfterRefusal,
+                "denied access (403): check the user's permissions, and whether this address was locked out after failed logins",
+            ),
+            404 => self.refused(
+                CameraFailureKind::NoSuchStream,
+                RetryDelay::Short,
+                "has no stream at this path (404): check the path in its url",
+            ),
+            code @ (453 | 503) => self.refused(
+                CameraFailureKind::NoSession,
+                RetryDelay::NoSession,
+                &format!("has reached its session limit ({code}): close other viewers, or record another of \
+                    its streams"),
+            ),
+            code @ (415 | 461) => self.unsupported(&format!(
+                "can't send this stream as requested ({code}): check its encoding, and transport in this stream's configuration"
+            )),
+            code => self.down(&format!("responded to {} with error {code}", method(step))),
+        }
+    }
+}
+
+fn method(step: Step) -> &'static str {
+    match step {
+        Step::Describe => "DESCRIBE",
+        Step::Setup => "SETUP",
+        Step::Play => "PLAY",
+        Step::Receive => "a request",
+    }
+}
+
+/// In one line, without secrets.
+fn short(message: &str) -> String {
+    let line = without_secrets(&message.split_whitespace().collect::<Vec<_>>().join(" "));
+    match line.char_indices().nth(MESSAGE_CHARS_MAX) {
+        Some((at, _)) => format!("{}…", &line[..at]),
+        None => line,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn context(url: &str, has_credentials: bool) -> FailureContext {
+        FailureContext::new(&Url::parse(url).unwrap(), has_credentials)
+    }
+
+    fn failed(error: RtspError) -> Failure {
+        context("rtsp://10.0.0.5:554/main", true).failed(Step::Describe, error)
+    }
+
+    #[test]
+    fn refusals_include_advice_and_are_retried_slowly() {
+        let failure = failed(RtspError::Status(401));
+        assert_eq!(
+            failure.detail,
+            "camera at rtsp://10.0.0.5:554/main refused the password (401): check username and password"
+        );
+        let refusals = [
+            (401, RetryDelay::AfterRefusal),
+            (403, RetryDelay::AfterRefusal),
+            (453, RetryDelay::NoSession),
+            (503, RetryDelay::NoSession),
+        ];
+        for (status, retry) in refusals {
+            let failure = failed(RtspError::Status(status));
+            assert_eq!((failure.cause, failure.retry), (GapCause::CameraRefused, retry), "{status}");
+            assert!(failure.detail.contains(&status.to_string()));
+        }
+        let open = context("rtsp://10.0.0.5/", false).failed(Step::Describe, RtspError::Status(401));
+        assert!(open.detail.contains("none is configured"), "{}", open.detail);
+    }
+
+    #[test]
+    fn only_what_somebody_has_to_change_is_retried_slowly() {
+        assert_eq!(failed(RtspError::Status(404)).retry, RetryDelay::Short);
+        assert_eq!(failed(RtspError::Status(500)).cause, GapCause::CameraDown);
+        assert_eq!(failed(RtspError::Status(461)).cause, GapCause::Unsupported);
+        let unsupported = failed(RtspError::Unsupported("is a web server".to_owned()));
+        assert_eq!((unsupported.cause, unsupported.retry), (GapCause::Unsupported, RetryDelay::Long));
+    }
+
+    #[test]
+    fn messages_are_one_short_line() {
+        assert_eq!(
+            failed(RtspError::Unreachable(std::io::Error::other("Connection refused"))).detail,
+            "camera at rtsp://10.0.0.5:554/main is unreachable (Connection refused): check its power, cable and address"
+        );
+        let long = failed(RtspError::Faulty("ü\n".repeat(5000))).detail;
+        assert!(long.chars().count() < 400 && !long.contains('\n'), "{long}");
+    }
+
+    #[test]
+    fn no_password_is_ever_shown() {
+        for url in [
+            "rtsp://joe:s3cr@10.0.0.5/a",
+            "rtsp://joe:1#s3cr@10.0.0.5/a",
+            "rtsp://10.0.0.5/user=joe_PWD=s3cr",
+        ] {
+            let detail =
+                context(url, true).failed(Step::Setup, RtspError::Faulty(format!("named {url}"))).detail;
+            assert!(detail.contains("10.0.0.5") && !detail.contains("s3cr"), "{detail}");
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! Receives a camera's streams over RTSP.
+//!
+//! [`run`] keeps one stream of one camera connected and converts what it receives to [`CameraEvent`]s.
+//!
+//! Guarantees:
+//! - Frames are delivered only between [`CameraEvent::Connected`] and [`CameraEvent::Down`], in the order in which the
+//!   camera sent them.
+//! - A refused password isn't retried fast enough to trigger a camera's lockout.
+//! - No event and no log line contains credentials.
+//!
+//! **Backpressure.** A slow receiver of events makes this task wait, and meanwhile it reads nothing from the camera. It
+//! buffers the frames of one reading; the rest is in the kernel's receive buffer, after which TCP flow
+//! control stops the camera. Most cameras then drop frames ([`CameraEvent::FramesLost`]), or close the session after
+//! about a minute without keep-alives ([`CameraEvent::Down`]). Waiting never counts as silence of the camera.
+
+mod backoff;
+mod connect;
+mod failure;
+mod losses;
+mod meter;
+mod observer;
+mod prepare;
+mod receive;
+mod run;
+mod sample;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use media::{ArrivalTime, AudioFrame, AudioTrack, VideoFrame, VideoTrack};
+use tokio::sync::Notify;
+use url::Url;
+use wire::gateway::MacAddress;
+use wire::proto::GapCause;
+
+use crate::onvif::Service;
+use crate::settings::Camera;
+use crate::source::stream::quirks::Transport;
+use crate::source::stream::{Quirks, Stream};
+
+pub use crate::onvif::OnvifClient;
+#[doc(hidden)]
+pub use crate::onvif::fuzz_response_parsers as fuzz_onvif_response;
+pub use crate::onvif::{Device, DeviceCamera, DeviceStreams, InspectError, VideoFormat, discover, inspect};
+pub use crate::source::access::tunnel::{ByteStream, TunnelDialer};
+pub use crate::source::access::{AddressError, AllowedAddresses};
+pub use crate::source::access::{FailedLoginLimit, LoginLimiter};
+pub(crate) use crate::source::rtsp::arrival_now;
+pub use failure::CameraFailureKind;
+pub use input::address_range::AddressRange;
+pub use observer::StreamObserver;
+pub use prepare::{CameraUnavailable, DescribedSession, prepare, test_stream};
+pub use run::{run, run_reconfigurable};
+pub use sample::{StreamSample, sample};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CameraEvent {
+    /// Frames with these parameters follow. Sent before the first frame of a session, and again when video parameters
+    /// change.
+    Connected {
+        video: VideoTrack,
+        /// Present if audio is requested and available.
+        audio: Option<AudioTrack>,
+        /// Whether a new session has started. Timestamps then start at zero again.
+        new_session: bool,
+        /// `None` through a tunnel.
+        source: Option<Arc<StreamEndpoint>>,
+    },
+    Video(VideoFrame),
+    Audio(AudioFrame),
+    /// A message of the camera's ONVIF metadata. The first ones, which describe the initial state, may come before
+    /// [`CameraEvent::Connected`].
+    Metadata {
+        arrival: ArrivalTime,
+        /// `application/xml`, unless the camera compresses it.
+        content_type: &'static str,
+        body: Bytes,
+    },
+    /// Frames are missing between the last one and the next. Frames before the next keyframe may be damaged.
+    FramesLost {
+        detail: String,
+    },
+    /// No frames until the next `Connected`. Sent again only if the reason changes.
+    Down {
+        /// `CameraDown`, `CameraRefused` or `Unsupported`.
+        cause: GapCause,
+        /// More specific than `cause`.
+        problem: CameraFailureKind,
+        /// What happened, at which URL, and what to do. Never contains credentials.
+        detail: String,
+    },
+}
+
+/// Where a session's pictures come from.
+#[derive(Clone, PartialEq, Eq)]
+pub struct StreamEndpoint {
+    pub url: Url,
+    pub address: SocketAddr,
+    /// `None` unless the camera is in a network of this machine.
+    pub mac: Option<MacAddress>,
+}
+
+/// Without the URL, in which some cameras expect a password.
+impl std::fmt::Debug for StreamEndpoint {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("StreamEndpoint").field("address", &self.address).finish_non_exhaustive()
+    }
+}
+
+/// What to receive from a camera.
+#[derive(Clone, Debug)]
+pub struct CameraSessionOptions {
+    pub stream: Stream,
+    /// Whether to receive audio.
+    pub audio: bool,
+    /// Whether to receive ONVIF metadata.
+    pub metadata: bool,
+    /// Used to request a keyframe when a session starts.
+    pub onvif: Option<Arc<OnvifClient>>,
+    pub addresses: AllowedAddresses,
+    pub login_limiter: Arc<LoginLimiter>,
+    /// Seed for the random delays between attempts.
+    pub seed: u64,
+    /// Ends such a delay, except after a refused login: another client has freed the camera's session.
+    pub connect_now: Arc<Notify>,
+    pub observer: Arc<StreamObserver>,
+}
+
+impl CameraSessionOptions {
+    pub fn of(camera: &Camera, stream: &Stream) -> Self {
+        Self {
+            stream: stream.clone(),
+            audio: camera.audio,
+            metadata: camera.metadata,
+            onvif: camera.onvif.clone(),
+            addresses: camera.addresses.clone(),
+            login_limiter: camera.login_limiter.clone(),
+            seed: wire::clock::seed(),
+            connect_now: Arc::default(),
+            observer: Arc::default(),
+        }
+    }
+
+    /// How the camera must be treated, by its configuration and its model.
+    fn quirks(&self) -> Quirks {
+        let model = self.onvif.as_ref().and_then(|onvif| onvif.model()).unwrap_or_default();
+        let quirks = self.stream.quirks.with_model_defaults(&model);
+        // A tunnel carries nothing but the RTSP connection.
+        if self.addresses.tunnels().is_some() {
+            Quirks { transport: Transport::Tcp, ..quirks }
+        } else {
+            quirks
+        }
+    }
+
+    fn onvif(&self) -> Option<Service<'_>> {
+        let onvif = self.onvif.as_ref()?;
+        Some(Service { onvif, stream: &self.stream, addresses: &self.addresses })
+    }
+
+    /// Whether this is equal to `other` in everything that matters to the camera.
+    pub(crate) fn is_equivalent(&self, other: &Self) -> bool {
+        self.can_continue(other)
+            && self.stream.has_same_access(&other.stream)
+            && self.login_limiter == other.login_limiter
+            && self.onvif == other.onvif
+    }
+
+    /// Whether a session that was started for `before` can continue.
+    fn can_continue(&self, before: &Self) -> bool {
+        let what = |task: &Self| (task.audio, task.metadata, task.stream.quirks);
+        let place = (&self.stream.url, &self.addresses) == (&before.stream.url, &before.addresses);
+        place && what(self) == what(before)
+    }
+}

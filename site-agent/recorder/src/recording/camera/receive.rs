@@ -1,0 +1,274 @@
+//! Converts what a playing session delivers to events, until the session ends.
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use api::status::{LossCause, StreamVideo};
+use media::nal::begins_picture;
+use media::{VIDEO_TIMESCALE, VideoFrame, VideoTrack};
+use tokio::sync::mpsc;
+use wire::clock;
+use wire::gateway::MacAddress;
+
+use super::connect::Playing;
+use super::failure::{Failure, FailureContext, Step};
+use super::meter::Meter;
+use super::{CameraEvent, CameraSessionOptions, StreamEndpoint};
+use crate::onvif::KeyframeRequester;
+use crate::source::rtsp::{Item, Picture, TrackKind};
+use crate::source::stream::quirks::Transport;
+use crate::source::stream::uses_tls;
+
+/// A camera that sends no video frame for this long is considered dead. TCP alone would notice only after minutes. The
+/// slowest time-lapse settings of common cameras send a frame every few seconds.
+const FRAME_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long to wait for parameter sets. Cameras that send them only in band do so with each keyframe, which "smart"
+/// codecs delay by up to 20 s.
+const PARAMETERS_TIMEOUT: Duration = Duration::from_secs(30);
+/// Losses soon after the recorder has kept us waiting this long are its fault.
+const STALL_MIN: Duration = Duration::from_millis(500);
+const FAULTS_NOTED_MAX: usize = 20;
+
+pub(super) struct SessionEnd {
+    pub(super) failure: Failure,
+    /// Whether there were frames.
+    pub(super) connected: bool,
+    /// For how long there were frames.
+    pub(super) healthy_for: Duration,
+}
+
+/// Sends events until the session ends.
+pub(super) async fn receive(
+    playing: Playing,
+    (task, context): (&CameraSessionOptions, &FailureContext),
+    keyframes: &mut KeyframeRequester,
+    events: &mpsc::Sender<CameraEvent>,
+) -> SessionEnd {
+    let now = clock::now();
+    let mut receiver = Receiver {
+        playing,
+        task,
+        keyframes,
+        context,
+        events,
+        track: None,
+        next_track: None,
+        connected: None,
+        began: now,
+        last_frame: now,
+        blocked: Duration::ZERO,
+        unreadable_tracks: BTreeSet::new(),
+        unreadable_packets: 0,
+        meter: Meter::default(),
+        last_pts_90k: 0,
+        last_stall: None,
+        faults_noted: 0,
+        frames_lost: false,
+    };
+    let failure = receiver.run().await;
+    let connected = receiver.connected;
+    let healthy_for =
+        connected.map_or(Duration::ZERO, |since| receiver.last_frame.saturating_duration_since(since));
+    SessionEnd { failure, connected: connected.is_some(), healthy_for }
+}
+
+struct Receiver<'a> {
+    playing: Playing,
+    task: &'a CameraSessionOptions,
+    keyframes: &'a mut KeyframeRequester,
+    context: &'a FailureContext,
+    events: &'a mpsc::Sender<CameraEvent>,
+    /// As in the last `Connected` event.
+    track: Option<VideoTrack>,
+    /// Parameters that the next picture brings.
+    next_track: Option<VideoTrack>,
+    connected: Option<Instant>,
+    began: Instant,
+    last_frame: Instant,
+    /// How long sending events has blocked since the last frame. Doesn't count as the camera's silence.
+    blocked: Duration,
+    /// Tracks with an unreadable packet. Each is logged once.
+    unreadable_tracks: BTreeSet<TrackKind>,
+    /// Of the video since the last frame.
+    unreadable_packets: u32,
+    meter: Meter,
+    last_pts_90k: i64,
+    /// When sending an event last blocked for [`STALL_MIN`].
+    last_stall: Option<Instant>,
+    faults_noted: usize,
+    /// Whether frames were lost since the last keyframe.
+    frames_lost: bool,
+}
+
+impl Receiver<'_> {
+    async fn run(&mut self) -> Failure {
+        loop {
+            let deadline = self.last_frame + self.blocked + FRAME_TIMEOUT;
+            // If the camera keeps sending audio, the timeout below never fires.
+            if clock::now() > deadline {
+                return self.silent();
+            }
+            let item = match tokio::time::timeout_at(deadline.into(), self.playing.session.next()).await {
+                Ok(Ok(item)) => item,
+                Ok(Err(error)) => return self.context.failed(Step::Receive, error),
+                Err(_) => return self.silent(),
+            };
+            if let Err(failure) = self.item(item).await {
+                return failure;
+            }
+        }
+    }
+
+    fn silent(&self) -> Failure {
+        let hint = match (
+            self.unreadable_packets > 0,
+            self.playing.session.uses_udp() && self.connected.is_none(),
+        ) {
+            (true, _) => ", only video packets that can't be read",
+            (false, true) => ", perhaps because a firewall drops its UDP packets",
+            (false, false) => "",
+        };
+        self.context.silent(FRAME_TIMEOUT, hint)
+    }
+
+    async fn item(&mut self, item: Item) -> Result<(), Failure> {
+        match item {
+            Item::Parameters(found) => {
+                let unsupported =
+                    |why| self.context.unsupported(&format!("sends video that can't be recorded: {why}"));
+                self.next_track = Some(found.map_err(unsupported)?);
+            }
+            Item::Picture(picture) => self.picture(picture).await?,
+            Item::Audio(frame) if self.connected.is_some() => self.send(CameraEvent::Audio(frame)).await,
+            Item::Audio(_) => {}
+            Item::Metadata { arrival, content_type, body } => {
+                self.send(CameraEvent::Metadata { arrival, content_type, body }).await;
+            }
+            Item::Unreadable { kind, why } => {
+                self.unreadable_packets =
+                    self.unreadable_packets.saturating_add((kind == TrackKind::Video).into());
+                self.note_fault(format_args!("an unreadable {} packet: {why}", kind.name()));
+                if self.unreadable_tracks.insert(kind) {
+                    self.context.log_skipped_packets(kind.name(), &why);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn picture(&mut self, Picture { frame, lost_packets }: Picture) -> Result<(), Failure> {
+        self.last_frame = clock::now();
+        self.blocked = Duration::ZERO;
+        let unreadable_packets = std::mem::take(&mut self.unreadable_packets);
+        let lost = unreadable_packets > 0 || lost_packets > 0;
+        let step_90k = frame.pts_90k.saturating_sub(std::mem::replace(&mut self.last_pts_90k, frame.pts_90k));
+        if lost && self.connected.is_some() {
+            self.frames_lost = true;
+            let detail = match lost_packets {
+                0 => "a video packet could not be read".to_owned(),
+                packets => format!("{packets} video packets were lost"),
+            };
+            let pause = Duration::from_secs_f64(step_90k.max(0) as f64 / f64::from(VIDEO_TIMESCALE));
+            self.task.observer.add_loss(
+                self.loss_cause(lost_packets),
+                pause,
+                lost_packets.saturating_add(unreadable_packets),
+            );
+            self.note_fault(&detail);
+            self.send(CameraEvent::FramesLost { detail }).await;
+        }
+        if let Some(track) = self.next_track.take().filter(|next| self.track.as_ref() != Some(next)) {
+            self.change_track(track).await;
+        }
+        let Some(track) = &self.track else {
+            if self.last_frame.saturating_duration_since(self.began) > PARAMETERS_TIMEOUT {
+                return Err(self.context.unsupported(
+                    "sends video without parameter sets, which no decoder can use: restart it, or shorten its keyframe interval",
+                ));
+            }
+            return Ok(());
+        };
+        // Without data it has no picture. After a loss, the beginning of the picture may be missing.
+        if frame.data.is_empty() || lost && !begins_picture(track.codec, &frame.data) {
+            return Ok(());
+        }
+        self.frames_lost &= !frame.key;
+        if self.frames_lost {
+            self.keyframes.request(self.task.onvif());
+        }
+        self.measure(&frame);
+        self.send(CameraEvent::Video(frame)).await;
+        Ok(())
+    }
+
+    fn measure(&mut self, frame: &VideoFrame) {
+        let CameraSessionOptions { observer, stream, .. } = self.task;
+        observer.add_frame(self.last_frame, frame.key);
+        let Some(measured) = self.meter.add(frame) else { return };
+        observer.set_measurement(measured);
+        if let Some(memory) = stream.memory().filter(|_| measured.is_reliable) {
+            memory.note_rate(&stream.id, &stream.url, measured.rate_bps);
+        }
+    }
+
+    fn loss_cause(&self, lost_packets: u32) -> LossCause {
+        match lost_packets {
+            0 => LossCause::Unreadable,
+            _ if self.last_stall.is_some_and(|at| at.elapsed() < FRAME_TIMEOUT) => LossCause::Recorder,
+            _ if self.playing.session.uses_udp() => LossCause::Network,
+            _ => LossCause::Camera,
+        }
+    }
+
+    fn note_fault(&mut self, what: impl Display) {
+        if self.faults_noted < FAULTS_NOTED_MAX {
+            self.faults_noted += 1;
+            self.playing.session.transcript().note(what);
+        }
+    }
+
+    async fn change_track(&mut self, video: VideoTrack) {
+        let new_session = self.track.replace(video.clone()).is_none();
+        self.connected.get_or_insert(self.last_frame);
+        let (stream, udp) = (&self.task.stream, self.playing.session.uses_udp());
+        if let Some(memory) = stream.memory() {
+            memory.note_transport(
+                &stream.id,
+                &stream.url,
+                udp && self.task.quirks().transport == Transport::Tcp,
+            );
+        }
+        self.task.observer.set_video(StreamVideo {
+            codec: video.codec.name().to_owned(),
+            width: video.width.into(),
+            height: video.height.into(),
+            fps: None,
+            rate_bps: None,
+            udp,
+            certificate: stream.facts().certificate.filter(|_| uses_tls(&stream.url)),
+        });
+        let source = self.playing.address.map(|address| {
+            let mac = MacAddress::of_neighbor(address.ip()).ok().flatten();
+            Arc::new(StreamEndpoint { url: self.task.stream.url.clone(), address, mac })
+        });
+        self.send(CameraEvent::Connected { video, audio: self.playing.audio.clone(), new_session, source })
+            .await;
+    }
+
+    async fn send(&mut self, event: CameraEvent) {
+        let since = clock::now();
+        send_event(self.events, event).await;
+        let waited = since.elapsed();
+        self.blocked += waited;
+        self.last_stall = (waited >= STALL_MIN).then(clock::now).or(self.last_stall);
+    }
+}
+
+/// Sends an event, waiting for room in the channel. Never returns if the channel is closed: [`super::run`] ends then.
+pub(super) async fn send_event(events: &mpsc::Sender<CameraEvent>, event: CameraEvent) {
+    if events.send(event).await.is_err() {
+        std::future::pending::<()>().await;
+    }
+}

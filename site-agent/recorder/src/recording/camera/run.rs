@@ -1,0 +1,155 @@
+//! Keeps a stream connected.
+
+use std::convert::Infallible;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
+use wire::proto::GapCause;
+
+use super::backoff::{CameraBackoff, HEALTHY_AFTER, RetryDelay};
+use super::connect::{connect, play};
+use super::failure::{Failure, FailureContext};
+use super::receive::{SessionEnd, receive, send_event};
+use super::{CameraEvent, CameraSessionOptions, DescribedSession};
+use crate::onvif::KeyframeRequester;
+use crate::source::rtsp::Teardowns;
+
+/// How long to wait for TEARDOWN before a stop or a new attempt. It goes on in the background.
+const TEARDOWN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// If a connection that was opened in advance doesn't play by then, it is dead.
+const PREPARED_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Receives a stream until `cancel`, reconnecting whenever a session ends. Returns within about a second after `cancel`
+/// or after all receivers of `events` were dropped.
+///
+/// The first attempt uses the `prepared` connection, if given.
+pub async fn run(
+    task: CameraSessionOptions,
+    prepared: Option<DescribedSession>,
+    events: mpsc::Sender<CameraEvent>,
+    cancel: CancellationToken,
+) {
+    let (_constant, tasks) = watch::channel(Arc::new(task));
+    run_reconfigurable(tasks, prepared, events, cancel).await;
+}
+
+/// Like [`run`], but follows changes of the stream's configuration. A running session continues unless the change
+/// requires a new one; without a session, a new login is tried immediately.
+pub async fn run_reconfigurable(
+    mut tasks: watch::Receiver<Arc<CameraSessionOptions>>,
+    prepared: Option<DescribedSession>,
+    events: mpsc::Sender<CameraEvent>,
+    cancel: CancellationToken,
+) {
+    let teardowns = Teardowns::default();
+    tokio::select! {
+        biased;
+        () = cancel.cancelled() => {}
+        () = events.closed() => {}
+        never = keep_connected(&mut tasks, prepared, &teardowns, &events) => match never {},
+    }
+    // The session was dropped, which has started its TEARDOWN.
+    wait_until_closed(&teardowns).await;
+}
+
+async fn keep_connected(
+    tasks: &mut watch::Receiver<Arc<CameraSessionOptions>>,
+    mut prepared: Option<DescribedSession>,
+    teardowns: &Teardowns,
+    events: &mpsc::Sender<CameraEvent>,
+) -> Infallible {
+    let mut backoff = CameraBackoff::new(tasks.borrow().seed);
+    let mut reported: Option<(GapCause, String)> = None;
+    let mut keyframes = KeyframeRequester::new();
+    loop {
+        let task = tasks.borrow_and_update().clone();
+        let context = FailureContext::new(&task.stream.url, task.stream.credentials.is_some());
+        let first = match prepared.take().and_then(DescribedSession::fresh) {
+            // If the camera has closed this connection, a new one is opened.
+            Some(session) => {
+                tokio::time::timeout(PREPARED_TIMEOUT, play(&task, &context, session, teardowns))
+                    .await
+                    .ok()
+                    .and_then(Result::ok)
+            }
+            None => None,
+        };
+        let session = async {
+            let playing = match first {
+                Some(playing) => playing,
+                None => match connect(&task, &context, teardowns).await {
+                    Ok(playing) => playing,
+                    Err(failure) => {
+                        return SessionEnd { failure, connected: false, healthy_for: Duration::ZERO };
+                    }
+                },
+            };
+            keyframes.request(task.onvif());
+            tokio::select! {
+                ended = receive(playing, (&task, &context), &mut keyframes, events) => ended,
+                () = needs_another_session(tasks, &task) => {
+                    SessionEnd { failure: context.reconfigured(), connected: true, healthy_for: HEALTHY_AFTER }
+                }
+            }
+        };
+        // A panic over what a camera sent must not end its recording for good.
+        let ended = AssertUnwindSafe(session).catch_unwind().await;
+        let ended = ended.unwrap_or_else(|_| SessionEnd {
+            failure: context.panicked(),
+            connected: true,
+            healthy_for: Duration::ZERO,
+        });
+        let is_accident = ended.failure != context.reconfigured();
+        let Failure { cause, problem, retry, detail, unconfirmed_certificate } = ended.failure;
+        task.observer.end_session(&detail, is_accident, unconfirmed_certificate);
+        if ended.connected {
+            reported = None;
+        }
+        let wait = backoff.wait(retry, ended.healthy_for);
+        tracing::debug!(stream = %task.stream.id, ?cause, %detail, retry_in = ?wait, "camera session ended");
+        let why = Some((cause, detail.clone()));
+        if reported != why {
+            reported = why;
+            send_event(events, CameraEvent::Down { cause, problem, detail }).await;
+        }
+        let waited = async {
+            tokio::select! {
+                () = tokio::time::sleep(wait) => false,
+                () = task.connect_now.notified(), if retry != RetryDelay::AfterRefusal => false,
+                () = reconfigured(tasks) => true,
+            }
+        };
+        let (reconfigured, ()) = tokio::join!(waited, wait_until_closed(teardowns));
+        if reconfigured {
+            backoff = CameraBackoff::new(task.seed); // earlier failures were due to the old configuration
+        }
+    }
+}
+
+/// Waits for a change of the stream's configuration.
+async fn reconfigured(tasks: &mut watch::Receiver<Arc<CameraSessionOptions>>) {
+    if tasks.changed().await.is_err() {
+        std::future::pending::<()>().await; // the sender is gone, so there are no more changes
+    }
+}
+
+/// Waits for a configuration with which the session that was started for `task` can't continue.
+async fn needs_another_session(
+    tasks: &mut watch::Receiver<Arc<CameraSessionOptions>>,
+    task: &CameraSessionOptions,
+) {
+    if tasks.wait_for(|now| !now.can_continue(task)).await.is_err() {
+        std::future::pending::<()>().await;
+    }
+}
+
+/// Gives the camera time to close the old session, so that it can accept a new one.
+async fn wait_until_closed(teardowns: &Teardowns) {
+    // Whether the camera has confirmed doesn't matter.
+    let _ = tokio::time::timeout(TEARDOWN_TIMEOUT, teardowns.finished()).await;
+}

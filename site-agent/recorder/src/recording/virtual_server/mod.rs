@@ -1,0 +1,255 @@
+//! Records the cameras of a site into an archive, on the site's own machine or on a standby.
+//!
+//! Recording needs no permission: this module knows no hub and no network except the cameras'.
+//!
+//! - At the site, [`VirtualServer::start`] begins a new run with a new origin id, recovers what earlier runs have left,
+//!   and records every stream until it is stopped.
+//! - On a standby, [`VirtualServer::standby`] records into the hub's archive, beside others. Cameras are started and
+//!   stopped individually. Its ledgers end when it stops.
+//!
+//! Each stream is recorded on its own thread. Nothing is appended to a ledger of an earlier run.
+
+mod inbox;
+mod recorder;
+mod recording;
+mod recover;
+mod state_log;
+mod status;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use archive::live::LiveSegments;
+use archive::{Archive, ArchiveChange, ArchiveError};
+use media::SegmenterConfig;
+use wire::{LedgerId, OriginId, SegmentNumber, SiteId, StreamId};
+
+use crate::recording::camera::{CameraSessionOptions, DescribedSession, arrival_now};
+use crate::settings::Camera;
+use crate::source::stream::Stream;
+
+pub use crate::recording::virtual_server::recorder::StopReason;
+pub use recover::{recover, recover_standby_runs};
+pub use status::{StreamStatus, StreamStatuses, state_name};
+
+use crate::recording::virtual_server::recorder::{Recorder, RecorderState};
+use recording::Recording;
+use recover::start_run;
+
+/// For spreading segment boundaries on a standby, which doesn't know in advance how many cameras it will record.
+const STANDBY_STAGGER: usize = 8;
+
+/// State shared by all recorders of a virtual server.
+#[derive(Clone)]
+pub struct VirtualServerContext {
+    /// The site whose cameras are recorded.
+    pub site: SiteId,
+    pub archive: Archive,
+    /// Receives recorded fragments immediately, for live views and replication.
+    pub live: Arc<LiveSegments>,
+    /// Approximate length of a segment.
+    pub segment: Duration,
+    /// Maximum length of a fragment.
+    pub fragment: Duration,
+}
+
+/// Records all or some cameras of a site.
+pub struct VirtualServer {
+    context: VirtualServerContext,
+    origin: OriginId,
+    statuses: Arc<StreamStatuses>,
+    recordings: BTreeMap<StreamId, Recording>,
+    /// The first free segment number of each stream that has recovered segments but wasn't recorded yet in this run.
+    numbers: BTreeMap<StreamId, SegmentNumber>,
+    /// Number of recorders started in this run.
+    started: usize,
+    is_standby: bool,
+}
+
+impl VirtualServer {
+    /// Starts recording all streams of a site, after recovering what the last run has left.
+    pub async fn start(context: VirtualServerContext, cameras: &[Camera]) -> Result<Self, ArchiveError> {
+        let now = arrival_now();
+        let opened = now.wall;
+        let (origin, numbers) = {
+            let (archive, site) = (context.archive.clone(), context.site.clone());
+            let streams: Vec<_> = streams(cameras).map(|(_, stream)| stream.id.clone()).collect();
+            let begin = move || start_run(&archive, &site, opened, &streams);
+            tokio::task::spawn_blocking(begin).await.map_err(|_| ArchiveError::Closed)??
+        };
+        let mut server = Self { numbers, ..Self::new(context, origin, false) };
+        let count = streams(cameras).count().max(1);
+        for (camera, stream) in streams(cameras) {
+            let number = server.numbers.remove(&stream.id).unwrap_or_default();
+            let state = RecorderState::first(number, now);
+            server.record(camera, stream, None, state, count)?;
+        }
+        Ok(server)
+    }
+
+    /// Creates a standby that records nothing yet. [`recover_standby_runs`] must have run before.
+    pub fn standby(context: VirtualServerContext) -> Self {
+        Self::new(context, archive::random_origin_id(), true)
+    }
+
+    fn new(context: VirtualServerContext, origin: OriginId, is_standby: bool) -> Self {
+        Self {
+            context,
+            origin,
+            statuses: Arc::default(),
+            recordings: BTreeMap::new(),
+            numbers: BTreeMap::new(),
+            started: 0,
+            is_standby,
+        }
+    }
+
+    /// Identifies this run.
+    pub fn origin(&self) -> OriginId {
+        self.origin
+    }
+
+    pub fn statuses(&self) -> Arc<StreamStatuses> {
+        self.statuses.clone()
+    }
+
+    /// Starts to record a stream unless it is being recorded. A stream that was stopped in this run continues in the same
+    /// ledger, after its last recorder has finished.
+    pub async fn start_stream(
+        &mut self,
+        camera: &Camera,
+        stream: &Stream,
+        prepared: Option<DescribedSession>,
+    ) -> Result<(), ArchiveError> {
+        let ledger = LedgerId { origin: self.origin, stream: stream.id.clone() };
+        if self.recordings.get(&stream.id).is_some_and(|recording| !recording.is_stopping()) {
+            return Ok(());
+        }
+        let state = match self.recordings.remove(&stream.id) {
+            Some(recording) => recording.finished().await.ok_or(ArchiveError::Ended(ledger))?,
+            None => {
+                let (site, now) = (self.context.site.clone(), arrival_now());
+                let opened = now.wall;
+                let open = match self.is_standby {
+                    true => ArchiveChange::OpenStandby { ledger, site, opened },
+                    false => ArchiveChange::Open { ledger, site, opened },
+                };
+                self.context.archive.submit(open).await?;
+                RecorderState::first(self.numbers.remove(&stream.id).unwrap_or_default(), now)
+            }
+        };
+        self.record(camera, stream, prepared, state, STANDBY_STAGGER)
+    }
+
+    /// Applies the current settings to a stream's recorder, if it has one.
+    pub fn reconfigure(&self, camera: &Camera, stream: &Stream) {
+        if let Some(recording) = self.recordings.get(&stream.id) {
+            recording.reconfigure(CameraSessionOptions::of(camera, stream));
+        }
+    }
+
+    /// Stops recording a stream. Returns immediately; the recorder commits what is open in the background.
+    pub fn stop_stream(&self, stream: &StreamId, reason: StopReason) {
+        if let Some(recording) = self.recordings.get(stream) {
+            recording.stop(reason);
+        }
+    }
+
+    /// Another machine has disconnected from these cameras, so retries those that aren't recorded immediately.
+    pub fn connect_now(&self, cameras: &BTreeSet<String>) {
+        let of = |(stream, _): &(&StreamId, &Recording)| cameras.contains(stream.camera());
+        self.recordings.iter().filter(of).for_each(|(_, recording)| recording.connect_now());
+    }
+
+    /// Simulates a failure of this recorder for a drill: closes all camera sessions.
+    pub fn pause(&self) {
+        self.recordings.values().for_each(|recording| recording.stop(StopReason::Drill));
+    }
+
+    /// Records exactly these cameras from now on, and resumes recording after [`VirtualServer::pause`]. Streams that are already
+    /// being recorded don't miss a frame, unless their settings require a new camera session.
+    pub async fn set_cameras(&mut self, cameras: &[Camera]) {
+        let configured: BTreeSet<_> = streams(cameras).map(|(_, stream)| &stream.id).collect();
+        for (stream, recording) in self.recordings.iter().filter(|(stream, _)| !configured.contains(stream)) {
+            recording.stop(StopReason::Removed);
+            self.statuses.remove(stream);
+        }
+        for (camera, stream) in streams(cameras) {
+            self.reconfigure(camera, stream);
+            if let Err(error) = self.start_stream(camera, stream, None).await {
+                tracing::error!(stream = %stream.id, %error, "can't start recording");
+            }
+        }
+    }
+
+    /// Whether a stream of these cameras could not be started, for example on a full disk.
+    pub fn has_unstarted_stream(&self, cameras: &[Camera]) -> bool {
+        streams(cameras).any(|(_, stream)| !self.recordings.contains_key(&stream.id))
+    }
+
+    /// Stops recording. Everything recorded is committed when this returns.
+    pub async fn stop(self) {
+        for recording in self.recordings.values() {
+            recording.stop(StopReason::Stopped);
+        }
+        for (stream, recording) in self.recordings {
+            let closed = recording.finished().await.is_some();
+            let ledger = LedgerId { origin: self.origin, stream };
+            let standby = self.context.archive.ledger(&ledger).is_some_and(|record| record.standby);
+            // On a site, the next run ends the ledgers, since it recovers what a crashed recorder has left.
+            if closed
+                && standby
+                && let Err(error) = self.context.archive.submit(ArchiveChange::End { ledger }).await
+            {
+                tracing::error!(
+                    site = %self.context.site, %error,
+                    "can't mark a standby's recording as finished in the index"
+                );
+            }
+        }
+    }
+
+    fn record(
+        &mut self,
+        camera: &Camera,
+        stream: &Stream,
+        prepared: Option<DescribedSession>,
+        state: RecorderState,
+        places: usize,
+    ) -> Result<(), ArchiveError> {
+        let segmenter = SegmenterConfig {
+            segment: self.context.segment,
+            fragment: self.context.fragment,
+            first_segment: stagger(self.context.segment, self.started % places, places),
+        };
+        let recorder_context = recorder::RecorderContext {
+            site: self.context.site.clone(),
+            is_standby: self.is_standby,
+            ledger: LedgerId { origin: self.origin, stream: stream.id.clone() },
+            archive: self.context.archive.clone(),
+            live: self.context.live.clone(),
+            status: self.statuses.add(&stream.id),
+        };
+        let observer = recorder_context.status.lock().observer.clone();
+        let recorder = Recorder::new(recorder_context, segmenter, state);
+        let recording = Recording::start(
+            CameraSessionOptions { observer, ..CameraSessionOptions::of(camera, stream) },
+            prepared,
+            recorder,
+        )?;
+        self.started += 1;
+        self.recordings.insert(stream.id.clone(), recording);
+        Ok(())
+    }
+}
+
+fn streams(cameras: &[Camera]) -> impl Iterator<Item = (&Camera, &Stream)> {
+    cameras.iter().flat_map(|camera| camera.streams.iter().map(move |stream| (camera, stream)))
+}
+
+/// Spreads segment boundaries over time, so that not all cameras sync to disk at once.
+fn stagger(segment: Duration, index: usize, count: usize) -> Duration {
+    let share = (index + 1) as f64 / count as f64;
+    segment.mul_f64(0.5 + 0.5 * share)
+}

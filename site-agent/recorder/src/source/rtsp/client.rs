@@ -1,0 +1,215 @@
+//! One RTSP connection: sends requests with the login, and reads what comes back.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http_auth::PasswordParams;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use url::Url;
+
+use super::error::RtspError;
+use super::login::Challenge;
+use super::message::{Head, Message, Reader, Response};
+use super::transport::Route;
+use crate::source::access::login_limiter::{AuthScheme, LoginAttempt};
+use crate::source::access::tunnel::ByteStream;
+use crate::source::stream::Credentials;
+
+const USER_AGENT: &str = concat!("holdfast/", env!("CARGO_PKG_VERSION"));
+const READ_BYTES: usize = 32 << 10;
+/// Of packets that come before the answer to PLAY.
+const EARLY_BYTES_MAX: usize = 4 << 20;
+
+pub(super) struct Request<'a> {
+    pub(super) method: &'static str,
+    pub(super) url: &'a Url,
+    /// Each ends with a line break.
+    pub(super) headers: &'a str,
+}
+
+pub(super) struct Login {
+    pub(super) credentials: Credentials,
+    pub(super) attempt: Arc<LoginAttempt>,
+}
+
+pub(super) struct Client {
+    pub(super) route: Route,
+    pub(super) session: Option<String>,
+    stream: Box<dyn ByteStream>,
+    reader: Reader,
+    sequence: u32,
+    login: Option<Login>,
+    challenge: Option<Challenge>,
+    /// Whether the camera has accepted the password.
+    is_logged_in: bool,
+    /// Whether it has answered on this connection.
+    has_answered: bool,
+    early: VecDeque<(u8, Bytes)>,
+}
+
+impl Client {
+    pub(super) async fn connect(route: Route, login: Option<Login>) -> Result<Self, RtspError> {
+        Ok(Self {
+            stream: route.open().await?,
+            route,
+            session: None,
+            reader: Reader::default(),
+            sequence: 0,
+            login,
+            challenge: None,
+            is_logged_in: false,
+            has_answered: false,
+            early: VecDeque::new(),
+        })
+    }
+
+    pub(super) async fn reconnect(&mut self) -> Result<(), RtspError> {
+        self.stream = self.route.open().await?;
+        (self.reader, self.has_answered) = (Reader::default(), false);
+        Ok(())
+    }
+
+    /// The answer, whatever its status. Logs in if the camera asks for that, and again if its nonce has expired.
+    pub(super) async fn request(&mut self, request: &Request<'_>) -> Result<Response, RtspError> {
+        let mut may_renew = true;
+        loop {
+            let response = self.exchange(request).await?;
+            let Some(login) = &self.login else { return Ok(response) };
+            let (attempt, has_sent_password) = (login.attempt.clone(), self.challenge.is_some());
+            let challenge = (response.status == 401).then(|| Challenge::of(&response.head));
+            match challenge {
+                Some(challenge) if !has_sent_password => {
+                    let challenge = challenge.map_err(|why| RtspError::Unsupported(why.to_owned()))?;
+                    attempt.approve(challenge.scheme).await.map_err(RtspError::Denied)?;
+                    self.challenge = Some(challenge);
+                }
+                Some(Ok(challenge))
+                    if may_renew
+                        && challenge.scheme == AuthScheme::Digest
+                        && (self.is_logged_in || challenge.is_stale) =>
+                {
+                    (self.challenge, may_renew) = (Some(challenge), false);
+                }
+                _ => {
+                    self.is_logged_in |= has_sent_password && ![401, 403].contains(&response.status);
+                    attempt.handle_response(response.status).await;
+                    return Ok(response);
+                }
+            }
+        }
+    }
+
+    /// Takes the new nonce from a 401 in mid-session. Returns whether a request is worth repeating.
+    pub(super) fn renew_nonce(&mut self, head: &Head) -> bool {
+        let challenge = Challenge::of(head).ok().filter(|challenge| challenge.scheme == AuthScheme::Digest);
+        let is_renewed = challenge.is_some() && self.is_logged_in && self.login.is_some();
+        self.challenge = challenge.filter(|_| is_renewed).or(self.challenge.take());
+        is_renewed
+    }
+
+    /// The password was changed at the camera, and sending the old one again would lock this machine out.
+    pub(super) fn forget_login(&mut self) {
+        (self.login, self.challenge) = (None, None);
+    }
+
+    /// Some cameras close the connection after an answer, above all after a 401. Before there is a session, a new one will do.
+    async fn exchange(&mut self, request: &Request<'_>) -> Result<Response, RtspError> {
+        match self.exchange_once(request).await {
+            Err(RtspError::Closed | RtspError::Broken(_)) if self.has_answered && self.session.is_none() => {
+                self.reconnect().await?;
+                self.exchange_once(request).await
+            }
+            done => done,
+        }
+    }
+
+    /// Only one request is under way, so the next answer is taken, whichever `CSeq` it has.
+    async fn exchange_once(&mut self, request: &Request<'_>) -> Result<Response, RtspError> {
+        self.send(request).await?;
+        let mut early_bytes = 0;
+        loop {
+            match self.read().await? {
+                Message::Response(response) if response.status < 200 => {}
+                Message::Response(response) => {
+                    self.has_answered = true;
+                    return Ok(response);
+                }
+                Message::Packet { channel, bytes }
+                    if request.method == "PLAY" && early_bytes < EARLY_BYTES_MAX =>
+                {
+                    early_bytes += bytes.len();
+                    self.early.push_back((channel, Bytes::copy_from_slice(&bytes)));
+                }
+                Message::Packet { .. } | Message::Request(_) => {}
+            }
+        }
+    }
+
+    /// Returns the request's `CSeq`.
+    pub(super) async fn send(
+        &mut self,
+        Request { method, url, headers }: &Request<'_>,
+    ) -> Result<u32, RtspError> {
+        self.sequence = self.sequence.wrapping_add(1);
+        let mut text = format!(
+            "{method} {url} RTSP/1.0\r\nCSeq: {}\r\nUser-Agent: {USER_AGENT}\r\n{headers}",
+            self.sequence
+        );
+        if let Some(session) = &self.session {
+            text += &format!("Session: {session}\r\n");
+        }
+        if let (Some(Login { credentials, .. }), Some(challenge)) = (&self.login, &mut self.challenge) {
+            let (username, password) = (credentials.username.as_str(), credentials.password.reveal());
+            let signed = PasswordParams { username, password, uri: url.as_str(), method, body: Some(&[]) };
+            let unfit = |_| {
+                RtspError::Unsupported(
+                    "can't be given this user name: choose one of plain letters".to_owned(),
+                )
+            };
+            text += &format!("Authorization: {}\r\n", challenge.client.respond(&signed).map_err(unfit)?);
+        }
+        self.write(&(text + "\r\n")).await?;
+        Ok(self.sequence)
+    }
+
+    pub(super) async fn write(&mut self, text: &str) -> Result<(), RtspError> {
+        self.route.transcript.sent(text);
+        self.stream.write_all(text.as_bytes()).await.map_err(RtspError::Broken)?;
+        self.stream.flush().await.map_err(RtspError::Broken)
+    }
+
+    /// A message that is here already.
+    pub(super) fn buffered(&mut self) -> Option<Message> {
+        let early = self.early.pop_front().map(|(channel, bytes)| Message::Packet { channel, bytes });
+        early.or_else(|| self.next_message())
+    }
+
+    fn next_message(&mut self) -> Option<Message> {
+        self.reader.next().inspect(|message| match message {
+            Message::Response(Response { head, body, .. }) => self.route.transcript.received(&head.0, body),
+            Message::Request(head) => self.route.transcript.received(&head.0, ""),
+            Message::Packet { .. } => {}
+        })
+    }
+
+    /// Waits for more bytes. Cancel safe.
+    pub(super) async fn fill(&mut self) -> Result<(), RtspError> {
+        self.reader.buffer.reserve(READ_BYTES);
+        match self.stream.read_buf(&mut self.reader.buffer).await {
+            Ok(0) => Err(RtspError::Closed),
+            Ok(_) => Ok(()),
+            Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => Err(RtspError::Closed), // in TLS
+            Err(error) => Err(RtspError::Broken(error)),
+        }
+    }
+
+    pub(super) async fn read(&mut self) -> Result<Message, RtspError> {
+        loop {
+            match self.next_message() {
+                Some(message) => return Ok(message),
+                None => self.fill().await?,
+            }
+        }
+    }
+}

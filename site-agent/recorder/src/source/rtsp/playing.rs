@@ -1,0 +1,189 @@
+//! A session that plays: hands packets to their tracks, and keeps it alive.
+
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use bytes::Bytes;
+use media::ArrivalTime;
+use tokio::time::Sleep;
+
+use super::client::Request;
+use super::error::RtspError;
+use super::keep_alive::{KeepAlive, Reaction};
+use super::message::Message;
+use super::teardown::OpenSession;
+use super::track::{Item, Track};
+use super::transcript::Transcript;
+use super::transport::Delivery;
+use crate::source::stream::Quirks;
+use crate::source::stream::quirks::UnassignedChannelData;
+
+/// Half a session's timeout, but no more often than this.
+const KEEP_ALIVE_MIN: Duration = Duration::from_secs(1);
+const PACKETS_NOTED_MAX: usize = 40;
+
+pub(crate) struct Playing {
+    open: OpenSession,
+    tracks: Vec<(Delivery, Track)>,
+    quirks: Quirks,
+    keep_alive: KeepAlive,
+    keep_alive_due: Pin<Box<Sleep>>,
+    /// Of the bytes that were read last.
+    arrival: ArrivalTime,
+    items: VecDeque<Item>,
+    /// Comes after `items`.
+    end: Option<RtspError>,
+    packets_noted: usize,
+}
+
+/// Timestamps for something that arrives now.
+pub(crate) fn arrival_now() -> ArrivalTime {
+    let (wall, boot_us) = wire::clock::wall_and_boot_time();
+    ArrivalTime { wall, boot_us }
+}
+
+impl Playing {
+    pub(super) fn new(mut open: OpenSession, tracks: Vec<(Delivery, Track)>, quirks: Quirks) -> Self {
+        open.client().route.read_in_batches();
+        Self {
+            keep_alive_due: Box::pin(tokio::time::sleep(keep_alive_interval(&open))),
+            open,
+            tracks,
+            quirks,
+            keep_alive: KeepAlive::default(),
+            arrival: arrival_now(),
+            items: VecDeque::new(),
+            end: None,
+            packets_noted: 0,
+        }
+    }
+
+    pub(crate) fn uses_udp(&self) -> bool {
+        self.tracks.iter().any(|(delivery, _)| matches!(delivery, Delivery::Udp(_)))
+    }
+
+    pub(crate) fn transcript(&mut self) -> &Transcript {
+        &self.open.client().route.transcript
+    }
+
+    /// After an error, or if this future is dropped, the session must be dropped too.
+    pub(crate) async fn next(&mut self) -> Result<Item, RtspError> {
+        loop {
+            if let Some(item) = self.items.pop_front() {
+                return Ok(item);
+            }
+            if let Some(error) = self.end.take() {
+                return Err(error);
+            }
+            if let Err(error) = self.step().await {
+                self.tracks.iter_mut().for_each(|(_, track)| track.finish(&mut self.items));
+                self.end = Some(error);
+            }
+        }
+    }
+
+    async fn step(&mut self) -> Result<(), RtspError> {
+        match self.open.client().buffered() {
+            Some(Message::Packet { channel, bytes }) => return self.interleaved(channel, bytes),
+            Some(Message::Response(answer)) => {
+                let is_worth_repeating = match self.keep_alive.answered(&answer) {
+                    Reaction::Wait => false,
+                    Reaction::SendAgain => true,
+                    Reaction::LogInAgain => self.open.client().renew_nonce(&answer.head),
+                    Reaction::StopLoggingIn => {
+                        self.open.client().forget_login();
+                        false
+                    }
+                };
+                return if is_worth_repeating { self.send_keep_alive().await } else { Ok(()) };
+            }
+            // A gateway lets only requests through.
+            Some(Message::Request(head)) if self.open.client().route.address().is_some() => {
+                let answer = format!("RTSP/1.0 200 OK\r\nCSeq: {}\r\n\r\n", head.number("CSeq").unwrap_or(0));
+                return self.open.client().write(&answer).await;
+            }
+            Some(Message::Request(_)) => return Ok(()),
+            None => {}
+        }
+        tokio::select! {
+            biased;
+            () = &mut self.keep_alive_due => {
+                let next = wire::clock::now() + keep_alive_interval(&self.open);
+                self.keep_alive_due.as_mut().reset(next.into());
+                self.send_keep_alive().await
+            }
+            filled = self.open.client().fill() => {
+                self.arrival = arrival_now();
+                filled
+            }
+            (track, is_rtcp, bytes) = std::future::poll_fn(|context| poll_udp(&mut self.tracks, context)) => {
+                self.arrival = arrival_now();
+                self.packet(track, is_rtcp, bytes)
+            }
+        }
+    }
+
+    async fn send_keep_alive(&mut self) -> Result<(), RtspError> {
+        for (delivery, _) in &self.tracks {
+            if let Delivery::Udp(receiver) = delivery {
+                receiver.send_report();
+            }
+        }
+        let url = self.open.url.clone();
+        let request = Request { method: self.keep_alive.next_method(), url: &url, headers: "" };
+        self.open.client().send(&request).await.map(drop)
+    }
+
+    fn interleaved(&mut self, channel: u8, bytes: Bytes) -> Result<(), RtspError> {
+        let is_rtp = |(delivery, _): &(Delivery, Track)| matches!(delivery, Delivery::Interleaved(own) if *own == channel);
+        if let Some(track) = self.tracks.iter().position(is_rtp) {
+            return self.packet(track, false, bytes);
+        }
+        if let Some(track) = self.tracks.iter().position(|(delivery, _)| delivery.has_channel(channel)) {
+            return self.packet(track, true, bytes);
+        }
+        match self.quirks.unassigned_channel_data {
+            UnassignedChannelData::Auto | UnassignedChannelData::Ignore => Ok(()),
+            UnassignedChannelData::AssumeStaleSession | UnassignedChannelData::Error => {
+                Err(RtspError::Faulty(
+                    "sends on a channel that wasn't set up: take unassigned_channel_data out of its quirks"
+                        .to_owned(),
+                ))
+            }
+        }
+    }
+
+    fn packet(&mut self, track: usize, is_rtcp: bool, bytes: Bytes) -> Result<(), RtspError> {
+        let track = &mut self.tracks[track].1;
+        if self.packets_noted < PACKETS_NOTED_MAX {
+            self.packets_noted += 1;
+            self.open
+                .client()
+                .route
+                .transcript
+                .packet(if is_rtcp { "RTCP" } else { track.kind.name() }, &bytes);
+        }
+        match is_rtcp {
+            true => track.rtcp(&bytes),
+            false => track.rtp(bytes, self.arrival, &mut self.items),
+        }
+    }
+}
+
+fn keep_alive_interval(open: &OpenSession) -> Duration {
+    (open.timeout / 2).max(KEEP_ALIVE_MIN)
+}
+
+/// The track, whether it is RTCP, and the packet. Pictures come last, since they would starve the others.
+fn poll_udp(tracks: &mut [(Delivery, Track)], context: &mut Context<'_>) -> Poll<(usize, bool, Bytes)> {
+    for (track, (delivery, _)) in tracks.iter_mut().enumerate().rev() {
+        if let Delivery::Udp(receiver) = delivery
+            && let Poll::Ready((is_rtcp, bytes)) = receiver.poll_packet(context)
+        {
+            return Poll::Ready((track, is_rtcp, bytes));
+        }
+    }
+    Poll::Pending
+}

@@ -1,0 +1,109 @@
+//! Ends a session at the camera when it is dropped here, so that the camera has room for the next one.
+
+use std::time::Duration;
+
+use tokio::time::timeout;
+use tokio_util::task::TaskTracker;
+use url::Url;
+use wire::backoff::Backoff;
+
+use super::client::{Client, Request};
+use super::error::RtspError;
+use super::message::Message;
+use crate::source::stream::quirks::Teardown;
+
+const FIRST_ATTEMPT: Duration = Duration::from_secs(1);
+const ATTEMPT_MAX: Duration = Duration::from_secs(16);
+
+/// The ends of one stream's sessions that are under way.
+#[derive(Clone, Default)]
+pub(crate) struct Teardowns(TaskTracker);
+
+impl Teardowns {
+    pub(crate) async fn finished(&self) {
+        self.0.close(); // more can still be added
+        self.0.wait().await;
+    }
+}
+
+pub(super) struct OpenSession {
+    /// Until it is dropped.
+    client: Option<Client>,
+    /// For requests about the whole session.
+    pub(super) url: Url,
+    /// After so long without a request, the camera ends the session itself.
+    pub(super) timeout: Duration,
+    pub(super) teardowns: Teardowns,
+    policy: Teardown,
+}
+
+impl OpenSession {
+    pub(super) fn new(client: Client, url: Url, policy: Teardown, timeout: Duration) -> Self {
+        Self { client: Some(client), url, timeout, teardowns: Teardowns::default(), policy }
+    }
+
+    pub(super) fn client(&mut self) -> &mut Client {
+        self.client.as_mut().expect("it is taken only by `drop`")
+    }
+
+    /// For sessions whose packets don't go through the connection.
+    pub(super) fn end_despite_closed_connection(&mut self) {
+        if self.policy == Teardown::Auto {
+            self.policy = Teardown::Always;
+        }
+    }
+}
+
+impl Drop for OpenSession {
+    fn drop(&mut self) {
+        let client =
+            self.client.take().filter(|client| client.session.is_some() && self.policy != Teardown::Never);
+        if let (Some(client), Ok(runtime)) = (client, tokio::runtime::Handle::try_current()) {
+            let ending = tear_down(client, self.url.clone(), self.policy == Teardown::Always);
+            let until_expiry = self.timeout;
+            self.teardowns.0.spawn_on(async move { timeout(until_expiry, ending).await }, &runtime);
+        }
+    }
+}
+
+async fn tear_down(mut client: Client, url: Url, insists: bool) {
+    client.route.read_at_once();
+    if matches!(timeout(FIRST_ATTEMPT, attempt(&mut client, &url)).await, Ok(Ok(()))) || !insists {
+        return;
+    }
+    let mut limits = Backoff::new(FIRST_ATTEMPT, ATTEMPT_MAX);
+    loop {
+        let limit = limits.advance();
+        let next = wire::clock::now() + limit;
+        let again = async {
+            client.reconnect().await?;
+            attempt(&mut client, &url).await
+        };
+        if matches!(timeout(limit, again).await, Ok(Ok(()))) {
+            return;
+        }
+        tokio::time::sleep_until(next.into()).await;
+    }
+}
+
+/// Any answer but a new nonce is the camera's last word.
+async fn attempt(client: &mut Client, url: &Url) -> Result<(), RtspError> {
+    for _ in 0..2 {
+        let sent = client.send(&Request { method: "TEARDOWN", url, headers: "" }).await?;
+        let answer = loop {
+            match client.read().await? {
+                // The answer to a keep-alive may come first.
+                Message::Response(answer)
+                    if answer.head.number("CSeq").is_none_or(|number| number >= sent) =>
+                {
+                    break answer;
+                }
+                _ => {}
+            }
+        };
+        if answer.status != 401 || !client.renew_nonce(&answer.head) {
+            break;
+        }
+    }
+    Ok(())
+}

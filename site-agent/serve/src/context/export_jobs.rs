@@ -1,0 +1,101 @@
+//! The list of exports that go on by themselves. It survives restarts.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use api::footage::{Job, JobState};
+use parking_lot::{Mutex, MutexGuard};
+use serde::{Deserialize, Serialize};
+use service::state_file::{self, StateFile};
+use tokio::sync::Notify;
+use wire::UnixMicros;
+
+use crate::http::work_queue::WorkQueue;
+
+/// Subfolder of the archive.
+const DIR: &str = "exports";
+const FILE: &str = "jobs.json";
+const KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Jobs {
+    pub(crate) jobs: BTreeMap<String, Job>,
+}
+
+impl state_file::VersionedState for Jobs {}
+
+/// All exports of this daemon.
+pub(crate) struct Exports {
+    pub(crate) dir: PathBuf,
+    pub(crate) file: StateFile<Jobs>,
+    pub(crate) jobs: Mutex<Jobs>,
+    pub(crate) new: Notify,
+    pub(crate) queue: WorkQueue,
+}
+
+impl Exports {
+    /// Jobs that were interrupted begin anew.
+    pub(crate) fn load(archive: &Path) -> Self {
+        let dir = archive.join(DIR);
+        let file = StateFile::<Jobs>::new(dir.join(FILE));
+        let mut jobs = file.load_or_set_aside("earlier exports are no longer listed").unwrap_or_default();
+        for job in jobs.jobs.values_mut().filter(|job| job.state == JobState::Running) {
+            (job.state, job.progress) = (JobState::Waiting, 0.0);
+            job.files.clear();
+        }
+        Self { dir, file, jobs: Mutex::new(jobs), new: Notify::new(), queue: WorkQueue::new("exports", 1, 0) }
+    }
+
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Jobs> {
+        self.jobs.lock()
+    }
+
+    pub(crate) fn folder(&self, id: &str) -> PathBuf {
+        self.dir.join(id)
+    }
+
+    /// Changes the list, on disk too.
+    pub(crate) fn change<T>(&self, change: impl FnOnce(&mut BTreeMap<String, Job>) -> T) -> io::Result<T> {
+        let mut jobs = self.lock();
+        let result = change(&mut jobs.jobs);
+        fs::create_dir_all(&self.dir)?;
+        self.file.save(&jobs)?;
+        Ok(result)
+    }
+
+    /// Returns whether there was such a job.
+    pub(crate) fn delete(&self, id: &str) -> io::Result<bool> {
+        let is_known = self.change(|jobs| jobs.remove(id).is_some())?;
+        if is_known && self.folder(id).exists() {
+            fs::remove_dir_all(self.folder(id))?;
+        }
+        Ok(is_known)
+    }
+
+    pub(crate) fn delete_old(&self, now: UnixMicros) {
+        let is_old = |job: &&Job| now.since(job.created_us) > KEPT;
+        let old: Vec<String> = self.lock().jobs.values().filter(is_old).map(|job| job.id.clone()).collect();
+        for id in old {
+            if let Err(error) = self.delete(&id) {
+                tracing::warn!(id, %error, "can't delete an old export");
+            }
+        }
+    }
+
+    pub(crate) fn next(&self) -> Option<Job> {
+        let jobs = self.lock();
+        let waiting = jobs.jobs.values().filter(|job| job.state == JobState::Waiting);
+        waiting.min_by_key(|job| job.created_us).cloned()
+    }
+
+    pub(crate) fn bytes(&self) -> u64 {
+        self.lock().jobs.values().flat_map(|job| &job.files).map(|file| file.bytes).sum()
+    }
+
+    pub(crate) fn set_progress(&self, id: &str, progress: f64) -> bool {
+        self.lock().jobs.get_mut(id).map(|job| job.progress = progress).is_some()
+    }
+}

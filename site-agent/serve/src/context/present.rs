@@ -1,0 +1,68 @@
+//! Timelines, with what the daemon knows in addition to the archive.
+
+use archive::Result;
+use archive::coverage::Viewpoint;
+use archive::timeline::runs::SiteRunIndex;
+use archive::timeline::{Overview, Timeline, TimelineContext, overview};
+use playback::StreamFootage;
+use playback::live::LiveFootage;
+use wire::{SiteId, StreamId, UnixMicros};
+
+use crate::context::app::{ApiState, DaemonRole};
+use crate::context::camera_info::StreamInfo;
+
+impl ApiState {
+    pub(crate) fn footage<'a>(&'a self, site: &'a SiteId, stream: &'a StreamId) -> StreamFootage<'a> {
+        let info = self.served.cameras.stream_info(site, stream);
+        let context = self.present(site, stream, info.as_ref(), wire::clock::wall());
+        StreamFootage { archive: &self.served.archive, tails: &*self.served.tails, site, stream, context }
+    }
+
+    pub(crate) fn live_footage(&self) -> LiveFootage {
+        LiveFootage { archive: self.served.archive.clone(), live: self.served.live.clone() }
+    }
+
+    /// The current timeline of a stream.
+    pub(crate) fn timeline(
+        &self,
+        site: &SiteId,
+        stream: &StreamId,
+        range: (UnixMicros, UnixMicros),
+    ) -> Result<Timeline> {
+        self.footage(site, stream).timeline(range)
+    }
+
+    /// Like [`Self::timeline`], without single segments, and fast for any range.
+    pub(crate) fn overview(
+        &self,
+        runs: &SiteRunIndex<'_>,
+        (site, stream): (&SiteId, &StreamId),
+        range: (UnixMicros, UnixMicros),
+    ) -> Result<Overview> {
+        let info = self.served.cameras.stream_info(site, stream);
+        let present = self.present(site, stream, info.as_ref(), wire::clock::wall());
+        overview((&self.served.archive, runs), &*self.served.tails, (site, stream), range, present)
+    }
+
+    /// What is known about a stream besides its footage. `reported` is its state as reported by the recorder.
+    pub(crate) fn present(
+        &self,
+        site: &SiteId,
+        stream: &StreamId,
+        reported: Option<&StreamInfo>,
+        now: UnixMicros,
+    ) -> TimelineContext {
+        let viewpoint = match self.served.role {
+            DaemonRole::Site(_) => Viewpoint::Recorder,
+            DaemonRole::Hub => Viewpoint::Vault { late: self.served.cameras.late(site) },
+        };
+        TimelineContext {
+            current: reported.and_then(|info| info.not_recording.clone()),
+            unrecorded: self.served.cameras.unrecorded(site, stream),
+            viewpoint,
+            replicate: self.served.cameras.replicate(site, stream),
+            configured: reported.is_some(),
+            now,
+        }
+    }
+}

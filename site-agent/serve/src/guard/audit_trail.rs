@@ -1,0 +1,167 @@
+//! Writes into the audit log who changed something, saw footage, or was refused.
+//!
+//! A caller who exceeds their quota of records is refused, so nothing happens without a record.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use access::{Caller, Right};
+use audit::{AuditLog, Outcome, Record};
+use axum::RequestExt;
+use axum::extract::{MatchedPath, RawPathParams, Request, State};
+use axum::http::{Method, StatusCode};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use parking_lot::Mutex;
+use wire::text::excerpt;
+
+use crate::guard::audit_quota::{Activity, AuditQuotas};
+use crate::guard::audit_views::RecentViews;
+use crate::http::audit_details::AuditDetails;
+use crate::http::client::RemoteClient;
+use crate::http::error::{ApiError, ErrorKind};
+
+/// Records requests.
+pub(crate) struct Auditor {
+    log: Option<AuditLog>,
+    /// Names of operations by method and path.
+    operations: BTreeMap<String, String>,
+    views: Mutex<RecentViews>,
+    quotas: Mutex<AuditQuotas>,
+}
+
+pub(crate) async fn record(State(auditor): State<Arc<Auditor>>, request: Request, next: Next) -> Response {
+    if !is_change(request.method()) {
+        return handle_and_record(auditor, request, next).await;
+    }
+    // The server drops this future when the client disconnects, which may be after the change and before its record.
+    let handling = tokio::spawn(handle_and_record(auditor, request, next));
+    handling.await.unwrap_or_else(|error| ApiError::internal(error).into_response())
+}
+
+async fn handle_and_record(auditor: Arc<Auditor>, mut request: Request, next: Next) -> Response {
+    request.extensions_mut().insert(auditor.clone());
+    let Some(log) = &auditor.log else { return next.run(request).await };
+    let route = request.extract_parts::<(MatchedPath, RawPathParams)>().await;
+    let Ok((path, parameters)) = route else { return next.run(request).await };
+    let parameter =
+        |wanted: &str| parameters.iter().find(|(name, _)| *name == wanted).map(|(_, value)| excerpt(value));
+    let is_change = is_change(request.method());
+    let operation = format!("{} {}", request.method(), path.as_str());
+    let mut record = Record {
+        from: request.extensions().get::<RemoteClient>().and_then(|client| client.address),
+        action: auditor.operations.get(&operation).cloned().unwrap_or(operation),
+        site: parameter("site"),
+        camera: parameter("camera"),
+        ..Record::default()
+    };
+    let response = next.run(request).await;
+    let note = response.extensions().get::<AuditDetails>().cloned().unwrap_or_default();
+    let caller = response.extensions().get::<Caller>().cloned();
+    // Otherwise, a rate-limited client could flood the log until its oldest records are deleted.
+    if response.status() == StatusCode::TOO_MANY_REQUESTS {
+        return response;
+    }
+    record.outcome = outcome(response.status());
+    // Single sign-on ends with a GET.
+    let is_change = is_change || (note.who.is_some() && record.outcome == Outcome::Done);
+    // Anonymous clients could fill the log.
+    let Some(who) = note.who.or_else(|| Some(caller.as_ref()?.name().to_owned())) else { return response };
+    let is_refused = record.outcome == Outcome::Refused;
+    if !is_change && note.footage.is_none() && !is_refused {
+        return response;
+    }
+    (record.who, record.detail, record.footage_us) = (who, note.detail, note.footage);
+    record.site = record.site.or(note.site.map(|site| site.to_string()));
+    record.camera = record.camera.or(note.camera);
+    if record.outcome != Outcome::Done {
+        record.detail = excerpt(&record.detail); // it may quote a request of any length
+    }
+    let admitted = match (is_change, &caller, record.outcome) {
+        (false, ..) => auditor.admit_view(caller.as_ref(), &mut record).await,
+        // A sign-in. Failed ones have their own limit, and must not use up the quota of the account that they name.
+        (true, None, Outcome::Done) => auditor.charge(&record.who, Activity::Changing).await.map(|()| true),
+        (true, ..) => Ok(true),
+    };
+    match admitted {
+        Ok(true) => log.append(record).await,
+        Ok(false) => {}
+        Err(refusal) => return refusal.into_response(),
+    }
+    response
+}
+
+fn is_change(method: &Method) -> bool {
+    !matches!(*method, Method::GET | Method::HEAD)
+}
+
+/// Administrators of the whole installation could create further accounts anyway.
+fn has_quota(caller: &Caller) -> bool {
+    !caller.has_right_globally(Right::Administer)
+}
+
+fn outcome(status: StatusCode) -> Outcome {
+    match status {
+        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Outcome::Refused,
+        status if status.is_client_error() || status.is_server_error() => Outcome::Failed,
+        _ => Outcome::Done,
+    }
+}
+
+impl Auditor {
+    pub(crate) fn new(log: Option<AuditLog>, operations: BTreeMap<String, String>) -> Self {
+        Self { log, operations, views: Mutex::default(), quotas: Mutex::default() }
+    }
+
+    /// Must be called before a request is handled: unlike footage, a change can't be withheld afterwards.
+    pub(crate) async fn admit_request(&self, caller: &Caller, method: &Method) -> Result<(), ApiError> {
+        if is_change(method) && has_quota(caller) {
+            self.charge(caller.name(), Activity::Changing).await?;
+        }
+        Ok(())
+    }
+
+    /// Records that a camera is watched live, or that this was refused. After an error it must not be shown.
+    pub(crate) async fn record_live(&self, caller: &Caller, mut record: Record) -> Result<(), ApiError> {
+        if let Some(log) = &self.log
+            && self.admit_view(Some(caller), &mut record).await?
+        {
+            let now = wire::clock::wall();
+            record.footage_us = (record.outcome == Outcome::Done).then_some((now, now));
+            log.append(record).await;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the record has to be written, because no earlier one stands for it.
+    async fn admit_view(&self, caller: Option<&Caller>, record: &mut Record) -> Result<bool, ApiError> {
+        let now = wire::clock::wall();
+        if self.views.lock().covers(record, now) {
+            return Ok(false);
+        }
+        if caller.is_some_and(has_quota) {
+            self.charge(&record.who, Activity::Viewing).await?;
+        }
+        self.views.lock().insert(record, now);
+        Ok(true)
+    }
+
+    /// Takes one record from a quota. Refusals share one record, like the requests of one view.
+    async fn charge(&self, who: &str, activity: Activity) -> Result<(), ApiError> {
+        let Some(log) = &self.log else { return Ok(()) };
+        if self.quotas.lock().try_take(who, activity, wire::clock::now()) {
+            return Ok(());
+        }
+        let detail = format!(
+            "{who} has sent too many requests that the audit log must record; slow down to one a second"
+        );
+        let refusal = ApiError::new(ErrorKind::TooManyRequests, &detail);
+        let (who, action, now) = (who.to_owned(), "exceedRateLimit".to_owned(), wire::clock::wall());
+        let mut record = Record { who, action, outcome: Outcome::Refused, detail, ..Record::default() };
+        if !self.views.lock().covers(&record, now) {
+            self.views.lock().insert(&mut record, now);
+            log.append(record).await;
+        }
+        Err(refusal)
+    }
+}

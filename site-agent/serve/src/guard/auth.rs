@@ -1,0 +1,233 @@
+//! Authenticates and authorizes requests.
+
+use std::sync::Arc;
+
+use access::{Caller, Right};
+use axum::RequestExt;
+use axum::extract::{MatchedPath, RawPathParams, Request, State};
+use axum::http::{HeaderMap, Method, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use wire::SiteId;
+
+use crate::guard::audit_trail::Auditor;
+use crate::guard::rights::{Reach, RouteRights};
+use crate::guard::token::Token;
+use crate::http::error::{ApiError, ErrorKind};
+
+/// The cookie of a session. Browsers send one with this prefix only if it was set over HTTPS for this host alone.
+pub const SESSION_COOKIE: &str = "__Host-holdfast";
+/// The same over plain HTTP, which is possible on this machine only.
+pub const LOCAL_SESSION_COOKIE: &str = "holdfast";
+
+/// The credentials presented with a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Credentials {
+    /// From the `Authorization` header, or from `?token=` for players that can't send headers.
+    Token(String),
+    /// From the cookie of a browser.
+    Session(String),
+}
+
+/// Knows who may use the API.
+pub trait Authenticator: Send + Sync {
+    /// `None` if the credentials are invalid.
+    fn caller(&self, credentials: &Credentials) -> Option<Caller>;
+}
+
+impl Authenticator for Token {
+    fn caller(&self, credentials: &Credentials) -> Option<Caller> {
+        match credentials {
+            Credentials::Token(shown) if self.is(shown) => Some(Caller::local()),
+            _ => None,
+        }
+    }
+}
+
+/// Lets a long-lived connection notice that its session has ended or its rights have changed.
+#[derive(Clone)]
+pub(crate) struct Identity {
+    authenticator: Arc<dyn Authenticator>,
+    credentials: Option<Credentials>,
+}
+
+impl Identity {
+    pub(crate) fn caller(&self) -> Option<Caller> {
+        self.authenticator.caller(self.credentials.as_ref()?)
+    }
+}
+
+/// Lets a request pass if its sender may do what it asks for. Handlers find him as an `Extension<Caller>`.
+pub(crate) async fn require(
+    State((authenticator, rights)): State<(Arc<dyn Authenticator>, Arc<RouteRights>)>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let credentials = credentials(&request);
+    let Some(caller) = credentials.as_ref().and_then(|shown| authenticator.caller(shown)) else {
+        return unauthorized(credentials.is_some());
+    };
+    let mut response = match permit(&caller, credentials.as_ref(), &rights, &mut request).await {
+        Ok(()) => {
+            request.extensions_mut().insert(caller.clone());
+            request.extensions_mut().insert(Identity { authenticator, credentials });
+            next.run(request).await
+        }
+        Err(refusal) => refusal.into_response(),
+    };
+    response.extensions_mut().insert(caller); // for the audit log
+    response
+}
+
+async fn permit(
+    caller: &Caller,
+    credentials: Option<&Credentials>,
+    rights: &RouteRights,
+    request: &mut Request,
+) -> Result<(), ApiError> {
+    if let Some(auditor) = request.extensions().get::<Arc<Auditor>>().cloned() {
+        let method = request.method().clone();
+        auditor.admit_request(caller, &method).await?;
+    }
+    if matches!(credentials, Some(Credentials::Session(_))) && !is_same_origin(request) {
+        let detail = "cross-origin requests can't use your session";
+        return Err(ApiError::new(ErrorKind::CrossSiteRequest, detail));
+    }
+    // An unknown path has no route: the answer is 404.
+    match request.extract_parts::<(MatchedPath, RawPathParams)>().await {
+        Ok((path, parameters)) => {
+            let (right, reach) = rights.of(request.method().as_str(), path.as_str());
+            check(caller, right, reach, &parameters)
+        }
+        Err(_) => Ok(()),
+    }
+}
+
+fn check(caller: &Caller, right: Right, reach: Reach, parameters: &RawPathParams) -> Result<(), ApiError> {
+    let site = parameters.iter().find(|(name, _)| *name == "site").map(|(_, site)| site);
+    let (may, place) = match reach {
+        Reach::Site => {
+            let site = site.unwrap_or_default();
+            let may = SiteId::new(site)
+                .map_or_else(|_| caller.has_right_at_any_site(right), |id| caller.may(right, &id));
+            (may, format!("site {site}"))
+        }
+        Reach::AnySite => (caller.has_right_at_any_site(right), "any site".to_owned()),
+        Reach::AllSites => (caller.has_right_globally(right), "all sites".to_owned()),
+    };
+    match may {
+        true => Ok(()),
+        false => Err(forbidden(caller, &format!("{} {place}", right.verb()))),
+    }
+}
+
+/// The answer to somebody who may not do this.
+pub fn forbidden(caller: &Caller, what: &str) -> ApiError {
+    let detail = format!("{} may not {what}; an administrator can change that", caller.name());
+    ApiError::new(ErrorKind::Forbidden, detail)
+}
+
+fn unauthorized(shown: bool) -> Response {
+    let detail = match shown {
+        true => "the session has ended, or the token is invalid or has expired: sign in again",
+        false => "sign in, or send `Authorization: Bearer TOKEN` or `?token=TOKEN`",
+    };
+    ([(header::WWW_AUTHENTICATE, "Bearer")], ApiError::new(ErrorKind::NotSignedIn, detail)).into_response()
+}
+
+fn credentials(request: &Request) -> Option<Credentials> {
+    let headers = request.headers();
+    let token = bearer_token(headers).map(str::to_owned).or_else(|| query_token(request.uri().query()));
+    token.map(Credentials::Token).or_else(|| session_cookie(headers).map(Credentials::Session))
+}
+
+/// The token in the `Authorization` header.
+pub fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, token) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+}
+
+/// The token in the query of a URL.
+pub(crate) fn query_token(query: Option<&str>) -> Option<String> {
+    let mut pairs = url::form_urlencoded::parse(query?.as_bytes());
+    pairs.find(|(name, value)| name == "token" && !value.is_empty()).map(|(_, token)| token.into_owned())
+}
+
+/// The session's token in the cookies of a request.
+pub fn session_cookie(headers: &HeaderMap) -> Option<String> {
+    find_cookie(headers, &[SESSION_COOKIE, LOCAL_SESSION_COOKIE])
+}
+
+/// The first cookie with one of these names.
+pub fn find_cookie(headers: &HeaderMap, names: &[&str]) -> Option<String> {
+    let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
+    let mut pairs = cookies.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
+    pairs.find(|(name, _)| names.contains(name)).map(|(_, value)| value.to_owned())
+}
+
+/// Whether a page of this server sent the request. Browsers attach the cookie also to requests of other pages, which must
+/// neither change nor start anything. Browsers since 2023 send `Sec-Fetch-Site`; older ones are refused.
+fn is_same_origin(request: &Request) -> bool {
+    let fetched = request.headers().get("sec-fetch-site").map(|value| value.as_bytes());
+    match *request.method() {
+        _ if request.headers().contains_key(header::SEC_WEBSOCKET_KEY) => origin_is_host(request.headers()),
+        // `none`: typed into the address bar, or opened by a player.
+        Method::GET | Method::HEAD => !matches!(fetched, Some(b"cross-site" | b"same-site")),
+        _ => fetched == Some(b"same-origin"),
+    }
+}
+
+/// Any page can open a WebSocket and read from it, and not all browsers send `Sec-Fetch-Site` then. A page can set none of
+/// these headers.
+fn origin_is_host(headers: &HeaderMap) -> bool {
+    let text = |name: &str| headers.get(name)?.to_str().ok();
+    let Some((_, origin)) = text("origin").and_then(|origin| origin.split_once("://")) else { return false };
+    ["host", "x-forwarded-host"].into_iter().filter_map(text).any(|host| host.eq_ignore_ascii_case(origin))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn request(method: Method, headers: &[(&str, &str)]) -> Request {
+        let mut request = axum::http::Request::builder().method(method).uri("/api/v1/status");
+        for (name, value) in headers {
+            request = request.header(*name, *value);
+        }
+        request.body(axum::body::Body::empty()).unwrap()
+    }
+
+    #[test]
+    fn a_token_takes_precedence_over_a_cookie() {
+        let get = |headers: &[(&str, &str)]| credentials(&request(Method::GET, headers));
+        assert_eq!(get(&[]), None);
+        let cookie = ("cookie", "theme=dark; holdfast=abc");
+        assert_eq!(get(&[cookie]), Some(Credentials::Session("abc".to_owned())));
+        let header = ("authorization", "bearer  xyz");
+        assert_eq!(get(&[cookie, header]), Some(Credentials::Token("xyz".to_owned())));
+        assert_eq!(query_token(Some("from=1&token=a%2Bb")), Some("a+b".to_owned()));
+    }
+
+    #[test]
+    fn a_websocket_must_come_from_our_own_origin() {
+        let passes = |origin: &str| {
+            let headers = [("sec-websocket-key", "x"), ("host", "hub.example:8443"), ("origin", origin)];
+            is_same_origin(&request(Method::GET, &headers))
+        };
+        assert!(passes("https://hub.example:8443"));
+        for origin in ["https://hub.example", "https://other.example:8443", "null", ""] {
+            assert!(!passes(origin), "{origin}");
+        }
+    }
+
+    #[test]
+    fn cross_origin_requests_cannot_use_a_session() {
+        let passes =
+            |method: Method, site: &str| is_same_origin(&request(method, &[("sec-fetch-site", site)]));
+        assert!(passes(Method::POST, "same-origin") && passes(Method::GET, "none"));
+        for site in ["cross-site", "same-site"] {
+            assert!(!passes(Method::POST, site) && !passes(Method::GET, site), "{site}");
+        }
+        assert!(!is_same_origin(&request(Method::POST, &[])));
+    }
+}

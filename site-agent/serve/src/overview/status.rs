@@ -1,0 +1,128 @@
+//! The daemon's status, and its problems.
+
+use std::sync::Arc;
+
+use access::{Caller, Right};
+use api::status::{ArchiveStatus, Problem, ProblemList, Status};
+use archive::{Archive, retention, scrub};
+use axum::Extension;
+use axum::extract::{Query, State};
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use serde::{Deserialize, Serialize};
+use utoipa::IntoParams;
+use wire::SiteId;
+
+use crate::context::app::{ApiState, App};
+use crate::context::params::Flag;
+use crate::http::error::ApiError;
+use crate::http::page::PageQuery;
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct StatusQuery {
+    /// At a hub with more than 40 sites: count the sites without problems instead of listing them.
+    #[serde(default)]
+    #[param(value_type = Option<bool>)]
+    brief: Flag,
+}
+
+/// The state of this daemon, and of the sites that you may see
+#[utoipa::path(get, path = "/status", tag = "daemon", params(StatusQuery), responses((status = 200, body = Status)))]
+pub(crate) async fn get_status(
+    State(shared): App,
+    Extension(caller): Extension<Caller>,
+    Query(query): Query<StatusQuery>,
+) -> Result<Response, ApiError> {
+    with_status(shared, caller, move |mut status| {
+        if let (Status::Hub(hub), Flag(true)) = (&mut status, query.brief) {
+            hub.shorten();
+        }
+        Ok(status)
+    })
+    .await
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct ProblemFilter {
+    /// Only problems of this site.
+    site: Option<String>,
+}
+
+/// What needs an operator, the most urgent first
+#[utoipa::path(
+    get,
+    path = "/problems",
+    tag = "sites",
+    params(ProblemFilter, PageQuery),
+    responses((status = 200, body = ProblemList)),
+)]
+pub(crate) async fn list_problems(
+    State(shared): App,
+    Extension(caller): Extension<Caller>,
+    Query(filter): Query<ProblemFilter>,
+    Query(page): Query<PageQuery>,
+) -> Result<Response, ApiError> {
+    with_status(shared, caller, move |status| {
+        let mut problems = status.problems().to_vec();
+        problems.retain(|problem| filter.site.is_none() || problem.site == filter.site);
+        problems.sort_by_cached_key(position);
+        let total = problems.len();
+        let (problems, next) = page.take(problems, position)?;
+        Ok(ProblemList { problems, total, next })
+    })
+    .await
+}
+
+fn position(problem: &Problem) -> String {
+    let [site, camera] = [&problem.site, &problem.camera].map(|name| name.as_deref().unwrap_or_default());
+    format!("{:03}.{site}.{camera}.{}", problem.kind as u8, problem.id)
+}
+
+async fn with_status<T: Serialize>(
+    shared: Arc<ApiState>,
+    caller: Caller,
+    answer: impl FnOnce(Status) -> Result<T, ApiError> + Send + 'static,
+) -> Result<Response, ApiError> {
+    let queue = shared.statuses.clone();
+    let work = move || {
+        let mut status = shared.status();
+        if let (Status::Hub(hub), false) = (&mut status, caller.has_right_globally(Right::View)) {
+            hub.restrict(&|site| SiteId::new(site).is_ok_and(|site| caller.may(Right::View, &site)));
+        }
+        // Serialized here, since a thousand sites would block the async runtime.
+        let body = serde_json::to_vec(&answer(status)?).map_err(ApiError::internal)?;
+        Ok(([(header::CONTENT_TYPE, "application/json")], body).into_response())
+    };
+    queue.run(work).await?
+}
+
+impl ApiState {
+    pub(crate) fn status(&self) -> Status {
+        let mut status = (self.served.status)().diagnosed(wire::clock::wall());
+        if let Some(why) = playback::ffmpeg::sandbox_gaps() {
+            status.add_unconfined_ffmpeg(why);
+        }
+        status
+    }
+}
+
+/// Without an estimate of the storage left, which differs between sites and hubs.
+pub fn archive_status(
+    archive: &Archive,
+    retention: &retention::RetentionStatus,
+    scrub: &scrub::ScrubStatus,
+) -> ArchiveStatus {
+    let sizes = archive.map_ledgers(|_, record| Some(record.bytes));
+    ArchiveStatus {
+        ledgers: sizes.len() as u64,
+        bytes: sizes.iter().sum(),
+        stopped: archive.poisoned().map(str::to_owned),
+        index_damage: archive.index_damage(),
+        disks: archive.disk_status(),
+        retention: retention.snapshot(),
+        scrub: scrub.snapshot(),
+        storage: None,
+    }
+}

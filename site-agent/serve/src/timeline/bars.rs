@@ -1,0 +1,127 @@
+//! Coverage of many cameras at once, reduced to display resolution.
+
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use access::{Caller, Right};
+use api::footage::{Bar, BarSpan, BarState, Bars, Period};
+use archive::coverage::CoverageState;
+use archive::timeline::Overview;
+use archive::timeline::runs::SiteRunIndex;
+use axum::extract::{Query, State};
+use axum::{Extension, Json};
+use serde::Deserialize;
+use utoipa::IntoParams;
+use wire::{SiteId, StreamId, UnixMicros};
+
+use crate::context::app::{ApiState, App, blocking};
+use crate::context::bar_span::{join, worst};
+use crate::context::params::Range;
+use crate::http::error::{ApiError, ErrorKind};
+
+const RANGE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
+const CAMERAS_MAX: usize = 100;
+const POINTS_MAX: u32 = 5000;
+const POINTS: u32 = 1000;
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct BarQuery {
+    /// Up to 100 cameras, separated by commas.
+    #[param(example = "shop-1/till-1,shop-1/door")]
+    cameras: String,
+    /// How many times can be told apart in the picture: 10 to 5000, by default 1000. Shorter spans are joined, but a gap never
+    /// disappears.
+    #[param(minimum = 10, maximum = 5000)]
+    points: Option<u32>,
+}
+
+/// What was recorded of several cameras, for a picture
+#[utoipa::path(
+    get,
+    path = "/coverage",
+    tag = "footage",
+    params(BarQuery, Range),
+    responses((status = 200, body = Bars)),
+)]
+pub(crate) async fn get_bars(
+    State(shared): App,
+    Extension(caller): Extension<Caller>,
+    Query(query): Query<BarQuery>,
+    Query(range): Query<Range>,
+) -> Result<Json<Bars>, ApiError> {
+    let now = wire::clock::wall();
+    let (from, to) = range.check(now, RANGE_MAX)?;
+    let (points, to) = (query.points.unwrap_or(POINTS).clamp(10, POINTS_MAX), to.min(now));
+    if from >= to {
+        return Err(ApiError::invalid("from", "it must not be in the future"));
+    }
+    blocking(&shared, move |shared| {
+        let (mut cameras, mut sites) = (Vec::new(), BTreeMap::new());
+        for (site, stream) in select(shared, &caller, &query.cameras)? {
+            let runs =
+                sites.entry(site.clone()).or_insert_with(|| SiteRunIndex::of(&shared.served.archive, &site));
+            let spans = spans(shared, runs, (&site, &stream), (from, to), points)?;
+            let (camera, name) = (stream.camera().to_owned(), stream.stream().to_owned());
+            cameras.push(Bar { site, camera, stream: name, spans });
+        }
+        Ok(Json(Bars { range: Period::new(from, to), cameras }))
+    })
+    .await
+}
+
+/// The main streams of these cameras.
+fn select(shared: &ApiState, caller: &Caller, cameras: &str) -> Result<Vec<(SiteId, StreamId)>, ApiError> {
+    let known = LazyCell::new(|| shared.known());
+    let names: Vec<&str> = cameras.split(',').filter(|name| !name.is_empty()).collect();
+    if names.is_empty() || names.len() > CAMERAS_MAX {
+        return Err(ApiError::invalid(
+            "cameras",
+            format!("specify 1 to {CAMERAS_MAX} cameras as SITE/CAMERA"),
+        ));
+    }
+    let main = |name: &&str| {
+        let unknown = || ApiError::new(ErrorKind::UnknownCamera, format!("{name} is unknown"));
+        let (site, camera) = name.split_once('/').ok_or_else(unknown)?;
+        if let (Ok(site), Ok(main)) = (SiteId::new(site), StreamId::new(camera, "main"))
+            && caller.may(Right::View, &site)
+            && shared.is_configured(&site, &main)
+        {
+            return Ok((site, main));
+        }
+        let streams = known.iter().filter(|(at, stream)| at.as_str() == site && stream.camera() == camera);
+        let seen = streams.filter(|(site, _)| caller.may(Right::View, site));
+        seen.min_by_key(|(_, stream)| stream.stream() != "main").cloned().ok_or_else(unknown)
+    };
+    names.iter().map(main).collect()
+}
+
+/// The spans to draw for a range, in order and without overlaps.
+pub(crate) fn spans(
+    shared: &ApiState,
+    runs: &SiteRunIndex<'_>,
+    (site, stream): (&SiteId, &StreamId),
+    (from, to): (UnixMicros, UnixMicros),
+    points: u32,
+) -> archive::Result<Vec<BarSpan>> {
+    let Overview { spans, standby } = shared.overview(runs, (site, stream), (from, to))?;
+    let state = |stretch: &archive::coverage::SummarySpan| {
+        use archive::coverage::GapCause::{Expired, NotScheduled};
+        Some(match (stretch.state, stretch.cause) {
+            (CoverageState::Recorded | CoverageState::Tail | CoverageState::Future, _) => return None,
+            (CoverageState::Arriving | CoverageState::Restoring, _) => BarState::Arriving,
+            (CoverageState::AtSite, _) => BarState::AtSite,
+            (CoverageState::Pending, _) => BarState::Unknown,
+            (CoverageState::Gap, Some(Expired)) => BarState::Expired,
+            (CoverageState::Gap, Some(NotScheduled)) => BarState::NotScheduled,
+            (CoverageState::Gap, _) => BarState::Missing,
+        })
+    };
+    let others = spans.iter().filter_map(|stretch| {
+        Some(BarSpan { from_us: stretch.start, to_us: stretch.end, state: state(stretch)? })
+    });
+    let standby =
+        standby.into_iter().map(|(from_us, to_us)| BarSpan { from_us, to_us, state: BarState::Standby });
+    Ok(join(worst(others.chain(standby).collect()), to.since(from) / points))
+}

@@ -1,0 +1,7 @@
+//! Routes for what is recorded and what is missing.
+
+pub(crate) mod bars;
+pub(crate) mod coverage;
+pub(crate) mod events;
+pub(crate) mod gaps;
+pub(crate) mod strips;

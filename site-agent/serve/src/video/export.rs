@@ -1,0 +1,104 @@
+//! Exports over HTTP.
+
+use std::time::Duration;
+
+use access::Caller;
+use axum::Extension;
+use axum::extract::{Path, Query, State};
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use media::proof::rfc3339;
+use playback::export::{Export, ExportError, ExportPlan};
+use serde::Deserialize;
+use utoipa::IntoParams;
+use wire::{SiteId, StreamId, UnixMicros};
+
+use crate::context::app::{ApiState, App, blocking};
+use crate::context::params::{Flag, Range, StreamQuery, resolve_stream};
+use crate::http::audit_details::AuditDetails;
+use crate::http::error::{ApiError, ErrorKind};
+use crate::http::stream;
+use crate::timeline::coverage;
+
+const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct Options {
+    /// Include the last seconds, which can't be proven yet.
+    #[serde(default)]
+    #[param(value_type = Option<bool>)]
+    tail: Flag,
+}
+
+/// Take footage away: one MP4 with a proof of its origin
+///
+/// `holdfast verify` checks the file. `X-Holdfast-From` and `X-Holdfast-To` say what is in it, `X-Holdfast-Gaps` how many parts
+/// are missing. If it ends early, `X-Holdfast-Stopped-At` says where to go on and `X-Holdfast-Stopped-Why` the reason.
+#[utoipa::path(
+    get,
+    path = "/sites/{site}/cameras/{camera}/export.mp4",
+    tag = "footage",
+    params(StreamQuery, Range, Options),
+    responses((status = 200, body = String, content_type = "video/mp4")),
+)]
+pub(crate) async fn export(
+    State(shared): App,
+    Extension(caller): Extension<Caller>,
+    Path((site, camera)): Path<(String, String)>,
+    Query(stream): Query<StreamQuery>,
+    Query(range): Query<Range>,
+    Query(Options { tail: Flag(with_tails) }): Query<Options>,
+) -> Result<Response, ApiError> {
+    let range = range.check(wire::clock::wall(), RANGE_MAX)?;
+    let slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
+    let plan = blocking(&shared, move |shared| {
+        let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
+        plan(shared, &site, &stream, range, with_tails)
+    })
+    .await?;
+    let note = AuditDetails::of_footage(plan.from, plan.to);
+    let mut response = (Extension(note), headers(&plan)).into_response();
+    let export = Export::begin(&shared.served.archive, shared.served.tails.clone(), plan);
+    *response.body_mut() = stream::body(slot, export);
+    Ok(response)
+}
+
+fn plan(
+    shared: &ApiState,
+    site: &SiteId,
+    stream: &StreamId,
+    range: (UnixMicros, UnixMicros),
+    with_tails: bool,
+) -> Result<ExportPlan, ApiError> {
+    let footage = shared.footage(site, stream);
+    let timeline = footage.timeline(range)?;
+    match ExportPlan::make(&footage, range, &timeline, with_tails) {
+        Ok(plan) => Ok(plan),
+        Err(ExportError::Nothing) => {
+            let detail = "nothing in this range can be exported; see `coverage`";
+            let coverage = coverage::describe(&timeline, range, true);
+            Err(ApiError::new(ErrorKind::NothingRecorded, detail).with_coverage(coverage))
+        }
+        Err(error) => Err(ApiError::internal(error)),
+    }
+}
+
+fn headers(plan: &ExportPlan) -> impl IntoResponse + use<> {
+    let name = plan.file_name();
+    let headers = [
+        (header::CONTENT_TYPE.as_str(), "video/mp4".to_owned()),
+        (header::CACHE_CONTROL.as_str(), "no-store".to_owned()),
+        (header::CONTENT_DISPOSITION.as_str(), format!("attachment; filename=\"{name}\"")),
+        ("x-holdfast-from", rfc3339(plan.from)),
+        ("x-holdfast-to", rfc3339(plan.to)),
+        ("x-holdfast-gaps", plan.gaps().to_string()),
+        ("x-holdfast-conflicts", plan.conflicts.len().to_string()),
+    ];
+    let mut response = headers.map(|(name, value)| (name.to_owned(), value)).to_vec();
+    if let Some(stop) = &plan.stop {
+        response.push(("x-holdfast-stopped-at".to_owned(), rfc3339(stop.at)));
+        response.push(("x-holdfast-stopped-why".to_owned(), stop.why.to_owned()));
+    }
+    axum::response::AppendHeaders(response)
+}

@@ -1,0 +1,86 @@
+//! Playlists and their segments over HTTP.
+
+mod byte_range;
+mod segments;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use access::{Caller, Right};
+use axum::Extension;
+use axum::extract::{Path, Query, RawQuery, State};
+use axum::http::{HeaderMap, header};
+use axum::response::{IntoResponse, Response};
+use playback::hls::{GrowingPlaylists, Player, playlist};
+use serde::Deserialize;
+use utoipa::IntoParams;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use crate::context::app::{ApiState, App, blocking};
+use crate::context::params::{Flag, Range, StreamQuery, resolve_stream};
+use crate::guard::auth::query_token;
+use crate::guard::rights::{Reach, needs};
+use crate::http::audit_details::AuditDetails;
+use crate::http::error::ApiError;
+
+const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
+
+pub(crate) fn operations() -> OpenApiRouter<Arc<ApiState>> {
+    OpenApiRouter::default()
+        .routes(needs(Right::View, Reach::Site, routes!(play)))
+        .route_layer(Extension(Arc::new(GrowingPlaylists::default())))
+        .routes(needs(Right::View, Reach::Site, routes!(segments::get_segment_header)))
+        .routes(needs(Right::View, Reach::Site, routes!(segments::get_segment)))
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct SoundQuery {
+    /// Leave out the sound. G.711 is always left out, since browsers can't play it; exports contain it.
+    #[serde(default)]
+    #[param(value_type = Option<bool>)]
+    mute: Flag,
+}
+
+/// Play recorded footage: an HLS playlist
+///
+/// If `to` is in the future, the playlist keeps growing at its end. Footage that arrives late isn't inserted.
+#[utoipa::path(
+    get,
+    path = "/sites/{site}/cameras/{camera}/hls.m3u8",
+    tag = "footage",
+    params(StreamQuery, Range, SoundQuery),
+    responses((status = 200, body = String, content_type = "application/vnd.apple.mpegurl")),
+)]
+async fn play(
+    State(shared): App,
+    (Extension(growing), Extension(caller)): (Extension<Arc<GrowingPlaylists>>, Extension<Caller>),
+    Path((site, camera)): Path<(String, String)>,
+    Query(stream): Query<StreamQuery>,
+    Query(range): Query<Range>,
+    Query(sound): Query<SoundQuery>,
+    (RawQuery(query), request): (RawQuery, HeaderMap),
+) -> Result<Response, ApiError> {
+    let now = wire::clock::wall();
+    let range = range.check(now, RANGE_MAX)?;
+    let query = url::form_urlencoded::Serializer::new(String::new())
+        .append_pair("stream", stream.name())
+        .extend_pairs(sound.mute.0.then_some(("mute", "1")))
+        .extend_pairs(query_token(query.as_deref()).map(|token| ("token", token)))
+        .finish();
+    let agent = request.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
+    let player = Player {
+        caller: caller.name().to_owned(),
+        query,
+        is_vlc: agent.is_some_and(|agent| agent.contains("LibVLC")),
+    };
+    let text = blocking(&shared, move |shared| {
+        let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
+        Ok(playlist(&shared.footage(&site, &stream), &growing, range, &player, now)?)
+    })
+    .await?;
+    let headers =
+        [(header::CONTENT_TYPE, "application/vnd.apple.mpegurl"), (header::CACHE_CONTROL, "no-cache")];
+    Ok((headers, Extension(AuditDetails::of_footage(range.0, range.1)), text).into_response())
+}

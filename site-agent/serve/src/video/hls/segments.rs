@@ -1,0 +1,140 @@
+//! The segments of playlists over HTTP.
+//!
+//! Playlists always say `start_us`. Without any parameter for repackaging, the two parts are the archive's file as it is, so
+//! that its hash can be compared with the ledger.
+
+use std::io::Cursor;
+
+use access::Caller;
+use api::footage::LengthQuery;
+use axum::Extension;
+use axum::extract::{Path, Query, State};
+use axum::http::{HeaderMap, header};
+use axum::response::{IntoResponse, Response};
+use playback::hls::{MediaSegment, StoredSegment};
+use serde::Deserialize;
+use utoipa::IntoParams;
+use wire::{SegmentNumber, UnixMicros};
+
+use super::{SoundQuery, byte_range};
+use crate::context::app::{ApiState, App, blocking};
+use crate::context::params::{StreamQuery, resolve_stream};
+use crate::http::audit_details::AuditDetails;
+use crate::http::error::ApiError;
+use crate::http::slots::Slot;
+use crate::http::stream;
+
+const HEADERS: [(header::HeaderName, &str); 2] =
+    [(header::CONTENT_TYPE, "video/mp4"), (header::CACHE_CONTROL, "private, max-age=31536000, immutable")];
+/// How much of a file is read at once.
+const PIECE_BYTES: usize = 256 << 10;
+
+/// Site, camera, origin and number.
+type Address = (String, String, String, String);
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct StartQuery {
+    /// The time of the first fragment, as in the playlist. By default the start of the file.
+    start_us: Option<i64>,
+}
+
+/// The initialization section that a playlist refers to
+///
+/// Without `start_us` and `mute`, it is the header of the archive's file, unchanged.
+#[utoipa::path(
+    get,
+    path = "/sites/{site}/cameras/{camera}/segments/{origin}/{number}/header.mp4",
+    tag = "footage",
+    params(StreamQuery, StartQuery, SoundQuery),
+    responses((status = 200, body = String, content_type = "video/mp4")),
+)]
+pub(super) async fn get_segment_header(
+    State(shared): App,
+    Path(address): Path<(String, String, String, String)>,
+    Query(stream): Query<StreamQuery>,
+    Query(start): Query<StartQuery>,
+    Query(sound): Query<SoundQuery>,
+    request: HeaderMap,
+) -> Result<Response, ApiError> {
+    let is_unchanged = start.start_us.is_none() && !sound.mute.0;
+    let body = blocking(&shared, move |shared| {
+        with_segment(shared, &address, &stream, &start, |stored| match is_unchanged {
+            true => Ok(stored.header()?.data),
+            false => Ok(stored.init_segment(sound.mute.0)?),
+        })
+    })
+    .await?;
+    Ok((HEADERS, byte_range::respond(&request, body, Into::into)).into_response())
+}
+
+/// A media segment that a playlist refers to
+///
+/// With no parameter but `stream`, it is what follows the header in the archive's file, unchanged.
+#[utoipa::path(
+    get,
+    path = "/sites/{site}/cameras/{camera}/segments/{origin}/{file}",
+    tag = "footage",
+    params(StreamQuery, StartQuery, LengthQuery, SoundQuery),
+    responses((status = 200, body = String, content_type = "video/mp4")),
+)]
+pub(super) async fn get_segment(
+    State(shared): App,
+    Path((site, camera, origin, file)): Path<(String, String, String, String)>,
+    Query(stream): Query<StreamQuery>,
+    Query(start): Query<StartQuery>,
+    Query(length): Query<LengthQuery>,
+    Query(sound): Query<SoundQuery>,
+    (Extension(caller), request): (Extension<Caller>, HeaderMap),
+) -> Result<Response, ApiError> {
+    let number = file
+        .strip_suffix(".m4s")
+        .ok_or_else(|| ApiError::not_found("segment files are named {number}.m4s"))?;
+    let address = (site, camera, origin, number.to_owned());
+    let slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
+    blocking(&shared, move |shared| {
+        with_segment(shared, &address, &stream, &start, |stored| {
+            if start.start_us.is_none() && !sound.mute.0 && length == LengthQuery::default() {
+                return send_unchanged(stored, slot, &request);
+            }
+            let MediaSegment { data, start, end } =
+                stored.media_segment(start.start_us, &length, sound.mute.0)?;
+            let body =
+                byte_range::respond(&request, data, |part| stream::from_reader(slot, Cursor::new(part)));
+            Ok((HEADERS, Extension(AuditDetails::of_footage(start, end)), body).into_response())
+        })
+    })
+    .await
+}
+
+fn with_segment<T>(
+    shared: &ApiState,
+    (site, camera, origin, number): &Address,
+    stream: &StreamQuery,
+    start: &StartQuery,
+    work: impl FnOnce(&StoredSegment<'_>) -> Result<T, ApiError>,
+) -> Result<T, ApiError> {
+    let (site, stream) = resolve_stream(shared, site, camera, stream)?;
+    let origin = origin.parse().map_err(|error| ApiError::invalid("origin", error))?;
+    let number = number.parse().map_err(|error| ApiError::invalid("number", error))?;
+    work(&StoredSegment::find(
+        &shared.footage(&site, &stream),
+        origin,
+        SegmentNumber(number),
+        start.start_us,
+    )?)
+}
+
+fn send_unchanged(stored: &StoredSegment<'_>, slot: Slot, request: &HeaderMap) -> Result<Response, ApiError> {
+    let (entry, file) = stored.unchanged()?;
+    let header_bytes = u64::from(entry.header_bytes);
+    let length = usize::try_from(entry.bytes.saturating_sub(header_bytes)).map_err(ApiError::internal)?;
+    let body = byte_range::respond_with(request, length, |range| {
+        let end = range.end;
+        let piece =
+            move |start: usize| file.range(header_bytes + start as u64, PIECE_BYTES.min(end - start) as u64);
+        stream::body(slot, range.step_by(PIECE_BYTES).map(piece))
+    });
+    let note = AuditDetails::of_footage(UnixMicros(entry.start_us), UnixMicros(entry.end_us));
+    Ok((HEADERS, Extension(note), body).into_response())
+}

@@ -1,0 +1,79 @@
+//! Still pictures, made on demand.
+
+use std::time::Duration;
+
+use axum::Extension;
+use axum::extract::{Path, Query, State};
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use playback::still::{PictureKey, decode, read};
+use serde::Deserialize;
+use utoipa::IntoParams;
+
+use crate::context::app::{ApiState, App, blocking};
+use crate::context::params::{StreamQuery, TimeParam, resolve_stream};
+use crate::http::audit_details::AuditDetails;
+use crate::http::error::ApiError;
+use crate::http::work_queue::WorkQueue;
+
+const WIDTH_MAX: u32 = 1920;
+const WIDTH: u32 = 640;
+/// The latest footage may not be on disk yet.
+const LIVE_DELAY: Duration = Duration::from_secs(2);
+/// Pictures that are made at once. Others wait.
+const CONCURRENT_MAX: usize = 2;
+const WAITING_MAX: usize = 256;
+
+pub(crate) fn queue() -> WorkQueue {
+    WorkQueue::new("still pictures", CONCURRENT_MAX, WAITING_MAX)
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct StillQuery {
+    /// RFC 3339 or Unix time. By default now.
+    #[param(value_type = Option<String>)]
+    at: Option<TimeParam>,
+    /// In pixels: 16 to 1920, by default 640.
+    #[param(minimum = 16, maximum = 1920)]
+    width: Option<u32>,
+}
+
+/// A picture of a camera at a time, as JPEG
+#[utoipa::path(
+    get,
+    path = "/sites/{site}/cameras/{camera}/still",
+    tag = "footage",
+    params(StreamQuery, StillQuery),
+    responses((status = 200, body = String, content_type = "image/jpeg")),
+)]
+pub(crate) async fn get_still(
+    State(shared): App,
+    Path((site, camera)): Path<(String, String)>,
+    Query(stream): Query<StreamQuery>,
+    Query(query): Query<StillQuery>,
+) -> Result<Response, ApiError> {
+    let width = query.width.unwrap_or(WIDTH).clamp(16, WIDTH_MAX) / 2 * 2;
+    let at = query.at.as_ref().map_or(wire::clock::wall() - LIVE_DELAY, |at| at.0);
+    let (site, stream) =
+        blocking(&shared, move |shared| resolve_stream(shared, &site, &camera, &stream)).await?;
+    let key = (site, stream, at, width);
+    let picture = match shared.stills.cached(&key) {
+        Some(picture) => picture,
+        None => make(&shared, key).await?,
+    };
+    let caching = if query.at.is_some() { "private, max-age=3600" } else { "no-store" };
+    let headers = [(header::CONTENT_TYPE, "image/jpeg"), (header::CACHE_CONTROL, caching)];
+    Ok((headers, Extension(AuditDetails::of_footage(at, at)), picture).into_response())
+}
+
+async fn make(shared: &std::sync::Arc<ApiState>, key: PictureKey) -> Result<Bytes, ApiError> {
+    let _turn = shared.still_queue.turn().await?;
+    let (site, stream, at, width) = key.clone();
+    let (footage, skip) =
+        blocking(shared, move |shared| Ok(read(&shared.footage(&site, &stream), at)?)).await?;
+    let picture = decode(footage, skip, width).await?;
+    shared.stills.keep(key, picture.clone());
+    Ok(picture)
+}

@@ -1,0 +1,33 @@
+//! The HTML file that checks an export offline. Its scripts are joined but not minified, so that an expert witness can
+//! read what it does.
+
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+
+/// Its name among the files of every export.
+pub(crate) const FILE_NAME: &str = "verify.html";
+
+/// The first script does the check and needs no browser; the second shows the result.
+pub const VERIFIER_PAGE: &str = concat!(
+    include_str!("../../verifier/page.html"),
+    "<script>\n\"use strict\";\n",
+    include_str!("../../verifier/bytes.js"),
+    include_str!("../../verifier/blake3.js"),
+    include_str!("../../verifier/recording.js"),
+    include_str!("../../verifier/export.js"),
+    include_str!("../../verifier/entries.js"),
+    include_str!("../../verifier/proof.js"),
+    include_str!("../../verifier/compat.js"),
+    include_str!("../../verifier/verify.js"),
+    "</script>\n<script>\n\"use strict\";\n",
+    include_str!("../../verifier/page.js"),
+    "</script>\n</html>\n",
+);
+
+pub(crate) fn download() -> Response {
+    let headers = [
+        (header::CONTENT_TYPE, "text/html; charset=utf-8".to_owned()),
+        (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{FILE_NAME}\"")),
+    ];
+    (headers, VERIFIER_PAGE).into_response()
+}
