@@ -235,6 +235,9 @@ impl Client {
     }
 
     fn read(&self, response: Response<ureq::Body>) -> anyhow::Result<Value> {
+        if response.status() == ureq::http::StatusCode::NO_CONTENT {
+            return Ok(Value::Null);
+        }
         let mut text = String::new();
         let reader = response.into_body().into_with_config().limit(ANSWER_BYTES_MAX).reader();
         reader

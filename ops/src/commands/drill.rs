@@ -87,7 +87,7 @@ fn drill(args: &Args) -> anyhow::Result<bool> {
     let RequestArgs { dry_run, json, target, .. } = &args.common;
     let (target, by) = (target.open()?, args.common.user());
     if let Some(id) = &args.stop {
-        return stop(&target, id, by, *json);
+        return stop(&target, id, &args.common);
     }
     if let Some(id) = &args.show {
         let details = target.fetch::<DrillDetails>(&format!("/drills/{id}"))?.value;
@@ -152,10 +152,10 @@ fn save_pictures(target: &Client, details: &DrillDetails, folder: &Path) -> anyh
     Ok(())
 }
 
-fn stop(target: &Client, id: &str, by: String, json: bool) -> anyhow::Result<bool> {
-    let path = format!("/drills/{id}/stop");
+fn stop(target: &Client, id: &str, common: &RequestArgs) -> anyhow::Result<bool> {
+    let (path, by) = (format!("/drills/{id}/stop?dry_run={}", common.dry_run), common.user());
     let stopped = target.call::<Outcome<StoppedDrill>>(Method::POST, &path, Some(&StopDrill { by }))?;
-    if json {
+    if common.json {
         return print_result(true, &stopped).map(|()| true);
     }
     for (site, message) in &stopped.result.sites {

@@ -4,7 +4,7 @@ use std::fs;
 
 use access::UserName;
 use anyhow::{Context, ensure};
-use api::accounts::{Changed, SignIn};
+use api::accounts::SignIn;
 use ureq::http::Method;
 
 use super::password::read_password;
@@ -45,7 +45,7 @@ impl LogoutArgs {
         let hub = self.target.open()?;
         let file = session_file::path(hub.base())?;
         ensure!(file.exists(), "not signed in to {}", hub.base());
-        let ended = hub.call::<Changed>(Method::DELETE, "/session", None::<&()>);
+        let ended = hub.call::<serde::de::IgnoredAny>(Method::DELETE, "/session", None::<&()>);
         fs::remove_file(&file).with_context(|| format!("delete {}", file.display()))?;
         ended.context("signed out here, but the hub may accept the session until it expires")?;
         print(&format!("Signed out of {}.\n", hub.base()))?;

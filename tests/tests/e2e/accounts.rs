@@ -101,6 +101,8 @@ fn signs_in_at_the_site(scene: &mut Scene, vic: &Person) -> anyhow::Result<()> {
     ensure!(seen.status.success(), "{}", String::from_utf8_lossy(&seen.stderr));
     let scrub = vic.start_at(scene, &site, &["scrub"], "")?;
     ensure!(String::from_utf8_lossy(&scrub.stderr).contains("vic may not operate"), "{scrub:?}");
+    let logout = vic.start_at(scene, &site, &["logout"], "")?;
+    ensure!(logout.status.success(), "{logout:?}");
     scene.rig.start_hub()?;
     scene.await_recording(0)
 }

@@ -30,7 +30,7 @@ fn a_site_operator_sees_all_of_that_site_and_nothing_of_others() {
                 && operator.delete(&foreign).is_err()
                 && root.get(&foreign).is_ok()
         );
-        let drill = drill(&root, &operator)?;
+        let drill = drill(scene, &root, &operator)?;
 
         for site in [1, 0] {
             scene.rig.kill_cameras(site)?;
@@ -67,7 +67,7 @@ fn range(camera: &str) -> Value {
 }
 
 /// Drills both sites, and returns the path of the result.
-fn drill(root: &Client, operator: &Client) -> anyhow::Result<String> {
+fn drill(scene: &Scene, root: &Client, operator: &Client) -> anyhow::Result<String> {
     let request = |sites: &[&str], dry_run: bool| json!({ "sites": sites, "kind": "recorder", "shadow": true, "length_s": 12, "dry_run": dry_run });
     let refusal =
         operator.post("/drills", &request(&["shop-2"], false)).err().context("drilled another site")?;
@@ -78,6 +78,9 @@ fn drill(root: &Client, operator: &Client) -> anyhow::Result<String> {
     ensure!(started["ok"] == true, "{started:#}");
     let path = format!("/drills/{}", started["id"].as_str().context("no id")?);
     ensure!(is_own(&operator.post(&format!("{path}/stop?dry_run=true"), &json!({}))?));
+    let stop = ["drill", "--stop", &path["/drills/".len()..], "--dry-run"];
+    let stopped = scene.holdfast(Side::Hub, 0, &stop)?;
+    ensure!(stopped["dry_run"] == true, "{stopped:#}");
     wait_until("both sites have a report", 2 * PATIENCE, || Ok(root.get(&path)?["reports"][1].is_object()))?;
     Ok(path)
 }

@@ -136,9 +136,9 @@ fn read<T: DeserializeOwned>(response: Response<Body>) -> Result<T> {
     if status.is_success() {
         return serde_json::from_slice(&body).context("the response is not from a Holdfast hub");
     }
-    match serde_json::from_slice::<serde_json::Value>(&body).unwrap_or_default()["detail"].as_str() {
-        Some(detail) => bail!("{}", detail.replace(char::is_control, " ")),
-        None => bail!("it answered with {status}"),
+    match serde_json::from_slice::<api::error::ErrorBody>(&body) {
+        Ok(error) => bail!("{}", error.detail.replace(char::is_control, " ")),
+        Err(_) => bail!("it answered with {status}"),
     }
 }
 
