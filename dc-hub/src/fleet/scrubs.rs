@@ -9,7 +9,6 @@ use std::time::Duration;
 use access::Right;
 use api::Outcome;
 use api::footage::SiteScrub;
-use api::status::ScrubTotals;
 use archive::Archive;
 use axum::Json;
 use axum::extract::{Path, Query, State};
@@ -149,12 +148,20 @@ impl ScrubApiState {
             return Err(ApiError::new(ErrorKind::UnknownSite, detail));
         }
         let report = self.scrubs.ask(&site, begin).await.map_err(|silent| self.refusal(&site, silent))?;
-        let proto::ScrubReport {
-            read_segments, read_bytes, bad, missing, failing, repaired, given_up, ..
-        } = report;
-        let totals = ScrubTotals { read_segments, read_bytes, bad, missing, failing, repaired, given_up };
-        let proto::ScrubReport { wanted, asked, pass_segments, pass_bytes, .. } = report;
-        Ok(Json(SiteScrub { site, totals, wanted, asked, pass_segments, pass_bytes }))
+        Ok(Json(SiteScrub {
+            site,
+            read_segments: report.read_segments,
+            read_bytes: report.read_bytes,
+            bad: report.bad,
+            missing: report.missing,
+            failing: report.failing,
+            repaired: report.repaired,
+            given_up: report.given_up,
+            wanted: report.wanted,
+            asked: report.asked,
+            pass_segments: report.pass_segments,
+            pass_bytes: report.pass_bytes,
+        }))
     }
 
     fn knows(&self, site: &SiteId) -> bool {

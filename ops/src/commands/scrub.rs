@@ -87,8 +87,10 @@ fn fetch_status(client: &Client, args: &Args) -> anyhow::Result<Scrub> {
     if args.site.is_none() {
         return Ok(client.get_typed("scrub", &args.path())?.value);
     }
-    let SiteScrub { totals, wanted, asked, pass_segments, pass_bytes, .. } =
-        client.get_typed("scrub", &args.path())?.value;
+    let scrub: SiteScrub = client.get_typed("scrub", &args.path())?.value;
+    let SiteScrub { read_segments, read_bytes, bad, missing, failing, repaired, given_up, .. } = scrub;
+    let totals = ScrubTotals { read_segments, read_bytes, bad, missing, failing, repaired, given_up };
+    let SiteScrub { wanted, asked, pass_segments, pass_bytes, .. } = scrub;
     Ok(Scrub { totals, wanted, asked, pass_segments, pass_bytes, ..Scrub::default() })
 }
 

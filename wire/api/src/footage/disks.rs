@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::SiteId;
 
-use crate::status::{Disk, ScrubTotals};
+use crate::status::Disk;
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct DiskList {
@@ -38,8 +38,14 @@ pub struct WrittenOffDisk {
 pub struct SiteScrub {
     #[schema(value_type = String)]
     pub site: SiteId,
-    #[serde(flatten)]
-    pub totals: ScrubTotals,
+    // Not a flattened `ScrubTotals`, which would change the shape of the released schema.
+    pub read_segments: u64,
+    pub read_bytes: u64,
+    pub bad: u64,
+    pub missing: u64,
+    pub failing: u64,
+    pub repaired: u64,
+    pub given_up: u64,
     /// Damaged segments that it still wants from the hub.
     pub wanted: u64,
     /// Whether a pass was asked for and hasn't ended.
