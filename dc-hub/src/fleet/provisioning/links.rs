@@ -75,5 +75,10 @@ pub(super) async fn call(connection: &Connection, request: &Request) -> anyhow::
     send.set_priority(PRIORITY)?;
     send.write_all(&serde_json::to_vec(request)?).await?;
     send.finish()?;
-    Ok(Response::decode(&receive.read_to_end(BYTES_MAX).await?)?)
+    let answer = receive.read_to_end(BYTES_MAX).await?;
+    if answer.is_empty() {
+        // A site that is about to reconnect drops its streams first. The caller asks again if the connection has ended.
+        let _ = tokio::time::timeout(RECONNECT_GRACE, connection.closed()).await;
+    }
+    Ok(Response::decode(&answer)?)
 }
