@@ -98,6 +98,8 @@ struct LoginHistory {
     file: Option<Arc<StateFile<SavedHistory>>>,
     key: [u8; 32],
     state: Mutex<State>,
+    /// Held while the file is written, so that it always ends with the newest records.
+    saving: Mutex<()>,
 }
 
 /// Hash of a camera and a user, or of a camera, a user and a password.
@@ -162,7 +164,15 @@ impl LoginRecord {
 impl LoginLimiter {
     /// Without a file: the history is lost on exit.
     pub fn in_memory(budget: FailedLoginLimit) -> Self {
-        Self { budget, history: Arc::new(LoginHistory { file: None, key: [0; 32], state: Mutex::default() }) }
+        Self {
+            budget,
+            history: Arc::new(LoginHistory {
+                file: None,
+                key: [0; 32],
+                state: Mutex::default(),
+                saving: Mutex::default(),
+            }),
+        }
     }
 
     /// Loads the history from `file`. Anybody with the file and `key` can test guesses against its hashes.
@@ -171,7 +181,10 @@ impl LoginLimiter {
         let saved = file.load_or_set_aside("passwords that cameras have refused will be tried again");
         let SavedHistory { records } = saved.unwrap_or_default();
         let state = Mutex::new(State { records, ..State::default() });
-        Self { budget, history: Arc::new(LoginHistory { file: Some(file), key, state }) }
+        Self {
+            budget,
+            history: Arc::new(LoginHistory { file: Some(file), key, state, saving: Mutex::default() }),
+        }
     }
 
     /// Runs `attempt` and remembers if it ends in `refusal`. If the service has refused this login recently, returns
@@ -256,8 +269,8 @@ impl LoginHistory {
     }
 
     /// Updates a record and writes the file before returning.
-    async fn update(&self, name: LoginKey, change: impl FnOnce(&mut LoginRecord)) {
-        let saved = {
+    async fn update(self: &Arc<Self>, name: LoginKey, change: impl FnOnce(&mut LoginRecord)) {
+        {
             let mut state = self.state();
             let record = state.records.entry(name).or_default();
             let before = *record;
@@ -275,10 +288,12 @@ impl LoginHistory {
                     state.records.remove(&oldest);
                 }
             }
-            SavedHistory { records: state.records.clone() }
-        };
+        }
         let Some(file) = self.file.clone() else { return };
+        let history = self.clone();
         let write = move || {
+            let _saving = history.saving.lock();
+            let saved = SavedHistory { records: history.state().records.clone() };
             if let Err(error) = file.save(&saved) {
                 tracing::warn!(file = %file.path().display(), %error, "can't save the camera login history");
             }
@@ -396,5 +411,15 @@ mod tests {
         let expected =
             LoginRecord { failures: 2, last_change: UnixMicros(5), worked: false, used_digest: true };
         assert_eq!(limiter.history.state().records, [(u128::MAX, expected)].into());
+    }
+
+    #[tokio::test]
+    async fn logins_to_many_cameras_at_once_are_all_saved() {
+        let dir = tempfile::tempdir().unwrap();
+        let open = || LoginLimiter::open(dir.path().join("camera-log-ins"), [0; 32], FailedLoginLimit::Site);
+        let history = open().history;
+        futures::future::join_all((0..32).map(|name| history.update(name, |record| record.failures = 1)))
+            .await;
+        assert_eq!(open().history.state().records.len(), 32);
     }
 }
