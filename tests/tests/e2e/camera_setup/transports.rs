@@ -46,7 +46,10 @@ fn they_are_tested_recorded_and_taken_over() {
                 .is_some_and(|bps| (1..1_000_000).contains(&bps)))
         })?;
         let dialogue = holdfast(&scene.rig, Side::Hub, "diagnose shop-1 safe", "")?;
-        ensure!(dialogue.contains("> PLAY rtsps://") && dialogue.contains("H.264, 64x48"), "{dialogue}");
+        ensure!(
+            ["* TLSv1", "> PLAY ", "H.264, 64x48"].iter().all(|part| dialogue.contains(part)),
+            "{dialogue}"
+        );
         scene.ensure_no_secret("the diagnosis", &dialogue)?;
 
         scene.rig.kill_agent(0)?;

@@ -14,7 +14,8 @@ pub(super) async fn secure(
     transcript: &Transcript,
 ) -> Result<Box<dyn ByteStream>, RtspError> {
     let (connection, shown) = camera_tls::handshake(connection).await.map_err(RtspError::Tls)?;
-    transcript.note(format_args!("TLS {:?}, certificate {shown}", connection.get_ref().1.protocol_version()));
+    let version = connection.get_ref().1.protocol_version().and_then(|version| version.as_str());
+    transcript.note(format_args!("{}, certificate {shown}", version.unwrap_or("TLS")));
     let is_pinned = match (configured.memory(), configured.facts().certificate) {
         (Some(memory), _) => memory.accepts(&configured.id, &configured.url, shown),
         (None, Some(pinned)) => pinned == shown,
