@@ -420,7 +420,8 @@ fn breaks_off() -> SocketAddr {
             let mut connection = connection.unwrap();
             let mut request = vec![0; 4096];
             let length = connection.read(&mut request).unwrap();
-            let cameras = r#"{"cameras":[{"site":"shop-7","camera":"till-1","streams":[{"stream":"main"}]}],"next":null}"#;
+            let cameras = r#"{"cameras":[{"site":"shop-7","camera":"till-1","name":"","state":"","bytes":0,
+                "streams":[{"stream":"main","state":"","detail":"","replicate":"live","bytes":0}]}],"next":null}"#;
             let answer = if String::from_utf8_lossy(&request[..length]).contains("/cameras ") {
                 format!(
                     "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{cameras}",

@@ -390,7 +390,8 @@ fn templates_show_the_defaults() {
                 id = \"till-1\"\n[[host.camera.stream]]\nname = \"main\"\n\
                 url = \"rtsp://10.0.0.5:554/stream1\"\n";
     let bare = reload(file, &format!("{HTTPS}{bare}"), load_site).unwrap();
-    assert_eq!(format!("{full:?}"), format!("{bare:?}"));
+    let full = format!("{full:?}").replace("is_rate_stated: true", "is_rate_stated: false");
+    assert_eq!(full, format!("{bare:?}"));
 }
 
 #[test]

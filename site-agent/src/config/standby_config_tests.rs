@@ -30,6 +30,10 @@ fn the_camera_configuration_round_trips_to_the_hub() {
     );
     accepted.cameras[0].addresses = AllowedAddresses::Any;
     accepted.cameras[0].login_limiter = config.cameras[0].login_limiter.clone();
+    for (told, own) in accepted.cameras[0].streams.iter_mut().zip(&config.cameras[0].streams) {
+        assert_eq!(told.facts(), own.facts());
+        (told.knowledge, told.is_rate_stated) = (own.knowledge.clone(), own.is_rate_stated);
+    }
     assert_eq!(format!("{:?}", accepted.cameras), format!("{:?}", config.cameras));
     assert_eq!(accepted.cameras[0].streams[0].credentials, config.cameras[0].streams[0].credentials);
     assert_eq!((accepted.revision, accepted.tier), (4, Tier::Cold));

@@ -123,7 +123,7 @@ fn all_problems_are_found_at_once() {
         colour = true
         [[camera.stream]]
         name = "main"
-        url = "rtsps://10.0.0.5/"
+        url = "rtmp://10.0.0.5/"
         quirks = ["max_timestamp_jump_s=-1"]
         "#,
     ));
@@ -138,13 +138,13 @@ fn all_problems_are_found_at_once() {
         ("archive.fragment_ms", "is 100, but must be from 200 to 10000"),
         ("http.listen", "is a number, but must be text"),
         ("camera[0].audio", "is text, but must be true or false"),
-        ("camera[0].stream[0].url", "is http, but cameras are reached over rtsp"),
+        ("camera[0].stream[0].url", "is http, but cameras are reached over RTSP"),
         ("camera[0].stream[0].username", "must be text in quotes"),
         ("camera[0].stream[0].quirks[0]", "did you mean `always`?"),
         ("camera[0].stream[0].quirks[1]", "`colour` isn't a quirk"),
         ("camera[1].id", "choose another one"),
         ("camera[1].colour", "use one of `id`, `name`, `audio`"),
-        ("camera[1].stream[0].url", "rtsps is not supported"),
+        ("camera[1].stream[0].url", "is rtmp, but"),
         ("camera[1].stream[0].quirks[0]", "requires a number of seconds"),
     ] {
         // A camera whose stream was refused is still compared with the others.

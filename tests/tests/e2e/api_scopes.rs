@@ -80,7 +80,7 @@ fn drill(scene: &Scene, root: &Client, operator: &Client) -> anyhow::Result<Stri
     ensure!(is_own(&operator.post(&format!("{path}/stop?dry_run=true"), &json!({}))?));
     let stop = ["drill", "--stop", &path["/drills/".len()..], "--dry-run"];
     let stopped = scene.holdfast(Side::Hub, 0, &stop)?;
-    ensure!(stopped["dry_run"] == true, "{stopped:#}");
+    ensure!(stopped["sites"]["shop-1"] == "this is a dry run", "{stopped:#}");
     wait_until("both sites have a report", 2 * PATIENCE, || Ok(root.get(&path)?["reports"][1].is_object()))?;
     Ok(path)
 }

@@ -319,8 +319,8 @@ lag      p50 0 ms, p99 0 ms
 CAMERA         RECORDED NOW?
 shop-1/till-1  recorded by the site
 
-STREAM       STATE      LAST FRAME  FRAMES   BYTES  CODECS       DETAIL
-till-1/main  recording   1.0 s ago    1500  2.0 MB  avc1.64000d  2 reconnects
+STREAM       STATE      LAST FRAME  FRAMES   BYTES  CODECS       VIDEO  DETAIL
+till-1/main  recording   1.0 s ago    1500  2.0 MB  avc1.64000d         2 reconnects
 
 all is well
 ";
