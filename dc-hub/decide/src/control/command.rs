@@ -11,6 +11,7 @@ use wire::{OriginId, UnixMicros};
 
 use super::certificate::RestoreApproval;
 use super::drill::{DrillPolicy, DrillSpec};
+use super::footage_period::FootagePeriod;
 use super::format::LogFormat;
 use super::hold::{HoldId, HoldSpec};
 use super::join::JoinCommand;
@@ -118,6 +119,20 @@ pub enum ControlCommand {
     SetVault {
         site: SiteId,
         node: NodeId,
+    },
+    /// Gives the site another keeper, also if it is out of service. Its footage stays where it is, and the former
+    /// keeper is noted as having some.
+    MoveVault {
+        site: SiteId,
+        /// The keeper under which this was decided.
+        from: NodeId,
+        to: NodeId,
+    },
+    /// A node other than the keeper has footage of the site that the keeper may lack, or (`None`) no longer has.
+    SetElsewhere {
+        site: SiteId,
+        node: NodeId,
+        period: Option<FootagePeriod>,
     },
     /// Assigns the site's standby host and reserves capacity there, or (`None`) removes the assignment.
     AssignStandby {
@@ -317,6 +332,8 @@ impl ControlCommand {
             | Self::Cameras { site, .. }
             | Self::AllowDrills { site, .. }
             | Self::SetVault { site, .. }
+            | Self::MoveVault { site, .. }
+            | Self::SetElsewhere { site, .. }
             | Self::AssignStandby { site, .. }
             | Self::PlaceHold { site, .. }
             | Self::ReleaseHold { site, .. }

@@ -13,6 +13,7 @@ impl ControlCommand {
             Self::RaiseFormat { format } => LogFormat::BOUND_ACCOUNTS.max(*format),
             Self::Accounts(command) => of_account_command(command),
             Self::Cameras { command, .. } => of_camera_command(command),
+            Self::MoveVault { .. } | Self::SetElsewhere { .. } => LogFormat::ONE_HUB,
             _ => LogFormat::FIRST,
         }
     }

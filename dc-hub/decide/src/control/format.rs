@@ -21,7 +21,9 @@ impl LogFormat {
     pub const BOUND_ACCOUNTS: Self = Self(2);
     /// Cameras that were set up through the API have a transport.
     pub const CAMERA_TRANSPORTS: Self = Self(2);
-    pub const NEWEST: Self = Self::CAMERA_TRANSPORTS;
+    /// Several nodes act as one hub: vaults move, and the log says which nodes have a site's footage.
+    pub const ONE_HUB: Self = Self(3);
+    pub const NEWEST: Self = Self::ONE_HUB;
 
     pub fn is_first(&self) -> bool {
         *self == Self::FIRST

@@ -24,6 +24,7 @@ mod command_format;
 pub mod decision;
 pub mod drill;
 pub mod event;
+mod footage_period;
 mod format;
 pub mod hold;
 mod hosts;
@@ -44,6 +45,7 @@ pub use command::{
 pub use decision::{AuthorityDecision, AuthorityReason, VoteRoundRecord};
 pub use drill::{DRILL_MAX, DRILL_MIN, Drill, DrillKind, DrillPolicy, DrillSpec, LastDrill};
 pub use event::{ControlEvent, HoldChange, OperatorAlert, RoundEndReason};
+pub use footage_period::FootagePeriod;
 pub use format::{LogFormat, UnknownLogFormat};
 pub use hold::{HOLD_MAX, HOLD_SPAN_MAX, Hold, HoldId, HoldRelease, HoldSpec, HoldState, InvalidHold};
 pub use hosts::HostRecord;

@@ -25,6 +25,9 @@ pub enum CommandRefusal {
     /// A witness keeps no archive.
     #[error("{0} is a witness and stores no footage: specify a full node")]
     NodeIsWitness(NodeId),
+    /// The site has another keeper than the command assumes.
+    #[error("the vault of site {0} has moved in the meantime: try again")]
+    KeeperChanged(SiteId),
     /// The site configures too many colocated hosts.
     #[error("{0} colocated hosts are configured, at most {max} are allowed", max = super::COLOCATED_HOSTS_MAX)]
     TooManyColocatedHosts(usize),

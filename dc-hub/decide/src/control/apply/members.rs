@@ -184,15 +184,6 @@ impl ControlState {
         Ok(events)
     }
 
-    pub(super) fn set_vault(&mut self, name: &SiteId, node: NodeId) -> Applied {
-        self.check_node(node)?;
-        if self.nodes.get(&node).is_some_and(|node| node.role == NodeRole::Witness) {
-            return Err(CommandRefusal::NodeIsWitness(node));
-        }
-        self.active_site_mut(name)?.vault = Some(node);
-        Ok(Vec::new())
-    }
-
     pub(super) fn assign_standby(&mut self, name: &SiteId, host: Option<&HostId>) -> Applied {
         if self.active_site(name)?.placement.as_ref() == host {
             return Err(CommandRefusal::NoChange);
@@ -241,6 +232,7 @@ fn new_site(spec: &SiteSpec, epoch: Epoch) -> SiteRecord {
         round: None,
         placement: None,
         vault: None,
+        elsewhere: BTreeMap::new(),
         planned_outage: None,
         pinned: false,
         failback: None,

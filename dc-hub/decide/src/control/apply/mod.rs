@@ -6,6 +6,7 @@ mod drill;
 mod gateways;
 mod holds;
 mod join;
+mod keepers;
 mod members;
 mod restore;
 mod rounds;
@@ -74,6 +75,8 @@ impl ControlState {
             }
             ControlCommand::AllowDrills { site, allowed } => self.allow_drills(site, *allowed),
             ControlCommand::SetVault { site, node } => self.set_vault(site, *node),
+            ControlCommand::MoveVault { site, from, to } => self.move_vault(at, site, *from, *to),
+            ControlCommand::SetElsewhere { site, node, period } => self.set_elsewhere(site, *node, *period),
             ControlCommand::AssignStandby { site, host } => self.assign_standby(site, host.as_ref()),
             ControlCommand::PlaceHold { site, order } => self.place_hold(at, site, order),
             ControlCommand::ReleaseHold { site, hold, by } => self.release_hold(at, site, *hold, by),

@@ -19,6 +19,7 @@ use super::certificate::RestoreApproval;
 use super::command::{CameraHandoverState, PlannedOutage};
 use super::decision::{AuthorityDecision, AuthorityReason};
 use super::drill::{Drill, DrillKind, DrillPolicy, LastDrill};
+use super::footage_period::FootagePeriod;
 use super::format::LogFormat;
 use super::hold::{Hold, HoldId};
 use super::hosts::{HostRecord, Hosts};
@@ -94,7 +95,12 @@ pub struct SiteRecord {
     pub round: Option<OpenRound>,
     /// The host that would take over next, with capacity reserved for it.
     pub placement: Option<HostId>,
+    /// Its keeper: the node that it uploads to.
     pub vault: Option<NodeId>,
+    /// The other nodes that have footage of it which the keeper may lack: former keepers, and nodes whose standby's
+    /// footage isn't forwarded yet.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub elsewhere: BTreeMap<NodeId, FootagePeriod>,
     #[serde(rename = "plan")]
     pub planned_outage: Option<PlannedOutage>,
     /// An operator moved authority, so only an operator returns it.
