@@ -27,6 +27,7 @@ use wire::transport::{Identity, QuicHandle, TransportSettings};
 use crate::api::node_status::RetentionRules;
 use crate::api::routes::{self, HubTails};
 use crate::cluster::peers::HubPeers;
+use crate::cluster::relay::Relay;
 use crate::config::{HubConfig, RunningConfig};
 use crate::fleet::certificates::Certificates;
 use crate::fleet::fetch_requests::FetchRequests;
@@ -96,6 +97,7 @@ pub async fn run(
     let (peers, peer_messages) = HubPeers::new(config.control.node, endpoint.clone(), identity)?;
 
     let log = founding::open(&config.control, &peers, workers).await?;
+    let relay = Relay::start(&log, config.control.node, &peers, workers);
     let restart = node.restart_after_disk_recovery(&log);
     let founding = founding::bootstrap_if_new(&config.control, &log, &admission, workers).await?;
     node.site_authority.load(&log);
@@ -153,7 +155,9 @@ pub async fn run(
     tracing::info!(hub = config.hub.name, sites = %config.hub.listen, "listening for sites");
     service::systemd::notify_ready();
 
-    downlink.run(endpoint, tcp, Some(ProtocolHandlers { peers: peers.clone(), registrar }), stop).await;
+    let handlers = ProtocolHandlers { peers: peers.clone(), relay: relay.clone(), registrar };
+    downlink.run(endpoint, tcp, Some(handlers), stop).await;
+    relay.stop();
 
     log.hand_over().await;
     let _ = quorum_ended.wait_for(|ended| *ended).await; // an error means that it has ended

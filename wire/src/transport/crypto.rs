@@ -14,6 +14,10 @@ pub const ALPN: &[u8] = b"holdfast/1";
 /// The protocol between hub nodes, on the same port.
 pub const HUB_ALPN: &[u8] = b"holdfast-hub/1";
 
+/// The protocol with which hub nodes ask each other for footage and state. It has connections of its own, so that the
+/// control log never waits behind video.
+pub const RELAY_ALPN: &[u8] = b"holdfast-relay/1";
+
 /// The protocol of a standby host (a hub node, or a site's machine) that forwards what it recorded for
 /// another site.
 pub const HOST_ALPN: &[u8] = b"holdfast-host/1";

@@ -20,14 +20,14 @@ use super::hub_socket::HubSocket;
 use super::identity::Identity;
 use super::names::{HUB_NAME, hub_dns_names};
 use super::paced_socket::PacedSocket;
-use super::refusal::explain;
+use super::refusal::{explain, is_unknown_protocol};
 use super::runtime::QuicHandle;
 use super::settings::TransportSettings;
 use super::tcp::HubTcpListener;
 use super::tls;
 use super::{buffers, stateless_reset, tcp};
 use crate::time::UnixMicros;
-use crate::transport::crypto::{GATEWAY_ALPN, HOST_ALPN, RENEWAL_ALPN, TlsError};
+use crate::transport::crypto::{GATEWAY_ALPN, HOST_ALPN, RELAY_ALPN, RENEWAL_ALPN, TlsError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
@@ -49,6 +49,13 @@ pub enum ConnectError {
     /// The attempt could not be started.
     #[error("hub {address} can't be dialled: {source}")]
     Dial { address: SocketAddr, source: quinn::ConnectError },
+}
+
+impl ConnectError {
+    /// The other side answered, but doesn't know the protocol: it is of an earlier release, or another service.
+    pub fn is_unknown_protocol(&self) -> bool {
+        matches!(self, Self::Handshake { source, .. } if is_unknown_protocol(source))
+    }
 }
 
 /// Listens over UDP and TCP. The endpoint also gets the packets of the listener's tunnels. `[::]` also listens on IPv4.
@@ -223,6 +230,10 @@ pub fn is_renewal_connection(connection: &Connection) -> bool {
 
 pub fn is_gateway_connection(connection: &Connection) -> bool {
     has_protocol(connection, GATEWAY_ALPN)
+}
+
+pub fn is_relay_connection(connection: &Connection) -> bool {
+    has_protocol(connection, RELAY_ALPN)
 }
 
 fn has_protocol(connection: &Connection, protocol: &[u8]) -> bool {

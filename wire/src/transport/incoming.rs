@@ -6,7 +6,7 @@
 //! has its own configuration, in which the two share the client's protocol.
 //!
 //! Guarantee: after a successful handshake, the other side is a site for [`ALPN`], a hub node for
-//! [`HUB_ALPN`], either of them for [`HOST_ALPN`], a gateway for [`GATEWAY_ALPN`], and any of the three for
+//! [`HUB_ALPN`] and [`RELAY_ALPN`], either of them for [`HOST_ALPN`], a gateway for [`GATEWAY_ALPN`], and any of the three for
 //! [`RENEWAL_ALPN`] and [`TUNNEL_ALPN`].
 
 use std::sync::{Arc, OnceLock};
@@ -26,7 +26,7 @@ use super::identity::Identity;
 use super::names::{CertificateSubject, certificate_expiry, subject_of};
 use crate::time::UnixMicros;
 use crate::transport::crypto::{
-    ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RENEWAL_ALPN, TUNNEL_ALPN, TlsError, provider,
+    ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RELAY_ALPN, RENEWAL_ALPN, TUNNEL_ALPN, TlsError, provider,
 };
 
 /// Creates the configuration for each handshake.
@@ -62,7 +62,7 @@ impl IncomingHandshakes {
 
 fn one_handshake(identity: &Identity) -> Result<QuicServerConfig, TlsError> {
     // In the same order as in `quic_client_kind`: a client that offers several protocols is treated as a site.
-    let protocols = [ALPN, HOST_ALPN, RENEWAL_ALPN, GATEWAY_ALPN, HUB_ALPN].map(Vec::from).into();
+    let protocols = [ALPN, HOST_ALPN, RENEWAL_ALPN, GATEWAY_ALPN, HUB_ALPN, RELAY_ALPN].map(Vec::from).into();
     Ok(QuicServerConfig::try_from(config(identity, quic_client_kind, protocols)?)?)
 }
 

@@ -42,14 +42,16 @@ pub mod tunnel;
 #[cfg(test)]
 mod tests;
 
-pub use crate::transport::crypto::{ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RENEWAL_ALPN, TlsError};
+pub use crate::transport::crypto::{
+    ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RELAY_ALPN, RENEWAL_ALPN, TlsError,
+};
 pub use crate::transport::error::EndpointError;
 pub use carrier::{Carrier, peer_address};
 pub use egress::Egress;
 pub use endpoint::{
     ConnectError, bind_gateway_endpoint, bind_hub, bind_hub_endpoint, bind_site_endpoint, can_listen,
     connect, connect_node, forwarder_quic_config, is_forwarder_connection, is_gateway_connection,
-    is_renewal_connection, node_quic_config,
+    is_relay_connection, is_renewal_connection, node_quic_config,
 };
 pub use fallback::{HubConnection, HubDialer, Protocol};
 pub use identity::{CertificateSubject, Identity, IdentityError};

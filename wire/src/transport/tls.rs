@@ -19,7 +19,9 @@ use rustls::sign::SingleCertAndKey;
 use rustls::time_provider::TimeProvider;
 use rustls_pki_types::UnixTime;
 
-use super::crypto::{ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RENEWAL_ALPN, TUNNEL_ALPN, TlsError, provider};
+use super::crypto::{
+    ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RELAY_ALPN, RENEWAL_ALPN, TUNNEL_ALPN, TlsError, provider,
+};
 use super::expiry_only::ExpiryOnlyVerifier;
 use super::identity::Identity;
 use super::incoming::IncomingHandshakes;
@@ -39,6 +41,10 @@ pub fn site_client_config(identity: &Identity) -> Result<QuicClientConfig, TlsEr
 /// The TLS configuration of a hub node that connects to another.
 pub fn node_client_config(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
     Ok(QuicClientConfig::try_from(caller(identity, HUB_ALPN)?)?)
+}
+
+pub(super) fn relay_client_config(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
+    Ok(QuicClientConfig::try_from(caller(identity, RELAY_ALPN)?)?)
 }
 
 /// The TLS configuration of a standby host that forwards what it recorded. It shows a hub node's or a

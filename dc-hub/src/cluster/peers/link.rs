@@ -17,7 +17,7 @@ use super::{PeerAddress, framing};
 /// The longest wait between two connection attempts.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
 const RETRY: Backoff = Backoff::new(Duration::from_millis(100), RETRY_DELAY_MAX);
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Messages are sent before requests.
 const CASTS_PRIORITY: i32 = 10;
 
@@ -115,7 +115,10 @@ impl Dialler {
 
     async fn dial(&self) -> Result<quinn::Connection, String> {
         let own = (&self.endpoint, &self.identity, &self.settings);
-        self.address.connect(Protocol::Node, own, CONNECT_TIMEOUT).await
+        self.address
+            .connect(Protocol::Node, own, CONNECT_TIMEOUT)
+            .await
+            .map_err(|failure| failure.to_string())
     }
 
     /// Uses a connection until it ends. Returns the reason.

@@ -6,7 +6,6 @@
 //! | `link` | the outgoing connection to one node |
 //! | `serve` | the incoming connection from one node |
 //! | `outbox` | waiting messages, limited by number and age |
-//! | `framing` | the encoding of messages on a stream |
 //!
 //! Only nodes in the control log are accepted, identified by their certificates; before this node has a
 //! control log, the configured ones. Requests belong to the control log and are answered. Messages are small,
@@ -14,7 +13,6 @@
 //!
 //! It must not know what requests and messages mean.
 
-mod framing;
 mod link;
 mod outbox;
 mod serve;
@@ -40,6 +38,7 @@ use wire::transport::{
     Carrier, Egress, HubDialer, Identity, Protocol, TlsError, TransportSettings, node_quic_config,
 };
 
+use super::framing;
 use link::Link;
 
 /// Received messages that can wait to be handled: one second of heartbeats of 1,000 standbys. More are
@@ -53,7 +52,7 @@ const SESSIONS_QUEUE_SIZE: usize = 64;
 /// bursts.
 pub(crate) const REQUESTS: u32 = 64;
 /// The idle timeout. It is shorter than for sites, whose connections are worse.
-const IDLE: Duration = Duration::from_secs(3);
+pub(super) const IDLE: Duration = Duration::from_secs(3);
 
 /// Messages between nodes that are not part of the control log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -107,20 +106,32 @@ impl PeerAddress {
         protocol: Protocol,
         (endpoint, identity, settings): (&quinn::Endpoint, &Identity, &TransportSettings),
         timeout: Duration,
-    ) -> Result<quinn::Connection, String> {
+    ) -> Result<quinn::Connection, DialFailure> {
         let Self { name, address } = self;
         let (quic, egress) = (&tokio::runtime::Handle::current().into(), &Egress::default());
         let dialer = HubDialer { protocol, identity, settings, quic, egress, listening: Some(endpoint) };
         let found = tokio::net::lookup_host(address).await;
-        let mut why = format!("`{address}` has no address");
-        for address in found.map_err(|error| format!("look up `{address}`: {error}"))? {
+        let failed = |why| DialFailure { why, is_unknown_protocol: false };
+        let mut failure = failed(format!("`{address}` has no address"));
+        for address in found.map_err(|error| failed(format!("look up `{address}`: {error}")))? {
             match dialer.connect(Some(name), address, timeout).await {
                 Ok(dialled) => return Ok(dialled.connection),
-                Err(error) => why = error.to_string(),
+                Err(error) => {
+                    failure.is_unknown_protocol |= error.is_unknown_protocol();
+                    failure.why = error.to_string();
+                }
             }
         }
-        Err(why)
+        Err(failure)
     }
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("{why}")]
+pub(crate) struct DialFailure {
+    why: String,
+    /// The node answered, but is of a release without this protocol.
+    pub(super) is_unknown_protocol: bool,
 }
 
 /// The connections with the other hub nodes. Clones share them.
@@ -247,6 +258,28 @@ impl HubPeers {
 
     pub(crate) fn session_reports(&self) -> broadcast::Receiver<(NodeId, Vec<SiteId>)> {
         self.0.sessions.subscribe()
+    }
+
+    /// The control log's connection to another node, and where that node is. It ends when the node is removed or revoked.
+    pub(super) fn connection(&self, node: NodeId) -> Option<(quinn::Connection, PeerAddress)> {
+        let state = self.lock();
+        let link = state.links.get(&node)?;
+        Some((link.connection()?, link.peer().clone()))
+    }
+
+    /// `None` unless it is another node of this hub, and not revoked.
+    pub(super) fn id_of(&self, name: &str) -> Option<NodeId> {
+        self.lock().links.iter().find(|(_, link)| link.peer().name == name).map(|(id, _)| *id)
+    }
+
+    /// Opens another connection to a node.
+    pub(super) async fn dial(
+        &self,
+        node: &PeerAddress,
+        protocol: Protocol,
+        settings: &TransportSettings,
+    ) -> Result<quinn::Connection, DialFailure> {
+        node.connect(protocol, (&self.0.endpoint, &self.0.caller.0, settings), link::CONNECT_TIMEOUT).await
     }
 
     /// The name of another node.

@@ -9,8 +9,8 @@ use enroll::certificate::MachineCertificate;
 use tokio_util::task::AbortOnDropHandle;
 use wire::transport::names::peer_certificate;
 use wire::transport::{
-    SiteCertificate, explain, is_forwarder_connection, is_gateway_connection, is_renewal_connection,
-    peer_node, peer_site,
+    SiteCertificate, explain, is_forwarder_connection, is_gateway_connection, is_relay_connection,
+    is_renewal_connection, peer_node, peer_site,
 };
 use wire::{SiteId, StreamPolicies, frame, proto};
 
@@ -20,6 +20,7 @@ use super::session::Session;
 use super::site_connection::SiteConnection;
 use super::{Downlink, fetch, forwarding_hosts, gateway, recall};
 use crate::cluster::peers::HubPeers;
+use crate::cluster::relay::Relay;
 use crate::ingest::joining::JoinService;
 use crate::takeover::heartbeats::{self, HeartbeatDecoder};
 
@@ -32,6 +33,7 @@ const BEATS_PRIORITY: i32 = 30;
 #[derive(Clone)]
 pub struct ProtocolHandlers {
     pub peers: HubPeers,
+    pub relay: Relay,
     pub registrar: Arc<JoinService>,
 }
 
@@ -60,7 +62,10 @@ pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, 
     }
     // The handshake only accepts this certificate for the protocol between hub nodes.
     if let (Some(others), Ok(node)) = (others, peer_node(&connection)) {
-        return others.peers.serve(&node, connection).await;
+        return match is_relay_connection(&connection) {
+            true => others.relay.serve(&node, connection).await,
+            false => others.peers.serve(&node, connection).await,
+        };
     }
     let shown = match peer_site(&connection) {
         Ok(shown) => shown,

@@ -47,6 +47,7 @@ pub enum Protocol {
     Renewal,
     Forwarder,
     Node,
+    Relay,
 }
 
 /// What is needed to connect to a hub node.
@@ -110,6 +111,7 @@ impl HubDialer<'_> {
             Protocol::Renewal => tls::renewal_client_config(self.identity),
             Protocol::Forwarder => tls::forwarder_client_config(self.identity),
             Protocol::Node => tls::node_client_config(self.identity),
+            Protocol::Relay => tls::relay_client_config(self.identity),
         }
     }
 }

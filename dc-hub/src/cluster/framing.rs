@@ -7,20 +7,20 @@ use quinn::{RecvStream, SendStream, VarInt};
 use tokio::io::AsyncReadExt;
 
 /// The largest request or answer: a snapshot of the control log.
-pub(super) const MESSAGE_MAX: u32 = 64 << 20;
+pub(crate) const MESSAGE_MAX: u32 = 64 << 20;
 /// The largest message without an answer: a report about all cameras of a site.
-pub(super) const CAST_MAX: u32 = 1 << 18;
+pub(crate) const CAST_MAX: u32 = 1 << 18;
 /// Close code: the caller is not a node of this hub.
-pub(super) const NOT_A_MEMBER: VarInt = VarInt::from_u32(3);
+pub(crate) const NOT_A_MEMBER: VarInt = VarInt::from_u32(3);
 
-pub(super) async fn write(stream: &mut SendStream, message: &[u8]) -> io::Result<()> {
+pub(crate) async fn write(stream: &mut SendStream, message: &[u8]) -> io::Result<()> {
     let length = u32::try_from(message.len()).map_err(io::Error::other)?;
     stream.write_all(&length.to_be_bytes()).await?;
     Ok(stream.write_all(message).await?)
 }
 
 /// The next message; `None` at the end of the stream.
-pub(super) async fn read(stream: &mut RecvStream, max: u32) -> io::Result<Option<Bytes>> {
+pub(crate) async fn read(stream: &mut RecvStream, max: u32) -> io::Result<Option<Bytes>> {
     let length = match stream.read_u32().await {
         Ok(length) if length <= max => length,
         Ok(length) => {

@@ -1,0 +1,277 @@
+//! Lets a hub node ask the others. Each question has a stream of its own, which begins with the name of its topic.
+//!
+//! A relay's connection lasts no longer than the control log's to the same node, so only members are asked or answered.
+//! Nothing is repeated: a question to a node that dies fails after the idle timeout of 3 s.
+//!
+//! It must not know what is asked.
+
+mod dial;
+mod serve;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use control_log::{ControlLog, Member};
+use decide::NodeId;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use quinn::{RecvStream, SendStream};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use service::workers::Workers;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use wire::UnixMicros;
+
+use super::framing;
+use super::peers::HubPeers;
+
+/// Open streams from one node to another. Each may hold 1 MiB that its reader hasn't taken yet.
+const STREAMS_MAX: u32 = 1024;
+/// Of these, streams that last as long as a client likes, such as live pictures. The rest is kept for questions.
+const LASTING_STREAMS_MAX: usize = 768;
+/// For a question, from its first byte to the last of its answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+const TOPIC_BYTES_MAX: u32 = 64;
+/// The stream's error code for a topic that this version doesn't know, or doesn't answer yet because it is starting.
+const UNKNOWN_TOPIC: u32 = 1;
+
+/// Whether a node can be asked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeReach {
+    Up,
+    /// Dead, paused or cut off from this node. `since` is when this node noticed, or started.
+    Down {
+        since: UnixMicros,
+    },
+    /// Running, but of a release without the relay.
+    Outdated,
+}
+
+/// Each names the node.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RelayError {
+    /// Nothing was sent.
+    #[error("{0} is down")]
+    Down(String),
+    /// Nothing was sent.
+    #[error("{0} runs an earlier version, which can't answer other nodes")]
+    Outdated(String),
+    /// Nothing was sent.
+    #[error("{LASTING_STREAMS_MAX} streams are relayed from other nodes already; ask {0} itself")]
+    Busy(String),
+    /// The node may have acted on the question.
+    #[error("{node} didn't answer: {why}")]
+    Lost { node: String, why: String },
+    /// The error of the node's handler.
+    #[error("{why}")]
+    Refused { node: String, why: String },
+}
+
+/// A stream to or from another node.
+pub struct RelayStream {
+    pub send: SendStream,
+    pub receive: RecvStream,
+    _place: Option<OwnedSemaphorePermit>,
+}
+
+impl RelayStream {
+    pub async fn write_json(&mut self, message: &impl Serialize) -> std::io::Result<()> {
+        framing::write(&mut self.send, &serde_json::to_vec(message)?).await
+    }
+
+    pub async fn read_message(&mut self) -> std::io::Result<Bytes> {
+        let message = framing::read(&mut self.receive, framing::MESSAGE_MAX).await?;
+        message.ok_or_else(|| std::io::Error::other("it closed the stream; it may be starting or stopping"))
+    }
+
+    pub async fn read_json<T: DeserializeOwned>(&mut self) -> std::io::Result<T> {
+        Ok(serde_json::from_slice(&self.read_message().await?)?)
+    }
+}
+
+type Handler = Arc<dyn Fn(NodeId, RelayStream) -> BoxFuture<'static, ()> + Send + Sync>;
+
+/// Clones share their connections and handlers.
+#[derive(Clone)]
+pub struct Relay(Arc<Inner>);
+
+struct Inner {
+    me: NodeId,
+    peers: HubPeers,
+    members: tokio::sync::watch::Receiver<BTreeMap<NodeId, Member>>,
+    links: dial::Links,
+    handlers: Mutex<BTreeMap<&'static str, Handler>>,
+    lasting: Arc<Semaphore>,
+}
+
+impl Relay {
+    pub fn start(log: &ControlLog, me: NodeId, peers: &HubPeers, workers: &Workers) -> Self {
+        let relay = Self(Arc::new(Inner {
+            me,
+            peers: peers.clone(),
+            members: log.members(),
+            links: dial::Links::new(),
+            handlers: Mutex::default(),
+            lasting: Arc::new(Semaphore::new(LASTING_STREAMS_MAX)),
+        }));
+        let (links, peers, members) = (relay.0.links.clone(), peers.clone(), log.members());
+        workers.spawn_until_shutdown("relay to other nodes", |_| links.keep(me, peers, members));
+        relay
+    }
+
+    /// Drops the handlers, and with them whatever they hold open.
+    pub fn stop(&self) {
+        drop(std::mem::take(&mut *self.0.handlers.lock()));
+    }
+
+    pub fn me(&self) -> NodeId {
+        self.0.me
+    }
+
+    /// All nodes of the hub, this one too.
+    pub fn members(&self) -> BTreeMap<NodeId, Member> {
+        self.0.members.borrow().clone()
+    }
+
+    /// `None` if it isn't a member, or not any more.
+    pub fn name_of(&self, node: NodeId) -> Option<String> {
+        self.0.members.borrow().get(&node).map(|member| member.name.clone())
+    }
+
+    /// This node itself is always up, but can't be called.
+    pub fn reach(&self, node: NodeId) -> NodeReach {
+        if node == self.0.me { NodeReach::Up } else { self.0.links.get(node).err().unwrap_or(NodeReach::Up) }
+    }
+
+    /// Asks a node's handler for `topic`. Question and answer may have 64 MiB each.
+    pub async fn call<Q: Serialize, A: DeserializeOwned>(
+        &self,
+        node: NodeId,
+        topic: &'static str,
+        question: &Q,
+    ) -> Result<A, RelayError> {
+        let question = serde_json::to_vec(question).map_err(|error| self.lost(node, error))?;
+        let answer = self.call_raw(node, topic, &question).await?;
+        serde_json::from_slice(&answer).map_err(|error| self.lost(node, error))
+    }
+
+    /// Like [`Self::call`], for bytes.
+    pub async fn call_raw(
+        &self,
+        node: NodeId,
+        topic: &'static str,
+        question: &[u8],
+    ) -> Result<Bytes, RelayError> {
+        let connection = self.connection(node)?;
+        let exchange = async {
+            let mut stream = begin(&connection, topic, None).await?;
+            framing::write(&mut stream.send, question).await?;
+            // An error, or else nothing and then the answer.
+            let why = stream.read_message().await?;
+            Ok::<_, std::io::Error>(if why.is_empty() { Ok(stream.read_message().await?) } else { Err(why) })
+        };
+        let answer = tokio::time::timeout(ANSWER_TIMEOUT, exchange).await;
+        let answer = answer.map_err(|_| self.lost(node, format!("no answer within {ANSWER_TIMEOUT:?}")))?;
+        answer.map_err(|error| self.lost(node, error))?.map_err(|why| RelayError::Refused {
+            node: self.label(node),
+            why: String::from_utf8_lossy(&why).into_owned(),
+        })
+    }
+
+    /// Opens a stream that may last, to a node's handler for `topic`.
+    pub async fn open(&self, node: NodeId, topic: &'static str) -> Result<RelayStream, RelayError> {
+        let connection = self.connection(node)?;
+        let place =
+            self.0.lasting.clone().try_acquire_owned().map_err(|_| RelayError::Busy(self.label(node)))?;
+        let stream = tokio::time::timeout(ANSWER_TIMEOUT, begin(&connection, topic, Some(place))).await;
+        stream.ok().and_then(Result::ok).ok_or_else(|| RelayError::Down(self.label(node)))
+    }
+
+    /// Answers [`Self::call`] of other nodes.
+    pub fn answer<Q, A, F>(
+        &self,
+        topic: &'static str,
+        handler: impl Fn(NodeId, Q) -> F + Send + Sync + 'static,
+    ) where
+        Q: DeserializeOwned,
+        A: Serialize,
+        F: Future<Output = Result<A, String>> + Send + 'static,
+    {
+        self.answer_raw(topic, move |from, question| {
+            let answer = serde_json::from_slice(&question).map(|question| handler(from, question));
+            async move {
+                let answer =
+                    answer.map_err(|error| format!("the question is of another version: {error}"))?;
+                serde_json::to_vec(&answer.await?).map(Bytes::from).map_err(|error| error.to_string())
+            }
+        });
+    }
+
+    /// Answers [`Self::call_raw`] of other nodes.
+    pub fn answer_raw<F>(
+        &self,
+        topic: &'static str,
+        handler: impl Fn(NodeId, Bytes) -> F + Send + Sync + 'static,
+    ) where
+        F: Future<Output = Result<Bytes, String>> + Send + 'static,
+    {
+        let handler = Arc::new(handler);
+        self.accept(topic, move |from, mut stream| {
+            let handler = handler.clone();
+            async move {
+                let Ok(question) = stream.read_message().await else { return };
+                let messages = match handler(from, question).await {
+                    Ok(answer) if answer.len() <= framing::MESSAGE_MAX as usize => vec![Bytes::new(), answer],
+                    Ok(_) => vec![Bytes::from_static(b"the answer is larger than 64 MiB")],
+                    Err(why) if why.is_empty() => vec![Bytes::from_static(b"it has failed")],
+                    Err(why) => vec![why.into()],
+                };
+                for message in messages {
+                    if framing::write(&mut stream.send, &message).await.is_err() {
+                        return; // the caller is gone
+                    }
+                }
+            }
+        });
+    }
+
+    /// Serves the streams that other nodes [open](Self::open). The handler is dropped if the connection ends.
+    pub fn accept<F>(
+        &self,
+        topic: &'static str,
+        handler: impl Fn(NodeId, RelayStream) -> F + Send + Sync + 'static,
+    ) where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let handler: Handler = Arc::new(move |from, stream| Box::pin(handler(from, stream)));
+        self.0.handlers.lock().insert(topic, handler);
+    }
+
+    /// The error for a stream to `node` that broke.
+    pub fn lost(&self, node: NodeId, why: impl ToString) -> RelayError {
+        RelayError::Lost { node: self.label(node), why: why.to_string() }
+    }
+
+    fn connection(&self, node: NodeId) -> Result<quinn::Connection, RelayError> {
+        self.0.links.get(node).map_err(|reach| match reach {
+            NodeReach::Outdated => RelayError::Outdated(self.label(node)),
+            NodeReach::Up | NodeReach::Down { .. } => RelayError::Down(self.label(node)),
+        })
+    }
+
+    fn label(&self, node: NodeId) -> String {
+        self.name_of(node).unwrap_or_else(|| node.to_string())
+    }
+}
+
+async fn begin(
+    connection: &quinn::Connection,
+    topic: &str,
+    place: Option<OwnedSemaphorePermit>,
+) -> std::io::Result<RelayStream> {
+    let (mut send, receive) = connection.open_bi().await?;
+    framing::write(&mut send, topic.as_bytes()).await?;
+    Ok(RelayStream { send, receive, _place: place })
+}
