@@ -16,6 +16,7 @@ pub mod fetch;
 pub mod gaps;
 pub mod gateway;
 pub mod hold;
+mod hub_names;
 mod invite;
 mod local_daemon;
 pub mod login;

@@ -22,6 +22,8 @@ pub struct Args {
 enum NodeCommand {
     /// Print a command to run on a new machine, to add it to the hub as a node
     Invite(Invite),
+    /// Show or set the names under which clients reach any node; they go into every node's HTTPS certificate
+    Names(super::hub_names::Args),
     /// Add a running node that was configured by hand
     Add(Add),
     /// Permanently remove a node
@@ -102,6 +104,7 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     match args.what.clone() {
         NodeCommand::Invite(Invite { name, address, witness, invite }) => invite
             .run("/node-tokens", &NodeTokenRequest { name, address, witness, options: invite.options() }),
+        NodeCommand::Names(args) => super::hub_names::run(args),
         NodeCommand::Add(Add { node, id, witness, two_voters, common }) => {
             let (name, address) = node
                 .split_once('=')

@@ -5,12 +5,14 @@ use catalog::{CameraSettings, MirrorCommand};
 
 use super::command::ControlCommand;
 use super::format::LogFormat;
+use super::join::JoinCommand;
 
 impl ControlCommand {
     /// The earliest format that has this command, with the fields and values that it uses.
     pub fn format(&self) -> LogFormat {
         match self {
             Self::RaiseFormat { format } => LogFormat::BOUND_ACCOUNTS.max(*format),
+            Self::Join(JoinCommand::SetHubNames(_)) => LogFormat::ONE_HUB,
             Self::Accounts(command) => of_account_command(command),
             Self::Cameras { command, .. } => of_camera_command(command),
             Self::MoveVault { .. } | Self::SetElsewhere { .. } => LogFormat::ONE_HUB,

@@ -32,6 +32,9 @@ pub struct JoinRegistry {
     /// By site and name.
     #[serde(default)]
     pub gateways: BTreeMap<SiteId, BTreeMap<String, GatewayRecord>>,
+    /// Names in the HTTPS certificate of every hub node, besides its own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hub_names: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -109,6 +112,7 @@ pub enum JoinCommand {
     },
     /// Also cancels its unused token.
     RevokeGateway(QualifiedGatewayName),
+    SetHubNames(Vec<String>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]

@@ -7,12 +7,14 @@
 //! | `gateways` | the same for camera gateways, and their revocation |
 //! | `redeem` | the API with which machines use them |
 //! | `handover` | the cameras and passwords that a site's next machine gets |
+//! | `hub_names` | the names that all nodes' HTTPS certificates have |
 //! | `renewal` | who may renew, and this node's own certificates |
 //! | `voters` | makes nodes that have joined voters |
 //! | [`networks`] | the address ranges of cameras that administrators have allowed |
 
 mod gateways;
 mod handover;
+mod hub_names;
 mod join_service;
 pub mod networks;
 mod redeem;
@@ -30,7 +32,7 @@ pub use join_service::JoinService;
 pub use redeem::public_routes;
 
 pub fn routes() -> OpenApiRouter<Arc<JoinService>> {
-    tokens::routes().merge(networks::routes()).merge(gateways::routes())
+    tokens::routes().merge(networks::routes()).merge(hub_names::routes()).merge(gateways::routes())
 }
 
 pub fn start(registrar: &Arc<JoinService>, identity: &Identity, quic: &QuicHandle, workers: &Workers) {

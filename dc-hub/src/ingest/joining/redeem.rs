@@ -142,7 +142,8 @@ impl JoinService {
             // As old as the authority, for sites whose clock is stuck at the date of their own certificate.
             Invitation::Node(invited) => {
                 let host = invited.address.parse::<NodeAddress>()?.host;
-                (CertificateSubject::Hub(name.clone()), issuer.issued()?, vec![host], self.members(state))
+                let names = [vec![host], self.hub_names()].concat();
+                (CertificateSubject::Hub(name.clone()), issuer.issued()?, names, self.members(state))
             }
         };
         let own = self.own_address();

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result, bail, ensure};
 use enroll::address::NodeAddress;
 use enroll::certificate::MachineCertificate;
+use enroll::install::https_certificate_path;
 use enroll::messages::{Certificates, RenewalResponse};
 use enroll::renewal::{ANSWER_TIMEOUT, keep_renewed, request_renewal_from_nodes};
 use service::workers::Worker;
@@ -51,7 +52,10 @@ impl JoinService {
     fn renew(&self, shown: &MachineCertificate) -> Result<Option<Certificates>> {
         ensure!(shown.is_renewable, "the hub didn't sign this certificate: use `holdfast init --renew`");
         let now = wire::clock::wall();
-        if !shown.is_due(now) {
+        // A node may need the hub's names, which this certificate doesn't show. It asks only if it has a reason.
+        let may_lack_names =
+            matches!(shown.holder, CertificateSubject::Hub(_)) && !self.hub_names().is_empty();
+        if !shown.is_due(now) && !may_lack_names {
             return Ok(None);
         }
         let https_names = self.authorize(shown)?;
@@ -87,7 +91,8 @@ impl JoinService {
                 ensure!(!self.is_revoked_node(name), "hub node {name} is revoked");
                 let node = self.nodes(&state).into_values().find(|node| node.name == *name);
                 let node = node.with_context(|| format!("{name} is not a node of this hub"))?;
-                Ok(node.address.parse::<NodeAddress>().map(|address| address.host).into_iter().collect())
+                let own = node.address.parse::<NodeAddress>().map(|address| address.host);
+                Ok(own.into_iter().chain(self.hub_names()).collect())
             }
         }
     }
@@ -103,8 +108,32 @@ impl JoinService {
         quic: QuicHandle,
         worker: Worker,
     ) {
-        let ask = |own| self.ask_for_own(own, &identity, &quic);
-        keep_renewed(&identity, || self.config.now().identity.clone(), ask, &worker).await;
+        loop {
+            let names = self.hub_names();
+            let ask = |own| self.ask_if_needed(own, &identity, &quic);
+            tokio::select! {
+                _ = keep_renewed(&identity, || self.config.now().identity.clone(), ask, &worker) => {}
+                () = self.until_hub_names_differ_from(&names) => {}
+            }
+        }
+    }
+
+    async fn ask_if_needed(
+        &self,
+        own: MachineCertificate,
+        identity: &Identity,
+        quic: &QuicHandle,
+    ) -> Result<Option<Certificates>> {
+        if own.is_due(wire::clock::wall()) {
+            return self.ask_for_own(own, identity, quic).await;
+        }
+        let file = https_certificate_path(&self.config.now().identity.certificate);
+        if !std::fs::read_to_string(file).is_ok_and(|present| self.lacks_hub_name(&present)) {
+            return Ok(None);
+        }
+        let renewed = self.ask_for_own(own, identity, quic).await?;
+        let renewed = renewed.filter(|renewed| !self.lacks_hub_name(&renewed.https));
+        renewed.map(Some).context("the node that signs hasn't heard of the hub's names yet")
     }
 
     async fn ask_for_own(

@@ -33,6 +33,8 @@ fn hub_nodes_join_and_renew_without_the_root_key() -> anyhow::Result<()> {
         running.push(node.start()?);
     }
     nodes.iter().try_for_each(|node| node.await_voters(3))?;
+    first.client()?.put("/hub-names", &json!({ "names": ["hub.test"] }))?;
+    nodes.iter().try_for_each(|node| node.await_https_name("hub.test"))?;
     fails_with(nodes[1].client()?.post("/join-tokens", &json!({ "site": "shop-1" })), "can't sign")?;
 
     // The whole hub was switched off for longer than its certificates last.
@@ -63,6 +65,12 @@ impl Node {
 
     fn certificate(&self) -> PathBuf {
         self.config.with_file_name("certificates/hub.pem")
+    }
+
+    fn await_https_name(&self, name: &str) -> anyhow::Result<()> {
+        let file = enroll::install::https_certificate_path(&self.certificate());
+        let has_name = || Ok(enroll::authority::read_subject_alt_names(&file)?.iter().any(|has| has == name));
+        wait_until(&format!("the certificate of {} names {name}", self.name), PATIENCE, has_name).map(drop)
     }
 
     fn start(&self) -> anyhow::Result<Process> {

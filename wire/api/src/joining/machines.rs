@@ -71,3 +71,10 @@ pub struct Certificates {
     pub identity: String,
     pub https: String,
 }
+
+/// The names under which browsers and `holdfast` reach any node of the hub.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct HubNames {
+    /// Host names and IP addresses, at most 8.
+    pub names: Vec<String>,
+}

@@ -15,7 +15,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyUsagePurpose,
     PublicKeyData, SerialNumber,
 };
-use rustls_pki_types::ServerName;
+use rustls_pki_types::{CertificateDer, ServerName};
 use time::OffsetDateTime;
 use wire::UnixMicros;
 use wire::transport::{
@@ -176,8 +176,11 @@ pub fn check_https_name(name: &str) -> Result<()> {
 
 /// The host names and IP addresses in a certificate file.
 pub fn read_subject_alt_names(file: &Path) -> Result<Vec<String>> {
-    let der = read_pem(file, Pem::certificates)?.remove(0);
-    let parsed = certificate::parse(&der)?;
+    subject_alt_names(&read_pem(file, Pem::certificates)?.remove(0))
+}
+
+pub fn subject_alt_names(der: &CertificateDer<'_>) -> Result<Vec<String>> {
+    let parsed = certificate::parse(der)?;
     let text = |name: &GeneralName<'_>| match *name {
         GeneralName::DNSName(name) => Some(name.to_owned()),
         GeneralName::IPAddress(bytes) => {

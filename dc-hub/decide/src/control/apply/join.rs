@@ -26,6 +26,7 @@ impl ControlState {
             JoinCommand::CreateToken(token) => self.create_token(now, token)?,
             JoinCommand::UseToken(hash) => self.use_token(now, *hash)?,
             JoinCommand::RevokeGateway(gateway) => self.revoke_gateway(now, gateway)?,
+            JoinCommand::SetHubNames(names) => Arc::make_mut(&mut self.joins).hub_names.clone_from(names),
             JoinCommand::CancelToken { name } => {
                 if !Arc::make_mut(&mut self.joins).cancel_token(name) {
                     return Err(JoinRefusal::NoOpenToken(name.clone()).into());
