@@ -1,5 +1,10 @@
 //! HTTP client for hubs and sites, used by the commands and the tests.
 
+mod connection;
+mod failover;
+#[cfg(test)]
+mod tests;
+mod token;
 mod typed;
 
 use std::fmt;
@@ -8,7 +13,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{Context, anyhow};
 use api::error::{ErrorBody, ErrorKind};
 use api::footage::Coverage;
 use input::pem::Pem;
@@ -21,50 +26,50 @@ use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use wire::UnixMicros;
 
 use crate::compat;
+use connection::Dialer;
+pub(crate) use failover::Lost;
+use failover::{Effect, Failover, Stage};
+pub(crate) use token::{SESSION, TOKEN_HINT, Token, TokenResult};
 pub(crate) use typed::Verbatim;
 
-const CONNECT: Duration = Duration::from_secs(10);
 /// The largest answer that is read into memory; downloads are not limited.
 const ANSWER_BYTES_MAX: u64 = 256 << 20;
 /// Smaller clock differences are ignored: the `Date` header has whole seconds.
 const SAME_CLOCK: Duration = Duration::from_secs(2);
 
-pub(crate) const TOKEN_HINT: &str = "The token is on the daemon's machine, by default in /var/lib/holdfast/hub/http-token (hub) or \
-             /var/lib/holdfast/site/http-token (site). Pass it with --token-file, --token or HOLDFAST_TOKEN, or sign in to a hub with `holdfast login NAME`.";
-
-/// Where the token of a session comes from.
-pub(crate) const SESSION: &str = "holdfast login";
-
-/// An API token.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Token {
-    pub(crate) text: String,
-    /// The file or option it was read from, for messages.
-    pub(crate) from: String,
-}
-
-/// A token, or the message to show if the daemon requires one.
-pub(crate) type TokenResult = Result<Token, String>;
-
-impl Token {
-    pub(crate) fn new(text: &str, from: String) -> anyhow::Result<Self> {
-        let text = input::secret::token(text);
-        let good = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic());
-        ensure!(good, "the token from {from} is empty or contains spaces");
-        Ok(Self { text: text.to_owned(), from })
-    }
-
-    pub(crate) fn read(file: &Path) -> anyhow::Result<Self> {
-        let text = input::secret::read_token(file)
-            .map_err(|error| anyhow!("the token {} {error}", file.display()))?;
-        Self::new(&text, file.display().to_string())
-    }
-}
-
 pub struct Client {
     base: String,
     token: TokenResult,
-    agent: ureq::Agent,
+    dialer: Arc<Dialer>,
+    route: Route,
+}
+
+enum Route {
+    /// One attempt, whose failure is the result.
+    Direct(ureq::Agent),
+    Failover(Failover),
+}
+
+/// A request below the daemon's root.
+struct Call<'a> {
+    method: Method,
+    path: String,
+    body: Option<&'a Value>,
+}
+
+impl<'a> Call<'a> {
+    fn api(method: Method, path: &str, body: Option<&'a Value>) -> Self {
+        Self { method, path: format!("/api/v1{path}"), body }
+    }
+
+    fn effect(&self) -> Effect {
+        let mut query = self.path.split(['?', '&']).skip(1);
+        let is_dry_run =
+            query.any(|pair| pair == "dry_run=true") || self.body.is_some_and(|body| body["dry_run"] == true);
+        // A second session does no harm.
+        let is_harmless = self.method == Method::GET || is_dry_run || self.path == "/api/v1/sign-in";
+        if is_harmless { Effect::Reads } else { Effect::Changes }
+    }
 }
 
 pub(crate) struct Answer<T = Value> {
@@ -113,16 +118,20 @@ impl Client {
     fn trusting(base: String, token: TokenResult, silence: Duration, roots: RootCerts) -> Self {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let tls = TlsConfig::builder().root_certs(roots).unversioned_rustls_crypto_provider(provider);
-        let config = ureq::Agent::config_builder()
-            .timeout_connect(Some(CONNECT))
-            .timeout_per_read(Some(silence))
-            .http_status_as_error(false)
-            .max_redirects(0)
-            // The token is for the daemon only.
-            .proxy(None)
-            .tls_config(tls.build())
-            .build();
-        Self { base, token, agent: config.into() }
+        let dialer = Arc::new(Dialer { base: base.clone(), tls: tls.build(), silence });
+        Self { base, token, route: Route::Direct(dialer.agent()), dialer }
+    }
+
+    /// Makes it look for a living node among the name's addresses, and wait for one behind a load balancer.
+    pub(crate) fn with_failover(self) -> Self {
+        Self { route: Route::Failover(Failover::new(self.dialer.clone())), ..self }
+    }
+
+    /// For work on one node's own disks, which another node can't continue. Call it after the first answer.
+    pub(crate) fn stay_at_node(&self) {
+        if let Route::Failover(failover) = &self.route {
+            failover.stay();
+        }
     }
 
     /// A client for `base` with the token in a file.
@@ -151,9 +160,7 @@ impl Client {
 
     /// Like [`Self::ask`], for a typed answer. `what` names it in the error.
     pub(crate) fn get_typed<T: DeserializeOwned>(&self, what: &str, path: &str) -> anyhow::Result<Answer<T>> {
-        let (headers, mut body) = self.download(path)?;
-        let mut text = String::new();
-        body.read_to_string(&mut text).with_context(|| format!("read the answer of {}", self.base))?;
+        let (headers, text) = self.send(Method::GET, path, None)?;
         let value = serde_json::from_str(&text).map_err(|error| {
             match compat::explain_old_answer(&self.base, &serde_json::from_str(&text).unwrap_or_default()) {
                 Some(message) => anyhow!(message),
@@ -165,10 +172,8 @@ impl Client {
 
     /// The daemon's metrics.
     pub fn metrics(&self) -> anyhow::Result<String> {
-        let response = self.request(Method::GET, "/metrics", None)?;
-        let mut text = String::new();
-        response.into_body().into_reader().read_to_string(&mut text)?;
-        Ok(text)
+        let call = Call { method: Method::GET, path: "/metrics".to_owned(), body: None };
+        self.exchange(&call, |response| self.text(response.into_body()))
     }
 
     /// POST of JSON below `/api/v1`.
@@ -193,8 +198,8 @@ impl Client {
 
     /// Signs in with a user name and a password. Returns the session's token.
     pub(crate) fn sign_in(&self, body: &api::accounts::SignIn) -> anyhow::Result<String> {
-        let response = self.send(Method::POST, "/sign-in", Some(&serde_json::to_value(body)?))?;
-        let cookie = response.headers().get(header::SET_COOKIE).and_then(|cookie| cookie.to_str().ok());
+        let (headers, _) = self.send(Method::POST, "/sign-in", Some(&serde_json::to_value(body)?))?;
+        let cookie = headers.get(header::SET_COOKIE).and_then(|cookie| cookie.to_str().ok());
         let token = cookie.and_then(|cookie| cookie.split(';').next()?.split_once('='));
         Ok(token.with_context(|| self.unexpected("no session"))?.1.to_owned())
     }
@@ -208,58 +213,76 @@ impl Client {
         self.base.clone() + &path.bytes().map(encode).collect::<String>()
     }
 
-    fn send(&self, method: Method, path: &str, body: Option<&Value>) -> anyhow::Result<Response<ureq::Body>> {
-        self.request(method, &format!("/api/v1{path}"), body)
+    fn send(&self, method: Method, path: &str, body: Option<&Value>) -> anyhow::Result<(HeaderMap, String)> {
+        self.exchange(&Call::api(method, path, body), |response| {
+            let (parts, body) = response.into_parts();
+            Ok((parts.headers, self.text(body)?))
+        })
     }
 
-    fn request(
+    /// Gives a successful response to `take`, which is called again if it fails with [`Lost`] and the call only reads.
+    fn exchange<T>(
         &self,
-        method: Method,
-        path: &str,
-        body: Option<&Value>,
-    ) -> anyhow::Result<Response<ureq::Body>> {
-        let mut request = Request::builder().method(method).uri(self.url(path));
+        call: &Call,
+        take: impl Fn(Response<ureq::Body>) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        let failover = match &self.route {
+            Route::Direct(agent) => return take(self.accepted(self.request(agent, call)?)?),
+            Route::Failover(failover) => failover,
+        };
+        let effect = call.effect();
+        let attempt = |agent: &ureq::Agent| {
+            let response = self.request(agent, call)?;
+            // This node may be cut off from the others.
+            if effect == Effect::Reads && response.status().is_server_error() && failover.leave_unready_node()
+            {
+                return Err(Lost::in_the_answer(self.refused(response).to_string()).into());
+            }
+            take(self.accepted(response)?)
+        };
+        failover.run(effect, |error| self.unreachable(error), attempt)
+    }
+
+    fn request(&self, agent: &ureq::Agent, call: &Call) -> anyhow::Result<Response<ureq::Body>> {
+        let mut request = Request::builder().method(call.method.clone()).uri(self.url(&call.path));
         if let Ok(token) = &self.token {
             request = request.header(header::AUTHORIZATION, format!("Bearer {}", token.text));
         }
-        let response = match body {
+        let response = match call.body {
             Some(body) => {
-                let request =
-                    request.header(header::CONTENT_TYPE, "application/json").body(body.to_string())?;
-                self.agent.run(request)
+                agent.run(request.header(header::CONTENT_TYPE, "application/json").body(body.to_string())?)
             }
-            None => self.agent.run(request.body(())?),
+            None => agent.run(request.body(())?),
         };
-        let response = response.map_err(|error| self.unreachable(&error))?;
+        response.map_err(|error| self.unreachable(&error))
+    }
+
+    fn accepted(&self, response: Response<ureq::Body>) -> anyhow::Result<Response<ureq::Body>> {
         if response.status().is_success() { Ok(response) } else { Err(self.refused(response)) }
     }
 
-    fn read(&self, response: Response<ureq::Body>) -> anyhow::Result<Value> {
-        if response.status() == ureq::http::StatusCode::NO_CONTENT {
-            return Ok(Value::Null);
-        }
+    fn text(&self, body: ureq::Body) -> anyhow::Result<String> {
         let mut text = String::new();
-        let reader = response.into_body().into_with_config().limit(ANSWER_BYTES_MAX).reader();
-        reader
-            .take(ANSWER_BYTES_MAX)
-            .read_to_string(&mut text)
-            .with_context(|| format!("read the answer of {}", self.base))?;
-        serde_json::from_str(&text).map_err(|_| anyhow!(self.unexpected("no JSON")))
+        let Err(error) = body.into_with_config().limit(ANSWER_BYTES_MAX).reader().read_to_string(&mut text)
+        else {
+            return Ok(text);
+        };
+        let message = format!("can't read the answer of {}: {error}.", self.base);
+        Err(lost_if(Stage::of(&error.into()), message))
+    }
+
+    /// An empty answer is null.
+    fn read(&self, (_, text): (HeaderMap, String)) -> anyhow::Result<Value> {
+        match text.is_empty() {
+            true => Ok(Value::Null),
+            false => serde_json::from_str(&text).map_err(|_| anyhow!(self.unexpected("no JSON"))),
+        }
     }
 
     /// GET of a stream of bytes below `/api/v1`.
     pub fn download(&self, path: &str) -> anyhow::Result<(HeaderMap, Box<dyn Read>)> {
-        let url = self.url(&format!("/api/v1{path}"));
-        let mut request = self.agent.get(&url);
-        if let Ok(token) = &self.token {
-            request = request.header(header::AUTHORIZATION, format!("Bearer {}", token.text));
-        }
-        let response = request.call().map_err(|error| self.unreachable(&error))?;
-        if response.status() == 200 {
-            let (parts, body) = response.into_parts();
-            return Ok((parts.headers, Box::new(body.into_with_config().limit(u64::MAX).reader())));
-        }
-        Err(self.refused(response))
+        let (parts, body) = self.exchange(&Call::api(Method::GET, path, None), Ok)?.into_parts();
+        Ok((parts.headers, Box::new(body.into_with_config().limit(u64::MAX).reader())))
     }
 
     fn unreachable(&self, error: &ureq::Error) -> anyhow::Error {
@@ -271,7 +294,8 @@ impl Client {
                  this address match its http.listen setting?"
             }
             (ureq::Error::HostNotFound, _) => "no such host.",
-            (ureq::Error::Timeout(ureq::Timeout::Connect), _) | (_, Some(TimedOut)) => {
+            (ureq::Error::Timeout(ureq::Timeout::Connect | ureq::Timeout::Global), _)
+            | (_, Some(TimedOut)) => {
                 "the host does not answer. Is it up, and does a firewall let this port through?"
             }
             (ureq::Error::Timeout(_), _) => "connected, but no answer in time.",
@@ -280,9 +304,10 @@ impl Client {
             _ => &format!("{error}."),
         };
         let base = &self.base;
-        anyhow!(
+        let message = format!(
             "can't reach {base}: {what} Use --at for another address; an installed hub's port is 8443 (8080 after `holdfast init`), a site's 8081."
-        )
+        );
+        lost_if(Stage::of(error), message)
     }
 
     fn refused(&self, response: Response<ureq::Body>) -> anyhow::Error {
@@ -293,8 +318,14 @@ impl Client {
         let body: Value = serde_json::from_str(&text).unwrap_or_default();
         let base = &self.base;
         let Some(error) = ErrorBody::deserialize(&body).ok().filter(ErrorBody::is_from_holdfast) else {
-            let message = compat::explain_old_answer(base, &body)
-                .unwrap_or_else(|| self.unexpected(&format!("{status}")));
+            let message = match compat::explain_old_answer(base, &body) {
+                Some(message) => message,
+                None if (502..=504).contains(&status.as_u16()) => {
+                    let message = format!("the proxy at {base} gets no answer from the daemon: {status}.");
+                    return Lost::in_the_answer(message).into();
+                }
+                None => self.unexpected(&format!("{status}")),
+            };
             return ApiError { message: clean(&message), coverage: compat::coverage_of_error(&body) }.into();
         };
         let message = match &self.token {
@@ -320,6 +351,13 @@ impl Client {
     }
 }
 
+fn lost_if(stage: Option<Stage>, message: String) -> anyhow::Error {
+    match stage {
+        Some(stage) => Lost { stage, message }.into(),
+        None => anyhow!(message),
+    }
+}
+
 /// The daemon's time if it differs from ours.
 fn now(headers: &HeaderMap, ours: UnixMicros) -> UnixMicros {
     let date = headers.get(header::DATE).and_then(|date| date.to_str().ok());
@@ -337,23 +375,4 @@ pub(crate) fn clean_lines(text: &str) -> String {
 /// Replaces control characters: text from daemons and cameras must not control the terminal.
 pub(crate) fn clean(text: &str) -> String {
     text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ages_use_the_clock_of_the_daemon() {
-        let ours = UnixMicros(1_700_000_000_000_000);
-        let parse_date = |date: &str| {
-            let mut headers = HeaderMap::new();
-            headers.insert(header::DATE, date.parse().unwrap());
-            now(&headers, ours)
-        };
-        assert_eq!(now(&HeaderMap::new(), ours), ours);
-        assert_eq!(parse_date("Tue, 14 Nov 2023 22:13:19 GMT"), ours);
-        assert_eq!(parse_date("Tue, 14 Nov 2023 22:23:20 GMT"), ours + Duration::from_secs(600));
-        assert_eq!(parse_date("soon"), ours);
-    }
 }

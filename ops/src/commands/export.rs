@@ -14,9 +14,10 @@ use super::range::Range;
 use super::target::{self, TargetArgs};
 use super::time::{Clock, FORMS, rfc3339};
 use super::{coverage, finish, print, print_json, verify};
-use crate::client::{ApiError, Client, clean};
+use crate::client::{ApiError, Client, Lost, clean};
 
 const PIECE_BYTES: usize = 256 << 10;
+const RESTARTS_MAX: usize = 2;
 
 /// Arguments of `holdfast export`.
 #[derive(clap::Args, Clone, Debug)]
@@ -100,9 +101,23 @@ fn download(
     (from, to): (UnixMicros, UnixMicros),
     part: &mut PartFile,
 ) -> anyhow::Result<()> {
-    let (headers, mut body) =
-        target.download(&camera.path(&format!("export.mp4?from={}&to={}", from.0, to.0)))?;
-    let bar = progress(target::length(&headers));
+    let path = camera.path(&format!("export.mp4?from={}&to={}", from.0, to.0));
+    let mut restarts = 0;
+    loop {
+        let (headers, body) = target.download(&path)?;
+        // From the beginning, since another node's file need not have the same bytes.
+        match save(target, body, progress(target::length(&headers)), part) {
+            Err(error) if error.is::<Lost>() && restarts < RESTARTS_MAX => {
+                eprintln!("note: {error}; starting again")
+            }
+            done => return done,
+        }
+        restarts += 1;
+        part.start_over()?;
+    }
+}
+
+fn save(target: &Client, mut body: impl Read, bar: ProgressBar, part: &mut PartFile) -> anyhow::Result<()> {
     let mut piece = vec![0; PIECE_BYTES];
     let mut got = 0;
     let done = loop {

@@ -1,7 +1,7 @@
 //! A file that is complete or absent: written as `FILE.part`, then renamed.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, Write};
+use std::io::{self, Seek, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
@@ -39,6 +39,12 @@ impl PartFile {
     /// The temporary path.
     pub(super) fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// Discards what was written.
+    pub(super) fn start_over(&mut self) -> anyhow::Result<()> {
+        let emptied = self.file.set_len(0).and_then(|()| self.file.rewind());
+        emptied.with_context(|| format!("write {}", self.path.display()))
     }
 
     /// Syncs the file and renames it to `target`.

@@ -58,6 +58,9 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 fn ask(args: &Args) -> anyhow::Result<bool> {
     let client = args.target.open()?;
     let before = fetch_status(&client, args)?.totals;
+    if args.site.is_none() {
+        client.stay_at_node();
+    }
     client.call::<IgnoredAny>(Method::POST, &args.path(), None::<&()>)?;
     if args.no_wait {
         eprintln!("started; `holdfast status` shows what it finds");

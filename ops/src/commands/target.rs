@@ -9,7 +9,7 @@ use ureq::http::{HeaderMap, header};
 
 use super::human;
 use super::{local_daemon, token};
-use crate::client::Client;
+use crate::client::{Client, Lost};
 
 /// A request fails if no data arrives for this long.
 const SILENCE: Duration = Duration::from_secs(60);
@@ -45,7 +45,7 @@ impl TargetArgs {
             .clone()
             .or_else(|| std::env::var_os(CA).filter(|file| !file.is_empty()).map(PathBuf::from))
             .or_else(|| local?.ca);
-        Client::with_authority(base, token, SILENCE, ca.as_deref())
+        Client::with_authority(base, token, SILENCE, ca.as_deref()).map(Client::with_failover)
     }
 }
 
@@ -91,7 +91,7 @@ pub(super) fn length(headers: &HeaderMap) -> Option<u64> {
 pub(super) fn interrupted_download(base: &str, got: u64, error: &io::Error) -> anyhow::Error {
     let timed_out = error.kind() == io::ErrorKind::TimedOut || error.to_string().starts_with("timeout");
     let why = if timed_out { "no data for a minute".to_owned() } else { error.to_string() };
-    anyhow!("the download from {base} stopped after {}: {why}", human::bytes(got))
+    Lost::in_the_answer(format!("the download from {base} stopped after {}: {why}", human::bytes(got))).into()
 }
 
 #[cfg(test)]
