@@ -120,6 +120,11 @@ impl Cluster {
         (0..self.sites.len()).try_for_each(|site| self.await_home(site))
     }
 
+    /// Keeps its files when it is dropped.
+    pub fn keep_files(&mut self) {
+        self.dir.disable_cleanup(true);
+    }
+
     /// The disk of a node's control log.
     pub fn disk(&self, hub: usize) -> anyhow::Result<&Disk> {
         self.disks.get(hub).context("it has a disk of its own")
@@ -318,7 +323,7 @@ pub fn play_with(parts: Layout, story: impl FnOnce(&mut Cluster) -> anyhow::Resu
 /// Starts an existing cluster and runs `story` in it.
 pub fn play_in(mut cluster: Cluster, story: impl FnOnce(&mut Cluster) -> anyhow::Result<()>) {
     if let Err(error) = cluster.start().and_then(|()| story(&mut cluster)) {
-        cluster.dir.disable_cleanup(true);
+        cluster.keep_files();
         cluster.print_logs();
         panic!("{error:#}");
     }

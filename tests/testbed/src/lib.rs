@@ -5,7 +5,9 @@
 //! | [`rig`] | a whole installation on one machine, with a choice of networks |
 //! | [`machine`] | a fresh machine with systemd, for installing packages |
 //! | [`oracle`] | compares what cameras sent with what was recorded |
+//! | [`playlist`] | what a player fetches |
 
 pub mod machine;
 pub mod oracle;
+pub mod playlist;
 pub mod rig;

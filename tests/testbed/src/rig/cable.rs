@@ -1,4 +1,4 @@
-//! One hub node in this network namespace, and each site with its cameras in its own, behind a virtual cable. For a site
+//! Hub nodes in this network namespace, and each site with its cameras in its own, behind a virtual cable. For a site
 //! with a gateway, that namespace is the router of a [`Lan`].
 //!
 //! Addresses are from 198.18.0.0/15, which is reserved for network tests (RFC 2544). Names start with `hf-`
@@ -9,11 +9,11 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::Path;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use recorder::recording::camera::AddressRange;
 
 use super::lan::{COMMON_SUBNET, Lan, LanHost};
-use super::net::{SITE_HTTP_PORT, nft, run};
+use super::net::{SITE_HTTP_PORT, ip, nft, run};
 use super::network::{Network, NodePlace, Place, SitePlace};
 use super::plan::{GatewayLine, SiteSpec};
 
@@ -21,56 +21,80 @@ use super::plan::{GatewayLine, SiteSpec};
 const CABLES_MAX: usize = 64;
 /// Below the ephemeral ports, one of which any connection could take before a hub starts or while it restarts.
 const FIRST_PORT: u16 = 21_000;
+/// How many rigs can run at once.
+const BLOCKS: u16 = 250;
 
-/// A /24 and two ports for one rig.
+/// A /24 for one rig, and two ports for each of its nodes.
 pub struct Cables {
     third: u8,
+    nodes: u8,
+    is_https: bool,
     /// A name that only one process can bind, and that the kernel releases with it.
     _reservation: UnixDatagram,
 }
 
 impl Cables {
-    /// Finds unused ones.
-    pub fn new() -> anyhow::Result<Self> {
+    /// Finds unused ones. Several nodes share this end of the first site's cable as their address.
+    pub fn new(nodes: u8) -> anyhow::Result<Self> {
         sweep();
         let used = run("ip", &["-4", "-o", "address", "show"])?;
-        let start = std::process::id() % 250;
-        for offset in 0..250 {
-            let third = u8::try_from((start + offset) % 250).unwrap_or(0);
+        for offset in 0..u32::from(BLOCKS) {
+            let third = u8::try_from((std::process::id() + offset) % u32::from(BLOCKS)).unwrap_or(0);
             let name = SocketAddr::from_abstract_name(format!("holdfast-rig-{third}"))?;
             let Ok(_reservation) = UnixDatagram::bind_addr(&name) else { continue };
-            let cables = Self { third, _reservation };
-            if !used.contains(&format!(" 198.18.{third}.")) && cables.ports().into_iter().all(is_free) {
+            let cables = Self { third, nodes, is_https: false, _reservation };
+            let are_free = (0..nodes).flat_map(|node| cables.ports(node)).all(is_free);
+            if are_free && !used.contains(&format!(" 198.18.{third}.")) {
                 return Ok(cables);
             }
         }
         bail!("all test networks below 198.18.0.0/16 are in use: end the demos and tests that run")
     }
 
-    fn ports(&self) -> [u16; 2] {
-        [0, 1].map(|offset| FIRST_PORT + 2 * u16::from(self.third) + offset)
+    /// Nodes serve their API over HTTPS, as they do for other machines, instead of on loopback.
+    pub fn with_https(self) -> Self {
+        Self { is_https: true, ..self }
+    }
+
+    fn ports(&self, node: u8) -> [u16; 2] {
+        [0, 1].map(|offset| FIRST_PORT + 2 * (BLOCKS * u16::from(node) + u16::from(self.third)) + offset)
+    }
+
+    fn shared_address(&self) -> Ipv4Addr {
+        Ipv4Addr::new(198, 18, self.third, 1)
     }
 }
 
 impl Network for Cables {
     type Line = Cable;
 
-    fn node_address(&self, _index: usize) -> Option<SocketAddrV4> {
-        None
+    fn node_address(&self, index: usize) -> Option<SocketAddrV4> {
+        let node = u8::try_from(index).ok().filter(|node| self.nodes > 1 && *node < self.nodes)?;
+        Some(SocketAddrV4::new(self.shared_address(), self.ports(node)[0]))
     }
 
-    fn lay_node(&self, _index: usize, _name: &str) -> anyhow::Result<NodePlace> {
-        let [port, http_port] = self.ports();
-        Ok(NodePlace { place: Place::new(None, Ipv4Addr::LOCALHOST, http_port), port: Some(port) })
+    fn lay_node(&self, index: usize, _name: &str) -> anyhow::Result<NodePlace> {
+        let [port, http_port] = self.ports(u8::try_from(index)?);
+        let mut place = Place::new(None, Ipv4Addr::LOCALHOST, http_port);
+        if self.is_https {
+            place.http.set_ip(self.shared_address());
+        }
+        Ok(NodePlace { place, port: Some(port) })
     }
 
     fn lay_site(&self, index: usize, site: &SiteSpec) -> anyhow::Result<SitePlace<Cable>> {
         let mut cable = Cable::lay(self, index)?;
         let lan = site.gateway.map(|_| Lan::behind(&cable.namespace, COMMON_SUBNET)).transpose()?;
+        if self.nodes > 1 && index > 0 {
+            ip(&cable.namespace, &format!("route add {} via {}", self.shared_address(), cable.hub_address))?;
+        }
         if let (Some(lan), Some(GatewayLine::Lte)) = (&lan, site.gateway) {
+            ensure!(self.nodes == 1, "a gateway's own line reaches only a hub of one node");
             cable.lte = Some(Box::new(Cable::lay_second(&lan.gateway.namespace, self, index)?));
         }
-        let hub = |cable: &Cable| SocketAddrV4::new(cable.hub_address, self.ports()[0]);
+        let hub = |cable: &Cable| {
+            self.node_address(0).unwrap_or(SocketAddrV4::new(cable.hub_address, self.ports(0)[0]))
+        };
         let host = |host: Option<&LanHost>| match host {
             Some(host) => (host.namespace.clone(), host.address),
             None => (cable.namespace.clone(), cable.site_address),

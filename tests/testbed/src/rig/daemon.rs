@@ -59,7 +59,7 @@ pub struct Daemon {
     pub config: PathBuf,
     /// The vault, or the archive.
     pub store: PathBuf,
-    authority: PathBuf,
+    pub(super) authority: PathBuf,
     role: Role,
     timeouts: Timeouts,
     runner: Runner,
@@ -88,7 +88,7 @@ impl Daemon {
 
     /// With environment variables, as `NAME=value`.
     pub fn start_with(&self, environment: &[String]) -> anyhow::Result<()> {
-        let mut command = programs::daemon(self.role.program(), &self.config)?;
+        let mut command = programs::daemon_in_file(&self.program_file()?, &self.config);
         if !environment.is_empty() {
             command = [&["env".to_owned()], environment, &command].concat();
         }
@@ -167,7 +167,8 @@ impl Daemon {
         })
     }
 
-    fn beside_api<T: Send>(&self, work: impl FnOnce() -> anyhow::Result<T> + Send) -> anyhow::Result<T> {
+    /// Runs `work` in a namespace from which the API can be reached. Its sockets and child processes stay there.
+    pub fn beside_api<T: Send>(&self, work: impl FnOnce() -> anyhow::Result<T> + Send) -> anyhow::Result<T> {
         let namespace = self.namespace.clone().filter(|_| self.is_on_loopback());
         namespace.map_or(Netns::Own, Netns::Named).inside(work)?
     }

@@ -64,7 +64,7 @@ impl Gateway {
 
     /// Runs a subcommand and returns its output.
     pub fn run(&self, arguments: &[&str]) -> anyhow::Result<String> {
-        let mut command = Command::new(programs::sibling_binary(PROGRAM)?);
+        let mut command = Command::new(self.program_file()?);
         let output = command.args(arguments).arg("--config").arg(&self.config).output()?;
         let [printed, errors] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
         ensure!(output.status.success(), "{PROGRAM} failed: {printed}{errors}");
@@ -73,6 +73,6 @@ impl Gateway {
 
     /// Doesn't wait for it to connect.
     pub fn start(&self) -> anyhow::Result<()> {
-        self.launch(&programs::daemon(PROGRAM, &self.config)?, |_| Ok(()))
+        self.launch(&programs::daemon_in_file(&self.program_file()?, &self.config), |_| Ok(()))
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! | network | hub | each site | faults |
 //! |---|---|---|---|
-//! | [`Cables`] | one node, in this namespace | behind a virtual cable; with a gateway, behind NAT | a site's line is cut |
+//! | [`Cables`] | all nodes in this namespace | behind a virtual cable; with a gateway, behind NAT | a site's line is cut |
 //! | [`Switches`] | each node in its own namespace | on the same switch | any machine is cut from any other |
 //! | [`EmulatedWan`] | all nodes in one namespace | behind NAT and a line with delay and rate | |
 //!
@@ -11,6 +11,7 @@
 
 mod cable;
 mod cameras;
+mod command_line;
 mod daemon;
 mod emulated;
 mod gateway;
@@ -33,6 +34,7 @@ use serde_json::Value;
 
 pub use cable::{Cable, Cables};
 pub use cameras::{CAMERA_PORT, CameraServer};
+pub use command_line::Printed;
 pub use daemon::{Daemon, Installed, Role};
 pub use emulated::{EmulatedLine, EmulatedWan};
 pub use gateway::Gateway;
@@ -140,6 +142,14 @@ impl<N: Network> Rig<N> {
         self.hubs.iter().position(|node| node.name == name).with_context(|| format!("{name} is no node here"))
     }
 
+    /// The node that a site uploads to, according to the first running node.
+    pub fn keeper(&self, site: usize) -> anyhow::Result<usize> {
+        let node = self.hubs.iter().find(|node| node.is_running()).context("no node runs")?;
+        let (control, id) = (node.get("/control")?, self.sites[site].id.as_str());
+        let member = &control["log"]["members"][control["sites"][id]["vault"].to_string()]["member"];
+        self.node_named(member["name"].as_str().with_context(|| format!("no node keeps {id}"))?)
+    }
+
     /// A node's report of who has authority over a site, and why.
     pub fn why(&self, node: usize, site: usize) -> anyhow::Result<Value> {
         self.hubs[node].get(&format!("/sites/{}/why", self.sites[site].id))
@@ -198,11 +208,19 @@ impl<N: Network> Rig<N> {
     }
 }
 
-/// With one node, and every API within reach of this process.
+/// With every API within reach of this process. "The hub" is its first node.
 impl Rig {
+    /// With one node.
     pub fn new(dir: &Path, sites: &[SiteSpec], settings: &Settings) -> anyhow::Result<Self> {
-        let plan = RigPlan::new(1, sites.to_vec(), settings.clone());
-        Self::on(Cables::new()?, dir, RigPlan { free_low_mb: Some(FREE_LOW_MB), ..plan })
+        Self::with_plan(dir, RigPlan::new(1, sites.to_vec(), settings.clone()))
+    }
+
+    pub fn with_plan(dir: &Path, plan: RigPlan) -> anyhow::Result<Self> {
+        Self::on(
+            Cables::new(u8::try_from(plan.nodes)?)?,
+            dir,
+            RigPlan { free_low_mb: Some(FREE_LOW_MB), ..plan },
+        )
     }
 
     pub fn kill_hub(&self) -> anyhow::Result<()> {

@@ -162,8 +162,18 @@ pub mod programs {
 
     /// A daemon with a configuration.
     pub fn daemon(name: &str, config: &Path) -> anyhow::Result<Vec<String>> {
-        let program = sibling_binary(name)?;
-        Ok([&program, Path::new("run"), Path::new("--config"), config].map(text).into())
+        Ok(daemon_in_file(&sibling_binary(name)?, config))
+    }
+
+    pub fn daemon_in_file(program: &Path, config: &Path) -> Vec<String> {
+        [program, Path::new("run"), Path::new("--config"), config].map(text).into()
+    }
+
+    /// A program in the folder of a release; with `None`, that of this build.
+    pub fn of_release(name: &str, release: Option<&Path>) -> anyhow::Result<PathBuf> {
+        let Some(folder) = release else { return sibling_binary(name) };
+        ensure!(folder.join(name).is_file(), "{name} is not in {}", folder.display());
+        Ok(folder.join(name))
     }
 
     /// The camera server, listening at `address`; for ONVIF at the next port, for TLS at the one after.

@@ -1,13 +1,13 @@
 //! A program that is started and ended again and again, always in the same namespace and with the same log.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use parking_lot::Mutex;
 use wire::UnixMicros;
 
-use super::process::Process;
+use super::process::{Process, programs};
 
 /// The process is killed when this is dropped, and when the thread that started it ends.
 pub struct Runner {
@@ -15,12 +15,28 @@ pub struct Runner {
     /// `None` is that of this process.
     pub namespace: Option<String>,
     pub log: PathBuf,
+    /// The folder with the programs of another release.
+    release: Mutex<Option<PathBuf>>,
     process: Mutex<Option<Process>>,
 }
 
 impl Runner {
     pub(super) fn new(program: &'static str, namespace: Option<String>, log: PathBuf) -> Self {
-        Self { program, namespace, log, process: Mutex::default() }
+        Self { program, namespace, log, release: Mutex::default(), process: Mutex::default() }
+    }
+
+    /// From its next start on, the program is the one in this folder; with `None`, that of this build.
+    pub fn install(&self, release: Option<&Path>) {
+        *self.release.lock() = release.map(Path::to_owned);
+    }
+
+    /// Whether the program is that of this build.
+    pub fn is_current(&self) -> bool {
+        self.release.lock().is_none()
+    }
+
+    pub(super) fn program_file(&self) -> anyhow::Result<PathBuf> {
+        programs::of_release(self.program, self.release.lock().as_deref())
     }
 
     /// Counts as running only if `await_ready` succeeds.
