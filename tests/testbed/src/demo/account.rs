@@ -20,6 +20,8 @@ use super::{KILLED_SITE, Lag, Outcome};
 #[derive(Default)]
 pub(super) struct Account {
     cameras: usize,
+    nodes: usize,
+    node_loss_told: Duration,
     at_sites: Comparison,
     at_hub: Comparison,
     bytes_at_sites: u64,
@@ -29,16 +31,25 @@ pub(super) struct Account {
 }
 
 impl Account {
-    /// Checks the archives of the stopped rig. `outage` is when the recorder of one site was dead.
-    pub(super) fn take(rig: &Rig, show: &ProgressDisplay, outage: Range<UnixMicros>) -> anyhow::Result<Self> {
-        let mut account = Self::default();
-        account.verify(&rig.vault);
+    /// Checks the archives of the stopped rig. `keepers` has the node of each site, and `outage` is when the recorder of
+    /// one site was dead.
+    pub(super) fn take(
+        rig: &Rig,
+        show: &ProgressDisplay,
+        keepers: &[usize],
+        outage: Range<UnixMicros>,
+    ) -> anyhow::Result<Self> {
+        let mut account = Self { nodes: rig.hubs.len(), ..Self::default() };
+        for node in &rig.hubs {
+            account.verify(&node.store);
+        }
         for site in &rig.sites {
             account.bytes_at_sites += account.verify(&site.archive);
         }
         let cameras: usize = rig.sites.iter().map(|site| site.cameras.len()).sum();
         let bar = show.progress_bar(cameras as u64).with_message("counting frames");
-        let vault = Archive::open(&rig.vault)?;
+        let vaults = rig.hubs.iter().map(|node| Archive::open(&node.store)).collect::<Result<Vec<_>, _>>()?;
+        let vaults: Vec<_> = vaults.iter().collect();
         for (index, site) in rig.sites.iter().enumerate() {
             let had_gap = index == KILLED_SITE;
             let archive = Archive::open(&site.archive)?;
@@ -47,8 +58,8 @@ impl Account {
                 let log = oracle::read_log(&site.camera_logs.join(format!("{}.log", camera.id)))?;
                 let mut at_site = oracle::read_open_archive(&archive, &site.id, &stream)?;
                 let at_hub = match had_gap {
-                    true => oracle::read_merged(&[&vault], &site.id, &stream)?,
-                    false => oracle::read_open_archive(&vault, &site.id, &stream)?,
+                    true => oracle::read_merged(&vaults, &site.id, &stream)?,
+                    false => oracle::read_open_archive(vaults[keepers[index]], &site.id, &stream)?,
                 };
                 if had_gap {
                     // A site fetches a standby's segments one by one, half a minute after each has ended.
@@ -165,6 +176,10 @@ impl Account {
         }
     }
 
+    pub(super) fn add_node_loss(&mut self, told: Duration) {
+        self.node_loss_told = told;
+    }
+
     pub(super) fn add_export(&mut self, export: anyhow::Result<()>) {
         if let Err(error) = export {
             self.problems.push(wire::text::format_error_chain(&*error));
@@ -188,6 +203,8 @@ impl Account {
         let (sites, hub) = (self.at_sites, self.at_hub);
         Outcome {
             cameras: self.cameras,
+            nodes: self.nodes,
+            node_loss_told_s: rounded(self.node_loss_told),
             frames_sent: sites.sent,
             frames_at_sites: sites.recorded,
             frames_at_hub: hub.recorded,
@@ -232,6 +249,10 @@ pub(super) fn print(outcome: &Outcome) {
     println!(
         "failover gap          p50 {} ms, p99 {} ms, {} gaps unexplained",
         outcome.failover_gap_ms.p50, outcome.failover_gap_ms.p99, outcome.gaps_unexplained
+    );
+    println!(
+        "hub node killed       one of {}, reported after {:.1} s",
+        outcome.nodes, outcome.node_loss_told_s
     );
     println!("WAN cut               {:.1} s", outcome.wan_cut_s);
     println!("hub complete after    {:.1} s", outcome.reconcile_s);

@@ -1,7 +1,8 @@
-//! The demo: runs two sites with two cameras each and a hub on this machine, cuts the WAN, kills a recorder, and
-//! finally compares every frame.
+//! The demo: runs two sites with two cameras each and a hub of three nodes on this machine, kills a node, cuts the WAN,
+//! kills a recorder, and finally compares every frame.
 
 mod account;
+mod node_loss;
 mod show;
 
 use std::ops::Range;
@@ -12,13 +13,13 @@ use anyhow::{Context, bail};
 use ops::duration;
 use serde::Serialize;
 use serde_json::{Value, json};
-use testbed::rig::{CameraPlan, GatewayLine, Rig, Settings, SiteSpec, wait_until};
+use testbed::rig::{CameraPlan, GatewayLine, Rig, RigPlan, Settings, SiteSpec, wait_until};
 use wire::{SiteId, UnixMicros};
 
 use account::Account;
 use show::ProgressDisplay;
 
-/// Run a demo on this machine: two sites with simulated cameras, a hub, and a WAN outage
+/// Run a demo on this machine: two sites with simulated cameras, a hub of three nodes, and their outages
 #[derive(clap::Parser)]
 #[command(name = "holdfast-demo")]
 pub(super) struct Args {
@@ -40,6 +41,9 @@ pub(super) struct Args {
 #[derive(Clone, Debug, Serialize)]
 struct Outcome {
     cameras: usize,
+    nodes: usize,
+    /// Time after a hub node was killed until both others reported it.
+    node_loss_told_s: f64,
     /// Video frames that the cameras sent, from the first to the last recorded one.
     frames_sent: u64,
     /// Of these, recorded intact at the sites.
@@ -80,6 +84,7 @@ struct Lag {
 
 /// The shortest demo: the WAN has to be cut and restored in this time.
 const LENGTH_MIN: Duration = Duration::from_secs(30);
+const NODES: usize = 3;
 const RECONCILE_MAX: Duration = Duration::from_secs(120);
 
 /// Returns whether there were no problems.
@@ -98,7 +103,7 @@ pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let stop = runtime.block_on(async { service::cli::stop_signal() })?;
     let settings = Settings { failback_s: BACK_S, ..Settings::default() };
-    let mut rig = Rig::new(&dir, &sites(args.stay)?, &settings)?;
+    let mut rig = Rig::with_plan(&dir, RigPlan::new(NODES, sites(args.stay)?, settings))?;
     let mut demo = Demo {
         show: ProgressDisplay::new(),
         stop: Box::new(move || stop.is_cancelled()),
@@ -166,7 +171,7 @@ const FAILOVER_MAX: Duration = Duration::from_secs(60);
 impl Demo {
     fn run(&mut self, rig: &mut Rig, args: &Args) -> anyhow::Result<Outcome> {
         let length = args.length;
-        self.show.say("starting a hub, two sites, four cameras and a camera gateway");
+        self.show.say("starting three hub nodes, two sites, four cameras and a camera gateway");
         rig.start()?;
         let invitation = args.stay.then(|| invite(rig)).transpose()?;
         match &invitation {
@@ -176,9 +181,10 @@ impl Demo {
         let recording = || all_recording(rig);
         wait_until("all cameras are recorded at the hub", Duration::from_secs(60), recording)?;
         self.began = wire::clock::now();
-        // A quarter of the time each: before the cut, the cut, and the rest after it.
+        // A quarter of the time for the loss of a node, another for the cut.
         let quarter = length.unwrap_or(if args.stay { LENGTH_MIN } else { 2 * LENGTH_MIN }) / 4;
-        self.watch(rig, quarter, "")?;
+        let told = node_loss::play(rig, &self.show, self.began)?;
+        self.watch(rig, quarter.saturating_sub(self.began.elapsed()), "")?;
         let cut = self.cut(rig, quarter)?;
         let outage = self.fail_over(rig)?;
         match length {
@@ -197,9 +203,12 @@ impl Demo {
         let export = Account::export(rig, CUT_SITE, cut.from, cut.to);
         let links = Account::links(rig);
         let unexplained = Account::unexplained(rig)?;
+        let keepers =
+            (0..rig.sites.len()).map(|site| rig.keeper(site)).collect::<anyhow::Result<Vec<_>>>()?;
         self.show.say("stopping, then counting every frame");
         rig.stop()?;
-        let mut account = Account::take(rig, &self.show, outage)?;
+        let mut account = Account::take(rig, &self.show, &keepers, outage)?;
+        account.add_node_loss(told);
         account.add_export(export);
         account.add_unexplained(unexplained);
         let (lag, bytes_sent) = links?;
@@ -230,7 +239,7 @@ impl Demo {
         let life = |rig: &Rig| -> anyhow::Result<Value> {
             Ok(rig.hub()?.get(&format!("/sites/{id}/why"))?["known"]["life"].take())
         };
-        wait_until("the standby could take over", FAILOVER_MAX, || is_protected(rig, KILLED_SITE))?;
+        wait_until("the standby could take over", FAILOVER_MAX, || Ok(is_protected(rig, KILLED_SITE)))?;
         self.show.say(&format!(
             "killing the recorder of {id}; the hub reaches its cameras only through the gateway"
         ));
@@ -277,12 +286,13 @@ fn invite(rig: &Rig) -> anyhow::Result<String> {
 }
 
 /// Whether the standby can record all cameras of the site, and the site is healthy.
-fn is_protected(rig: &Rig, site: usize) -> anyhow::Result<bool> {
-    let site = &rig.sites[site];
-    let Ok(why) = rig.hub()?.get(&format!("/sites/{}/why", site.id)) else { return Ok(false) };
-    let protection = why["protection"].as_object().cloned().unwrap_or_default();
-    let all = protection.len() == site.cameras.len() && protection.values().all(|how| how == "Protected");
-    Ok(all && why["verdict"]["telling"]["line"] == "Well")
+fn is_protected(rig: &Rig, site: usize) -> bool {
+    let cameras = rig.sites[site].cameras.len();
+    (0..rig.hubs.len()).filter_map(|node| rig.why(node, site).ok()).any(|why| {
+        let protection = why["protection"].as_object().cloned().unwrap_or_default();
+        let all = protection.len() == cameras && protection.values().all(|how| how == "Protected");
+        all && why["verdict"]["telling"]["line"] == "Well"
+    })
 }
 
 /// How many seconds since `from` the hub has of each camera of the site, at least.
