@@ -8,6 +8,7 @@
 //! - [`full`]: full and failing disks.
 //! - [`power`]: power cuts.
 //! - [`hostile`]: attacks on a hub with a stolen site certificate.
+//! - [`hub`]: three nodes that must answer alike, and say nothing false while one is away.
 //! - [`recovery`]: startup time with a large archive.
 //! - [`rot`]: bit rot in segments.
 //! - [`wear`]: crashes during deletion, repair and salvage.
@@ -21,6 +22,7 @@ pub mod full;
 #[cfg(test)]
 mod full_archive;
 pub mod hostile;
+pub mod hub;
 pub mod kill;
 pub mod power;
 pub mod recovery;

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use serde_json::Value;
 use torture::schedules::{Defects, Rule};
-use torture::{disk_lost, disks, full, hostile, kill, power, recovery, rot, schedules};
+use torture::{disk_lost, disks, full, hostile, hub, kill, power, recovery, rot, schedules};
 
 #[derive(Parser)]
 #[command(
@@ -94,6 +94,12 @@ enum Command {
         #[arg(long)]
         only: Option<String>,
     },
+    /// Ask three hub nodes the same, then kill, pause and cut off each in turn
+    Hub {
+        /// Stop after this many of the nine faults; the first three are of each kind and hit each node
+        #[arg(long, default_value_t = hub::FAULTS, value_parser = clap::value_parser!(u8).range(..=i64::from(hub::FAULTS)))]
+        faults: u8,
+    },
     /// Fill, free, remove and return the disks of site and hub
     Full {
         /// Rounds per side
@@ -140,6 +146,7 @@ fn run(command: &Command, seed: u64) -> anyhow::Result<(bool, Value)> {
         Command::Hostile { only } => {
             hostile::run(only.as_deref()).map(|outcome| (outcome.passed(), outcome.json()))
         }
+        Command::Hub { faults } => hub::run(*faults).map(|outcome| (outcome.passed(), outcome.json())),
         Command::Full { rounds } => full::run(*rounds).map(|outcome| (outcome.passed(), outcome.json())),
         Command::Power { times, lying_disks } => {
             power::run(*times, seed, *lying_disks).map(|outcome| (outcome.passed(), outcome.json()))

@@ -111,3 +111,16 @@ fn a_stolen_sites_certificate_harms_nothing_that_was_acked_and_nobody_else() {
     let (harmless, summary) = torture("hostile");
     assert!(harmless && summary["attacks"] == summary["harmless"], "{summary}");
 }
+
+#[test]
+fn three_nodes_answer_alike_and_say_nothing_false_while_one_is_dead() {
+    let (held, summary) = torture("hub --faults 1");
+    assert!(held && summary["checks"].as_u64() > Some(100), "{summary:#}");
+}
+
+#[test]
+#[ignore = "long"]
+fn three_nodes_say_nothing_false_while_each_is_killed_paused_and_cut_off() {
+    let (held, summary) = torture("hub");
+    assert!(held && summary["faults"] == 9, "{summary:#}");
+}

@@ -1,0 +1,117 @@
+//! Requests whose refusals are answers too.
+
+use std::io::Read;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use serde_json::Value;
+use testbed::rig::Daemon;
+
+/// For each read. A node has to notice a dead one sooner.
+pub(super) const SILENCE: Duration = Duration::from_secs(10);
+pub(super) const UNAVAILABLE: u16 = 503;
+const QUOTE_CHARS: usize = 600;
+
+/// An answer whose body is still to be read.
+pub(super) struct Opened {
+    pub(super) status: u16,
+    pub(super) body: Box<dyn Read + Send>,
+    /// The node and the path.
+    pub(super) request: String,
+}
+
+#[derive(Clone)]
+pub(super) struct Reply {
+    pub(super) status: u16,
+    pub(super) body: Vec<u8>,
+    /// The node and the path.
+    pub(super) request: String,
+}
+
+pub(super) fn own_token(node: &Daemon) -> anyhow::Result<String> {
+    Ok(std::fs::read_to_string(node.token_file()).context("read the node's token")?.trim().to_owned())
+}
+
+/// GETs a path from the root of the node's server.
+pub(super) fn open_as(token: &str, node: &Daemon, path: &str) -> anyhow::Result<Opened> {
+    let request = format!("{}: GET {path}", node.name);
+    let config = ureq::Agent::config_builder().http_status_as_error(false).proxy(None);
+    let agent = ureq::Agent::new_with_config(config.timeout_per_read(Some(SILENCE)).build());
+    let get = agent.get(node.url() + path).header("authorization", format!("Bearer {token}"));
+    let response = node.beside_api(|| Ok(get.call()?)).with_context(|| request.clone())?;
+    Ok(Opened {
+        status: response.status().as_u16(),
+        body: Box::new(response.into_body().into_reader()),
+        request,
+    })
+}
+
+/// GETs a path below `/api/v1`, with all rights.
+pub(super) fn open(node: &Daemon, path: &str) -> anyhow::Result<Opened> {
+    open_as(&own_token(node)?, node, &format!("/api/v1{path}"))
+}
+
+pub(super) fn get(node: &Daemon, path: &str) -> anyhow::Result<Reply> {
+    open(node, path)?.read()
+}
+
+/// The JSON of an answer that must be a success.
+pub(super) fn json(node: &Daemon, path: &str) -> anyhow::Result<Value> {
+    get(node, path)?.succeeded()?.json()
+}
+
+/// Runs `work` for all items at once.
+pub(super) fn at_once<I: Sync, T: Send>(items: &[I], work: impl Fn(&I) -> T + Sync) -> Vec<T> {
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = items.iter().map(|item| scope.spawn(|| work(item))).collect();
+        let joined = threads.into_iter().map(|thread| thread.join());
+        joined.map(|result| result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
+    })
+}
+
+/// The elements of a list; none if it is something else.
+pub(super) fn list(value: &Value) -> &[Value] {
+    value.as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+impl Opened {
+    pub(super) fn read(mut self) -> anyhow::Result<Reply> {
+        let mut body = Vec::new();
+        self.body.read_to_end(&mut body).with_context(|| self.request.clone())?;
+        Ok(Reply { status: self.status, body, request: self.request })
+    }
+
+    pub(super) fn succeeded(self) -> anyhow::Result<Self> {
+        if self.status == 200 { Ok(self) } else { anyhow::bail!("{}", self.read()?) }
+    }
+}
+
+impl Reply {
+    pub(super) fn succeeded(self) -> anyhow::Result<Self> {
+        ensure!(self.status == 200, "{self}");
+        Ok(self)
+    }
+
+    pub(super) fn json(&self) -> anyhow::Result<Value> {
+        serde_json::from_slice(&self.body).with_context(|| format!("no JSON: {self}"))
+    }
+
+    pub(super) fn text(&self) -> std::borrow::Cow<'_, str> {
+        String::from_utf8_lossy(&self.body)
+    }
+
+    /// Whether it is a refusal for now that names one of these nodes.
+    pub(super) fn blames(&self, nodes: &[&str]) -> bool {
+        self.status == UNAVAILABLE && nodes.iter().any(|node| self.text().contains(node))
+    }
+}
+
+impl std::fmt::Display for Reply {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} answers {}: ", self.request, self.status)?;
+        match std::str::from_utf8(&self.body) {
+            Ok(text) => f.write_str(&text.chars().take(QUOTE_CHARS).collect::<String>()),
+            Err(_) => write!(f, "{} bytes", self.body.len()),
+        }
+    }
+}

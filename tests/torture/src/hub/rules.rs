@@ -1,0 +1,202 @@
+//! For each read operation of the API: how the nodes' answers are compared. An operation without a rule fails the run.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context, ensure};
+use holdfast_tests::cluster::CAMERA;
+
+use super::ask;
+use super::findings::Findings;
+use super::stage::Stage;
+
+/// Operations that are about the node that is asked, and why.
+const ABOUT_ONE_NODE: &[(&str, &str)] = &[
+    ("/disks", "its own disks; `/nodes` has those of all"),
+    ("/scrub", "the re-reading of its own vault"),
+    ("/openid/sign-in", "a step of one browser's sign-in"),
+    ("/openid/callback", "a step of one browser's sign-in"),
+    ("/session/identity", "needs a person's session; `/users` has the same account"),
+];
+
+/// Operations that the modules `footage` and `streams` check, since their answers aren't JSON.
+const NOT_JSON: &[&str] = &[
+    "/changes",
+    "/live",
+    "/exports/{id}/files/{name}",
+    "/sites/{site}/cameras/{camera}/export.mp4",
+    "/sites/{site}/cameras/{camera}/hls.m3u8",
+    "/sites/{site}/cameras/{camera}/live.mp4",
+    "/sites/{site}/cameras/{camera}/segments/{origin}/{file}",
+    "/sites/{site}/cameras/{camera}/segments/{origin}/{number}/header.mp4",
+    "/sites/{site}/cameras/{camera}/still",
+];
+
+/// An operation whose JSON must be the same at all nodes.
+pub(super) struct Rule {
+    operation: &'static str,
+    query: &'static str,
+    /// Names of members, at any depth, that move by themselves or are the asked node's own.
+    left_out: &'static [&'static str],
+    pub(super) outage: InOutage,
+}
+
+/// What the remaining majority answers while a node is away.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum InOutage {
+    /// The same as before, since all nodes have it.
+    Unchanged,
+    /// The same as before, or it names the node if that has or had the site.
+    UnchangedOrNamesNode,
+    /// It tells of the outage, alike at both. The module `outage` checks what.
+    Changed,
+}
+
+use InOutage::{Changed, Unchanged, UnchangedOrNamesNode};
+
+const fn rule(operation: &'static str, outage: InOutage) -> Rule {
+    Rule { operation, query: "", left_out: &[], outage }
+}
+
+const RULES: &[Rule] = &[
+    rule("/about", Unchanged).without(&["now_us"]),
+    rule("/audit", Unchanged).with("to={to}"),
+    rule("/authority", Unchanged),
+    rule("/camera-networks/{site}", Unchanged),
+    rule("/cameras", Changed).without(&["bytes", "last", "fps", "rate_bps"]),
+    rule("/control", Changed).without(&["node", "own_term", "has", "silent_for", "applied", "last"]),
+    rule("/control/export", Changed).without(&["taken_us"]),
+    rule("/coverage", Changed).with("cameras={cameras}&{past}"),
+    rule("/drills", UnchangedOrNamesNode),
+    rule("/drills/{id}", UnchangedOrNamesNode),
+    rule("/exports", UnchangedOrNamesNode),
+    rule("/exports/{id}", UnchangedOrNamesNode),
+    rule("/fetches", UnchangedOrNamesNode),
+    rule("/fetches/{id}", UnchangedOrNamesNode),
+    rule("/gaps", Changed).with("{past}"),
+    rule("/holds", UnchangedOrNamesNode),
+    rule("/join-tokens", Unchanged),
+    rule("/nodes", Changed),
+    rule("/plan", Changed),
+    rule("/problems", Changed).without(&["since_us"]),
+    rule("/session", Unchanged),
+    rule("/sites", Changed).without(&[
+        "bytes",
+        "last",
+        "backlog_bytes",
+        "delay_s",
+        "storage_days",
+        "since_us",
+    ]),
+    rule("/sites/{site}/camera-revisions", UnchangedOrNamesNode),
+    rule("/sites/{site}/camera-settings", UnchangedOrNamesNode),
+    rule("/sites/{site}/cameras/{camera}/coverage", UnchangedOrNamesNode).with("{past}"),
+    rule("/sites/{site}/cameras/{camera}/diagnosis", UnchangedOrNamesNode).without(&["fps", "rate_bps"]),
+    rule("/sites/{site}/cameras/{camera}/events", UnchangedOrNamesNode).with("{past}"),
+    rule("/sites/{site}/holds", UnchangedOrNamesNode),
+    rule("/sites/{site}/labels", Unchanged),
+    rule("/sites/{site}/reconcile", UnchangedOrNamesNode)
+        .with("before_us={to}")
+        .without(&["lag_s", "rate_bps"]),
+    rule("/sites/{site}/scrub", UnchangedOrNamesNode),
+    // What a node has heard and seen since its start is its own evidence.
+    rule("/sites/{site}/why", Changed).without(&[
+        "decided",
+        "evidence",
+        "verdict",
+        "beside",
+        "last_recorded_us",
+        "since_us",
+    ]),
+    rule("/status", Changed).without(&[
+        // The node's own.
+        "name",
+        "vault",
+        "workers",
+        "certificates",
+        "standbys",
+        // These move.
+        "since_us",
+        "last_recorded_us",
+        "last_durable_us",
+        "last_beat_us",
+        "bytes_in",
+        "unacked",
+        "clock_offset_us",
+        "live_lag_ms_p50",
+        "live_lag_ms_p99",
+        "backlog_bytes",
+        "storage_days",
+        "fps",
+        "rate_bps",
+    ]),
+    rule("/tokens", Unchanged),
+    rule("/users", Unchanged),
+];
+
+/// A request that follows from a rule.
+pub(super) struct Question {
+    pub(super) rule: &'static Rule,
+    /// Below `/api/v1`.
+    pub(super) path: String,
+    /// The site that it is about, if only one.
+    pub(super) site: Option<usize>,
+}
+
+impl Rule {
+    const fn with(self, query: &'static str) -> Self {
+        Self { query, ..self }
+    }
+
+    const fn without(self, left_out: &'static [&'static str]) -> Self {
+        Self { left_out, ..self }
+    }
+
+    pub(super) fn leaves_out(&self, member: &str) -> bool {
+        self.left_out.contains(&member)
+    }
+
+    fn question(&'static self, stage: &Stage, site: Option<usize>) -> Question {
+        let id = match self.operation {
+            "/drills/{id}" => &stage.drill,
+            "/fetches/{id}" => &stage.fetch,
+            _ => stage.export["id"].as_str().unwrap_or_default(),
+        };
+        let cameras: Vec<_> = stage.sites.iter().map(|site| format!("{}/{CAMERA}", site.name)).collect();
+        let path = format!("{}?{}", self.operation, self.query)
+            .replace("{site}", site.map_or("", |site| &stage.sites[site].name))
+            .replace("{camera}", CAMERA)
+            .replace("{cameras}", &cameras.join(","))
+            .replace("{id}", id)
+            .replace("{past}", &stage.past.query())
+            .replace("{to}", &stage.past.to.0.to_string());
+        Question { rule: self, path: path.trim_end_matches('?').to_owned(), site }
+    }
+}
+
+/// Each operation once, or once for each site.
+pub(super) fn questions(stage: &Stage) -> Vec<Question> {
+    let sites = |rule: &Rule| match rule.operation.contains("{site}") {
+        true => (0..stage.sites.len()).map(Some).collect(),
+        false => vec![None],
+    };
+    RULES
+        .iter()
+        .flat_map(|rule| sites(rule).into_iter().map(move |site| rule.question(stage, site)))
+        .collect()
+}
+
+/// Compares the rules with the description that the running hub gives of its API.
+pub(super) fn check_completeness(stage: &Stage, findings: &Findings) -> anyhow::Result<()> {
+    let description = ask::json(&stage.hubs[0], "/openapi.json")?;
+    let paths = description["paths"].as_object().context("the description has paths")?;
+    let reads = paths.iter().filter(|(_, methods)| methods.get("get").is_some());
+    let offered: BTreeSet<_> = reads.map(|(path, _)| path.as_str()).collect();
+    let exempt = ABOUT_ONE_NODE.iter().map(|(operation, _)| operation).chain(NOT_JSON).copied();
+    let known: BTreeSet<_> = RULES.iter().map(|rule| rule.operation).chain(exempt).collect();
+    findings.check("each read operation has a rule", || {
+        let odd: Vec<_> = offered.symmetric_difference(&known).collect();
+        ensure!(odd.is_empty(), "the API and {} differ in {odd:?}", file!());
+        Ok(())
+    });
+    Ok(())
+}
