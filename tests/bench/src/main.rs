@@ -14,6 +14,7 @@ mod lab;
 mod latency;
 mod reconcile;
 mod record;
+mod relay;
 mod report;
 mod results;
 mod series;
@@ -44,6 +45,8 @@ enum Command {
     Gateway(gateway::Args),
     /// CPU and memory of a site that records and replicates, beside ffmpeg and MediaMTX; needs root
     Record(record::Args),
+    /// Playback at the node that has the footage, and relayed through another node; needs root
+    Relay(relay::Args),
     /// Beats of many sites at one hub node: what that costs it
     Fleet(fleet::Args),
     /// Two archives, nearly equal: what it costs to find out what is wanted
@@ -71,6 +74,7 @@ fn main() -> ExitCode {
         Command::Failover(args) => failover::run(&args),
         Command::Gateway(args) => gateway::run(&args),
         Command::Record(args) => record::run(&args),
+        Command::Relay(args) => relay::run(&args),
         Command::Fleet(args) => fleet::run(&args),
         Command::Reconcile(args) => reconcile::run(&args),
         Command::Archive(args) => archive::run(&args),
