@@ -24,5 +24,7 @@ case ${1:-} in
 esac
 ops/setup.sh --tests
 ops/package.sh --for-tests
+# Here, since the test that needs it has a time limit.
+[ "${1:-}" != --long ] || ops/release-cache.sh >/dev/null
 . ops/env.sh
 exec cargo nextest run --locked --workspace "${arguments[@]}"

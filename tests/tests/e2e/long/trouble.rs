@@ -1,4 +1,4 @@
-//! Ten minutes of mixed faults in a seeded random order. Run with `ops/test.sh --long`.
+//! Ten minutes of mixed faults in a seeded random order.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,0 +1,41 @@
+#!/usr/bin/env bash
+# Prints the folder with the programs of the previous release, which the test of an update runs beside today's. Builds them
+# once from the repository's history, outside every target folder; that takes about as long as a first build.
+#
+# HOLDFAST_PREVIOUS_RELEASE names a folder that has them already, for example where the history is shallow.
+set -euo pipefail
+release=1928378e
+programs=(site-agent dc-hub holdfast holdfast-gateway)
+if [ -n "${HOLDFAST_PREVIOUS_RELEASE:-}" ]; then
+    realpath --canonicalize-existing "$HOLDFAST_PREVIOUS_RELEASE"
+    exit
+fi
+root=$(cd "$(dirname "$0")/.." && pwd)
+cache=${HOLDFAST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/holdfast}
+folder=$cache/release-$release
+
+mkdir -p "$cache"
+exec 9>"$cache/.release.lock"
+flock 9 # two builds at once wait for each other instead of compiling twice
+if [ ! -d "$folder" ]; then
+    git -C "$root" cat-file -e "$release^{commit}" 2>/dev/null || {
+        echo "the history lacks release $release: run git fetch --unshallow, or set HOLDFAST_PREVIOUS_RELEASE" >&2
+        exit 1
+    }
+    echo "building release $release once into the cache; about ten minutes on two cores" >&2
+    work=$cache/release-build
+    rm -rf "$work"
+    mkdir -p "$work/source" "$work/programs"
+    git -C "$root" archive "$release" | tar -x -C "$work/source"
+    (
+        cd "$work/source"
+        . ops/env.sh
+        ops/ui.sh
+        cargo build --locked --workspace --target-dir "$work/target" "${programs[@]/#/--bin=}"
+    ) >&2
+    mv "${programs[@]/#/$work/target/debug/}" "$work/programs"
+    # A rename, so that a build that is cut short leaves no half release.
+    mv "$work/programs" "$folder"
+    rm -rf "$work"
+fi
+echo "$folder"

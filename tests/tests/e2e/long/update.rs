@@ -1,0 +1,292 @@
+//! Three nodes, their sites and gateways go from the previous release to this one, one at a time, while cameras record.
+//!
+//! The old programs are built by `ops/release-cache.sh`, unless `HOLDFAST_PREVIOUS_RELEASE` names a folder that has them.
+
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use archive::Archive;
+use holdfast_tests::scene::{PATIENCE, STANDBY, camera, site, spans};
+use serde_json::Value;
+use testbed::oracle;
+use testbed::rig::{Daemon, EmulatedWan, GatewayLine, Network, Rig, RigPlan, programs, wait_until};
+use wire::clock::wall;
+use wire::{StreamId, UnixMicros};
+
+const CAMERA: &str = "till-1";
+/// After its start, an agent connects to the camera and waits for a keyframe.
+const FIRST_FRAME: Duration = Duration::from_secs(3);
+/// The last frames before a restart may be this much older than the signal.
+const LAST_FRAME: Duration = Duration::from_secs(1);
+
+struct Installation {
+    rig: Rig<EmulatedWan>,
+    /// The folder with the programs of the previous release.
+    old: PathBuf,
+}
+
+#[test]
+#[ignore = "long"]
+fn nodes_and_sites_are_updated_one_at_a_time_without_losing_a_frame() {
+    let mut dir = tempfile::Builder::new().prefix("holdfast-update-").tempdir().unwrap();
+    let installation = Installation::of_previous_release(dir.path()).unwrap();
+    if let Err(error) = update(&installation) {
+        dir.disable_cleanup(true);
+        installation.rig.print_logs();
+        panic!("{error:#}");
+    }
+}
+
+fn update(installation: &Installation) -> anyhow::Result<()> {
+    let rig = &installation.rig;
+    // The second site's gateway is new from the beginning, and the first site's stays old.
+    rig.gateway(1)?.install(None);
+    rig.start()?;
+    installation.await_well()?;
+    let began = wall();
+    installation.check("all nodes are old", began)?;
+    installation.drill()?;
+
+    // So there is a new site at an old keeper, and an old site at a new one.
+    let first = rig.keeper(0)?;
+    let nodes = [(first + 1) % 3, first, (first + 2) % 3];
+    let mut restarts = Vec::new();
+    for (site, node) in nodes.into_iter().enumerate() {
+        if site == 2 {
+            installation.drill()?;
+            let refused = installation.move_site(first, nodes[0])?;
+            let names_old_node = refused.json.to_string().contains(&rig.hubs[node].name);
+            ensure!(
+                !refused.succeeded && names_old_node,
+                "a site was moved before all nodes could: {refused:?}"
+            );
+        }
+        rig.hubs[node].stop()?;
+        rig.hubs[node].install(None);
+        rig.hubs[node].start()?;
+        installation.check(&format!("{} is updated", rig.hubs[node].name), began)?;
+        restarts.push(installation.update_site(site)?);
+        installation.check(&format!("{} is updated", rig.sites[site].name), began)?;
+    }
+    installation.drill()?;
+    let moved = installation.move_site(first, nodes[0])?;
+    ensure!(moved.succeeded, "{moved:?}");
+    installation.check("a site has moved", began)?;
+
+    let ended = wall();
+    rig.stop_daemons()?;
+    restarts.iter().enumerate().try_for_each(|(site, restart)| installation.account(site, restart, ended))
+}
+
+impl Installation {
+    /// With the certificates that the previous release makes.
+    fn of_previous_release(dir: &Path) -> anyhow::Result<Self> {
+        let old = previous_release()?;
+        let behind_nat = |id| site(id, vec![camera(CAMERA)]).with_gateway(GatewayLine::Wan);
+        let sites = vec![behind_nat("shop-1"), behind_nat("shop-2"), site("shop-3", vec![camera(CAMERA)])];
+        let rig =
+            Rig::on(EmulatedWan::new(Duration::from_millis(20))?, dir, RigPlan::new(3, sites, STANDBY))?;
+        let mut init = Command::new(programs::of_release("holdfast", Some(&old))?);
+        init.arg("init").arg(dir.join("old-init"));
+        for (index, node) in rig.hubs.iter().enumerate() {
+            let address = rig.network.node_address(index).context("a node has an address")?;
+            init.arg(format!("--hub={}={address}", node.name));
+        }
+        let done = init.args(rig.sites.iter().map(|site| format!("--site={}", site.id))).output()?;
+        ensure!(done.status.success(), "the old `holdfast init`: {done:?}");
+        copy_certificates(&dir.join("old-init"), &dir.join("installation"))?;
+        for daemon in rig.daemons() {
+            daemon.change(without_empty_sections)?;
+            daemon.install(Some(&old));
+        }
+        rig.sites.iter().flat_map(|site| &site.gateway).for_each(|gateway| gateway.install(Some(&old)));
+        Ok(Self { rig, old })
+    }
+
+    /// As its package does. Returns when it didn't run.
+    fn update_site(&self, site: usize) -> anyhow::Result<Range<UnixMicros>> {
+        let (site, stopped) = (&self.rig.sites[site], wall());
+        site.signal("USR2")?;
+        ensure!(site.await_end(PATIENCE), "{} goes on after SIGUSR2", site.name);
+        site.install(None);
+        site.start()?;
+        Ok(stopped..wall())
+    }
+
+    fn move_site(&self, from: usize, to: usize) -> anyhow::Result<testbed::rig::Printed> {
+        let arguments = format!("vault move {} --to {}", self.rig.sites[0].name, self.rig.hubs[to].name);
+        self.rig.hubs[from].holdfast_of(None, &arguments)
+    }
+
+    /// Waits until every site is connected, has authority, and could be taken over.
+    fn await_well(&self) -> anyhow::Result<()> {
+        for (index, site) in self.rig.sites.iter().enumerate() {
+            let mut whys = Vec::new();
+            let is_well = || {
+                whys = (0..3).map(|node| self.rig.why(node, index).unwrap_or_default()).collect();
+                let is_home = |why: &Value| {
+                    why["known"]["life"] == "Home" && why["verdict"]["telling"]["line"] == "Well"
+                };
+                let is_protected = whys
+                    .iter()
+                    .any(|why| why["protection"][format!("{}/{CAMERA}", site.name)] == "Protected");
+                Ok(whys.iter().all(is_home)
+                    && is_protected
+                    && site.get("/status")?["uplink"]["connected"] == true)
+            };
+            wait_until("a site is at home and protected", PATIENCE, is_well)
+                .with_context(|| format!("{}: {}", site.name, Value::from(whys)))?;
+        }
+        Ok(())
+    }
+
+    /// New footage of every site arrives, and `holdfast` of either release works at every node.
+    fn check(&self, state: &str, began: UnixMicros) -> anyhow::Result<()> {
+        let run = || {
+            self.await_well()?;
+            let from = wall() + FIRST_FRAME;
+            let recent = from..from + Duration::from_secs(2);
+            (0..3).try_for_each(|site| self.await_acked(site, &recent))?;
+            for node in &self.rig.hubs {
+                for release in [Some(self.old.as_path()), None] {
+                    let age = if release.is_some() { "old" } else { "new" };
+                    self.use_command_line(node, release, &recent)
+                        .with_context(|| format!("the {age} holdfast at {}", node.name))?;
+                }
+            }
+            self.rig
+                .hubs
+                .iter()
+                .filter(|node| node.is_current())
+                .try_for_each(|node| self.tells_no_false_gap(node, began))
+        };
+        run().with_context(|| state.to_owned())?;
+        for node in &self.rig.hubs {
+            let problems = node.get("/problems")?;
+            let messages: Vec<_> =
+                problems["problems"].as_array().into_iter().flatten().map(|one| &one["message"]).collect();
+            println!("{state}: {} has the problems {messages:?}", node.name);
+        }
+        Ok(())
+    }
+
+    fn await_acked(&self, site: usize, period: &Range<UnixMicros>) -> anyhow::Result<()> {
+        let site = &self.rig.sites[site];
+        let path = format!(
+            "/sites/{}/cameras/{CAMERA}/coverage?from={}&to={}",
+            site.name, period.start.0, period.end.0
+        );
+        let is_acked =
+            |span: &Value| span["state"] == "recorded" && !span["seq"].is_null() && span["acked"] == true;
+        let has_all = || Ok(wall() > period.end && spans(&site.get(&path)?)?.iter().all(is_acked));
+        wait_until(&format!("the hub has new footage of {}", site.name), PATIENCE, has_all).map(drop)
+    }
+
+    fn use_command_line(
+        &self,
+        node: &Daemon,
+        release: Option<&Path>,
+        recent: &Range<UnixMicros>,
+    ) -> anyhow::Result<()> {
+        let succeed = |arguments: &str| {
+            let printed = node.holdfast_of(release, arguments)?;
+            ensure!(printed.succeeded, "`holdfast {arguments}` printed {}", printed.json);
+            Ok(printed.json)
+        };
+        // It fails if there is a problem, which nodes of different releases may be.
+        let status = node.holdfast_of(release, "status")?.json;
+        ensure!(
+            status["sites"].as_array().is_some_and(|sites| sites.len() == 3),
+            "`holdfast status` printed {status}"
+        );
+        for arguments in ["why shop-1", "holds", "plan", "audit --from -5m", "prefer shop-3 hub-3"] {
+            succeed(arguments)?;
+        }
+        // Nodes of the previous release neither relay nor answer for others.
+        let keeper = &self.rig.hubs[self.rig.keeper(0)?];
+        if keeper.name == node.name || (keeper.is_current() && node.is_current()) {
+            let file = self.rig.dir().join("export.mp4");
+            let [from, to] = [recent.start, recent.end].map(media::proof::rfc3339);
+            succeed(&format!(
+                "export shop-1/{CAMERA} --from {from} --to {to} --force --output {}",
+                file.display()
+            ))?;
+            let verified =
+                Command::new(programs::of_release("holdfast", release)?).arg("verify").arg(&file).output()?;
+            ensure!(verified.status.success(), "`holdfast verify`: {verified:?}");
+        }
+        Ok(())
+    }
+
+    /// The last site has no gap until it is updated itself, whether or not the node can see its footage.
+    fn tells_no_false_gap(&self, node: &Daemon, began: UnixMicros) -> anyhow::Result<()> {
+        let site = &self.rig.sites[2];
+        let coverage =
+            node.get(&format!("/sites/{}/cameras/{CAMERA}/coverage?from={}", site.name, began.0))?;
+        let has_gap = spans(&coverage)?.iter().any(|span| span["state"] == "gap");
+        ensure!(site.is_current() || !has_gap, "{} says of {}: {coverage}", node.name, site.name);
+        Ok(())
+    }
+
+    /// Standbys record the cameras that only the gateways lead to.
+    fn drill(&self) -> anyhow::Result<()> {
+        let report = self.rig.hubs[self.rig.keeper(0)?].holdfast("drill --all --shadow --for 8s")?;
+        ensure!(report["cameras"] == 3 && report["frames_compared"].as_u64() > Some(0), "{report:#}");
+        self.await_well()
+    }
+
+    /// The stopped nodes have every frame of a site, except those of its own restart.
+    fn account(&self, site: usize, restart: &Range<UnixMicros>, ended: UnixMicros) -> anyhow::Result<()> {
+        let (site, stream) = (&self.rig.sites[site], StreamId::new(CAMERA, "main")?);
+        let vaults =
+            self.rig.hubs.iter().map(|node| Archive::open(&node.store)).collect::<Result<Vec<_>, _>>()?;
+        let at_hub = oracle::read_merged(&vaults.iter().collect::<Vec<_>>(), &site.id, &stream)?;
+        let at_site = oracle::read_open_archive(&Archive::open(&site.archive)?, &site.id, &stream)?;
+        let log = oracle::read_log(&site.camera_logs.join(format!("{CAMERA}.log")))?;
+        let found = oracle::compare(&log, &at_site, &at_hub)?;
+        let holes: Vec<_> = at_hub.gaps.iter().filter(|(from, _)| *from < ended).collect();
+        let lengths: Vec<_> = holes.iter().map(|(from, to)| to.since(*from)).collect();
+        println!("{}: {found:?}, not recorded for {lengths:.1?}", site.name);
+        ensure!(found.sent > 0 && found.lost + found.foreign == 0, "{}: {found:?}", site.name);
+        let is_restart = |(from, to): &&(UnixMicros, UnixMicros)| {
+            restart.start - LAST_FRAME <= *from && *to <= restart.end + FIRST_FRAME
+        };
+        ensure!(
+            holes.iter().all(is_restart),
+            "{} restarted during {restart:?}, and lacks {holes:?}",
+            site.name
+        );
+        Ok(())
+    }
+}
+
+fn previous_release() -> anyhow::Result<PathBuf> {
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../ops/release-cache.sh");
+    let built =
+        Command::new(script).stderr(Stdio::inherit()).output().context("start ops/release-cache.sh")?;
+    ensure!(built.status.success(), "ops/release-cache.sh failed");
+    Ok(String::from_utf8(built.stdout)?.trim_end().into())
+}
+
+fn copy_certificates(from: &Path, to: &Path) -> std::io::Result<()> {
+    for entry in std::fs::read_dir(from)? {
+        let (path, target) = entry.map(|entry| (entry.path(), to.join(entry.file_name())))?;
+        if path.is_dir() {
+            copy_certificates(&path, &target)?;
+        } else if path.extension().is_some_and(|extension| extension == "pem") {
+            std::fs::copy(path, target)?;
+        }
+    }
+    Ok(())
+}
+
+/// The previous release refuses sections that it doesn't know, even if they set nothing.
+fn without_empty_sections(config: &str) -> String {
+    let lines: Vec<_> = config.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
+    let is_empty =
+        |at: usize| lines[at].starts_with('[') && lines.get(at + 1).is_none_or(|next| next.starts_with('['));
+    (0..lines.len()).filter(|at| !is_empty(*at)).flat_map(|at| [lines[at], "\n"]).collect()
+}
